@@ -38,17 +38,11 @@ def _start() -> None:
         if not _is_ours(name):
             sys.stderr.write(f"faultline: {_replaced(here, name)}\n")
             sys.exit(ENVIRONMENT)
-    from cluster import module_cache
-
-    module_cache.use()
     gc.disable()  # what is imported stays: looking through it for garbage takes a fifth of the start
     if _opens_a_lab(sys.argv[1:]):
         from cluster.processes import prestart
 
         prestart.start("cluster.supervisor")
-    from cluster import compile_cache
-
-    compile_cache.use()
     from tui.cli import main as command_line
 
     gc.freeze()

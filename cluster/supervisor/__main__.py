@@ -1,24 +1,12 @@
-"""`python -m cluster.supervisor`: started by exec from a front, never by hand."""
+"""Entry point of the supervisor process. The UI process starts it; users never run it directly."""
 
 import gc
 import sys
 
-gc.disable()  # what is imported stays: looking through it for garbage takes a fifth of the start
-
-from cluster import module_cache  # noqa: E402
-
-module_cache.use()
-
-from cluster import compile_cache  # noqa: E402
-
-compile_cache.use()
+gc.disable()  # imported objects are never garbage, and scanning them takes a fifth of the startup time
 
 from cluster.supervisor.process import main  # noqa: E402
 
-compile_cache.started()
 gc.freeze()
 gc.enable()
-code = main()
-module_cache.keep()
-compile_cache.keep()
-sys.exit(code)
+sys.exit(main())

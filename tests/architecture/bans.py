@@ -35,8 +35,6 @@ REPEATABLE = (*PURE, "cluster/sim/")
 
 # Where a task may live outside a TaskGroup, and why.
 LOOSE_TASKS: dict[str, str] = {}
-# What may run the bytes that it reads, and why they are to be trusted.
-BYTECODE = {"cluster/compile_cache.py": "written by the same Python, where that keeps what it runs of every module"}
 # Where a test may look again after a moment, always under a deadline, and why nothing can be awaited instead.
 POLLS = {
     "tests/cluster/node/lab.py": "what another connection's callbacks bring about is announced to nobody",
@@ -225,8 +223,6 @@ def _says_nothing(statement: ast.stmt) -> bool:
 
 def unsafe(source: Source) -> list[Finding]:
     """Modules and builtins that turn bytes into code."""
-    if source.path in BYTECODE:
-        return []
     findings = [Finding(source.path, line, f"{name} runs what it reads: use msgspec") for line, name in _imports(source) if name in _UNSAFE]
     return findings + [
         Finding(source.path, node.lineno, f"{ast.unparse(node.func)} runs what it reads: write a parser")

@@ -37,7 +37,7 @@ def test_file_names_say_what_is_inside() -> None:
 
 
 def test_listed_exceptions_still_exist() -> None:
-    assert not [path for path in (*bans.LOOSE_TASKS, *bans.BYTECODE, *bans.POLLS) if path not in paths()]
+    assert not [path for path in (*bans.LOOSE_TASKS, *bans.POLLS) if path not in paths()]
 
 
 PLANTED = [

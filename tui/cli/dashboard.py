@@ -17,7 +17,6 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from cluster import compile_cache, module_cache
 from cluster.core.errors import EnvironmentFailed
 from cluster.escaping import quote_path
 from cluster.session.live import LiveSession
@@ -177,7 +176,6 @@ async def run_app(
     taken = first_rows.hand_on if first_rows is not None else None
     app.driver_class = partial(TerminalOutputDriver, taken=taken)  # type: ignore[assignment]  # it is called, and nothing else
     sys.setswitchinterval(SWITCH_INTERVAL_S)
-    compile_cache.started()
     gc.disable()
     loop = asyncio.get_running_loop()
     loop.call_later(FIRST_PICTURE_WITHIN_S, collect_while_quiet, loop, lambda: app.store.ui)
@@ -192,8 +190,6 @@ async def run_app(
             if "incident_runs" in vars(app):
                 await app.incident_runs.close()
             await session.close()
-            module_cache.keep()
-            compile_cache.keep()
     for complaint in app.complaints:
         _tell(complaint)
     if app.return_code:
