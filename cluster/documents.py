@@ -95,7 +95,12 @@ def _scan_toml(text: str) -> int:
             raise DocumentError(line, _TOO_DEEP)
         if items > TOML_ITEMS_MAX:
             raise DocumentError(line, f"more than the limit of {TOML_ITEMS_MAX:,} keys and values")
-        if kind == "word" and previous != "dot" and token[0] in "+-0123456789" and len(token.lstrip("+-")) > NUMBER_DIGITS_MAX:
+        if (
+            kind == "word"
+            and previous != "dot"
+            and token[0] in "+-0123456789"
+            and len(token.lstrip("+-")) > NUMBER_DIGITS_MAX
+        ):
             raise DocumentError(line, _TOO_MANY_DIGITS)
         previous = kind
     return statement_line

@@ -36,7 +36,11 @@ def way() -> str:
 
 def missing(extra: str) -> list[str]:
     """Names of an extra (`pyproject.toml`) that are not installed, and of which no program here does the work."""
-    return [name for name in _requirements(extra) if not _is_installed(name) and not any(map(shutil.which, _PROGRAMS.get(name, ())))]
+    return [
+        name
+        for name in _requirements(extra)
+        if not _is_installed(name) and not any(map(shutil.which, _PROGRAMS.get(name, ())))
+    ]
 
 
 def remedy(extra: str, *names: str) -> str:

@@ -63,7 +63,9 @@ class _SubmittedChunk:
                 outcomes: list[Outcome] = self._future.result(timeout=LONELY_S)
             except TimeoutError as error:
                 if not self._client.nthreads():
-                    raise EnvironmentFailed("the scheduler has no workers left: they died or cannot import faultline") from error
+                    raise EnvironmentFailed(
+                        "the scheduler has no workers left: they died or cannot import faultline"
+                    ) from error
             else:
                 return outcomes
 

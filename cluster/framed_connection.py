@@ -65,7 +65,10 @@ class CallbackConnection(FramedConnection[T]):
     """For whoever has many of them: `heard(line, message)` for every message, `over(line)` at the end."""
 
     def __init__(
-        self, codec: Codec[T], heard: Callable[[CallbackConnection[T], T], None], over: Callable[[CallbackConnection[T]], None]
+        self,
+        codec: Codec[T],
+        heard: Callable[[CallbackConnection[T], T], None],
+        over: Callable[[CallbackConnection[T]], None],
     ) -> None:
         super().__init__(codec)
         self._on_message, self._on_end = heard, over

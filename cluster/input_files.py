@@ -24,7 +24,14 @@ from typing import BinaryIO, TypeVar
 
 from cluster.core.errors import UsageError
 from cluster.documents import DocumentError, decode_json
-from cluster.input_limits import GZIP_RATIO_EXEMPT_BYTES, GZIP_RATIO_MAX, MIB, PIPE_WRITER_TIMEOUT_S, SCRIPT_BYTES_MAX, format_size
+from cluster.input_limits import (
+    GZIP_RATIO_EXEMPT_BYTES,
+    GZIP_RATIO_MAX,
+    MIB,
+    PIPE_WRITER_TIMEOUT_S,
+    SCRIPT_BYTES_MAX,
+    format_size,
+)
 from cluster.plaintext import GZIP_MAGIC, NotText, text_of
 
 _CHUNK_BYTES = MIB
@@ -180,7 +187,10 @@ def _gzip_chunks(data: bytes, name: str, inspect: ChunkInspector | None) -> Iter
     with gzip.GzipFile(fileobj=compressed) as file:
         for chunk in _chunks(file):
             if file.tell() > max(GZIP_RATIO_EXEMPT_BYTES, GZIP_RATIO_MAX * compressed.tell()):
-                raise RejectedFile(name, f"gzip data expands more than {GZIP_RATIO_MAX}-fold; if you trust the file, decompress it first")
+                raise RejectedFile(
+                    name,
+                    f"gzip data expands more than {GZIP_RATIO_MAX}-fold; if you trust the file, decompress it first",
+                )
             if inspect is not None:
                 inspect(chunk)
             yield chunk

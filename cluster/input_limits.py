@@ -9,7 +9,9 @@ MIB: Final = 1024 * KIB
 
 # Files.
 SETTINGS_BYTES_MAX: Final = 64 * KIB
-STATE_BYTES_MAX: Final = 4 * MIB  # small JSON files that faultline writes itself: saved choices, effects, group.json, version.json
+STATE_BYTES_MAX: Final = (
+    4 * MIB
+)  # small JSON files that faultline writes itself: saved choices, effects, group.json, version.json
 SPEC_BYTES_MAX: Final = MIB
 SCRIPT_BYTES_MAX: Final = MIB
 DRILL_LINE_CHARS_MAX: Final = 4_096

@@ -70,7 +70,9 @@ class LabClock:
         return span_us if speed in (0, PARTS) else -(-span_us * PARTS // speed)
 
     def _lab_time_at(self, place: int, true_us: Micros) -> Micros:
-        passed_us = max(0, true_us - self._words[place])  # law 1: stopped before it read the page, it brings an old time
+        passed_us = max(
+            0, true_us - self._words[place]
+        )  # law 1: stopped before it read the page, it brings an old time
         return self._words[place + 1] + passed_us * self._words[place + 2] // PARTS
 
     async def sleep(self, span_us: Micros) -> None:

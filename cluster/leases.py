@@ -106,11 +106,17 @@ class Leases:
         for wanted in heal.ids:
             if wanted not in self._leases:
                 raise UsageError(f"fault #{wanted} is not active{self._ids_in_force()}")
-        touching = (lease for lease in self._leases.values() if lease.id in heal.ids or set(heal.targets) & set(lease.targets))
+        touching = (
+            lease for lease in self._leases.values() if lease.id in heal.ids or set(heal.targets) & set(lease.targets)
+        )
         return tuple(touching)
 
     def _ids_in_force(self) -> str:
-        return "; active faults: " + ", ".join(f"#{lease}" for lease in self._leases) if self._leases else "; there are no active faults"
+        return (
+            "; active faults: " + ", ".join(f"#{lease}" for lease in self._leases)
+            if self._leases
+            else "; there are no active faults"
+        )
 
     # ---- changes ------------------------------------------------------------------------------------------------
 
@@ -152,7 +158,9 @@ class Leases:
         self._raise_plan_version(lease)
         return lease
 
-    def release(self, kind: type[model.Pause] | type[model.Crash], nodes: Iterable[NodeId]) -> tuple[list[Lease], list[Lease]]:
+    def release(
+        self, kind: type[model.Pause] | type[model.Crash], nodes: Iterable[NodeId]
+    ) -> tuple[list[Lease], list[Lease]]:
         """Take `nodes` out of all pauses or crashes: (leases that are over, leases that go on with fewer targets)."""
         over: list[Lease] = []
         smaller: list[Lease] = []
@@ -189,7 +197,9 @@ class Leases:
         self._version += 1
         for number, lease in self._leases.items():
             if lease.until_us:
-                self._leases[number] = msgspec.structs.replace(lease, until_us=at_us + round((lease.until_us - at_us) * longer))
+                self._leases[number] = msgspec.structs.replace(
+                    lease, until_us=at_us + round((lease.until_us - at_us) * longer)
+                )
         return self.active()
 
     @property

@@ -28,7 +28,12 @@ _BYTE_ORDER_MARKS = (
     (codecs.BOM_UTF16_BE, "utf-16-be"),
 )
 # Without a mark: the first two characters of every format here are ASCII, and the zeros beside them say how wide they are.
-_ZERO_BYTE_PATTERNS = ((b"\0\0\0x", "utf-32-be"), (b"x\0\0\0", "utf-32-le"), (b"\0x\0x", "utf-16-be"), (b"x\0x\0", "utf-16-le"))
+_ZERO_BYTE_PATTERNS = (
+    (b"\0\0\0x", "utf-32-be"),
+    (b"x\0\0\0", "utf-32-le"),
+    (b"\0x\0x", "utf-16-be"),
+    (b"x\0x\0", "utf-16-le"),
+)
 # A line end of UTF-16 in a text that is none; and so many letters in UTF-16 without a zero between them, which not even Chinese has.
 _UTF16_IN_UTF8, _UTF8_IN_UTF16 = re.compile(rb"[\t\r -~]\0\n\0"), re.compile(rb"[\t\n\r -~]{40}")
 _ARCHIVES = (
@@ -111,11 +116,19 @@ def text_of(data: bytes, strays: bool = False) -> str:
 def _refuse_mixed_encodings(data: bytes, encoding: str) -> None:
     """Law 3. Raises `NotText`."""
     wide = encoding.startswith("utf-16")
-    found = _UTF8_IN_UTF16.search(data) if wide else _UTF16_IN_UTF8.search(data) if encoding == "utf-8" and b"\0" in data else None
+    found = (
+        _UTF8_IN_UTF16.search(data)
+        if wide
+        else _UTF16_IN_UTF8.search(data)
+        if encoding == "utf-8" and b"\0" in data
+        else None
+    )
     if found is not None:
         before, after = ("UTF-16", "UTF-8") if wide else ("UTF-8", "UTF-16")
         line = data.count("\n".encode(encoding), 0, found.start() + 1) + 1
-        raise NotText(line, f"the encoding changes from {before} to {after} here: save each part as UTF-8, then concatenate them")
+        raise NotText(
+            line, f"the encoding changes from {before} to {after} here: save each part as UTF-8, then concatenate them"
+        )
 
 
 def undecodable_byte_in(text: str) -> str:

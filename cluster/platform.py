@@ -152,7 +152,11 @@ def sync_to_device(fd: int) -> None:
         try:
             fcntl.fcntl(fd, fcntl.F_FULLFSYNC)  # type: ignore[attr-defined,unused-ignore]
         except OSError as error:
-            if error.errno not in (errno.ENOTSUP, errno.ENOTTY, errno.EINVAL):  # network file systems reject the request
+            if error.errno not in (
+                errno.ENOTSUP,
+                errno.ENOTTY,
+                errno.EINVAL,
+            ):  # network file systems reject the request
                 raise
         else:
             return

@@ -74,11 +74,15 @@ def read_segment(replay: wal.Replay, path: Path, *, last: bool) -> Segment:
     data = read_file(path, NODE_FILE_BYTES_MAX)
     header = wal.decode_header(data, str(path))
     if path.name != _NAME.format(header.number):
-        raise CorruptLog(str(path), 0, f"the header has segment number {header.number}, which does not match the file name")
+        raise CorruptLog(
+            str(path), 0, f"the header has segment number {header.number}, which does not match the file name"
+        )
     written = replay.segment(data, str(path), last=last)
     expected_length = header.length or _length_of(header.number)
     if len(data) < expected_length or (header.length and len(data) > expected_length):
-        raise CorruptLog(str(path), min(len(data), expected_length), f"the file has {len(data)} bytes, expected {expected_length}")
+        raise CorruptLog(
+            str(path), min(len(data), expected_length), f"the file has {len(data)} bytes, expected {expected_length}"
+        )
     if last and header.followed:
         raise CorruptLog(str(path), len(data), "the next segment is missing")
     return Segment(path, header, len(data), written, len(data[written:].rstrip(b"\x00")))
@@ -88,7 +92,9 @@ def _length_of(number: int) -> int:
     return min(SEGMENT_BYTES_MAX, SEGMENT_BYTES_FIRST << 2 * min(number - 1, 9))
 
 
-def create(directory: Path, directory_fd: int, header: wal.SegmentHeader, room_bytes: int) -> tuple[Path, wal.SegmentHeader]:
+def create(
+    directory: Path, directory_fd: int, header: wal.SegmentHeader, room_bytes: int
+) -> tuple[Path, wal.SegmentHeader]:
     """A new segment with room for `room_bytes`, durable with its name; `header` without a length gets one. Raises `OSError`."""
     units = -(-(room_bytes + wal.SEGMENT_HEADER_BYTES) // wal.LENGTH_UNIT)
     header = msgspec.structs.replace(header, length=max(_length_of(header.number), units * wal.LENGTH_UNIT))

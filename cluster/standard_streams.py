@@ -33,7 +33,9 @@ class LossyFile(io.FileIO):
 
     def write(self, data: Any, /) -> int:
         try:
-            while (written := super().write(data)) is None:  # whoever shares the pipe or the terminal has made it non-blocking
+            while (
+                written := super().write(data)
+            ) is None:  # whoever shares the pipe or the terminal has made it non-blocking
                 select.select([], [self], [])
             return written
         except OSError as error:
@@ -72,5 +74,8 @@ def install_lossy_stderr() -> None:
 def _wrap_as_text(raw: LossyFile, like: TextIO, errors: str) -> TextIO:
     like.flush()
     return EscapingText(
-        io.BufferedWriter(raw), encoding=like.encoding, errors=errors, line_buffering=bool(like.line_buffering) or raw.fileno() == ERROR
+        io.BufferedWriter(raw),
+        encoding=like.encoding,
+        errors=errors,
+        line_buffering=bool(like.line_buffering) or raw.fileno() == ERROR,
     )

@@ -74,7 +74,9 @@ class Totals(msgspec.Struct):
     trace_hash: str = ""
     interrupted: bool = False
     trouble: str = ""  # why it was interrupted, if nobody asked for it
-    refused: Counter[str] = msgspec.field(default_factory=Counter)  # lines of the script that meant nothing, and in how many seeds
+    refused: Counter[str] = msgspec.field(
+        default_factory=Counter
+    )  # lines of the script that meant nothing, and in how many seeds
     lines: list[LineResult] = []  # the results of the script's lines in all seeds
 
     @property
@@ -168,7 +170,9 @@ class PendingChunk(Protocol):
     def result(self) -> list[Outcome]: ...
 
 
-def in_order(chunks: Iterator[Chunk], give: Callable[[Chunk], PendingChunk], players: Callable[[], int]) -> Iterator[list[Outcome]]:
+def in_order(
+    chunks: Iterator[Chunk], give: Callable[[Chunk], PendingChunk], players: Callable[[], int]
+) -> Iterator[list[Outcome]]:
     """Outcomes in the order of their chunks, whoever is done first; a few chunks per player are given out ahead (Law 2)."""
     given: deque[PendingChunk] = deque()
     for chunk in chunks:

@@ -97,7 +97,9 @@ KIND_OF: dict[type, Kind] = {
     Origin: Kind.ORIGIN,
     Reset: Kind.RESET,
 }
-_DECODERS: dict[int, msgspec.msgpack.Decoder[Body]] = {kind: msgspec.msgpack.Decoder(body) for body, kind in KIND_OF.items()}
+_DECODERS: dict[int, msgspec.msgpack.Decoder[Body]] = {
+    kind: msgspec.msgpack.Decoder(body) for body, kind in KIND_OF.items()
+}
 
 
 class Record(msgspec.Struct, frozen=True):
@@ -184,7 +186,9 @@ class Replay:
         begins = self.first_index
         if snapshot is None:
             if begins > 1:
-                raise CorruptLog(path, 0, f"the log starts at entry {begins}, but no snapshot covers the earlier entries")
+                raise CorruptLog(
+                    path, 0, f"the log starts at entry {begins}, but no snapshot covers the earlier entries"
+                )
             return False
         if begins > snapshot.index + 1:
             raise CorruptLog(path, 0, f"the log starts at entry {begins}, but the snapshot ends at {snapshot.index}")
@@ -221,7 +225,9 @@ class Replay:
             if header.number > 1:  # those before it are gone
                 self.sequence = header.first_sequence - 1
         if header.first_sequence != self.sequence + 1:
-            raise CorruptLog(path, 0, f"the segment starts at record {header.first_sequence}, expected {self.sequence + 1}")
+            raise CorruptLog(
+                path, 0, f"the segment starts at record {header.first_sequence}, expected {self.sequence + 1}"
+            )
         if self.segments and header.salt != self.salt:
             raise CorruptLog(path, 0, "the segment belongs to another log")
         self.segments, self.salt = header.number, header.salt
@@ -289,7 +295,9 @@ class Replay:
         clean = not data[offset:].strip(b"\x00")
         for later in _records_after(data, offset, salt):
             if later.synced >= missing:
-                raise CorruptLog(path, offset, f"{reason}, but record {later.sequence} shows that this record had been synced")
+                raise CorruptLog(
+                    path, offset, f"{reason}, but record {later.sequence} shows that this record had been synced"
+                )
         if not last and not clean:
             raise CorruptLog(path, offset, f"{reason}, but a later segment exists")
 

@@ -55,7 +55,9 @@ class WalWriter:
             return self._encode_record(Batch(persist.first_index, entries), behind)
         bodies = list(_record_bodies(persist))
         last = len(bodies) - 1  # only then the log ends as it is to end
-        return b"".join([self._encode_record(body, behind if place == last else 0) for place, body in enumerate(bodies)])
+        return b"".join(
+            [self._encode_record(body, behind if place == last else 0) for place, body in enumerate(bodies)]
+        )
 
     def reset(self, index: int, term: int) -> bytes:
         """The record that begins the log anew after a snapshot's last entry."""

@@ -27,7 +27,17 @@ from typing import IO
 if __name__ == "__main__":  # started by its path, with -I: its own folder's parent is not on the import path
     sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
-from requirements.installers import DEBIAN_HINT, Diagnosis, Installer, diagnose, installer_environ, installers, last_line, runs, say
+from requirements.installers import (
+    DEBIAN_HINT,
+    Diagnosis,
+    Installer,
+    diagnose,
+    installer_environ,
+    installers,
+    last_line,
+    runs,
+    say,
+)
 from requirements.locked import CHECKOUT, Trouble, parts
 
 EXIT_ENVIRONMENT = 4
@@ -102,7 +112,9 @@ def remove(env: Environment) -> None:
     """Clears the place for a new environment."""
     if not env.venv.exists():
         return
-    if not env.venv.is_dir() or (any(env.venv.iterdir()) and not (env.unfinished.exists() or (env.venv / "pyvenv.cfg").is_file())):
+    if not env.venv.is_dir() or (
+        any(env.venv.iterdir()) and not (env.unfinished.exists() or (env.venv / "pyvenv.cfg").is_file())
+    ):
         raise Trouble(f"{env.venv} exists and is not a virtual environment; move it away or set FAULTLINE_VENV")
     shutil.rmtree(env.venv)
 
@@ -115,7 +127,9 @@ def exclusive(env: Environment) -> Iterator[int]:
         path.parent.mkdir(parents=True, exist_ok=True)
         lock = path.open("a")
     except OSError as error:
-        raise Trouble(f"cannot write {path.parent} ({error.strerror}); set FAULTLINE_VENV to a writable directory") from error
+        raise Trouble(
+            f"cannot write {path.parent} ({error.strerror}); set FAULTLINE_VENV to a writable directory"
+        ) from error
     with lock:
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -135,9 +149,13 @@ def create(env: Environment) -> None:
     # The real path has the version in its name, so an upgrade of the machine's python3 cannot change it under the packages.
     base = Path(sys.executable).resolve()
     clean = installer_environ(os.environ)
-    done = subprocess.run([base, "-I", "-m", "venv", "--without-pip", env.venv], capture_output=True, text=True, check=False, env=clean)
+    done = subprocess.run(
+        [base, "-I", "-m", "venv", "--without-pip", env.venv], capture_output=True, text=True, check=False, env=clean
+    )
     if done.returncode != 0:
-        raise Trouble(f"{base} cannot create a virtual environment ({last_line(done.stderr)}); install the venv module {DEBIAN_HINT}")
+        raise Trouble(
+            f"{base} cannot create a virtual environment ({last_line(done.stderr)}); install the venv module {DEBIAN_HINT}"
+        )
 
 
 def install(env: Environment, lock: int) -> list[str]:
@@ -218,7 +236,9 @@ def compiled_meanwhile(env: Environment) -> Iterator[None]:
 
     def begin(*arguments: str) -> subprocess.Popen[bytes]:
         quiet = subprocess.DEVNULL
-        return subprocess.Popen([env.python, "-P", *arguments], stdin=quiet, stdout=quiet, stderr=quiet, cwd=CHECKOUT, env=environ)
+        return subprocess.Popen(
+            [env.python, "-P", *arguments], stdin=quiet, stdout=quiet, stderr=quiet, cwd=CHECKOUT, env=environ
+        )
 
     ours = begin("-m", "compileall", "-q", "cluster", "scenarios", "tui")
     try:
@@ -246,7 +266,9 @@ def prepare(env: Environment, asked_python: str) -> None:
         env.left_out.unlink(missing_ok=True)
         if left_out:
             env.left_out.write_text("".join(f"{name}\n" for name in left_out), encoding="utf-8")
-            say(f"no locked wheel of {', '.join(left_out)} for this platform; continuing without (see ./faultline doctor)")
+            say(
+                f"no locked wheel of {', '.join(left_out)} for this platform; continuing without (see ./faultline doctor)"
+            )
         env.made_with.write_text(f"{asked_python}\n")
         # The development requirements contain those of the product.
         for kind in ("runtime", "dev") if env.kind == "dev" else (env.kind,):

@@ -29,15 +29,41 @@ DOWNLOAD_TIMEOUT_S = 60
 PIP_WHEEL_BYTES_MAX = 16 * 2**20
 
 # Law 1, by the names of pip's options.
-_PIP_KEPT = frozenset((
-    "cache-dir", "cert", "client-cert", "default-timeout", "extra-index-url", "find-links", "index-url", "keyring-provider", "no-cache-dir",
-    "no-index", "proxy", "retries", "timeout", "trusted-host", "use-feature",
-))  # fmt: skip
+_PIP_KEPT = frozenset(
+    (
+        "cache-dir",
+        "cert",
+        "client-cert",
+        "default-timeout",
+        "extra-index-url",
+        "find-links",
+        "index-url",
+        "keyring-provider",
+        "no-cache-dir",
+        "no-index",
+        "proxy",
+        "retries",
+        "timeout",
+        "trusted-host",
+        "use-feature",
+    )
+)
 # Law 1, for uv, whose settings about the way there are many and have names of the caller's own.
-_UV_DROPPED = frozenset((
-    "UV_BUILD_CONSTRAINT", "UV_CONSTRAINT", "UV_EXCLUDE", "UV_EXCLUDE_NEWER", "UV_NO_BINARY", "UV_NO_BINARY_PACKAGE", "UV_OVERRIDE",
-    "UV_PREFIX", "UV_PYTHON", "UV_SYSTEM_PYTHON", "UV_TARGET",
-))  # fmt: skip
+_UV_DROPPED = frozenset(
+    (
+        "UV_BUILD_CONSTRAINT",
+        "UV_CONSTRAINT",
+        "UV_EXCLUDE",
+        "UV_EXCLUDE_NEWER",
+        "UV_NO_BINARY",
+        "UV_NO_BINARY_PACKAGE",
+        "UV_OVERRIDE",
+        "UV_PREFIX",
+        "UV_PYTHON",
+        "UV_SYSTEM_PYTHON",
+        "UV_TARGET",
+    )
+)
 
 DEBIAN_HINT = "(Debian, Ubuntu: apt-get install python3-venv)"
 
@@ -61,7 +87,9 @@ _DIAGNOSES = (
     (r"no space left", Diagnosis("the disk is full; free about 150 MB")),
     (
         r"failed to establish|connection|timed? ?out|unreachable|network|dns error|proxy|certificate|error sending request",
-        Diagnosis("the package index cannot be reached; connect to the internet, or set PIP_INDEX_URL to a mirror", True),
+        Diagnosis(
+            "the package index cannot be reached; connect to the internet, or set PIP_INDEX_URL to a mirror", True
+        ),
     ),
     (
         r"no matching distribution|no wheels|no usable wheels|no compatible|was not found in the",
@@ -103,7 +131,11 @@ def installer_environ(environ: Mapping[str, str]) -> dict[str, str]:
         for name, value in environ.items()
         if _is_kept_by_pip(name) or not (name.startswith(("PYTHON", "PIP_", "__PYVENV")) or name in _UV_DROPPED)
     }
-    for pip_name, uv_name in (("PIP_INDEX_URL", "UV_DEFAULT_INDEX"), ("PIP_EXTRA_INDEX_URL", "UV_INDEX"), ("PIP_CERT", "SSL_CERT_FILE")):
+    for pip_name, uv_name in (
+        ("PIP_INDEX_URL", "UV_DEFAULT_INDEX"),
+        ("PIP_EXTRA_INDEX_URL", "UV_INDEX"),
+        ("PIP_CERT", "SSL_CERT_FILE"),
+    ):
         if clean.get(pip_name):
             clean.setdefault(uv_name, clean[pip_name])
     return clean
@@ -119,7 +151,9 @@ def pip_settings(pip: Sequence[str]) -> dict[str, str]:
     environ = {**installer_environ(os.environ), "PIP_USER": "0"}
     if "PIP_CONFIG_FILE" in os.environ:
         environ["PIP_CONFIG_FILE"] = os.environ["PIP_CONFIG_FILE"]
-    done = subprocess.run([*pip, "config", "list"], stdin=subprocess.DEVNULL, capture_output=True, text=True, env=environ, check=False)
+    done = subprocess.run(
+        [*pip, "config", "list"], stdin=subprocess.DEVNULL, capture_output=True, text=True, env=environ, check=False
+    )
     if done.returncode != 0:
         say(f"ignoring pip's configuration, which cannot be read: {' '.join(done.stderr.split())}")
     # As pip itself: the section of a command before the one for all, the environment before both.
@@ -167,7 +201,9 @@ def fetch_pip(folder: Path) -> Path:
         path = folder / name
         path.write_bytes(body)
         return path
-    raise Trouble(f"this Python has no pip, and downloading it failed ({reasons[-1]}); check your connection, or install pip {DEBIAN_HINT}")
+    raise Trouble(
+        f"this Python has no pip, and downloading it failed ({reasons[-1]}); check your connection, or install pip {DEBIAN_HINT}"
+    )
 
 
 def wheel_sources(url: str, name: str, index: str) -> Iterator[str]:
@@ -201,11 +237,15 @@ def download(url: str) -> bytes:
 
 
 def diagnose(output: str) -> Diagnosis:
-    said = "\n".join(line for line in output.splitlines() if not line.startswith("$ "))  # the commands' paths prove nothing
+    said = "\n".join(
+        line for line in output.splitlines() if not line.startswith("$ ")
+    )  # the commands' paths prove nothing
     for pattern, diagnosis in _DIAGNOSES:
         if re.search(pattern, said, re.IGNORECASE):
             package = re.search(r"(?:found for|because) ([\w.-]+)==", said, re.IGNORECASE)
-            return replace(diagnosis, meaning=diagnosis.meaning.format(package=package[1] if package else "a locked package"))
+            return replace(
+                diagnosis, meaning=diagnosis.meaning.format(package=package[1] if package else "a locked package")
+            )
     return Diagnosis(f"the packages could not be installed: {last_line(said)}")
 
 

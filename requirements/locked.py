@@ -36,7 +36,9 @@ def locked_pip(lock_text: str) -> tuple[str, str]:
         if package["name"] == "pip":
             wheel = package["wheels"][0]
             return wheel["url"], wheel["hash"].removeprefix("sha256:")
-    raise Trouble("this Python has no pip, and uv.lock does not list it; install pip (Debian, Ubuntu: apt-get install python3-venv)")
+    raise Trouble(
+        "this Python has no pip, and uv.lock does not list it; install pip (Debian, Ubuntu: apt-get install python3-venv)"
+    )
 
 
 def parts(kind: str, requirements: str, lock_text: str) -> list[Part]:
@@ -49,7 +51,9 @@ def parts(kind: str, requirements: str, lock_text: str) -> list[Part]:
     needed = _with_dependencies(_names(project["dependencies"]), packages)
     if kind == "dev":
         needed |= _with_dependencies(_names(project["dev-dependencies"]["dev"]), packages)
-    extras = sorted({name for names in project["optional-dependencies"].values() for name in _names(names)} & pinned.keys() - needed)
+    extras = sorted(
+        {name for names in project["optional-dependencies"].values() for name in _names(names)} & pinned.keys() - needed
+    )
     found = [Part("", "".join(text for name, text in pinned.items() if name in needed))]
     for extra in extras:
         together = _with_dependencies([extra], packages) - needed

@@ -78,7 +78,9 @@ def entries(known: CardsRead | None = None) -> list[Entry]:
 
 
 def _entry(row: Reported, known: CardsRead) -> Entry:
-    return Entry(row, next((card for card in known.cards if card.slug == row.slug), None), known.wrong.get(_folder(row.slug), ""))
+    return Entry(
+        row, next((card for card in known.cards if card.slug == row.slug), None), known.wrong.get(_folder(row.slug), "")
+    )
 
 
 def errors_of_unlisted(known: CardsRead) -> list[str]:
@@ -128,7 +130,9 @@ def _read(file: Path) -> Card:
         raise UsageError(f"{_shown(file)}:{error.line}: {error.reason}") from None
     card = _card(text, _shown(file))
     if _folder(card.slug) != file.parent.name:
-        raise UsageError(f"{_shown(file)}: scenario.slug: {card.slug!r} does not match the directory name {file.parent.name}")
+        raise UsageError(
+            f"{_shown(file)}: scenario.slug: {card.slug!r} does not match the directory name {file.parent.name}"
+        )
     return card
 
 
@@ -178,7 +182,9 @@ def _import_error(file: Path, error: BaseException) -> str:
         locations.append((error.filename or "", error.lineno))
         message = error.msg
     inside = [f"{_shown(Path(name))}:{line}" for name, line in locations if Path(name).is_relative_to(file.parent)]
-    return f"{inside[-1] if inside else _shown(file)}: import failed: {type(error).__name__}: {' '.join(message.split())}"
+    return (
+        f"{inside[-1] if inside else _shown(file)}: import failed: {type(error).__name__}: {' '.join(message.split())}"
+    )
 
 
 def beside(slug: str, name: str) -> Path:

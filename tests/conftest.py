@@ -27,7 +27,9 @@ hypothesis.settings.load_profile("faultline")
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--all", action="store_true", help="run the tests marked slow as well")
-    parser.addoption("--third", choices=("0", "1", "2", "today"), help="of the incidents' slow tests a third: this one, or the day's")
+    parser.addoption(
+        "--third", choices=("0", "1", "2", "today"), help="of the incidents' slow tests a third: this one, or the day's"
+    )
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
@@ -37,7 +39,9 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     chosen: list[pytest.Item] = []
     left_out: list[pytest.Item] = []
     for item in items:
-        has_turn = True if turn and getattr(getattr(item, "module", None), "EACH_THIRD", False) else turn.get(_slug_of(item))
+        has_turn = (
+            True if turn and getattr(getattr(item, "module", None), "EACH_THIRD", False) else turn.get(_slug_of(item))
+        )
         slow = item.get_closest_marker("slow") is not None and not item.nodeid.startswith(asked_by_id or ("\0",))
         (left_out if slow and not (everything if has_turn is None else has_turn) else chosen).append(item)
     if left_out:

@@ -60,7 +60,9 @@ def played(workers: list[Worker], tests: list[str]) -> list[list[str]]:
 
 
 def test_each_has_tests_of_its_kind_and_the_last_one_those_that_go_alone() -> None:
-    computing, waiting, last = played([Worker(0), Worker(COMPUTING), Worker(COMPUTING + 1)], [*ALONE, *WAIT, *COMPUTE, FIRST[0]])
+    computing, waiting, last = played(
+        [Worker(0), Worker(COMPUTING), Worker(COMPUTING + 1)], [*ALONE, *WAIT, *COMPUTE, FIRST[0]]
+    )
     assert computing[:5] == [FIRST[0], *COMPUTE]
     assert set(waiting) <= set(WAIT)
     assert last[-3:] == ALONE

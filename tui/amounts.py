@@ -53,7 +53,11 @@ class NumberRange(click.ParamType[tuple[int, int]]):
     def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> tuple[int, int]:
         first, last = read_range(str(value)) or (1, 0)
         if not first <= last or last - first >= self._most:
-            self.fail(f"{value!r} is not a number or a range of {self._what} such as 0..1999{_spellings_hint(str(value))}", param, ctx)
+            self.fail(
+                f"{value!r} is not a number or a range of {self._what} such as 0..1999{_spellings_hint(str(value))}",
+                param,
+                ctx,
+            )
         return first, last
 
 

@@ -111,7 +111,9 @@ class FaultlineApp(App[None]):
         runs = cast("IncidentRuns", WhenNeeded(lambda: self.incident_runs))
         self.incident_keys = IncidentKeys(self.store, self, runs)
         self.demo_keys = DemoKeys(self.store, self, runs)
-        self.keyboard = Keyboard(self.store, self, self._playback, self.incident_keys, self.demo_keys, staging.drill, staging.debugged)
+        self.keyboard = Keyboard(
+            self.store, self, self._playback, self.incident_keys, self.demo_keys, staging.drill, staging.debugged
+        )
         config = self._options.config
         self._shell = Shell(self, session, self._playback)
         self._leaving = Leaving(self, at_once=config.of("leave") == "at-once")
@@ -183,7 +185,9 @@ class FaultlineApp(App[None]):
     @cached_property
     def incident_runs(self) -> IncidentRuns:
         """The runs of incidents."""
-        return made_incident_runs(self._options.runs, self.store.learn, lambda text, bad: self.say(text, bad=bad), self._options.settings)
+        return made_incident_runs(
+            self._options.runs, self.store.learn, lambda text, bad: self.say(text, bad=bad), self._options.settings
+        )
 
     def _follow_playback(self) -> None:
         """A recording moves on between its events, too, and is searched."""
@@ -207,7 +211,9 @@ class FaultlineApp(App[None]):
         position = self.keyboard.playback.position if self.keyboard.playback is not None else None
         for screen in self.screen_stack:
             if isinstance(screen, LabScreen):
-                screen.repaint(getattr(self.store, screen.STORE_FIELD), ui, position if screen.STORE_FIELD == "view" else None)
+                screen.repaint(
+                    getattr(self.store, screen.STORE_FIELD), ui, position if screen.STORE_FIELD == "view" else None
+                )
             elif isinstance(screen, Overlay):
                 screen.repaint(view, ui)
             if isinstance(screen, CompleteFrames):
@@ -334,7 +340,9 @@ class FaultlineApp(App[None]):
             case "help":
                 from tui.screens.help import HelpScreen  # it imports the glyph tables of every screen
 
-                self.push_screen(HelpScreen(self._sheet, self.painter, lambda: self.store.ui), self.keyboard.run_help_entry)
+                self.push_screen(
+                    HelpScreen(self._sheet, self.painter, lambda: self.store.ui), self.keyboard.run_help_entry
+                )
             case "timeline":
                 self._open_timeline()
             case "inspect":

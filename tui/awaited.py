@@ -29,7 +29,11 @@ COUNTERS = (NodeState, AppliedMark, LeaderCommit, OpsCounted, AckedCounted, Hear
 
 def awaited(event: Event) -> bool:
     """Whether somebody who has just pressed a key may wait for this; a rumour only where it begins, not fifty times."""
-    return isinstance(event, ANSWERS_TO_KEYS) or takes_lead(event) or (isinstance(event, RumourLearned) and event.node == event.origin)
+    return (
+        isinstance(event, ANSWERS_TO_KEYS)
+        or takes_lead(event)
+        or (isinstance(event, RumourLearned) and event.node == event.origin)
+    )
 
 
 def takes_lead(event: Event) -> bool:

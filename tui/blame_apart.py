@@ -46,7 +46,9 @@ class Blame:
     async def _answer_from_process(self, setup: Setup) -> Answer | None:
         pipe = asyncio.subprocess.PIPE
         words = (sys.executable, "-P", "-m", __name__, str(os.getpid()))
-        process = self._process = await asyncio.create_subprocess_exec(*words, stdin=pipe, stdout=pipe, stderr=asyncio.subprocess.DEVNULL)
+        process = self._process = await asyncio.create_subprocess_exec(
+            *words, stdin=pipe, stdout=pipe, stderr=asyncio.subprocess.DEVNULL
+        )
         if self._ended:
             process.kill()
         try:

@@ -26,7 +26,9 @@ def with_existing_nodes(ui: UiState, view: ClusterView) -> UiState:
 
 def with_existing_run_choices(ui: UiState, incidents: IncidentView) -> UiState:
     """With its side, process, toggle and editor among those of the runs, and with what the keys there can do."""
-    side = SIDES[ui.pane - 1] if ui.screen == "run" and ui.pane <= len(SIDES) else ui.side  # the first panes are the pictures of the sides
+    side = (
+        SIDES[ui.pane - 1] if ui.screen == "run" and ui.pane <= len(SIDES) else ui.side
+    )  # the first panes are the pictures of the sides
     going = side in incidents.going
     asks = incidents.runs[side].asks if going and side in incidents.runs else ()
     processes = incidents.processes(side)
@@ -65,13 +67,21 @@ def with_existing_batch(ui: UiState, drill: DrillView) -> UiState:
     known = {batch.number for batch in drill.batches}
     at_work = any(batch.state == "work" for batch in drill.batches)
     idle = {
-        "take": not drill.pages or drill.taken_s is not None, "over": not drill.pages or drill.measuring,
+        "take": not drill.pages or drill.taken_s is not None,
+        "over": not drill.pages or drill.measuring,
         "hint": not drill.pages or drill.measuring,
-        "diagnose": not drill.answers or drill.measuring, "act": not drill.levers or drill.measuring,
-        "search": not known, "pin-line": not known, "follow": not known, "restart-process": not at_work, "batch-back": len(known) < 2,
+        "diagnose": not drill.answers or drill.measuring,
+        "act": not drill.levers or drill.measuring,
+        "search": not known,
+        "pin-line": not known,
+        "follow": not known,
+        "restart-process": not at_work,
+        "batch-back": len(known) < 2,
         "post-mortem": drill.debrief is None,
-    }  # fmt: skip
-    desk = replace(desk, idle=tuple(name for name, is_so in idle.items() if is_so), batch=desk.batch if desk.batch in known else 0)
+    }
+    desk = replace(
+        desk, idle=tuple(name for name, is_so in idle.items() if is_so), batch=desk.batch if desk.batch in known else 0
+    )
     return replace(ui, desk=desk) if desk != ui.desk else ui
 
 

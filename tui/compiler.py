@@ -105,12 +105,18 @@ def remove(target: Path) -> bool:
 def _expect_compiler() -> None:
     command = str(sysconfig.get_config_var("CC") or "cc").split()[0]
     if shutil.which(command) is None and shutil.which("cc") is None:
-        raise EnvironmentFailed(f"C compiler not found ({command}): install one (Debian, Ubuntu: apt-get install gcc python3-dev)")
+        raise EnvironmentFailed(
+            f"C compiler not found ({command}): install one (Debian, Ubuntu: apt-get install gcc python3-dev)"
+        )
     header = Path(sysconfig.get_path("include")) / "Python.h"
     if not header.is_file():
-        raise EnvironmentFailed(f"{header} is missing: install Python's headers (Debian, Ubuntu: apt-get install python3-dev)")
+        raise EnvironmentFailed(
+            f"{header} is missing: install Python's headers (Debian, Ubuntu: apt-get install python3-dev)"
+        )
     if not _in_checkout() and (lacking := extras.missing("native")):
-        raise EnvironmentFailed(f"compiling needs {' and '.join(lacking)} from the 'native' extra: {extras.remedy('native')}")
+        raise EnvironmentFailed(
+            f"compiling needs {' and '.join(lacking)} from the 'native' extra: {extras.remedy('native')}"
+        )
 
 
 @contextmanager
@@ -152,7 +158,9 @@ def _in_checkout() -> bool:
 
 def _are_tools_current(venv: Path) -> bool:
     stamp, wanted = venv / "faultline-native.txt", native.ROOT / "requirements" / "native.txt"
-    return not (venv / "faultline-unfinished").exists() and stamp.is_file() and stamp.read_bytes() == wanted.read_bytes()
+    return (
+        not (venv / "faultline-unfinished").exists() and stamp.is_file() and stamp.read_bytes() == wanted.read_bytes()
+    )
 
 
 def _compile(tools: Path, shop: Path) -> None:
@@ -160,7 +168,9 @@ def _compile(tools: Path, shop: Path) -> None:
     shutil.copytree(native.ROOT / "cluster", copy / "cluster", ignore=shutil.ignore_patterns("__pycache__", "*.so"))
     files = [str(native.source_of(module)) for module in native.MODULES]
     command = [str(tools), "-I", "-c", _EXIT_WITH_PARENT + _COMPILE, json.dumps([files, sys.executable])]
-    done = _run(command, copy, _COMPILE_S_MAX, {**os.environ, "TMPDIR": str(shop)})  # what a killed compiler leaves goes with the rest
+    done = _run(
+        command, copy, _COMPILE_S_MAX, {**os.environ, "TMPDIR": str(shop)}
+    )  # what a killed compiler leaves goes with the rest
     if done.returncode != 0:
         log = native.place().with_name("compile.log")
         log.write_text(done.stdout + done.stderr, encoding="utf-8")
@@ -184,9 +194,13 @@ def _compare_with_sources(made: Path) -> float:
     """Law 2."""
     compiled, sources = _run_proof_seeds(str(made)), _run_proof_seeds("0")
     if (compiled["state"], sources["state"]) != (native.USED, native.OFF):
-        raise EnvironmentFailed(f"the compiled modules did not load (state: {compiled['state']}); the Python sources remain in use")
+        raise EnvironmentFailed(
+            f"the compiled modules did not load (state: {compiled['state']}); the Python sources remain in use"
+        )
     if compiled["played"] != sources["played"]:
-        raise EnvironmentFailed("the compiled simulator gives different results; the Python sources remain in use. Please report this bug")
+        raise EnvironmentFailed(
+            "the compiled simulator gives different results; the Python sources remain in use. Please report this bug"
+        )
     return round(float(sources["cpu_s"]) / max(1e-9, float(compiled["cpu_s"])), 2)
 
 
@@ -203,7 +217,14 @@ def _run(command: list[str], folder: Path, seconds: float, environ: dict[str, st
     """To its end, or with all that it started when there is no time or no wish to wait."""
     pipe = subprocess.PIPE
     with subprocess.Popen(
-        command, cwd=folder, env=environ, stdin=subprocess.DEVNULL, stdout=pipe, stderr=pipe, text=True, start_new_session=True
+        command,
+        cwd=folder,
+        env=environ,
+        stdin=subprocess.DEVNULL,
+        stdout=pipe,
+        stderr=pipe,
+        text=True,
+        start_new_session=True,
     ) as process:
         try:
             stdout, stderr = process.communicate(timeout=seconds)

@@ -41,7 +41,9 @@ class Setting(NamedTuple):
 
 
 def _one_of(*values: str) -> Setting:
-    return Setting(values[0], " or ".join(f'"{value}"' for value in values), lambda text: text if text in values else "")
+    return Setting(
+        values[0], " or ".join(f'"{value}"' for value in values), lambda text: text if text in values else ""
+    )
 
 
 SETTINGS = {
@@ -51,7 +53,9 @@ SETTINGS = {
     "leave": _one_of("ask", "at-once"),
     "mouse": _one_of("on", "off"),
     "title": _one_of("on", "off"),
-    "clipboard": Setting(clipboard_command() or OSC52, f'"{OSC52}" or a command that reads standard input, such as "wl-copy"', str.strip),
+    "clipboard": Setting(
+        clipboard_command() or OSC52, f'"{OSC52}" or a command that reads standard input, such as "wl-copy"', str.strip
+    ),
 }
 
 
@@ -112,7 +116,9 @@ def merged_config(
             values[name] = Value(options[name], "option", chosen=False)
     before = kept.get(LINES)
     lines = tuple(line for line in before if isinstance(line, str)) if isinstance(before, list) else ()
-    return Config(values, tuple(complaints[:COMPLAINTS_MAX]), newcomer=GAVE_A_COMMAND not in kept, lines=lines[-HISTORY_MAX:])
+    return Config(
+        values, tuple(complaints[:COMPLAINTS_MAX]), newcomer=GAVE_A_COMMAND not in kept, lines=lines[-HISTORY_MAX:]
+    )
 
 
 def _accepted_value(setting: Setting, value: object) -> str:
@@ -141,13 +147,17 @@ def _settings_from_file(path: Path, names: Collection[str]) -> tuple[dict[str, V
             continue
         place = f"{path}:{_line_of(name, lines)}"
         if name not in SETTINGS:
-            complaints.append(f"{place}: unknown setting {name!r}{did_you_mean(name, SETTINGS)} (choose from {', '.join(SETTINGS)})")
+            complaints.append(
+                f"{place}: unknown setting {name!r}{did_you_mean(name, SETTINGS)} (choose from {', '.join(SETTINGS)})"
+            )
         elif name not in names:
             continue
         elif text := _accepted_value(SETTINGS[name], value):
             values[name] = Value(text, place, chosen=False)
         else:
-            complaints.append(f"{place}: {name} is {json.dumps(value, default=str)}: expected {SETTINGS[name].expected}")
+            complaints.append(
+                f"{place}: {name} is {json.dumps(value, default=str)}: expected {SETTINGS[name].expected}"
+            )
     return values, complaints
 
 

@@ -129,7 +129,9 @@ class Copying:
             # OSC 52 has no reply, and some terminals ignore it.
             self._dashboard.say(f"sent {_length_in_words(text)} to the terminal's clipboard (unconfirmed){saved}")
         else:
-            self._dashboard.say(f"too large for the terminal's clipboard: {_length_in_words(text)}{saved}", bad=not kept)
+            self._dashboard.say(
+                f"too large for the terminal's clipboard: {_length_in_words(text)}{saved}", bad=not kept
+            )
 
     async def _send_to_clipboard_command(self, text: str) -> None:
         """To the person's own command. Raises `EnvironmentFailed`, with what became of the text all the same."""
@@ -140,7 +142,9 @@ class Copying:
         except (OSError, ValueError) as error:
             trouble = str(error)
         if trouble:
-            raise EnvironmentFailed(f"clipboard = {self._command!r}: {trouble}" + (f"; saved to {kept}" if kept else ""))
+            raise EnvironmentFailed(
+                f"clipboard = {self._command!r}: {trouble}" + (f"; saved to {kept}" if kept else "")
+            )
         self._dashboard.say(f"copied {_length_in_words(text)}{also}")
 
     def _save_copy(self, text: str) -> str:

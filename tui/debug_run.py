@@ -126,10 +126,16 @@ class DebugRun:
             number = asked.place.number if isinstance(asked, lines.To) and asked.place.kind == "message" else 0
             return Destination(answer.step + bool(number), number), {}
         if answer.future != future:
-            return Destination(answer.step + isinstance(asked, lines.Drop | lines.DelayMessage), getattr(asked, "message", 0)), NO_ANSWER
+            return Destination(
+                answer.step + isinstance(asked, lines.Drop | lines.DelayMessage), getattr(asked, "message", 0)
+            ), NO_ANSWER
         text = answer.text[answer.summary_line :]
         hits = tuple([Reason(hit.step, hit.text, hit.message) for hit in answer.hits])
-        said: dict[str, object] = {"asked": line, "answer": text, "reasons": answer.reasons if isinstance(asked, lines.Why) else hits}
+        said: dict[str, object] = {
+            "asked": line,
+            "answer": text,
+            "reasons": answer.reasons if isinstance(asked, lines.Why) else hits,
+        }
         return Destination(answer.step) if answer.step != step else None, said
 
 
@@ -139,8 +145,17 @@ def drawn(run: Run, held: tuple[int, ...] = (), picture: Diagram | None = None) 
     found, rows = run.violation, (picture or Diagram(run.story)).rows()
     rows += tuple([DiagramRow(HELD, run.played, run.played, run.at_us(run.played), (number,)) for number in held])
     return Future(
-        name=run.name, story=run.story, nodes=run.nodes, rows=rows, messages=sum([row.count for row in rows]), steps=run.played,
-        over=run.over, length_us=run.at_us(run.played), at_us=run.at_us, parent=run.parent, began=run.began,
+        name=run.name,
+        story=run.story,
+        nodes=run.nodes,
+        rows=rows,
+        messages=sum([row.count for row in rows]),
+        steps=run.played,
+        over=run.over,
+        length_us=run.at_us(run.played),
+        at_us=run.at_us,
+        parent=run.parent,
+        began=run.began,
         deed=run.deed,
         violation="" if found is None else violation_text(found.light, found.evidence),
-    )  # fmt: skip
+    )

@@ -11,7 +11,16 @@ from scenarios.drill.scoring import HINT_COSTS, PART_NAMES, WORTH, Log, Played, 
 from tui.drill_view import Debrief, DebriefedBatch, Mitigation, ScorePart, SettingEffect
 
 # A letter for each deed, as the time line of the batches shows them.
-LETTERS_BY_DEED = {"take": "a", "pin": "e", "diagnose": "d", "note": "w", "set": "m", "restart": "r", "hint": "h", "over": "D"}
+LETTERS_BY_DEED = {
+    "take": "a",
+    "pin": "e",
+    "diagnose": "d",
+    "note": "w",
+    "set": "m",
+    "restart": "r",
+    "hint": "h",
+    "over": "D",
+}
 
 
 def debrief_view(drill: Saved, card: Card, measured: Effects | None) -> Debrief:
@@ -27,7 +36,11 @@ def debrief_view(drill: Saved, card: Card, measured: Effects | None) -> Debrief:
         )
         for one in effects(log)
     )
-    left = f"outstanding for {violations(score.harm.count)}; a setting change does not undo past impact" if score.harm.count else ""
+    left = (
+        f"outstanding for {violations(score.harm.count)}; a setting change does not undo past impact"
+        if score.harm.count
+        else ""
+    )
     return Debrief(
         slug=card.slug,
         title=card.scenario.title,

@@ -88,7 +88,9 @@ class DrillRun:
         """A drill, from its first batch to its debrief. The next one is of the same incident, with another seed."""
         if self._task is not None:
             seed = drawn_seed(None)
-            self._options = replace(self._options, seed=seed, card=card_of(self._options.card.slug, seed), blind=False, taken_up=None)
+            self._options = replace(
+                self._options, seed=seed, card=card_of(self._options.card.slug, seed), blind=False, taken_up=None
+            )
             self._plan, self._older_batch, self._failure = self._new_plan(), None, ""
         self._task = asyncio.current_task()
         self._ended.clear()
@@ -98,7 +100,9 @@ class DrillRun:
             if asked.taken_up is not None:
                 await asyncio.to_thread(self._shift.go_on, asked.taken_up)
                 self._began_s -= asked.taken_up.log.lasted_s
-            with kept_meanwhile(asked.kept, self._shift, asked.card, blind=asked.blind, before=asked.taken_up) as self._file:
+            with kept_meanwhile(
+                asked.kept, self._shift, asked.card, blind=asked.blind, before=asked.taken_up
+            ) as self._file:
                 async with seats_at(self._shift, asked.card, self._plan) as seats:
                     log = await self._play_shift()
                     seats.end(f"drill finished; root cause: {self._plan.right}")
@@ -189,18 +193,33 @@ class DrillRun:
         levers = (toggle for toggle in card.toggle if not toggle.staged)
         struck = [batch for batch in shift.batches if batch.struck and not batch.strained]
         return DrillView(
-            task=card.seed.task, level=self._plan.level, beat_s=beat_s, batches_max=len(self._plan.batches), now_s=now_s,
-            next_s=max(0.0, shift.now_began_s + beat_s - time.monotonic()), batches=self._batches(), earlier=self._older_batch,
+            task=card.seed.task,
+            level=self._plan.level,
+            beat_s=beat_s,
+            batches_max=len(self._plan.batches),
+            now_s=now_s,
+            next_s=max(0.0, shift.now_began_s + beat_s - time.monotonic()),
+            batches=self._batches(),
+            earlier=self._older_batch,
             pages=tuple(Page(alert.at_s, alert.name, alert.says, self._batch_at(alert.at_s)) for alert in shift.alerts),
-            hints=self._hints(), hint_costs=HINT_COSTS, held=shift.held,
+            hints=self._hints(),
+            hint_costs=HINT_COSTS,
+            held=shift.held,
             taken_s=next((done.at_s for done in shift.deeds if done.deed.verb == "take"), None),
-            levers=tuple(ServiceSetting(one.name, one.help, shift.toggles[one.name], one.values, one.hot) for one in levers),
-            answers=self._plan.answers, diagnosed=self._diagnosed(),
+            levers=tuple(
+                ServiceSetting(one.name, one.help, shift.toggles[one.name], one.values, one.hot) for one in levers
+            ),
+            answers=self._plan.answers,
+            diagnosed=self._diagnosed(),
             words=last.get("note", ""),
             pinned=tuple(dict.fromkeys(done.deed.what for done in shift.deeds if done.deed.verb == "pin")),
-            changes=shift.changes, recovered=recovered_since(struck) is not None, declared=shift.declared_over,
-            compares=shift.needs_comparison, measuring=shift.measuring, lost=self._failure,
-        )  # fmt: skip
+            changes=shift.changes,
+            recovered=recovered_since(struck) is not None,
+            declared=shift.declared_over,
+            compares=shift.needs_comparison,
+            measuring=shift.measuring,
+            lost=self._failure,
+        )
 
     def _diagnosed(self) -> int | None:
         last = last_diagnosis(self._shift.deeds)
@@ -209,13 +228,17 @@ class DrillRun:
 
     def _hints(self) -> tuple[Hint, ...]:
         """An instructor's, and those that were asked for."""
-        found = [(remark.at_s, Hint(remark.text, "instructor")) for remark in self._shift.remarks if remark.kind == "hint"]
+        found = [
+            (remark.at_s, Hint(remark.text, "instructor")) for remark in self._shift.remarks if remark.kind == "hint"
+        ]
         found += [(done.at_s, Hint(done.deed.what)) for done in self._shift.deeds if done.deed.verb == "hint"]
         return tuple(hint for _, hint in sorted(found, key=lambda one: one[0]))
 
     def _batches(self) -> tuple[Batch, ...]:
         shift = self._shift
-        found = [replace(_batch_view(played), seen=seen) for played, seen in zip(shift.batches, shift.seen, strict=True)]
+        found = [
+            replace(_batch_view(played), seen=seen) for played, seen in zip(shift.batches, shift.seen, strict=True)
+        ]
         if (at_work := shift.at_work) is not None and shift.now is not None:
             found.append(Batch(shift.now.number, "work", began_s=shift.now_began_s - self._began_s, seen=at_work))
         return tuple(found)

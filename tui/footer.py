@@ -33,34 +33,83 @@ MUST_FIT = 2
 # Groups of keys from left to right, and which of them stay when there is little room (a lower number stays longer).
 GROUPS: tuple[tuple[tuple[str, int], ...], ...] = (
     (
-        ("cut", 1), ("isolate", 6), ("pause", 2), ("crash", 2), ("degrade", 5), ("clock", 8), ("disk", 8), ("restart", 4),
-        ("transfer", 9), ("rumour", 9),
+        ("cut", 1),
+        ("isolate", 6),
+        ("pause", 2),
+        ("crash", 2),
+        ("degrade", 5),
+        ("clock", 8),
+        ("disk", 8),
+        ("restart", 4),
+        ("transfer", 9),
+        ("rumour", 9),
     ),
     (
-        ("open", 1), ("run-broken", 1), ("run-canonical", 2), ("run-both", 1), ("run-by-hand", 2), ("end-run", 1),
+        ("open", 1),
+        ("run-broken", 1),
+        ("run-canonical", 2),
+        ("run-both", 1),
+        ("run-by-hand", 2),
+        ("end-run", 1),
     ),
     (
-        ("let-happen", 0), ("let-be", 0),
-        ("side-broken", 4), ("flip", 2), ("records", 5), ("act-pause", 2), ("act-crash", 2), ("act-restart", 3), ("act-heal", 3),
-        ("write", 2), ("act-command", 3),
+        ("let-happen", 0),
+        ("let-be", 0),
+        ("side-broken", 4),
+        ("flip", 2),
+        ("records", 5),
+        ("act-pause", 2),
+        ("act-crash", 2),
+        ("act-restart", 3),
+        ("act-heal", 3),
+        ("write", 2),
+        ("act-command", 3),
     ),
     (
-        ("next-step", 0), ("last-step", 2), ("stand", 3), ("again", 1), ("recorded", 3), ("next-incident", 5), ("stops", 4),
+        ("next-step", 0),
+        ("last-step", 2),
+        ("stand", 3),
+        ("again", 1),
+        ("recorded", 3),
+        ("next-incident", 5),
+        ("stops", 4),
         ("leave-stage", 2),
     ),
     (("take", 0), ("diagnose", 0), ("act", 0), ("over", 0)),
-    (("search", 2), ("pin-line", 2), ("restart-process", 6), ("follow", 5), ("batch-back", 4), ("hint", 3), ("drill-command", 3)),
+    (
+        ("search", 2),
+        ("pin-line", 2),
+        ("restart-process", 6),
+        ("follow", 5),
+        ("batch-back", 4),
+        ("hint", 3),
+        ("drill-command", 3),
+    ),
     (("answer", 0), ("letter", 3), ("value-back", 1), ("set-and-stay", 1), ("words", 1), ("close-question", 0)),
     (("post-mortem", 0), ("drill-again", 0)),
     (("time-back", 3), ("open-row", 3), ("to-cause", 1), ("to-effect", 2), ("why-this", 1), ("next-hit", 2)),
-    (("search-run", 3), ("go-on", 0), ("drop-message", 0), ("compare-futures", 1), ("leave-future", 2), ("debug-command", 3)),
+    (
+        ("search-run", 3),
+        ("go-on", 0),
+        ("drop-message", 0),
+        ("compare-futures", 1),
+        ("leave-future", 2),
+        ("debug-command", 3),
+    ),
     (("undo", 3), ("heal", 5), ("heal-all", 2), ("freeze", 4)),
     (("play", 1), ("chapter-on", 2), ("line-back", 2), ("second-back", 4), ("slower", 5)),
     (
-        ("mark", 6), ("inspect", 7), ("command", 4), ("filter", 9), ("copy-row", LEAST_NEEDED), ("next-pane", 8), ("zoom", 8),
-        ("help", 0), ("quit", 1),
+        ("mark", 6),
+        ("inspect", 7),
+        ("command", 4),
+        ("filter", 9),
+        ("copy-row", LEAST_NEEDED),
+        ("next-pane", 8),
+        ("zoom", 8),
+        ("help", 0),
+        ("quit", 1),
     ),
-)  # fmt: skip
+)
 
 
 # On the timeline tab, freezing the lab matters more than injecting faults.
@@ -83,7 +132,9 @@ def _key_row(ui: UiState, width: int) -> Row:
     wanted = _wanted(ui)
     ui = _with_room(ui, width)
     all_but_least = {name for importance, name in wanted if importance < LEAST_NEEDED}
-    sign = GROUP_SEPARATOR if ui.place == "lab" or len(_text_of_keys(all_but_least, GROUP_SEPARATOR, ui)) <= width else ""
+    sign = (
+        GROUP_SEPARATOR if ui.place == "lab" or len(_text_of_keys(all_but_least, GROUP_SEPARATOR, ui)) <= width else ""
+    )
     kept: set[str] = set()
     for _, name in wanted:
         if len(_text_of_keys(kept | {name}, sign, ui)) <= width:
@@ -101,7 +152,12 @@ def _key_row(ui: UiState, width: int) -> Row:
 def _wanted(ui: UiState) -> list[tuple[int, str]]:
     """The most needed first."""
     changed = ON_TIMELINE_TAB if ui.on_timeline_tab else {}
-    return sorted((changed.get(name, importance), name) for group in GROUPS for name, importance in group if _is_useful_now(name, ui))
+    return sorted(
+        (changed.get(name, importance), name)
+        for group in GROUPS
+        for name, importance in group
+        if _is_useful_now(name, ui)
+    )
 
 
 def _with_room(ui: UiState, width: int) -> UiState:
@@ -119,7 +175,9 @@ def _is_useful_now(name: str, ui: UiState) -> bool:
         return False
     if ui.mode == "REPLAY" and name in ("mark", "command"):
         return False  # nothing can be asked of a recording
-    if ui.place == "run" and (name in (WHILE_NOTHING_RUNS if ui.going else WHILE_IT_RUNS) or (ui.untried and name == "records")):
+    if ui.place == "run" and (
+        name in (WHILE_NOTHING_RUNS if ui.going else WHILE_IT_RUNS) or (ui.untried and name == "records")
+    ):
         return False
     if name in IDLE_IN_DEBUGGER[ui.debugged]:
         return False
@@ -202,7 +260,13 @@ def pressed_rows(ui: UiState, width: int) -> list[Row]:
 
 
 def _first_steps(width: int) -> Row:
-    begin: Row = ((" New here? ", "accent"), ("p", "key"), (" then ", "text"), ("enter", "key"), (" partitions the network. ", "text"))
+    begin: Row = (
+        (" New here? ", "accent"),
+        ("p", "key"),
+        (" then ", "text"),
+        ("enter", "key"),
+        (" partitions the network. ", "text"),
+    )
     more: Row = (("?", "key"), (" shows all keys.", "text"))
     return (*begin, *more) if sum(len(text) for text, _ in (*begin, *more)) <= width else clip(begin, width)
 
@@ -212,9 +276,16 @@ def incident_status_rows(view: IncidentView, ui: UiState, width: int) -> list[Ro
     spans: list[Span] = [(" ", "")]
     if ui.screen == "run":
         run = view.runs.get(ui.side)
-        between = proxied_processes(run.processes[ui.process]) if run is not None and ui.process in run.processes else ""
+        between = (
+            proxied_processes(run.processes[ui.process]) if run is not None and ui.process in run.processes else ""
+        )
         if ui.process:
-            spans += [("target ", "dim"), (ui.process, "text"), (f" (proxy between {between})" if between else "", "dim"), (", ", "dim")]
+            spans += [
+                ("target ", "dim"),
+                (ui.process, "text"),
+                (f" (proxy between {between})" if between else "", "dim"),
+                (", ", "dim"),
+            ]
         spans.append((f"{variant_name(ui.side)} run", "dim"))
         short = ui.last.shortest
         toggle: list[Span] = [("   setting ", "dim"), (ui.toggle or "–", "text")]
@@ -276,7 +347,9 @@ def _wrap_into_spare_rows(lines: Sequence[PreviewLine], width: int, height: int)
     spare = height - len(lines)
     shown: list[PreviewLine] = []
     for text, tone in lines:
-        parts = wrap(text, max(8, width), max_lines=spare + 1, placeholder=" …") if spare and len(text) > width else [text]
+        parts = (
+            wrap(text, max(8, width), max_lines=spare + 1, placeholder=" …") if spare and len(text) > width else [text]
+        )
         spare -= len(parts) - 1
         shown += [PreviewLine(part, tone) for part in parts]
     return shown

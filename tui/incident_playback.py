@@ -71,11 +71,16 @@ class PairPlayback:
         from scenarios.watch.playback import Playback
 
         card = load(slug).card
-        sides = {side: Playback(await asyncio.to_thread(told_of, card, run_dir)) for side, run_dir in zip(SIDES, pair, strict=True)}
+        sides = {
+            side: Playback(await asyncio.to_thread(told_of, card, run_dir))
+            for side, run_dir in zip(SIDES, pair, strict=True)
+        }
         runs = {side: fold_all(RunView(), playback.until(playback.went_ns - 1)) for side, playback in sides.items()}
         ours = self._view_owner.view.ours - {str(run_dir) for run_dir in pair}
         waiting = {side: replace(run, phase="waiting") for side, run in runs.items()}
-        self._view_owner.know(with_differences(replace(self._view_owner.view, runs=waiting, ours=ours, chosen={}, by_hand=())))
+        self._view_owner.know(
+            with_differences(replace(self._view_owner.view, runs=waiting, ours=ours, chosen={}, by_hand=()))
+        )
         async with asyncio.TaskGroup() as tasks:
             for side in SIDES:
                 tasks.create_task(self._play_side(side, sides[side], runs[side], 0.0 if side in told else pace))
@@ -93,5 +98,7 @@ class PairPlayback:
             at_once = not pace or run.ended_ns  # how its processes left is nothing to look at
             run = fold_all(run, playback.until(sys.maxsize if at_once else playback.went_ns + round(passed_s * 1e9)))
             view = self._view_owner.view
-            self._view_owner.know(with_differences(replace(view, runs={**view.runs, side: replace(run, stood_ns=int(self._is_paused))})))
+            self._view_owner.know(
+                with_differences(replace(view, runs={**view.runs, side: replace(run, stood_ns=int(self._is_paused))}))
+            )
             await asyncio.sleep(PERIOD_S)

@@ -50,7 +50,9 @@ class Settings(msgspec.Struct, frozen=True):
 class IncidentRuns:
     """`view` is the incident that is looked at. `changed(view)` after every change of it; `say(text, bad)` for what is told once."""
 
-    def __init__(self, runs: Path, changed: Callable[[IncidentView], None], say: Callable[[str, bool], None], settings: Settings) -> None:
+    def __init__(
+        self, runs: Path, changed: Callable[[IncidentView], None], say: Callable[[str, bool], None], settings: Settings
+    ) -> None:
         self.view = IncidentView()
         self._runs = runs
         self._changed = changed
@@ -81,7 +83,8 @@ class IncidentRuns:
     def _first_view(self, found: Entry) -> IncidentView:
         """Of an incident that nobody has looked at yet."""
         return IncidentView(
-            card=card_of(found), expected_s=usual_s(found.card, self._settings.scale or 1.0) if found.card is not None else {}
+            card=card_of(found),
+            expected_s=usual_s(found.card, self._settings.scale or 1.0) if found.card is not None else {},
         )
 
     def _update_view(self, slug: str, **fields: object) -> None:
@@ -99,7 +102,9 @@ class IncidentRuns:
     def list_reported(self) -> None:
         """The list as the report has it, until `load` has read cards and verdicts."""
         if not self.view.listed:
-            self.know(replace(self.view, listed=tuple(listed_of(Entry(row, None), self._runs, read=False) for row in rows())))
+            self.know(
+                replace(self.view, listed=tuple(listed_of(Entry(row, None), self._runs, read=False) for row in rows()))
+            )
 
     async def load(self) -> None:
         """The list, with the last verdicts."""
@@ -140,7 +145,9 @@ class IncidentRuns:
             now = self._view_of(slug)
             own = {side: run for side, run in now.runs.items() if not now.earlier(side)}
             self._update_view(
-                slug, runs={side: run for side, run in found.items() if side not in (*now.going, *now.waiting)} | own, read=True
+                slug,
+                runs={side: run for side, run in found.items() if side not in (*now.going, *now.waiting)} | own,
+                read=True,
             )
 
     def _last(self, slug: str) -> dict[str, RunView]:
@@ -186,8 +193,14 @@ class IncidentRuns:
         self._update_view(slug, chosen={**view.chosen, side: chosen})
 
     async def run(
-        self, slug: str, sides: Iterable[str], *, by_hand: bool = False, waits: bool = False, without: tuple[str, ...] = ()
-    ) -> None:  # fmt: skip
+        self,
+        slug: str,
+        sides: Iterable[str],
+        *,
+        by_hand: bool = False,
+        waits: bool = False,
+        without: tuple[str, ...] = (),
+    ) -> None:
         """Run these sides, at once if they may; returns when they are over. `by_hand`: it asks where a fault would land.
 
         `waits`: for a room: until `go`, and no quicker than can be followed there. `without`: see `RunOptions`.
@@ -208,24 +221,40 @@ class IncidentRuns:
             raise UsageError("no fault to inject: press t to change a setting, or v to run both")
         self._is_cancelled = False
         before = self._view_of(slug)
-        least = max((slower(run.opened.scale) for run in before.runs.values() if run.ran_out and run.opened is not None), default=0.0)
+        least = max(
+            (slower(run.opened.scale) for run in before.runs.values() if run.ran_out and run.opened is not None),
+            default=0.0,
+        )
         left = {side: run for side, run in before.runs.items() if side not in wanted}
         self._update_view(slug, runs=left, waiting=tuple(wanted), by_hand=tuple(wanted) if by_hand else ())
-        seed = self._settings.seed if self._settings.seed is not None else before.seed_to_keep(wanted) or 1 + secrets.randbits(SEED_BITS)
+        seed = (
+            self._settings.seed
+            if self._settings.seed is not None
+            else before.seed_to_keep(wanted) or 1 + secrets.randbits(SEED_BITS)
+        )
         groups = [[side] for side in wanted] if card.scenario.alone else [wanted]
         self._left.clear()
         try:
             scale = max(await self._scale(card, least), card.demo.scale if waits and card.demo is not None else 0.0)
             measured = {side: await asyncio.to_thread(expected_s, self._runs, slug, side, scale) for side in wanted}
-            self._update_view(slug, expected_s=usual_s(card, scale) | {side: about_s for side, about_s in measured.items() if about_s})
+            self._update_view(
+                slug, expected_s=usual_s(card, scale) | {side: about_s for side, about_s in measured.items() if about_s}
+            )
             asked = RunOptions(
-                seed=seed, scale=scale, backends=self._settings.backends, without=without, waits=waits,
-                by_hand=by_hand or answers is not None, answers=answers,
-            )  # fmt: skip
+                seed=seed,
+                scale=scale,
+                backends=self._settings.backends,
+                without=without,
+                waits=waits,
+                by_hand=by_hand or answers is not None,
+                answers=answers,
+            )
             for group in groups:
                 async with asyncio.TaskGroup() as tasks:
                     for side in group:
-                        settings = tuple(f"{name}={value}" for name, value in self._view_of(slug).chosen.get(side, {}).items())
+                        settings = tuple(
+                            f"{name}={value}" for name, value in self._view_of(slug).chosen.get(side, {}).items()
+                        )
                         own = replace(asked, variant=side, settings=settings)
                         tasks.create_task(self._run_side(side, RunRequest(slug, own, str(self._runs))))
             await self._tell_if_busy(slug, card, scale)
@@ -264,7 +293,9 @@ class IncidentRuns:
         known = self._view_of(request.slug)
         if self._closing or side not in known.waiting:  # it was called off
             return
-        self._update_view(request.slug, waiting=tuple(one for one in known.waiting if one != side), going=(*known.going, side))
+        self._update_view(
+            request.slug, waiting=tuple(one for one in known.waiting if one != side), going=(*known.going, side)
+        )
         run = RunView()
         self.newest[request.slug, side] = run
         try:
@@ -284,7 +315,9 @@ class IncidentRuns:
             self._say(f"{variant_name(side)}: {error}", True)
         finally:
             await self._close_session(side)
-            self._update_view(request.slug, going=tuple(one for one in self._view_of(request.slug).going if one != side))
+            self._update_view(
+                request.slug, going=tuple(one for one in self._view_of(request.slug).going if one != side)
+            )
 
     def _store_run(self, slug: str, side: str, run: RunView) -> None:
         self.newest[slug, side] = run
@@ -306,7 +339,12 @@ class IncidentRuns:
                     self._say(text if ok or text.startswith(asked) else f"{asked}: {text}", not ok)
                 case Judged(outcome=outcome):
                     again = listed_of(entry(outcome.slug), self._runs)
-                    self.know(replace(self.view, listed=tuple(again if line.slug == again.slug else line for line in self.view.listed)))
+                    self.know(
+                        replace(
+                            self.view,
+                            listed=tuple(again if line.slug == again.slug else line for line in self.view.listed),
+                        )
+                    )
 
     def ask(self, slug: str, side: str, text: str) -> None:
         """One line of the grammar for a run that goes on. Raises `UsageError` when there is none."""
@@ -378,10 +416,16 @@ def listed_of(found: Entry, runs: Path, *, read: bool = True) -> Listed:
     """A line of the list. `read`: its card and its runs were looked for."""
     row, last = found.row, last_runs(runs, found.row.slug) if found.card is not None else {}
     return Listed(
-        row.n, row.slug, row.family, row.mechanism, found.title, found.card is not None or not read,
-        last={side: one.verdict for side, one in last.items()}, errors={side: one.error for side, one in last.items() if one.error},
+        row.n,
+        row.slug,
+        row.family,
+        row.mechanism,
+        found.title,
+        found.card is not None or not read,
+        last={side: one.verdict for side, one in last.items()},
+        errors={side: one.error for side, one in last.items() if one.error},
         wrong=found.wrong,
-    )  # fmt: skip
+    )
 
 
 def card_of(found: Entry) -> IncidentCard:
@@ -389,14 +433,25 @@ def card_of(found: Entry) -> IncidentCard:
     if card is None:
         return IncidentCard(row.slug, row.n, found.title, False, parts_of_row(row), wrong=found.wrong)
     toggles = tuple(
-        Toggle(one.name, one.values, one.broken, one.canonical, one.hot, one.help, one.formerly, one.late) for one in card.toggle
+        Toggle(one.name, one.values, one.broken, one.canonical, one.hot, one.help, one.formerly, one.late)
+        for one in card.toggle
     )
     return IncidentCard(
-        row.slug, row.n, found.title, True, parts_of_card(card), toggles,
-        lesson=" ".join(card.drill.lesson.split()), mistake=card.drill.right,
-        window=card.window.what if card.window is not None else "", alone=card.scenario.alone,
+        row.slug,
+        row.n,
+        found.title,
+        True,
+        parts_of_card(card),
+        toggles,
+        lesson=" ".join(card.drill.lesson.split()),
+        mistake=card.drill.right,
+        window=card.window.what if card.window is not None else "",
+        alone=card.scenario.alone,
         watch=tuple(seen.what for seen in card.observable),
         deeds=tuple(dict.fromkeys(step.do for step in card.fault if holds(step.when, card.toggles("broken")))),
-        questions=questions(card), happened=card.seed.real_world, demo=card.demo, rule=card.verdict.bad,
+        questions=questions(card),
+        happened=card.seed.real_world,
+        demo=card.demo,
+        rule=card.verdict.bad,
         cure=least_cure(row.slug),
-    )  # fmt: skip
+    )

@@ -87,7 +87,9 @@ class IncidentCard(msgspec.Struct, frozen=True):
     @property
     def solution(self) -> tuple[str, ...]:
         """What makes the canonical variant: its values of the toggles in which the two differ."""
-        return tuple(f"{toggle.name}={toggle.canonical}" for toggle in self.toggles if toggle.broken != toggle.canonical)
+        return tuple(
+            f"{toggle.name}={toggle.canonical}" for toggle in self.toggles if toggle.broken != toggle.canonical
+        )
 
     def missing_cure(self, shown: Outcome) -> list[str]:
         """What a run lacked of the least that cures it."""
@@ -148,7 +150,11 @@ class IncidentView(msgspec.Struct, frozen=True):
     @property
     def leaves(self) -> bool:
         """Whether all is judged, and only processes have still to leave."""
-        return bool(self.going) and not self.waiting and all(side in self.runs and self.runs[side].over for side in self.going)
+        return (
+            bool(self.going)
+            and not self.waiting
+            and all(side in self.runs and self.runs[side].over for side in self.going)
+        )
 
     @property
     def asks(self) -> bool:
@@ -171,7 +177,9 @@ class IncidentView(msgspec.Struct, frozen=True):
     def left_s(self, side: str) -> float:
         """How long it has still to go, going by the last run here; 0 where that is not known."""
         run = self.runs.get(side)
-        return max(0.0, self.expected_s.get(side, 0.0) - (run.worked_s if run is not None and side in self.going else 0.0))
+        return max(
+            0.0, self.expected_s.get(side, 0.0) - (run.worked_s if run is not None and side in self.going else 0.0)
+        )
 
     @property
     def deeds_to_repeat(self) -> tuple[str, ...] | None:
@@ -197,7 +205,12 @@ class IncidentView(msgspec.Struct, frozen=True):
     def pair(self) -> tuple[Outcome, Outcome] | None:
         """Broken and canonical, where both are over, both of this session or neither, and nothing but the variant tells them apart."""
         broken, canonical = (self.runs[side].outcome if side in self.runs else None for side in SIDES)
-        if broken is None or canonical is None or self.card is None or self.earlier("broken") != self.earlier("canonical"):
+        if (
+            broken is None
+            or canonical is None
+            or self.card is None
+            or self.earlier("broken") != self.earlier("canonical")
+        ):
             return None
         if len({{*self.runs[side].answers} == {NOTHING} for side in SIDES}) > 1:
             return None  # one of them was spared its faults
@@ -213,7 +226,9 @@ class IncidentView(msgspec.Struct, frozen=True):
         """As they stand in the run that goes on; else as the next run will have them."""
         if self.goes_on(side) and side in self.runs and self.runs[side].toggles:
             return self.runs[side].toggles
-        return {toggle.name: self.chosen.get(side, {}).get(toggle.name, getattr(toggle, side)) for toggle in self.toggles}
+        return {
+            toggle.name: self.chosen.get(side, {}).get(toggle.name, getattr(toggle, side)) for toggle in self.toggles
+        }
 
     def next_values(self, toggle: Toggle, side: str) -> tuple[str, ...]:
         """What `t` may set it to, in this order: what cures comes next where a run has tried another value in vain."""
@@ -246,7 +261,11 @@ class IncidentView(msgspec.Struct, frozen=True):
         """
         turned = len(sides) == 1 and self.settings(sides[0]) != self.shown_settings(sides[0])
         compared = [*(side for side in self.runs if side not in sides), *(sides if turned else ())]
-        seeds = (run.opened.seed for side in compared if (run := self.runs.get(side)) and run.opened and not self.earlier(side))
+        seeds = (
+            run.opened.seed
+            for side in compared
+            if (run := self.runs.get(side)) and run.opened and not self.earlier(side)
+        )
         return next(seeds, 0)
 
     def cure_begun(self, side: str, toggle: str) -> dict[str, str]:
@@ -286,11 +305,17 @@ NOTHING_KNOWN = IncidentView()
 def with_differences(view: IncidentView) -> IncidentView:
     """With what differs between its two runs, if they are a pair, and with how often the broken one failed as its card has it."""
     shown = view.runs["broken"].outcome if "broken" in view.runs else None
-    if shown is not None and not shown.by_hand and all(shown.toggles.get(toggle.name) == toggle.broken for toggle in view.toggles):
+    if (
+        shown is not None
+        and not shown.by_hand
+        and all(shown.toggles.get(toggle.name) == toggle.broken for toggle in view.toggles)
+    ):
         view = msgspec.structs.replace(view, as_card=shown.violations.count)
     if view.pair is None:
         return msgspec.structs.replace(view, differences=None)
     broken, canonical = (view.runs[side] for side in SIDES)
     alike = struck(broken, canonical)
     runs = {side: msgspec.structs.replace(run, struck=alike) for side, run in view.runs.items()}
-    return msgspec.structs.replace(view, runs=runs, differences=differences(broken, canonical, view.card.cure if view.card else ()))
+    return msgspec.structs.replace(
+        view, runs=runs, differences=differences(broken, canonical, view.card.cure if view.card else ())
+    )

@@ -57,7 +57,9 @@ class LabTimeline(DebugRun):
     `lab()` returns the current cluster view, `is_shown()` whether the timeline is on screen, and `send(text)` submits a lab command.
     """
 
-    def __init__(self, lab: Callable[[], ClusterView], is_shown: Callable[[], bool], send: Callable[[str], None]) -> None:
+    def __init__(
+        self, lab: Callable[[], ClusterView], is_shown: Callable[[], bool], send: Callable[[str], None]
+    ) -> None:
         self._lab, self._is_shown, self._send = lab, is_shown, send
         self._merged_us = lab().heard_us
         self._last_report_us: Micros | None = None
@@ -104,7 +106,9 @@ class LabTimeline(DebugRun):
             await self.refresh()
             waits_for_first = self._is_shown() and not self.view.future.rows
             busy_s = time.monotonic() - began_s
-            await asyncio.sleep(FIRST_DRAW_S if waits_for_first else max(REDRAW_S, _TIME_SHARE * busy_s if self._is_shown() else 0))
+            await asyncio.sleep(
+                FIRST_DRAW_S if waits_for_first else max(REDRAW_S, _TIME_SHARE * busy_s if self._is_shown() else 0)
+            )
 
     async def refresh(self) -> None:
         """Merge the reports received so far, and redraw if the timeline is shown."""

@@ -23,7 +23,9 @@ from tui.store import Store
 
 def lab_ends(view: ClusterView, ui: UiState, seat: str) -> bool:
     """Whether this seat's leaving ends a lab that lives."""
-    return ui.lab and ui.mode == "LIVE" and not ui.observer and view.lab is not None and ends_when_seat_leaves(view, seat)
+    return (
+        ui.lab and ui.mode == "LIVE" and not ui.observer and view.lab is not None and ends_when_seat_leaves(view, seat)
+    )
 
 
 def told(view: ClusterView, incidents: IncidentView, ui: UiState, seat: str, drill: DrillView = NO_DRILL) -> list[str]:
@@ -34,11 +36,15 @@ def told(view: ClusterView, incidents: IncidentView, ui: UiState, seat: str, dri
         minutes, seconds = divmod((view.heard_us - view.lab.at_us) // 1_000_000, 60)
         faults = count(len(view.faults), "fault") if view.faults else "no faults"
         recording = "recorded" if ui.recording else "not recorded"
-        sentences.append(f"The lab will stop: {count(len(view.nodes), 'node')}, uptime {minutes}:{seconds:02}, {faults}, {recording}.")
+        sentences.append(
+            f"The lab will stop: {count(len(view.nodes), 'node')}, uptime {minutes}:{seconds:02}, {faults}, {recording}."
+        )
     if (running := incidents.running) is not None and not running.leaves:
         sides = (*running.going, *running.waiting)
         which = "Both runs" if len(sides) > 1 else f"The {variant_name(sides[0])} run"
-        left_s = sum(running.left_s(side) for side in running.waiting) + max(map(running.left_s, running.going), default=0)
+        left_s = sum(running.left_s(side) for side in running.waiting) + max(
+            map(running.left_s, running.going), default=0
+        )
         early = f" ({left_s:.0f} s remaining)" if left_s >= 1 else ""
         sentences.append(f"{which} of {running.slug} will stop without a verdict{early}.")
     return sentences

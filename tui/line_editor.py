@@ -37,10 +37,19 @@ MOVES: dict[str, Callable[[str, int], int]] = {
     "ctrl+right": _word_after,
 }
 # key -> the move over what it erases.
-ERASES = {"backspace": "left", "delete": "right", "ctrl+d": "right", "ctrl+w": "ctrl+left", "ctrl+u": "home", "ctrl+k": "end"}
+ERASES = {
+    "backspace": "left",
+    "delete": "right",
+    "ctrl+d": "right",
+    "ctrl+w": "ctrl+left",
+    "ctrl+u": "home",
+    "ctrl+k": "end",
+}
 
 
-def prompt_after_key(prompt: Prompt, key: str, character: str = "", *, offers: Sequence[str] = (), past: Sequence[str] = ()) -> Prompt:
+def prompt_after_key(
+    prompt: Prompt, key: str, character: str = "", *, offers: Sequence[str] = (), past: Sequence[str] = ()
+) -> Prompt:
     """The line after a key: its name as Textual has it, and what it writes (of a paste, the text).
 
     `offers`: whole lines that begin with this one, for tab. `past`: lines given before, oldest first, for the arrows up and down.

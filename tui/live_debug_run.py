@@ -100,4 +100,8 @@ class LiveDebugRun:
         else:
             hits = tuple([Reason(hit.step, hit.text, hit.message) for hit in answer.hits])
             self._tell(asked=line, answer=answer.text, reasons=answer.reasons if isinstance(asked, lines.Why) else hits)
-        return Destination(answer.step, next(iter(debugger.held), 0), newest) if isinstance(asked, (*_GOES, lines.LabCommand)) else None
+        return (
+            Destination(answer.step, next(iter(debugger.held), 0), newest)
+            if isinstance(asked, (*_GOES, lines.LabCommand))
+            else None
+        )

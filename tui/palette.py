@@ -90,13 +90,29 @@ TRITANOPIA = Theme(
 )
 # Textual's themes of the terminal's own colours name no ground, and on some terminals dialogs would be white on white.
 ANSI_DARK = Theme(
-    name="ansi-dark", primary=SKY, warning=ORANGE, error=VERMILION, success=GREEN,
-    foreground="#e5e5e5", background="#000000", surface="#121212", panel="#262626", dark=True,
-)  # fmt: skip
+    name="ansi-dark",
+    primary=SKY,
+    warning=ORANGE,
+    error=VERMILION,
+    success=GREEN,
+    foreground="#e5e5e5",
+    background="#000000",
+    surface="#121212",
+    panel="#262626",
+    dark=True,
+)
 ANSI_LIGHT = Theme(
-    name="ansi-light", primary=ON_LIGHT[0], warning=ON_LIGHT[1], error=ON_LIGHT[4], success=ON_LIGHT[2],
-    foreground="#101010", background="#ffffff", surface="#f4f4f4", panel="#e4e4e4", dark=False,
-)  # fmt: skip
+    name="ansi-light",
+    primary=ON_LIGHT[0],
+    warning=ON_LIGHT[1],
+    error=ON_LIGHT[4],
+    success=ON_LIGHT[2],
+    foreground="#101010",
+    background="#ffffff",
+    surface="#f4f4f4",
+    panel="#e4e4e4",
+    dark=False,
+)
 THEMES = (FAULTLINE, PAPER, DEUTERANOPIA, TRITANOPIA, ANSI_DARK, ANSI_LIGHT)
 
 _OWN_HUES: dict[str, dict[str, str]] = {
@@ -104,10 +120,20 @@ _OWN_HUES: dict[str, dict[str, str]] = {
     "paper": {"leader": "#4a4000", "term.3": "#4a4000"},
     "deuteranopia": {"good": "#4a9fe0", "bad": "#ff8c1a", "dead": "#ff8c1a", "stale": "#f0c75e", "commit": "#8cc4f0"},
     "tritanopia": {
-        "leader": "#ffd0e4", "follower": "#2ec4b6", "candidate": "#ff9ec4", "stale": "#ff5a36", "paused": "#c58fd0", "dead": "#ff5a36",
-        "good": "#2ec4b6", "bad": "#ff5a36", "side.a": "#2ec4b6", "side.b": "#ff9ec4", "side.c": "#c9c4c6", "side.d": "#ff5a36",
+        "leader": "#ffd0e4",
+        "follower": "#2ec4b6",
+        "candidate": "#ff9ec4",
+        "stale": "#ff5a36",
+        "paused": "#c58fd0",
+        "dead": "#ff5a36",
+        "good": "#2ec4b6",
+        "bad": "#ff5a36",
+        "side.a": "#2ec4b6",
+        "side.b": "#ff9ec4",
+        "side.c": "#c9c4c6",
+        "side.d": "#ff5a36",
     },
-}  # fmt: skip
+}
 
 
 class ThemeStyles:
@@ -204,7 +230,10 @@ def theme_named(text: str, known: Collection[str]) -> str:
 def _colours(theme: Theme) -> dict[str, str]:
     """The theme's own colours as `#rrggbb`, with everything it leaves out worked out by Textual."""
     made = theme.to_color_system().generate()
-    return {name: Color.parse(made[name]).hex6 for name in ("foreground", "background", "primary", "warning", "error", "success")}
+    return {
+        name: Color.parse(made[name]).hex6
+        for name in ("foreground", "background", "primary", "warning", "error", "success")
+    }
 
 
 # WCAG 2.1 wants it of text; of lines nothing, and of what cannot be used less.
@@ -250,7 +279,9 @@ def contrast(one: Color, other: Color) -> float:
 
 
 def _luminance(colour: Color) -> float:
-    red, green, blue = (part / 12.92 if part <= 0.03928 else ((part + 0.055) / 1.055) ** 2.4 for part in colour.normalized)
+    red, green, blue = (
+        part / 12.92 if part <= 0.03928 else ((part + 0.055) / 1.055) ** 2.4 for part in colour.normalized
+    )
     return 0.2126 * red + 0.7152 * green + 0.0722 * blue
 
 
@@ -259,14 +290,34 @@ _BOLD = frozenset({"leader", "stale", "candidate", "dead", "bad", "commit"})
 
 
 def _hues(light: bool) -> dict[str, str]:
-    sky, orange, green, yellow, vermilion, purple = ON_LIGHT if light else (SKY, ORANGE, GREEN, YELLOW, VERMILION, PURPLE)
+    sky, orange, green, yellow, vermilion, purple = (
+        ON_LIGHT if light else (SKY, ORANGE, GREEN, YELLOW, VERMILION, PURPLE)
+    )
     grey = "#5a6068" if light else "#8b95a1"
     return {
-        "leader": yellow, "follower": sky, "candidate": orange, "stale": vermilion, "paused": purple, "dead": vermilion,
-        "learner": sky, "observer": grey, "starting": grey, "cut": vermilion, "good": green, "commit": green,
-        "side.a": sky, "side.b": orange, "side.c": green, "side.d": purple,
-        "term.0": sky, "term.1": orange, "term.2": green, "term.3": yellow, "term.4": purple, "term.5": vermilion,
-    }  # fmt: skip
+        "leader": yellow,
+        "follower": sky,
+        "candidate": orange,
+        "stale": vermilion,
+        "paused": purple,
+        "dead": vermilion,
+        "learner": sky,
+        "observer": grey,
+        "starting": grey,
+        "cut": vermilion,
+        "good": green,
+        "commit": green,
+        "side.a": sky,
+        "side.b": orange,
+        "side.c": green,
+        "side.d": purple,
+        "term.0": sky,
+        "term.1": orange,
+        "term.2": green,
+        "term.3": yellow,
+        "term.4": purple,
+        "term.5": vermilion,
+    }
 
 
 def _suspicion_levels(name: str) -> tuple[int, int] | None:

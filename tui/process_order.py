@@ -16,7 +16,9 @@ def ordered_processes(run: RunView) -> list[ProcessSeen]:
     if opened is None:
         return []
     targets = [*(fault.target for fault in run.faults), *(planned.target for planned in opened.plan if planned.strikes)]
-    struck = [name for fault in run.faults if not re.search("[|>]", fault.target) for name in fault.who]  # who "kv.leader" was
+    struck = [
+        name for fault in run.faults if not re.search("[|>]", fault.target) for name in fault.who
+    ]  # who "kv.leader" was
     touched = {*struck, *(name for target in targets for name in _processes_in_target(target))}
     clients = {member.name for member in opened.processes if member.client}
 

@@ -281,7 +281,9 @@ _RULES: dict[type, Callable[[UiState, Any], UiState]] = {
     ScreenChosen: _screen_chosen,
     PaneChosen: _pane_chosen,
     SwitchTurned: _turned,
-    KeyPressed: lambda ui, action: replace(ui, pressed=(*ui.pressed, action.key)[-PRESSED_MAX:]) if ui.presenting else ui,
+    KeyPressed: lambda ui, action: (
+        replace(ui, pressed=(*ui.pressed, action.key)[-PRESSED_MAX:]) if ui.presenting else ui
+    ),
     Scrolled: _scrolled,
     LineChosen: lambda ui, action: replace(ui, follow=action.line is None, line=action.line or ui.line),
     RumourChosen: _rumour_chosen,

@@ -163,7 +163,9 @@ class Moment(msgspec.Struct, frozen=True):
 
 
 class UiState(msgspec.Struct, frozen=True):
-    screen: str = "live"  # "live" | "raft" | "gossip" | "time" | "faults" | "incidents" | "run" | "demo" | "desk" | "debrief"
+    screen: str = (
+        "live"  # "live" | "raft" | "gossip" | "time" | "faults" | "incidents" | "run" | "demo" | "desk" | "debrief"
+    )
     pane: int = 1  # the one pane shown at 80x24
     cursor: NodeId = "n1"
     marked: tuple[NodeId, ...] = ()
@@ -171,7 +173,10 @@ class UiState(msgspec.Struct, frozen=True):
     layout: str = "ring"  # topology: "ring" | "grid"
     filter: str = ""
     follow: bool = True  # events and journal follow the newest line
-    line: tuple[int, int] = (0, 0)  # else the chosen one: when it began, in µs, and which it is of those that began then
+    line: tuple[int, int] = (
+        0,
+        0,
+    )  # else the chosen one: when it began, in µs, and which it is of those that began then
     scroll: int = 0
     rumour: int = 0  # which rumour of the view, newest first
     armed: bool = True
@@ -193,7 +198,9 @@ class UiState(msgspec.Struct, frozen=True):
     side: str = "broken"  # which of its two runs
     process: str = ""  # which process of that run
     toggle: str = ""  # which of its toggles
-    turn: tuple[str, ...] = ()  # labels for the key that changes that setting, longest first: "fencing → on", "→ on", "fencing"
+    turn: tuple[
+        str, ...
+    ] = ()  # labels for the key that changes that setting, longest first: "fencing → on", "→ on", "fencing"
     editor: str = ""  # in which `w` writes now: the chosen process if it is one, else the first of the run that goes on; "": there is none
     cold: bool = False  # no toggle can be turned now: there is none, or a run goes on and none of them is hot
     asks: str = ""  # the run that is chosen stands still, and asks what is to happen to this one; "": it does not

@@ -81,7 +81,11 @@ class Store:
         self.view = fold_all(self.view, batch)
         for listener in self._event_listeners:
             listener(batch)
-        answers = [self._answer_to_command(event) for event in batch if isinstance(event, CommandDone) and self._is_own_command(event)]
+        answers = [
+            self._answer_to_command(event)
+            for event in batch
+            if isinstance(event, CommandDone) and self._is_own_command(event)
+        ]
         for answer in answers:
             self.ui = replace(self.ui, last=StatusText(answer.line, failed=not answer.ok))
         if self.ui.recording and any(_ends_recording(event) for event in batch):

@@ -43,7 +43,9 @@ def _of_the_lab(view: ClusterView) -> str:
 
 
 def _of_the_runs(view: IncidentView) -> str:
-    judged = [short_run_state(view, side)[0] for side in SIDES if side in view.runs and view.runs[side].outcome is not None]
+    judged = [
+        short_run_state(view, side)[0] for side in SIDES if side in view.runs and view.runs[side].outcome is not None
+    ]
     return f"{view.card.n:02} {', '.join(judged)}" if view.card is not None and judged else ""
 
 

@@ -55,7 +55,8 @@ class Theming:
     def ask(self) -> None:
         """The list of themes."""
         self._dashboard.push_screen(
-            ThemesScreen([AUTO, *sorted(self._dashboard.available_themes)], self._wanted, self._apply_theme), self._keep_theme
+            ThemesScreen([AUTO, *sorted(self._dashboard.available_themes)], self._wanted, self._apply_theme),
+            self._keep_theme,
         )
 
     def _apply_theme(self, name: str) -> None:

@@ -25,7 +25,9 @@ from tui.store import Store
 # An observer cannot turn tracing on, and waits this long to find out whether it is on.
 OBSERVER_WAIT_S = 1.0
 LOADING = "loading messages …"
-TRACING_STARTED = "Message tracing started. The lab is still running. Press p to partition, f to freeze, or 1 to go back."
+TRACING_STARTED = (
+    "Message tracing started. The lab is still running. Press p to partition, f to freeze, or 1 to go back."
+)
 
 
 @runtime_checkable

@@ -82,7 +82,11 @@ def read(form: AddressForm, text: str) -> tuple[Address, ...]:
 
     Raises `UsageError` with what is wrong and the right form.
     """
-    return tuple(address for part in _BETWEEN_URLS.split(_without_quotes(text)) for address in _addresses_in(form, _without_quotes(part)))
+    return tuple(
+        address
+        for part in _BETWEEN_URLS.split(_without_quotes(text))
+        for address in _addresses_in(form, _without_quotes(part))
+    )
 
 
 def _without_quotes(text: str) -> str:
@@ -116,7 +120,9 @@ def _suggested_url(form: AddressForm, text: str) -> str:
     """The likely form of a text that is no URL: a host alone, or a scheme with a slash or the colon lost."""
     if "@" in text:
         return ""  # a part of it is a password
-    named = re.sub(rf"\A(?:{'|'.join((*form.schemes, *form.also))})(?:[:;]/?|[:;]?//)(?!/)", "", text, flags=re.IGNORECASE)
+    named = re.sub(
+        rf"\A(?:{'|'.join((*form.schemes, *form.also))})(?:[:;]/?|[:;]?//)(?!/)", "", text, flags=re.IGNORECASE
+    )
     bare = text if named.isdecimal() else named  # `redis:6379` is a host that is called so
     host = _HOST_PORT.match(bare)
     there = host is not None and (host[1] or host[2]) and re.fullmatch(r"[\w.:\[\]-]+(?:/\d+)?", bare)
@@ -192,11 +198,23 @@ def _file(form: AddressForm, scheme: str, name: str, value: str) -> str:
 
 ETCD = AddressForm("etcd", "etcd", "etcds", 2379, 2379, TLS_FILES, also={"http": "etcd", "https": "etcds"})
 REDIS = AddressForm(
-    "Redis", "redis", "rediss", 6379, 6379,
+    "Redis",
+    "redis",
+    "rediss",
+    6379,
+    6379,
     {  # as redis-py names them: it reads the address itself
-        "cacert": "ssl_ca_certs", "cert": "ssl_certfile", "key": "ssl_keyfile", "cafile": "ssl_ca_certs", "ca": "ssl_ca_certs",
-        "ssl_ca_certs": "ssl_ca_certs", "ssl_certfile": "ssl_certfile", "ssl_keyfile": "ssl_keyfile",
+        "cacert": "ssl_ca_certs",
+        "cert": "ssl_certfile",
+        "key": "ssl_keyfile",
+        "cafile": "ssl_ca_certs",
+        "ca": "ssl_ca_certs",
+        "ssl_ca_certs": "ssl_ca_certs",
+        "ssl_certfile": "ssl_certfile",
+        "ssl_keyfile": "ssl_keyfile",
     },
-    socket="unix", numbered=True, options={name: name for name in ("db", "username", "password", "ssl_cert_reqs", "ssl_check_hostname")},
-)  # fmt: skip
+    socket="unix",
+    numbered=True,
+    options={name: name for name in ("db", "username", "password", "ssl_cert_reqs", "ssl_check_hostname")},
+)
 MQTT = AddressForm("MQTT", "mqtt", "mqtts", 1883, 8883, TLS_FILES)

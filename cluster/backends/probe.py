@@ -52,7 +52,9 @@ def ask(questions: Mapping[str, ProbeRequest]) -> dict[str, ProbeResult]:
         finally:
             process.kill()
     if process.returncode:
-        raise EnvironmentFailed(f"{_all_addresses(questions)}: {said.decode(errors='replace').strip().rpartition(chr(10))[2]}")
+        raise EnvironmentFailed(
+            f"{_all_addresses(questions)}: {said.decode(errors='replace').strip().rpartition(chr(10))[2]}"
+        )
     return msgspec.msgpack.decode(answer, type=dict[str, ProbeResult])
 
 

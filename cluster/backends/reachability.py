@@ -15,10 +15,14 @@ from cluster.backends.address import Address
 PATIENCE_S = 3.0
 _TLS_REFUSAL_WITHIN_S = 0.3
 _REASONS = {
-    errno.ECONNREFUSED: "connection refused", errno.EHOSTUNREACH: "no route to host",
-    errno.ENETUNREACH: "network unreachable", errno.ENOENT: "no such socket", errno.EACCES: "permission denied",
-    errno.ECONNRESET: "connection reset", errno.ETIMEDOUT: "connection timed out",
-}  # fmt: skip
+    errno.ECONNREFUSED: "connection refused",
+    errno.EHOSTUNREACH: "no route to host",
+    errno.ENETUNREACH: "network unreachable",
+    errno.ENOENT: "no such socket",
+    errno.EACCES: "permission denied",
+    errno.ECONNRESET: "connection reset",
+    errno.ETIMEDOUT: "connection timed out",
+}
 
 
 def tls_context_of(cacert: str = "", cert: str = "", key: str = "") -> ssl.SSLContext:

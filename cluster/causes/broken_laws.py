@@ -35,7 +35,9 @@ def laws_judged(story: Story) -> list[tuple[int, LightChanged]]:
     return [(one.step, one.event) for one in story.happenings if isinstance(one.event, LightChanged)]
 
 
-def why_judged(story: Story, law: LightChanged, step: int, nodes: Sequence[NodeId], mistakes: Sequence[str]) -> list[Claim]:
+def why_judged(
+    story: Story, law: LightChanged, step: int, nodes: Sequence[NodeId], mistakes: Sequence[str]
+) -> list[Claim]:
     """Explain a violation that has no witness records, from the nodes, key and values that it names."""
     detail = law.detail or ViolationDetail()
     named = [node for node in nodes if node in detail.nodes]

@@ -43,10 +43,20 @@ def export_chrome(story: Story, first: int, last: int) -> Export:
     turns = [turn for turn in story.turns if first <= turn.step <= last]
     slices = _slices_of(turns)
     faults = list(_faults(story, turns[0].at_us, turns[-1].at_us)) if turns else []
-    events = [*faults, *_reigns(turns, slices, story), *_turns(turns, slices, story), *_arrows(turns, slices), *_losses(turns, story)]
-    events.sort(key=lambda event: (float(event["ts"]), _IN_ORDER.index(event["ph"])))  # otherwise in order: a reign before its turns
+    events = [
+        *faults,
+        *_reigns(turns, slices, story),
+        *_turns(turns, slices, story),
+        *_arrows(turns, slices),
+        *_losses(turns, story),
+    ]
+    events.sort(
+        key=lambda event: (float(event["ts"]), _IN_ORDER.index(event["ph"]))
+    )  # otherwise in order: a reign before its turns
     tracks = {node_number(turn.node): turn.node for turn in turns} | {int(fault["tid"]): "faults" for fault in faults}
-    document = json.dumps({"traceEvents": [*_track_names(tracks), *events], "displayTimeUnit": "ms"}, ensure_ascii=False)
+    document = json.dumps(
+        {"traceEvents": [*_track_names(tracks), *events], "displayTimeUnit": "ms"}, ensure_ascii=False
+    )
     return Export(escape_controls(document))
 
 
@@ -74,7 +84,15 @@ def _track_names(tracks: dict[int, str]) -> Iterator[Event]:
 
 
 def _slice(track: int, begin: float, end: float, name: str, kind: str) -> Event:
-    return {"ph": "X", "name": name, "cat": kind, "ts": begin, "dur": round(end - begin, 3), "pid": _PROCESS, "tid": track}
+    return {
+        "ph": "X",
+        "name": name,
+        "cat": kind,
+        "ts": begin,
+        "dur": round(end - begin, 3),
+        "pid": _PROCESS,
+        "tid": track,
+    }
 
 
 def _turns(turns: list[Turn], slices: list[_Slice], story: Story) -> Iterator[Event]:
@@ -82,7 +100,11 @@ def _turns(turns: list[Turn], slices: list[_Slice], story: Story) -> Iterator[Ev
         delivery = story.message(turn.trigger)
         changed = {changed.field: [changed.before, changed.after] for changed in turn.changed}
         said = sentence_of_turn(turn, None if delivery is None else delivery.sent)
-        way = {} if delivery is None else {"message": delivery.sent.number, "under_way_us": turn.at_us - delivery.sent.at_us}
+        way = (
+            {}
+            if delivery is None
+            else {"message": delivery.sent.number, "under_way_us": turn.at_us - delivery.sent.at_us}
+        )
         # Perfetto counts time from the first event of a file, which may be a part of a run.
         args = {"step": turn.step, "at": seconds(turn.at_us), "told": said, **way, **changed}
         yield {**_slice(node_number(turn.node), drawn.begin, drawn.end, turn.took, turn.took), "args": args}
@@ -99,7 +121,11 @@ def _reigns(turns: list[Turn], slices: list[_Slice], story: Story) -> Iterator[E
             continue
         if led:
             yield _slice(
-                node_number(turn.node), reign.begin, reign.end if turn.took == START else drawn.begin, f"leader of term {led}", "leader"
+                node_number(turn.node),
+                reign.begin,
+                reign.end if turn.took == START else drawn.begin,
+                f"leader of term {led}",
+                "leader",
             )
         reigns[turn.node] = (term, drawn)
     for node, (led, reign) in reigns.items():
@@ -116,13 +142,21 @@ def _term_led(story: Story, turn: Turn) -> int:
 
 def _arrows(turns: list[Turn], slices: list[_Slice]) -> Iterator[Event]:
     """One for each message that was taken; none for gossip."""
-    taken = {turn.trigger: drawn for turn, drawn in zip(turns, slices, strict=True) if turn.sender and turn.took != GOSSIP}
+    taken = {
+        turn.trigger: drawn for turn, drawn in zip(turns, slices, strict=True) if turn.sender and turn.took != GOSSIP
+    }
     for turn, drawn in zip(turns, slices, strict=True):
         for sent in turn.sent:
             if sent.number in taken:
                 common: Event = {"cat": "message", "name": sent.kind, "id": sent.number, "pid": _PROCESS}
                 yield {**common, "ph": "s", "ts": drawn.begin, "tid": node_number(sent.sender)}
-                yield {**common, "ph": "f", "bp": "e", "ts": taken[sent.number].begin, "tid": node_number(sent.receiver)}
+                yield {
+                    **common,
+                    "ph": "f",
+                    "bp": "e",
+                    "ts": taken[sent.number].begin,
+                    "tid": node_number(sent.receiver),
+                }
 
 
 def _losses(turns: list[Turn], story: Story) -> Iterator[Event]:
@@ -135,7 +169,11 @@ def _losses(turns: list[Turn], story: Story) -> Iterator[Event]:
                 lost.setdefault((node, end.lost.at_us, reason_of_loss(end.lost)), []).append(sent)
     for (node, at_us, why), alike in lost.items():
         kinds, receivers = {sent.kind for sent in alike}, sorted_by_number({sent.receiver for sent in alike})
-        what = f"{kinds.pop()} to {', '.join(receivers)}" if len(alike) == len(receivers) and len(kinds) == 1 else f"{len(alike)} messages"
+        what = (
+            f"{kinds.pop()} to {', '.join(receivers)}"
+            if len(alike) == len(receivers) and len(kinds) == 1
+            else f"{len(alike)} messages"
+        )
         mark = {"ph": "i", "s": "t", "cat": "message", "name": f"{what} lost: {why}"}
         args = {"messages": [f"m{sent.number}, {sent.kind} from {sent.sender}" for sent in alike]}
         yield {**mark, "ts": float(at_us), "pid": _PROCESS, "tid": node_number(node), "args": args}
@@ -162,4 +200,10 @@ def _faults(story: Story, begin_us: Micros, end_us: Micros) -> Iterator[Event]:
             continue
         track = next((track for track, free in enumerate(free_from) if free <= began), len(free_from))
         free_from[track:] = [ended, *free_from[track + 1 :]]
-        yield _slice(_FAULTS + track, float(began), float(ended), f"fault #{one.event.id}: {display_command(one.event.text)}", "fault")
+        yield _slice(
+            _FAULTS + track,
+            float(began),
+            float(ended),
+            f"fault #{one.event.id}: {display_command(one.event.text)}",
+            "fault",
+        )

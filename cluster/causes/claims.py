@@ -476,14 +476,38 @@ class Omitted(_Claim, frozen=True):
 
 
 Claim = (
-    Handled | NodeStatus | WriteSubmitted
-    | MessagesSent | MessageLost | MessagePending | TrafficLost | TrafficPending | PeerSilent
-    | VoteReceived | VoteRejected | TimerReset | TimerExpiredBefore
-    | EntryCommitted | CommitLearned | CommitNotTraced | EntryNotCommitted | EntryRemoved
-    | EntryAppended | EntryReplicated | EntryRejected | EntryLost
-    | FaultStarted | FaultStopped | ProcessStateChanged | InvariantViolated | Witnessed | ClientRequested | BugInjected
-    | TraceIncomplete | Omitted
-)  # fmt: skip
+    Handled
+    | NodeStatus
+    | WriteSubmitted
+    | MessagesSent
+    | MessageLost
+    | MessagePending
+    | TrafficLost
+    | TrafficPending
+    | PeerSilent
+    | VoteReceived
+    | VoteRejected
+    | TimerReset
+    | TimerExpiredBefore
+    | EntryCommitted
+    | CommitLearned
+    | CommitNotTraced
+    | EntryNotCommitted
+    | EntryRemoved
+    | EntryAppended
+    | EntryReplicated
+    | EntryRejected
+    | EntryLost
+    | FaultStarted
+    | FaultStopped
+    | ProcessStateChanged
+    | InvariantViolated
+    | Witnessed
+    | ClientRequested
+    | BugInjected
+    | TraceIncomplete
+    | Omitted
+)
 
 
 def message_of(claim: Claim) -> int:

@@ -79,18 +79,26 @@ def _why_commit_rose(story: Story, rose: Turn, index: int) -> Iterator[Claim]:
     if decision is not None:
         yield from _leader_decision(story, decision, index)
     elif rose.took != RECORD:
-        yield from gaps_of(story, [rose.sender] if rose.sender else [], 0, rose.step) or gaps_of(story, story.nodes, 0, rose.step)
+        yield from gaps_of(story, [rose.sender] if rose.sender else [], 0, rose.step) or gaps_of(
+            story, story.nodes, 0, rose.step
+        )
 
 
 def _commit_source(rose: Turn) -> EntrySource:
     if rose.took == START:
         return EntrySource.DISK
-    return EntrySource.SNAPSHOT if any(isinstance(report, SnapshotInstalled) for report in rose.reports) else EntrySource.LEADER
+    return (
+        EntrySource.SNAPSHOT
+        if any(isinstance(report, SnapshotInstalled) for report in rose.reports)
+        else EntrySource.LEADER
+    )
 
 
 def _original_decision(story: Story, index: int, term: int, until: int) -> Turn | None:
     """Find the first turn up to step `until` in which a leader committed this entry."""
-    decisions = [turn for node in story.nodes for turn in _commit_rises(story, node, index, until) if _is_leader_decision(turn)]
+    decisions = [
+        turn for node in story.nodes for turn in _commit_rises(story, node, index, until) if _is_leader_decision(turn)
+    ]
     matching = [turn for turn in decisions if not term or log_after(story, turn).term_at(index) in (term, 0)]
     return min(matching, key=lambda turn: turn.step, default=None)
 
@@ -105,7 +113,12 @@ def _leader_decision(story: Story, turn: Turn, index: int) -> Iterator[Claim]:
     acknowledgements: dict[NodeId, Turn] = {}
     for earlier in story.turns_before(turn):
         response = earlier.input.message if isinstance(earlier.input, FromPeer) else None
-        if isinstance(response, Appended) and response.accepted and response.match_index >= index and response.term == leader_term:
+        if (
+            isinstance(response, Appended)
+            and response.accepted
+            and response.match_index >= index
+            and response.term == leader_term
+        ):
             acknowledgements[earlier.sender] = earlier  # newest first, so each follower's first one remains
         if earlier.change("role") is not None:
             break
@@ -118,7 +131,9 @@ def _gaps_behind_quorum(story: Story, node: NodeId, quorum: Quorum | None, step:
     """Report the gaps that keep a quorum from being counted in full."""
     if quorum is None:
         leader = story.value(node, "leader", step)
-        return gaps_of(story, (node, leader) if isinstance(leader, str) else (node,), 0, step) or gaps_of(story, story.nodes, 0, step)
+        return gaps_of(story, (node, leader) if isinstance(leader, str) else (node,), 0, step) or gaps_of(
+            story, story.nodes, 0, step
+        )
     return gaps_of(story, [voter for each in quorum.sets for voter in each.unknown], 0, step)
 
 
@@ -131,7 +146,9 @@ def _why_not_committed(story: Story, index: int, entry: HeldEntry, step: int) ->
     obstacle = _obstacle(story, node, entry.term, step) if quorum is not None and quorum.reached else None
     yield claims.EntryNotCommitted(step, node, index, entry.term, story.number(node, "commit", step), quorum, obstacle)
     if entry.term and (decision := _original_decision(story, index, entry.term, step)) is not None:
-        yield from [claim for claim in _leader_decision(story, decision, index) if not isinstance(claim, claims.Handled)]
+        yield from [
+            claim for claim in _leader_decision(story, decision, index) if not isinstance(claim, claims.Handled)
+        ]
     yield from _replication(story, index, entry, step)
     yield from _gaps_behind_quorum(story, node, quorum, step)
 
@@ -196,7 +213,9 @@ def _messages_with_entry(story: Story, index: int, entry: HeldEntry, until: int)
     for turn in story.turns_of(entry.got.node, until):
         for sent in turn.sent if turn.step >= entry.got.step else ():
             message = sent.message
-            if not isinstance(message, Append) or not message.prev_index < index <= message.prev_index + len(message.entries):
+            if not isinstance(message, Append) or not message.prev_index < index <= message.prev_index + len(
+                message.entries
+            ):
                 continue
             delivery = story.message(sent.number)
             if delivery is not None and message.entries[index - message.prev_index - 1].term == entry.term:
@@ -204,11 +223,19 @@ def _messages_with_entry(story: Story, index: int, entry: HeldEntry, until: int)
     return {follower: found[follower] for follower in sorted_by_number(found)}
 
 
-def _delivery_outcomes(story: Story, follower: NodeId, index: int, term: int, deliveries: list[Message], until: int) -> Iterator[Claim]:
+def _delivery_outcomes(
+    story: Story, follower: NodeId, index: int, term: int, deliveries: list[Message], until: int
+) -> Iterator[Claim]:
     """Report the message in which a follower accepted an entry or, if there is none, each way in which the messages failed."""
-    arrivals = sorted([one.taken for one in deliveries if one.taken is not None and one.taken.step <= until], key=story.position)
+    arrivals = sorted(
+        [one.taken for one in deliveries if one.taken is not None and one.taken.step <= until], key=story.position
+    )
     for turn in arrivals:
-        if story.gap_at(follower, turn.step) is None and _rejection(story, turn) is None and log_after(story, turn).term_at(index) == term:
+        if (
+            story.gap_at(follower, turn.step) is None
+            and _rejection(story, turn) is None
+            and log_after(story, turn).term_at(index) == term
+        ):
             yield from _acceptance(story, turn, index, term, until)
             return
     if arrivals:

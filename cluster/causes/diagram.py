@@ -39,7 +39,16 @@ from cluster.telemetry.turns import (
 
 # What a row shows. One message · one broadcast, taken by several · alike answers to one node · lost ones · what a node does by itself ·
 # what is done to the cluster · what goes on all the time · the message before which a living cluster stands.
-MESSAGE, FAN, GATHER, LOSS, NOTE, FAULT, FOLD, HELD = "message", "fan", "gather", "loss", "note", "fault", "fold", "held"
+MESSAGE, FAN, GATHER, LOSS, NOTE, FAULT, FOLD, HELD = (
+    "message",
+    "fan",
+    "gather",
+    "loss",
+    "note",
+    "fault",
+    "fold",
+    "held",
+)
 FOLDED_LEAST = 3  # messages
 TOGETHER_US = 20 * MS  # between the first and the last message of a row
 _ROUTINE = frozenset({APPEND, APPEND_RESPONSE, HEARTBEAT, HEARTBEAT_RESPONSE, SNAPSHOT, SNAPSHOT_RESPONSE, GOSSIP})
@@ -91,9 +100,23 @@ def rows_between(rows: Iterable[DiagramRow], first: int, last: int) -> list[Diag
 class _OpenRow:
     """A row that others may still join."""
 
-    __slots__ = ("_ahead", "_closed", "at_us", "happenings", "kind", "messages", "place", "routine", "steps", "took", "turns")
+    __slots__ = (
+        "_ahead",
+        "_closed",
+        "at_us",
+        "happenings",
+        "kind",
+        "messages",
+        "place",
+        "routine",
+        "steps",
+        "took",
+        "turns",
+    )
 
-    def __init__(self, kind: str, place: int, step: int, at_us: Micros, *, routine: bool = False, took: str = "") -> None:
+    def __init__(
+        self, kind: str, place: int, step: int, at_us: Micros, *, routine: bool = False, took: str = ""
+    ) -> None:
         self.kind, self.place, self.at_us, self.routine, self.took = kind, place, at_us, routine, took
         self.steps = [step]
         self.messages: list[int] = []
@@ -114,9 +137,16 @@ class _OpenRow:
         """The same one until something joins it."""
         if self._closed is None:
             self._closed = DiagramRow(
-                self.kind, self.steps[0], max(self.steps), self.at_us, tuple(self.messages), tuple(self.turns), tuple(self.happenings),
-                took=self.took, ahead=tuple(self._ahead.items()),
-            )  # fmt: skip
+                self.kind,
+                self.steps[0],
+                max(self.steps),
+                self.at_us,
+                tuple(self.messages),
+                tuple(self.turns),
+                tuple(self.happenings),
+                took=self.took,
+                ahead=tuple(self._ahead.items()),
+            )
         return self._closed
 
 
@@ -159,11 +189,15 @@ class Diagram:
     def _new_records(self) -> Iterable[Turn | LostMessage | Happening]:
         """By step; what is done to nodes comes before what they do, then what is lost, and then the law that is broken by it."""
         happenings, turns, losses = (
-            self.story.happenings[self._happenings :], self.story.turns[self._turns :], self.story.losses[self._losses :]
-        )  # fmt: skip
+            self.story.happenings[self._happenings :],
+            self.story.turns[self._turns :],
+            self.story.losses[self._losses :],
+        )
         self._happenings, self._turns, self._losses = (
-            self._happenings + len(happenings), self._turns + len(turns), self._losses + len(losses)
-        )  # fmt: skip
+            self._happenings + len(happenings),
+            self._turns + len(turns),
+            self._losses + len(losses),
+        )
         records: list[tuple[int, int, Turn | LostMessage | Happening]] = [
             (one.step, 3 * isinstance(one.event, LightChanged), one) for one in happenings
         ]
@@ -197,7 +231,9 @@ class Diagram:
         is_answer = sent.kind in _ANSWERS
         broadcast = None if is_answer else (sent.step, sent.sender, sent.kind, entries_carried(sent), routine)
         answers = (turn.node, sent.kind, _refuses(sent), sent.term) if is_answer else None
-        row = self._row_to_join(turn, sent, broadcast, answers) or self._new_message_row(turn, broadcast, answers, routine=routine)
+        row = self._row_to_join(turn, sent, broadcast, answers) or self._new_message_row(
+            turn, broadcast, answers, routine=routine
+        )
         row.messages.append(sent.number)
         row.turns.append(turn)
         self._row_of[turn.node] = row.place
@@ -240,17 +276,25 @@ class Diagram:
         key = (sent.step, sent.sender, sent.kind, lost.where, lost.why, lost.fault)
         row = self._joinable_row(key, lost.at_us)
         if row is None:
-            row = self._joinable[key] = self._new_row(LOSS, lost.step, lost.at_us, routine=sent.kind in _ROUTINE, took=sent.kind)
+            row = self._joinable[key] = self._new_row(
+                LOSS, lost.step, lost.at_us, routine=sent.kind in _ROUTINE, took=sent.kind
+            )
         else:
             row.join(lost.step)
         row.messages.append(lost.number)
-        if sent.kind in _ROLE_THAT_AWAITS:  # a vote that comes later stands below: it may decide what this one would have
+        if (
+            sent.kind in _ROLE_THAT_AWAITS
+        ):  # a vote that comes later stands below: it may decide what this one would have
             self._row_of[sent.receiver] = max(row.place, self._row_of.get(sent.receiver, 0))
 
     def _add_happening(self, happening: Happening) -> None:
         """All of one step is one row: a crash, and the processes that it ends. So are processes that start one after the other."""
         row = self._rows[-1] if self._rows else None
-        if row is None or row.kind != FAULT or not (row.steps[0] == happening.step or all(map(starts, (*row.happenings, happening)))):
+        if (
+            row is None
+            or row.kind != FAULT
+            or not (row.steps[0] == happening.step or all(map(starts, (*row.happenings, happening))))
+        ):
             row = self._new_row(FAULT, happening.step, happening.event.at_us)
         row.join(happening.step)
         row.happenings.append(happening)
@@ -260,7 +304,9 @@ class Diagram:
 
 def starts(happening: Happening) -> bool:
     """Check whether this is the first start of a process, and not the end of a crash or a pause."""
-    return isinstance(happening.event, ProcessChanged) and happening.event.state == "up" and not happening.previous_state
+    return (
+        isinstance(happening.event, ProcessChanged) and happening.event.state == "up" and not happening.previous_state
+    )
 
 
 def is_broken_law(row: DiagramRow) -> bool:
@@ -310,7 +356,12 @@ class _Folds:
         """All so far, as if nothing came after the newest."""
         whole = _Folds()
         whole._rows, whole._waiting, whole._routine = self._rows.copy(), self._waiting.copy(), self._routine.copy()
-        whole._kinds, whole._lost, whole._last, whole._before_us = self._kinds.copy(), self._lost, self._last, self._before_us
+        whole._kinds, whole._lost, whole._last, whole._before_us = (
+            self._kinds.copy(),
+            self._lost,
+            self._last,
+            self._before_us,
+        )
         for row in newest:
             whole.add(row)
         whole._fold(quiet=True)
@@ -332,7 +383,9 @@ class _Folds:
             kinds = tuple([(kind, number) for kind, number in self._kinds.items() if number])
             last = self._last or max([row.last for row in waiting])
             at_us = max(timed[0].at_us, self._before_us)  # gossip may have waited for longer; times go down the page
-            self._rows.append(DiagramRow(FOLD, timed[0].step, last, at_us, inside=tuple(waiting), kinds=kinds, lost=self._lost))
+            self._rows.append(
+                DiagramRow(FOLD, timed[0].step, last, at_us, inside=tuple(waiting), kinds=kinds, lost=self._lost)
+            )
             waiting = []
         elif routine:
             self._rows += routine

@@ -31,7 +31,9 @@ def log_after(story: Story, turn: Turn) -> LogState:
     """Return the state of a node's log after one of its turns."""
     states = reversed(story.logs.history(turn.node, turn.step))
     position = story.position(turn)
-    return next((state for state in states if state.turn is not None and story.position(state.turn) <= position), EMPTY_LOG)
+    return next(
+        (state for state in states if state.turn is not None and story.position(state.turn) <= position), EMPTY_LOG
+    )
 
 
 def held(story: Story, node: NodeId, index: int, until: int) -> list[HeldEntry]:
@@ -52,7 +54,9 @@ def held(story: Story, node: NodeId, index: int, until: int) -> list[HeldEntry]:
 def first_step_with_entry(story: Story, node: NodeId, index: int) -> int | None:
     """Return the first step at which the log of `node` reaches `index`, or None if it never does."""
     turns = story.changes_of(node, "last_index", story.steps)
-    return next((turn.step for turn in turns if (change := turn.change("last_index")) and int(change.after or 0) >= index), None)
+    return next(
+        (turn.step for turn in turns if (change := turn.change("last_index")) and int(change.after or 0) >= index), None
+    )
 
 
 # ---- configurations and quorums ---------------------------------------------------------------------------------------
@@ -87,7 +91,9 @@ def configuration_of_commit(story: Story, turn: Turn) -> LeaderConfiguration | N
 def current_configuration(story: Story, node: NodeId, until: int) -> LeaderConfiguration | None:
     """Return the last configuration of the newest leader whose term `node` has reached, or None if the trace does not show it."""
     term = story.number(node, "term", until)
-    reports = [(turn, report) for turn in story.reconfigurations if turn.step <= until for report in _configurations(turn)]
+    reports = [
+        (turn, report) for turn in story.reconfigurations if turn.step <= until for report in _configurations(turn)
+    ]
     candidates = [(turn, report) for turn, report in reversed(reports) if report.term <= term]
     if not candidates:
         return None
@@ -110,7 +116,9 @@ def count_quorum(
         return None
     sets = []
     for voters in configuration.membership.halves:
-        synced = {voter: (_ever_synced if ever else _holds_synced)(story, voter, index, term, until) for voter in voters}
+        synced = {
+            voter: (_ever_synced if ever else _holds_synced)(story, voter, index, term, until) for voter in voters
+        }
         known = tuple([voter for voter in voters if synced[voter]])
         unknown = tuple([voter for voter in voters if synced[voter] is None])
         sets.append(VoterSet(voters, known, unknown, majority(len(voters))))
@@ -133,7 +141,9 @@ def _ever_synced(story: Story, node: NodeId, index: int, term: int, until: int) 
     if first_synced(story, node, index, term, until) is not None:
         return True
     created = creation_step(story, index, term, until)
-    if story.gap(node, created, until) is not None or any(state.has_synced(index, 0) for state in story.logs.history(node, until)):
+    if story.gap(node, created, until) is not None or any(
+        state.has_synced(index, 0) for state in story.logs.history(node, until)
+    ):
         return None
     return False
 
@@ -141,4 +151,6 @@ def _ever_synced(story: Story, node: NodeId, index: int, term: int, until: int) 
 def creation_step(story: Story, index: int, term: int, until: int) -> int:
     """Return the step at which a leader created an entry, or 0 if the trace does not show it."""
     entries = (entry for node in story.nodes for entry in held(story, node, index, until))
-    return min((entry.got.step for entry in entries if entry.term == term and entry.source is EntrySource.PROPOSAL), default=0)
+    return min(
+        (entry.got.step for entry in entries if entry.term == term and entry.source is EntrySource.PROPOSAL), default=0
+    )

@@ -25,9 +25,15 @@ from cluster.telemetry.turns import FIELDS
 PARTS: Final = ("log", "progress", "store")
 FORMATS: Final = ("shiviz", "chrome", "mermaid", "svg")
 ALIASES: Final = {
-    "go": "continue", "future": "branch", "futures": "branches", "late": "delay",
-    "next": "step", "goto": "to", "diff": "compare", "search": "find",
-}  # fmt: skip
+    "go": "continue",
+    "future": "branch",
+    "futures": "branches",
+    "late": "delay",
+    "next": "step",
+    "goto": "to",
+    "diff": "compare",
+    "search": "find",
+}
 _MESSAGE_ID = re.compile(r"m([1-9][0-9]{0,11})\Z", re.IGNORECASE)
 
 
@@ -134,7 +140,24 @@ class Export(msgspec.Struct, frozen=True):
     last: int = 0
 
 
-Asked = To | Move | Go | Break | Find | Why | Show | Drop | DelayMessage | LabCommand | Futures | Undo | Compare | Save | Blame | Export
+Asked = (
+    To
+    | Move
+    | Go
+    | Break
+    | Find
+    | Why
+    | Show
+    | Drop
+    | DelayMessage
+    | LabCommand
+    | Futures
+    | Undo
+    | Compare
+    | Save
+    | Blame
+    | Export
+)
 
 
 def read(text: str) -> Asked:
@@ -177,16 +200,30 @@ def _lab_command(text: str, first: Word) -> LabCommand:
     try:
         return LabCommand(parse(text))
     except UnknownVerb as error:
-        hint = f" (did you mean {_OTHER_NAMES[first.key]!r}?)" if first.key in _OTHER_NAMES else did_you_mean(first.text, _READERS)
+        hint = (
+            f" (did you mean {_OTHER_NAMES[first.key]!r}?)"
+            if first.key in _OTHER_NAMES
+            else did_you_mean(first.text, _READERS)
+        )
         meant = hint or error.suggestion  # what the lab calls it
         raise UsageError(f"column {first.column}: unknown command {first.text!r}{meant}") from None
 
 
 # What other debuggers call it.
 _OTHER_NAMES: Final = {
-    "n": "step", "s": "step", "jump": "to", "run": "continue", "c": "continue", "where": "show", "print": "show", "state": "show",
-    "grep": "find", "log": "show n1 log", "progress": "show leader progress", "help": "faultline debug --help",
-}  # fmt: skip
+    "n": "step",
+    "s": "step",
+    "jump": "to",
+    "run": "continue",
+    "c": "continue",
+    "where": "show",
+    "print": "show",
+    "state": "show",
+    "grep": "find",
+    "log": "show n1 log",
+    "progress": "show leader progress",
+    "help": "faultline debug --help",
+}
 
 
 # ---- places ----------------------------------------------------------------------------------------------------------

@@ -83,7 +83,9 @@ def _installed(turn: Turn) -> SnapshotInstalled | None:
     return next((report for report in turn.reports if isinstance(report, SnapshotInstalled)), None)
 
 
-def _runs_after(turn: Turn, fields: dict[str, int], logs: dict[NodeId, list[LogState]]) -> tuple[_Runs, EntrySource | None]:
+def _runs_after(
+    turn: Turn, fields: dict[str, int], logs: dict[NodeId, list[LogState]]
+) -> tuple[_Runs, EntrySource | None]:
     """Work out the terms in a node's log after a turn that changed it."""
     last_index = fields["last_index"]
     last_term = fields["last_term"]

@@ -185,8 +185,12 @@ class Merger:
         input = Tick() if isinstance(taken, str) else taken
         beats = isinstance(input, FromPeer) and _is_beat(input.message)
         if isinstance(input, FromPeer | FromGossip):
-            delivery = self._take_from_way(input.sender, node, input.message)  # None: it was sent before anything was recorded
-            took, number = (kind_of(input.message, beat=beats), 0) if delivery is None else (delivery.kind, delivery.number)
+            delivery = self._take_from_way(
+                input.sender, node, input.message
+            )  # None: it was sent before anything was recorded
+            took, number = (
+                (kind_of(input.message, beat=beats), 0) if delivery is None else (delivery.kind, delivery.number)
+            )
         else:
             took = taken if isinstance(taken, str) else input_of(input)
         trigger = number or self._next_number()

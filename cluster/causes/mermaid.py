@@ -57,7 +57,11 @@ def _lines(story: Story, everyone: str, first: int, last: int) -> Iterator[tuple
         if isinstance(one, Turn) and one.took in _ROUTINE and not _news(one):
             quiet += 1
             continue
-        texts = [f"Note over {everyone}: {escape_mermaid(one)}"] if isinstance(one, str) else list(_lines_of_turn(story, one))
+        texts = (
+            [f"Note over {everyone}: {escape_mermaid(one)}"]
+            if isinstance(one, str)
+            else list(_lines_of_turn(story, one))
+        )
         if texts and quiet >= _WORTH_A_LINE:
             yield step, f"Note over {everyone}: {_routine(quiet)}"
             quiet = 0
@@ -88,7 +92,9 @@ def _happenings(alike: list[Happening]) -> str:
     nodes = [one.event.node for one in alike if isinstance(one.event, ProcessChanged)]
     if len(nodes) <= 1:
         return sentence_of_happening(alike[0])
-    return f"{', '.join(nodes) if len(nodes) <= _NAMED_UP_TO else f'{len(nodes)} nodes'} are {_what_happened(alike[0])[1]}"
+    return (
+        f"{', '.join(nodes) if len(nodes) <= _NAMED_UP_TO else f'{len(nodes)} nodes'} are {_what_happened(alike[0])[1]}"
+    )
 
 
 def _lines_of_turn(story: Story, turn: Turn) -> Iterator[str]:

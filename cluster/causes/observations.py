@@ -7,7 +7,16 @@ from collections.abc import Iterable
 from msgspec.structs import replace
 
 from cluster.causes import claims
-from cluster.causes.claims import Claim, Effects, Handled, Losses, MessageInput, MessageSummary, Operation, TraceIncomplete
+from cluster.causes.claims import (
+    Claim,
+    Effects,
+    Handled,
+    Losses,
+    MessageInput,
+    MessageSummary,
+    Operation,
+    TraceIncomplete,
+)
 from cluster.causes.story import Gap, Story
 from cluster.core.effects import FromClient, FromClients, FromGossip, FromPeer, Met, Order
 from cluster.core.gossip.messages import GossipMessage
@@ -37,7 +46,9 @@ def summarize(sent: SentMessage) -> MessageSummary:
     return _summarize(sent.number, sent.kind, sent.sender, sent.receiver, sent.message)
 
 
-def _summarize(number: int, kind: str, sender: NodeId, receiver: NodeId, message: RaftMessage | GossipMessage) -> MessageSummary:
+def _summarize(
+    number: int, kind: str, sender: NodeId, receiver: NodeId, message: RaftMessage | GossipMessage
+) -> MessageSummary:
     summary = MessageSummary(number, kind, sender, receiver, getattr(message, "term", 0))
     match message:
         case RequestVote():
@@ -70,7 +81,9 @@ def responsible_fault(story: Story, lost: LostMessage) -> int:
     """
     if lost.why != "throttle":
         return lost.fault
-    throttles = (one.event.id for one in story.happenings if isinstance(one.event, FaultBegan) and one.event.kind == "throttle")
+    throttles = (
+        one.event.id for one in story.happenings if isinstance(one.event, FaultBegan) and one.event.kind == "throttle"
+    )
     return lost.fault if lost.fault in throttles else 0
 
 
@@ -114,7 +127,12 @@ def is_election_timeout(turn: Turn) -> bool:
     """
     role = turn.change("role")
     timer = turn.change("election_due_us")
-    return turn.took == TIMER and timer is not None and timer.before is not None and (role is None or role.before != "leader")
+    return (
+        turn.took == TIMER
+        and timer is not None
+        and timer.before is not None
+        and (role is None or role.before != "leader")
+    )
 
 
 def effects_of(turn: Turn) -> Effects:
@@ -126,7 +144,9 @@ def effects_of(turn: Turn) -> Effects:
     votes = [report for report in turn.reports if isinstance(report, VoteDecided)]
     return Effects(
         role=_role_change(turn),
-        follows=leader.after if leader is not None and isinstance(leader.after, str) and leader.after != turn.node else None,
+        follows=leader.after
+        if leader is not None and isinstance(leader.after, str) and leader.after != turn.node
+        else None,
         votes=tuple([claims.VoteCast(vote.candidate, vote.pre, vote.granted, vote.cause) for vote in votes]),
         truncated=turn.cut,
         commit=commit.after if commit is not None and isinstance(commit.after, int) else None,
@@ -149,9 +169,13 @@ def input_of(turn: Turn, sent: SentMessage | None) -> claims.Input:
         return claims.StartInput()
     match turn.input:
         case FromPeer() | FromGossip():
-            summary = _summarize(0 if sent is None else sent.number, turn.took, turn.sender, turn.node, turn.input.message)
+            summary = _summarize(
+                0 if sent is None else sent.number, turn.took, turn.sender, turn.node, turn.input.message
+            )
             responses = (one.message for one in turn.sent if one.receiver == turn.sender)
-            return MessageInput(summary, rejected=any(isinstance(one, Appended) and not one.accepted for one in responses))
+            return MessageInput(
+                summary, rejected=any(isinstance(one, Appended) and not one.accepted for one in responses)
+            )
         case Tick():
             return claims.TimerInput(is_election_timeout(turn))
         case Persisted():
@@ -172,7 +196,9 @@ def handled(story: Story, turn: Turn) -> Handled:
     input = input_of(turn, None if delivery is None else delivery.sent)
     if delivery is not None and isinstance(input, MessageInput):
         input = replace(input, duplicate_of=_earlier_copy(story, turn, delivery.sent))
-    return Handled(turn.step, turn.node, input, effects_of(turn) if story.gap_at(turn.node, turn.step) is None else None)
+    return Handled(
+        turn.step, turn.node, input, effects_of(turn) if story.gap_at(turn.node, turn.step) is None else None
+    )
 
 
 def _earlier_copy(story: Story, turn: Turn, sent: SentMessage) -> int:
@@ -196,7 +222,9 @@ def claim_of_turn(story: Story, turn: Turn) -> Claim:
 
 def incomplete(gap: Gap, step: int) -> TraceIncomplete:
     """Report a gap in an answer about `step`."""
-    return TraceIncomplete(step if gap.until is None else min(step, gap.until), gap.node, gap.cause, gap.after, gap.until)
+    return TraceIncomplete(
+        step if gap.until is None else min(step, gap.until), gap.node, gap.cause, gap.after, gap.until
+    )
 
 
 # ---- nodes, faults and processes --------------------------------------------------------------------------------------

@@ -95,7 +95,9 @@ def hits(story: Story, pattern: Pattern, after: int) -> Iterator[Hit]:
     if pattern.what == MESSAGE:
         yield from _hits_of_lost(story, pattern, after) if pattern.lost else _hits_of_taken(story, pattern, after)
     elif pattern.what in ("fault", *_PROCESS_STATE_OF_DEED):
-        yield from (_hit_of_happening(one) for one in story.happenings if one.step > after and _matches_happening(one, pattern))
+        yield from (
+            _hit_of_happening(one) for one in story.happenings if one.step > after and _matches_happening(one, pattern)
+        )
     else:
         for turn in story.since(after):
             if _matches_turn(story, turn, pattern):
@@ -165,19 +167,27 @@ def _is_among_targets(story: Story, node: NodeId, targets: Targets, step: int) -
 def is_deed(turn: Turn, pattern: Pattern) -> bool:
     what, value = pattern.what, pattern.value
     if what in _TRIGGER_OF_DEED:
-        return turn.took == _TRIGGER_OF_DEED[what] and (what not in _OPERATIONS or _asks_for(turn, _OPERATIONS[what], value))
+        return turn.took == _TRIGGER_OF_DEED[what] and (
+            what not in _OPERATIONS or _asks_for(turn, _OPERATIONS[what], value)
+        )
     if what == "cut":
         return turn.cut is not None
     if what in ("vote", "refused"):
         granted = what == "vote"
-        return any(isinstance(report, VoteDecided) and report.granted is granted and not report.pre for report in turn.reports)
+        return any(
+            isinstance(report, VoteDecided) and report.granted is granted and not report.pre for report in turn.reports
+        )
     if what == BECOMES:
         return turn.change("role") is not None or turn.change("leader") is not None
     changed = turn.change(what)
     if changed is None:
         return False
     if what == "commit" and value:
-        return isinstance(changed.after, int) and isinstance(changed.before, int) and changed.before < int(value) <= changed.after
+        return (
+            isinstance(changed.after, int)
+            and isinstance(changed.before, int)
+            and changed.before < int(value) <= changed.after
+        )
     return not value or str(changed.after) == value
 
 

@@ -27,7 +27,7 @@ from cluster.telemetry.turns import (
     SNAPSHOT,
     TIMEOUT_NOW,
     VOTE_RESPONSE,
-)  # fmt: skip
+)
 
 NUMBER = re.compile(r"[0-9]{1,12}\Z")
 NODE = re.compile(r"n[1-9][0-9]{0,2}\Z")
@@ -38,10 +38,17 @@ _SIGNS = re.compile(r"([!<>]=|[=<>])")
 _YES = {"yes": 1, "no": 0, "true": 1, "false": 0}
 _KINDS: Final = {
     **{kind.lower(): kind for kind in MESSAGE_KINDS},
-    "msgvote": REQUEST_VOTE, "msgvoteresp": VOTE_RESPONSE, "msgprevote": PRE_VOTE, "msgprevoteresp": PRE_VOTE_RESPONSE,
-    "msgapp": APPEND, "msgappresp": APPEND_RESPONSE, "msgheartbeat": HEARTBEAT, "msgheartbeatresp": HEARTBEAT_RESPONSE,
-    "msgsnap": SNAPSHOT, "msgtimeoutnow": TIMEOUT_NOW,
-}  # fmt: skip
+    "msgvote": REQUEST_VOTE,
+    "msgvoteresp": VOTE_RESPONSE,
+    "msgprevote": PRE_VOTE,
+    "msgprevoteresp": PRE_VOTE_RESPONSE,
+    "msgapp": APPEND,
+    "msgappresp": APPEND_RESPONSE,
+    "msgheartbeat": HEARTBEAT,
+    "msgheartbeatresp": HEARTBEAT_RESPONSE,
+    "msgsnap": SNAPSHOT,
+    "msgtimeoutnow": TIMEOUT_NOW,
+}
 # Words that imply a value: `leader` means `role leader`.
 _SHORTHANDS: Final = {
     "leader": ("role", "leader"),
@@ -49,7 +56,13 @@ _SHORTHANDS: Final = {
     "election": ("role", "candidate"),
     "partition": ("fault", PARTITION),
 }
-_EVENT_ALIASES: Final = {"rejected": "refused", "reject": "refused", "truncate": "cut", "truncated": "cut", "kill": "crash"}
+_EVENT_ALIASES: Final = {
+    "rejected": "refused",
+    "reject": "refused",
+    "truncate": "cut",
+    "truncated": "cut",
+    "kill": "crash",
+}
 _DISPLAY_NAMES: Final = {"refused": "rejected", "cut": "truncate"}
 # The event names that completion and error messages offer.
 EVENT_NAMES: Final = (*(_DISPLAY_NAMES.get(name, name) for name in DEEDS), *_SHORTHANDS)
@@ -115,9 +128,14 @@ def pattern_in(line: WordReader) -> Pattern:
     lost = line.skip("lost", "dropped")
     conditions = tuple(_conditions(line)) if line.skip("with") else ()
     return Pattern(
-        text=_pattern_text(line, begins), what=MESSAGE, kinds=(_KINDS[first.key],) if first.key in _KINDS else (), sender=sender,
-        receiver=receiver, lost=lost, conditions=conditions,
-    )  # fmt: skip
+        text=_pattern_text(line, begins),
+        what=MESSAGE,
+        kinds=(_KINDS[first.key],) if first.key in _KINDS else (),
+        sender=sender,
+        receiver=receiver,
+        lost=lost,
+        conditions=conditions,
+    )
 
 
 def _pattern_of_node(line: WordReader, node: Word) -> Pattern:

@@ -23,7 +23,9 @@ from cluster.telemetry.turns import Happening, Turn
 def why_newest(story: Story, pattern: Pattern, nodes: Sequence[NodeId], step: int) -> list[Claim]:
     """Explain the newest match of `pattern` up to `step`. Return nothing if the trace has none."""
     if pattern.what == "commit" and pattern.value:
-        asked = nodes_meant(story, pattern.of or ("leader",), nodes, step)  # by default the leader, which decides what is committed
+        asked = nodes_meant(
+            story, pattern.of or ("leader",), nodes, step
+        )  # by default the leader, which decides what is committed
         answer = [claim for node in asked for claim in why_committed(story, node, int(pattern.value), step)]
         if answer or pattern.of:
             return list(dict.fromkeys(answer))
@@ -34,7 +36,9 @@ def why_newest(story: Story, pattern: Pattern, nodes: Sequence[NodeId], step: in
         answer = _why_newest_hit(story, pattern, step)
     if not answer:
         return []
-    return list(dict.fromkeys([*answer, *gaps_of(story, concerned, answer[0].step, step)]))  # a gap may hide a newer match
+    return list(
+        dict.fromkeys([*answer, *gaps_of(story, concerned, answer[0].step, step)])
+    )  # a gap may hide a newer match
 
 
 def _why_newest_hit(story: Story, pattern: Pattern, step: int) -> list[Claim]:
@@ -65,7 +69,10 @@ def happened_at(story: Story, step: int) -> list[Claim]:
     events = [claim_of_happening(one) for one in story.done_at(step)]
     for turn in story.at(step):
         events += [claim_of_turn(story, turn), *sent_claims(turn)]
-    return [*events, *(message_outcome(story, one.number) for one in story.losses if one.step == step and story.message(one.number))]
+    return [
+        *events,
+        *(message_outcome(story, one.number) for one in story.losses if one.step == step and story.message(one.number)),
+    ]
 
 
 def written(story: Story, step: int) -> list[Claim]:
@@ -119,7 +126,9 @@ def _last_process_change(story: Story, node: NodeId, step: int) -> Happening | N
 
 def nodes_meant(story: Story, targets: Sequence[str], nodes: Sequence[NodeId], step: int) -> list[NodeId]:
     """Resolve targets to nodes at `step`. `leader` is the leader with the highest term."""
-    leading = [(story.number(node, "term", step), node) for node in nodes if story.value(node, "role", step) == "leader"]
+    leading = [
+        (story.number(node, "term", step), node) for node in nodes if story.value(node, "role", step) == "leader"
+    ]
     leader = max(leading, key=lambda one: one[0])[1] if leading else ""
     names = {"leader": [leader], "followers": [node for node in nodes if node != leader]}
     return [node for target in targets for node in names.get(target, [target]) if node]

@@ -189,7 +189,9 @@ class Reader(Generic[R]):
 
     def _answer_with(self, *text: str, reasons: Iterable[Reason] = (), hits: Iterable[Hit] = ()) -> Answer:
         at_us = self.run.at_us(self.step)
-        return Answer(step=self.step, at_us=at_us, future=self.run.name, text=text, reasons=tuple(reasons), hits=tuple(hits))
+        return Answer(
+            step=self.step, at_us=at_us, future=self.run.name, text=text, reasons=tuple(reasons), hits=tuple(hits)
+        )
 
     def _go_to_step(self, step: int, said: str = "") -> Answer:
         """Without `said`: all that happened at this step."""
@@ -198,7 +200,9 @@ class Reader(Generic[R]):
         if said:
             return self._answer_with(f"{here}: {said}")
         reasons = reasons_of(happened_at(self.run.story, step))
-        return self._answer_with(here, *([f"  {reason.text}" for reason in reasons] or [f"  {NO_TURN_TEXT}"]), reasons=reasons)
+        return self._answer_with(
+            here, *([f"  {reason.text}" for reason in reasons] or [f"  {NO_TURN_TEXT}"]), reasons=reasons
+        )
 
     def _to(self, asked: lines.To) -> Answer:
         place, run = asked.place, self.run
@@ -233,7 +237,9 @@ class Reader(Generic[R]):
         return self._go_to_hit(hit)
 
     def _go_to_hit(self, hit: Hit) -> Answer:
-        answer = self._go_to_step(hit.stand, hit.text if hit.stand == hit.step else f"before step {hit.step}: {hit.text}")
+        answer = self._go_to_step(
+            hit.stand, hit.text if hit.stand == hit.step else f"before step {hit.step}: {hit.text}"
+        )
         self._current_hit = hit
         return answer
 
@@ -245,7 +251,9 @@ class Reader(Generic[R]):
         if judged := laws_judged(self.run.story):
             step, law = next((one for one in judged if one[0] > self.step), judged[-1])
             return self._go_to_step(step, violation_text(law.light, law.evidence))
-        return self._go_to_step(self.run.broken_at, violation_text(self.run.violation.light, self.run.violation.evidence))
+        return self._go_to_step(
+            self.run.broken_at, violation_text(self.run.violation.light, self.run.violation.evidence)
+        )
 
     def _to_message(self, number: int) -> Answer:
         letter = self.run.letter(number)
@@ -263,7 +271,11 @@ class Reader(Generic[R]):
 
     def _continue(self, asked: lines.Go) -> Answer:
         """Move forward by a duration, or to the end of the run."""
-        return self._to(lines.To(lines.Place("time", self.run.at_us(self.step) + asked.for_us) if asked.for_us else lines.Place("end")))
+        return self._to(
+            lines.To(
+                lines.Place("time", self.run.at_us(self.step) + asked.for_us) if asked.for_us else lines.Place("end")
+            )
+        )
 
     def _verdict(self) -> str:
         found = self.run.violation
@@ -324,7 +336,11 @@ class Reader(Generic[R]):
         witnesses = [Witnessed(self._step_of(cited), cited.node, cited.text) for cited in found.observations]
         witnesses = witnesses or [Witnessed(self.step, "", line) for line in found.witness]
         named = [node for node in self.run.nodes if any(witness.node == node for witness in witnesses)]
-        causes = why_step(story, self.step) if story.at(self.step) else how_it_stands(story, named or self.run.nodes, self.step)
+        causes = (
+            why_step(story, self.step)
+            if story.at(self.step)
+            else how_it_stands(story, named or self.run.nodes, self.step)
+        )
         return [InvariantViolated(self.step, found.light, found.evidence), *witnesses, *causes]
 
     def _step_of(self, cited: Cited) -> int:
@@ -368,7 +384,9 @@ class Reader(Generic[R]):
             return self._answer_with(*(self._field_text(node, asked.part) for node in nodes))
         if asked.part:
             return self._answer_with(*self._inside(nodes, asked.part))
-        return self._answer_with(*([render(node_status(story, node, self.step)) for node in nodes] or ["no leader at this step"]))
+        return self._answer_with(
+            *([render(node_status(story, node, self.step)) for node in nodes] or ["no leader at this step"])
+        )
 
     def _field_text(self, node: NodeId, field: str) -> str:
         story = self.run.story

@@ -30,7 +30,9 @@ def recorded_log(story: Story, node: NodeId, step: int) -> list[str]:
         int(story.value(node, field, step) or 0) for field in ("first_index", "last_index", "commit", "durable_index")
     )
     log = story.logs.at(node, step)
-    entries = {(index, entry.term): entry for turn in story.turns_of(node, step) for index, entry in _carried(turn).items()}
+    entries = {
+        (index, entry.term): entry for turn in story.turns_of(node, step) for index, entry in _carried(turn).items()
+    }
     lines = []
     for index in range(max(first, last - SHOWN_MAX + 1), last + 1):
         term = log.term_at(index) or 0
@@ -49,4 +51,8 @@ def _carried(turn: Turn) -> dict[int, Entry]:
     """Entries in what a turn took, or else sent."""
     taken = [turn.input.message] if isinstance(turn.input, FromPeer) else []
     appends = [message for message in (*taken, *(sent.message for sent in turn.sent)) if isinstance(message, Append)]
-    return {append.prev_index + place: entry for append in reversed(appends) for place, entry in enumerate(append.entries, 1)}
+    return {
+        append.prev_index + place: entry
+        for append in reversed(appends)
+        for place, entry in enumerate(append.entries, 1)
+    }

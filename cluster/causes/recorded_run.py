@@ -54,7 +54,9 @@ class RecordedRun:
     @property
     def gaps(self) -> str:
         """One line when something is missing in the record; "" when it is whole."""
-        return f"{self._missed:,} trace records were dropped under load: some causes are missing" if self._missed else ""
+        return (
+            f"{self._missed:,} trace records were dropped under load: some causes are missing" if self._missed else ""
+        )
 
     def reports(self, node: NodeId, body: bytes, missed: int = 0) -> None:
         """`missed`: so many before these found no room. Raises `ProtocolError`."""

@@ -203,7 +203,9 @@ def _handled(claim: claims.Handled) -> str:
     event = input_text(claim.node, claim.input)
     if phrases and isinstance(claim.input, claims.TimerInput):
         return f"{event}; {claim.node} {_joined(phrases)}"
-    rejections = [] if claim.effects is None else [_vote_reason(vote.cause) for vote in claim.effects.votes if not vote.granted]
+    rejections = (
+        [] if claim.effects is None else [_vote_reason(vote.cause) for vote in claim.effects.votes if not vote.granted]
+    )
     return _joined([event, *phrases]) + "".join(rejections)
 
 
@@ -250,7 +252,9 @@ def _losses(losses: claims.Losses, route: str) -> str:
 
 
 def _traffic_lost(claim: claims.TrafficLost) -> str:
-    return _losses(claim.losses, f"from or to {claim.node}" if claim.peer is None else f"from {claim.node} to {claim.peer}")
+    return _losses(
+        claim.losses, f"from or to {claim.node}" if claim.peer is None else f"from {claim.node} to {claim.peer}"
+    )
 
 
 def _traffic_pending(claim: claims.TrafficPending) -> str:
@@ -321,7 +325,9 @@ def _commit_learned(claim: claims.CommitLearned) -> str:
     if claim.source is EntrySource.DISK:
         return f"{entry} is committed at {claim.node}: it starts from a snapshot that includes the entry"
     if claim.source is EntrySource.SNAPSHOT:
-        return f"{entry} is committed at {claim.node}: it installs a snapshot from {claim.leader} that includes the entry"
+        return (
+            f"{entry} is committed at {claim.node}: it installs a snapshot from {claim.leader} that includes the entry"
+        )
     return f"{entry} is committed at {claim.node}: it learns the commit index from {claim.leader}"
 
 
@@ -347,7 +353,11 @@ def _entry_appended(claim: claims.EntryAppended) -> str:
 
 
 def _entry_replicated(claim: claims.EntryReplicated) -> str:
-    synced = f"has not synced it by step {claim.until}" if claim.synced_step is None else f"syncs it at step {claim.synced_step}"
+    synced = (
+        f"has not synced it by step {claim.until}"
+        if claim.synced_step is None
+        else f"syncs it at step {claim.synced_step}"
+    )
     return f"{claim.node} accepts entry {claim.index} in m{claim.message} and {synced}"
 
 

@@ -4,7 +4,14 @@ from __future__ import annotations
 
 from cluster.causes import rendering
 from cluster.causes.claims import Handled
-from cluster.causes.observations import claim_of_happening, effects_of, input_of, sent_claims, summarize, summarize_operation
+from cluster.causes.observations import (
+    claim_of_happening,
+    effects_of,
+    input_of,
+    sent_claims,
+    summarize,
+    summarize_operation,
+)
 from cluster.causes.observations import entries_carried as entries_carried
 from cluster.core.kv.ops import Stamped, decode_write
 from cluster.core.raft.membership import decode_membership
@@ -53,7 +60,9 @@ def entry_in_words(entry: Entry) -> str:
     if entry.kind == EntryKind.CONFIG:
         group = decode_membership(entry.data)
         others = (("outgoing voters", group.outgoing), ("learners", group.learners))
-        return ", ".join([f"voters {' '.join(group.voters)}", *(f"{what} {' '.join(nodes)}" for what, nodes in others if nodes)])
+        return ", ".join(
+            [f"voters {' '.join(group.voters)}", *(f"{what} {' '.join(nodes)}" for what, nodes in others if nodes)]
+        )
     command = decode_write(entry.data)
     if not isinstance(command, Stamped):
         return operation_in_words(command)

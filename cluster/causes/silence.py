@@ -83,7 +83,9 @@ def nodes_not_heard(story: Story, until: Turn, elected: Turn | Gap | None) -> It
     leader = until.node
     gap = story.gap(leader, 0, until.step)
     since = elected.step if isinstance(elected, Turn) else 0
-    turns = [turn for turn in (until, *story.turns_before(until)) if gap is None or not gap.overlaps(turn.step, until.step)]
+    turns = [
+        turn for turn in (until, *story.turns_before(until)) if gap is None or not gap.overlaps(turn.step, until.step)
+    ]
     peers = {sent.receiver for turn in turns if turn.step >= since for sent in turn.sent if sent.kind != GOSSIP}
     silent = [leader]
     first = turns[1].step if len(turns) > 1 else until.step
@@ -103,7 +105,9 @@ def nodes_not_heard(story: Story, until: Turn, elected: Turn | Gap | None) -> It
         missing = undelivered(story, deliveries, until.step)
         message = heard.trigger if story.message(heard.trigger) is not None else 0
         lost = tuple([losses for _, losses in missing.lost])
-        yield claims.PeerSilent(heard.step, leader, peer, message, until.step, until.at_us - heard.at_us, lost, missing.pending)
+        yield claims.PeerSilent(
+            heard.step, leader, peer, message, until.step, until.at_us - heard.at_us, lost, missing.pending
+        )
         yield from gaps_of(story, (peer,), heard.step, until.step)
         silent.append(peer)
         first = min(first, heard.step)
@@ -115,7 +119,11 @@ def nodes_not_heard(story: Story, until: Turn, elected: Turn | Gap | None) -> It
 def why_nobody_voted(story: Story, node: NodeId, since: int, until: int) -> Iterator[Claim]:
     """List the Raft messages from or to a candidate that were lost between two steps."""
     lost = (story.message(one.number) for one in story.losses if since <= one.step <= until)
-    deliveries = [one for one in lost if one is not None and one.sent.kind != GOSSIP and node in (one.sent.sender, one.sent.receiver)]
+    deliveries = [
+        one
+        for one in lost
+        if one is not None and one.sent.kind != GOSSIP and node in (one.sent.sender, one.sent.receiver)
+    ]
     missing = undelivered(story, deliveries, until)
     for step, losses in missing.lost:
         yield claims.TrafficLost(step, node, None, losses)
@@ -130,14 +138,18 @@ def faults_in_force(
 
     With `late`, faults that delay messages count too.
     """
-    ended = {one.event.id: one.step for one in story.happenings if isinstance(one.event, FaultEnded) and one.step < until}
+    ended = {
+        one.event.id: one.step for one in story.happenings if isinstance(one.event, FaultEnded) and one.step < until
+    }
     kinds = (*_MACHINE_FAULTS, *(_DELAYING_FAULTS if late else ()))
     for one in reversed(story.happenings):
         event = one.event
         if one.step > until:
             continue
         if isinstance(event, FaultBegan):
-            active = event.kind in kinds and ended.get(event.id, until) >= since and not set(nodes).isdisjoint(event.targets)
+            active = (
+                event.kind in kinds and ended.get(event.id, until) >= since and not set(nodes).isdisjoint(event.targets)
+            )
             if active or event.id in faults:
                 yield claims.FaultStarted(one.step, event.id, event.text, ended.get(event.id))
         elif isinstance(event, ProcessChanged) and event.node in nodes and event.state != "up" and one.step >= since:

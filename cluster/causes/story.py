@@ -98,7 +98,11 @@ class Story:
         gaps = self._gaps.setdefault(node, [])
         self._writes.pop(node, None)  # the process may have restarted, and tokens start again at 1
         if not gaps or gaps[-1].until is not None:
-            gaps.append(Gap(node, interruption.cause, turns[-1].step, None) if turns else Gap(node, GapCause.BEFORE_TRACE, 0, None))
+            gaps.append(
+                Gap(node, interruption.cause, turns[-1].step, None)
+                if turns
+                else Gap(node, GapCause.BEFORE_TRACE, 0, None)
+            )
 
     def _close_gap(self, turn: Turn) -> None:
         """End the node's gap at a START or RECORD turn. Such a turn can itself reveal that earlier turns are missing."""
@@ -120,7 +124,10 @@ class Story:
         self.turns.append(turn)
         self._turns_of_node.setdefault(turn.node, []).append(turn)
         self._taken[turn.trigger] = turn
-        if isinstance(turn.input, Persisted) and (maker := self._writes.get(turn.node, {}).get(turn.input.token)) is not None:
+        if (
+            isinstance(turn.input, Persisted)
+            and (maker := self._writes.get(turn.node, {}).get(turn.input.token)) is not None
+        ):
             self._turns_that_wrote[turn.trigger] = maker
         for sent in turn.sent:
             self._sent[sent.number] = (sent, turn)
@@ -135,10 +142,25 @@ class Story:
         for node in nodes:
             later._processes[node] = [(step, self.process(node, step))]
             values = [self.value(node, field, step) for field in FIELDS]
-            changed = tuple([FieldChange(*each) for each in zip(FIELDS, NEW_NODE, values, strict=True) if each[1] != each[2]])
+            changed = tuple(
+                [FieldChange(*each) for each in zip(FIELDS, NEW_NODE, values, strict=True) if each[1] != each[2]]
+            )
             last = self.turns_of(node, step)
             if last:
-                later.add(Turn(step, last[-1].at_us, node, RECORD, 0, Tick(), changed, (), (), self._configuration_report(node, step)))
+                later.add(
+                    Turn(
+                        step,
+                        last[-1].at_us,
+                        node,
+                        RECORD,
+                        0,
+                        Tick(),
+                        changed,
+                        (),
+                        (),
+                        self._configuration_report(node, step),
+                    )
+                )
             if last and (gap := self.gap_at(node, step)) is not None:
                 later._gaps[node].append(Gap(node, gap.cause, step - 1, None))
         records: list[Turn | TraceInterrupted] = [one for one in self._interruptions if one.step > step]
@@ -280,7 +302,10 @@ class Story:
 
     def _recorded_change_before(self, turn: Turn, field: str) -> Turn | None:
         position = self.position(turn)
-        return next((one for one in reversed(self.changes_of(turn.node, field, turn.step)) if self.position(one) < position), None)
+        return next(
+            (one for one in reversed(self.changes_of(turn.node, field, turn.step)) if self.position(one) < position),
+            None,
+        )
 
     def change_before(self, turn: Turn, field: str) -> Turn | Gap | None:
         """Return the node's last turn before `turn` that changed `field`, or the gap that may hide it. None: it never changed."""

@@ -57,4 +57,9 @@ def stops_after(pattern: Pattern, turn: Turn, leader: NodeId | None) -> bool:
 
 def _is_among_targets(node: NodeId, targets: Targets, leader: NodeId | None) -> bool:
     """Law 2."""
-    return not targets or node in targets or ("leader" in targets and node == leader) or ("followers" in targets and node != leader)
+    return (
+        not targets
+        or node in targets
+        or ("leader" in targets and node == leader)
+        or ("followers" in targets and node != leader)
+    )

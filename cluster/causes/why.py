@@ -210,7 +210,11 @@ def why_message(story: Story, number: int) -> list[Claim]:
     if delivery is None or sender is None:
         return []
     outcome = message_outcome(story, number)
-    faults = faults_in_force(story, (), outcome.step, outcome.step, {outcome.fault}) if isinstance(outcome, claims.MessageLost) else ()
+    faults = (
+        faults_in_force(story, (), outcome.step, outcome.step, {outcome.fault})
+        if isinstance(outcome, claims.MessageLost)
+        else ()
+    )
     sent = claims.MessagesSent(sender.step, (summarize(delivery.sent),), after_write=sender.took == DISK)
     return shortened([outcome, *faults, sent, *_causes_back(story, turn_that_decided(story, delivery.sent, sender))])
 

@@ -26,7 +26,9 @@ Node = tuple[int, Value, int]
 class Burst:
     """The operations of one stretch. `pending` were open when it began, with the bits that `starts` know them by."""
 
-    def __init__(self, starts: Iterable[Config], pending: Sequence[Op], happenings: Sequence[Happening], effort: Effort) -> None:
+    def __init__(
+        self, starts: Iterable[Config], pending: Sequence[Op], happenings: Sequence[Happening], effort: Effort
+    ) -> None:
         self._starts, self._effort = list(starts), effort
         self._ops = list(pending)
         begun = dict.fromkeys(pending, -1)
@@ -42,7 +44,9 @@ class Burst:
         self._ops = [op for op in self._ops if op not in refused and (op.f != "read" or self._returned_at[op] != NEVER)]
         self._bit = {op: 1 << number for number, op in enumerate(self._ops)}
         self._invoked_at = [begun[op] for op in self._ops]
-        self._returns_to_explain = sorted((self._returned_at[op], self._bit[op]) for op in self._ops if self._returned_at[op] != NEVER)
+        self._returns_to_explain = sorted(
+            (self._returned_at[op], self._bit[op]) for op in self._ops if self._returned_at[op] != NEVER
+        )
         self._mask_to_explain = sum(bit for _, bit in self._returns_to_explain)
         self._refused_pending = [op for op in pending if op not in self._bit]
         self._pending = [op for op in pending if op in self._bit]
@@ -122,9 +126,17 @@ class Burst:
             ended, useful = self._returned_at[op], op.value in wanted
             if op.f == "cas":
                 if op.expect == state:
-                    ranked.append((0 if ended != NEVER else 1 if useful else 4, ended, (done | bit, op.value, maybe_hidden & ~bit)))
+                    ranked.append(
+                        (
+                            0 if ended != NEVER else 1 if useful else 4,
+                            ended,
+                            (done | bit, op.value, maybe_hidden & ~bit),
+                        )
+                    )
                 continue
-            ranked.append((2 if useful else 3 if ended != NEVER else 4, ended, (done | bit, op.value, maybe_hidden & ~bit)))
+            ranked.append(
+                (2 if useful else 3 if ended != NEVER else 4, ended, (done | bit, op.value, maybe_hidden & ~bit))
+            )
             if maybe_hidden & bit:
                 ranked.append((5, ended, self._with_hidden_write(done, state, maybe_hidden, op, bit)))
         ranked.sort(key=lambda choice: choice[:2], reverse=True)
@@ -152,11 +164,20 @@ class Burst:
         return done | taken, state, maybe_hidden & ~taken
 
 
-def can_explain_burst(starts: Iterable[Config], pending: Sequence[Op], happenings: Sequence[Happening], effort: Effort) -> bool:
+def can_explain_burst(
+    starts: Iterable[Config], pending: Sequence[Op], happenings: Sequence[Happening], effort: Effort
+) -> bool:
     """Whether the stretch can be explained from one of `starts`. Raises `TooHard`."""
     return Burst(starts, pending, happenings, effort).is_linearizable()
 
 
-def first_inexplicable(starts: Sequence[Config], pending: Sequence[Op], happenings: Sequence[Happening], effort: Effort) -> int:
+def first_inexplicable(
+    starts: Sequence[Config], pending: Sequence[Op], happenings: Sequence[Happening], effort: Effort
+) -> int:
     """Index of the happening that ends the shortest prefix without an explanation; the whole must have none. Raises `TooHard`."""
-    return shortest_unexplained(len(happenings), lambda length: can_explain_burst(starts, pending, happenings[:length], effort)) - 1
+    return (
+        shortest_unexplained(
+            len(happenings), lambda length: can_explain_burst(starts, pending, happenings[:length], effort)
+        )
+        - 1
+    )

@@ -68,7 +68,9 @@ def _spans_of_reads(operations: Iterable[Operation]) -> dict[State, Span]:
     return {value: (ended, begun[value]) for value, ended in returned.items()}
 
 
-def _operations_with_effect(writers: Mapping[State, Operation], reads: Iterable[State], start: State) -> list[Operation] | None:
+def _operations_with_effect(
+    writers: Mapping[State, Operation], reads: Iterable[State], start: State
+) -> list[Operation] | None:
     """The writes and swaps that returned, and of the others those whose value was met; None if a value that was met was never made."""
     effective = [o for o in writers.values() if o.outcome == "ok"]
     met = [*reads, *(o.expect for o in effective if o.f == "cas")]

@@ -128,7 +128,9 @@ class BudgetedJudge:
         self.left -= len(part.operations)
         try:
             tour = ReachableStates(part.operations)
-            self._search_linearization(tour, _possible_first_states(part.operations) if part.starts is None else part.starts)
+            self._search_linearization(
+                tour, _possible_first_states(part.operations) if part.starts is None else part.starts
+            )
         except TooHard:
             return [], []
         return [value for value in tour.states if value != UNSEEN], [value for value in tour.last if value != UNSEEN]
@@ -148,7 +150,9 @@ def overlooked_write_proof(known: Sequence[Operation], at: int, starts: tuple[St
     culprit = known[at]
     for change in _earlier_changes(known, at):
         part = excerpt(known, change, starts)
-        few = without_unneeded(part.operations, [o for o in part.operations if o is not known[change]], culprit, grows=False)
+        few = without_unneeded(
+            part.operations, [o for o in part.operations if o is not known[change]], culprit, grows=False
+        )
         found = Excerpt(tuple(few), part.starts)
         if BudgetedJudge(grows=False).explained(found) is False:
             return found
@@ -167,7 +171,9 @@ def _earlier_changes(known: Sequence[Operation], at: int) -> list[int]:
     return found
 
 
-def without_unneeded(kept: Sequence[Operation], left_out: Iterable[Operation], culprit: Operation, grows: bool) -> list[Operation]:
+def without_unneeded(
+    kept: Sequence[Operation], left_out: Iterable[Operation], culprit: Operation, grows: bool
+) -> list[Operation]:
     """`kept` without what of `left_out` may be left out (`witness`, Law 2)."""
     gone = {o for o in left_out if o is not culprit}
     while True:

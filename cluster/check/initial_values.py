@@ -40,7 +40,9 @@ def normalized_first_value(value: State, operations: Sequence[Operation], model:
         like = next((v for o in operations for v in (o.value, o.expect) if v is not None), '"')
         if value is not None and value[0] != like[0]:
             what = "a list" if like[0] == "[" else "text"
-            raise UsageError(f"the initial value {value} is not {what}, which the appends to {operations[0].key or 'the key'} require")
+            raise UsageError(
+                f"the initial value {value} is not {what}, which the appends to {operations[0].key or 'the key'} require"
+            )
         return None if value in EMPTY else value
     meant = any(o.f in ("write", "cas") and o.value == '""' for o in operations)
     return None if model == "kv" and value == '""' and not meant else value
@@ -109,9 +111,14 @@ def _value_with_content(text: str, like: State) -> State:
 def _was_tried_in_vain(value: State, operations: Sequence[Operation]) -> bool:
     """Law 2. Of writes that had an effect, or may have had, the search knows."""
     first_seen = min(
-        (o.ended for o in operations if o.outcome == "ok" and o.f in ("read", "cas") and _observed_value(o) == value), default=NEVER
+        (o.ended for o in operations if o.outcome == "ok" and o.f in ("read", "cas") and _observed_value(o) == value),
+        default=NEVER,
     )
     failed = [o for o in operations if o.outcome == "fail" and o.begun < first_seen and o.value is not None]
     if any(o.f == "write" and o.value == value for o in failed):
         return True
-    return any(quoted_content(value).endswith(quoted_content(o.value)) for o in failed if o.f == "append" and quoted_content(o.value))
+    return any(
+        quoted_content(value).endswith(quoted_content(o.value))
+        for o in failed
+        if o.f == "append" and quoted_content(o.value)
+    )

@@ -76,7 +76,9 @@ class KeyTrial:
     It began with one of `starts`; `explaining` are those that explain it, the first of them or some of the others.
     """
 
-    def __init__(self, key: str, operations: Sequence[Operation], grows: bool, starts: Sequence[State] = (None,)) -> None:
+    def __init__(
+        self, key: str, operations: Sequence[Operation], grows: bool, starts: Sequence[State] = (None,)
+    ) -> None:
         self.key, self.operations, self.grows, self.starts = key, operations, grows, tuple(starts)
         self.state = self.reason = self.why_unproven = ""  # `why_unproven`: why a violation would prove nothing
         self.explaining: tuple[State, ...] = ()
@@ -110,7 +112,11 @@ class KeyTrial:
         self._quick.hear(steps)
         self.steps += self._quick.steps - before
         if self._quick.state == UNKNOWN:
-            stuck, self._quick, self.patient = self._quick.place, None, True  # too hard for it: search, in the turns to come
+            stuck, self._quick, self.patient = (
+                self._quick.place,
+                None,
+                True,
+            )  # too hard for it: search, in the turns to come
             if stuck > 0:
                 self._seek_violation_near(stuck)
         elif self._quick.state:
@@ -213,7 +219,9 @@ def _is_prefix_linearizable(operations: Sequence[Operation], place: int, starts:
     return LinearizationSearch(orders, starts[0], starts[1:]).advance(_PREFIX_STEPS)
 
 
-def judge(operations: Operations, steps_max: int = STEPS_MAX, initial: State = None, tell: Progress | None = None) -> Judgement:
+def judge(
+    operations: Operations, steps_max: int = STEPS_MAX, initial: State = None, tell: Progress | None = None
+) -> Judgement:
     """Hear all cases in turns. Raises `Malformed` for values that no key of the model can hold, or that are written in two ways.
 
     `steps_max`: so many steps may be spent in search of an order, beyond those that an easy search takes.
@@ -222,15 +230,20 @@ def judge(operations: Operations, steps_max: int = STEPS_MAX, initial: State = N
     """
     refuse_mixed_spellings(operations.by_key)
     cases = [
-        _trial_of_key(key, own, operations.model, None if key in operations.emptied else initial) for key, own in operations.by_key.items()
+        _trial_of_key(key, own, operations.model, None if key in operations.emptied else initial)
+        for key, own in operations.by_key.items()
     ]
     spent = _judge_in_turns(cases, steps_max, lambda: any(case.state == VIOLATED for case in cases), tell)
     for case in cases:
         if case.why_unproven and case.state == VIOLATED:
             case.state, case.reason = UNKNOWN, case.why_unproven
     violated = sorted((case for case in cases if case.state == VIOLATED), key=lambda case: case.place)
-    findings = tuple(KeyViolation(case.key, case.place, _violating_operation(case), case.grows, case.starts) for case in violated)
-    first_values = {case.key: case.explaining for case in cases if case.state == OK and case.starts[0] not in case.explaining}
+    findings = tuple(
+        KeyViolation(case.key, case.place, _violating_operation(case), case.grows, case.starts) for case in violated
+    )
+    first_values = {
+        case.key: case.explaining for case in cases if case.state == OK and case.starts[0] not in case.explaining
+    }
     undecided = {case.key: case.reason for case in cases if case.state == UNKNOWN}
     undecided |= {
         key: f"linearizable only if the initial value was {' or '.join(value or 'nil' for value in values)}"
@@ -252,7 +265,9 @@ def _trial_of_key(key: str, operations: Sequence[Operation], model: str, initial
         return case
 
 
-def _judge_in_turns(cases: list[KeyTrial], steps_max: int, decided: Callable[[], bool], tell: Progress | None = None) -> int:
+def _judge_in_turns(
+    cases: list[KeyTrial], steps_max: int, decided: Callable[[], bool], tell: Progress | None = None
+) -> int:
     """Turns until every case is decided, or the steps to be remembered are spent. Returns all steps."""
     waiting, spent = deque(case for case in cases if not case.state), 0
     operations_judged = sum(case.operations_judged for case in cases if case.state)

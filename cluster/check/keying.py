@@ -40,7 +40,10 @@ class Keying(msgspec.Struct, frozen=True):
         return parts or (entry.key, entry.value)
 
     def _refuse_unpaired(self, entry: HistoryEntry) -> NoReturn:
-        raise Malformed(entry.line, f"value {edn_text(entry.value)[:40]} is not a [key value] pair, unlike the value on line {self.paired}")
+        raise Malformed(
+            entry.line,
+            f"value {edn_text(entry.value)[:40]} is not a [key value] pair, unlike the value on line {self.paired}",
+        )
 
 
 def keying(entries: Iterable[HistoryEntry], operation_kinds: Mapping[str, str]) -> Keying:
@@ -53,7 +56,11 @@ def keying(entries: Iterable[HistoryEntry], operation_kinds: Mapping[str, str]) 
         if entry.key is not None:
             named = named or entry.line
         value = entry.value
-        if type(value) is not tuple or entry.key is not None or not is_key_value_pair(value, operation_kinds.get(entry.f, "")):
+        if (
+            type(value) is not tuple
+            or entry.key is not None
+            or not is_key_value_pair(value, operation_kinds.get(entry.f, ""))
+        ):
             every = False
             continue
         paired = paired or entry.line

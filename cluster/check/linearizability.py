@@ -295,10 +295,14 @@ class LiveChecker:
         if history is None:
             if line.kind != "invoke":
                 return None
-            if len(self._keys) >= self._bounds.keys or (self._has_forgotten_keys and line.key not in self._values_of_retired):
+            if len(self._keys) >= self._bounds.keys or (
+                self._has_forgotten_keys and line.key not in self._values_of_retired
+            ):
                 self._unjudged_operations += 1
                 return None
-            history = self._keys[line.key] = KeyHistory(line.key, self._bounds, self._values_of_retired.pop(line.key, None))
+            history = self._keys[line.key] = KeyHistory(
+                line.key, self._bounds, self._values_of_retired.pop(line.key, None)
+            )
         if history.state != OK:
             return None
         violation = history.accept(line)

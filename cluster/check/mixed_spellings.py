@@ -40,7 +40,9 @@ def refuse_mixed_spellings(by_key: Mapping[str, list[Operation]]) -> None:
 
 def _refuse_mixed_values(operations: Iterable[Operation]) -> None:
     made = {o.value: o.line for o in operations if o.f != "read"}
-    seen = ((o, o.value if o.f == "read" else o.expect) for o in operations if o.outcome == "ok" and o.f in ("read", "cas"))
+    seen = (
+        (o, o.value if o.f == "read" else o.expect) for o in operations if o.outcome == "ok" and o.f in ("read", "cas")
+    )
     strange = {value: operation for operation, value in seen if value is not None and value not in made}
     if not strange:
         return
@@ -49,9 +51,13 @@ def _refuse_mixed_values(operations: Iterable[Operation]) -> None:
         like_it = meant.get(_value_whatever_spelling(value))
         what = f"this {operation.said} {'returned' if operation.f == 'read' else 'expected'} {value}"
         if like_it is not None:
-            raise Malformed(operation.line, f"{what}, but line {made[like_it]} wrote {like_it}{_spelling_advice(value, like_it)}")
+            raise Malformed(
+                operation.line, f"{what}, but line {made[like_it]} wrote {like_it}{_spelling_advice(value, like_it)}"
+            )
         if _visible_text(value).lower() in _WORDS_FOR_ABSENT:
-            raise Malformed(operation.line, f"{what}, which is an ordinary value; for an absent key, write nil (null in JSON)")
+            raise Malformed(
+                operation.line, f"{what}, which is an ordinary value; for an absent key, write nil (null in JSON)"
+            )
 
 
 def _spelling_advice(one: str, other: str) -> str:

@@ -95,7 +95,9 @@ def prepare(operations: Iterable[Operation], model: str) -> bool:
     grows = any(operation.f == "append" for operation in operations)
     if grows:
         _prepare_growing(operations)
-    elif model == "kv" and not any(operation.f in ("write", "cas") and operation.value == '""' for operation in operations):
+    elif model == "kv" and not any(
+        operation.f in ("write", "cas") and operation.value == '""' for operation in operations
+    ):
         for operation in operations:
             if operation.f == "read" and operation.value == '""':
                 operation.value = None

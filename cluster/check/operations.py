@@ -91,7 +91,9 @@ class Operations(msgspec.Struct, frozen=True):
     emptied: frozenset[str] = frozenset()  # keys that began with a reset, and so absent
 
 
-def operations_of_entries(entries: Iterable[HistoryEntry], model: str = "", passed: SkipReasons | None = None) -> Operations:
+def operations_of_entries(
+    entries: Iterable[HistoryEntry], model: str = "", passed: SkipReasons | None = None
+) -> Operations:
     """The operations of a history. `model` "": the smallest that knows them all. Raises `Malformed`.
 
     `passed`: what reading passed over so far. Entries of an iterator are let go as they are taken, so that a long history is held once.
@@ -135,7 +137,9 @@ def operations_in_order(entries: Iterable[HistoryEntry], model: str, passed: Ski
                 if building.count == 0 and entry.key is not None:
                     named = entry.line
                     building.keying = Keying(named=named)
-                if (entry.key is None) == bool(named) or (type(entry.value) is tuple and is_key_value_pair(entry.value, known[entry.f])):
+                if (entry.key is None) == bool(named) or (
+                    type(entry.value) is tuple and is_key_value_pair(entry.value, known[entry.f])
+                ):
                     return None
             building.take(entry)
     except Malformed:
@@ -150,7 +154,11 @@ def _model_of(entries: Iterable[HistoryEntry], model: str) -> str:
     known = MODELS[model]
     if not fs <= known.keys():
         strange = next(entry for entry in entries if entry.process is not None and entry.f not in known)
-        who = "" if str(strange.process).isdecimal() else f"; {strange.process} is treated as a client, like every process except `nemesis`"
+        who = (
+            ""
+            if str(strange.process).isdecimal()
+            else f"; {strange.process} is treated as a client, like every process except `nemesis`"
+        )
         who = "; transactions are not supported: use Elle" if strange.f == "txn" else who
         raise Malformed(strange.line, f"model {model} has no operation {strange.f} (it has {', '.join(known)}){who}")
     return model
@@ -175,14 +183,17 @@ class _OperationBuilder:
         if entry.kind == "invoke":
             if known is not None:
                 raise Malformed(
-                    entry.line, f"process {process} invokes {entry.f} while its {known.said} from line {known.line} is still pending"
+                    entry.line,
+                    f"process {process} invokes {entry.f} while its {known.said} from line {known.line} is still pending",
                 )
             self._open_operations[process] = self._invoked_operation(entry)
             return
         if known is None:
             raise Malformed(entry.line, f"{entry.kind} by process {process}, which has no pending operation")
         if known.said != entry.f:
-            raise Malformed(entry.line, f"{entry.kind} of {entry.f} by process {process}, whose pending operation is a {known.said}")
+            raise Malformed(
+                entry.line, f"{entry.kind} of {entry.f} by process {process}, whose pending operation is a {known.said}"
+            )
         del self._open_operations[process]
         self._record_return(known, entry)
 
@@ -198,7 +209,8 @@ class _OperationBuilder:
         f = self._known[entry.f]
         if _is_transaction(entry.value):
             raise Malformed(
-                entry.line, f"{entry.f} of {edn_text(entry.value)[:40]} is a transaction: only single-key operations are supported"
+                entry.line,
+                f"{entry.f} of {edn_text(entry.value)[:40]} is a transaction: only single-key operations are supported",
             )
         key, value = self.keying.begun(entry)
         operation = Operation(
@@ -231,7 +243,8 @@ class _OperationBuilder:
             operation.ended = self._place
         if entry.key is not None and self._key_name(entry.key) != operation.key:
             raise Malformed(
-                entry.line, f"{entry.f} of key {_text(entry.key)}, but it was invoked on line {operation.line} with key {operation.key}"
+                entry.line,
+                f"{entry.f} of key {_text(entry.key)}, but it was invoked on line {operation.line} with key {operation.key}",
             )
         if entry.kind == "ok":
             self.completed += 1
@@ -242,9 +255,14 @@ class _OperationBuilder:
         if operation.f == "read" and isinstance(value, MissingValue):
             raise Malformed(entry.line, f"{entry.f} returned ok without a value{_misnamed_value_hint(value)}")
         # Of a pair that is no read's, only who repeats the value can be meant to repeat the key.
-        if key is not entry.key and self._key_name(key) != operation.key and (operation.f == "read" or _repeats_request(operation, value)):
+        if (
+            key is not entry.key
+            and self._key_name(key) != operation.key
+            and (operation.f == "read" or _repeats_request(operation, value))
+        ):
             raise Malformed(
-                entry.line, f"{entry.f} of key {_text(key)}, but it was invoked on line {operation.line} with key {operation.key}"
+                entry.line,
+                f"{entry.f} of key {_text(key)}, but it was invoked on line {operation.line} with key {operation.key}",
             )
         if operation.f == "read":
             operation.value = _text(value)
@@ -294,4 +312,8 @@ def _misnamed_value_hint(value: Any) -> str:
 
 def _is_transaction(value: Any) -> bool:
     """`[[:r 9 nil] [:w 8 1]]`: what Elle's histories hold, under any name."""
-    return type(value) is tuple and len(value) > 0 and all(type(o) is tuple and len(o) == 3 and name_of(o[0]) in _MICRO for o in value)
+    return (
+        type(value) is tuple
+        and len(value) > 0
+        and all(type(o) is tuple and len(o) == 3 and name_of(o[0]) in _MICRO for o in value)
+    )

@@ -208,7 +208,9 @@ class Linearizations:
         """0: brings the goal about, or nearer."""
         if goal < 0 or state == self._value_to_observe(goal):
             return 0
-        return 0 if self._grows and quoted_content(self._value_to_observe(goal)).startswith(quoted_content(state)) else 1
+        return (
+            0 if self._grows and quoted_content(self._value_to_observe(goal)).startswith(quoted_content(state)) else 1
+        )
 
     def _hopeful(self, node: Node) -> bool:
         """False: something that is to be seen soon never can be. Only for keys that grow, whose values tell how they came about."""

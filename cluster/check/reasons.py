@@ -41,7 +41,9 @@ def reason_of(finding: KeyViolation, operations: Sequence[Operation], shown: Seq
         if finding.grows:
             return None
         effective = [o for o in before if o.outcome != "fail"]
-        return _overwritten_reason(culprit, value, effective, shown) or _initial_value_conflict(culprit, operations, shown)
+        return _overwritten_reason(culprit, value, effective, shown) or _initial_value_conflict(
+            culprit, operations, shown
+        )
     if before:
         return Reason(FAILED, value, before[-1])
     if finding.grows:
@@ -49,7 +51,9 @@ def reason_of(finding: KeyViolation, operations: Sequence[Operation], shown: Seq
     return Reason(LATER, value, makers[0]) if makers else Reason(UNWRITTEN, value)
 
 
-def _initial_value_conflict(culprit: Operation, operations: Sequence[Operation], shown: Sequence[Operation]) -> Reason | None:
+def _initial_value_conflict(
+    culprit: Operation, operations: Sequence[Operation], shown: Sequence[Operation]
+) -> Reason | None:
     """Find an operation that needs a different initial value than the culprit does."""
     value = observed_value(culprit)
     if not _needs_initial_value(culprit, operations):
@@ -70,7 +74,9 @@ def _may_have_written(operation: Operation, value: State) -> bool:
     return operation.value == value
 
 
-def _overwritten_reason(culprit: Operation, value: State, makers: Sequence[Operation], shown: Sequence[Operation]) -> Reason | None:
+def _overwritten_reason(
+    culprit: Operation, value: State, makers: Sequence[Operation], shown: Sequence[Operation]
+) -> Reason | None:
     """A change after all that made the value, and before the culprit."""
     made = max((o.ended for o in makers), default=-1)
     changes = [o for o in shown if o.f != "read" and o.outcome == "ok" and o.value != value]

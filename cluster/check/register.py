@@ -23,7 +23,16 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterable
 
-from cluster.check.configuration import Config, Configs, DominanceMasks, Value, bits_of, is_dominated, lowest_first, without_operation
+from cluster.check.configuration import (
+    Config,
+    Configs,
+    DominanceMasks,
+    Value,
+    bits_of,
+    is_dominated,
+    lowest_first,
+    without_operation,
+)
 from cluster.check.search import Effort, TooHard
 from cluster.core.types import Micros
 
@@ -128,7 +137,9 @@ class Configurations:
             if not done & bit:
                 break
         else:  # nothing is left to happen; and who can do everything for whom stays as it was
-            self._remove_pending(op, {(state, done ^ bit, maybe_hidden): None for state, done, maybe_hidden in self.configs})
+            self._remove_pending(
+                op, {(state, done ^ bit, maybe_hidden): None for state, done, maybe_hidden in self.configs}
+            )
             return True
         survivors: Configs = {}
         open_configs: list[Config] = []
@@ -303,7 +314,9 @@ class Configurations:
             return ()
         return (goal.value if goal.f == "read" else goal.expect,)
 
-    def _useful_next_configurations(self, config: Config, goal_bit: int, swaps: int, target: tuple[Value, ...]) -> Iterable[Config]:
+    def _useful_next_configurations(
+        self, config: Config, goal_bit: int, swaps: int, target: tuple[Value, ...]
+    ) -> Iterable[Config]:
         """Configurations after one pending operation that is of use: a swap, or a write that feeds a swap or the goal."""
         state, done, _ = config
         left = swaps & ~done
@@ -316,7 +329,9 @@ class Configurations:
         for bit in bits_of(left & ~self._info):
             wanted[self._ops[bit].expect] = None
         if left & self._info:
-            wanted |= dict.fromkeys(value for value, kinds in self._unknown_from.items() if any(equals & left for equals in kinds.values()))
+            wanted |= dict.fromkeys(
+                value for value, kinds in self._unknown_from.items() if any(equals & left for equals in kinds.values())
+            )
         for value in wanted:
             writes = self._writes_of.get(value, 0) & ~done & ~goal_bit
             unknowns = writes & self._info
@@ -332,7 +347,9 @@ class Configurations:
         useful = everyone & ~unknown
         if not unknown:
             return useful
-        wanted = set(self._values_that_help(goal)) | set(self._reads_of) | {self._ops[bit].expect for bit in bits_of(useful)}
+        wanted = (
+            set(self._values_that_help(goal)) | set(self._reads_of) | {self._ops[bit].expect for bit in bits_of(useful)}
+        )
         growing = True
         while growing:
             growing = False
@@ -348,7 +365,9 @@ class Configurations:
 
     def _pruned(self, configs: Configs) -> Configs:
         """Without those that another one can do everything for. Raises `TooHard` when too many are left."""
-        if len(configs) < 2 or (len(configs) <= THRIFTY_CONFIGS and len({state for state, _, _ in configs}) == len(configs)):
+        if len(configs) < 2 or (
+            len(configs) <= THRIFTY_CONFIGS and len({state for state, _, _ in configs}) == len(configs)
+        ):
             return configs  # nobody can do anything for another state
         configs_max = CROWD_CONFIGS_MAX if self._crowded else CONFIGS_MAX
         kept: list[Config] = []
@@ -363,7 +382,9 @@ class Configurations:
                 kept.append(config)
                 if len(kept) > configs_max:
                     raise TooHard(f"more than {configs_max} configurations")
-        return dict.fromkeys(kept if len(kept) <= THRIFTY_CONFIGS or not self._thrifty else self._with_fewest_unknowns(kept))
+        return dict.fromkeys(
+            kept if len(kept) <= THRIFTY_CONFIGS or not self._thrifty else self._with_fewest_unknowns(kept)
+        )
 
     def _with_fewest_unknowns(self, configs: list[Config]) -> Iterable[Config]:
         """Law 7: of those that differ in nothing but unknown outcomes the first, which has spent the fewest."""

@@ -35,11 +35,15 @@ class RegisterJudge:
         self._runs = [_Run((start,), KeyHistory(key, _BOUNDS_OF_FINISHED_HISTORY, start)) for start in starts]
         last = _last_observed_at(operations)
         # Only what has a bearing: a read without a result says nothing.
-        self._invocations = [o for o in operations if o.outcome == "ok" or (o.f != "read" and last.get(o.value, -1) > o.begun)]
+        self._invocations = [
+            o for o in operations if o.outcome == "ok" or (o.f != "read" and last.get(o.value, -1) > o.begun)
+        ]
         self._irrelevant_after: dict[int, list[int]] = {}  # place -> operations that matter no longer after it
         for o in self._invocations:
             if o.outcome in ("", "info"):
-                self._irrelevant_after.setdefault(max(last[o.value], -1 if o.told == NEVER else o.told), []).append(o.number)
+                self._irrelevant_after.setdefault(max(last[o.value], -1 if o.told == NEVER else o.told), []).append(
+                    o.number
+                )
         self._returns = sorted((o for o in self._invocations if o.outcome), key=lambda o: o.told)
         self._steps_of_dropped_runs = 0  # taken by runs that have left
         self.begun = self.returned = 0  # so many operations have

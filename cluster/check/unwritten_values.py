@@ -35,7 +35,11 @@ class _WrittenValues:
         """Whether `text` can have come about from what began before that place."""
         for length in self._base_lengths:
             base = text[:length]
-            if len(base) == length and self._whole.get(base, before) < before and self._can_follow(text, length, before):
+            if (
+                len(base) == length
+                and self._whole.get(base, before) < before
+                and self._can_follow(text, length, before)
+            ):
                 return True
         return False
 

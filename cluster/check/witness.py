@@ -82,7 +82,9 @@ def witness(finding: KeyViolation, operations: Sequence[Operation]) -> Witness:
     return Witness(finding.key, before, skipped + len(near) - len(shown), shown, reason, kept is not None)
 
 
-def _witness_operation(near: Sequence[Operation], at: int, culprit: bool, finding: KeyViolation, bench: BudgetedJudge) -> Shown:
+def _witness_operation(
+    near: Sequence[Operation], at: int, culprit: bool, finding: KeyViolation, bench: BudgetedJudge
+) -> Shown:
     operation = near[at]
     ended = None if operation.told == NEVER or operation.outcome == "info" else operation.told
     sees = operation.f in ("read", "cas") and operation.outcome == "ok"
@@ -95,7 +97,9 @@ def _witness_operation(near: Sequence[Operation], at: int, culprit: bool, findin
             pass
     if culprit and could_see is not None and observed_value(operation) in could_see:
         could_see, more = None, False  # the excerpt does not tell enough
-    return Shown(operation=operation, begun=operation.begun, ended=ended, culprit=culprit, could_see=could_see, more=more)
+    return Shown(
+        operation=operation, begun=operation.begun, ended=ended, culprit=culprit, could_see=could_see, more=more
+    )
 
 
 # ---- what to show ---------------------------------------------------------------------------------------------------
@@ -144,7 +148,9 @@ def _shrunk_proof(part: Excerpt, culprit: Operation, bench: BudgetedJudge) -> li
 # ---- what the key held, and what could have been seen ---------------------------------------------------------------
 
 
-def _value_before(near: Sequence[Operation], first: int, shown: Sequence[Operation], finding: KeyViolation, bench: BudgetedJudge) -> State:
+def _value_before(
+    near: Sequence[Operation], first: int, shown: Sequence[Operation], finding: KeyViolation, bench: BudgetedJudge
+) -> State:
     """A value that the key could have when the first operation shown began: what that or another saw, if it can have been that."""
     wanted = [observed_value(o) for o in shown if o.f in ("read", "cas")]
     if first == 0:
@@ -161,7 +167,9 @@ def _value_before(near: Sequence[Operation], first: int, shown: Sequence[Operati
     return next((value for value in values if not bench.explained(Excerpt(proof, (value,)))), None)
 
 
-def _initial_value(candidates: Sequence[State], shown: Sequence[Operation], finding: KeyViolation, bench: BudgetedJudge) -> State:
+def _initial_value(
+    candidates: Sequence[State], shown: Sequence[Operation], finding: KeyViolation, bench: BudgetedJudge
+) -> State:
     """Choose the initial value to display: if possible, one that explains every operation shown except the culprit."""
     others = tuple(o for o in shown if o.constrains and o.number != finding.operation.number)
     consistent = (value for value in candidates if bench.explained(Excerpt(others, (value,))))
@@ -173,7 +181,9 @@ def _last_seen(earlier: Sequence[Operation]) -> State:
     return next((o.value for o in reversed(earlier) if o.outcome == "ok" and o.f != "append"), None)
 
 
-def _could_see(near: Sequence[Operation], at: int, finding: KeyViolation, bench: BudgetedJudge) -> tuple[tuple[State, ...], bool]:
+def _could_see(
+    near: Sequence[Operation], at: int, finding: KeyViolation, bench: BudgetedJudge
+) -> tuple[tuple[State, ...], bool]:
     """Values that an operation could have seen or swapped, given all that had returned by its own return; and whether there are more."""
     operation = near[at]
     part = excerpt(until(near, operation.ended), at - _SURROUNDING_OPERATIONS, finding.starts)
@@ -198,7 +208,9 @@ def _observable_values(
             yield value
 
 
-def _candidates(others: Sequence[Operation], operation: Operation, part: Excerpt, bench: BudgetedJudge) -> Iterable[State]:
+def _candidates(
+    others: Sequence[Operation], operation: Operation, part: Excerpt, bench: BudgetedJudge
+) -> Iterable[State]:
     if bench.grows:
         return bench.values(Excerpt(tuple(others), part.starts))[0]
     changes = [o for o in others if o.f != "read"]

@@ -49,7 +49,10 @@ def _consequence_now(command: BaseCommand, roster: Roster) -> str | None:
             return _consequence_of_remove(targets, roster)
     severed = (*roster.severed, *(concrete.links_touched(roster) if concrete.cuts else ()))
     after = replace(
-        roster, paused=(*roster.paused, *concrete.silenced()), severed=severed, diskless=(*roster.diskless, *concrete.diskless())
+        roster,
+        paused=(*roster.paused, *concrete.silenced()),
+        severed=severed,
+        diskless=(*roster.diskless, *concrete.diskless()),
     )
     needed, voters = roster.quorum, len(roster.voters)
     back = "the fault ends" if not isinstance(concrete, model.Crash) else "enough nodes restart"
@@ -61,7 +64,11 @@ def _consequence_now(command: BaseCommand, roster: Roster) -> str | None:
         )
         return f"Quorum will be lost: {left}, and {needed} are needed. No write can commit until {back}."
     if _largest_storing_group(after) < needed <= _largest_storing_group(roster):
-        who = f"Only {_largest_storing_group(after)} of {voters}" if _largest_storing_group(after) else f"None of the {voters}"
+        who = (
+            f"Only {_largest_storing_group(after)} of {voters}"
+            if _largest_storing_group(after)
+            else f"None of the {voters}"
+        )
         return f"{who} voters will be able to write to disk, and {needed} are needed. No write can commit until {back}."
     return None
 
@@ -73,7 +80,9 @@ def _consequence_of_remove(targets: tuple[NodeId, ...], roster: Roster) -> str |
     needed = len(stay) // 2 + 1
     if not stay or len(running) >= needed:
         return None  # nobody staying at all is refused by the leader
-    return f"{len(running)} of the {len(stay)} remaining voters are running and {needed} are needed: quorum will be lost."
+    return (
+        f"{len(running)} of the {len(stay)} remaining voters are running and {needed} are needed: quorum will be lost."
+    )
 
 
 def _largest_connected_group(roster: Roster) -> int:

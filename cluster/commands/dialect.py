@@ -50,7 +50,9 @@ class Dialect(msgspec.Struct, frozen=True):
 
 
 LAB = Dialect(
-    re.compile(r"n[1-9][0-9]{0,3}\Z|leader(\+[0-9]{1,3})?\Z|followers(\.[1-9][0-9]{0,2})?\Z|any\Z|minority\Z|majority\Z|rest\Z|all\Z"),
+    re.compile(
+        r"n[1-9][0-9]{0,3}\Z|leader(\+[0-9]{1,3})?\Z|followers(\.[1-9][0-9]{0,2})?\Z|any\Z|minority\Z|majority\Z|rest\Z|all\Z"
+    ),
     "a node or a role",
     "a node, a role",
     "a node (n1, n2 …) or a role (leader, followers, rest …)",
@@ -60,7 +62,10 @@ LAB = Dialect(
 
 
 def of_run(
-    processes: tuple[str, ...], settings: Mapping[str, tuple[str, ...]], failpoints: tuple[str, ...] = (), editors: tuple[str, ...] = ()
+    processes: tuple[str, ...],
+    settings: Mapping[str, tuple[str, ...]],
+    failpoints: tuple[str, ...] = (),
+    editors: tuple[str, ...] = (),
 ) -> Dialect:
     """Of a run with these processes, these toggles (name -> values that can be set while it goes on) and these failpoints of its card.
 
@@ -78,4 +83,6 @@ def of_run(
 
     names = "|".join(map(re.escape, processes)) or r"(?!)"
     called = f"a process of this run ({', '.join(processes)})" if processes else "a process: none is running"
-    return Dialect(re.compile(rf"(?:{names})\Z"), "a process", "a process", called, processes, check, True, failpoints, editors)
+    return Dialect(
+        re.compile(rf"(?:{names})\Z"), "a process", "a process", called, processes, check, True, failpoints, editors
+    )

@@ -19,9 +19,20 @@ from cluster.core.types import Micros
 
 # Words that are too ambiguous to accept as aliases, with the command to suggest for each.
 _VERB_SYNONYMS = {
-    "stop": "pause", "cont": "resume", "continue": "resume", "drop": "loss", "clock": "skew", "erase": "wipe", "limit": "throttle",
-    "shutdown": "crash", "fail": "crash", "recover": "heal", "repair": "heal", "check": "expect", "repeat": "every",
-}  # fmt: skip
+    "stop": "pause",
+    "cont": "resume",
+    "continue": "resume",
+    "drop": "loss",
+    "clock": "skew",
+    "erase": "wipe",
+    "limit": "throttle",
+    "shutdown": "crash",
+    "fail": "crash",
+    "recover": "heal",
+    "repair": "heal",
+    "check": "expect",
+    "repeat": "every",
+}
 # Their words are the user's own, in which `|` and `>` are letters like others.
 _VERBS_WITH_FREE_TEXT = ("put", "get", "rumour", "type")
 
@@ -48,7 +59,9 @@ def parse(text: str, dialect: Dialect = LAB) -> Command:
     verb = BY_SPELLING.get(name) or (RUN_BY_NAME.get(name) if dialect.of_run else None)
     if verb is None:
         raise UnknownVerb(first, _suggested_verb(name, dialect))
-    line = Line(text, Word(name, first.column), rest, dialect, lasts=verb.lasts, parse=lambda part: parse(part, dialect))
+    line = Line(
+        text, Word(name, first.column), rest, dialect, lasts=verb.lasts, parse=lambda part: parse(part, dialect)
+    )
     if verb.lasts:
         _take_duration_at_end(line)
     return cast("Command", verb.read(line))
@@ -61,7 +74,9 @@ def _words(text: str, dialect: Dialect) -> list[Word]:
     sets = bool(words) and _verb_name(words[0]) == "set"
     if sets:  # a value may hold any sign, and `fencing=on` is a habit
         words = split(even.replace("=", " ", 1), signs=False)
-    rest = words_put_together(even, words[1:], lambda word: bool(dialect.atoms(word)))  # the verb stands alone, also in `rumour , he said`
+    rest = words_put_together(
+        even, words[1:], lambda word: bool(dialect.atoms(word))
+    )  # the verb stands alone, also in `rumour , he said`
     return [*words[:1], *(Word(">", word.column) if word.text == "->" and not sets else word for word in rest)]
 
 

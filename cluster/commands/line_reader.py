@@ -25,7 +25,14 @@ class Line:
     """A line being read from left to right, behind its verb. `lasts`: it may end with `for 3s`. `parse` reads a command within it."""
 
     def __init__(
-        self, text: str, verb: Word, rest: list[Word], dialect: Dialect, *, lasts: bool, parse: Callable[[str], BaseCommand]
+        self,
+        text: str,
+        verb: Word,
+        rest: list[Word],
+        dialect: Dialect,
+        *,
+        lasts: bool,
+        parse: Callable[[str], BaseCommand],
     ) -> None:
         self.text = text
         self.dialect = dialect
@@ -58,7 +65,11 @@ class Line:
             return " (give one duration, such as 90s)" if read_duration(extra) is not None else ""
         bare = len(self.words) == 1 and read_number(extra) is not None
         ways = (f"{extra}s", f"{extra}ms") if bare else both_readings(extra)
-        return f" (for a duration, write {' or '.join(ways)})" if ways else " (only a duration such as 'for 3s' can follow)"
+        return (
+            f" (for a duration, write {' or '.join(ways)})"
+            if ways
+            else " (only a duration such as 'for 3s' can follow)"
+        )
 
     def remainder(self) -> str:
         """The raw text from the next word to the end of the line."""
@@ -118,4 +129,6 @@ def wrong_amount(word: Word, expected: str, *units: str) -> UsageError:
     """As `wrong`; a bare number is answered with the units that it may have."""
     if read_number(word.text) is None:
         return wrong(word, expected)
-    return ParseError(word.column, f"{word.text!r} is not {expected} (write {' or '.join(word.text + unit for unit in units)})")
+    return ParseError(
+        word.column, f"{word.text!r} is not {expected} (write {' or '.join(word.text + unit for unit in units)})"
+    )

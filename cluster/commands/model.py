@@ -28,9 +28,26 @@ TimeCommand = Freeze | Thaw | RunTo | Pace | PaceStep  # of the time of a whole 
 Leased = Fault | Every  # what is in force until it ends
 DrillCommand = Every | Expect  # of a lab alone: what makes a script a drill
 Command = (
-    Fault | Restart | Resume | Wipe | Heal | Undo | TimeCommand | Keep | Messages | Reset | Transfer | GroupCommand | Put | Get
-    | Workload | Rumour | SetToggle | RunCommand | DrillCommand
-)  # fmt: skip
+    Fault
+    | Restart
+    | Resume
+    | Wipe
+    | Heal
+    | Undo
+    | TimeCommand
+    | Keep
+    | Messages
+    | Reset
+    | Transfer
+    | GroupCommand
+    | Put
+    | Get
+    | Workload
+    | Rumour
+    | SetToggle
+    | RunCommand
+    | DrillCommand
+)
 
 
 def lasting(command: Leased) -> Micros:
@@ -41,8 +58,52 @@ def lasting(command: Leased) -> Micros:
 
 
 __all__ = [
-    "Add", "Arm", "Command", "Crash", "Cut", "CutShape", "Disk", "Drift", "DrillCommand", "DropResponse", "Every", "Expect", "Fault",
-    "Freeze", "Get", "GroupCommand", "Heal", "HoldResponse", "Isolate", "Keep", "Leased", "Links", "Messages", "Pace", "PaceStep",
-    "Pause", "Put", "Remove", "Replace", "Reset", "Restart", "Resume", "Rumour", "RunCommand", "RunTo", "SetToggle", "Skew", "Slow",
-    "Spoil", "Targets", "Thaw", "Throttle", "Transfer", "Type", "Undo", "Wipe", "Workload", "lasting",
-]  # fmt: skip
+    "Add",
+    "Arm",
+    "Command",
+    "Crash",
+    "Cut",
+    "CutShape",
+    "Disk",
+    "Drift",
+    "DrillCommand",
+    "DropResponse",
+    "Every",
+    "Expect",
+    "Fault",
+    "Freeze",
+    "Get",
+    "GroupCommand",
+    "Heal",
+    "HoldResponse",
+    "Isolate",
+    "Keep",
+    "Leased",
+    "Links",
+    "Messages",
+    "Pace",
+    "PaceStep",
+    "Pause",
+    "Put",
+    "Remove",
+    "Replace",
+    "Reset",
+    "Restart",
+    "Resume",
+    "Rumour",
+    "RunCommand",
+    "RunTo",
+    "SetToggle",
+    "Skew",
+    "Slow",
+    "Spoil",
+    "Targets",
+    "Thaw",
+    "Throttle",
+    "Transfer",
+    "Type",
+    "Undo",
+    "Wipe",
+    "Workload",
+    "lasting",
+]

@@ -88,7 +88,8 @@ def _nodes_of_target(atom: str, roster: Roster) -> tuple[NodeId, ...]:
             return (running[roster.draw % len(running)],)
         case "minority":
             return _at_least_one(
-                _minority(roster), f"'minority' is empty: it needs at least 3 voters, the cluster has {len(roster.voters)}"
+                _minority(roster),
+                f"'minority' is empty: it needs at least 3 voters, the cluster has {len(roster.voters)}",
             )
         case "majority":
             minority = _minority(roster)

@@ -110,7 +110,10 @@ def reject_bad_lines(errors: list[str]) -> None:
 def unrolled(steps: Sequence[tuple[Micros, Command]], until_us: Micros) -> Iterator[tuple[Micros, Command]]:
     """Return the script without `Every`: each repetition before `until_us` in its place, in time order."""
     commands = [cast("Command", command.command) if isinstance(command, Every) else command for _, command in steps]
-    parts = [zip(times, itertools.repeat(command)) for times, command in zip(repetition_times(steps, until_us), commands, strict=True)]
+    parts = [
+        zip(times, itertools.repeat(command))
+        for times, command in zip(repetition_times(steps, until_us), commands, strict=True)
+    ]
     return heapq.merge(*parts, key=lambda step: step[0])
 
 
@@ -120,7 +123,11 @@ def repetition_times(steps: Sequence[tuple[Micros, Command]], until_us: Micros) 
     times: list[Sequence[Micros]] = []
     for at_us, command in steps:
         if isinstance(command, Every):
-            stops = [until_us, *(end for end in ends if end > at_us), *([at_us + command.for_us] if command.for_us else [])]
+            stops = [
+                until_us,
+                *(end for end in ends if end > at_us),
+                *([at_us + command.for_us] if command.for_us else []),
+            ]
             times.append(range(at_us, min(stops), command.every_us))
         else:
             times.append((at_us,))
@@ -178,5 +185,7 @@ def _time_and_command(line: str) -> tuple[Micros, Command]:
 
 def _time_us(text: str) -> Micros | None:
     seconds = read_number(text)
-    at_us = round(seconds * SECOND) if seconds is not None else read_duration(text) if text[:1] not in ("+", "-") else None
+    at_us = (
+        round(seconds * SECOND) if seconds is not None else read_duration(text) if text[:1] not in ("+", "-") else None
+    )
     return at_us if at_us is not None and at_us <= AT_MAX_US else None

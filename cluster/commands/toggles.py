@@ -40,7 +40,10 @@ _RANGES: dict[str, tuple[float, float]] = {
     "snapshot_trailing": (0, 10_000_000),
     "fanout": (1, NODES_MAX),
     "random_entries": (0, NODES_MAX),
-    "mtu_bytes": (512, GossipPolicy().mtu_bytes),  # deltas and digests share a datagram, and the default takes all the room
+    "mtu_bytes": (
+        512,
+        GossipPolicy().mtu_bytes,
+    ),  # deltas and digests share a datagram, and the default takes all the room
     "threshold": (0.1, 1_000.0),
     "window": (2, 10_000),
     "attempts": (1, 16),
@@ -61,7 +64,9 @@ def check_toggle(toggle: Word, value: Word) -> tuple[str, str]:
     read = _parsed_value(field, value.text)
     if read is None:
         raise wrong(value, f"a valid value for {field}: {_expected_values_text(field)}")
-    return field, value.text if _KEPT_AS_WRITTEN.match(value.text) and not isinstance(read, str) else _value_text(field, read)
+    return field, value.text if _KEPT_AS_WRITTEN.match(value.text) and not isinstance(read, str) else _value_text(
+        field, read
+    )
 
 
 def _value_text(field: str, read: bool | int | float | str) -> str:
@@ -79,13 +84,17 @@ def with_toggle(policy: Policy, toggle: str, value: str) -> Policy:
     changed = msgspec.structs.replace(getattr(policy, part), **{toggle: read})
     if isinstance(changed, RaftPolicy) and changed.election_min_us > changed.election_max_us:
         least, most = write_duration(changed.election_min_us), write_duration(changed.election_max_us)
-        raise UsageError(f"election_min_us ({least}) would exceed election_max_us ({most}): change the other setting first")
+        raise UsageError(
+            f"election_min_us ({least}) would exceed election_max_us ({most}): change the other setting first"
+        )
     return msgspec.structs.replace(policy, **{part: changed})
 
 
 def mistakes() -> dict[str, str]:
     """Name of each mistake -> the setting that makes it ("pre_vote" -> "off")."""
-    fields = (field for field, part in toggles().items() if part in _PARTS_WITH_MISTAKES and isinstance(_default(field), bool))
+    fields = (
+        field for field, part in toggles().items() if part in _PARTS_WITH_MISTAKES and isinstance(_default(field), bool)
+    )
     return {field: "off" if field in _CURES else "on" for field in fields}
 
 
@@ -107,7 +116,9 @@ def with_mistakes(policy: Policy, names: Iterable[str]) -> Policy:
 def mistakes_in(policy: Policy) -> tuple[str, ...]:
     """Which mistakes a policy makes, by name."""
     parts = toggles()
-    return tuple(name for name, setting in mistakes().items() if getattr(getattr(policy, parts[name]), name) is (setting == "on"))
+    return tuple(
+        name for name, setting in mistakes().items() if getattr(getattr(policy, parts[name]), name) is (setting == "on")
+    )
 
 
 def _default(toggle: str) -> bool | int | float | str:

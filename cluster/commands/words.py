@@ -27,9 +27,17 @@ _UNPRINTABLE = re.compile(r"[\x00-\x08\x0a-\x1f\x7f-\x9f\u2028\u2029\ud800-\udff
 
 # What other systems call our roles: no letters of theirs lead there.
 _OTHER_ROLES = {
-    "primary": "leader", "master": "leader", "replicas": "followers", "secondaries": "followers", "replica": "followers.1",
-    "secondary": "followers.1", "follower": "followers.1", "others": "rest", "everyone": "all", "random": "any",
-}  # fmt: skip
+    "primary": "leader",
+    "master": "leader",
+    "replicas": "followers",
+    "secondaries": "followers",
+    "replica": "followers.1",
+    "secondary": "followers.1",
+    "follower": "followers.1",
+    "others": "rest",
+    "everyone": "all",
+    "random": "any",
+}
 
 
 class Word(msgspec.Struct, frozen=True):
@@ -65,7 +73,9 @@ def split(text: str, *, signs: bool = True) -> list[Word]:
     unprintable = _UNPRINTABLE.search(text)
     if unprintable is not None:
         raise ParseError(unprintable.start() + 1, f"{unprintable.group()!r} is not a printable character")
-    found = [Word(match.group(), match.start() + 1) for match in (_WORD_OR_SIGN if signs else _PLAIN_PIECE).finditer(text)]
+    found = [
+        Word(match.group(), match.start() + 1) for match in (_WORD_OR_SIGN if signs else _PLAIN_PIECE).finditer(text)
+    ]
     if len(found) > WORDS_MAX:
         raise UsageError(f"line too long: {len(found)} words (maximum {WORDS_MAX})")
     return found
@@ -108,7 +118,9 @@ def missing(line: str, expected: str) -> LineEnds:
 def did_you_mean(text: str, among: Iterable[str]) -> str:
     known = {name.lower(): name for name in among}
     role = _OTHER_ROLES.get(text.lower(), "")
-    close = [role] if role.partition(".")[0] in known else difflib.get_close_matches(text.lower(), known, n=1, cutoff=0.5)
+    close = (
+        [role] if role.partition(".")[0] in known else difflib.get_close_matches(text.lower(), known, n=1, cutoff=0.5)
+    )
     if not close:  # the beginning of a long name is not close to it
         begun = [name for name in known if text and name.startswith(text.lower())]
         close = begun if len(begun) == 1 else []

@@ -95,4 +95,6 @@ def add_keywords(signature: Signature, keywords: Mapping[str, str]) -> Signature
     from inspect import Parameter
 
     old = [Parameter(name, Parameter.KEYWORD_ONLY, default=...) for name in keywords]
-    return signature.replace(parameters=sorted([*signature.parameters.values(), *old], key=lambda parameter: parameter.kind))
+    return signature.replace(
+        parameters=sorted([*signature.parameters.values(), *old], key=lambda parameter: parameter.kind)
+    )

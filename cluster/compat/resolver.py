@@ -127,7 +127,12 @@ def _build_adapter(key: str, current: Callable[..., Any]) -> object:
     """Build the class or function that accepts the calls which were valid under the old name `key`."""
     call = table.CALLS[key]
     if isinstance(current, type):
-        namespace = {"__module__": key.partition(":")[0], "__doc__": current.__doc__, "__current__": current, "__old_call__": call}
+        namespace = {
+            "__module__": key.partition(":")[0],
+            "__doc__": current.__doc__,
+            "__current__": current,
+            "__old_call__": call,
+        }
         return _ClassAdapter(key.partition(":")[2], (), namespace)
 
     @wraps(current)
@@ -161,7 +166,9 @@ def _forward(current: Callable[..., Any], call: table.Call, args: tuple[object, 
 def _old_signature(current: Callable[..., Any], call: table.Call) -> inspect.Signature:
     signature = inspect.signature(current)
     parameters = {
-        name: parameter.replace(default=call.defaults[name], kind=parameter.KEYWORD_ONLY) if name in call.defaults else parameter
+        name: parameter.replace(default=call.defaults[name], kind=parameter.KEYWORD_ONLY)
+        if name in call.defaults
+        else parameter
         for name, parameter in signature.parameters.items()
     }
     ordered = list(parameters.values())
@@ -169,7 +176,9 @@ def _old_signature(current: Callable[..., Any], call: table.Call) -> inspect.Sig
         first = [parameters.pop(call.keywords.get(name, name)) for name in call.positional.split()]
         ordered = [parameter.replace(kind=parameter.POSITIONAL_OR_KEYWORD) for parameter in first]
         ordered += [parameter.replace(kind=parameter.KEYWORD_ONLY) for parameter in parameters.values()]
-    return add_keywords(signature.replace(parameters=sorted(ordered, key=lambda parameter: parameter.kind)), call.keywords)
+    return add_keywords(
+        signature.replace(parameters=sorted(ordered, key=lambda parameter: parameter.kind)), call.keywords
+    )
 
 
 class _ClassAdapter(type):

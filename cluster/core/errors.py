@@ -46,7 +46,9 @@ class NewerFormat(UsageError):
     """A stored file is of a later form than this program reads. Nothing is wrong with it: it must not be taken for damage."""
 
     def __init__(self, where: str, what: str, version: int, known: int) -> None:
-        super().__init__(f"{where}: unsupported {what} version {version} (this faultline reads up to {known}): upgrade faultline")
+        super().__init__(
+            f"{where}: unsupported {what} version {version} (this faultline reads up to {known}): upgrade faultline"
+        )
 
 
 class LawBroken(FaultlineError):

@@ -45,8 +45,12 @@ class RaftPolicy(msgspec.Struct, frozen=True, kw_only=True):
     append_without_prev_check: bool = False  # logs diverge under reordering
     credit_acks_to_wrong_follower: bool = False  # commits what no majority holds
     apply_before_commit: bool = False  # a client is told of what is then truncated
-    lease_outlives_election: bool = False  # a lease longer than the election timeout: "lease" reads of a deposed leader, stale
-    overlapping_changes: bool = False  # two config changes at once, in one step each: majorities that share no voter, two leaders
+    lease_outlives_election: bool = (
+        False  # a lease longer than the election timeout: "lease" reads of a deposed leader, stale
+    )
+    overlapping_changes: bool = (
+        False  # two config changes at once, in one step each: majorities that share no voter, two leaders
+    )
 
 
 class GossipPolicy(msgspec.Struct, frozen=True, kw_only=True):
@@ -95,7 +99,9 @@ class RingstorePolicy(msgspec.Struct, frozen=True, kw_only=True):
     hint_every_us: Micros = 1_000 * MS
     read_repair: str = "blocking"  # "background": the answer does not wait | "off": quorum reads of one key may go back
     read_repair_cross_dc: bool = False  # every read compares a far replica as well, in the background
-    inconsistency_metric: bool = False  # a few keys are compared with far replicas all the time, and a difference is told
+    inconsistency_metric: bool = (
+        False  # a few keys are compared with far replicas all the time, and a difference is told
+    )
     conflict_notify: bool = True  # a replica says when it drops a write that the winner had not seen
     # How often replicas are compared, whoever reads; 0: never, and what no hint has brought stays missing.
     repair_every_us: Micros = 10_000 * MS

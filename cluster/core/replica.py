@@ -57,7 +57,19 @@ from cluster.core.policy import Policy, RaftPolicy
 from cluster.core.raft.compaction import Compaction
 from cluster.core.raft.machine import Raft
 from cluster.core.raft.messages import Entry, HardState, Snapshot
-from cluster.core.raft.ready import AskRead, Change, Compact, Froze, Persisted, Propose, RaftInput, ReadReady, Ready, Tick, Transfer
+from cluster.core.raft.ready import (
+    AskRead,
+    Change,
+    Compact,
+    Froze,
+    Persisted,
+    Propose,
+    RaftInput,
+    ReadReady,
+    Ready,
+    Tick,
+    Transfer,
+)
 from cluster.core.types import PENDING_PROPOSALS_MAX, Dice, Micros, NodeId, Role, sorted_by_number
 from cluster.core.waiting import Proposals, WaitingRead
 

@@ -57,7 +57,9 @@ class StoreNode:
         self.gossip = Gossip(node, ring, life, policy.gossip, dice)
         self.detector = Detector(policy.detect, [member for member in ring if member != node])
         self._others = tuple(member for member in ring if member != node)
-        self._ring_entries_seen: dict[tuple[NodeId, str], str] = {}  # what others gossip of the ring, as far as the store has been told
+        self._ring_entries_seen: dict[
+            tuple[NodeId, str], str
+        ] = {}  # what others gossip of the ring, as far as the store has been told
         self._own_member_text = msgspec.json.encode(ring[node]).decode()
         self._shadow = None if seeds is None else ShadowRound(node, ring, seeds, policy.ringstore)
 
@@ -79,7 +81,9 @@ class StoreNode:
     def alive(self, node: NodeId) -> bool:
         return node == self.node or self.detector.alive(node)
 
-    def _in_shadow(self, shadow: ShadowRound, input: StoreNodeInput, now: Micros, wall: Micros, effects: list[StoreNodeEffect]) -> None:
+    def _in_shadow(
+        self, shadow: ShadowRound, input: StoreNodeInput, now: Micros, wall: Micros, effects: list[StoreNodeEffect]
+    ) -> None:
         """Law 3."""
         match input:
             case store.Tick():

@@ -53,7 +53,9 @@ class Proposals:
             if start + len(tokens) > end:
                 runs.appendleft((end, tokens[end - start :]))
                 tokens = tokens[: end - start]
-            settled += [(token, replies[at - first] if at >= first else SKIPPED) for at, token in enumerate(tokens, start)]
+            settled += [
+                (token, replies[at - first] if at >= first else SKIPPED) for at, token in enumerate(tokens, start)
+            ]
         self._count -= len(settled)
         return settled
 

@@ -82,7 +82,9 @@ class Driver:
         self._round_trips = RoundTrips()
         self._loop = asyncio.get_running_loop()
         self._turn_is_due = False
-        self._was_just_elected = False  # since this turn: its state goes with the news, for whoever stops everything at that moment
+        self._was_just_elected = (
+            False  # since this turn: its state goes with the news, for whoever stops everything at that moment
+        )
         self._stopped = True
         self._timer: asyncio.TimerHandle | None = None
         self._timer_due_us: Micros = 0
@@ -166,7 +168,9 @@ class Driver:
         """After it was caught. `lose`: the message that it stands before."""
         if self._traps is not None and self._traps.stands:
             self._traps.go_on(lose=lose)
-            self._freeze_watch.turn(self._lab_clock.now(true_us()))  # it stood a moment longer than the others, and froze no more than they
+            self._freeze_watch.turn(
+                self._lab_clock.now(true_us())
+            )  # it stood a moment longer than the others, and froze no more than they
             self._turn_is_due = False
             self.wake()
 

@@ -188,7 +188,9 @@ class InboundConnection(asyncio.Protocol):
             self._deadline = None
 
     def _proof_timed_out(self) -> None:
-        self._registry.complaints.add("silent", f"connection closed: not authenticated within {HANDSHAKE_TIMEOUT_S:g} s")
+        self._registry.complaints.add(
+            "silent", f"connection closed: not authenticated within {HANDSHAKE_TIMEOUT_S:g} s"
+        )
         self.abort()
 
 

@@ -216,8 +216,16 @@ class Node:
         group = None if replica.raft is None else replica.raft.config_at(recovered.committed[0])
         last_index, last_term = recovered.last
         ready = NodeReady(
-            spec.node, true_us(), spec.epoch, os.getpid(), recovered.hard.term, last_index, last_term, *recovered.committed, group
-        )  # fmt: skip
+            spec.node,
+            true_us(),
+            spec.epoch,
+            os.getpid(),
+            recovered.hard.term,
+            last_index,
+            last_term,
+            *recovered.committed,
+            group,
+        )
         self._control.urgent(ready)
 
     async def _report_states(self) -> None:

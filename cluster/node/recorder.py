@@ -52,7 +52,9 @@ class Recorder:
             fields = ()
         else:
             self._fields = fields
-        sent = [(effect.to, effect.message) for effect in effects if type(effect) is SendPeer or type(effect) is SendGossip]
+        sent = [
+            (effect.to, effect.message) for effect in effects if type(effect) is SendPeer or type(effect) is SendGossip
+        ]
         writes = [effect.token for effect in effects if type(effect) is Persist]
         reports = [effect.event for effect in effects if type(effect) is Report and isinstance(effect.event, RaftEvent)]
         self._add(turn_note(at_us, now, input, fields, sent, writes, reports))

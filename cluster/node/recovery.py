@@ -62,7 +62,13 @@ def recover(survivor: Path, target: Path, count: int, *, damaged: bool = False) 
     if not store.applied:
         raise UsageError(f"{survivor} has no log entries to recover")
     nodes = tuple(f"n{number}" for number in range(1, count + 1))
-    term = recovered_log.entries[-1].term if recovered_log.entries else recovered_log.snapshot.term if recovered_log.snapshot else 0
+    term = (
+        recovered_log.entries[-1].term
+        if recovered_log.entries
+        else recovered_log.snapshot.term
+        if recovered_log.snapshot
+        else 0
+    )
     snapshot = Snapshot(store.applied, term, Membership(nodes), store.dump())
     is_new_target, new_directories = not target.exists(), list[Path]()
     try:
@@ -78,7 +84,9 @@ def recover(survivor: Path, target: Path, count: int, *, damaged: bool = False) 
             raise StorageFailed(f"{error.filename or target}: {error.strerror}") from error
         raise
     last_seen = salvaged.last_seen if salvaged.last_seen > store.applied else 0
-    return Recovery(store.applied, term, entries, len(store), recovered_log.cut_bytes, nodes, salvaged.damage, last_seen)
+    return Recovery(
+        store.applied, term, entries, len(store), recovered_log.cut_bytes, nodes, salvaged.damage, last_seen
+    )
 
 
 def _read_undamaged_log(survivor: Path) -> Salvaged:
@@ -109,5 +117,11 @@ def _remove_new_directories(target: Path, made: Iterable[Path], fresh: bool) -> 
 
 def _write_initial_log(directory: Path, snapshot: Snapshot, term: int) -> None:
     log = Segments(directory)
-    log.append([Persist(1, HardState(term), None, snapshot.index + 1, (), snapshot, installed=True, keep_from=snapshot.index + 1)])
+    log.append(
+        [
+            Persist(
+                1, HardState(term), None, snapshot.index + 1, (), snapshot, installed=True, keep_from=snapshot.index + 1
+            )
+        ]
+    )
     log.close()

@@ -22,7 +22,9 @@ class RoundTrips:
 
     def __init__(self) -> None:
         self.smoothed: dict[NodeId, Micros] = {}
-        self._pending_samples: dict[tuple[NodeId, bool], tuple[int, Micros]] = {}  # (peer, by gossip) -> (number, sent at)
+        self._pending_samples: dict[
+            tuple[NodeId, bool], tuple[int, Micros]
+        ] = {}  # (peer, by gossip) -> (number, sent at)
 
     def sent(self, to: NodeId, message: RaftMessage | GossipMessage, now_us: Micros) -> None:
         """A message goes out. Heartbeats only: an answer to entries includes the follower's disk."""

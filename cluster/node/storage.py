@@ -204,7 +204,9 @@ class Storage:
                 fault.ended.wait(clock.lasts_us(left_us) / 1e6)
                 continue
             if fault.mode == "fail":
-                self._call_on_loop(self._complain, "disk: input/output error (injected); writes block until the fault is healed")
+                self._call_on_loop(
+                    self._complain, "disk: input/output error (injected); writes block until the fault is healed"
+                )
             fault.ended.wait()
 
     def _call_on_loop(self, callback: Callable[..., None], *arguments: object) -> None:

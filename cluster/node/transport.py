@@ -69,7 +69,9 @@ class Transport:
         loop = asyncio.get_running_loop()
         host, port = self._identity.host, self._identity.members[self._identity.node]
         try:
-            self._server = await loop.create_server(lambda: InboundConnection(self._registry), host, port, backlog=BACKLOG)
+            self._server = await loop.create_server(
+                lambda: InboundConnection(self._registry), host, port, backlog=BACKLOG
+            )
             await loop.create_datagram_endpoint(lambda: self._datagrams, local_addr=(host, port))
         except OSError as error:
             self.close()
@@ -160,7 +162,9 @@ class Transport:
         if sender not in self._identity.members or sender == self._identity.node:
             raise ProtocolError(f"{sender!r} is not a peer of {self._identity.node}")
         if proof.epoch < self._epochs.get(sender, 0):
-            raise ProtocolError(f"{sender} connected with stale epoch {proof.epoch}, expected at least {self._epochs[sender]}")
+            raise ProtocolError(
+                f"{sender} connected with stale epoch {proof.epoch}, expected at least {self._epochs[sender]}"
+            )
         self._epochs[sender] = proof.epoch
         if sender in self._sessions:
             self._sessions[sender].transport.abort()

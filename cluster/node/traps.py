@@ -70,7 +70,9 @@ class Traps:
         self.stands = False
         self._loses = lose and self._held is not None
 
-    def _stand(self, unread: Sequence[ReplicaInput | NumberedOrder], before: FromPeer | FromGossip | None = None) -> Stands:
+    def _stand(
+        self, unread: Sequence[ReplicaInput | NumberedOrder], before: FromPeer | FromGossip | None = None
+    ) -> Stands:
         self.inbox.put_back(unread)
         self.stands = True
         caught = Caught(self._recorder.replica.node, self.version)

@@ -37,7 +37,9 @@ class Children(asyncio.Protocol):
         self._disconnected = asyncio.Event()
 
     @classmethod
-    async def connect(cls, zygote_pid: int, channel: socket.socket, hear: Callable[[Report], None], lost: Callable[[], None]) -> Children:
+    async def connect(
+        cls, zygote_pid: int, channel: socket.socket, hear: Callable[[Report], None], lost: Callable[[], None]
+    ) -> Children:
         loop = asyncio.get_running_loop()
         _, children = await loop.create_unix_connection(lambda: cls(zygote_pid, hear, lost), sock=channel)
         return children

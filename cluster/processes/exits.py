@@ -52,7 +52,9 @@ class OutOfMemoryKills:
 
 def exit_of(status: int, words: tuple[str, ...] = (), *, out_of_memory: bool = False) -> Exit:
     """`status` as `os.waitstatus_to_exitcode` has it; `words` as `last_words` found them."""
-    reason = next((text for line in reversed(words) if any(map(str.isalpha, text := line.strip(_TRACEBACK_DRAWING)))), "")
+    reason = next(
+        (text for line in reversed(words) if any(map(str.isalpha, text := line.strip(_TRACEBACK_DRAWING)))), ""
+    )
     if status >= 0:
         # Whoever ends well without an order was asked to by somebody else.
         how = f"exited with {status}" + (

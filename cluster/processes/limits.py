@@ -21,8 +21,12 @@ THREADS_OF_A_NODE = 6
 def check_limits(what: str, *, files: int, processes: int) -> None:
     """`what` ("a lab of 5 nodes") is about to be started. `files`: of the process that needs most. Raises `EnvironmentFailed`."""
     if (allowed := _raise_limit(resource.RLIMIT_NOFILE, FILES_USUAL)) < files:
-        raise EnvironmentFailed(f"{what} needs {files} open files per process, but the limit is {allowed}: run ulimit -n {FILES_USUAL}")
-    if os.getuid() != 0 and (allowed := _raise_limit(resource.RLIMIT_NPROC, processes)) < processes:  # root has no such limit
+        raise EnvironmentFailed(
+            f"{what} needs {files} open files per process, but the limit is {allowed}: run ulimit -n {FILES_USUAL}"
+        )
+    if (
+        os.getuid() != 0 and (allowed := _raise_limit(resource.RLIMIT_NPROC, processes)) < processes
+    ):  # root has no such limit
         raise EnvironmentFailed(
             f"{what} needs {processes} processes and threads, but the limit is {allowed}: run ulimit -u {2 * processes}"
         )

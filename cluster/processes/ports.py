@@ -52,7 +52,9 @@ def allocate(count: int, explicit: int = 0) -> Ports:
 
 def _blocks(ephemeral: range) -> list[int]:
     """The first ports of all blocks, those outside of the ephemeral range before the others."""
-    return sorted(range(_LOWEST, _HIGHEST - _PORTS_PER_BLOCK, _PORTS_PER_BLOCK), key=lambda first: _overlaps(first, ephemeral))
+    return sorted(
+        range(_LOWEST, _HIGHEST - _PORTS_PER_BLOCK, _PORTS_PER_BLOCK), key=lambda first: _overlaps(first, ephemeral)
+    )
 
 
 def _overlaps(first: int, ephemeral: range) -> bool:
@@ -90,7 +92,9 @@ def _requested_ports(count: int, first: int) -> tuple[int, ...]:
         raise UsageError(f"ports {first} to {wanted[-1]} are not all between 1024 and 65535")
     for port in wanted:
         if not free(port):
-            raise EnvironmentFailed(f"port {port} is in use (the nodes need {first} to {wanted[-1]}): choose another --port")
+            raise EnvironmentFailed(
+                f"port {port} is in use (the nodes need {first} to {wanted[-1]}): choose another --port"
+            )
     return wanted
 
 

@@ -177,7 +177,11 @@ def find(base: Path, run: str = "", others: Iterable[Path] = (), *, numbered: bo
     `numbered`: a number will do. It is another lab's as soon as an older one ends: too little to end one by.
     """
     found = running(base, others)
-    named = [path for number, path in enumerate(found, 1) if run in (path.name, str(path)) or (numbered and run == str(number))]
+    named = [
+        path
+        for number, path in enumerate(found, 1)
+        if run in (path.name, str(path)) or (numbered and run == str(number))
+    ]
     named = named if run else found
     if len(named) == 1:
         return named[0]

@@ -144,7 +144,9 @@ class _Zygote:
         self._frames = FrameSplitter()
         self._pids: dict[str, int] = {}
         self._names: dict[int, str] = {}
-        self._beginning: dict[str, int] = {}  # pipes whose other end a child closes once it is bound to end with this process
+        self._beginning: dict[
+            str, int
+        ] = {}  # pipes whose other end a child closes once it is bound to end with this process
         self._stopped: set[int] = set()  # pids that were sent SIGSTOP or seen to stop, and not seen to continue since
         self._wake_read, self._wake_write = os.pipe()
         os.set_blocking(self._wake_read, False)

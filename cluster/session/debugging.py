@@ -246,7 +246,9 @@ class LiveDebugger(Reader[RecordedRun]):
     async def _break(self, asked: lines.Break) -> Answer:
         if asked.pattern is not None:
             if not is_trap(asked.pattern):
-                raise UsageError(f"cannot break on '{asked.pattern.text}': nodes cannot detect this event; use 'to {asked.pattern.text}'")
+                raise UsageError(
+                    f"cannot break on '{asked.pattern.text}': nodes cannot detect this event; use 'to {asked.pattern.text}'"
+                )
             self._check_nodes((*asked.pattern.of, *asked.pattern.sender, *asked.pattern.receiver))
             self._breaks = (*self._breaks, asked.pattern)
         elif asked.off:
@@ -261,7 +263,9 @@ class LiveDebugger(Reader[RecordedRun]):
         number = asked.message or next(iter(self.held), 0)
         letter = self.run.letter(number)
         if number not in self.held or letter is None:
-            raise UsageError("a live cluster can drop only a message that is about to be read; stop at one first, as in 'to VoteResponse'")
+            raise UsageError(
+                "a live cluster can drop only a message that is about to be read; stop at one first, as in 'to VoteResponse'"
+            )
         self._lose.add(letter.sent.receiver)
         return self._answer_with(f"m{number} will be dropped when the cluster resumes")
 
@@ -273,8 +277,12 @@ class LiveDebugger(Reader[RecordedRun]):
             await self._go_on()
         done = await self._command(command.canonical())
         if isinstance(command, model.Crash) and done.ok:
-            crashed = next(fault.fault.targets for fault in reversed(self.view.faults.values()) if fault.fault.kind == "crash")
-            await self._until(lambda: all(self.view.nodes[node].process == "down" for node in crashed), _STANDS_WITHIN_S)
+            crashed = next(
+                fault.fault.targets for fault in reversed(self.view.faults.values()) if fault.fault.kind == "crash"
+            )
+            await self._until(
+                lambda: all(self.view.nodes[node].process == "down" for node in crashed), _STANDS_WITHIN_S
+            )
         await self._stop()
         if not done.ok:
             raise UsageError(done.answer)
@@ -296,7 +304,9 @@ class LiveDebugger(Reader[RecordedRun]):
 
 
 @asynccontextmanager
-async def debugging(spec: LabSpec, write: Write, for_us: Micros, kind: type[LiveDebugger] = LiveDebugger) -> AsyncIterator[LiveDebugger]:
+async def debugging(
+    spec: LabSpec, write: Write, for_us: Micros, kind: type[LiveDebugger] = LiveDebugger
+) -> AsyncIterator[LiveDebugger]:
     """A lab of its own, which ends with this. Raises what `LiveSession.open` and `ready` do."""
     session = await LiveSession.open(spec, "debugger")
     try:

@@ -81,7 +81,9 @@ class LiveSession:
         body = msgspec.msgpack.encode(spec)
         process = launch.start("cluster.supervisor", len(body).to_bytes(HEADER_BYTES, "big") + body)
         try:
-            opened = _decode_startup_answer(await launch.answer(process, "the supervisor did not start the lab", _OPEN_WITHIN_S))
+            opened = _decode_startup_answer(
+                await launch.answer(process, "the supervisor did not start the lab", _OPEN_WITHIN_S)
+            )
             return await cls._take_seat(Path(opened.run_dir), name, observer=False, process=process, keep=spec.keep)
         except BaseException:
             # Without its front it ends by itself; nobody is left to wait for longer than that.
@@ -109,7 +111,9 @@ class LiveSession:
         except (OSError, TimeoutError) as error:
             line.abort()
             cure = _kill_command_hint(run_dir) if process is None else ""
-            raise EnvironmentFailed(f"the lab in {run_dir} is not responding: {str(error) or 'handshake timed out'}{cure}") from error
+            raise EnvironmentFailed(
+                f"the lab in {run_dir} is not responding: {str(error) or 'handshake timed out'}{cure}"
+            ) from error
         if line.welcome is None:
             raise EnvironmentFailed(f"the lab in {run_dir} has too many attached clients")
         return cls(run_dir, line, process, keep)

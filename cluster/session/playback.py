@@ -138,7 +138,9 @@ class Playback:
         begins = [chapter.told for chapter in self.recording.outline.chapters]
         later = [place for place in begins if place > self._next_event]
         earlier = [place for place in begins if place < self._next_event]
-        view = self._move_to_event(min(later, default=self.recording.count) if chapters > 0 else max(earlier, default=1), None)
+        view = self._move_to_event(
+            min(later, default=self.recording.count) if chapters > 0 else max(earlier, default=1), None
+        )
         self.playing = False
         return view
 
@@ -156,7 +158,9 @@ class Playback:
 
     def _line_after(self, wanted: Callable[[LogLine], bool]) -> int:
         view = self._view
-        for place, event in enumerate(self.recording.events(self._next_event, self.recording.count), self._next_event + 1):
+        for place, event in enumerate(
+            self.recording.events(self._next_event, self.recording.count), self._next_event + 1
+        ):
             total, view = view.log_total, fold(view, event)
             if view.log_total > total and wanted(view.log[-1]):
                 return place

@@ -32,7 +32,9 @@ MAGIC: Final = MARK + b"%d\n" % VERSION
 FRAME_BEGINNING: Final = re.compile(rb"[\x92-\x95](?:\xa5heard|\xa4hist|\xa5turns)")
 _TYPES_WITH_CHECKSUM: Final = (b"\x93\xa5heard", b"\x94\xa4hist", b"\x95\xa4hist", b"\x95\xa5turns")
 _TURNS: Final = b"\x94\xa5turns"
-_TURNS_IN_HISTORY: Final = b"\xa4hist\x90\x90\x93"  # without their name, by which a frame would be found in the middle of this one
+_TURNS_IN_HISTORY: Final = (
+    b"\xa4hist\x90\x90\x93"  # without their name, by which a frame would be found in the middle of this one
+)
 _CHECKSUM_MARK: Final = b"\xc4\x04"  # four bytes follow
 _CHECKSUM_BYTES: Final = len(_CHECKSUM_MARK) + 4
 _NAMES_SHOWN = 5
@@ -45,7 +47,9 @@ def begin(file: BinaryIO, name: str) -> int:
     head = file.read(_HEAD_BYTES_MAX)
     if (found := _HEAD.match(head)) is None:
         packed = "; it is compressed: unpack it first (gunzip)" if head.startswith(b"\x1f\x8b") else ""
-        raise UsageError(f"{name} is {'a recording with a damaged header' if head.startswith(MARK) else 'not a recording'}{packed}")
+        raise UsageError(
+            f"{name} is {'a recording with a damaged header' if head.startswith(MARK) else 'not a recording'}{packed}"
+        )
     if (version := int(found[1])) > VERSION:
         raise NewerFormat(name, "recording", version, VERSION)
     return found.end()
@@ -129,7 +133,11 @@ def _decode_known_events(body: bytes) -> FrameContent | None:
 def _unknown_type_name(raw: msgspec.Raw, known: frozenset[str]) -> str:
     """The name of a type that is not among those known; "" when it is, or is one of them with a flipped bit."""
     name = _name.decode(raw)
-    return name if name not in known and _NAME.match(name) and not any(one_bit_apart(name, other) for other in known) else ""
+    return (
+        name
+        if name not in known and _NAME.match(name) and not any(one_bit_apart(name, other) for other in known)
+        else ""
+    )
 
 
 def one_bit_apart(one: str, other: str) -> bool:

@@ -81,8 +81,12 @@ class _Index:
             self._known = known
             self._frame_times.append((min(times), max(times)))
             until_us = max(self.frames[-1].until_us if self.frames else 0, *times)
-            self.frames.append(Frame(self.offset, after - self.offset - HEADER_BYTES, self._events, len(batch), until_us))
-            self.chapter_events += [number for number, event in enumerate(batch, self._events) if self._is_chapter_event(event)]
+            self.frames.append(
+                Frame(self.offset, after - self.offset - HEADER_BYTES, self._events, len(batch), until_us)
+            )
+            self.chapter_events += [
+                number for number, event in enumerate(batch, self._events) if self._is_chapter_event(event)
+            ]
             self._events += len(batch)
 
     def late(self) -> frozenset[int]:
@@ -124,18 +128,27 @@ class Recording:
             if not late or reading == _READINGS_MAX:
                 break
             index = _Index(start, index.left_out | late)
-        self.frames, self.damaged, self.holes, self._histories = index.frames, index.damaged, index.holes, index.histories
+        self.frames, self.damaged, self.holes, self._histories = (
+            index.frames,
+            index.damaged,
+            index.holes,
+            index.histories,
+        )
         self._chapter_events, self._turns = index.chapter_events, index.turns
         events = self.count if self.frames else 0
-        lost = f"damaged frames skipped: {index.damaged}, the first at offset {index.damaged_from}" if index.damaged else ""
+        lost = (
+            f"damaged frames skipped: {index.damaged}, the first at offset {index.damaged_from}"
+            if index.damaged
+            else ""
+        )
         if index.newer or lost or index.cut:
-            self.note = (
-                f"{self.path}: {'; '.join(filter(None, (unknown_types_text(index.newer), lost, index.cut)))} ({events} events readable)"
-            )
+            self.note = f"{self.path}: {'; '.join(filter(None, (unknown_types_text(index.newer), lost, index.cut)))} ({events} events readable)"
         if not self.frames:
             raise UsageError(self.note or f"{self.path} contains no events")
         if not isinstance(self.event(0), LabOpened):
-            raise UsageError(f"{self.path} cannot be replayed: the lab's start event is missing{f' ({lost})' if lost else ''}")
+            raise UsageError(
+                f"{self.path} cannot be replayed: the lab's start event is missing{f' ({lost})' if lost else ''}"
+            )
 
     def _scan(self, index: _Index) -> frozenset[int]:
         """Read the whole file into `index`. Returns where frames lie whose times cannot be: without them it must be read again."""

@@ -40,7 +40,9 @@ def run_of(recording: Recording) -> RecordedRun:
             _check_node_name(node, name)
         for change in turn.changed:
             if change.after is not None and isinstance(change.after, str) != (change.field in _TEXT_FIELDS):
-                raise UsageError(f"{name}: the recorded {change.field} of {turn.node} has the wrong type: {change.after!r:.40}")
+                raise UsageError(
+                    f"{name}: the recorded {change.field} of {turn.node} has the wrong type: {change.after!r:.40}"
+                )
     return run
 
 

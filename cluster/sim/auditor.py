@@ -17,7 +17,10 @@ class Auditor(Client):
 
     def __init__(self, world: World) -> None:
         super().__init__(world, 0, 10 * MS)
-        self._remaining_reads: list[Operation] = [*(Get(key) for key in world.judge.recent_keys), Scan(SLOT_PREFIX, SLOTS * 64)]
+        self._remaining_reads: list[Operation] = [
+            *(Get(key) for key in world.judge.recent_keys),
+            Scan(SLOT_PREFIX, SLOTS * 64),
+        ]
         self.finished = False
 
     def _retry_policy(self) -> ClientPolicy:

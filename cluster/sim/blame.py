@@ -33,10 +33,14 @@ def blamed(setup: Setup, law: str, found_at: int) -> Blame:
     if not setup.mistakes:
         raise UsageError("blame needs a run with an injected bug (--break); use 'why violation' or 'compare' instead")
     if not can_blame(setup):
-        raise UsageError(f"{', '.join(setup.mistakes)}: blame does not support client-side bugs, which cannot be fixed mid-run")
+        raise UsageError(
+            f"{', '.join(setup.mistakes)}: blame does not support client-side bugs, which cannot be fixed mid-run"
+        )
     setup = msgspec.structs.replace(setup, steps=min(setup.steps, found_at))
     if _is_law_broken(setup, law, 0):
-        raise UsageError(f"the injected bug is not the cause: the violation ({display_check(law)}) also occurs without it")
+        raise UsageError(
+            f"the injected bug is not the cause: the violation ({display_check(law)}) also occurs without it"
+        )
     holds, breaks, runs = 0, found_at, 1
     while breaks - holds > 1:
         middle = (holds + breaks) // 2

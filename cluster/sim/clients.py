@@ -65,14 +65,18 @@ class Client:
         self._leases = self._lease_share() if lease_reads else 0.0
         self.promised: dict[str, int] = {}  # slot -> last acknowledged number
         self._values_written = 0
-        self._last_read_values: dict[str, str | None] = {}  # the last value read per hot key: what a compare-and-set expects
+        self._last_read_values: dict[
+            str, str | None
+        ] = {}  # the last value read per hot key: what a compare-and-set expects
         self._operation: Operation | None = None
         self._token = self._attempts = 0
         self._retries = Retries(self._retry_policy())
         self._session_request: NumberedWrite | None = None  # the present operation, when it is asked in a session
         self._may_have_happened = False  # an earlier attempt at it may have happened
         self._timeout_at_us: Micros = 0
-        self._is_timeout_armed = False  # the clock that ends this client's patience is set; one is enough, since patience is always as long
+        self._is_timeout_armed = (
+            False  # the clock that ends this client's patience is set; one is enough, since patience is always as long
+        )
         self.stopped = False
         # Set by `workload`. The interval is between the starts of two operations; 0 keeps the client's own pace.
         self._is_workload_on = True
@@ -88,9 +92,9 @@ class Client:
     def _retry_policy(self) -> ClientPolicy:
         """Law 4; with the mistake, everybody asks again, outside of any session."""
         policy = self._world.policy.client
-        persists = not policy.retry_without_session and SeededDice(self._world.setup.seed, "sessions", self.number).chance(
-            RETRYING_CLIENTS_SHARE
-        )
+        persists = not policy.retry_without_session and SeededDice(
+            self._world.setup.seed, "sessions", self.number
+        ).chance(RETRYING_CLIENTS_SHARE)
         return ClientPolicy(attempts=ATTEMPTS_MAX) if persists else policy
 
     # ---- asking -------------------------------------------------------------------------------------------------
@@ -120,7 +124,9 @@ class Client:
     def ask(self, operation: Operation) -> None:
         """Ask `target`; `done` is called once, whatever happens."""
         self._operation, self._attempts, self._may_have_happened = operation, 0, False
-        self._session_request = self._retries.begin(operation) if self._retries.session and isinstance(operation, Put | Cas) else None
+        self._session_request = (
+            self._retries.begin(operation) if self._retries.session and isinstance(operation, Put | Cas) else None
+        )
         self._write_history_line("invoke", asked(operation))
         self._send(operation)
 
@@ -128,8 +134,14 @@ class Client:
         world = self._world
         self._token = world.next_token()
         self._attempts += 1
-        request = FromClient(self._token, operation if self._session_request is None else self._retries.ask(self._session_request))
-        world.later(_NETWORK_LATENCY_US + int(self._random() * _NETWORK_LATENCY_US), self._deliver_request, (self.target, request))
+        request = FromClient(
+            self._token, operation if self._session_request is None else self._retries.ask(self._session_request)
+        )
+        world.later(
+            _NETWORK_LATENCY_US + int(self._random() * _NETWORK_LATENCY_US),
+            self._deliver_request,
+            (self.target, request),
+        )
         self._timeout_at_us = world.now + self._timeout_us
         if not self._is_timeout_armed:
             self._is_timeout_armed = True
@@ -147,7 +159,10 @@ class Client:
         if self._leases == _ONLY_LEASE_READS:
             return Get(self._world.keys.next(self._dice), LEASE)
         if self._random() * 100 < self._reads:
-            return Get(self._world.keys.next(self._dice), LEASE if self._leases and self._dice.chance(self._leases) else LINEARIZABLE)
+            return Get(
+                self._world.keys.next(self._dice),
+                LEASE if self._leases and self._dice.chance(self._leases) else LINEARIZABLE,
+            )
         luck = self._dice.randrange(100)
         self._values_written += 1
         if luck >= _WRITES + _SWAPS:
@@ -161,14 +176,18 @@ class Client:
 
     def answered(self, token: int, reply: Reply, node: NodeId) -> None:
         """A node answers; the answer travels."""
-        self._world.later(_NETWORK_LATENCY_US + int(self._random() * _NETWORK_LATENCY_US), self._receive_reply, (token, reply, node))
+        self._world.later(
+            _NETWORK_LATENCY_US + int(self._random() * _NETWORK_LATENCY_US), self._receive_reply, (token, reply, node)
+        )
 
     def lost(self, token: int) -> None:
         """The node crashed with this request."""
         self._fail_after_latency(token, Reply("unknown", error="connection lost"), self.target)
 
     def _fail_after_latency(self, token: int, reply: Reply, node: NodeId) -> None:
-        self._world.later(_NETWORK_LATENCY_US + int(self._random() * _NETWORK_LATENCY_US), self._handle_reply, (token, reply, node))
+        self._world.later(
+            _NETWORK_LATENCY_US + int(self._random() * _NETWORK_LATENCY_US), self._handle_reply, (token, reply, node)
+        )
 
     def _check_timeout(self, _: None) -> None:
         """The clock rings for an operation that may be over by now, with another under way."""
@@ -249,7 +268,12 @@ class Client:
     # ---- history ------------------------------------------------------------------------------------------------
 
     def _write_history_line(
-        self, kind: str, value: tuple[str | None, ...], node: NodeId = "", error: str = "", operation: Operation | None = None
+        self,
+        kind: str,
+        value: tuple[str | None, ...],
+        node: NodeId = "",
+        error: str = "",
+        operation: Operation | None = None,
     ) -> None:
         operation = operation or self._operation
         f = _HISTORY_FUNCTIONS.get(type(operation))

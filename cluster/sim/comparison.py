@@ -47,7 +47,9 @@ def compared(one: Future, other: Future) -> Comparison:
     lines += _delay_text(other, *elected)
     lines.append("final state")
     lines += [f"  {run.name}  {end}" for run, end in zip(both, ends, strict=True)]
-    lines.append("Note: both branches use the same random sequence, so latencies also differ after the first difference.")
+    lines.append(
+        "Note: both branches use the same random sequence, so latencies also differ after the first difference."
+    )
     return Comparison(divergence, lines)
 
 
@@ -67,7 +69,9 @@ def _first_difference(mine: Sequence[Record], others: Sequence[Record]) -> int |
 
 def _comparison_key(record: Record | None) -> object:
     """Of a turn what is quickly compared: whoever took the same at the same time sent the same."""
-    return (record.step, record.at_us, record.node, record.trigger, record.changed) if isinstance(record, Turn) else record
+    return (
+        (record.step, record.at_us, record.node, record.trigger, record.changed) if isinstance(record, Turn) else record
+    )
 
 
 def _next_election(run: Future, step: int) -> Turn | None:
@@ -98,5 +102,7 @@ def _end_of_run_text(run: Future) -> str:
     commit = max(int(story.value(node, "commit", last) or 0) for node in run.setup.members)
     done = outcome.exercised
     judged = "all invariants hold" if found is None else violation_text(found.light, found.evidence)
-    answered = f"{done.acked} writes acknowledged, {done.unknown} operation{'s' * (done.unknown != 1)} with unknown outcome"
+    answered = (
+        f"{done.acked} writes acknowledged, {done.unknown} operation{'s' * (done.unknown != 1)} with unknown outcome"
+    )
     return f"{leads}, committed up to {commit}; {answered}; {judged}"

@@ -93,7 +93,9 @@ class Debugger(Reader[Future]):
             raise UsageError(f"m{number} is not sent until step {known.sent.step}: use 'to m{number}' first")
         if end is not None and end.step <= self.step:
             became = "received" if letter.taken is not None else "lost"
-            raise UsageError(f"m{number} was {became} at step {end.step}: use 'to m{number}' to go back to when it was in flight")
+            raise UsageError(
+                f"m{number} was {became} at step {end.step}: use 'to m{number}' to go back to when it was in flight"
+            )
         return self._branch_future(asked, f", {letter.sent.kind} from {letter.sent.sender} to {letter.sent.receiver}")
 
     def _next_message(self) -> int:
@@ -108,13 +110,17 @@ class Debugger(Reader[Future]):
         if not numbers:
             taken = any(turn.sender for turn in self.run.story.at(self.step))
             hint = f"; for the message of step {self.step}, use 'back' first" if taken else ""
-            raise UsageError(f"step {self.step + 1} delivers no message: name one, such as m906, or use 'to RequestVote'{hint}")
+            raise UsageError(
+                f"step {self.step + 1} delivers no message: name one, such as m906, or use 'to RequestVote'{hint}"
+            )
         return numbers[0]
 
     def _apply_command(self, asked: lines.LabCommand) -> Answer:
         command = asked.command
         if isinstance(command, model.Skew | model.Drift) and surroundings_of(self.run.setup).lease_reads:
-            raise UsageError(f"{command.verb} cannot start mid-run because this run uses lease reads; put it in a --script file")
+            raise UsageError(
+                f"{command.verb} cannot start mid-run because this run uses lease reads; put it in a --script file"
+            )
         return self._branch_future(asked)
 
     def _branch_future(self, deed: StepAction, what: str = "") -> Answer:

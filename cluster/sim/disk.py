@@ -230,4 +230,6 @@ class Files:
         snapshot = self.snapshot
         if replay.meet(snapshot, self._node) and snapshot is not None:
             self.append(self._encode_into_segment(lambda: self._writer.reset(snapshot.index, snapshot.term)))
-        return Recovered(replay.hard, replay.entries, snapshot, (replay.first_index - 1, replay.base_term or 0), replay.committed)
+        return Recovered(
+            replay.hard, replay.entries, snapshot, (replay.first_index - 1, replay.base_term or 0), replay.committed
+        )

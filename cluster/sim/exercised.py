@@ -29,7 +29,15 @@ class Exercised(msgspec.Struct):
     @property
     def faults(self) -> int:
         """Count the injected faults. Membership changes are not counted: every election also reports the configuration."""
-        return self.crashes + self.cuts + self.pauses + self.disk_faults + self.link_faults + self.clock_faults + self.transfers
+        return (
+            self.crashes
+            + self.cuts
+            + self.pauses
+            + self.disk_faults
+            + self.link_faults
+            + self.clock_faults
+            + self.transfers
+        )
 
     def add(self, other: Exercised) -> None:
         for field in self.__struct_fields__:

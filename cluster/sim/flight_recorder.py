@@ -86,7 +86,11 @@ class _FlightRecorder:
         if isinstance(record, Turn):
             self._add_turn(record)
         elif isinstance(record, LostMessage) and (sent := self._in_flight.pop(record.number, None)) is not None:
-            self._append(LossReport(record.at_us, sent.sender, sent.receiver, record.where, record.why, record.fault, sent.message))
+            self._append(
+                LossReport(
+                    record.at_us, sent.sender, sent.receiver, record.where, record.why, record.fault, sent.message
+                )
+            )
 
     def _add_turn(self, turn: Turn) -> None:
         fields = list(self._fields.get(turn.node, NEW_NODE))
@@ -130,7 +134,10 @@ class _FlightRecorder:
                 self._evict_oldest()
 
     def _event_frames(self) -> Iterator[bytes]:
-        events = [*self._earlier_events.values(), *(item for item in self._window if not isinstance(item, _NodeStep | LossReport))]
+        events = [
+            *self._earlier_events.values(),
+            *(item for item in self._window if not isinstance(item, _NodeStep | LossReport)),
+        ]
         for start in range(0, len(events), _ITEMS_PER_FRAME):
             yield from heard_frames(tuple(events[start : start + _ITEMS_PER_FRAME]))
 
@@ -155,4 +162,6 @@ def _note_of(step: _NodeStep) -> Note:
     turn = step.turn
     sent = [(message.receiver, message.message) for message in turn.sent]
     taken = START if turn.took == START else turn.input
-    return turn_note(turn.at_us, turn.at_us, taken, step.fields if turn.changed else (), sent, turn.writes, turn.reports)
+    return turn_note(
+        turn.at_us, turn.at_us, taken, step.fields if turn.changed else (), sent, turn.writes, turn.reports
+    )

@@ -33,7 +33,9 @@ class Future:
 
     def __init__(self, name: str, setup: Setup, parent: str = "", began: int = 0) -> None:
         if setup.steps > RECORDED_STEPS_MAX:
-            raise UsageError(f"a run of {setup.steps:,} steps is too long to debug: the limit is {RECORDED_STEPS_MAX:,} steps")
+            raise UsageError(
+                f"a run of {setup.steps:,} steps is too long to debug: the limit is {RECORDED_STEPS_MAX:,} steps"
+            )
         self.name, self.setup, self.parent, self.began = name, setup, parent, began
         self.story = Story()
         self._turn_recorder = TurnRecorder(self.story.add)

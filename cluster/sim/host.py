@@ -99,15 +99,17 @@ class Host:
         hard, entries, snapshot, base = recovered.hard, recovered.entries, recovered.snapshot, recovered.base
         self.replica = Replica(
             self.node, setup.members, setup.voters, world.policy, dice, self.epoch, hard, entries, snapshot, base
-        )  # fmt: skip
+        )
         last_index = base[0] + len(entries)
         world.trace.add((world.now, self.number, "starts", hard, last_index))
         self._report_process("up", "started")
         raft, last_term = self.replica.raft, entries[-1].term if entries else base[1]
         group = None if raft is None else raft.config_at(recovered.committed[0])
         world.judge.event(
-            NodeReady(self.node, world.now, self.epoch, 0, hard.term, last_index, last_term, *recovered.committed, group)
-        )  # fmt: skip
+            NodeReady(
+                self.node, world.now, self.epoch, 0, hard.term, last_index, last_term, *recovered.committed, group
+            )
+        )
         self.take(_TICK)
         world.judge.look_at(self)  # what the disk held, before anybody changes it
 

@@ -15,7 +15,15 @@ from cluster.check.invariants import Monitors
 from cluster.check.linearizability import LiveChecker
 from cluster.check.violation import Violation
 from cluster.core.effects import LeaderCommitted, Marked, ReplicaEvent
-from cluster.core.raft.ready import MembershipChanged, RoleChanged, SnapshotInstalled, SnapshotTaken, StorageStalled, Truncated, VoteDecided
+from cluster.core.raft.ready import (
+    MembershipChanged,
+    RoleChanged,
+    SnapshotInstalled,
+    SnapshotTaken,
+    StorageStalled,
+    Truncated,
+    VoteDecided,
+)
 from cluster.core.types import Role
 from cluster.sim.eras import generation_of_key
 from cluster.sim.exercised import Exercised
@@ -29,7 +37,9 @@ if TYPE_CHECKING:
     from cluster.sim.world import World
 
 # Reports that some monitor reads. Of those that change what a node is, its whole state is shown as well.
-_MONITORED_REPORTS = frozenset({RoleChanged, VoteDecided, Truncated, StorageStalled, Marked, LeaderCommitted, MembershipChanged})
+_MONITORED_REPORTS = frozenset(
+    {RoleChanged, VoteDecided, Truncated, StorageStalled, Marked, LeaderCommitted, MembershipChanged}
+)
 _REPORTS_WITH_STATE = frozenset({RoleChanged, VoteDecided})
 _SNAPSHOTS = frozenset({SnapshotTaken, SnapshotInstalled})
 _TERM_RUNS_MAX = 12
@@ -126,9 +136,17 @@ class Judge:
         runs = raft.log.runs(_TERM_RUNS_MAX)
         log = raft.log
         seen = (
-            host.epoch, raft.role, raft.term, raft.vote, raft.leader, raft.commit, replica.store.applied, log.last_index, runs,
+            host.epoch,
+            raft.role,
+            raft.term,
+            raft.vote,
+            raft.leader,
+            raft.commit,
+            replica.store.applied,
+            log.last_index,
+            runs,
             host.disk.idle,
-        )  # fmt: skip
+        )
         if seen == host.seen and not leads and not in_any_case:
             return
         if host.seen is None or host.seen[-2] is not runs:
@@ -137,12 +155,36 @@ class Judge:
         now = host.protocol_now()
         self.event(
             NodeState(
-                host.node, world.now, host.epoch, raft.role.value, raft.term, raft.vote, raft.leader, raft.commit,
-                replica.store.applied, log.last_index, host.shown_runs,
-                (), replica.raft.quorum_age_us(now) if leads else -1, -1, 0, 0,
-                0 if host.disk.idle else max(1, replica.raft.disk_busy_us(now)), 0, (), 0, 0, 0, 0, (), (), 0, 0, 0,
+                host.node,
+                world.now,
+                host.epoch,
+                raft.role.value,
+                raft.term,
+                raft.vote,
+                raft.leader,
+                raft.commit,
+                replica.store.applied,
+                log.last_index,
+                host.shown_runs,
+                (),
+                replica.raft.quorum_age_us(now) if leads else -1,
+                -1,
+                0,
+                0,
+                0 if host.disk.idle else max(1, replica.raft.disk_busy_us(now)),
+                0,
+                (),
+                0,
+                0,
+                0,
+                0,
+                (),
+                (),
+                0,
+                0,
+                0,
             )
-        )  # fmt: skip
+        )
 
     # ---- what clients saw ---------------------------------------------------------------------------------------
 

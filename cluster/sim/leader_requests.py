@@ -22,7 +22,14 @@ if TYPE_CHECKING:
 
 
 class _OpenRequest:
-    def __init__(self, command: LeaderCommand, deadline_us: Micros, finished: Callable[[CommandResult], None], *, is_awaited: bool) -> None:
+    def __init__(
+        self,
+        command: LeaderCommand,
+        deadline_us: Micros,
+        finished: Callable[[CommandResult], None],
+        *,
+        is_awaited: bool,
+    ) -> None:
         self.request = LeaderRequest(command)
         self.deadline_us = deadline_us
         self.finished = finished

@@ -121,7 +121,9 @@ class Link:
         world.order += 1
         if world.turn_recorder is not None:
             world.turn_recorder.message_sent(self, message, world.order)
-            world.turn_recorder.message_lost(world.order, "sender", why, self.fault.lease if self.fault is not None else 0)
+            world.turn_recorder.message_lost(
+                world.order, "sender", why, self.fault.lease if self.fault is not None else 0
+            )
 
     def _throttle_wait_us(self, fault: LinkFault, size_bytes: int) -> Micros | None:
         """How long this message waits for the ones before it and for its own bytes; None when the buffer is full."""

@@ -43,7 +43,11 @@ def written(override: Override) -> str:
 def _step_action_text(deed: StepAction) -> str:
     if isinstance(deed, LabCommand):
         return deed.command.canonical()
-    return f"late m{deed.message} {write_duration(deed.by_us)}" if isinstance(deed, DelayMessage) else f"drop m{deed.message}"
+    return (
+        f"late m{deed.message} {write_duration(deed.by_us)}"
+        if isinstance(deed, DelayMessage)
+        else f"drop m{deed.message}"
+    )
 
 
 def override_of(text: str) -> Override:
@@ -59,7 +63,9 @@ def _carry_out_command(world: World, command: Command) -> None:
     """A fault, or something that a client asks besides all others."""
     if isinstance(command, model.Put | model.Get):
         # Its number is its own: nobody else asks before this step.
-        SingleOperationClient(world, _FIRST_OPERATOR_NUMBER + world.steps, client_operation_of(command), lambda why: None).begin()
+        SingleOperationClient(
+            world, _FIRST_OPERATOR_NUMBER + world.steps, client_operation_of(command), lambda why: None
+        ).begin()
         return
     if why := unplayable(command, world.setup.members):
         raise UsageError(why)

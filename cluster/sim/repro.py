@@ -108,7 +108,9 @@ def _decode(text: str, name: str) -> Repro:
     written_as = " ".join(decode_json(text, _Head).format.split())
     version = _FORMAT.match(written_as)
     if version is None:
-        raise UsageError(f"{name}: not a faultline repro file: its format is {written_as!r}, not 'faultline repro {VERSION}'")
+        raise UsageError(
+            f"{name}: not a faultline repro file: its format is {written_as!r}, not 'faultline repro {VERSION}'"
+        )
     if int(version[1]) > VERSION:
         raise NewerFormat(name, "repro", int(version[1]), VERSION)
     repro = decode_json(text, Repro)

@@ -71,7 +71,9 @@ def run_whole_script(setup: Setup) -> Outcome:
         script.stop()
     except Violated as found:
         later_violation = found.violation
-    return msgspec.structs.replace(outcome, refused=script.refused, lines=tuple(script.results.snapshot()), later_violation=later_violation)
+    return msgspec.structs.replace(
+        outcome, refused=script.refused, lines=tuple(script.results.snapshot()), later_violation=later_violation
+    )
 
 
 def outcome_of(course: SteppedRun) -> Outcome:

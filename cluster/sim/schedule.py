@@ -73,7 +73,9 @@ class _FaultWriter:
 
 
 def _crash(writer: _FaultWriter) -> FaultSequence:
-    whom = writer.dice.choice((writer.one_target(), writer.one_target(), writer.one_target(), writer.several_targets(), "all"))
+    whom = writer.dice.choice(
+        (writer.one_target(), writer.one_target(), writer.one_target(), writer.several_targets(), "all")
+    )
     return [(0, f"crash {whom} {writer.lasting()}")]
 
 
@@ -107,7 +109,9 @@ def _short_lived_leaders(writer: _FaultWriter) -> FaultSequence:
 
 
 def _pause(writer: _FaultWriter) -> FaultSequence:
-    return [(0, f"pause {writer.one_target() if writer.dice.chance(0.7) else writer.several_targets()} {writer.lasting()}")]
+    return [
+        (0, f"pause {writer.one_target() if writer.dice.chance(0.7) else writer.several_targets()} {writer.lasting()}")
+    ]
 
 
 def _slow(writer: _FaultWriter) -> FaultSequence:
@@ -149,7 +153,10 @@ def _disk(writer: _FaultWriter) -> FaultSequence:
     if dice.chance(0.2):
         # The power goes while disks are busy: what was promised too early is gone.
         down = f"crash {dice.choice(('all', 'all', 'majority', 'followers'))} for {write_duration(dice.between(50, 500) * MS)}"
-        return [(0, f"disk {dice.choice(('all', 'majority', 'followers'))} {mode} for 500ms"), (dice.between(20, 450) * MS, down)]
+        return [
+            (0, f"disk {dice.choice(('all', 'majority', 'followers'))} {mode} for 500ms"),
+            (dice.between(20, 450) * MS, down),
+        ]
     return [(0, f"disk {whom} {mode} {writer.lasting()}")]
 
 
@@ -159,7 +166,9 @@ def _skew(writer: _FaultWriter) -> FaultSequence:
 
 
 def _drift(writer: _FaultWriter) -> FaultSequence:
-    return [(0, f"drift {writer.one_target()} {writer.dice.choice(('0.5', '0.9', '1.1', '1.5', '2'))} {writer.lasting()}")]
+    return [
+        (0, f"drift {writer.one_target()} {writer.dice.choice(('0.5', '0.9', '1.1', '1.5', '2'))} {writer.lasting()}")
+    ]
 
 
 def _transfer(writer: _FaultWriter) -> FaultSequence:

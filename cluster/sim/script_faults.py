@@ -22,7 +22,9 @@ SCRIPT_SEAT = "script"
 BeforeHealing = Callable[[Sequence[int], bool], None]
 
 
-def execute_immediate(world: World, command: model.Command, roster: Roster, seat: str, before_healing: BeforeHealing) -> CommandResult:
+def execute_immediate(
+    world: World, command: model.Command, roster: Roster, seat: str, before_healing: BeforeHealing
+) -> CommandResult:
     """Execute a command and return its result. Raises `UsageError` if it is rejected or needless."""
     match command:
         case model.Heal():

@@ -44,7 +44,9 @@ class Revision1ScriptRun(ScriptRun):
         expected = [line.command.what for line in self._lines if isinstance(line.command, model.Expect)]
         self.needs_events = bool(expected)
         self.expects_writes = "writes" in expected
-        self._length_us = max(RUN_MIN_US, *(line.at_us + _duration_us(line.command) + AFTERMATH_US for line in self._lines))
+        self._length_us = max(
+            RUN_MIN_US, *(line.at_us + _duration_us(line.command) + AFTERMATH_US for line in self._lines)
+        )
 
     @property
     def over(self) -> bool:

@@ -49,9 +49,20 @@ _LOOK_US: Micros = 10 * MS
 _LEADER_WITHIN_US: Micros = 20 * SECOND
 _FOREVER_US: Micros = 1 << 62
 _SUPPORTED = (
-    model.Fault | model.Heal | model.Undo | model.Restart | model.Wipe | model.Transfer | model.GroupCommand | model.Rumour | model.Put
-    | model.Get | model.Workload | model.Expect | model.Resume
-)  # fmt: skip
+    model.Fault
+    | model.Heal
+    | model.Undo
+    | model.Restart
+    | model.Wipe
+    | model.Transfer
+    | model.GroupCommand
+    | model.Rumour
+    | model.Put
+    | model.Get
+    | model.Workload
+    | model.Expect
+    | model.Resume
+)
 _REFUSAL_REASONS = {
     model.Freeze: "only a live lab can be frozen",
     model.Thaw: "only a live lab can be frozen (to resume a paused node, name it)",
@@ -66,7 +77,9 @@ def parse_simulated_script(text: str, name: str, nodes: Sequence[NodeId]) -> lis
     """Parse a script. Raises `UsageError` with every line that cannot be simulated, as `NAME:LINE:COLUMN: reason`."""
     lines = parse_script_lines(text, name, nodes)
     in_file_order = sorted(lines, key=lambda line: line.number)
-    reject_bad_lines([f"{name}:{line.number}:1: {why}" for line in in_file_order if (why := unplayable(line.command, nodes))])
+    reject_bad_lines(
+        [f"{name}:{line.number}:1: {why}" for line in in_file_order if (why := unplayable(line.command, nodes))]
+    )
     return lines
 
 
@@ -87,7 +100,13 @@ def unplayable(command: BaseCommand, nodes: Sequence[NodeId]) -> str:
     if not isinstance(command, _SUPPORTED):
         why = _REFUSAL_REASONS.get(type(command), "it needs a live lab")
         return f"{display_command(command.verb)} cannot be simulated: {why}"
-    new = command.nodes if isinstance(command, model.Add) else (command.node,) if isinstance(command, model.Replace) else ()
+    new = (
+        command.nodes
+        if isinstance(command, model.Add)
+        else (command.node,)
+        if isinstance(command, model.Replace)
+        else ()
+    )
     if missing := [node for node in new if node not in nodes]:
         return f"a simulation cannot create nodes: raise --nodes to include {', '.join(missing)}"
     return ""
@@ -126,9 +145,13 @@ class ScriptRun:
         self.results = ScriptResults(self._lines)
         self.has_raised_miss = False
         commands = [executed_command(line.command) for line in self._lines]
-        self.expects_writes = any(isinstance(command, model.Expect) and command.what == "writes" for command in commands)
+        self.expects_writes = any(
+            isinstance(command, model.Expect) and command.what == "writes" for command in commands
+        )
         may_change_voters = "group" in world.setup.faults or bool(world.setup.schedule)
-        self.needs_events = may_change_voters or any(isinstance(command, model.Expect | LeaderCommand) for command in commands)
+        self.needs_events = may_change_voters or any(
+            isinstance(command, model.Expect | LeaderCommand) for command in commands
+        )
 
     @property
     def over(self) -> bool:
@@ -207,7 +230,9 @@ class ScriptRun:
         elif isinstance(command, LeaderCommand):
             self._request_from_leader(command.resolved(roster), roster, execution)
         else:
-            self._record(execution, execute_immediate(self._world, command, roster, seat, self._cancel_repeated_expectations))
+            self._record(
+                execution, execute_immediate(self._world, command, roster, seat, self._cancel_repeated_expectations)
+            )
 
     def _roster(self) -> Roster:
         roster = self._world.roster()
@@ -225,7 +250,9 @@ class ScriptRun:
         if not isinstance(line.command, model.Every):
             return SCRIPT_SEAT
         if execution.at_us == line.at_us:
-            self._repetition_faults[execution.index] = self._world.start_repetition(line.command, roster, SCRIPT_SEAT).id
+            self._repetition_faults[execution.index] = self._world.start_repetition(
+                line.command, roster, SCRIPT_SEAT
+            ).id
         fault = self._repetition_faults.get(execution.index)
         return repetition_seat(fault) if fault is not None and fault in self._world.leases else None
 
@@ -239,7 +266,9 @@ class ScriptRun:
             preconditions.check_transfer(command, roster)
         elif isinstance(command, model.Replace):
             preconditions.check_replace(command, self._view)
-        self._leader_requests.submit(command, partial(self._record, execution), is_awaited=not self._is_repeated(execution))
+        self._leader_requests.submit(
+            command, partial(self._record, execution), is_awaited=not self._is_repeated(execution)
+        )
 
     def _start_operation(self, command: model.Put | model.Get, execution: Execution) -> None:
         operation = client_operation_of(command)
@@ -305,7 +334,9 @@ class ScriptRun:
         self._record(self._expectations.pop(check), result)
         if result.outcome is not CommandOutcome.MISSED:
             return
-        violation = Violation(LIGHT, self._world.now, f"{check.expect.canonical()}: {result.detail}", detail=check.violation_detail)
+        violation = Violation(
+            LIGHT, self._world.now, f"{check.expect.canonical()}: {result.detail}", detail=check.violation_detail
+        )
         if at_once:
             self._raise_missed(violation)
         else:

@@ -116,14 +116,18 @@ def check_setup(setup: Setup) -> None:
         asked = f"{setup.clients} clients and {setup.think_us} µs"
         raise UsageError(f"a run must have 0 to {CLIENTS_MAX} clients and a non-negative think time, not {asked}")
     if not 1 <= setup.script_revision <= SCRIPT_REVISION:
-        raise UsageError(f"unsupported script revision {setup.script_revision} (this faultline supports 1 to {SCRIPT_REVISION})")
+        raise UsageError(
+            f"unsupported script revision {setup.script_revision} (this faultline supports 1 to {SCRIPT_REVISION})"
+        )
     least, most = setup.election_us or (_ELECTION_US_MIN, _ELECTION_US_MIN)
     if not _ELECTION_US_MIN <= least <= most:
         raise UsageError(f"invalid election timeout range: {least} to {most} µs")
     for fault in setup.faults:
         if fault not in FAULTS:
             names = [*map(display_fault_kind, FAULTS)]
-            raise UsageError(f"unknown fault kind {fault!r}{did_you_mean(fault, names)}; choose from {', '.join(names)}")
+            raise UsageError(
+                f"unknown fault kind {fault!r}{did_you_mean(fault, names)}; choose from {', '.join(names)}"
+            )
     check_mistakes(setup.mistakes)
 
 
@@ -169,8 +173,12 @@ def surroundings_of(setup: Setup) -> Surroundings:
         fault_us=dice.choice((80 * MS, 300 * MS, 700 * MS, 1_500 * MS)),
     )
     if setup.calm:
-        drawn = msgspec.structs.replace(drawn, latency_us=200, spread_us=100, tail=0.0, in_order=True, disk_us=100, batch_us=0)
-    return msgspec.structs.replace(drawn, clients=setup.clients or drawn.clients, think_us=setup.think_us or drawn.think_us)
+        drawn = msgspec.structs.replace(
+            drawn, latency_us=200, spread_us=100, tail=0.0, in_order=True, disk_us=100, batch_us=0
+        )
+    return msgspec.structs.replace(
+        drawn, clients=setup.clients or drawn.clients, think_us=setup.think_us or drawn.think_us
+    )
 
 
 def _are_clocks_unfaulted(setup: Setup) -> bool:

@@ -70,19 +70,25 @@ def _fewer_steps(search: _Search) -> None:
     steps = min(search.best.setup.steps, search.best.at_step)
     if steps < search.best.setup.steps:
         search.keep_if_smaller(search.setup(steps=steps))
-    while search.best.at_step > search.best.setup.steps > 1 and search.keep_if_smaller(search.setup(steps=search.best.setup.steps // 2)):
+    while search.best.at_step > search.best.setup.steps > 1 and search.keep_if_smaller(
+        search.setup(steps=search.best.setup.steps // 2)
+    ):
         pass
 
 
 def _fewer_faults(search: _Search) -> None:
     """Leave out halves, then quarters … then single faults (Zeller's ddmin, complements only)."""
     if search.best.schedule != search.best.setup.schedule:
-        search.keep_if_smaller(search.setup(schedule=search.best.schedule))  # without those that meant nothing when their time came
+        search.keep_if_smaller(
+            search.setup(schedule=search.best.schedule)
+        )  # without those that meant nothing when their time came
     schedule = search.best.setup.schedule or ()
     size = max(1, len(schedule) // 2)
     while True:
         for rest in _without_each(schedule, size):
-            if len(rest) < len(search.best.setup.schedule or ()) and search.keep_if_smaller(search.setup(schedule=rest)):
+            if len(rest) < len(search.best.setup.schedule or ()) and search.keep_if_smaller(
+                search.setup(schedule=rest)
+            ):
                 break
         else:
             if size == 1:

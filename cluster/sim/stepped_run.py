@@ -35,7 +35,9 @@ class SteppedRun:
     `run_listener` hears what a lab would tell of the run, `turn_recorder` writes down every turn.
     """
 
-    def __init__(self, setup: Setup, run_listener: RunListener | None = None, turn_recorder: TurnRecorder | None = None) -> None:
+    def __init__(
+        self, setup: Setup, run_listener: RunListener | None = None, turn_recorder: TurnRecorder | None = None
+    ) -> None:
         self.world = World(setup, run_listener, turn_recorder)
         self.violation: Violation | None = None
         self.over = False
@@ -76,7 +78,9 @@ class SteppedRun:
                 steps -= piece
         except Violated as found:
             self.violation = found.violation
-            broken = LightChanged(world.now, found.violation.light, "violated", found.violation.evidence, 1, found.violation.detail)
+            broken = LightChanged(
+                world.now, found.violation.light, "violated", found.violation.evidence, 1, found.violation.detail
+            )
             world.judge.tell(broken)
             if world.turn_recorder is not None:
                 world.turn_recorder.add_happening(broken)

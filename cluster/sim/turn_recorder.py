@@ -79,9 +79,18 @@ class TurnRecorder:
             changed = self._nodes[host.node].fields.changes(fields_of(replica), self._ahead_us)
             self._on_record(
                 Turn(
-                    self._step, self._now, host.node, self._input_kind, self._trigger, self._input, changed, tuple(sent), writes, reports,
+                    self._step,
+                    self._now,
+                    host.node,
+                    self._input_kind,
+                    self._trigger,
+                    self._input,
+                    changed,
+                    tuple(sent),
+                    writes,
+                    reports,
                 )
-            )  # fmt: skip
+            )
         if self._records_after_turn:
             after, self._records_after_turn = self._records_after_turn, []
             for record in after:
@@ -130,7 +139,9 @@ class TurnRecorder:
     # ---- links --------------------------------------------------------------------------------------------------
 
     def message_sent(self, link: Link, message: RaftMessage | GossipMessage, number: int) -> None:
-        kind = self._under_way[number] = kind_of(message, beat=link.source.beating or not getattr(message, "entries", True))
+        kind = self._under_way[number] = kind_of(
+            message, beat=link.source.beating or not getattr(message, "entries", True)
+        )
         self._sent.append(SentMessage(number, self._step, self._now, link.source.node, link.target.node, kind, message))
 
     def message_not_taken(self, link: Link, *, by_hand: bool) -> None:
@@ -141,7 +152,9 @@ class TurnRecorder:
             why = "cut"
         else:
             why = "down" if link.target.replica is None else "full"
-        self.message_lost(self._number, "receiver", why, link.fault.lease if why == "cut" and link.fault is not None else 0)
+        self.message_lost(
+            self._number, "receiver", why, link.fault.lease if why == "cut" and link.fault is not None else 0
+        )
 
     def message_lost(self, number: int, where: str, why: str, fault: int) -> None:
         """As `LostMessage` says it."""

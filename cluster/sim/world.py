@@ -34,7 +34,15 @@ from cluster.sim.setup import Setup, policy_of, surroundings_of
 from cluster.sim.trace import Trace
 from cluster.sim.turn_recorder import TurnRecorder
 from cluster.telemetry.control import HistoryLine
-from cluster.telemetry.events import ENDED_BY_CRASH, Event, FaultBegan, FaultEnded, LabOpened, PlanChanged, ProcessChanged
+from cluster.telemetry.events import (
+    ENDED_BY_CRASH,
+    Event,
+    FaultBegan,
+    FaultEnded,
+    LabOpened,
+    PlanChanged,
+    ProcessChanged,
+)
 from cluster.telemetry.script.leader_request import LeaderCommand, encode_order
 from cluster.telemetry.script.preconditions import check_wipe, select_resume_targets
 
@@ -45,7 +53,9 @@ SEAT = "seed"
 class World:
     """Everything of one run. `heap` holds (time, order, act, argument); whoever pushes raises `order`."""
 
-    def __init__(self, setup: Setup, run_listener: RunListener | None = None, turn_recorder: TurnRecorder | None = None) -> None:
+    def __init__(
+        self, setup: Setup, run_listener: RunListener | None = None, turn_recorder: TurnRecorder | None = None
+    ) -> None:
         self.setup, self.turn_recorder = setup, turn_recorder
         around = surroundings_of(setup)
         self.policy = policy_of(setup, around)
@@ -57,7 +67,10 @@ class World:
         self.trace = Trace()
         self.drill = _build_script_run(self, setup)
         self.judge = Judge(
-            self, _two_listeners(self.drill.hear, run_listener) if self.drill is not None and self.drill.needs_events else run_listener
+            self,
+            _two_listeners(self.drill.hear, run_listener)
+            if self.drill is not None and self.drill.needs_events
+            else run_listener,
         )
         self.keys = HotKeyChooser()
         self.played = bytearray()  # of the schedule so far, one for what was played, zero for what meant nothing
@@ -67,7 +80,10 @@ class World:
         self._schedule = schedule_of(setup, around)
         self.hosts: dict[NodeId, Host] = {node: Host(self, node, around) for node in setup.members}
         self._links = [self._link(a, b, around) for a in self.hosts.values() for b in self.hosts.values() if a is not b]
-        self.clients = [Client(self, number, around.think_us, lease_reads=around.lease_reads) for number in range(1, around.clients + 1)]
+        self.clients = [
+            Client(self, number, around.think_us, lease_reads=around.lease_reads)
+            for number in range(1, around.clients + 1)
+        ]
         if self.drill is not None and self.drill.expects_writes:
             self.clients.append(SteadyWriter(self, len(self.clients) + 1))
         self.housekeeper = Housekeeper(self)
@@ -119,11 +135,24 @@ class World:
         raft, detect, setup = self.policy.raft, self.policy.detect, self.setup
         self.judge.event(
             LabOpened(
-                self.now, f"seed {setup.seed}", setup.seed, setup.members, setup.voters, "sim", len(setup.voters) // 2 + 1,
-                detect.threshold, detect.decider, raft.heartbeat_us, raft.election_min_us, self.policy.gossip.interval_us,
-                self.policy.gossip.fanout, 0.0, "", setup.mistakes,
+                self.now,
+                f"seed {setup.seed}",
+                setup.seed,
+                setup.members,
+                setup.voters,
+                "sim",
+                len(setup.voters) // 2 + 1,
+                detect.threshold,
+                detect.decider,
+                raft.heartbeat_us,
+                raft.election_min_us,
+                self.policy.gossip.interval_us,
+                self.policy.gossip.fanout,
+                0.0,
+                "",
+                setup.mistakes,
             )
-        )  # fmt: skip
+        )
         for host in self.hosts.values():
             host.start()
         for client in self.clients:
@@ -203,7 +232,9 @@ class World:
         for node in wipe.targets:
             self.hosts[node].disk.wipe()
         number = self.leases.next_id()
-        self.judge.event(self.recorded(FaultBegan(self.now, number, "wipe", wipe.canonical(), "", wipe.targets, 0, SCRIPT_SEAT)))
+        self.judge.event(
+            self.recorded(FaultBegan(self.now, number, "wipe", wipe.canonical(), "", wipe.targets, 0, SCRIPT_SEAT))
+        )
         self.judge.tell(self.recorded(FaultEnded(self.now, number, "done", "the data on disk is lost")))
 
     def _set_workload(self, rate: int | None) -> None:
@@ -219,7 +250,9 @@ class World:
 
     def resume(self, command: model.Resume, roster: Roster) -> tuple[NodeId, ...]:
         """End the pauses of the command's targets and return the nodes that were paused. Raises `UsageError` if none was."""
-        nodes = select_resume_targets(command, command.resolved(roster), [node for node in self.hosts if self.leases.paused(node)])
+        nodes = select_resume_targets(
+            command, command.resolved(roster), [node for node in self.hosts if self.leases.paused(node)]
+        )
         self._release(model.Pause, nodes, "healed")
         return nodes
 
@@ -273,7 +306,13 @@ class World:
         self.trace.add((self.now, command.verb))
         if leader is None:
             raise UsageError("there is no leader")
-        new = command.nodes if isinstance(command, model.Add) else (command.node,) if isinstance(command, model.Replace) else ()
+        new = (
+            command.nodes
+            if isinstance(command, model.Add)
+            else (command.node,)
+            if isinstance(command, model.Replace)
+            else ()
+        )
         if not self.hosts.keys() >= set(new):
             raise UsageError(f"a simulation cannot create nodes: raise --nodes to include {', '.join(new)}")
         verb, argument = encode_order(command)
@@ -363,7 +402,10 @@ class World:
         leading = [
             (host.replica.raft.term, host.node)
             for host in self.hosts.values()
-            if host.replica is not None and host.replica.raft is not None and host.replica.role is Role.LEADER and not host.paused
+            if host.replica is not None
+            and host.replica.raft is not None
+            and host.replica.role is Role.LEADER
+            and not host.paused
         ]
         return max(leading)[1] if leading else None
 
@@ -383,7 +425,9 @@ def _build_script_run(world: World, setup: Setup) -> ScriptRun | None:
 
 
 def _fault_began_event(lease: Lease, changed_us: Micros = 0) -> FaultBegan:
-    return FaultBegan(lease.began_us, lease.id, lease.kind, lease.text, "", lease.targets, lease.until_us, lease.by, changed_us)
+    return FaultBegan(
+        lease.began_us, lease.id, lease.kind, lease.text, "", lease.targets, lease.until_us, lease.by, changed_us
+    )
 
 
 def _two_listeners(one: RunListener, other: RunListener | None) -> RunListener:

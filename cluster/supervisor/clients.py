@@ -10,7 +10,16 @@ from cluster.core.errors import ProtocolError
 from cluster.core.types import SECOND
 from cluster.lab_clock import LabClock
 from cluster.supervisor.control_connection import ControlConnection
-from cluster.telemetry.control import ControlMessage, CountAcked, Counted, History, MembersChanged, RanOnce, RunOnce, SetRate
+from cluster.telemetry.control import (
+    ControlMessage,
+    CountAcked,
+    Counted,
+    History,
+    MembersChanged,
+    RanOnce,
+    RunOnce,
+    SetRate,
+)
 
 _TELL_WITHIN_S = 1.0
 
@@ -41,7 +50,9 @@ class ClientConnection:
     async def run_once(self, verb: str, key: str, value: str, mode: str, within_s: float) -> RanOnce | None:
         """None when the client itself did not answer: it has `within_s` to ask, and a moment to tell."""
         within_us = round(within_s * 1e6)
-        answer = await self._ask(lambda number: RunOnce(number, verb, key, value, mode, within_us), within_s + _TELL_WITHIN_S)
+        answer = await self._ask(
+            lambda number: RunOnce(number, verb, key, value, mode, within_us), within_s + _TELL_WITHIN_S
+        )
         return answer if isinstance(answer, RanOnce) else None
 
     async def _ask(self, question: Callable[[int], ControlMessage], within_s: float) -> Counted | RanOnce | None:

@@ -140,7 +140,12 @@ class Collector:
     """All parties but the seats' business: who is connected, and how to reach them."""
 
     def __init__(
-        self, fleet: ProcessRegistry, event_hub: EventHub, seats: SeatRegistry, hear_history: HearHistory, clock: LabClock | None = None
+        self,
+        fleet: ProcessRegistry,
+        event_hub: EventHub,
+        seats: SeatRegistry,
+        hear_history: HearHistory,
+        clock: LabClock | None = None,
     ) -> None:
         self.clock = clock or LabClock()
         self._fleet = fleet
@@ -173,7 +178,9 @@ class Collector:
 
     def _greet(self, party: ControlConnection, hello: Hello) -> ConnectionHandler:
         if hello.version != 1:
-            raise ProtocolError(f"{hello.kind} {hello.name!r} uses control protocol version {hello.version}, expected 1")
+            raise ProtocolError(
+                f"{hello.kind} {hello.name!r} uses control protocol version {hello.version}, expected 1"
+            )
         match hello.kind:
             case "seat":
                 return self._seats.greet(party, hello)

@@ -53,8 +53,12 @@ def settled(spec: LabSpec) -> LabSpec:
     if spec.nodes not in (0, count, group.began_with) or (founders and spec.voters not in (0, founders)):
         voters = f" (initial voters: {founders})" if founders else ""
         options = f"-n {count}" + (f" --voters {founders}" if founders else "")
-        raise UsageError(f"{directory} holds a lab of {count} node{'s' * (count > 1)}{voters}: use {options}, or omit -n and --voters")
-    return msgspec.structs.replace(spec, nodes=count, voters=founders or spec.voters, members=group.nodes, founders=group.founders)
+        raise UsageError(
+            f"{directory} holds a lab of {count} node{'s' * (count > 1)}{voters}: use {options}, or omit -n and --voters"
+        )
+    return msgspec.structs.replace(
+        spec, nodes=count, voters=founders or spec.voters, members=group.nodes, founders=group.founders
+    )
 
 
 def remembered(directory: Path) -> Group | None:
@@ -63,7 +67,11 @@ def remembered(directory: Path) -> Group | None:
     try:
         content = read_file(path, STATE_BYTES_MAX)
     except FileNotFoundError:
-        nodes = tuple(sorted_by_number(entry.name for entry in directory.glob("n*") if _NAME.fullmatch(entry.name) and entry.is_dir()))
+        nodes = tuple(
+            sorted_by_number(
+                entry.name for entry in directory.glob("n*") if _NAME.fullmatch(entry.name) and entry.is_dir()
+            )
+        )
         return Group(nodes=nodes, founders=initial_voters_of(directory, nodes)) if nodes else None
     except RejectedFile:
         raise
@@ -119,7 +127,10 @@ def claim(path: Path, spec: LabSpec, stack: ExitStack) -> int:
         why = "is damaged: replace its contents with a number greater than the number of times this directory has been used"
         raise EnvironmentFailed(f"{path / 'opened'} {why}")
     held = settled(spec)
-    if (nodes_of(held), voters_of(held)) != (nodes_of(spec), voters_of(spec)):  # another lab was here since this one looked
+    if (nodes_of(held), voters_of(held)) != (
+        nodes_of(spec),
+        voters_of(spec),
+    ):  # another lab was here since this one looked
         raise EnvironmentFailed(f"{path} was just modified by another lab: try again")
     opened = int(text or "0") + 1
     try:

@@ -68,7 +68,9 @@ class OpenExpectation:
         if result.outcome is CommandOutcome.MISSED:
             lab.missed += 1
             evidence = f"{self._check.expect.canonical()}: {result.detail}"
-            lab.event_hub.tell(LightChanged(now_us(), LIGHT, "violated", evidence, lab.missed, self._check.violation_detail))
+            lab.event_hub.tell(
+                LightChanged(now_us(), LIGHT, "violated", evidence, lab.missed, self._check.violation_detail)
+            )
         return result
 
     def _is_decided(self, view: ClusterView, at_us: Micros) -> bool:
@@ -76,7 +78,9 @@ class OpenExpectation:
         return self._result is not None
 
     async def _wait_for_state(self) -> None:
-        await self._lab.event_hub.until(lambda view: self._is_decided(view, now_us()), max(0, self._check.deadline_us - now_us()))
+        await self._lab.event_hub.until(
+            lambda view: self._is_decided(view, now_us()), max(0, self._check.deadline_us - now_us())
+        )
 
     async def _wait_for_writes(self) -> None:
         """Evaluate only up to the time at which all sockets were read: a busy supervisor must not look like a gap in the writes."""

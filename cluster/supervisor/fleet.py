@@ -171,7 +171,9 @@ class Fleet:
             case Continued():
                 self._process_continued(member)
             case Exited(status=status):
-                self._process_ended(member, exit_of(status, self._last_words(member), out_of_memory=self._memory.ran_out()))
+                self._process_ended(
+                    member, exit_of(status, self._last_words(member), out_of_memory=self._memory.ran_out())
+                )
             case Refused(why=why):
                 self._process_ended(member, Exit(f"not started: {why}", "", None, (), by_itself=True))
 
@@ -181,7 +183,11 @@ class Fleet:
         return tuple(line.removeprefix(f"{member.name}: ") for line in last_words(member.log, member.log_began))
 
     def _process_continued(self, member: Member) -> None:
-        self._report_state(member, "up" if member.ready else "starting", member.why if member.continue_due else f"SIGCONT {FROM_OUTSIDE}")
+        self._report_state(
+            member,
+            "up" if member.ready else "starting",
+            member.why if member.continue_due else f"SIGCONT {FROM_OUTSIDE}",
+        )
         member.continue_due = False
         if member.stopped:
             self._stop(member)  # law 1: what should be held is held again
@@ -203,7 +209,9 @@ class Fleet:
     def _process_ended(self, member: Member, exit: Exit) -> None:
         del self._by_process[member.process]
         asked = member.killed or not member.wanted
-        why = f"{exit.signal or exit.how} ({member.why})" if member.killed else exit.how if member.wanted else member.why
+        why = (
+            f"{exit.signal or exit.how} ({member.why})" if member.killed else exit.how if member.wanted else member.why
+        )
         member.process, member.stopped = "", False
         self._report_state(member, "down", why)
         pid, member.pid = member.pid, 0
@@ -221,7 +229,9 @@ class Fleet:
         member.wanted = False  # law 3
         if not member.is_node:
             self._chronicle.tell(NodeComplaint("", now_us(), f"workload client {member.name} terminated: {exit.how}"))
-        missed = UnexpectedExit(now_us(), member.name, pid, exit.how, exit.signal, exit.code, exit.last_words, exit.by_itself)
+        missed = UnexpectedExit(
+            now_us(), member.name, pid, exit.how, exit.signal, exit.code, exit.last_words, exit.by_itself
+        )
         self._chronicle.tell(missed)
 
     def _report_state(self, member: Member, state: str, why: str) -> None:

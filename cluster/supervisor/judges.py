@@ -41,7 +41,9 @@ Publish = Callable[[Event], None]
 class Judges:
     """Feed `history`, `event` and `counted`; call `pulse` a few times per second."""
 
-    def __init__(self, publish: Publish, record_line: Callable[[HistoryLine], None], clock: LabClock | None = None) -> None:
+    def __init__(
+        self, publish: Publish, record_line: Callable[[HistoryLine], None], clock: LabClock | None = None
+    ) -> None:
         self._publish = publish
         self._clock = clock or LabClock()
         self._record_line = record_line
@@ -117,7 +119,9 @@ class Judges:
         elif not complete:
             if not self._are_writes_lost:
                 self._lights.pop("acked", None)  # told again, though it may be the same answer: somebody waits for it
-                self._set_light("acked", "unknown", lacking or "the cluster could not be read after the heal", acked, now)
+                self._set_light(
+                    "acked", "unknown", lacking or "the cluster could not be read after the heal", acked, now
+                )
             return
         elif not self._are_writes_lost:
             self._set_light("acked", "ok", f"all {acked} present", acked, now)
@@ -131,7 +135,11 @@ class Judges:
         while self._queued_lines and self._queued_lines[0][3] <= until_us:
             self._judge_line(heapq.heappop(self._queued_lines)[2], now)
         self._forget_idle_keys(now)
-        state = "unknown" if (self._overflowed or self._has_late_operation) and self._checker.state == "ok" else self._checker.state
+        state = (
+            "unknown"
+            if (self._overflowed or self._has_late_operation) and self._checker.state == "ok"
+            else self._checker.state
+        )
         detail = self._checker.violations[0].detail if self._checker.violations else None
         self._set_light("linearizable", state, self._evidence(), self._checker.checked, now, detail)
         self._show_invariants(now)
@@ -182,7 +190,9 @@ class Judges:
         for light, status in self._monitors.lights().items():
             self._set_light(light, status.state, status.evidence, status.checked, now, status.detail)
 
-    def _set_light(self, light: str, state: str, evidence: str, checked: int, now: Micros, detail: ViolationDetail | None = None) -> None:
+    def _set_light(
+        self, light: str, state: str, evidence: str, checked: int, now: Micros, detail: ViolationDetail | None = None
+    ) -> None:
         """Law 3: a light that was red stays red for the life of this cluster."""
         before = self._lights.get(light)
         if before is not None and before[:2] == (state, evidence) and before[2] == checked:

@@ -86,7 +86,9 @@ class Lab:
         self.workload_on = True
         self._timer: asyncio.TimerHandle | None = None
         self._plan_version = 0
-        self._kept_down_by_crash: set[NodeId] = set()  # kept down by a crash: started again when no crash holds them any more
+        self._kept_down_by_crash: set[NodeId] = (
+            set()
+        )  # kept down by a crash: started again when no crash holds them any more
         self._counting: asyncio.Task[None] | None = None
         # Set by whoever puts the lab together: they need it, and it them.
         self.tasks: asyncio.TaskGroup
@@ -105,12 +107,20 @@ class Lab:
     def _node_recipe(self, node: NodeId) -> Recipe:
         def recipe(epoch: int) -> tuple[str, bytes, str]:
             spec = NodeSpec(
-                node=node, epoch=epoch, members=self.members, voters=self.voters, policy=self._policy_for(node),
-                secret=self.place.secret, data_dir=str(self.node_dir(node)), control_path=self.place.socket_path,
+                node=node,
+                epoch=epoch,
+                members=self.members,
+                voters=self.voters,
+                policy=self._policy_for(node),
+                secret=self.place.secret,
+                data_dir=str(self.node_dir(node)),
+                control_path=self.place.socket_path,
                 seed=self.seed * 1_000_003 + int(node[1:]) * 1_009 + epoch,
-                state_interval_us=state_interval_us(self.spec), plan=self.leases.plan(),
-                clock_path=self.place.clock_path, turns=self.collector.records,
-            )  # fmt: skip
+                state_interval_us=state_interval_us(self.spec),
+                plan=self.leases.plan(),
+                clock_path=self.place.clock_path,
+                turns=self.collector.records,
+            )
             return self.spec.node_entry, msgspec.msgpack.encode(spec), f"{self.place.log_dir}/{node}.log"
 
         return recipe
@@ -123,11 +133,18 @@ class Lab:
     def _client_recipe(self, client: str) -> Recipe:
         def recipe(epoch: int) -> tuple[str, bytes, str]:
             spec = WorkloadSpec(
-                client=client, members=self.members, voters=self.voters, secret=self.place.secret,
-                control_path=self.place.socket_path, seed=self.seed * 7_919 + int(client[1:]) + epoch * 131,
-                rate=0.0, incarnation=epoch, clients=self.spec.clients, policy=self.policy.client,
+                client=client,
+                members=self.members,
+                voters=self.voters,
+                secret=self.place.secret,
+                control_path=self.place.socket_path,
+                seed=self.seed * 7_919 + int(client[1:]) + epoch * 131,
+                rate=0.0,
+                incarnation=epoch,
+                clients=self.spec.clients,
+                policy=self.policy.client,
                 clock_path=self.place.clock_path,
-            )  # fmt: skip
+            )
             return self.spec.client_entry, msgspec.msgpack.encode(spec), f"{self.place.log_dir}/{client}.log"
 
         return recipe
@@ -142,14 +159,26 @@ class Lab:
         policy, before = self.policy, self.committed.before
         self.event_hub.tell(
             LabOpened(
-                at_us=now_us(), run=self.place.run, seed=self.seed, nodes=tuple(self.members), voters=self.voters,
-                profile=self.spec.profile, quorum=len(self.voters) // 2 + 1, threshold=policy.detect.threshold,
-                detector=policy.detect.decider, heartbeat_us=policy.raft.heartbeat_us,
-                election_min_us=policy.raft.election_min_us, gossip_interval_us=policy.gossip.interval_us,
-                fanout=policy.gossip.fanout, started_wall_s=time.time(), version=__version__,
-                mistakes=mistakes_in(policy), committed=before.index, committed_term=before.term,
+                at_us=now_us(),
+                run=self.place.run,
+                seed=self.seed,
+                nodes=tuple(self.members),
+                voters=self.voters,
+                profile=self.spec.profile,
+                quorum=len(self.voters) // 2 + 1,
+                threshold=policy.detect.threshold,
+                detector=policy.detect.decider,
+                heartbeat_us=policy.raft.heartbeat_us,
+                election_min_us=policy.raft.election_min_us,
+                gossip_interval_us=policy.gossip.interval_us,
+                fanout=policy.gossip.fanout,
+                started_wall_s=time.time(),
+                version=__version__,
+                mistakes=mistakes_in(policy),
+                committed=before.index,
+                committed_term=before.term,
             )
-        )  # fmt: skip
+        )
         if self.kept:
             self.event_hub.tell(LabKept(now_us()))
         self._publish_plan()
@@ -388,6 +417,13 @@ class Lab:
 
 def fault_began_event(lease: Lease, changed_us: Micros = 0) -> FaultBegan:
     return FaultBegan(
-        at_us=lease.began_us, id=lease.id, kind=lease.kind, text=lease.text, asked=lease.asked, targets=lease.targets,
-        until_us=lease.until_us, by=lease.by, changed_us=changed_us,
-    )  # fmt: skip
+        at_us=lease.began_us,
+        id=lease.id,
+        kind=lease.kind,
+        text=lease.text,
+        asked=lease.asked,
+        targets=lease.targets,
+        until_us=lease.until_us,
+        by=lease.by,
+        changed_us=changed_us,
+    )

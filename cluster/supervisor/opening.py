@@ -30,7 +30,9 @@ async def _start_workload(lab: Lab) -> None:
 
     Its clients start while the voters, all up, wait for their first election: earlier they would keep these from the processor.
     """
-    await lab.event_hub.until(lambda view: all(view.nodes[voter].process != "starting" for voter in lab.voters), _OTHERS_WITHIN_US)
+    await lab.event_hub.until(
+        lambda view: all(view.nodes[voter].process != "starting" for voter in lab.voters), _OTHERS_WITHIN_US
+    )
     lab.start_clients("started")
     await lab.event_hub.until(lambda view: leader_of(view) is not None, LEADER_WITHIN_US)
     lab.pace(lab.rate if lab.workload_on else 0.0)

@@ -107,10 +107,15 @@ def _prepare_location(spec: LabSpec, run_dir: rundir.RunDir, stack: ExitStack) -
     allocated = ports.allocate(spec.nodes, spec.base_port)
     stack.callback(allocated.close)
     return LabLocation(
-        run=run_dir.name, socket_path=run_dir.socket_path, log_dir=str(run_dir.path / "log"),
-        nodes_dir=str(nodes_dir), ports=allocated.ports, secret=secrets.token_bytes(32), first_epoch=first_epoch,
+        run=run_dir.name,
+        socket_path=run_dir.socket_path,
+        log_dir=str(run_dir.path / "log"),
+        nodes_dir=str(nodes_dir),
+        ports=allocated.ports,
+        secret=secrets.token_bytes(32),
+        first_epoch=first_epoch,
         clock_path=clock_path,
-    )  # fmt: skip
+    )
 
 
 def _log_to(path: Path) -> None:
@@ -126,7 +131,9 @@ class _Records:
 
     def __init__(self, spec: LabSpec, run_dir: rundir.RunDir) -> None:
         self._losses: list[CommandResult] = []
-        self.journal = Journal(spec.record, partial(self._record_loss, CommandOutcome.RECORDING_STOPPED)) if spec.record else None
+        self.journal = (
+            Journal(spec.record, partial(self._record_loss, CommandOutcome.RECORDING_STOPPED)) if spec.record else None
+        )
         history_path = spec.history or str(run_dir.path / "history.jsonl")
         self.history = HistoryFile(history_path, partial(self._record_loss, CommandOutcome.HISTORY_STOPPED))
 
@@ -172,7 +179,13 @@ class _FrontPipe(asyncio.Protocol):
 
 
 async def _serve(
-    spec: LabSpec, place: LabLocation, zygote_pid: int, channel: socket.socket, records: _Records, tie: int, answer: BinaryIO
+    spec: LabSpec,
+    place: LabLocation,
+    zygote_pid: int,
+    channel: socket.socket,
+    records: _Records,
+    tie: int,
+    answer: BinaryIO,
 ) -> bool:
     """One lab. Returns whether it ended clean."""
     loop = asyncio.get_running_loop()

@@ -27,16 +27,22 @@ PROFILES: dict[str, Policy] = {
     # etcd's defaults for one building.
     "lan": Policy(
         raft=RaftPolicy(
-            heartbeat_us=100 * MS, election_min_us=1_000 * MS, election_max_us=2_000 * MS,
-            storage_stall_us=3_000 * MS, transfer_timeout_us=1_500 * MS,
+            heartbeat_us=100 * MS,
+            election_min_us=1_000 * MS,
+            election_max_us=2_000 * MS,
+            storage_stall_us=3_000 * MS,
+            transfer_timeout_us=1_500 * MS,
         ),
         freeze_gap_us=300 * MS,
     ),
     # Between continents.
     "wan": Policy(
         raft=RaftPolicy(
-            heartbeat_us=500 * MS, election_min_us=5_000 * MS, election_max_us=10_000 * MS,
-            storage_stall_us=12_000 * MS, transfer_timeout_us=6_000 * MS,
+            heartbeat_us=500 * MS,
+            election_min_us=5_000 * MS,
+            election_max_us=10_000 * MS,
+            storage_stall_us=12_000 * MS,
+            transfer_timeout_us=6_000 * MS,
         ),
         gossip=GossipPolicy(interval_us=500 * MS),
         detect=DetectPolicy(
@@ -44,7 +50,7 @@ PROFILES: dict[str, Policy] = {
         ),
         freeze_gap_us=1_000 * MS,
     ),
-}  # fmt: skip
+}
 
 
 def check_spec(spec: LabSpec) -> None:

@@ -20,7 +20,19 @@ from cluster.core.errors import ProtocolError
 from cluster.monotonic import now_us
 from cluster.supervisor.control_connection import ConnectionHandler, ControlConnection
 from cluster.supervisor.event_hub import EventHub
-from cluster.telemetry.control import Ask, Caught, ControlMessage, Goodbye, GoOn, HearTurns, Hello, PauseEvents, StopAt, Turns, Welcome
+from cluster.telemetry.control import (
+    Ask,
+    Caught,
+    ControlMessage,
+    Goodbye,
+    GoOn,
+    HearTurns,
+    Hello,
+    PauseEvents,
+    StopAt,
+    Turns,
+    Welcome,
+)
 from cluster.telemetry.events import (
     AppliedMark,
     Event,
@@ -130,7 +142,9 @@ class Seat:
             self._connection.abort()
             return
         if not self._connection.busy:
-            self._flush_by(self._flushed_at + (_GATHER_UNHURRIED_S if isinstance(event, _DELAYABLE_EVENTS) else _GATHER_S))
+            self._flush_by(
+                self._flushed_at + (_GATHER_UNHURRIED_S if isinstance(event, _DELAYABLE_EVENTS) else _GATHER_S)
+            )
 
     def offer_turns(self, turns: Turns, frame: bytes) -> None:
         """Those of some nodes together, and never kept: a seat that does not read in time misses them, and is told how many."""
@@ -191,7 +205,9 @@ class Seat:
             return
         if not isinstance(message, Ask | Goodbye | PauseEvents):
             raise ProtocolError(f"unexpected {type(message).__name__} from an attached client")
-        if isinstance(message, Ask) and len(message.text) > LINE_CHARS_MAX:  # the answer repeats it to every seat and to the recording
+        if (
+            isinstance(message, Ask) and len(message.text) > LINE_CHARS_MAX
+        ):  # the answer repeats it to every seat and to the recording
             raise ProtocolError(f"command too long: {len(message.text)} characters")
         if len(self._unhandled_messages) >= _COMMANDS_MAX:
             raise ProtocolError(f"more than {_COMMANDS_MAX} pending commands from {self.name}")

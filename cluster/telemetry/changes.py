@@ -46,6 +46,16 @@ def fields_of(replica: Replica) -> tuple[Value, ...]:
         return (replica.role.value, *NEW_NODE[1:])
     raft, log = replica.raft.state, replica.raft.log
     return (
-        replica.role.value, raft.term, raft.vote, raft.leader, raft.commit, replica.store.applied, log.last_index, log.last_term,
-        raft.mailbox.durable_index, raft.election_due_us, raft.leader_heard_us, log.first_index,
-    )  # fmt: skip
+        replica.role.value,
+        raft.term,
+        raft.vote,
+        raft.leader,
+        raft.commit,
+        replica.store.applied,
+        log.last_index,
+        log.last_term,
+        raft.mailbox.durable_index,
+        raft.election_due_us,
+        raft.leader_heard_us,
+        log.first_index,
+    )

@@ -26,10 +26,22 @@ from cluster.telemetry.standstill import lab_us
 from cluster.telemetry.times import seconds
 from cluster.telemetry.view import EMPTY, ClusterView, LeaderTerm
 
-_CHAPTER_EVENTS: Final = frozenset({
-    e.LabOpened, e.NodeEnlisted, e.ProcessChanged, e.UnexpectedExit, e.RoleTaken, e.FaultBegan, e.FaultEnded, e.PlanChanged,
-    e.FreezeChanged, e.CommandDone, e.TelemetryLost, e.LabClosed,
-})  # fmt: skip
+_CHAPTER_EVENTS: Final = frozenset(
+    {
+        e.LabOpened,
+        e.NodeEnlisted,
+        e.ProcessChanged,
+        e.UnexpectedExit,
+        e.RoleTaken,
+        e.FaultBegan,
+        e.FaultEnded,
+        e.PlanChanged,
+        e.FreezeChanged,
+        e.CommandDone,
+        e.TelemetryLost,
+        e.LabClosed,
+    }
+)
 QUIET_US: Micros = SECOND
 # An operator's deeds are apart where what follows from one of them is not.
 QUIET_OF_DEEDS_US: Micros = SECOND // 2
@@ -151,13 +163,19 @@ class _Writer:
         before, self._view = self._view, fold(self._view, event)
         at_us = max(self._view.heard_us, event.changed_us) if isinstance(event, e.FaultBegan) else self._view.heard_us
         followed = isinstance(event, e.RoleTaken) and event.role == "leader"
-        self._tell_if_leaderless(at_us, followed=followed and self._lost_leader is not None and at_us - self._lost_leader[1] < QUIET_US)
+        self._tell_if_leaderless(
+            at_us, followed=followed and self._lost_leader is not None and at_us - self._lost_leader[1] < QUIET_US
+        )
         said = _EVENT_TEXTS[type(event)](before, self._view, event) if type(event) in _EVENT_TEXTS else ""
         if isinstance(event, e.RoleTaken):
             said = said + self._delay_text(at_us) if said else self._two_leaders_text(before)
         if said:
             self._add(number, at_us, said, event)
-        elif len(self._open_chapters) > 1 and isinstance(event, _EFFECTS) and at_us - self._open_chapters[-1].at_us <= _SEEN_AFTER_US:
+        elif (
+            len(self._open_chapters) > 1
+            and isinstance(event, _EFFECTS)
+            and at_us - self._open_chapters[-1].at_us <= _SEEN_AFTER_US
+        ):
             self._open_chapters[-1].told = number + 1
         self._follow_leaders(number, at_us)
 
@@ -305,7 +323,9 @@ def _light_text(before: ClusterView, view: ClusterView, event: e.LightChanged) -
     same = known.state == event.state if known is not None else event.state == "ok"
     if same:
         return ""
-    return (_VIOLATED.get(event.light) if event.state == "violated" else None) or f"{display_check(event.light)} {event.state}"
+    return (
+        _VIOLATED.get(event.light) if event.state == "violated" else None
+    ) or f"{display_check(event.light)} {event.state}"
 
 
 def _missed_expectation_text(before: ClusterView, view: ClusterView, event: e.CommandDone) -> str:
@@ -314,7 +334,11 @@ def _missed_expectation_text(before: ClusterView, view: ClusterView, event: e.Co
 
 
 def _standstill_text(before: ClusterView, view: ClusterView, event: e.FreezeChanged) -> str:
-    return f"lab resumes after a freeze of {seconds(event.at_us - before.now_us)}" if before.frozen and not view.frozen else ""
+    return (
+        f"lab resumes after a freeze of {seconds(event.at_us - before.now_us)}"
+        if before.frozen and not view.frozen
+        else ""
+    )
 
 
 _EVENT_TEXTS: dict[type, Callable[[ClusterView, ClusterView, Any], str]] = {

@@ -31,7 +31,9 @@ _NAME = re.compile(r"n[1-9][0-9]{0,8}", re.ASCII)
 _ROLES = frozenset(map(str, Role))
 
 
-def nodes_if_plausible(batch: Iterable[e.Event], known: frozenset[NodeId], *, whole: bool = True) -> frozenset[NodeId] | None:
+def nodes_if_plausible(
+    batch: Iterable[e.Event], known: frozenset[NodeId], *, whole: bool = True
+) -> frozenset[NodeId] | None:
     """The nodes that exist after `batch`, `known` being those before it. None: one of these events cannot have happened.
 
     Not `whole`: something before is lost, and a node may have joined in it. Without any `known` the lab's opening is.
@@ -88,7 +90,9 @@ def _is_plausible(event: e.Event, known: frozenset[NodeId]) -> bool:
             return fits and (not (sides and known) or sorted(node for side in sides for node in side) == sorted(known))
         case GroupChanged(membership=group):
             fits = all(len(part) <= NODES_MAX for part in (group.voters, group.outgoing, group.learners, group.goal))
-            return fits and (not known or known.issuperset((*group.voters, *group.outgoing, *group.learners, *group.goal)))
+            return fits and (
+                not known or known.issuperset((*group.voters, *group.outgoing, *group.learners, *group.goal))
+            )
         case e.NodeState(role=role, leader=leader) | e.RoleTaken(role=role, leader=leader):
             # Somebody of an earlier group may be named who is not here.
             return role in _ROLES and (not leader or leader in known or _is_node_name(leader))

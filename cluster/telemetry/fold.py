@@ -108,7 +108,11 @@ def _node_enlisted(view: ClusterView, event: e.NodeEnlisted) -> ClusterView:
     sides = (*view.sides[:-1], (*view.sides[-1], event.node)) if view.sides else (nodes,)
     known = {**view.nodes, event.node: NodeView(node=event.node)}
     return _add_log_line(
-        replace(view, lab=replace(lab, nodes=nodes), nodes=known, sides=sides), event.at_us, event.node, "LAB", "node added"
+        replace(view, lab=replace(lab, nodes=nodes), nodes=known, sides=sides),
+        event.at_us,
+        event.node,
+        "LAB",
+        "node added",
     )
 
 
@@ -131,7 +135,10 @@ def _process_changed(view: ClusterView, event: e.ProcessChanged) -> ClusterView:
     view = _replace_node(view, event.node, **changes)
     if state == "down":  # a paused leader still believes that it leads
         view = resign(
-            end_leader_terms(view, event.at_us, lambda reign: reign.node == event.node), event.node, event.at_us, readable(event.why)
+            end_leader_terms(view, event.at_us, lambda reign: reign.node == event.node),
+            event.node,
+            event.at_us,
+            readable(event.why),
         )
     return _add_log_line(view, event.at_us, event.node, _PROCESS_TAGS[state], event.why, pid=event.pid or known.pid)
 
@@ -146,7 +153,9 @@ def _unexpected_exit(view: ClusterView, event: e.UnexpectedExit) -> ClusterView:
 
 def _node_ready(view: ClusterView, event: e.NodeReady) -> ClusterView:
     recovered = f"recovered term {event.term} and {event.recovered} entries" if event.term else "empty disk"
-    return _add_log_line(view, event.at_us, event.node, "READY", f"pid {event.pid}, {recovered}", pid=event.pid, public_text=recovered)
+    return _add_log_line(
+        view, event.at_us, event.node, "READY", f"pid {event.pid}, {recovered}", pid=event.pid, public_text=recovered
+    )
 
 
 def _node_state(view: ClusterView, event: e.NodeState) -> ClusterView:
@@ -157,7 +166,9 @@ def _node_state(view: ClusterView, event: e.NodeState) -> ClusterView:
     changes: dict[str, Any] = {"state": event}
     if before is not None and before.epoch == event.epoch and event.at_us > before.at_us:
         changes["cpu_percent"] = 100.0 * (event.cpu_us - before.cpu_us) / (event.at_us - before.at_us)
-    return with_new_sample(replace(_replace_node(view, event.node, **changes), waiting=view.waiting.after(event)), event.at_us)
+    return with_new_sample(
+        replace(_replace_node(view, event.node, **changes), waiting=view.waiting.after(event)), event.at_us
+    )
 
 
 # ---- Raft ---------------------------------------------------------------------------------------------------------
@@ -173,7 +184,10 @@ def _role_taken(view: ClusterView, event: e.RoleTaken) -> ClusterView:
         role = "pre-candidate" if event.role == "precandidate" else "candidate"
         return _add_log_line(view, event.at_us, event.node, "ELECT", f"{role} for term {wanted}: {event.why}")
     after = resign(
-        end_leader_terms(view, event.at_us, lambda reign: reign.node == event.node), event.node, event.at_us, readable(event.why)
+        end_leader_terms(view, event.at_us, lambda reign: reign.node == event.node),
+        event.node,
+        event.at_us,
+        readable(event.why),
     )
     if after is view:
         return view
@@ -188,10 +202,14 @@ def _update_role(view: ClusterView, event: e.RoleTaken) -> ClusterView:
         return view
     leads = event.role == Role.LEADER
     state = replace(
-        node.state, role=event.role, term=event.term, leader=event.leader,
+        node.state,
+        role=event.role,
+        term=event.term,
+        leader=event.leader,
         # It has just been elected by a majority; of its followers it will tell in its next state.
-        quorum_age_us=0 if leads else -1, progress=node.state.progress if leads else (),
-    )  # fmt: skip
+        quorum_age_us=0 if leads else -1,
+        progress=node.state.progress if leads else (),
+    )
     return _replace_node(view, event.node, state=state)
 
 
@@ -234,7 +252,11 @@ def _group_changed(view: ClusterView, event: e.GroupChanged) -> ClusterView:
     if lab is None:
         return view
     # Only the first leader of an empty log speaks of index 0 in an older term than was known: the lab was reset.
-    stale = known is not None and (known.term, known.index, known.committed) > (event.term, event.index, event.committed)
+    stale = known is not None and (known.term, known.index, known.committed) > (
+        event.term,
+        event.index,
+        event.committed,
+    )
     if stale and event.index:
         return view
     now = event.membership
@@ -242,7 +264,9 @@ def _group_changed(view: ClusterView, event: e.GroupChanged) -> ClusterView:
     before = Membership(lab.voters) if known is None else known.membership
     if before == now and (known is None or known.committed == event.committed):
         return view
-    return _add_log_line(view, event.at_us, event.node, "GROUP", f"voters {now}{'' if event.committed else ' (not yet committed)'}")
+    return _add_log_line(
+        view, event.at_us, event.node, "GROUP", f"voters {now}{'' if event.committed else ' (not yet committed)'}"
+    )
 
 
 def _disk_stalled(view: ClusterView, event: e.DiskStalled) -> ClusterView:
@@ -265,8 +289,12 @@ def _verdict(view: ClusterView, event: e.Verdict) -> ClusterView:
     if event.convicted:
         text = f"{event.subject}, silent for {seconds(event.silence_us)}, {phi}"
         outcome = "correct" if verdict.truth == "true" else "false positive"
-        return _add_log_line(view, event.at_us, event.node, "SUSPECT", f"{text} ({outcome})", subject=event.subject, node_text=text)
-    return _add_log_line(view, event.at_us, event.node, "CLEAR", f"{event.subject} no longer suspected", subject=event.subject)
+        return _add_log_line(
+            view, event.at_us, event.node, "SUSPECT", f"{text} ({outcome})", subject=event.subject, node_text=text
+        )
+    return _add_log_line(
+        view, event.at_us, event.node, "CLEAR", f"{event.subject} no longer suspected", subject=event.subject
+    )
 
 
 def _rumour_learned(view: ClusterView, event: e.RumourLearned) -> ClusterView:
@@ -312,7 +340,9 @@ def _fault_began(view: ClusterView, event: e.FaultBegan) -> ClusterView:
         return view
     view = replace(view, faults_total=view.faults_total + 1)
     text = f"{display_command(event.text)}  #{event.id}"
-    return _add_log_line(view, event.at_us, ",".join(event.targets[:1]), "FAULT", f"{text} by {event.by}", event.id, public_text=text)
+    return _add_log_line(
+        view, event.at_us, ",".join(event.targets[:1]), "FAULT", f"{text} by {event.by}", event.id, public_text=text
+    )
 
 
 def _fault_ended(view: ClusterView, event: e.FaultEnded) -> ClusterView:
@@ -362,7 +392,9 @@ def _acked_counted(view: ClusterView, event: e.AckedCounted) -> ClusterView:
     view = replace(view, acked=event)
     # Not all that is committed: keys that clients share are judged by their history instead.
     text = f"{event.lost} of {event.acked} acknowledged writes lost (per-client keys)"
-    return _add_log_line(view, event.at_us, "", "COUNT", text + (f": {', '.join(event.examples)}" if event.lost else ""))
+    return _add_log_line(
+        view, event.at_us, "", "COUNT", text + (f": {', '.join(event.examples)}" if event.lost else "")
+    )
 
 
 def _freeze_changed(view: ClusterView, event: e.FreezeChanged) -> ClusterView:
@@ -378,7 +410,9 @@ def _heartbeat(view: ClusterView, event: e.Heartbeat) -> ClusterView:
 
 
 def _lab_closed(view: ClusterView, event: e.LabClosed) -> ClusterView:
-    view = end_leader_terms(replace(view, closed=event.why or "the lab ended", clean=event.clean), event.at_us, lambda reign: True)
+    view = end_leader_terms(
+        replace(view, closed=event.why or "the lab ended", clean=event.clean), event.at_us, lambda reign: True
+    )
     return _add_log_line(view, event.at_us, "", "LAB", event.why)
 
 

@@ -38,7 +38,9 @@ def keeps_last_answer(function: Callable[[Asked], Found]) -> Callable[[Asked], F
     return wraps(function)(answer)
 
 
-def keeps_last_answer_per_node(function: Callable[Concatenate[Report, Rest], Found]) -> Callable[Concatenate[Report, Rest], Found]:
+def keeps_last_answer_per_node(
+    function: Callable[Concatenate[Report, Rest], Found],
+) -> Callable[Concatenate[Report, Rest], Found]:
     """For as long as a node has reported nothing new, and the other arguments are equal. They are given by position."""
     kept: dict[NodeId, tuple[Report, tuple[object, ...], Found]] = {}
 

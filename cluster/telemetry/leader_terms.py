@@ -29,7 +29,9 @@ def resign(view: ClusterView, node: NodeId, at_us: Micros, why: str) -> ClusterV
 def was_paused(view: ClusterView, node: NodeId, at_us: Micros) -> bool:
     """Whether its process stood still then, as far as the log still tells."""
     known = ("START", "UP", "PAUSE", "DOWN")
-    last = next((line for line in reversed(view.log) if line.node == node and line.kind in known and line.at_us <= at_us), None)
+    last = next(
+        (line for line in reversed(view.log) if line.node == node and line.kind in known and line.at_us <= at_us), None
+    )
     return last is not None and last.kind == "PAUSE"
 
 
@@ -37,8 +39,12 @@ def begin_leader_term(view: ClusterView, event: RoleTaken) -> ClusterView:
     """Reigns stand in the order in which they began, whichever node's news arrives first; each ends where the next begins."""
     at_us = event.at_us
     before = [
-        replace(reign, ended_us=at_us) if not 0 < reign.ended_us <= at_us else reign for reign in view.reigns if reign.began_us <= at_us
+        replace(reign, ended_us=at_us) if not 0 < reign.ended_us <= at_us else reign
+        for reign in view.reigns
+        if reign.began_us <= at_us
     ]
     after = [reign for reign in view.reigns if reign.began_us > at_us]
     reign = LeaderTerm(node=event.node, term=event.term, began_us=at_us, ended_us=after[0].began_us if after else 0)
-    return replace(view, reigns=(*before, reign, *after)[-LEADER_TERMS_MAX:], leader_terms_total=view.leader_terms_total + 1)
+    return replace(
+        view, reigns=(*before, reign, *after)[-LEADER_TERMS_MAX:], leader_terms_total=view.leader_terms_total + 1
+    )

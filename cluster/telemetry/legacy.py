@@ -48,7 +48,9 @@ _FIELD_PATTERNS: Final = {"nodes": rf"{_NODE}(?: {_NODE})*", "node": f"{_NODE}|{
 def _compile_template(template: str) -> re.Pattern[str]:
     """Turn a format string into a pattern with one named group per field."""
     escaped = re.escape(template)
-    return re.compile(re.sub(r"\\{(\w+)\\}", lambda field: f"(?P<{field[1]}>{_FIELD_PATTERNS.get(field[1], _NUMBER)})", escaped))
+    return re.compile(
+        re.sub(r"\\{(\w+)\\}", lambda field: f"(?P<{field[1]}>{_FIELD_PATTERNS.get(field[1], _NUMBER)})", escaped)
+    )
 
 
 _ROLE_TEXT: Final = (
@@ -97,12 +99,19 @@ def _build_vote_reason(code: VoteRule, fields: dict[str, str]) -> VoteReason:
         term=number("term"),
         age_ms=number("ms"),
         candidate_log=(number("candidate_index"), number("candidate_term")),
-        voter_log=(number("voter_index"), number("voter_term")),  # the text of a granted vote has no term for the voter's log
+        voter_log=(
+            number("voter_index"),
+            number("voter_term"),
+        ),  # the text of a granted vote has no term for the voter's log
     )
 
 
 def _upgrade_role(event: e.RoleTaken) -> e.RoleTaken:
-    return event if event.cause is not None else replace(event, cause=_parse_role_reason(event.why, event.role, event.term))
+    return (
+        event
+        if event.cause is not None
+        else replace(event, cause=_parse_role_reason(event.why, event.role, event.term))
+    )
 
 
 def _upgrade_vote(event: e.VoteGiven) -> e.VoteGiven:
@@ -136,7 +145,9 @@ def _parse_violation(text: str) -> ViolationDetail:
         return ViolationDetail(key=match["key"], values=(match["acked"], present), lost=int(match["lost"]))
     if match := _NOT_LINEARIZABLE.fullmatch(text):
         nodes = () if match["node"] == "?" else (match["node"],)
-        return ViolationDetail(nodes, match["key"], _parse_values(match["values"]), match["operation"], int(match["process"]))
+        return ViolationDetail(
+            nodes, match["key"], _parse_values(match["values"]), match["operation"], int(match["process"])
+        )
     if match := _STALE_READ.fullmatch(text):
         return ViolationDetail((match["node"],), match["key"], _parse_values(match["values"]))
     return ViolationDetail(tuple(dict.fromkeys(re.findall(rf"\b{_NODE}\b", text))))
@@ -166,12 +177,21 @@ def _upgrade_command(event: e.CommandDone) -> e.CommandDone:
     name = verb.verb if verb is not None else ""
     read = _READ_VALUE.fullmatch(event.answer) if name == "get" and event.ok else None
     fault = _STARTED_FAULT.match(event.answer) if name != "get" and event.ok else None
-    return replace(event, outcome=_parse_command_outcome(event, name), value=read[1] if read else None, fault=int(fault[1]) if fault else 0)
+    return replace(
+        event,
+        outcome=_parse_command_outcome(event, name),
+        value=read[1] if read else None,
+        fault=int(fault[1]) if fault else 0,
+    )
 
 
 def _parse_command_outcome(event: e.CommandDone, verb: str) -> CommandOutcome:
     if event.seat == e.RECORDER and event.text == "record":
-        return CommandOutcome.RECORDING_STOPPED if event.answer.startswith("recording ") else CommandOutcome.HISTORY_STOPPED
+        return (
+            CommandOutcome.RECORDING_STOPPED
+            if event.answer.startswith("recording ")
+            else CommandOutcome.HISTORY_STOPPED
+        )
     if verb == "expect":
         return CommandOutcome.MET if event.ok else CommandOutcome.MISSED
     if _NEEDLESS_RESPONSE.fullmatch(event.answer):

@@ -55,7 +55,12 @@ def _quorum_of_side(view: ClusterView, cuts: dict[Pair, int], side: frozenset[No
     storing = [voter for voter in answering if can_store(view, voter)]
     if len(storing) < needed:
         stuck = len(answering) - len(storing)
-        return Quorum(NO_WRITES, len(storing), leader.node, f"{stuck} disk{'s' if stuck > 1 else ''} {_disk_fault_verb(view, answering)}")
+        return Quorum(
+            NO_WRITES,
+            len(storing),
+            leader.node,
+            f"{stuck} disk{'s' if stuck > 1 else ''} {_disk_fault_verb(view, answering)}",
+        )
     since_us = view.waiting.since_us
     waited_us = lab_us(view, view.now_us) - lab_us(view, since_us) if since_us else 0  # as long as it was for the nodes
     if waited_us >= max(_COMMIT_STALLED_US, 4 * (view.lab.heartbeat_us if view.lab else 0)):
@@ -71,7 +76,11 @@ def _largest_connected_group(voters: list[NodeId], cuts: dict[Pair, int]) -> lis
 
 
 def _leader_among(view: ClusterView, side: frozenset[NodeId]) -> NodeState | None:
-    leading = [state for name in side if running(node := view.nodes[name]) and (state := node.state) is not None and state.role == "leader"]
+    leading = [
+        state
+        for name in side
+        if running(node := view.nodes[name]) and (state := node.state) is not None and state.role == "leader"
+    ]
     return max(leading, key=lambda state: state.term, default=None)
 
 

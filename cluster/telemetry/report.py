@@ -127,7 +127,9 @@ class Reporter:
         """A node that crashes by itself is a violation, as in the simulator. A failure of its disk or port is not."""
         self._exits.append(exit)
         self.has_failed_process |= exit.by_itself
-        self.violated |= exit.process in self.view.nodes and exit.by_itself and bool(exit.signal or exit.exit_code == EXIT_DEFECT)
+        self.violated |= (
+            exit.process in self.view.nodes and exit.by_itself and bool(exit.signal or exit.exit_code == EXIT_DEFECT)
+        )
 
     def _record_command(self, event: e.CommandDone) -> None:
         outcome = event.result.outcome
@@ -135,7 +137,13 @@ class Reporter:
         if not self.script.record_response(event):
             if event.seat == self.script.seat:
                 return  # the `thaw` and `heal` that end every headless run
-            other = {"by": event.seat, "text": event.text, "at_ms": at_ms, "outcome": outcome.value, "detail": event.answer}
+            other = {
+                "by": event.seat,
+                "text": event.text,
+                "at_ms": at_ms,
+                "outcome": outcome.value,
+                "detail": event.answer,
+            }
             self._other_commands.append(other)
         if event.seat == e.RECORDER:
             self.unwritten.append(event.answer)
@@ -166,7 +174,9 @@ class Reporter:
         self.violated = True
         is_repeated = before is not None and (before.state, before.evidence) == (event.state, event.evidence)
         if event.light not in _NOT_INVARIANTS and not is_repeated:
-            self._violations.append({"light": event.light, "at_ms": self._ms_since_opening(event.at_us), "evidence": event.evidence})
+            self._violations.append(
+                {"light": event.light, "at_ms": self._ms_since_opening(event.at_us), "evidence": event.evidence}
+            )
 
     @property
     def has_leader(self) -> bool:
@@ -228,9 +238,13 @@ class Reporter:
             "nodes": len(lab.nodes) if lab else 0,
             "voters": len(lab.voters) if lab else 0,
             "mistakes": list(lab.mistakes) if lab else [],
-            "ready_ms": self._ms_since_opening(max(self._ready[node] for node in self._initial_nodes)) if self.all_ready else None,
+            "ready_ms": self._ms_since_opening(max(self._ready[node] for node in self._initial_nodes))
+            if self.all_ready
+            else None,
             "leader_ms": self._ms_since_opening(self._leaders[0].at_us) if self._leaders else None,
-            "leaders": [{"term": x.term, "node": x.node, "at_ms": self._ms_since_opening(x.at_us)} for x in self._leaders],
+            "leaders": [
+                {"term": x.term, "node": x.node, "at_ms": self._ms_since_opening(x.at_us)} for x in self._leaders
+            ],
             "faults": [self._fault(record) for record in self._faults.values()],
             "unexpected_exits": [self._exit(exit) for exit in self._exits.items],
             "script": [line.document() for line in self.script.results.snapshot()],
@@ -258,7 +272,9 @@ class Reporter:
             "clean_exit": bool(view.closed) and view.clean,
             "totals": {**totals, "false_verdicts": self._false_verdicts, "missed_expectations": self._missed},
             "truncated": {
-                name: entries.total - len(entries.items) for name, entries in capped.items() if entries.total > len(entries.items)
+                name: entries.total - len(entries.items)
+                for name, entries in capped.items()
+                if entries.total > len(entries.items)
             },
         }
 
@@ -274,7 +290,10 @@ class Reporter:
             "asked": began.asked,
             "at_ms": to_ms(began.at_us),
             "ended_ms": to_ms(record.ended_us),
-            "targets": [{"node": node, "ended_ms": to_ms(record.released_us.get(node, record.ended_us))} for node in began.targets],
+            "targets": [
+                {"node": node, "ended_ms": to_ms(record.released_us.get(node, record.ended_us))}
+                for node in began.targets
+            ],
         }
 
     def _exit(self, exit: e.UnexpectedExit) -> dict[str, Any]:

@@ -18,14 +18,18 @@ def sides_changed(view: ClusterView, sides: tuple[tuple[NodeId, ...], ...]) -> C
     if set(map(frozenset, sides)) == set(map(frozenset, view.sides)):
         return replace(view, sides=sides, nodes=_placed(view.nodes, sides))
     counted = {
-        name: replace(node, dropped_before=node.state.dropped if node.state is not None else ()) for name, node in view.nodes.items()
+        name: replace(node, dropped_before=node.state.dropped if node.state is not None else ())
+        for name, node in view.nodes.items()
     }
     return replace(view, sides=sides, nodes=_placed(counted, sides))
 
 
 def _placed(nodes: dict[NodeId, NodeView], sides: Sequence[Sequence[NodeId]]) -> dict[NodeId, NodeView]:
     side_of = {node: number for number, side in enumerate(sides) for node in side}
-    return {name: node if node.side == side_of.get(name, 0) else replace(node, side=side_of.get(name, 0)) for name, node in nodes.items()}
+    return {
+        name: node if node.side == side_of.get(name, 0) else replace(node, side=side_of.get(name, 0))
+        for name, node in nodes.items()
+    }
 
 
 def dropped_between_sides(view: ClusterView) -> dict[tuple[int, int], int]:

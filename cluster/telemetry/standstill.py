@@ -49,7 +49,9 @@ def _resume_view(view: ClusterView, at_us: Micros) -> ClusterView:
     """Law 3."""
     stood_us = max(0, at_us - view.now_us)
     nodes = {
-        name: node if node.state is None else replace(node, state=replace(node.state, at_us=node.state.at_us + stood_us))
+        name: node
+        if node.state is None
+        else replace(node, state=replace(node.state, at_us=node.state.at_us + stood_us))
         for name, node in view.nodes.items()
     }
     series = view.series
@@ -58,13 +60,19 @@ def _resume_view(view: ClusterView, at_us: Micros) -> ClusterView:
     waiting = view.waiting
     if waiting.since_us:
         waiting = replace(waiting, since_us=waiting.since_us + stood_us)
-    return replace(view, frozen=False, now_us=view.now_us + stood_us, stood_us=0, nodes=nodes, series=series, waiting=waiting)
+    return replace(
+        view, frozen=False, now_us=view.now_us + stood_us, stood_us=0, nodes=nodes, series=series, waiting=waiting
+    )
 
 
 def with_clock_pace(view: ClusterView, at_us: Micros, pace: float) -> ClusterView:
     """From `at_us` on the lab's time runs at `pace`, or stands."""
     known = view.speeds[-1].pace if view.speeds else 1.0
-    return view if pace == known else replace(view, speeds=(*view.speeds, Speed(at_us, lab_us(view, at_us), pace))[-SPEEDS_MAX:])
+    return (
+        view
+        if pace == known
+        else replace(view, speeds=(*view.speeds, Speed(at_us, lab_us(view, at_us), pace))[-SPEEDS_MAX:])
+    )
 
 
 def lab_us(view: ClusterView, at_us: Micros) -> Micros:

@@ -74,10 +74,16 @@ _INPUTS: Final[dict[str, msgspec.msgpack.Decoder[Any]]] = {
 _REPORTS: Final[dict[str, msgspec.msgpack.Decoder[Any]]] = {
     kind.__name__: msgspec.msgpack.Decoder(kind)
     for kind in (
-        ready.RoleChanged, ready.VoteDecided, ready.VoteHeard, ready.Truncated, ready.StorageStalled, ready.SnapshotTaken,
-        ready.SnapshotInstalled, ready.MembershipChanged,
+        ready.RoleChanged,
+        ready.VoteDecided,
+        ready.VoteHeard,
+        ready.Truncated,
+        ready.StorageStalled,
+        ready.SnapshotTaken,
+        ready.SnapshotInstalled,
+        ready.MembershipChanged,
     )
-}  # fmt: skip
+}
 
 
 def turn_note(

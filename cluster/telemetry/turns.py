@@ -26,9 +26,19 @@ Value = int | str | None
 # `durable_index`: the log is on its disk up to here. `election_due_us`: when its election timer fires. `leader_heard_us`: when it last
 # heard a leader.
 FIELDS: Final = (
-    "role", "term", "vote", "leader", "commit", "applied", "last_index", "last_term", "durable_index", "election_due_us",
-    "leader_heard_us", "first_index",
-)  # fmt: skip
+    "role",
+    "term",
+    "vote",
+    "leader",
+    "commit",
+    "applied",
+    "last_index",
+    "last_term",
+    "durable_index",
+    "election_due_us",
+    "leader_heard_us",
+    "first_index",
+)
 # Before a node's first turn.
 NEW_NODE: Final[tuple[Value, ...]] = ("follower", 0, None, None, 0, 0, 0, 0, 0, None, None, 1)
 
@@ -40,12 +50,31 @@ HEARTBEAT, HEARTBEAT_RESPONSE = "Heartbeat", "HeartbeatResponse"
 SNAPSHOT, SNAPSHOT_RESPONSE = "InstallSnapshot", "SnapshotResponse"
 TIMEOUT_NOW, GOSSIP = "TimeoutNow", "Gossip"
 MESSAGE_KINDS: Final = (
-    REQUEST_VOTE, VOTE_RESPONSE, PRE_VOTE, PRE_VOTE_RESPONSE, APPEND, APPEND_RESPONSE, HEARTBEAT, HEARTBEAT_RESPONSE, SNAPSHOT,
-    SNAPSHOT_RESPONSE, TIMEOUT_NOW, GOSSIP,
-)  # fmt: skip
+    REQUEST_VOTE,
+    VOTE_RESPONSE,
+    PRE_VOTE,
+    PRE_VOTE_RESPONSE,
+    APPEND,
+    APPEND_RESPONSE,
+    HEARTBEAT,
+    HEARTBEAT_RESPONSE,
+    SNAPSHOT,
+    SNAPSHOT_RESPONSE,
+    TIMEOUT_NOW,
+    GOSSIP,
+)
 # What else a node takes: its process began; a timer fired; its disk has finished a write; clients ask; an operator asks; it stood still,
 # and wakes up; it hears of new nodes; it has run for a while, and its record begins.
-START, TIMER, DISK, REQUEST, ORDER, WAKE, NODES, RECORD = "start", "timer", "disk", "request", "order", "wake", "nodes", "record"
+START, TIMER, DISK, REQUEST, ORDER, WAKE, NODES, RECORD = (
+    "start",
+    "timer",
+    "disk",
+    "request",
+    "order",
+    "wake",
+    "nodes",
+    "record",
+)
 
 _KINDS: dict[type[msgspec.Struct], tuple[str, str]] = {  # the second: a pre-vote, or a heartbeat and its answer
     RequestVote: (REQUEST_VOTE, PRE_VOTE),
@@ -59,8 +88,15 @@ _KINDS: dict[type[msgspec.Struct], tuple[str, str]] = {  # the second: a pre-vot
 # What messages say, by the names of their types.
 MESSAGE_FIELDS: Final = tuple(sorted({name for kind in _KINDS for name in kind.__struct_fields__}))
 _INPUTS: dict[type, str] = {
-    Tick: TIMER, Persisted: DISK, FromClient: REQUEST, FromClients: REQUEST, Order: ORDER, Froze: WAKE, Met: NODES, FromGossip: GOSSIP,
-}  # fmt: skip
+    Tick: TIMER,
+    Persisted: DISK,
+    FromClient: REQUEST,
+    FromClients: REQUEST,
+    Order: ORDER,
+    Froze: WAKE,
+    Met: NODES,
+    FromGossip: GOSSIP,
+}
 
 
 class SentMessage(msgspec.Struct, frozen=True, gc=False):
@@ -84,7 +120,11 @@ class SentMessage(msgspec.Struct, frozen=True, gc=False):
     def fields(self) -> dict[str, int | str]:
         """What it says, by the names of its type. Of lists and bytes, how long they are."""
         found = {name: getattr(self.message, name) for name in self.message.__struct_fields__}
-        return {name: len(value) if isinstance(value, tuple | bytes) else value for name, value in found.items() if _is_plain(value)}
+        return {
+            name: len(value) if isinstance(value, tuple | bytes) else value
+            for name, value in found.items()
+            if _is_plain(value)
+        }
 
 
 class LostMessage(msgspec.Struct, frozen=True, gc=False):
@@ -145,7 +185,9 @@ class Turn(msgspec.Struct, frozen=True, gc=False):
     @property
     def cut(self) -> tuple[int, int] | None:
         """The first and the last entry that it removed from the end of its log, because its leader has others there."""
-        return next(((report.from_index, report.to_index) for report in self.reports if isinstance(report, Truncated)), None)
+        return next(
+            ((report.from_index, report.to_index) for report in self.reports if isinstance(report, Truncated)), None
+        )
 
 
 class Happening(msgspec.Struct, frozen=True, gc=False):

@@ -26,7 +26,9 @@ from cluster.telemetry.events import (
 )
 
 LOG_LINES_MAX = 1_000
-LINE_CHARS_MAX = 600  # as many as the journal shows of one: the whole view has to fit into a frame, for whoever sits down
+LINE_CHARS_MAX = (
+    600  # as many as the journal shows of one: the whole view has to fit into a frame, for whoever sits down
+)
 # Kinds of lines that explain those after them. Up to half of the log they outlive the others: fifty nodes that suspect one
 # another must not push the cut that made them do so out of memory.
 LANDMARKS = frozenset({"LAB", "FAULT", "HEAL", "STANDS", "LEADER", "LIGHT", "REFUSED", "MISSED", "LOST"})
@@ -61,7 +63,9 @@ class NodeView(msgspec.Struct, frozen=True):
     frozen_us: Micros = 0  # the last clock gap it noticed
     complaints: int = 0
     last_complaint: str = ""
-    dropped_before: tuple[tuple[NodeId, int], ...] = ()  # of `state.dropped`, what was lost before the present sides parted
+    dropped_before: tuple[
+        tuple[NodeId, int], ...
+    ] = ()  # of `state.dropped`, what was lost before the present sides parted
 
 
 class FaultView(msgspec.Struct, frozen=True):
@@ -117,7 +121,14 @@ class Rumour(msgspec.Struct, frozen=True):
 
 
 # The kinds of log lines that are shown under another tag. A tag has at most seven characters.
-_TAGS = {"STANDS": "FREEZE", "LIGHT": "CHECK", "RUMOUR": "RUMOR", "REFUSED": "ERROR", "GROUP": "MEMBERS", "COUNT": "AUDIT"}
+_TAGS = {
+    "STANDS": "FREEZE",
+    "LIGHT": "CHECK",
+    "RUMOUR": "RUMOR",
+    "REFUSED": "ERROR",
+    "GROUP": "MEMBERS",
+    "COUNT": "AUDIT",
+}
 
 
 def display_tag(kind: str) -> str:

@@ -15,7 +15,17 @@ from cluster.core.kv.ops import Cas, Get, Operation, Put, Reply, Scan
 from cluster.core.policy import ClientPolicy
 from cluster.core.types import Micros, NodeId
 from cluster.monotonic import now_us
-from cluster.telemetry.control import CountAcked, Counted, History, HistoryLine, MembersChanged, RanOnce, RunOnce, SetRate, WorkloadSpec
+from cluster.telemetry.control import (
+    CountAcked,
+    Counted,
+    History,
+    HistoryLine,
+    MembersChanged,
+    RanOnce,
+    RunOnce,
+    SetRate,
+    WorkloadSpec,
+)
 from cluster.telemetry.histories import asked, describe_reply, first_process, outcome
 from cluster.workload.acknowledged_writes import AcknowledgedWrites
 from cluster.workload.kv_client import KeyValueClient
@@ -59,7 +69,9 @@ class Client:
 
     async def _run_operation(self, chosen: ChosenOperation) -> None:
         began_us = loop_time_us()
-        self._send_history_line(self._history_line(chosen.operation, "invoke", asked(chosen.operation), now_us(), self._route.target))
+        self._send_history_line(
+            self._history_line(chosen.operation, "invoke", asked(chosen.operation), now_us(), self._route.target)
+        )
         await self._link.settled()
         reply, node = await self._send_operation(chosen.operation)
         ended_us, took_us = now_us(), loop_time_us() - began_us
@@ -86,7 +98,13 @@ class Client:
         self._link.send(History((line,), latencies))
 
     def _history_line(
-        self, operation: Operation, kind: str, value: tuple[str | None, ...], at_us: Micros, node: NodeId, error: str = ""
+        self,
+        operation: Operation,
+        kind: str,
+        value: tuple[str | None, ...],
+        at_us: Micros,
+        node: NodeId,
+        error: str = "",
     ) -> HistoryLine:
         assert isinstance(operation, Get | Put | Cas), "the history records only register operations"
         f = {Get: "read", Put: "write", Cas: "cas"}[type(operation)]
@@ -115,7 +133,11 @@ class Client:
             reply, _ = await self._operator_route.ask(Scan(prefix, SLOTS), self._spec.timeout_us)
             if reply.outcome == "ok":
                 count = promised.compare(reply.items)
-                self._link.send(Counted(request, promised.total, count.lost, count.examples, complete=True, first_lost=count.first_lost))
+                self._link.send(
+                    Counted(
+                        request, promised.total, count.lost, count.examples, complete=True, first_lost=count.first_lost
+                    )
+                )
                 return
             await asyncio.sleep(_COUNT_PAUSE_S)
         self._link.send(Counted(request, promised.total, 0, (), complete=False))

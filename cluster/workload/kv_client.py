@@ -10,7 +10,20 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Callable
 
-from cluster.core.kv.ops import NO_SESSION, Changes, Get, Grant, KeepAlive, KeyValue, Leased, Operation, Reply, Revoke, Watch, Write
+from cluster.core.kv.ops import (
+    NO_SESSION,
+    Changes,
+    Get,
+    Grant,
+    KeepAlive,
+    KeyValue,
+    Leased,
+    Operation,
+    Reply,
+    Revoke,
+    Watch,
+    Write,
+)
 from cluster.core.kv.retries import Retries
 from cluster.core.policy import ClientPolicy
 from cluster.core.types import MS, Micros, NodeId
@@ -63,15 +76,21 @@ class KeyValueClient:
         ends_us = loop_time_us() + (within_us or self._timeout_us)
         reply, node = await self._write_in_session(write, ends_us, attempts)
         if (reply.outcome, reply.error) == ("fail", NO_SESSION):
-            reply, node = await self._write_in_session(write, ends_us, attempts)  # the old session had been silent for too long
+            reply, node = await self._write_in_session(
+                write, ends_us, attempts
+            )  # the old session had been silent for too long
         return reply, node
 
     async def _write_in_session(self, write: Write, ends_us: Micros, attempts: int) -> tuple[Reply, NodeId]:
         async with self._session_lock:
             if self._retries.needs_session:
-                reply, node = await self._retry_until_answered(self._retries.open_session_request, ends_us, min(attempts, 1))
+                reply, node = await self._retry_until_answered(
+                    self._retries.open_session_request, ends_us, min(attempts, 1)
+                )
                 if not self._retries.opened(reply):
-                    return Reply("fail", error=reply.error, leader=reply.leader), node  # the write itself was never sent
+                    return Reply(
+                        "fail", error=reply.error, leader=reply.leader
+                    ), node  # the write itself was never sent
         wish = self._retries.begin(write)
         try:
             reply, node = await self._retry_until_answered(lambda: self._retries.ask(wish), ends_us, attempts)
@@ -81,7 +100,9 @@ class KeyValueClient:
             self._retries.expired(wish)
         return reply, node
 
-    async def _retry_until_answered(self, ask: Callable[[], Operation], ends_us: Micros, attempts: int) -> tuple[Reply, NodeId]:
+    async def _retry_until_answered(
+        self, ask: Callable[[], Operation], ends_us: Micros, attempts: int
+    ) -> tuple[Reply, NodeId]:
         """Until the store itself has answered, after so many attempts at most (0: as many as there is time for)."""
         attempt, unsure = 0, False
         while True:
@@ -119,7 +140,9 @@ class KeyValueClient:
 
     async def watch(self, first: str, end: str | None, revision: int = 0) -> AsyncIterator[KeyValue]:
         """Changes of a range from `revision` (0: from now) on, over lost connections. Raises `WatchEnded`."""
-        yielded_keys: set[str] = set()  # keys whose change under `revision` is told already: a batch may end within a revision
+        yielded_keys: set[str] = (
+            set()
+        )  # keys whose change under `revision` is told already: a batch may end within a revision
         while True:
             stream = await self._route.watch(Watch(first, end, revision), self._timeout_us)
             try:

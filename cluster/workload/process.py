@@ -35,5 +35,7 @@ async def _run_client(spec: WorkloadSpec) -> None:
     loop = asyncio.get_running_loop()
     async with asyncio.TaskGroup() as tasks:
         client = Client(spec, tasks)
-        _, link = await loop.create_unix_connection(lambda: Link(spec.client, client.obey, lambda: os._exit(0)), spec.control_path)
+        _, link = await loop.create_unix_connection(
+            lambda: Link(spec.client, client.obey, lambda: os._exit(0)), spec.control_path
+        )
         await client.run(link)

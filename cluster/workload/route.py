@@ -19,7 +19,9 @@ _SHORTEST_TIMEOUT_US: Micros = 20 * MS
 class Route:
     """Connections to all nodes, made when they are first needed. Voters are asked first; whoever a refusal names, next."""
 
-    def __init__(self, client: str, members: dict[NodeId, int], voters: tuple[NodeId, ...], secret: bytes, dice: Dice) -> None:
+    def __init__(
+        self, client: str, members: dict[NodeId, int], voters: tuple[NodeId, ...], secret: bytes, dice: Dice
+    ) -> None:
         self._client, self._secret = client, secret
         self._connections: dict[NodeId, Connection] = {}
         self._voters = list(voters)

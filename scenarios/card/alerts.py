@@ -126,7 +126,8 @@ def _source_with_conditions(text: str) -> ConditionedSource:
     source, _, conditions = text.partition(" where ")
     found = [_CONDITION.match(condition) for condition in conditions.split(" and ") if condition]
     return ConditionedSource(
-        read_source(source), tuple(Condition(one[1], f"{'==' if one[2] == '=' else one[2]} {one[3]}") for one in found if one)
+        read_source(source),
+        tuple(Condition(one[1], f"{'==' if one[2] == '=' else one[2]} {one[3]}") for one in found if one),
     )
 
 

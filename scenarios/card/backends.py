@@ -74,7 +74,10 @@ def needed_backends(backends: Mapping[str, Backend], toggles: Mapping[str, str])
 def options(backend: Backend, toggles: Mapping[str, str]) -> dict[str, Any]:
     """What its servers are configured with: toggles filled in."""
     parts: dict[str, Mapping[str, str | int | float]] = {"policy": backend.policy, "timers_ms": backend.timers_ms}
-    filled = {part: {name: _with_toggle_value(value, toggles) for name, value in values.items()} for part, values in parts.items()}
+    filled = {
+        part: {name: _with_toggle_value(value, toggles) for name, value in values.items()}
+        for part, values in parts.items()
+    }
     return {**filled, "replicate": backend.replicate, "count": backend.count}
 
 
@@ -90,7 +93,9 @@ def server_count_errors(backends: Mapping[str, Backend]) -> Iterator[str]:
             yield f"backend.{name}.count: expected 1 to {COUNT_MAX}, not {backend.count}"
 
 
-def backend_errors(backends: Mapping[str, Backend], toggles: Mapping[str, tuple[str, ...]], taken: set[str]) -> Iterator[str]:
+def backend_errors(
+    backends: Mapping[str, Backend], toggles: Mapping[str, tuple[str, ...]], taken: set[str]
+) -> Iterator[str]:
     """What is wrong with them, a line each. `toggles`: name -> values; `taken`: names of processes."""
     settings = {f"{name}={value}" for name, values in toggles.items() for value in values}
     above: dict[str, Backend] = {}
@@ -121,7 +126,9 @@ def _option_errors(key: str, backend: Backend, toggles: Mapping[str, tuple[str, 
         values = getattr(backend, part)
         if values and backend.kind not in GROUPS:
             yield f"{key}.{part}: requires kind {' or '.join(map(repr, GROUPS))}"
-        unknown = [name for name, value in values.items() if str(value).startswith("$") and str(value)[1:] not in toggles]
+        unknown = [
+            name for name, value in values.items() if str(value).startswith("$") and str(value)[1:] not in toggles
+        ]
         for field in unknown:
             yield f"{key}.{part}.{field}: unknown setting {values[field]!r}{did_you_mean(values[field][1:], toggles)}"
         if unknown or backend.kind not in GROUPS:
@@ -134,13 +141,17 @@ def _option_errors(key: str, backend: Backend, toggles: Mapping[str, tuple[str, 
             return
 
 
-def _registry_errors(key: str, backend: Backend, above: Mapping[str, Backend], toggles: Mapping[str, tuple[str, ...]]) -> Iterator[str]:
+def _registry_errors(
+    key: str, backend: Backend, above: Mapping[str, Backend], toggles: Mapping[str, tuple[str, ...]]
+) -> Iterator[str]:
     etcds = {name: other for name, other in above.items() if other.kind == "etcd"}
     if backend.registry and (backend.kind != "ringstore" or backend.registry not in etcds):
         yield f"{key}.registry: requires kind 'ringstore', and must name an 'etcd' backend defined earlier in the spec"
         return
     for settings in _every_value(toggles):
-        if options(backend, settings)["policy"].get("seeds") == "registry" and backend.registry not in needed_backends(etcds, settings):
+        if options(backend, settings)["policy"].get("seeds") == "registry" and backend.registry not in needed_backends(
+            etcds, settings
+        ):
             yield f"{key}.registry: must name a backend that is enabled whenever policy.seeds is 'registry'"
             return
 

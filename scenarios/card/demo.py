@@ -39,9 +39,13 @@ ANSWERS_MAX = 5
 SCALE_MAX = 16
 FIELDS = ("number", "bad")
 MOMENTS = (
-    "begin", "window", "counter > 0", "verdict:FAIL", "verdict:PASS",
+    "begin",
+    "window",
+    "counter > 0",
+    "verdict:FAIL",
+    "verdict:PASS",
     *(f"{when}:{deed}" for deed in get_args(Verb) for when in ("fault", "after")),
-)  # fmt: skip
+)
 _FIELD = re.compile(r"\{([^{}]*)\}")
 _RECORDS = re.compile(r"(ledger|history|trace)[/:]")
 _COUNTER = "counter "
@@ -96,7 +100,9 @@ def _number_errors(number: LargeNumber, view: View) -> Iterator[str]:
     if bool(number.column) == bool(number.counter):
         yield "demo.counter: expected exactly one of `column` and `counter`"
         return
-    part, wanted, among = ("column", number.column, view.column) if number.column else ("counter", number.counter, view.counter)
+    part, wanted, among = (
+        ("column", number.column, view.column) if number.column else ("counter", number.counter, view.counter)
+    )
     found = next((one for one in among if one.title == wanted), None)
     if found is None:
         titles = [one.title for one in among]

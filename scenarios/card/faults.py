@@ -17,9 +17,19 @@ from scenarios.card.links import Link, breakable_pairs, pairs_of, proxied, read_
 from scenarios.card.parts import Length, Part, find_trigger, length_errors
 
 Verb = Literal[
-    "pause", "kill", "term", "restart", "delay", "skew",  # of a process
-    "cut", "slow", "loss", "reset", "drop_response", "hold_response",  # of links
-]  # fmt: skip
+    "pause",
+    "kill",
+    "term",
+    "restart",
+    "delay",
+    "skew",  # of a process
+    "cut",
+    "slow",
+    "loss",
+    "reset",
+    "drop_response",
+    "hold_response",  # of links
+]
 ON_LINKS: tuple[Verb, ...] = ("cut", "slow", "loss", "reset", "drop_response", "hold_response")
 ON_ANSWERS: tuple[Verb, ...] = ("drop_response", "hold_response")
 _SIGNALLED: tuple[Verb, ...] = ("pause", "kill", "term")
@@ -116,11 +126,15 @@ def failpoints_of(faults: Iterable[Fault]) -> tuple[str, ...]:
 
 def split_by_target(faults: Iterable[Fault], numbered: Mapping[str, tuple[str, ...]]) -> tuple[Fault, ...]:
     """One for each process, where a fault goes from one to the next. Of a card that was checked."""
-    return tuple(one for fault in faults for one in (_in_turn(fault, numbered[fault.target]) if fault.in_turn else (fault,)))
+    return tuple(
+        one for fault in faults for one in (_in_turn(fault, numbered[fault.target]) if fault.in_turn else (fault,))
+    )
 
 
 def _in_turn(fault: Fault, names: tuple[str, ...]) -> Iterator[Fault]:
-    return (msgspec.structs.replace(fault, target=name, nth=nth, in_turn=False) for nth, name in enumerate(names, fault.nth))
+    return (
+        msgspec.structs.replace(fault, target=name, nth=nth, in_turn=False) for nth, name in enumerate(names, fault.nth)
+    )
 
 
 def fault_errors(key: str, fault: Fault, known: CardNames) -> Iterator[str]:

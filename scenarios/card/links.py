@@ -69,7 +69,9 @@ def read_one_way_link(target: str) -> Pair | None:
 def pairs_of(sides: Sides, members: Callable[[str], Iterable[str]]) -> frozenset[Pair]:
     """Every pair that lies across. `members`: who a word stands for just now."""
     groups = [{name for word in group for name in members(word)} for group in sides.groups]
-    ahead = {(a, b) for i, left in enumerate(groups) for right in groups[i + 1 :] for a in left for b in right if a != b}
+    ahead = {
+        (a, b) for i, left in enumerate(groups) for right in groups[i + 1 :] for a in left for b in right if a != b
+    }
     return frozenset(ahead if sides.one_way else ahead | {(b, a) for a, b in ahead})
 
 
@@ -170,7 +172,9 @@ class LinkProxy(msgspec.Struct, frozen=True):
 def proxied(links: Iterable[Link], groups: Mapping[str, tuple[str, ...]]) -> tuple[LinkProxy, ...]:
     """One for each server of a backend that a link leads to: a link is cut by itself. A replica has none to itself."""
     ends = ((link, end) for link in links for end in _ends(link.dst, groups) if end[2] != link.src)
-    return tuple(LinkProxy(f"{PROXY_PREFIX}{i}", link.src, end[2], link, end[0], end[1]) for i, (link, end) in enumerate(ends, 1))
+    return tuple(
+        LinkProxy(f"{PROXY_PREFIX}{i}", link.src, end[2], link, end[0], end[1]) for i, (link, end) in enumerate(ends, 1)
+    )
 
 
 def proxies_between_members(backend: str, servers: tuple[str, ...]) -> tuple[LinkProxy, ...]:
@@ -193,7 +197,9 @@ def _ends(word: str, groups: Mapping[str, tuple[str, ...]]) -> list[tuple[str, i
     return [(backend, rank, server) for rank, server in enumerate(groups[backend]) if word in (backend, server)]
 
 
-def breakable_pairs(links: Iterable[Link], groups: Mapping[str, tuple[str, ...]], peers: Iterable[str]) -> Iterator[Pair]:
+def breakable_pairs(
+    links: Iterable[Link], groups: Mapping[str, tuple[str, ...]], peers: Iterable[str]
+) -> Iterator[Pair]:
     """Every pair of names between which something can be broken."""
     for one in proxied(links, groups):
         yield from one.pairs

@@ -221,12 +221,16 @@ def read_card(text: str, file: str) -> Card:
     if errors := count_errors or list(islice(_errors(card), _ERRORS_SHOWN_MAX)):
         raise _card_error([restore_key(error, renamed) for error in errors], text, file)
     card = msgspec.structs.replace(card, drill=card.drill.completed())
-    return msgspec.structs.replace(card, proc=numbered_processes(card.proc), fault=split_by_target(card.fault, _numbered(card)))
+    return msgspec.structs.replace(
+        card, proc=numbered_processes(card.proc), fault=split_by_target(card.fault, _numbered(card))
+    )
 
 
 def _card_error(errors: Iterable[str], text: str, file: str) -> UsageError:
     """Each with its line: an error begins with its key."""
-    return UsageError("\n".join(f"{file}:{line_of(error, text)}: {error}" for error in islice(errors, _ERRORS_SHOWN_MAX)))
+    return UsageError(
+        "\n".join(f"{file}:{line_of(error, text)}: {error}" for error in islice(errors, _ERRORS_SHOWN_MAX))
+    )
 
 
 def _syntax_hint(error: DocumentError, text: str) -> str:
@@ -243,7 +247,11 @@ def _error_with_key_first(error: str) -> str:
     key = at.removesuffix("`").removeprefix(".")
     value = _NOT_ONE_OF.match(what)
     known = allowed_values(Card, key) if value is not None else ()
-    offer = f": expected one of {', '.join(known)}{did_you_mean(value[1].lower(), known)}" if value is not None and known else ""
+    offer = (
+        f": expected one of {', '.join(known)}{did_you_mean(value[1].lower(), known)}"
+        if value is not None and known
+        else ""
+    )
     return f"{key or 'the file'}: {what[0].lower()}{what[1:]}{offer}"
 
 
@@ -269,7 +277,9 @@ def _errors(card: Card) -> Iterator[str]:
         yield from _toggle_errors(f"toggle[{i}]", toggle, card.seed)
     yield from _setting_errors(card)
     hot = {toggle.name for toggle in card.toggle if toggle.hot}
-    yield from proc_errors(card.proc, {toggle.name: toggle.values for toggle in card.toggle}, hot, proxies=bool(card.link))
+    yield from proc_errors(
+        card.proc, {toggle.name: toggle.values for toggle in card.toggle}, hot, proxies=bool(card.link)
+    )
     processes = [proc.name for proc in numbered_processes(card.proc)]
     for i, link in enumerate(card.link):
         yield from _link_errors(f"link[{i}]", link, card, processes)
@@ -351,7 +361,11 @@ def _link_errors(key: str, link: Link, card: Card, processes: Collection[str]) -
     followers = {server for name, backend in card.backend.items() for server in replicas(name, backend)}
     if link.src not in {*processes, *followers}:
         yield f"{key}.src: unknown process {link.src!r}{did_you_mean(link.src, processes)}"
-    known = (*processes, *card.backend, *(server for name, backend in card.backend.items() for server in server_names(name, backend)))
+    known = (
+        *processes,
+        *card.backend,
+        *(server for name, backend in card.backend.items() for server in server_names(name, backend)),
+    )
     if link.dst == link.src or link.dst not in known:
         yield f"{key}.dst: expected another process, a backend or a server of this spec, not {link.dst!r}{did_you_mean(link.dst, known)}"
     for name in ("delay_ms", "jitter_ms"):
@@ -380,7 +394,9 @@ def choose(card: Card, variant: str, settings: Iterable[str]) -> dict[str, str]:
     toggles = card.toggles(variant) | dict(setting(card, text) for text in settings)
     for conflict in card.conflict:
         if conflict.toggles.items() <= toggles.items():
-            raise UsageError(f"{' with '.join(f'{name}={value}' for name, value in conflict.toggles.items())}: {conflict.why}")
+            raise UsageError(
+                f"{' with '.join(f'{name}={value}' for name, value in conflict.toggles.items())}: {conflict.why}"
+            )
     return toggles
 
 
@@ -392,13 +408,17 @@ def setting(card: Card, text: str) -> tuple[str, str]:
     by_name = {toggle.name: toggle for toggle in card.toggle}
     name = named(said, by_name)
     if name is None:
-        raise UsageError(f"{card.slug} has no setting {said!r}{did_you_mean(said, by_name)}; settings: {', '.join(by_name)}")
+        raise UsageError(
+            f"{card.slug} has no setting {said!r}{did_you_mean(said, by_name)}; settings: {', '.join(by_name)}"
+        )
     toggle = by_name[name]
     if (refused := named(wanted, toggle.refused)) is not None:
         raise UsageError(f"{name}={refused} is not supported: {toggle.refused[refused]}")
     value = toggle.formerly.get(wanted.strip().lower()) or chosen_of(wanted, toggle.values)
     if value is None:
-        raise UsageError(f"{name}={wanted}: expected one of {', '.join(toggle.values)}{did_you_mean(wanted, toggle.values)}")
+        raise UsageError(
+            f"{name}={wanted}: expected one of {', '.join(toggle.values)}{did_you_mean(wanted, toggle.values)}"
+        )
     return name, value
 
 

@@ -16,7 +16,9 @@ def number_errors(value: object, key: str = "") -> Iterator[str]:
     elif isinstance(value, list):
         for index, item in enumerate(value):
             yield from number_errors(item, f"{key}[{index}]")
-    elif isinstance(value, int | float) and not abs(value) <= SPEC_NUMBER_MAX and not _is_unlimited_argument(key, value):
+    elif (
+        isinstance(value, int | float) and not abs(value) <= SPEC_NUMBER_MAX and not _is_unlimited_argument(key, value)
+    ):
         yield f"{key}: expected a finite number within ±{SPEC_NUMBER_MAX:,}, got {value}"
 
 

@@ -37,7 +37,9 @@ def line_of(error: str, text: str) -> int:
     """The line that an error is about, which begins with its key ("proc[2].args.lock: …"), or of the nearest that stands around it."""
     known = line_by_key(text)
     where, _, said = error.partition(":")
-    if _ANY in where:  # one of several tables of one kind, and msgspec does not say which: the one where what it quotes stands
+    if (
+        _ANY in where
+    ):  # one of several tables of one kind, and msgspec does not say which: the one where what it quotes stands
         pattern = re.compile(re.escape(where).replace(re.escape(_ANY), r"\.[^.]+"))
         lines, quoted = text.split("\n"), re.search(r"'([^']*)'", said)
         alike = [number for key, number in known.items() if pattern.fullmatch(key)]

@@ -68,7 +68,9 @@ def process_count_errors(procs: Iterable[Proc]) -> Iterator[str]:
             yield f"proc[{i}].count: expected at most {COUNT_MAX}, not {proc.count}"
 
 
-def proc_errors(procs: tuple[Proc, ...], toggles: Mapping[str, tuple[str, ...]], hot: Container[str], *, proxies: bool) -> Iterator[str]:
+def proc_errors(
+    procs: tuple[Proc, ...], toggles: Mapping[str, tuple[str, ...]], hot: Container[str], *, proxies: bool
+) -> Iterator[str]:
     """What is wrong with them, a line each. `toggles`: name -> values; `hot`: those that may change; `proxies`: there are some."""
     processes: dict[str, int] = {}  # name -> the first entry that has it
     settings = {f"{name}={value}" for name, values in toggles.items() for value in values}
@@ -86,7 +88,9 @@ def proc_errors(procs: tuple[Proc, ...], toggles: Mapping[str, tuple[str, ...]],
         yield from _argument_errors(key, proc, toggles, hot)
     for i, proc in enumerate(procs):
         on = find_trigger(proc.start_on)
-        if proc.start_on and (on is None or on.kind != "trace" or on.process not in processes or on.process in proc.names):
+        if proc.start_on and (
+            on is None or on.kind != "trace" or on.process not in processes or on.process in proc.names
+        ):
             yield f"proc[{i}].start_on: expected 'trace:EVENT@PROCESS' with another process of this spec, not {proc.start_on!r}"
 
 

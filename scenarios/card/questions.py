@@ -56,11 +56,18 @@ def questions(card: Card) -> Questions:
         _answer(drill.right_actions[0], right=True),
         *(_answer(text, right=False) for text in (*drill.relieving[:1], *drill.harmful[:HARMFUL_MAX])),
     )
-    asked = Questions(promise=card.seed.task, alerts=drill.alerts, causes=_ordered_by_hash(causes), remedies=_ordered_by_hash(remedies))
+    asked = Questions(
+        promise=card.seed.task,
+        alerts=drill.alerts,
+        causes=_ordered_by_hash(causes),
+        remedies=_ordered_by_hash(remedies),
+    )
     if card.demo is None:
         return asked
     guesses = (Answer(card.demo.right, right=True), *(Answer(text, right=False) for text in card.demo.wrong))
-    return msgspec.structs.replace(asked, headline=card.demo.headline, guess=card.demo.question, guesses=_ordered_by_hash(guesses))
+    return msgspec.structs.replace(
+        asked, headline=card.demo.headline, guess=card.demo.question, guesses=_ordered_by_hash(guesses)
+    )
 
 
 def _answer(entry: str, *, right: bool) -> Answer:

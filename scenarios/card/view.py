@@ -201,7 +201,9 @@ def column_part_for(column: Column, file: str, kind: str, line: dict[str, Any]) 
     """What of a column a record of this kind is for: itself, or one of its stages."""
     for part in parts(column):
         source = read_source(part.of)
-        if ((source.kind == kind and source.is_of(file)) or takes_value_back(column, kind)) and meets_conditions(part, line):
+        if ((source.kind == kind and source.is_of(file)) or takes_value_back(column, kind)) and meets_conditions(
+            part, line
+        ):
             return part
     return None
 
@@ -264,7 +266,14 @@ def holds(test: str, value: object) -> bool:
         left, right = float(said), float(wanted)
     except ValueError:
         return {"==": said == wanted, "!=": said != wanted}.get(sign, False)
-    return {">": left > right, "<": left < right, ">=": left >= right, "<=": left <= right, "==": left == right, "!=": left != right}[sign]
+    return {
+        ">": left > right,
+        "<": left < right,
+        ">=": left >= right,
+        "<=": left <= right,
+        "==": left == right,
+        "!=": left != right,
+    }[sign]
 
 
 def view_errors(view: View, window: Window | None, processes: tuple[str, ...]) -> Iterator[str]:
@@ -274,7 +283,9 @@ def view_errors(view: View, window: Window | None, processes: tuple[str, ...]) -
         yield f"view.texts: {view.texts!r} is not the title of a column{did_you_mean(view.texts, [column.title for column in view.column])}"
     for part, columns in (("column", view.column), ("counter", view.counter)):
         for i, column in enumerate(columns):
-            yield from _column_errors(f"view.{part}[{i}]", column, processes, named=part == "counter" or bool(column.row or view.rows))
+            yield from _column_errors(
+                f"view.{part}[{i}]", column, processes, named=part == "counter" or bool(column.row or view.rows)
+            )
             yield from _sameness_errors(f"view.{part}[{i}]", column, view.column if part == "column" else ())
             if column.strip and (part == "counter" or column is not view.column[-1]):
                 yield f"view.{part}[{i}].strip: only the last column can be a strip"

@@ -16,7 +16,9 @@ Settings = tuple[float, Mapping[str, str]]
 def changes(batches: Sequence[Played], deeds: Sequence[Done], at_work: Settings | None = None) -> tuple[Change, ...]:
     """One's own, and what else is not as it was in the batch before; by time. `at_work`: of the batch that is not over yet."""
     own = [done for done in deeds if done.deed.verb == "set"]
-    found = [Change(done.at_s, "trainee", f"restarted {done.deed.what}") for done in deeds if done.deed.verb == "restart"]
+    found = [
+        Change(done.at_s, "trainee", f"restarted {done.deed.what}") for done in deeds if done.deed.verb == "restart"
+    ]
     found += [Change(done.at_s, "trainee", f"{done.deed.what} ({done.effect})", done.since_s) for done in own]
     settings = [(batch.began_s, batch.ended_s, batch.toggles) for batch in batches]
     settings += [(at_work[0], inf, dict(at_work[1]))] if at_work is not None else []

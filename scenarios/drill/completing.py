@@ -38,9 +38,12 @@ def offers(text: str, card: Card, plan: Plan, processes: tuple[str, ...], files:
     name, named, _ = rest.partition(" ")
     levers = {toggle.name: toggle.values for toggle in card.toggle if not toggle.staged}
     known = {
-        "log": processes, "restart": processes, "pin": files, "diagnose": tuple("ABCDEFGH"[: len(plan.answers)]),
+        "log": processes,
+        "restart": processes,
+        "pin": files,
+        "diagnose": tuple("ABCDEFGH"[: len(plan.answers)]),
         "set": tuple(f"{name} {value}" for value in levers.get(name, ())) if named else tuple(levers),
-    }  # fmt: skip
+    }
     return tuple(f"{verb} {word}" for word in known.get(stored_verb(verb), ()) if word.lower().startswith(rest.lower()))
 
 

@@ -15,7 +15,18 @@ from scenarios.card.model import Card, Drill
 from scenarios.drill.changes import changes
 from scenarios.drill.effects import SAME
 from scenarios.drill.history import Saved
-from scenarios.drill.scoring import HINT_COSTS, PART_NAMES, SERVED_MIN, WORTH, Log, Played, Score, preventable, state_of, violations
+from scenarios.drill.scoring import (
+    HINT_COSTS,
+    PART_NAMES,
+    SERVED_MIN,
+    WORTH,
+    Log,
+    Played,
+    Score,
+    preventable,
+    state_of,
+    violations,
+)
 from scenarios.records import HAND, Records, RecordsBroken
 from scenarios.records.outcome import AlertFired
 
@@ -147,7 +158,11 @@ def faults_of_batch(batch: Played) -> tuple[str, ...]:
     if not batch.run_dir:
         return ()
     try:
-        landed = [line for line in Records(Path(batch.run_dir)).faults() if line.get("phase") == "landed" and line.get("on") != HAND]
+        landed = [
+            line
+            for line in Records(Path(batch.run_dir)).faults()
+            if line.get("phase") == "landed" and line.get("on") != HAND
+        ]
         return tuple(dict.fromkeys(f"{line['do']} {line['target']}" for line in landed))
     except RecordsBroken:
         return ()
@@ -165,7 +180,11 @@ def harm_in_words(log: Log, score: Score, drill: Drill) -> str:
         why = f", not counted: their batches started before the {read_s:.0f} s ack target" if harm.count else ""
         return f"{violations(harm.count)}{why}"
     counted = preventable(log, drill)
-    where = f"batches that started after the {read_s:.0f} s ack target" if log.alerts else "all affected batches (no alert fired)"
+    where = (
+        f"batches that started after the {read_s:.0f} s ack target"
+        if log.alerts
+        else "all affected batches (no alert fired)"
+    )
     what = "of the unmitigated impact" if any(batch.violations for batch in counted) else "of requests not served"
     return f"{violations(harm.count)}; {harm.share:.0%} {what} in {where}"
 
@@ -182,7 +201,9 @@ def postmortem(drill: Saved, card: Card) -> str:
 
 def _postmortem(drill: Saved, card: Card) -> Iterator[str]:
     log, score = drill.log, drill.score
-    struck = [batch for batch in log.batches if batch.struck and batch.violations and not batch.strained]  # as the score counts them
+    struck = [
+        batch for batch in log.batches if batch.struck and batch.violations and not batch.strained
+    ]  # as the score counts them
     yield f"# Post-mortem: {escape_markdown(card.scenario.title)}"
     yield f"\nDrill on {time.strftime('%Y-%m-%d', time.localtime(drill.at_s))} (level {log.plan.level}, seed {log.plan.seed}).\n"
     yield f"## Summary\n\n{escape_markdown(notes(log)) or 'TODO: summarize the incident in two sentences.'}\n"
@@ -190,7 +211,11 @@ def _postmortem(drill: Saved, card: Card) -> Iterator[str]:
     where = f"{len(struck)} batch{'' if len(struck) == 1 else 'es'}"
     yield f"- {violations(score.harm.count)} in {where}.{' Customer remediation is outstanding.' if score.harm.count else ''}"
     paged = log.alerts[0] if log.alerts else None
-    yield f"- Detected by {escape_markdown(f'{paged.name}: {paged.says}')}.\n" if paged is not None else f"- {NO_ALERT.capitalize()}.\n"
+    yield (
+        f"- Detected by {escape_markdown(f'{paged.name}: {paged.says}')}.\n"
+        if paged is not None
+        else f"- {NO_ALERT.capitalize()}.\n"
+    )
     yield "## Timeline\n\n| Time | Event |\n|---|---|"
     yield from (f"| {at_s:.0f} s | {escape_markdown(text)} |" for at_s, text in events(log))
     cause = f"{log.plan.right[:1].upper()}{log.plan.right[1:]}. {telltale_sentence(card)}"

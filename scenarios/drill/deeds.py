@@ -35,12 +35,20 @@ from scenarios.drill.plan import Choice
 VERBS = ("take", "status", "pin", "diagnose", "note", "hint", "set", "restart", "over")
 # Accepted word -> the verb that it stands for.
 _ALIASES = {
-    "ack": "take", "acknowledge": "take", "mitigate": "set", "resolve": "over", "causes": "answers", "logs": "log", "grep": "find",
+    "ack": "take",
+    "acknowledge": "take",
+    "mitigate": "set",
+    "resolve": "over",
+    "causes": "answers",
+    "logs": "log",
+    "grep": "find",
     "search": "find",
-}  # fmt: skip
+}
 # Verb -> the word shown in help, messages and timelines.
 _COMMAND_NAMES = {"take": "ack", "set": "mitigate", "over": "resolve", "answers": "causes"}
-_LINE = re.compile(r"\s*(?:(?P<when>at|batch)\s+(?P<time>\S+)\s+)?(?P<verb>\S+)(?:\s+(?P<rest>.*?))?\s*\Z", re.IGNORECASE)
+_LINE = re.compile(
+    r"\s*(?:(?P<when>at|batch)\s+(?P<time>\S+)\s+)?(?P<verb>\S+)(?:\s+(?P<rest>.*?))?\s*\Z", re.IGNORECASE
+)
 _COMMENT = re.compile(r"(?:^|\s)#.*")
 _PIN = re.compile(rf"(?:{'|'.join(KINDS)})/[a-z][a-z0-9]*\Z")
 
@@ -58,7 +66,9 @@ class Deed(msgspec.Struct, frozen=True):
     answer_id: str = ""  # of a diagnosis; `what` is its text
 
     def __post_init__(self) -> None:
-        if self.verb == "diagnose" and not self.answer_id:  # saved before answers had ids: the stored text serves as the id
+        if (
+            self.verb == "diagnose" and not self.answer_id
+        ):  # saved before answers had ids: the stored text serves as the id
             force_setattr(self, "answer_id", self.what)
 
 
@@ -104,7 +114,9 @@ def read_deed(line: str, card: Card, choices: Sequence[Choice], *, scripted: boo
     try:
         if verb not in VERBS:
             names = [*map(command_name, VERBS)]
-            raise UsageError(f"unknown action {match['verb']!r}{did_you_mean(verb, [*VERBS, *names])}; expected one of {', '.join(names)}")
+            raise UsageError(
+                f"unknown action {match['verb']!r}{did_you_mean(verb, [*VERBS, *names])}; expected one of {', '.join(names)}"
+            )
         part = "time"
         at_s, batch = _when((match["when"] or "").lower(), match["time"])
         part = "rest"
@@ -160,7 +172,9 @@ def _select_choice(rest: str, choices: Sequence[Choice], *, scripted: bool) -> C
         return letters[wanted]
     by_id = [choice for choice in choices if choice.id == wanted]
     by_text = [choice for choice in choices if wanted and wanted in choice.text.lower()]
-    by_former_text = [choice for choice in choices if wanted and any(wanted in text.lower() for text in choice.formerly)]
+    by_former_text = [
+        choice for choice in choices if wanted and any(wanted in text.lower() for text in choice.formerly)
+    ]
     for matches in (by_id, by_former_text, by_text) if scripted else (by_id, by_text or by_former_text):
         if len(matches) == 1:
             return matches[0]
@@ -205,6 +219,12 @@ def processes_of(card: Card) -> tuple[str, ...]:
 
 
 _ARGUMENT_READERS = {
-    "take": _no_argument, "over": _no_argument, "hint": _no_argument, "pin": _pin, "note": _sentence, "set": _set,
-    "restart": _process, "status": _no_argument,
-}  # fmt: skip
+    "take": _no_argument,
+    "over": _no_argument,
+    "hint": _no_argument,
+    "pin": _pin,
+    "note": _sentence,
+    "set": _set,
+    "restart": _process,
+    "status": _no_argument,
+}

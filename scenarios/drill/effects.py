@@ -77,7 +77,11 @@ class Effects(msgspec.Struct, frozen=True):
     def _same(self, one: Measured) -> bool:
         least, most = self._by_chance
         before = self.untouched
-        return one.verdict == before.verdict and least <= one.violations <= most and abs(one.served - before.served) <= SAME
+        return (
+            one.verdict == before.verdict
+            and least <= one.violations <= most
+            and abs(one.served - before.served) <= SAME
+        )
 
     @property
     def _by_chance(self) -> tuple[int, int]:

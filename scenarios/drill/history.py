@@ -166,9 +166,17 @@ def resting(folder: Path | None) -> list[tuple[Path, Unfinished]]:
 def missed(folder: Path | None, seed: int | None) -> Unfinished | None:
     """The newest drill of the last day that somebody could have gone on with, and whose time for that is over."""
     paths = folder.glob("*.json") if folder is not None else ()
-    found = [drill for path in paths if _OPEN.search(path.name) and not _goes_on(path) and (drill := _unfinished(path)) is not None]
-    over = [drill for drill in found if drill.rest is not None and drill.rests_until_s <= time.time() < drill.at_s + DAY_S]
-    return max((drill for drill in over if seed in (None, drill.log.plan.seed)), key=lambda drill: drill.at_s, default=None)
+    found = [
+        drill
+        for path in paths
+        if _OPEN.search(path.name) and not _goes_on(path) and (drill := _unfinished(path)) is not None
+    ]
+    over = [
+        drill for drill in found if drill.rest is not None and drill.rests_until_s <= time.time() < drill.at_s + DAY_S
+    ]
+    return max(
+        (drill for drill in over if seed in (None, drill.log.plan.seed)), key=lambda drill: drill.at_s, default=None
+    )
 
 
 def state_of(folder: Path | None, seed: int) -> Literal["goes on", "rests", "over"]:

@@ -62,7 +62,9 @@ class IncidentShift(Shift):
         self._run_dir = ""  # of the last run
         self._at_work = False  # the batch has begun to work, and not ended
         self._next_injections: list[tuple[str, Answer]] = []
-        self._injections: dict[int, tuple[str, Answer]] = {}  # request -> what it asked for, and who waits to hear of it
+        self._injections: dict[
+            int, tuple[str, Answer]
+        ] = {}  # request -> what it asked for, and who waits to hear of it
 
     @property
     def toggles(self) -> dict[str, str]:
@@ -72,7 +74,9 @@ class IncidentShift(Shift):
     def _left_alone(self, batch: Batch) -> dict[str, str]:
         """As they are in a batch when nobody on call does anything; a quiet day may have had others."""
         calm = self._card.drill.before == "cured" and not batch.struck
-        released = dict(release.setting.split("=", 1) for release in self._plan.releases if release.batch <= batch.number)
+        released = dict(
+            release.setting.split("=", 1) for release in self._plan.releases if release.batch <= batch.number
+        )
         return self._card.toggles("canonical" if calm else "broken") | released
 
     async def _run(self, batch: Batch) -> Played:
@@ -81,21 +85,40 @@ class IncidentShift(Shift):
             outcome, began_s = await self._run_and_judge(self._options(batch, settings, quiet=not batch.struck))
         except LostRun:
             return Played(
-                batch.number, batch.struck, round(self.now_began_s - self._began_s, 3), self._now_s(), "ERROR", 0, settings, self._run_dir
+                batch.number,
+                batch.struck,
+                round(self.now_began_s - self._began_s, 3),
+                self._now_s(),
+                "ERROR",
+                0,
+                settings,
+                self._run_dir,
             )
-        files = {record.partition(".jsonl")[0] for evidence in outcome.violations.evidence for record in evidence.records}
+        files = {
+            record.partition(".jsonl")[0] for evidence in outcome.violations.evidence for record in evidence.records
+        }
         files |= {*self._card.drill.shown_by}
         if self._card.window is not None:  # whose fault does the harm, then
             files |= {f"{folder}/{self._card.window.process}" for folder in KINDS}
         share = await asyncio.to_thread(served, self._card, outcome) if batch.struck else 1.0
         return Played(
-            batch.number, batch.struck, round(began_s - self._began_s, 3), self._now_s(), outcome.verdict, outcome.violations.count,
-            outcome.toggles, outcome.run_dir, tuple(sorted(files)), share,
-        )  # fmt: skip
+            batch.number,
+            batch.struck,
+            round(began_s - self._began_s, 3),
+            self._now_s(),
+            outcome.verdict,
+            outcome.violations.count,
+            outcome.toggles,
+            outcome.run_dir,
+            tuple(sorted(files)),
+            share,
+        )
 
     def _options(self, batch: Batch, toggles: Mapping[str, str], *, quiet: bool) -> RunOptions:
         settings = tuple(f"{name}={value}" for name, value in toggles.items())
-        return RunOptions("broken", settings, batch.seed, self._scale, self._backends, left_out(self._card) if quiet else ())
+        return RunOptions(
+            "broken", settings, batch.seed, self._scale, self._backends, left_out(self._card) if quiet else ()
+        )
 
     async def _run_and_judge(self, options: RunOptions, *, watched: bool = True) -> tuple[Outcome, float]:
         """Of one run, and when it began to work."""
@@ -140,7 +163,9 @@ class IncidentShift(Shift):
         self.measuring = True
         self._tell(f"drill finished; {COMPARISON}")
         try:
-            outcome, _ = await self._run_and_judge(self._options(first, self._left_alone(first), quiet=False), watched=False)
+            outcome, _ = await self._run_and_judge(
+                self._options(first, self._left_alone(first), quiet=False), watched=False
+            )
         except LostRun:
             return max(batch.violations for batch in self._struck)
         return outcome.violations.count
@@ -151,7 +176,9 @@ class IncidentShift(Shift):
 
     def go_on(self, before: TakenUp) -> None:
         super().go_on(before)
-        self._settings_changed = dict(done.deed.what.split("=", 1) for done in before.log.deeds if done.deed.verb == "set")
+        self._settings_changed = dict(
+            done.deed.what.split("=", 1) for done in before.log.deeds if done.deed.verb == "set"
+        )
 
     def earlier(self, batch: Played) -> SeenBatch:
         return replace(observed(Path(batch.run_dir), self._card), opened_s=batch.began_s)
@@ -224,8 +251,12 @@ class IncidentShift(Shift):
 
     def _restart(self, name: str) -> str:
         """Who still runs ends first. Raises `UsageError` between two batches."""
-        if self._session is None or name not in (states := {one.name: one.up for one in self._observer.seen().processes}):
-            raise UsageError(f"cannot restart {name}: the process exists only while a batch is running; try again in the next batch")
+        if self._session is None or name not in (
+            states := {one.name: one.up for one in self._observer.seen().processes}
+        ):
+            raise UsageError(
+                f"cannot restart {name}: the process exists only while a batch is running; try again in the next batch"
+            )
         if states[name]:
             self._session.ask(f"crash {name}")
             self._awaiting_restart.add(name)
@@ -243,6 +274,10 @@ class IncidentShift(Shift):
     def _start_again(self, told: RecordLines) -> None:
         """Who was to be restarted, and has ended."""
         for line in told.lines:
-            if line.get("event") == "exited" and line.get("process") in self._awaiting_restart and self._session is not None:
+            if (
+                line.get("event") == "exited"
+                and line.get("process") in self._awaiting_restart
+                and self._session is not None
+            ):
                 self._awaiting_restart.discard(line["process"])
                 self._session.ask(f"restart {line['process']}")

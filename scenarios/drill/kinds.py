@@ -31,7 +31,13 @@ def planned(card: Card, seed: int, level: int, batches: int = 0) -> Plan:
 
 
 def new_shift(
-    card: Card, plan: Plan, script: tuple[Deed, ...], runs: Path, scale: float, backends: Mapping[str, tuple[str, ...]], tell: Tell
+    card: Card,
+    plan: Plan,
+    script: tuple[Deed, ...],
+    runs: Path,
+    scale: float,
+    backends: Mapping[str, tuple[str, ...]],
+    tell: Tell,
 ) -> Shift:
     """`runs` and `backends` are for incidents."""
     if card.slug == troubles.LAB:

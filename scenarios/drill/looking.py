@@ -44,7 +44,12 @@ def split_command(text: str) -> tuple[str, str]:
 
 
 def answer_to_look(
-    text: str, card: Card, plan: Plan, toggles: Mapping[str, str], batch: SeenBatch | None, changes: Sequence[Change] = ()
+    text: str,
+    card: Card,
+    plan: Plan,
+    toggles: Mapping[str, str],
+    batch: SeenBatch | None,
+    changes: Sequence[Change] = (),
 ) -> list[str] | None:
     """The answer to one line; None for one that only a deed can be. Raises `UsageError`."""
     verb, rest = split_command(text)

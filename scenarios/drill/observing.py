@@ -21,7 +21,12 @@ from scenarios.watch.messages import RecordLines
 from scenarios.watch.tail import Tail
 
 _PLAIN = frozenset({"time", "process", "prev_sha", "seq", "row", "index", "request", *KINDS.values()})
-_UP = {"started": True, "continued": True, "stopped": True, "exited": False}  # who stands still is there: it only says nothing
+_UP = {
+    "started": True,
+    "continued": True,
+    "stopped": True,
+    "exited": False,
+}  # who stands still is there: it only says nothing
 _ASKED = {"invoke": "request sent", "ok": "request ok", "fail": "rejected", "info": "no response"}
 _STEADY = frozenset({"raft.state"})
 # What a process writes because something is done to it: a plan of cuts has arrived, its clock was set wrong.
@@ -111,7 +116,9 @@ def _fields(line: dict[str, Any]) -> str:
     """What a record carries, without what only files need: moments by the machine's clock (`_ns`) are told by the time of the line."""
     carried = line.get("value") if isinstance(line.get("value"), dict) else {}
     assert isinstance(carried, dict), "nothing else comes through the line above"
-    told = {name: value for name, value in {**line, **carried}.items() if name not in _PLAIN and not name.endswith("_ns")}
+    told = {
+        name: value for name, value in {**line, **carried}.items() if name not in _PLAIN and not name.endswith("_ns")
+    }
     fields = {name: value for name, value in told.items() if not isinstance(value, dict)}
     return re.sub(r"\s+", " ", " ".join(f"{name}={_shortened(words(value))}" for name, value in fields.items()))
 

@@ -82,7 +82,9 @@ class Plan(msgspec.Struct, frozen=True):
             force_setattr(self, "right_id", self.right)
 
 
-def planned(card: Card, others: Iterable[Card], seed: int, level: int, batches: int = 0, harmless: Sequence[str] = ()) -> Plan:
+def planned(
+    card: Card, others: Iterable[Card], seed: int, level: int, batches: int = 0, harmless: Sequence[str] = ()
+) -> Plan:
     """`others`: the cards whose causes may be offered as well. `batches`: how many at most; 0: as the level has it.
 
     `harmless`: settings that may be changed by releases.
@@ -99,7 +101,17 @@ def planned(card: Card, others: Iterable[Card], seed: int, level: int, batches: 
     choices = [right, *wrong[: rules.answers - 2], FALSE_ALARM]
     dice.shuffle(choices)
     releases = tuple(_releases(card, harmless, quiet, rules.releases, dice))
-    return Plan(card.slug, seed, level, made, tuple(choice.text for choice in choices), right.text, releases, tuple(choices), right.id)
+    return Plan(
+        card.slug,
+        seed,
+        level,
+        made,
+        tuple(choice.text for choice in choices),
+        right.text,
+        releases,
+        tuple(choices),
+        right.id,
+    )
 
 
 def _releases(card: Card, harmless: Sequence[str], quiet: int, count: int, dice: random.Random) -> Iterator[Release]:

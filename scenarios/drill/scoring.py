@@ -25,7 +25,13 @@ SERVED_MIN = 0.9  # of what the service does for people in a run that is cured
 # What each part is worth at most.
 WORTH = {"harm": 45, "recovered": 25, "diagnosis": 15, "evidence": 10, "taken": 5}
 # Display names of the parts; the keys are stored in saved drills.
-PART_NAMES = {"harm": "impact", "recovered": "recovery", "diagnosis": "diagnosis", "evidence": "evidence", "taken": "ack"}
+PART_NAMES = {
+    "harm": "impact",
+    "recovered": "recovery",
+    "diagnosis": "diagnosis",
+    "evidence": "evidence",
+    "taken": "ack",
+}
 # Of each hint that was asked for. An instructor's cost nothing.
 HINT_COSTS = 4
 
@@ -98,7 +104,9 @@ class Done(msgspec.Struct, frozen=True):
     @property
     def description(self) -> str:
         """Describe the action for a timeline: `mitigate fencing=on (applied immediately)`."""
-        return " ".join(filter(None, (command_name(self.deed.verb), self.deed.what, self.effect and f"({self.effect})")))
+        return " ".join(
+            filter(None, (command_name(self.deed.verb), self.deed.what, self.effect and f"({self.effect})"))
+        )
 
 
 class Remark(msgspec.Struct, frozen=True):
@@ -123,7 +131,11 @@ class Log(msgspec.Struct, frozen=True):
     @property
     def lasted_s(self) -> float:
         """Until the last thing that is known of it."""
-        told = (*(done.at_s for done in self.deeds), *(alert.at_s for alert in self.alerts), *(remark.at_s for remark in self.remarks))
+        told = (
+            *(done.at_s for done in self.deeds),
+            *(alert.at_s for alert in self.alerts),
+            *(remark.at_s for remark in self.remarks),
+        )
         return max([0.0, *(batch.ended_s for batch in self.batches), *told])
 
     @property
@@ -194,10 +206,17 @@ def scored(log: Log, drill: Drill) -> Score:
     parts = {name: WORTH[name] * share for name, share in shares.items()}
     hints = sum(done.deed.verb == "hint" for done in log.deeds)
     return Score(
-        total=max(0, round(sum(parts.values())) - HINT_COSTS * hints), parts={name: round(part, 1) for name, part in parts.items()},
-        times=times, harm=harm, diagnosis=last.deed.what if last else "", right=right, recovered=since_s is not None,
-        unscored=_unscored(log, struck), hints=hints, diagnosis_id=last.deed.answer_id if last else "",
-    )  # fmt: skip
+        total=max(0, round(sum(parts.values())) - HINT_COSTS * hints),
+        parts={name: round(part, 1) for name, part in parts.items()},
+        times=times,
+        harm=harm,
+        diagnosis=last.deed.what if last else "",
+        right=right,
+        recovered=since_s is not None,
+        unscored=_unscored(log, struck),
+        hints=hints,
+        diagnosis_id=last.deed.answer_id if last else "",
+    )
 
 
 def recovered_since(struck: Sequence[Played]) -> float | None:
@@ -215,7 +234,10 @@ def _recovered_at(log: Log, struck: Sequence[Played]) -> float | None:
     if recovered_since(struck) is None:
         return None
     first = _clean_at_last(struck)[0]
-    return max((done.at_s for done in log.deeds if done.deed.verb == "set" and done.at_s <= first.ended_s), default=first.began_s)
+    return max(
+        (done.at_s for done in log.deeds if done.deed.verb == "set" and done.at_s <= first.ended_s),
+        default=first.began_s,
+    )
 
 
 def _times(log: Log, page_s: float | None, mended_s: float | None, diagnosed_s: float | None) -> Times:

@@ -96,7 +96,13 @@ class Seats:
             return [expected]
         head, drill = self._card.scenario, self._card.drill
         hints = [f"suggested hint: {hint}" for hint in drill.hints]
-        return [f"{head.slug}: {head.title}", expected, f"root cause: {drill.right}", telltale_sentence(self._card), *hints]
+        return [
+            f"{head.slug}: {head.title}",
+            expected,
+            f"root cause: {drill.right}",
+            telltale_sentence(self._card),
+            *hints,
+        ]
 
     def stand_up(self, seat: _Seat) -> None:
         self._seats = [other for other in self._seats if other is not seat]
@@ -108,7 +114,9 @@ class Seats:
         word, _, rest = " ".join(text.split()).partition(" ")
         match word.lower():
             case "hint" | "note" | "inject" if not rest:
-                raise UsageError(f"{word}: missing {'FAULT, such as pause payd 3s' if word.lower() == 'inject' else 'TEXT'}")
+                raise UsageError(
+                    f"{word}: missing {'FAULT, such as pause payd 3s' if word.lower() == 'inject' else 'TEXT'}"
+                )
             case "hint":
                 self._shift.remark("hint", rest)
                 return "hint sent to the trainee"
@@ -149,7 +157,11 @@ class _Seat(FramedConnection[SitDown | InstructorLine]):
                 self._seats.sit_down(self, message.role)
             return
         try:
-            answer = self._seats.obey(message.text, self._answer) if self.role == "instructor" else "observers cannot send commands"
+            answer = (
+                self._seats.obey(message.text, self._answer)
+                if self.role == "instructor"
+                else "observers cannot send commands"
+            )
         except UsageError as error:
             answer = str(error)
         self._answer(answer)

@@ -81,5 +81,7 @@ class SeenBatch(msgspec.Struct, frozen=True):
         if not wanted and not process:
             return tuple(line for line in self.lines if not line.steady)
         return tuple(
-            line for line in self.lines if process in ("", line.process) and (not wanted or wanted in f"{line.process} {line.text}".lower())
+            line
+            for line in self.lines
+            if process in ("", line.process) and (not wanted or wanted in f"{line.process} {line.text}".lower())
         )

@@ -61,7 +61,9 @@ class Shift:
         self.now: Batch | None = None  # the batch that is at work, or was the last
         self._playing = False
         self.now_began_s = 0.0
-        self.pace: Callable[[], float] = lambda: 1.0  # how far times must be stretched for this machine now; it may take a moment
+        self.pace: Callable[[], float] = lambda: (
+            1.0
+        )  # how far times must be stretched for this machine now; it may take a moment
         self.measuring = False  # nobody is at the desk any more: what an untouched batch does is still to be known
         self.batches: list[Played] = []
         self.seen: list[SeenBatch] = []  # of each of them, with the lines of the last one
@@ -72,7 +74,11 @@ class Shift:
     @property
     def at_work(self) -> SeenBatch | None:
         """What is seen so far of the batch that runs."""
-        return replace(self._observer.seen(self._now_ns), opened_s=self.now_began_s - self._began_s) if self._playing else None
+        return (
+            replace(self._observer.seen(self._now_ns), opened_s=self.now_began_s - self._began_s)
+            if self._playing
+            else None
+        )
 
     @property
     def files(self) -> tuple[str, ...]:
@@ -82,7 +88,11 @@ class Shift:
     @property
     def where(self) -> str:
         """Which batch one looks at, and what comes next."""
-        last = f"batch {self.batches[-1].number}: {state_of(self.batches[-1])}" if self.batches else "no completed batch yet"
+        last = (
+            f"batch {self.batches[-1].number}: {state_of(self.batches[-1])}"
+            if self.batches
+            else "no completed batch yet"
+        )
         return f"{last}; next batch running" if self._playing else last
 
     @property
@@ -91,12 +101,16 @@ class Shift:
         if not self.alerts:
             return f"{self.where}; no alerts"
         acknowledged = any(done.deed.verb == "take" for done in self.deeds)
-        return f"{self.where}; last alert {self.alerts[-1].name}, {'acknowledged' if acknowledged else 'not acknowledged'}"
+        return (
+            f"{self.where}; last alert {self.alerts[-1].name}, {'acknowledged' if acknowledged else 'not acknowledged'}"
+        )
 
     @property
     def changes(self) -> tuple[Change, ...]:
         """What was changed so far, by whoever is on call and by releases."""
-        at_work = (round(self.now_began_s - self._began_s, 3), self.toggles) if self._playing and self.now_began_s else None
+        at_work = (
+            (round(self.now_began_s - self._began_s, 3), self.toggles) if self._playing and self.now_began_s else None
+        )
         return changes(self.batches, self.deeds, at_work)
 
     # ---- what each kind of drill does by itself
@@ -145,7 +159,12 @@ class Shift:
     def go_on(self, before: TakenUp) -> None:
         """From where another process had to leave it. The batch that was at work then is played again."""
         log = before.log
-        self.batches, self.deeds, self.alerts, self.remarks = [*log.batches], [*log.deeds], [*log.alerts], [*log.remarks]
+        self.batches, self.deeds, self.alerts, self.remarks = (
+            [*log.batches],
+            [*log.deeds],
+            [*log.alerts],
+            [*log.remarks],
+        )
         if self.batches:
             seen = [self.earlier(batch) for batch in self.batches]
             self.seen = [*(replace(one, lines=()) for one in seen[:-1]), seen[-1]]
@@ -173,9 +192,14 @@ class Shift:
         worst = max((batch.violations for batch in self._struck), default=0)
         pars = LEVELS[self._plan.level].pars * self._scale
         return Log(
-            self._plan, tuple(self.batches), tuple(self.deeds), tuple(self.alerts), worst if untouched is None else untouched, pars,
+            self._plan,
+            tuple(self.batches),
+            tuple(self.deeds),
+            tuple(self.alerts),
+            worst if untouched is None else untouched,
+            pars,
             tuple(self.remarks),
-        )  # fmt: skip
+        )
 
     async def _play_batches(self, scripted: asyncio.Task[None]) -> None:
         beat_s = LEVELS[self._plan.level].beat_s * self._scale
@@ -244,7 +268,10 @@ class Shift:
 
     def _store_batch(self, played: Played) -> None:
         """Older lines lie in the files of their batches."""
-        self.seen = [*(replace(seen, lines=()) for seen in self.seen), replace(self._observer.seen(), opened_s=played.began_s)]
+        self.seen = [
+            *(replace(seen, lines=()) for seen in self.seen),
+            replace(self._observer.seen(), opened_s=played.began_s),
+        ]
         self.batches.append(played)
         self._playing = False
 
@@ -320,7 +347,9 @@ class Shift:
         elif deed.verb == "hint":
             deed = replace(deed, what=self._next_hint())
         elif deed.verb == "pin" and (known := self.files) and deed.what not in known:
-            raise UsageError(f"unknown log file {deed.what!r}{did_you_mean(deed.what, known)}; choose from {', '.join(known)}")
+            raise UsageError(
+                f"unknown log file {deed.what!r}{did_you_mean(deed.what, known)}; choose from {', '.join(known)}"
+            )
         self.deeds.append(Done(self._now_s(), deed, effect))
         self._tell(self.deeds[-1].description)
         return effect

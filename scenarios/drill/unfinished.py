@@ -32,7 +32,9 @@ def take_up(folder: Path | None, seed: int | None) -> TakenUp | None:
 
 
 @contextmanager
-def kept_meanwhile(folder: Path | None, shift: Shift, card: Card, *, blind: bool, before: TakenUp | None = None) -> Iterator[Path | None]:
+def kept_meanwhile(
+    folder: Path | None, shift: Shift, card: Card, *, blind: bool, before: TakenUp | None = None
+) -> Iterator[Path | None]:
     """After whatever happens in it, in the file that is returned. `before`: with what it goes on.
 
     Whoever leaves it other than by ctrl+c removes that file (law 1): here a lost terminal looks the same.
@@ -45,7 +47,10 @@ def kept_meanwhile(folder: Path | None, shift: Shift, card: Card, *, blind: bool
     def keep(_: str = "") -> None:
         log = shift.log()
         with suppress(EnvironmentFailed):  # a full disk is told of at the end
-            write(path, Unfinished(FORMAT, time.time(), blind, log, scored(log, card.drill), ended=False, rest=shift.at_rest()))
+            write(
+                path,
+                Unfinished(FORMAT, time.time(), blind, log, scored(log, card.drill), ended=False, rest=shift.at_rest()),
+            )
 
     keep()
     shift.listeners.append(keep)

@@ -25,9 +25,13 @@ class ByHand:
     """`own`: the processes of the card, which have clocks; `order(process, …)` and `turn(toggle, value)` are how it acts besides faults."""
 
     def __init__(
-        self, timeline: Timeline, links: LinksByHand, own: Container[str],
-        order: Callable[[str, control.Order], None], turn: Callable[[str, str], None],
-    ) -> None:  # fmt: skip
+        self,
+        timeline: Timeline,
+        links: LinksByHand,
+        own: Container[str],
+        order: Callable[[str, control.Order], None],
+        turn: Callable[[str, str], None],
+    ) -> None:
         self._timeline = timeline
         self._processes = timeline.processes
         self._links = links
@@ -47,7 +51,9 @@ class ByHand:
             case Resume(targets=targets):
                 return self._resume(targets)
             case Thaw():
-                return self._resume(tuple(name for name, state in sorted(self._processes.states.items()) if state == "paused"))
+                return self._resume(
+                    tuple(name for name, state in sorted(self._processes.states.items()) if state == "paused")
+                )
             case Heal():
                 return self._heal(command)
             case Arm():
@@ -61,7 +67,9 @@ class ByHand:
                 self._order(editor, control.Type(text))
                 self._timeline.log.done_by_hand("type", editor, now_ns() // 1_000)
                 return f"{editor} types {text}"
-        if said := self._links.obey(command) or self._timeline.clocks.obey(command, self._timeline.adopt, self._with_clocks()):
+        if said := self._links.obey(command) or self._timeline.clocks.obey(
+            command, self._timeline.adopt, self._with_clocks()
+        ):
             return said
         raise UsageError(f"{type(command).__name__.lower()} is not available in an incident run; use {VERBS}")
 
@@ -102,7 +110,9 @@ class ByHand:
             raise UsageError("faults in an incident run have no IDs: use heal all, or heal PROCESS")
         done = [self._links.heal(command.targets), self._timeline.clocks.heal(command.targets)]
         states = sorted(self._processes.states.items())
-        paused = [name for name, state in states if state == "paused" and (not command.targets or name in command.targets)]
+        paused = [
+            name for name, state in states if state == "paused" and (not command.targets or name in command.targets)
+        ]
         for name in paused:
             self._processes.heal(name)
         if paused:

@@ -25,7 +25,9 @@ class ClockFaults:
         self._log, self._tell, self._later = log, tell, later
         self._active_steps: dict[str, list[Step]] = {}
         self._by_hand: list[Step] = []
-        self._unconfirmed: dict[str, list[tuple[float, Step, bool]]] = {}  # process -> (skew, the step, whether it begins)
+        self._unconfirmed: dict[
+            str, list[tuple[float, Step, bool]]
+        ] = {}  # process -> (skew, the step, whether it begins)
 
     def obey(self, command: Command, adopt: Callable[..., Step], have_clocks: Container[str]) -> str:
         """What somebody at a keyboard asks for, done like the card's own steps; "" when it is no matter of clocks. Raises `UsageError`."""
@@ -33,7 +35,9 @@ class ClockFaults:
             return ""
         for name in command.targets:
             if name not in have_clocks:
-                raise UsageError(f"cannot skew {name}: only the incident's running application processes have an adjustable clock")
+                raise UsageError(
+                    f"cannot skew {name}: only the incident's running application processes have an adjustable clock"
+                )
         skew_ms, ms = command.skew_us / 1_000, command.for_us / 1_000 if command.for_us else None
         fault = Fault(do="skew", target=" ".join(command.targets), on=HAND, skew_ms=skew_ms)
         step = adopt(fault, ms=ms, skew_ms=skew_ms)

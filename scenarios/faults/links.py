@@ -42,7 +42,9 @@ class LinkFaults:
         self._standing: dict[Step, ActiveLinkFault] = {}
         self._resets: Counter[Pair] = Counter()
         self._version = 0
-        self._unconfirmed: dict[str, list[tuple[int, Step, bool]]] = {}  # edge -> version, step, whether it lands or ends with it
+        self._unconfirmed: dict[
+            str, list[tuple[int, Step, bool]]
+        ] = {}  # edge -> version, step, whether it lands or ends with it
 
     @property
     def pairs(self) -> frozenset[Pair]:
@@ -113,5 +115,7 @@ def _standing(step: Step, pairs: frozenset[Pair]) -> ActiveLinkFault:
     answers = None
     if fault.do in ON_ANSWERS:
         hold_ms = step.ms if fault.do == "hold_response" else None
-        answers = AnswerFault(step.index, next(iter(fault.where), ""), values_of(fault), fault.hits, fault.method, hold_ms)
+        answers = AnswerFault(
+            step.index, next(iter(fault.where), ""), values_of(fault), fault.hits, fault.method, hold_ms
+        )
     return ActiveLinkFault(step.index, fault.do, pairs, step.delay_ms, step.jitter_ms, fault.percent, answers)

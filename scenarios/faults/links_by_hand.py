@@ -43,7 +43,12 @@ class LinksByHand:
     be lost; `calls`: (caller, called) of links whose answers a proxy knows."""
 
     def __init__(
-        self, edges: LinkFaults, adopt: Adopt, members: Callable[[str], Iterable[str]], streams: frozenset[Pair], calls: frozenset[Pair]
+        self,
+        edges: LinkFaults,
+        adopt: Adopt,
+        members: Callable[[str], Iterable[str]],
+        streams: frozenset[Pair],
+        calls: frozenset[Pair],
     ) -> None:
         self._edges = edges
         self._adopt = adopt
@@ -81,19 +86,27 @@ class LinksByHand:
             case Isolate(targets=targets, for_us=for_us):
                 return _LinkFaultRequest("cut", f"{' '.join(targets)} | all others", self._links_of(targets), for_us)
             case Slow(links=links, for_us=for_us, delay_us=delay_us, jitter_us=jitter_us):
-                return _LinkFaultRequest("slow", _links_in_words(links), self._links_between(links), for_us, delay_us, jitter_us)
+                return _LinkFaultRequest(
+                    "slow", _links_in_words(links), self._links_between(links), for_us, delay_us, jitter_us
+                )
             case DropResponse(caller=caller, called=called):
                 return self._of_answers(command, "drop_response", caller, called)
             case HoldResponse(caller=caller, called=called, hold_us=hold_us):
                 return self._of_answers(command, "hold_response", caller, called, hold_us)
             case Spoil(verb="loss", links=links, for_us=for_us, chance=chance):
-                return _LinkFaultRequest("loss", _links_in_words(links), self._links_between(links), for_us, chance=chance)
+                return _LinkFaultRequest(
+                    "loss", _links_in_words(links), self._links_between(links), for_us, chance=chance
+                )
         return None
 
-    def _of_answers(self, command: DropResponse | HoldResponse, do: Verb, caller: str, called: str, hold_us: int = 0) -> _LinkFaultRequest:
+    def _of_answers(
+        self, command: DropResponse | HoldResponse, do: Verb, caller: str, called: str, hold_us: int = 0
+    ) -> _LinkFaultRequest:
         if (caller, called) not in self._calls:
             known = ", ".join(f"{a} > {b}" for a, b in sorted(self._calls)) or "none"
-            raise UsageError(f"{do.replace('_', '-')} {caller} > {called}: this link has no RPC proxy; supported links: {known}")
+            raise UsageError(
+                f"{do.replace('_', '-')} {caller} > {called}: this link has no RPC proxy; supported links: {known}"
+            )
         where = {command.field: command.values} if command.field else {}
         target = f"{caller} > {called}"
         return _LinkFaultRequest(do, target, frozenset({(caller, called)}), hold_us, hits=command.hits, where=where)
@@ -109,7 +122,9 @@ class LinksByHand:
         return frozenset(pair for pair in self._edges.pairs if names & {*pair})
 
     def _step(self, meant: _LinkFaultRequest) -> Step:
-        fault = Fault(do=meant.do, target=meant.target, on=HAND, percent=meant.chance * 100, hits=meant.hits, where=meant.where)
+        fault = Fault(
+            do=meant.do, target=meant.target, on=HAND, percent=meant.chance * 100, hits=meant.hits, where=meant.where
+        )
         ms = meant.for_us / 1_000 if meant.for_us else None
         return self._adopt(fault, ms=ms, delay_ms=meant.delay_us / 1_000, jitter_ms=meant.jitter_us / 1_000)
 

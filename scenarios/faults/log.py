@@ -46,7 +46,9 @@ class Step(msgspec.Struct, frozen=True, eq=False):
     @property
     def has_end(self) -> bool:
         """One that is done in an instant, and never undone, has none."""
-        return self.ms is not None or self.fault.do == "pause" or (self.fault.do in ON_LINKS and self.fault.do != "reset")
+        return (
+            self.ms is not None or self.fault.do == "pause" or (self.fault.do in ON_LINKS and self.fault.do != "reset")
+        )
 
     @property
     def undone_after_ms(self) -> float | None:
@@ -61,13 +63,19 @@ def steps_of(faults: Iterable[Fault], toggles: Mapping[str, str], scale: float) 
 
     return tuple(
         Step(
-            index, fault, read_trigger(fault.on) if fault.on else None, None if fault.at_ms is None else length(fault.at_ms),
-            length(fault.after_ms), None if fault.ms == "" else length(fault.ms), length(fault.delay_ms), length(fault.jitter_ms),
+            index,
+            fault,
+            read_trigger(fault.on) if fault.on else None,
+            None if fault.at_ms is None else length(fault.at_ms),
+            length(fault.after_ms),
+            None if fault.ms == "" else length(fault.ms),
+            length(fault.delay_ms),
+            length(fault.jitter_ms),
             fault.skew_ms * scale,
         )
         for index, fault in enumerate(faults)
         if holds(fault.when, toggles)
-    )  # fmt: skip
+    )
 
 
 class FaultLog:
@@ -120,7 +128,17 @@ class FaultLog:
 
     def done_by_hand(self, do: str, target: str, at_us: int) -> None:
         """What is no step of its own: done in an instant, and never undone."""
-        self._file.write({"step": BY_HAND, "phase": "landed", "do": do, "target": target, "on": HAND, "ms": None, "mono_ns": at_us * 1_000})
+        self._file.write(
+            {
+                "step": BY_HAND,
+                "phase": "landed",
+                "do": do,
+                "target": target,
+                "on": HAND,
+                "ms": None,
+                "mono_ns": at_us * 1_000,
+            }
+        )
 
     def chosen_by_hand(self, step: Step) -> None:
         """Somebody was asked, and let the card's own step happen."""
@@ -129,13 +147,22 @@ class FaultLog:
     def _write(self, step: Step, phase: str, at_us: int, **more: Any) -> None:
         fault = step.fault
         number = max(step.index, BY_HAND)
-        line = {"step": number, "phase": phase, "do": fault.do, "target": fault.target, "on": fault.on or "time", "ms": step.ms}
+        line = {
+            "step": number,
+            "phase": phase,
+            "do": fault.do,
+            "target": fault.target,
+            "on": fault.on or "time",
+            "ms": step.ms,
+        }
         self._file.write({**line, **more, "mono_ns": at_us * 1_000})
 
 
 def comparable_log(records: Records, scale: float = 1.0) -> list[dict[str, Any]]:
     """The fault log as it may be compared (law 2), also with that of a run whose times were stretched by another `scale`."""
-    lines = [{field: value for field, value in line.data.items() if field not in _OF_THIS_RUN} for line in records.faults()]
+    lines = [
+        {field: value for field, value in line.data.items() if field not in _OF_THIS_RUN} for line in records.faults()
+    ]
     for line in lines:
         if line.get("ms"):
             line["ms"] = round(line["ms"] / scale, 3)

@@ -23,7 +23,9 @@ _ENDS = ("kill", "term")
 class ProcessFaults:
     """`send(process, signal)`; `restart(process)` is False when it runs, or cannot be run again."""
 
-    def __init__(self, log: FaultLog, send: Callable[[str, signal.Signals], None], restart: Callable[[str], bool], later: Later) -> None:
+    def __init__(
+        self, log: FaultLog, send: Callable[[str, signal.Signals], None], restart: Callable[[str], bool], later: Later
+    ) -> None:
         self._log = log
         self._send = send
         self._restart = restart
@@ -33,7 +35,9 @@ class ProcessFaults:
         self._pauses: dict[str, list[Step]] = {}  # process -> pauses that are not over
         self._waking: set[str] = set()  # sent a SIGCONT, not yet seen to run
         self._healed: set[str] = set()  # of these, whom somebody at a keyboard has freed from what he had not done
-        self._keeping_down: dict[str, list[Step]] = {}  # process -> steps that keep it so, and are over when it runs again
+        self._keeping_down: dict[
+            str, list[Step]
+        ] = {}  # process -> steps that keep it so, and are over when it runs again
 
     def begin(self, step: Step, names: Iterable[str], *, by_itself: bool = False) -> None:
         """`by_itself`: at a failpoint the process is doing it already."""
@@ -99,7 +103,10 @@ class ProcessFaults:
 
     def exited(self, name: str, status: int, at_us: int) -> bool:
         """Whether a step asked for it."""
-        asked = [*(self._take_requested(name, "kill") if status == -signal.SIGKILL else []), *self._take_requested(name, "term")]
+        asked = [
+            *(self._take_requested(name, "kill") if status == -signal.SIGKILL else []),
+            *self._take_requested(name, "term"),
+        ]
         self.states[name] = "gone"
         for step in asked:
             self._process_ended(step, name, at_us)

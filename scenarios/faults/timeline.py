@@ -61,7 +61,9 @@ class Actuators(msgspec.Struct, frozen=True):
 class Timeline:
     """It hears of everything: words of processes, reports of the kernel, edges that act by new rules."""
 
-    def __init__(self, faults: tuple[Fault, ...], toggles: Mapping[str, str], scale: float, file: LineFile, actuators: Actuators) -> None:
+    def __init__(
+        self, faults: tuple[Fault, ...], toggles: Mapping[str, str], scale: float, file: LineFile, actuators: Actuators
+    ) -> None:
         self._steps = steps_of(faults, toggles, scale)
         self._by_index = {step.index: step for step in self._steps}
         self._members = actuators.members
@@ -72,7 +74,9 @@ class Timeline:
         self.links = LinkFaults(self.log, actuators.edges, self.later)
         self._heard: Counter[tuple[str, str]] = Counter()  # (event, process) -> how often, over all its lives
         self._hits: Counter[tuple[int, str]] = Counter()  # (step, value) -> how often, at a failpoint
-        self._steps_to_come = [step for step in self._steps if step.at_ms is not None]  # to come, whatever the workload does
+        self._steps_to_come = [
+            step for step in self._steps if step.at_ms is not None
+        ]  # to come, whatever the workload does
         self._timers: set[asyncio.TimerHandle] = set()
         self._closed = False
         self._by_hand = 0
@@ -85,7 +89,14 @@ class Timeline:
     def adopt(self, fault: Fault, **numbers: Any) -> Step:
         """A step that somebody at a keyboard asks for, done and heard of by the same code as the card's. `numbers`: as in `Step`."""
         self._by_hand += 1
-        blank: dict[str, Any] = {"on": None, "at_ms": None, "after_ms": 0.0, "ms": None, "delay_ms": 0.0, "jitter_ms": 0.0}
+        blank: dict[str, Any] = {
+            "on": None,
+            "at_ms": None,
+            "after_ms": 0.0,
+            "ms": None,
+            "delay_ms": 0.0,
+            "jitter_ms": 0.0,
+        }
         step = Step(BY_HAND - self._by_hand, fault, **{**blank, **numbers})
         self._by_index[step.index] = step
         return step
@@ -93,7 +104,9 @@ class Timeline:
     def arm_by_hand(self, event: str, process: str, do: Verb, ms: float | None) -> Arm:
         """The next time that this process comes to that failpoint, also if that is in its next life."""
         nth = self._heard[event, process] + 1
-        step = self.adopt(Fault(do=do, target=process, on=HAND, nth=nth), on=Trigger("failpoint", event, process), ms=ms)
+        step = self.adopt(
+            Fault(do=do, target=process, on=HAND, nth=nth), on=Trigger("failpoint", event, process), ms=ms
+        )
         self._steps = (*self._steps, step)
         arm = self._arm(step)
         assert arm is not None
@@ -121,11 +134,17 @@ class Timeline:
     @property
     def not_in_force(self) -> set[str]:
         """Of those that should be before the workload begins (law 2)."""
-        return {f"fault[{step.index}]" for step in self._steps_to_come if step.at_ms == 0 and not self.log.has_landed(step)}
+        return {
+            f"fault[{step.index}]" for step in self._steps_to_come if step.at_ms == 0 and not self.log.has_landed(step)
+        }
 
     def arms(self, process: str) -> list[Arm]:
         """What a process must be armed with before it goes: in its second life, what is still to come."""
-        arms = (self._arm(step) for step in self._steps if step.on and step.on.kind == "failpoint" and step.on.process == process)
+        arms = (
+            self._arm(step)
+            for step in self._steps
+            if step.on and step.on.kind == "failpoint" and step.on.process == process
+        )
         return [arm for arm in arms if arm is not None]
 
     def _arm(self, step: Step) -> Arm | None:
@@ -136,7 +155,9 @@ class Timeline:
         for field, values in fault.where.items():
             left = {value: fault.hits - self._hits[step.index, value] for value in values}
             left = {value: count for value, count in left.items() if count > 0}
-            return Arm(step.on.event, fault.do, 1, fault.hold, step.index, step.ms or 0.0, field, left) if left else None
+            return (
+                Arm(step.on.event, fault.do, 1, fault.hold, step.index, step.ms or 0.0, field, left) if left else None
+            )
         nth -= self._heard[step.on.event, step.on.process]
         do = "pause" if self._needs_decision(step) else fault.do
         return Arm(step.on.event, do, nth, fault.hold, step.index, step.ms or 0.0) if nth > 0 else None

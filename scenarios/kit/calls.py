@@ -52,7 +52,9 @@ Handler = Callable[[dict[str, Any]], Awaitable[tuple[int, dict[str, Any]]]]
 async def serve(path: str, methods: dict[str, Handler], tasks: asyncio.TaskGroup) -> None:
     """Answer calls at `path` until `tasks` end. Each call is one of them: what a handler raises ends the process, loudly."""
     open_connections: set[_ServerConnection] = set()
-    server = await asyncio.get_running_loop().create_unix_server(lambda: _ServerConnection(methods, tasks, open_connections), path)
+    server = await asyncio.get_running_loop().create_unix_server(
+        lambda: _ServerConnection(methods, tasks, open_connections), path
+    )
 
     async def keep() -> None:
         try:
@@ -66,7 +68,9 @@ async def serve(path: str, methods: dict[str, Handler], tasks: asyncio.TaskGroup
 
 
 class _ServerConnection(FramedConnection[Call]):
-    def __init__(self, methods: dict[str, Handler], tasks: asyncio.TaskGroup, open_connections: set[_ServerConnection]) -> None:
+    def __init__(
+        self, methods: dict[str, Handler], tasks: asyncio.TaskGroup, open_connections: set[_ServerConnection]
+    ) -> None:
         super().__init__(CALLS)
         self._methods = methods
         self._tasks = tasks
@@ -82,7 +86,9 @@ class _ServerConnection(FramedConnection[Call]):
 
     def received(self, message: Call) -> None:
         if message.method not in self._methods or self._in_flight == IN_FLIGHT_MAX:
-            raise ProtocolError(f"cannot call {message.method!r}: unknown method, or {IN_FLIGHT_MAX} calls already in flight")
+            raise ProtocolError(
+                f"cannot call {message.method!r}: unknown method, or {IN_FLIGHT_MAX} calls already in flight"
+            )
         self._in_flight += 1
         answer = self._answer(message)
         try:
@@ -141,7 +147,9 @@ class Caller:
         async with self._connecting:
             if self._connection is None or self._connection.gone:
                 try:
-                    _, self._connection = await asyncio.get_running_loop().create_unix_connection(_Connection, self._path)
+                    _, self._connection = await asyncio.get_running_loop().create_unix_connection(
+                        _Connection, self._path
+                    )
                 except OSError as error:
                     raise Unreached(f"cannot connect to {self._path}: {error.strerror}") from None
             return self._connection

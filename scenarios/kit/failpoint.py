@@ -25,7 +25,9 @@ Say = Callable[[int, str], None]
 class Failpoints:
     """Of one process. `tell(event)` is its trace, `say(step, value)` goes to the runner just before an action; `act` is for tests."""
 
-    def __init__(self, tell: Callable[[str], None], say: Say, act: Callable[[signal.Signals], None] = signal.raise_signal) -> None:
+    def __init__(
+        self, tell: Callable[[str], None], say: Say, act: Callable[[signal.Signals], None] = signal.raise_signal
+    ) -> None:
         self._armed: dict[str, list[_ArmedFailpoint]] = {}
         self._tell = tell
         self._say = say
@@ -41,7 +43,9 @@ class Failpoints:
 
 
 class _ArmedFailpoint:
-    def __init__(self, order: Arm, tell: Callable[[str], None], say: Say, act: Callable[[signal.Signals], None]) -> None:
+    def __init__(
+        self, order: Arm, tell: Callable[[str], None], say: Say, act: Callable[[signal.Signals], None]
+    ) -> None:
         self._order = order
         self._tell = tell
         self._say = say

@@ -112,9 +112,15 @@ class IdempotencyGuard:
     """Each key's effect once, as far as its store can promise it. `ttl_ms`: how long a key is remembered."""
 
     def __init__(
-        self, store: Store, *, within: Callable[[str, StoredResult], None] | None, locks: bool, compares: Callable[[], bool], ttl_ms: float,
+        self,
+        store: Store,
+        *,
+        within: Callable[[str, StoredResult], None] | None,
+        locks: bool,
+        compares: Callable[[], bool],
+        ttl_ms: float,
         retry_after_ms: float = 0.0,
-    ) -> None:  # fmt: skip
+    ) -> None:
         self._store = store
         self._store_in_transaction = within
         self._locks = locks

@@ -26,7 +26,9 @@ async def main(process: Process) -> None:
     keys = await port.keys(process.key_prefix)
     for key in keys:
         left_ms = await port.left_ms(key)
-        await ledger.append("key", key=key.removeprefix(process.key_prefix), value=await port.script(_VALUE, (key,)), left_ms=left_ms)
+        await ledger.append(
+            "key", key=key.removeprefix(process.key_prefix), value=await port.script(_VALUE, (key,)), left_ms=left_ms
+        )
     await ledger.append("dumped", keys=len(keys))
     await port.remove(keys)
     await port.close()

@@ -9,7 +9,13 @@ from scenarios.kit.process import Process
 
 
 async def open_kv(
-    process: Process, backend: str, *, timeout_ms: float = 5_000.0, attempt_ms: float = ATTEMPT_MS, first: int = 0, known: int = 0
+    process: Process,
+    backend: str,
+    *,
+    timeout_ms: float = 5_000.0,
+    attempt_ms: float = ATTEMPT_MS,
+    first: int = 0,
+    known: int = 0,
 ) -> Kv:
     """`timeout_ms`: how long an operation may take, elections included. `attempt_ms`: how long a read waits for one server.
 

@@ -65,7 +65,9 @@ class SlidingWindows:
     async def admit(self, user: str, now_ms: float) -> bool:
         since_ms = now_ms - self._limit.period_ms
         if len(self._admission_times) >= USERS_MAX:
-            self._admission_times = {name: times for name, times in self._admission_times.items() if times and times[-1] > since_ms}
+            self._admission_times = {
+                name: times for name, times in self._admission_times.items() if times and times[-1] > since_ms
+            }
         passed = self._admission_times.setdefault(user, deque())
         while passed and passed[0] <= since_ms:
             passed.popleft()

@@ -32,7 +32,11 @@ REQUEST_METADATA = ("key", "caller", "request")
 
 async def main(process: Process) -> None:
     payd = await opened(process)
-    await serve(process.socket_of(process.name), {"charge": payd.charge, "refund": payd.refund, "status": payd.status}, process.tasks)
+    await serve(
+        process.socket_of(process.name),
+        {"charge": payd.charge, "refund": payd.refund, "status": payd.status},
+        process.tasks,
+    )
     await process.for_ever()
 
 
@@ -55,10 +59,13 @@ async def _idempotency_guard(process: Process, db: sqlite3.Connection) -> Idempo
     else:
         store = MemoryStore() if args["store"] == "memory" else sql
     return IdempotencyGuard(
-        store, within=sql.keep_within if args["store"] == "same_txn" else None, locks=args.get("concurrent") == "lock",
-        compares=lambda: process.toggle("fingerprint", "off") == "on", ttl_ms=ttl_ms,
+        store,
+        within=sql.keep_within if args["store"] == "same_txn" else None,
+        locks=args.get("concurrent") == "lock",
+        compares=lambda: process.toggle("fingerprint", "off") == "on",
+        ttl_ms=ttl_ms,
         retry_after_ms=args.get("retry_after_ms", 0.0),
-    )  # fmt: skip
+    )
 
 
 class Payd:
@@ -72,7 +79,9 @@ class Payd:
 
     async def status(self, args: dict[str, Any]) -> StatusAndBody:
         """Whether an order has been charged at all."""
-        row = self._db.execute("SELECT count(*) FROM entries WHERE kind = 'charged' AND about = ?", (args["order"],)).fetchone()
+        row = self._db.execute(
+            "SELECT count(*) FROM entries WHERE kind = 'charged' AND about = ?", (args["order"],)
+        ).fetchone()
         return OK, {"charged": row[0] > 0}
 
     async def charge(self, args: dict[str, Any]) -> StatusAndBody:
@@ -110,7 +119,11 @@ class Payd:
             return self._insert_entry(kind, args, keep)
 
     def _insert_entry(self, kind: str, args: dict[str, Any], keep: StoreResult) -> tuple[int, int | None]:
-        seen = fence.admit(self._db, args["order"], args["token"]) if self._process.toggle("fencing", "off") == "on" else None
+        seen = (
+            fence.admit(self._db, args["order"], args["token"])
+            if self._process.toggle("fencing", "off") == "on"
+            else None
+        )
         row = 0
         if seen is None:
             row = telling.enter(self._db, kind, args, args.get("order")).row

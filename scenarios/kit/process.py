@@ -47,7 +47,7 @@ from scenarios.process_messages import (
     Type,
     Unwritten,
     Word,
-)  # fmt: skip
+)
 
 
 def run(payload: bytes) -> None:

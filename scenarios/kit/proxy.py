@@ -183,7 +183,9 @@ class _Connection:
         there, back = self.proxy.faults(self.caller)
         self.near.sends.obey(there)
         self.far.sends.obey(back)
-        if not (there.cut or back.cut or self._dialling):  # neither a call for a connection nor its echo would come through
+        if not (
+            there.cut or back.cut or self._dialling
+        ):  # neither a call for a connection nor its echo would come through
             self._dialling = True
             self.proxy.process.tasks.create_task(self._dial())
         self.pump()
@@ -210,7 +212,9 @@ class _Connection:
         if caught is None:
             return 0.0, True
         process = self.proxy.process
-        process.trace("proxy.held" if caught.fault.hold_ms else "proxy.ate", field=caught.fault.field, value=caught.value)
+        process.trace(
+            "proxy.held" if caught.fault.hold_ms else "proxy.ate", field=caught.fault.field, value=caught.value
+        )
         process.say(CaughtWord(process.name, caught.fault.step, caught.value))
         return caught.fault.hold_ms or 0.0, caught.fault.hold_ms is not None
 

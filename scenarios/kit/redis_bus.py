@@ -43,7 +43,9 @@ class StreamBus(_RedisBus):
 
     async def next(self) -> Delivery:
         while not self._waiting:
-            self._waiting += await self._port.read(self._streams, self._name, self._name, acknowledged=self._acks_itself)
+            self._waiting += await self._port.read(
+                self._streams, self._name, self._name, acknowledged=self._acks_itself
+            )
         entry = self._waiting.popleft()
         stream, number, body = entry
         return Delivery(stream.removeprefix(self._prefix), decode(body), number, entry)

@@ -83,7 +83,9 @@ class Requester:
         value = {"intent": intent["id"], "key": key, **request}
         index = history.invoke(f, value)
         try:
-            answer = await self._server.call(f, within_ms=self._timeout_ms, caller=self._process.name, request=index, key=key, **request)
+            answer = await self._server.call(
+                f, within_ms=self._timeout_ms, caller=self._process.name, request=index, key=key, **request
+            )
         except Undecided as silence:
             history.info(index, f, str(silence))
             return silence

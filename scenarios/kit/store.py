@@ -35,9 +35,15 @@ class Store:
         return self.stamps.next(self._process.wall_us(), after)
 
     async def write(
-        self, node: str, key: str, values: Mapping[str, str | None], level: str, stamp: int, timeout_ms: float,
+        self,
+        node: str,
+        key: str,
+        values: Mapping[str, str | None],
+        level: str,
+        stamp: int,
+        timeout_ms: float,
         over: Mapping[str, int] | None = None,
-    ) -> Reply:  # fmt: skip
+    ) -> Reply:
         """Once, through this coordinator. `over`: column -> stamp of the cell that was read before."""
         write = Write(key, dict(values), level, stamp, dict(over or {}))
         return await self._client.ask(node, write, round(timeout_ms * MS))
@@ -53,7 +59,9 @@ class Store:
 
     async def answering(self, timeout_ms: float) -> list[str]:
         """The nodes that serve just now."""
-        replies = await asyncio.gather(*(self._client.ask(node, RingAsk(), round(timeout_ms * MS)) for node in self.nodes))
+        replies = await asyncio.gather(
+            *(self._client.ask(node, RingAsk(), round(timeout_ms * MS)) for node in self.nodes)
+        )
         return [node for node, reply in zip(self.nodes, replies, strict=True) if reply.ring]
 
     async def owner(self, key: str) -> str:

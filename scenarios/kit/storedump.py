@@ -30,7 +30,11 @@ async def main(process: Process) -> None:
     for node in process.args["nodes"]:
         path, from_ns = process.work / BACKEND / f"{node}.db", now_ns()
         rows = read_rows(path)
-        cells = [[key, column, cell.stamp, cell.value] for key, row in sorted(rows.items()) for column, cell in sorted(row.items())]
+        cells = [
+            [key, column, cell.stamp, cell.value]
+            for key, row in sorted(rows.items())
+            for column, cell in sorted(row.items())
+        ]
         fields = sum(_fields(cell.value) for row in rows.values() for cell in row.values())
         await ledger.append("held", node=node, from_ns=from_ns, fields=fields, cells=cells)
         for other, epoch, at_us in read_removals(path):

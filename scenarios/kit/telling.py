@@ -15,7 +15,9 @@ import msgspec
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
 
-SCHEMA = "CREATE TABLE IF NOT EXISTS entries (id INTEGER PRIMARY KEY, kind TEXT NOT NULL, about TEXT, line BLOB NOT NULL)"
+SCHEMA = (
+    "CREATE TABLE IF NOT EXISTS entries (id INTEGER PRIMARY KEY, kind TEXT NOT NULL, about TEXT, line BLOB NOT NULL)"
+)
 
 
 class Entry(msgspec.Struct, frozen=True):
@@ -33,7 +35,9 @@ class Entry(msgspec.Struct, frozen=True):
 def enter(db: sqlite3.Connection, kind: str, line: dict[str, Any], about: str | None = None) -> Entry:
     """Inside the effect's own transaction. `about`: what to find it by."""
     values = (kind, about, msgspec.json.encode(line))
-    return Entry(kind, line, db.execute("INSERT INTO entries (kind, about, line) VALUES (?, ?, ?)", values).lastrowid or 0)
+    return Entry(
+        kind, line, db.execute("INSERT INTO entries (kind, about, line) VALUES (?, ?, ?)", values).lastrowid or 0
+    )
 
 
 async def opened(process: Process, db: sqlite3.Connection) -> Ledger:

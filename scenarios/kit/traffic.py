@@ -52,7 +52,9 @@ class Traffic:
     async def _send_until_reached(self, gateway: str, user: str, requests: list[str]) -> Answer:
         while True:
             try:
-                at_ms = self._process.wall_us() / 1_000  # a client says what time it is; whether that is believed is the gateway's business
+                at_ms = (
+                    self._process.wall_us() / 1_000
+                )  # a client says what time it is; whether that is believed is the gateway's business
                 return await self._gateways[gateway].call("send", user=user, requests=requests, at_ms=at_ms)
             except Unreached:
                 await asyncio.sleep(_RETRY_S)

@@ -121,10 +121,14 @@ class Outcome(msgspec.Struct, frozen=True):
 
     def deeds(self) -> tuple[str, ...]:
         """`by_hand` for people: what was done several times stands there once, with how often."""
-        actions = (fault_name(do) + space + target for do, space, target in (action.partition(" ") for action in self.by_hand))
+        actions = (
+            fault_name(do) + space + target for do, space, target in (action.partition(" ") for action in self.by_hand)
+        )
         return tuple(f"{action} ×{times}" if times > 1 else action for action, times in Counter(actions).items())
 
 
 def not_begun(slug: str, variant: str, toggles: dict[str, str], seed: int, scale: float, why: str) -> Outcome:
     """Of a run whose servers could not be used: it has no directory and no records."""
-    return Outcome(slug, variant, toggles, seed, scale, "ERROR", Violations(0, {}, ()), {}, {}, 0.0, run_dir="", why=why)
+    return Outcome(
+        slug, variant, toggles, seed, scale, "ERROR", Violations(0, {}, ()), {}, {}, 0.0, run_dir="", why=why
+    )

@@ -124,9 +124,10 @@ class Records:
     def by_hand(self) -> tuple[str, ...]:
         """What somebody at a keyboard did to the run, in its order: "set fencing=on", "pause w1"; empty when it was left alone."""
         done = (
-            line for line in self.faults()
+            line
+            for line in self.faults()
             if line["phase"] == "chosen" or (line["on"] == HAND and (line["phase"], line["do"] == "delay") in _DONE)
-        )  # fmt: skip
+        )
         return tuple(f"{line['do']} {line['target']}" for line in done)
 
     def supervisor(self) -> list[Line]:
@@ -204,11 +205,15 @@ class Records:
         waking itself is no such bound: it may run before its parent hears that it does.
         """
         stops = [pause.from_ns for pause in self.pauses(process) if pause.until_ns is not None]
-        return [line for line in self.history(process) if line["type"] == "invoke" and stops and line["time"] > stops[0]]
+        return [
+            line for line in self.history(process) if line["type"] == "invoke" and stops and line["time"] > stops[0]
+        ]
 
     def births(self, process: str) -> list[int]:
         """When its lives began, by its parent's word."""
-        return [line["mono_ns"] for line in self.supervisor() if line["process"] == process and line["event"] == "started"]
+        return [
+            line["mono_ns"] for line in self.supervisor() if line["process"] == process and line["event"] == "started"
+        ]
 
     def deaths(self, process: str, *, killed: bool = False) -> list[int]:
         """When its lives ended; with `killed`, those that a SIGKILL ended."""
@@ -280,7 +285,9 @@ def asked(wanted: Iterable[str], history: Iterable[Line], silences_max: int) -> 
             silences.setdefault(intent, []).append(line)
     answered = told.keys() | refused.keys()
     given_up = {of: lines[-1] for of, lines in silences.items() if of not in answered and len(lines) > silences_max}
-    return Asked(told, refused, given_up, tuple(of for of in dict.fromkeys(wanted) if of not in answered | given_up.keys()))
+    return Asked(
+        told, refused, given_up, tuple(of for of in dict.fromkeys(wanted) if of not in answered | given_up.keys())
+    )
 
 
 def read_from_ns(disks: Iterable[Line]) -> int:

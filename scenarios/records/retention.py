@@ -46,7 +46,9 @@ def prune(runs: Path, kept_max: int = KEPT_MAX, kept_bytes_max: int = KEPT_BYTES
 
 
 def _run_dirs(runs: Path) -> list[Path]:
-    return [path for path in runs.iterdir() if _RUN_DIR_NAME.match(path.name) and path.is_dir() and not path.is_symlink()]
+    return [
+        path for path in runs.iterdir() if _RUN_DIR_NAME.match(path.name) and path.is_dir() and not path.is_symlink()
+    ]
 
 
 def _size(run_dir: Path) -> int:

@@ -33,18 +33,34 @@ def probe_external_servers(card: Card, urls: Urls, runs: Iterable[Mapping[str, s
     runs = list(runs)
     for toggles in runs:
         check_external_servers(card, toggles, urls)
-    used = {name: backend for toggles in runs for name, backend in needed_backends(card.backend, toggles).items() if name in urls}
+    used = {
+        name: backend
+        for toggles in runs
+        for name, backend in needed_backends(card.backend, toggles).items()
+        if name in urls
+    }
     check_packages(used, urls)
     theirs = {name: backend for name, backend in used.items() if not program_of(backend, urls[name])}
     found = (
-        ask({name: ProbeRequest(backend.kind, urls[name], _servers_needed(backend)) for name, backend in theirs.items()}) if theirs else {}
+        ask(
+            {name: ProbeRequest(backend.kind, urls[name], _servers_needed(backend)) for name, backend in theirs.items()}
+        )
+        if theirs
+        else {}
     )
     for name, finding in found.items():
         if finding.refused:
             raise EnvironmentFailed(f"--backend {name}: {finding.refused}")
-    least_ms = {name: found[name].least_ms if name in found else 0 for name, backend in used.items() if backend.kind == "etcd"}
+    least_ms = {
+        name: found[name].least_ms if name in found else 0 for name, backend in used.items() if backend.kind == "etcd"
+    }
     return max(
-        (_scale_for_leases(card.backend[name], toggles, scale, least_ms[name]) for name in least_ms for toggles in runs), default=scale
+        (
+            _scale_for_leases(card.backend[name], toggles, scale, least_ms[name])
+            for name in least_ms
+            for toggles in runs
+        ),
+        default=scale,
     )
 
 
@@ -62,7 +78,9 @@ def check_they_can_stand(card: Card, toggles: Mapping[str, str], urls: Urls) -> 
     """A run by hand stands still as a whole: raises `UsageError` for servers whose leases and lives would pass meanwhile."""
     for name, backend in needed_backends(card.backend, toggles).items():
         if name in urls and program_of(backend, urls[name]) in ("", "etcd"):
-            raise UsageError(f"--backend {name}: a manual run freezes all servers, but these servers cannot be frozen; omit the option")
+            raise UsageError(
+                f"--backend {name}: a manual run freezes all servers, but these servers cannot be frozen; omit the option"
+            )
 
 
 def check_external_servers(card: Card, toggles: Mapping[str, str], urls: Urls) -> None:
@@ -70,7 +88,11 @@ def check_external_servers(card: Card, toggles: Mapping[str, str], urls: Urls) -
     for name, given in urls.items():
         program = program_of(card.backend[name], given)
         if wanted := next(_impossible_wishes(card, toggles, name, program), ""):
-            whose = "the built-in Raft cluster" if program else f"servers that the run starts{_stand_in_hint(card, toggles, name)}"
+            whose = (
+                "the built-in Raft cluster"
+                if program
+                else f"servers that the run starts{_stand_in_hint(card, toggles, name)}"
+            )
             raise UsageError(f"--backend {name}: {wanted} requires {whose}")
 
 
@@ -90,7 +112,11 @@ def _impossible_wishes(card: Card, toggles: Mapping[str, str], name: str, progra
 
 def _stand_in_hint(card: Card, toggles: Mapping[str, str], name: str) -> str:
     """The run's own may be of another make."""
-    programs = [program for program in STAND_INS.get(card.backend[name].kind, ()) if not why_unusable(card, toggles, {name: (program,)})]
+    programs = [
+        program
+        for program in STAND_INS.get(card.backend[name].kind, ())
+        if not why_unusable(card, toggles, {name: (program,)})
+    ]
     return "".join(f" (try --backend {name}={program})" for program in programs)
 
 

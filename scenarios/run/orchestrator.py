@@ -63,9 +63,19 @@ class Orchestrator:
     """The state of a run in progress: who is ready, armed, done; and a bell for whoever waits."""
 
     def __init__(
-        self, card: Card, params: Params, workload: Any, place: RunPlaces, supervisor: LineFile, faults: LineFile, phases: LineFile,
-        failpoints: tuple[str, ...] = (), asked: StandstillOptions | None = None, *, waits: bool = False,
-    ) -> None:  # fmt: skip
+        self,
+        card: Card,
+        params: Params,
+        workload: Any,
+        place: RunPlaces,
+        supervisor: LineFile,
+        faults: LineFile,
+        phases: LineFile,
+        failpoints: tuple[str, ...] = (),
+        asked: StandstillOptions | None = None,
+        *,
+        waits: bool = False,
+    ) -> None:
         self._card = card
         self._params = params
         self._toggles = dict(params.toggles)
@@ -83,7 +93,9 @@ class Orchestrator:
         self._failed = ""
         self._task: asyncio.Task[Any] | None = None
         self._state_changed = asyncio.Event()
-        self._processes = Processes(place.work, place.records / "log", supervisor, self._handle_word, self._report, self._fail)
+        self._processes = Processes(
+            place.work, place.records / "log", supervisor, self._handle_word, self._report, self._fail
+        )
         edges: tuple[Edge, ...] = (*place.proxies.edges(self._processes.order), *place.servers.edges)
         actuators = Actuators(
             self._processes.signal,
@@ -95,10 +107,16 @@ class Orchestrator:
         )
         self._timeline = Timeline(card.fault, params.toggles, params.scale, faults, actuators)
         self._restarts = ServerRestarts(place.servers.restarts_ms(params.scale), self._restart, self._timeline.later)
-        links = LinksByHand(self._timeline.links, self._timeline.adopt, self._members, place.proxies.streams, place.proxies.calls)
-        self._by_hand = ByHand(self._timeline, links, {proc.name for proc in card.proc}, self._processes.order, self._change_toggle)
+        links = LinksByHand(
+            self._timeline.links, self._timeline.adopt, self._members, place.proxies.streams, place.proxies.calls
+        )
+        self._by_hand = ByHand(
+            self._timeline, links, {proc.name for proc in card.proc}, self._processes.order, self._change_toggle
+        )
         self._phases = phases
-        self.standstill = Standstill(asked, self._timeline, self._processes, place.servers, self._obey_hand, self._phase)
+        self.standstill = Standstill(
+            asked, self._timeline, self._processes, place.servers, self._obey_hand, self._phase
+        )
         self._failpoints = failpoints  # that somebody at a keyboard may arm
 
     async def play(self, zygote_pid: int, channel: socket.socket) -> str:
@@ -219,11 +237,19 @@ class Orchestrator:
     def _start_process(self, name: str, app: str, args: dict[str, Any]) -> None:
         place = self._place
         start = control.Start(
-            name=name, app=app, args=args, toggles=self._toggles, seed=zlib.crc32(f"{self._params.seed}/{name}".encode()),
-            control=self._processes.control_path, records=str(place.records), work=str(place.work),
-            backends=place.proxies.urls(name, place.servers.urls), key_prefix=f"faultline:{place.records.name}:",
-            routes=place.proxies.routes(name), clock=self.standstill.clock,
-        )  # fmt: skip
+            name=name,
+            app=app,
+            args=args,
+            toggles=self._toggles,
+            seed=zlib.crc32(f"{self._params.seed}/{name}".encode()),
+            control=self._processes.control_path,
+            records=str(place.records),
+            work=str(place.work),
+            backends=place.proxies.urls(name, place.servers.urls),
+            key_prefix=f"faultline:{place.records.name}:",
+            routes=place.proxies.routes(name),
+            clock=self.standstill.clock,
+        )
         self._started.add(name)
         self._processes.start(name, _KIT_ENTRY, msgspec.msgpack.encode(start))
 
@@ -261,7 +287,9 @@ class Orchestrator:
     def _obey_hand(self, text: str) -> str:
         hot = {toggle.name: toggle.values for toggle in self._card.toggle if toggle.hot}
         editors = tuple(proc.name for proc in self._card.proc if proc.editor)
-        return self._by_hand.obey(parse(text, of_run(tuple(sorted(self._timeline.processes.states)), hot, self._failpoints, editors)))
+        return self._by_hand.obey(
+            parse(text, of_run(tuple(sorted(self._timeline.processes.states)), hot, self._failpoints, editors))
+        )
 
     def _members(self, word: str) -> tuple[str, ...]:
         return self._place.proxies.groups.get(word) or self._place.servers.resolve(word)
@@ -314,7 +342,11 @@ class Orchestrator:
         The end of the time is no failure: the records say what was not done.
         """
         ends_ns = now_ns() + round(self._card.scenario.duration_s * self._params.scale * 1e9)
-        while (self._busy() & self._started or self._timeline.coming) and not self._failed and (left_ns := ends_ns - now_ns()) > 0:
+        while (
+            (self._busy() & self._started or self._timeline.coming)
+            and not self._failed
+            and (left_ns := ends_ns - now_ns()) > 0
+        ):
             self._state_changed.clear()
             with suppress(TimeoutError):  # perhaps the run stood still meanwhile, and there is some of its time left
                 async with asyncio.timeout(left_ns / 1e9):

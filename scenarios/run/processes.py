@@ -37,9 +37,14 @@ class Processes:
     """`hear_word` gets what processes say, `hear_report` what the kernel says of them, `lost` why all of them are gone."""
 
     def __init__(
-        self, work: Path, logs: Path, log: LineFile,
-        hear_word: Callable[[Word], None], hear_report: Callable[[Report], None], lost: Callable[[str], None],
-    ) -> None:  # fmt: skip
+        self,
+        work: Path,
+        logs: Path,
+        log: LineFile,
+        hear_word: Callable[[Word], None],
+        hear_report: Callable[[Report], None],
+        lost: Callable[[str], None],
+    ) -> None:
         self._work = work
         self._logs = logs
         self._log = log
@@ -87,7 +92,9 @@ class Processes:
         words = last_words(self.log_of(exited.name), self._log_began[exited.name])
         end = exit_of(exited.status, words, out_of_memory=self._memory.ran_out())
         at_ms = (exited.at_us - self._began_us) / 1_000
-        return UnexpectedExit(exited.name, exited.pid, at_ms, end.how, end.signal or None, end.code, end.last_words, end.by_itself)
+        return UnexpectedExit(
+            exited.name, exited.pid, at_ms, end.how, end.signal or None, end.code, end.last_words, end.by_itself
+        )
 
     def end_of(self, name: str, status: int) -> str:
         if status < 0:
@@ -204,7 +211,9 @@ class Processes:
             return
         assert self._clock is not None
         self._record_report(
-            report if isinstance(report, Refused) else msgspec.structs.replace(report, at_us=self._clock.then(report.at_us))
+            report
+            if isinstance(report, Refused)
+            else msgspec.structs.replace(report, at_us=self._clock.then(report.at_us))
         )
 
     def _record_report(self, report: Report) -> None:

@@ -55,7 +55,9 @@ class Proxies:
     @property
     def streams(self) -> frozenset[Pair]:
         """Links that carry bytes, not our own calls."""
-        return frozenset(pair for proxy in self._proxies.values() if not proxy.args["calls"] for pair in proxy.one.pairs)
+        return frozenset(
+            pair for proxy in self._proxies.values() if not proxy.args["calls"] for pair in proxy.one.pairs
+        )
 
     @property
     def calls(self) -> frozenset[Pair]:
@@ -95,7 +97,13 @@ class ProxyEdge:
 
 
 def prepare(
-    links: Iterable[Link], params: Params, groups: Groups, urls: Groups, work: Path, stack: ExitStack, peers: Groups | None = None
+    links: Iterable[Link],
+    params: Params,
+    groups: Groups,
+    urls: Groups,
+    work: Path,
+    stack: ExitStack,
+    peers: Groups | None = None,
 ) -> Proxies:
     """`groups`: backend -> names of its servers, `urls`: where those are, both of what the run needs alone; `peers`: where servers listen
     for each other that cannot break their own links."""
@@ -104,7 +112,9 @@ def prepare(
     there = {name: _numbered(name, groups[name], urls[name]) for name in urls}
     for link in wanted:
         if (backend := backend_of(link.dst, groups)) and not backend_of(link.dst, there):
-            raise UsageError(f"{backend}: this incident has a link to {link.dst}, but the backend has only {len(urls[backend])} server(s)")
+            raise UsageError(
+                f"{backend}: this incident has a link to {link.dst}, but the backend has only {len(urls[backend])} server(s)"
+            )
     ends = (*proxied(wanted, there), *(one for name in peers for one in proxies_between_members(name, there[name])))
     foreign = [one for one in ends if one.backend]
     allocated = ports.allocate(len(foreign)) if foreign else None
@@ -120,17 +130,28 @@ def _numbered(name: str, servers: tuple[str, ...], urls: tuple[str, ...]) -> tup
 
 
 def _proxy(one: LinkProxy, ports_of: Mapping[str, int], urls: Groups, params: Params, work: Path) -> Proxy:
-    delay_ms, jitter_ms = (length_ms(length, params.toggles, params.scale) for length in (one.link.delay_ms, one.link.jitter_ms))
+    delay_ms, jitter_ms = (
+        length_ms(length, params.toggles, params.scale) for length in (one.link.delay_ms, one.link.jitter_ms)
+    )
     args: dict[str, Any] = {"src": one.src, "dst": one.dst, "delay_ms": delay_ms, "jitter_ms": jitter_ms}
     if not one.backend:
-        return Proxy(one, {**args, "calls": True, "listen": str(work / f"{one.name}.sock"), "target": str(work / f"{one.dst}.sock")})
+        return Proxy(
+            one,
+            {**args, "calls": True, "listen": str(work / f"{one.name}.sock"), "target": str(work / f"{one.dst}.sock")},
+        )
     port, target = ports_of[one.name], urlsplit(urls[one.backend][one.rank])
     if target.port is None or target.scheme in {form.secure for form in (ETCD, REDIS, MQTT)}:
         # The proxy has another name than the certificate. What stands in an address may be a password: it is not repeated.
-        raise UsageError(f"--backend {one.backend}: this incident proxies the connection, so the address must be HOST:PORT without TLS")
+        raise UsageError(
+            f"--backend {one.backend}: this incident proxies the connection, so the address must be HOST:PORT without TLS"
+        )
     if one.among:
         args["callers"] = {caller: str(pid_file(work / one.backend, caller)) for caller in one.callers}
-    return Proxy(one, {**args, "calls": False, "listen": port, "target": f"{target.hostname}:{target.port}"}, _through(target, port))
+    return Proxy(
+        one,
+        {**args, "calls": False, "listen": port, "target": f"{target.hostname}:{target.port}"},
+        _through(target, port),
+    )
 
 
 def _through(target: SplitResult, port: int) -> str:

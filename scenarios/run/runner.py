@@ -104,7 +104,9 @@ def run(incident: Incident, options: RunOptions, runs: Path, front: Front | None
         return _play(card, params, workload, urls, records, conclude, front, armable, options)
 
 
-def _judge_and_seal(incident: Incident, records: Path, duration_s: float, failed: str, exits: tuple[UnexpectedExit, ...]) -> Outcome:
+def _judge_and_seal(
+    incident: Incident, records: Path, duration_s: float, failed: str, exits: tuple[UnexpectedExit, ...]
+) -> Outcome:
     """Judge and seal. A run that was changed by hand is not one of its variant any more, and must not be taken for its last."""
     try:
         outcome = judge(incident, records, duration_s, failed, exits)
@@ -136,9 +138,16 @@ def _records_dir(runs: Path, label: str) -> Path:
 
 
 def _play(
-    card: Card, params: Params, workload: Any, urls: dict[str, tuple[str, ...]], records: Path, conclude: Conclude, front: Front | None,
-    armable: tuple[str, ...], options: RunOptions,
-) -> Outcome:  # fmt: skip
+    card: Card,
+    params: Params,
+    workload: Any,
+    urls: dict[str, tuple[str, ...]],
+    records: Path,
+    conclude: Conclude,
+    front: Front | None,
+    armable: tuple[str, ...],
+    options: RunOptions,
+) -> Outcome:
     """The run itself, and what is concluded from it."""
     with ExitStack() as stack:
         base = rundir.base_dir(of="incidents")
@@ -147,12 +156,18 @@ def _play(
         stack.enter_context(removed_at_death(work.path))
         stack.callback(work.close)
         waits = options.waits and front is not None
-        asked = StandstillOptions(str(work.path / "clock"), options.answers, options.by_hand) if options.by_hand or waits else None
+        asked = (
+            StandstillOptions(str(work.path / "clock"), options.answers, options.by_hand)
+            if options.by_hand or waits
+            else None
+        )
         if asked is not None:
             lab_clock.make(asked.clock)
         traces = Traces(records / "trace")
         stack.callback(traces.close)
-        servers = prepare(card.backend, params, urls, work.path, traces.write, stack, asked.clock if asked is not None else "")
+        servers = prepare(
+            card.backend, params, urls, work.path, traces.write, stack, asked.clock if asked is not None else ""
+        )
         groups = {name: server_names(name, backend) for name, backend in card.backend.items()}
         links = proxies.prepare(card.link, params, groups, servers.urls, work.path, stack, servers.peers)
         apps = [*([proxies.APP] if links.names else []), *(proc.module for proc in card.proc)]
@@ -162,9 +177,15 @@ def _play(
         for log in logs:
             stack.callback(log.close)
         place = RunPlaces(records, work.path, servers, links)
-        orchestrator = Orchestrator(card, params, workload, place, logs[0], logs[1], logs[2], armable, asked, waits=waits)
+        orchestrator = Orchestrator(
+            card, params, workload, place, logs[0], logs[1], logs[2], armable, asked, waits=waits
+        )
         seats = Seats(
-            work.path, records, opened(card, params, records, workload, armable), orchestrator.obey, orchestrator.standstill.stood_ns
+            work.path,
+            records,
+            opened(card, params, records, workload, armable),
+            orchestrator.obey,
+            orchestrator.standstill.stood_ns,
         )
         try:
             return asyncio.run(_play_with_seats(orchestrator, zygote_pid, channel, seats, conclude, records, front))
@@ -173,9 +194,14 @@ def _play(
 
 
 async def _play_with_seats(
-    orchestrator: Orchestrator, zygote_pid: int, channel: socket.socket, seats: Seats, conclude: Conclude, records: Path,
+    orchestrator: Orchestrator,
+    zygote_pid: int,
+    channel: socket.socket,
+    seats: Seats,
+    conclude: Conclude,
+    records: Path,
     front: Front | None,
-) -> Outcome:  # fmt: skip
+) -> Outcome:
     """The run itself, watched by whoever connects. Everything is told before it is judged: then the files may move."""
     await seats.open()
     if front is not None:

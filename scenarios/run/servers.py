@@ -50,7 +50,11 @@ def check_urls(backends: Mapping[str, Backend], urls: Urls, slug: str) -> dict[s
         try:
             found[name] = tuple(address.url for text in given for address in read(form, text))
         except UsageError as error:
-            programs = "".join(f", or {program}" for program in STAND_INS.get(backend.kind, ()) if not any("://" in text for text in given))
+            programs = "".join(
+                f", or {program}"
+                for program in STAND_INS.get(backend.kind, ())
+                if not any("://" in text for text in given)
+            )
             raise UsageError(f"--backend {name}: {error}{programs}") from None
         # Members of a group tell a client of each other; of servers that share nothing it must know every one.
         if backend.kind != "etcd" and len(found[name]) != backend.count:
@@ -81,7 +85,9 @@ class PeerLinks:
         self._applied: Callable[[str, int], None]
         self._failed: Callable[[str], None]
 
-    def begin(self, tasks: asyncio.TaskGroup, applied: Callable[[str, int], None], failed: Callable[[str], None]) -> None:
+    def begin(
+        self, tasks: asyncio.TaskGroup, applied: Callable[[str, int], None], failed: Callable[[str], None]
+    ) -> None:
         """Before the first rule. `applied(name, version)` when all servers act by it, `failed(why)` if they never did."""
         self._tasks, self._applied, self._failed = tasks, applied, failed
 
@@ -100,12 +106,18 @@ class PeerLinks:
 class Servers:
     """`urls`: backend -> where it is, for all of them, the given ones too. The rest is of those that this run has for itself."""
 
-    def __init__(self, groups: dict[str, Group], cards: Mapping[str, Backend], toggles: Mapping[str, str], given: Urls) -> None:
+    def __init__(
+        self, groups: dict[str, Group], cards: Mapping[str, Backend], toggles: Mapping[str, str], given: Urls
+    ) -> None:
         self._groups = groups
         self._cards = cards
         self._options = {name: options(cards[name], toggles) for name in groups}
-        self._backends = {server: name for name in groups for server in server_names(name, cards[name])}  # process -> backend
-        self.edges = tuple(PeerLinks(name, group, self._of(name)) for name, group in groups.items() if group.breaks_links)
+        self._backends = {
+            server: name for name in groups for server in server_names(name, cards[name])
+        }  # process -> backend
+        self.edges = tuple(
+            PeerLinks(name, group, self._of(name)) for name, group in groups.items() if group.breaks_links
+        )
         self.urls = {**{name: group.urls for name, group in groups.items()}, **given}
         # Where servers listen for each other that cannot break their own links.
         self.peers = {name: group.peers for name, group in groups.items() if group.peers}
@@ -148,7 +160,10 @@ class Servers:
 
     def restarts_ms(self, scale: float) -> dict[str, tuple[float, ...]]:
         """Server -> the waits after which it is started again when it has ended by itself."""
-        return {server: tuple(wait * scale for wait in self._cards[name].restarts_ms) for server, name in self._backends.items()}
+        return {
+            server: tuple(wait * scale for wait in self._cards[name].restarts_ms)
+            for server, name in self._backends.items()
+        }
 
     def has_left(self, name: str, status: int) -> bool:
         """Whether it ended by its own rules, and not because something in it broke."""
@@ -164,7 +179,9 @@ class Servers:
         if not dot:
             return self._of(target) or (target,)
         if name not in self._groups:
-            raise UsageError(f"{target}: this run does not manage a backend named {name!r}{did_you_mean(name, self._groups)}")
+            raise UsageError(
+                f"{target}: this run does not manage a backend named {name!r}{did_you_mean(name, self._groups)}"
+            )
         return self._groups[name].resolve(role)
 
     @property
@@ -189,7 +206,13 @@ class Servers:
 
 
 def prepare(
-    backends: Mapping[str, Backend], params: Params, given: Urls, work: Path, trace: Trace, stack: ExitStack, clock: str = ""
+    backends: Mapping[str, Backend],
+    params: Params,
+    given: Urls,
+    work: Path,
+    trace: Trace,
+    stack: ExitStack,
+    clock: str = "",
 ) -> Servers:
     """What a run with these toggles needs: ports, folders, configuration. Raises `EnvironmentFailed` with what is missing."""
     wanted = needed_backends(backends, params.toggles)
@@ -205,12 +228,19 @@ def prepare(
         (work / name).mkdir(mode=0o700)
         names = server_names(name, backend)
         spec = GroupSpec(
-            names=names, ports=tuple(islice(free, len(names) * kinds[name].PORTS_EACH)), folder=work / name,
-            seed=params.seed * 31 + number, scale=params.scale, options=options(backend, params.toggles),
-            registry=groups[backend.registry].urls if backend.registry in groups else given.get(backend.registry, ()), clock=clock,
-        )  # fmt: skip
+            names=names,
+            ports=tuple(islice(free, len(names) * kinds[name].PORTS_EACH)),
+            folder=work / name,
+            seed=params.seed * 31 + number,
+            scale=params.scale,
+            options=options(backend, params.toggles),
+            registry=groups[backend.registry].urls if backend.registry in groups else given.get(backend.registry, ()),
+            clock=clock,
+        )
         groups[name] = kinds[name].prepare(spec, trace)
-    return Servers(groups, own, params.toggles, {name: urls for name, urls in given.items() if name in wanted and name not in own})
+    return Servers(
+        groups, own, params.toggles, {name: urls for name, urls in given.items() if name in wanted and name not in own}
+    )
 
 
 def check_packages(wanted: Mapping[str, Backend], given: Urls) -> None:
@@ -220,7 +250,11 @@ def check_packages(wanted: Mapping[str, Backend], given: Urls) -> None:
         kind = kind_of(backend.kind, program_of(backend, given.get(name, ())))
         for package in kind.PACKAGES if backend.kind != "etcd" or name in given else ():
             if importlib.util.find_spec(package) is None:
-                others = (program for program in STAND_INS.get(backend.kind, ()) if package not in kind_of(backend.kind, program).PACKAGES)
+                others = (
+                    program
+                    for program in STAND_INS.get(backend.kind, ())
+                    if package not in kind_of(backend.kind, program).PACKAGES
+                )
                 instead = "".join(f"; or install {program} and pass --backend {name}={program}" for program in others)
                 cure = extras.remedy("incidents")
                 raise EnvironmentFailed(f"this incident needs {package} from the 'incidents' extra: {cure}{instead}")

@@ -46,9 +46,14 @@ class Standstill:
     """
 
     def __init__(
-        self, asked: StandstillOptions | None, timeline: Timeline, processes: Processes, servers: Servers,
-        obey: Callable[[str], str], tell: Callable[..., None],
-    ) -> None:  # fmt: skip
+        self,
+        asked: StandstillOptions | None,
+        timeline: Timeline,
+        processes: Processes,
+        servers: Servers,
+        obey: Callable[[str], str],
+        tell: Callable[..., None],
+    ) -> None:
         self.clock = asked.clock if asked is not None else ""
         self._time = LabClockSetter(self.clock)
         self._by_hand = asked is not None and asked.by_hand
@@ -59,7 +64,9 @@ class Standstill:
         self._servers = servers
         self._obey = obey
         self._tell = tell
-        self._decided_by_kind: dict[tuple[str, str, str], tuple[str, bool]] = {}  # what goes from one process to the next is decided once
+        self._decided_by_kind: dict[
+            tuple[str, str, str], tuple[str, bool]
+        ] = {}  # what goes from one process to the next is decided once
         self._steps: list[tuple[Step, str]] = []  # what would happen now, and which process stands at its line for it
         self._since_ns = 0  # by the machine's clock; 0: it does not stand
         self._tasks: asyncio.TaskGroup
@@ -99,7 +106,10 @@ class Standstill:
             return
         if first:
             self._stand()
-        asks = [{"do": step.fault.do, "target": step.fault.target, "ms": step.ms, "why": step.fault.why} for step, _ in self._steps]
+        asks = [
+            {"do": step.fault.do, "target": step.fault.target, "ms": step.ms, "why": step.fault.why}
+            for step, _ in self._steps
+        ]
         self._tell("stands", asks=asks)
 
     def is_for_it(self, text: str) -> bool:

@@ -171,9 +171,18 @@ class _Stale(Figure):
 
 
 _FIGURES: dict[str, Callable[[Term, int], Figure]] = {
-    "count": _Count, "sum": _Count, "newest": _Count, "silence": _Count, "share": _Count, "most": _GroupCounts, "surplus": _GroupCounts,
-    "distinct": _Distinct, "lacking": _Unfollowed, "oldest": _Unfollowed, "stale": _Stale,
-}  # fmt: skip
+    "count": _Count,
+    "sum": _Count,
+    "newest": _Count,
+    "silence": _Count,
+    "share": _Count,
+    "most": _GroupCounts,
+    "surplus": _GroupCounts,
+    "distinct": _Distinct,
+    "lacking": _Unfollowed,
+    "oldest": _Unfollowed,
+    "stale": _Stale,
+}
 
 
 def is_of(of: ConditionedSource, said: SourceRecord) -> bool:
@@ -277,7 +286,9 @@ def watched(alerts: Iterable[Alert], records: Records, quiet: Mapping[str, float
 def _records_in_order(records: Records, sources: Iterable[Source]) -> Iterator[SourceRecord]:
     """What the processes of these sources said, in the order of their clocks, which is one."""
     files = [(folder, name) for folder in KINDS for name in records.writers(folder)]
-    asked = [(folder, name) for folder, name in files if any(source.is_of(f"{folder}/{name}.jsonl") for source in sources)]
+    asked = [
+        (folder, name) for folder, name in files if any(source.is_of(f"{folder}/{name}.jsonl") for source in sources)
+    ]
     return merge(*(_file(records, folder, name) for folder, name in asked), key=lambda said: said.at_ns)
 
 
@@ -288,4 +299,6 @@ def _file(records: Records, folder: str, name: str) -> Iterator[SourceRecord]:
 
 def read_record(folder: str, process: str, line: dict[str, Any]) -> SourceRecord:
     """A record as it stands in its file."""
-    return SourceRecord(line.get("mono_ns", line.get("time", 0)), folder, process, str(line.get(KINDS[folder], "")), line)
+    return SourceRecord(
+        line.get("mono_ns", line.get("time", 0)), folder, process, str(line.get(KINDS[folder], "")), line
+    )

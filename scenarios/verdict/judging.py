@@ -38,7 +38,9 @@ class Sealed(msgspec.Struct, frozen=True):
     files: dict[str, str]  # path below the run directory -> SHA-256
 
 
-def judge(incident: Incident, run_dir: Path, duration_s: float, failed: str = "", exits: tuple[UnexpectedExit, ...] = ()) -> Outcome:
+def judge(
+    incident: Incident, run_dir: Path, duration_s: float, failed: str = "", exits: tuple[UnexpectedExit, ...] = ()
+) -> Outcome:
     """The verdict over what lies in `run_dir`. By the runner's word: why there was no run to judge, and who ended unasked."""
     records = Records(run_dir)
     params = records.params()
@@ -57,10 +59,22 @@ def judge(incident: Incident, run_dir: Path, duration_s: float, failed: str = ""
     coverage = by_key(params.slug, {**found.coverage, **found.cured, **found.finished})
     status = _status(found, incident.card.verdict.max_violations, why)
     return Outcome(
-        slug=params.slug, variant=params.variant, toggles=params.toggles, seed=params.seed, scale=params.scale, verdict=status,
-        violations=_violations(found), coverage=coverage, metrics=found.metrics,
-        duration_s=duration_s, run_dir=str(run_dir), why=why, by_hand=by_hand, unexpected_exits=exits, alerts=alerts,
-    )  # fmt: skip
+        slug=params.slug,
+        variant=params.variant,
+        toggles=params.toggles,
+        seed=params.seed,
+        scale=params.scale,
+        verdict=status,
+        violations=_violations(found),
+        coverage=coverage,
+        metrics=found.metrics,
+        duration_s=duration_s,
+        run_dir=str(run_dir),
+        why=why,
+        by_hand=by_hand,
+        unexpected_exits=exits,
+        alerts=alerts,
+    )
 
 
 def _status(found: Judgement, allowed: int, why: str) -> Status:
@@ -80,13 +94,18 @@ def _violations(found: Judgement) -> Violations:
 
 def seal(run_dir: Path, outcome: Outcome) -> None:
     """Write the verdict beside the records that it was made from. It appears whole or not at all."""
-    write_whole(run_dir / VERDICT, msgspec.json.format(msgspec.json.encode(Sealed(outcome, digests(run_dir))), indent=1) + b"\n")
+    write_whole(
+        run_dir / VERDICT, msgspec.json.format(msgspec.json.encode(Sealed(outcome, digests(run_dir))), indent=1) + b"\n"
+    )
 
 
 def digests(run_dir: Path) -> dict[str, str]:
     """Every record of a run."""
     files = sorted(path for path in run_dir.rglob("*.json*") if path.is_file() and not path.name.endswith(VERDICT))
-    return {path.relative_to(run_dir).as_posix(): hashlib.sha256(read_file(path, RUN_FILE_BYTES_MAX)).hexdigest() for path in files}
+    return {
+        path.relative_to(run_dir).as_posix(): hashlib.sha256(read_file(path, RUN_FILE_BYTES_MAX)).hexdigest()
+        for path in files
+    }
 
 
 def read_verdict(run_dir: Path) -> Sealed:
@@ -123,13 +142,29 @@ def _verify_unlocked(run_dir: Path) -> Outcome:
     before = sealed.outcome
     if changed := damaged or _first_changed_file(sealed.files, digests(run_dir)):
         return Outcome(
-            slug=before.slug, variant=before.variant, toggles=before.toggles, seed=before.seed, scale=before.scale, verdict="ERROR",
-            violations=Violations(0, {}, ()), coverage={}, metrics={}, duration_s=before.duration_s, run_dir=str(run_dir),
-            why=damaged or _first_broken_record(run_dir) or changed, by_hand=before.by_hand, unexpected_exits=before.unexpected_exits,
-        )  # fmt: skip
+            slug=before.slug,
+            variant=before.variant,
+            toggles=before.toggles,
+            seed=before.seed,
+            scale=before.scale,
+            verdict="ERROR",
+            violations=Violations(0, {}, ()),
+            coverage={},
+            metrics={},
+            duration_s=before.duration_s,
+            run_dir=str(run_dir),
+            why=damaged or _first_broken_record(run_dir) or changed,
+            by_hand=before.by_hand,
+            unexpected_exits=before.unexpected_exits,
+        )
     again = judge(load(before.slug), run_dir, before.duration_s, before.why, before.unexpected_exits)
-    if again.verdict != "ERROR" and (again.verdict, again.violations.count) != (before.verdict, before.violations.count):
-        stored, computed = (f"{outcome.verdict} (violations: {outcome.violations.count})" for outcome in (before, again))
+    if again.verdict != "ERROR" and (again.verdict, again.violations.count) != (
+        before.verdict,
+        before.violations.count,
+    ):
+        stored, computed = (
+            f"{outcome.verdict} (violations: {outcome.violations.count})" for outcome in (before, again)
+        )
         said = f"{VERDICT} has {stored}, but the records give {computed}"
         return msgspec.structs.replace(again, verdict="ERROR", why=said)
     return again
@@ -162,7 +197,9 @@ def raw_line(run_dir: Path, where: str) -> str:
     """The record at `ledger/payd.jsonl:12`, as it stands in the file; the reason why not, when there is none."""
     file, _, number = where.partition(":")
     try:
-        if "\0" in file or not (run_dir / file).resolve().is_relative_to(run_dir.resolve()):  # the name comes from verdict.json
+        if "\0" in file or not (run_dir / file).resolve().is_relative_to(
+            run_dir.resolve()
+        ):  # the name comes from verdict.json
             return "is outside the run directory"
         lines = read_file(run_dir / file, RUN_FILE_BYTES_MAX).decode(errors="replace").splitlines()
     except OSError as error:

@@ -100,7 +100,13 @@ def table_of(card: Card, rows: Sequence[Row]) -> Table | None:
     """None for a card that crosses no toggles."""
     if card.matrix is None:
         return None
-    return Table(card.matrix.rows, card.matrix.columns, " ".join(card.matrix.says.split()), card.matrix.star, tuple(_cells(card, rows)))
+    return Table(
+        card.matrix.rows,
+        card.matrix.columns,
+        " ".join(card.matrix.says.split()),
+        card.matrix.star,
+        tuple(_cells(card, rows)),
+    )
 
 
 def _cells(card: Card, rows: Sequence[Row]) -> Iterator[Cell]:
@@ -113,7 +119,9 @@ def _cells(card: Card, rows: Sequence[Row]) -> Iterator[Cell]:
         cell = Cell(row, column, changed, column in crossed.starred.get(row, ()))
         if (outcome := outcomes.get(changed)) is not None:
             figures = {name: outcome.metrics[name] for name in crossed.figures if name in outcome.metrics}
-            cell = msgspec.structs.replace(cell, verdict=outcome.verdict, violations=outcome.violations.count, figures=figures)
+            cell = msgspec.structs.replace(
+                cell, verdict=outcome.verdict, violations=outcome.violations.count, figures=figures
+            )
         yield cell
 
 
@@ -147,7 +155,9 @@ def _reason(row: Row) -> str:
         return row.outcome.why
     if row.outcome.verdict == "VACUOUS":
         return f"conditions not met: {', '.join(name for name, met in row.outcome.conditions().items() if not met)}"
-    return ", ".join(f"{count}{_KEPT}×{_KEPT}{rule.replace(' ', _KEPT)}" for rule, count in violations_by_rule(row.outcome))
+    return ", ".join(
+        f"{count}{_KEPT}×{_KEPT}{rule.replace(' ', _KEPT)}" for rule, count in violations_by_rule(row.outcome)
+    )
 
 
 def _table_lines(table: Table) -> list[str]:
@@ -156,7 +166,10 @@ def _table_lines(table: Table) -> list[str]:
     rows = [table.cells[i : i + len(columns)] for i in range(0, len(table.cells), len(columns))]
     blocks = {row[0].row: [_lines_of(cell) for cell in row] for row in rows}
     first = max(map(len, (table.rows, *blocks)))
-    wide = [max(map(len, (column, *(line for block in blocks.values() for line in block[i])))) for i, column in enumerate(columns)]
+    wide = [
+        max(map(len, (column, *(line for block in blocks.values() for line in block[i]))))
+        for i, column in enumerate(columns)
+    ]
 
     def line(head: str, texts: Sequence[str]) -> str:
         return _GAP.join((f"{head:<{first}}", *(f"{text:<{wide[i]}}" for i, text in enumerate(texts)))).rstrip()
@@ -171,4 +184,7 @@ def _lines_of(cell: Cell) -> list[str]:
     if not cell.verdict:
         return ["–"]
     verdict = f"{cell.verdict} ({cell.violations})" if cell.violations else cell.verdict
-    return [verdict + " *" * cell.starred, *(f"{value:g} {name.replace('_', ' ')}" for name, value in cell.figures.items())]
+    return [
+        verdict + " *" * cell.starred,
+        *(f"{value:g} {name.replace('_', ' ')}" for name, value in cell.figures.items()),
+    ]

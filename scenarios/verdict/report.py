@@ -146,7 +146,11 @@ def words_of_list(entries: Iterable[Entry], last: Mapping[str, Mapping[str, Late
         lines.append(f"     {entry.title}")
         if entry.wrong:
             lines.append(f"     ! {entry.wrong}")
-        lines += [f"     ! latest {variant_name(side)} run: {one.error}" for side, one in last.get(row.slug, {}).items() if one.error]
+        lines += [
+            f"     ! latest {variant_name(side)} run: {one.error}"
+            for side, one in last.get(row.slug, {}).items()
+            if one.error
+        ]
     return "\n".join(lines)
 
 
@@ -175,7 +179,11 @@ def _report_lines(seed: SeedRow) -> tuple[str, ...]:
 
 def _reported(seed: SeedRow) -> list[str]:
     lines = ["Original report", *map(_paragraph, _report_lines(seed))]
-    for title, points in (("Failure patterns", seed.patterns), ("Recommended fix", seed.canonical), ("Related reading", seed.real_world)):
+    for title, points in (
+        ("Failure patterns", seed.patterns),
+        ("Recommended fix", seed.canonical),
+        ("Related reading", seed.real_world),
+    ):
         lines += [title, *(f"  - {point}" for point in points)]
     return lines
 
@@ -199,7 +207,11 @@ def words_of_card(card: Card) -> str:
         lines += ["", "Corrections to the report"]
         lines += [_paragraph(f"- {text}") for text in card.erratum]
     lines.append("")
-    for title, text in (("Key evidence", card.drill.telltale), ("Lesson", card.drill.lesson), ("References", card.drill.reference)):
+    for title, text in (
+        ("Key evidence", card.drill.telltale),
+        ("Lesson", card.drill.lesson),
+        ("References", card.drill.reference),
+    ):
         lines += [title, _paragraph(text)]
     return "\n".join(lines)
 
@@ -233,7 +245,11 @@ def parts_of_card(card: Card) -> Parts:
         Section("real_world", "RELATED READING", card.seed.real_world),
         Section("reference", "REFERENCES", (card.drill.reference,)),
     )
-    return tuple(one._replace(paragraphs=tuple(" ".join(text.split()) for text in one.paragraphs)) for one in sections if one.paragraphs)
+    return tuple(
+        one._replace(paragraphs=tuple(" ".join(text.split()) for text in one.paragraphs))
+        for one in sections
+        if one.paragraphs
+    )
 
 
 def _report_sections(seed: SeedRow) -> Parts:
@@ -252,7 +268,9 @@ def _faults_in_words(faults: Iterable[Fault]) -> tuple[str, ...]:
             rounds[-1].append(fault)
         else:
             rounds.append([fault])
-    return tuple(_fault_in_words(turns[0], turns[-1]) for turns in rounds) or ("none: the failure occurs without an injected fault",)
+    return tuple(_fault_in_words(turns[0], turns[-1]) for turns in rounds) or (
+        "none: the failure occurs without an injected fault",
+    )
 
 
 def _next_in_turn(last: Fault, fault: Fault) -> bool:
@@ -297,16 +315,29 @@ def document_of_list(entries: Iterable[Entry], last: Mapping[str, Mapping[str, L
     report has, and `wrong` says why a card cannot be used."""
     return [
         {
-            "slug": entry.row.slug, "n": entry.row.n, "family": entry.row.family, "mechanism": entry.row.mechanism, "title": entry.title,
-            "built": entry.card is not None, "wrong": entry.wrong or None,
-            "last": {variant: one.verdict if (one := _last_of_variant(last, entry, variant)) else None for variant in _VARIANTS},
-            "error": {variant: (one.error or None) if (one := _last_of_variant(last, entry, variant)) else None for variant in _VARIANTS},
+            "slug": entry.row.slug,
+            "n": entry.row.n,
+            "family": entry.row.family,
+            "mechanism": entry.row.mechanism,
+            "title": entry.title,
+            "built": entry.card is not None,
+            "wrong": entry.wrong or None,
+            "last": {
+                variant: one.verdict if (one := _last_of_variant(last, entry, variant)) else None
+                for variant in _VARIANTS
+            },
+            "error": {
+                variant: (one.error or None) if (one := _last_of_variant(last, entry, variant)) else None
+                for variant in _VARIANTS
+            },
         }
         for entry in entries
-    ]  # fmt: skip
+    ]
 
 
-def _last_of_variant(last: Mapping[str, Mapping[str, LatestVerdict]], entry: Entry, variant: str) -> LatestVerdict | None:
+def _last_of_variant(
+    last: Mapping[str, Mapping[str, LatestVerdict]], entry: Entry, variant: str
+) -> LatestVerdict | None:
     return last.get(entry.row.slug, {}).get(variant)
 
 

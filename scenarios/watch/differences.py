@@ -72,7 +72,9 @@ def differences(broken: RunView, canonical: RunView, cure: Sequence[str] = ()) -
     sides = broken, canonical
     names = list(dict.fromkeys(name for run in sides for name in run.rows))
     columns = broken.view.column if broken.view == canonical.view else ()
-    better = {i: better for i, column in enumerate(columns) if not column.strip and (better := _better_off(sides, names, i))}
+    better = {
+        i: better for i, column in enumerate(columns) if not column.strip and (better := _better_off(sides, names, i))
+    }
     deciding = _with_their_measure(columns, sorted(better, key=lambda i: -len(better[i])))
     alike: dict[tuple[tuple[object, ...], ...], Row] = {}
     for name in names:
@@ -84,13 +86,22 @@ def differences(broken: RunView, canonical: RunView, cure: Sequence[str] = ()) -
     rows = sorted(harmed or alike.values(), key=lambda row: _harm_order(row.changes))
     rows = rows if len(rows) <= ROWS_MAX else _with_ranges(rows)
     settings = {
-        name: (value, canonical.toggles.get(name, "")) for name, value in broken.toggles.items() if value != canonical.toggles.get(name)
+        name: (value, canonical.toggles.get(name, ""))
+        for name, value in broken.toggles.items()
+        if value != canonical.toggles.get(name)
     }
     return Differences(
-        broken.view.title, tuple(columns[i].title for i in deciding), tuple(rows), len(names), _totals(sides),
-        settings, _rules(sides), _cure_among(settings, canonical, cure), _texts(sides),
+        broken.view.title,
+        tuple(columns[i].title for i in deciding),
+        tuple(rows),
+        len(names),
+        _totals(sides),
+        settings,
+        _rules(sides),
+        _cure_among(settings, canonical, cure),
+        _texts(sides),
         {rule.replace("_", " "): said for rule, said in broken.view.rules.items()},
-    )  # fmt: skip
+    )
 
 
 def _cure_among(settings: Mapping[str, object], canonical: RunView, cure: Sequence[str]) -> tuple[str, ...]:
@@ -113,12 +124,19 @@ def _with_their_measure(columns: Sequence[Column], deciding: Sequence[int]) -> l
 def _better_off(sides: tuple[RunView, RunView], names: list[str], i: int) -> list[str]:
     """The rows for which a column decides; none if it does so against any (Law 1)."""
     ranks = {name: (rank_of_cell(sides[0], name, i), rank_of_cell(sides[1], name, i)) for name in names}
-    return [] if any(after < before for before, after in ranks.values()) else [n for n, (before, after) in ranks.items() if after > before]
+    return (
+        []
+        if any(after < before for before, after in ranks.values())
+        else [n for n, (before, after) in ranks.items() if after > before]
+    )
 
 
 def _change(sides: tuple[RunView, RunView], name: str, i: int) -> Change:
     broken, canonical = (
-        Value(text_of(cell.value) if (cell := run.rows.get(name, {}).get(i)) is not None else "", rank_of_cell(run, name, i))
+        Value(
+            text_of(cell.value) if (cell := run.rows.get(name, {}).get(i)) is not None else "",
+            rank_of_cell(run, name, i),
+        )
         for run in sides
     )
     return _without_red_on_pass(sides, broken, canonical)
@@ -175,13 +193,21 @@ def _number(text: str) -> int:
 def _totals(sides: tuple[RunView, RunView]) -> dict[str, Change]:
     outcomes = [run.outcome for run in sides if run.outcome is not None]
     assert len(outcomes) == len(sides), "both are judged"
-    totals = {"violations": Change(*(Value(str(outcome.violations.count), -(outcome.verdict == "FAIL")) for outcome in outcomes))}
+    totals = {
+        "violations": Change(
+            *(Value(str(outcome.violations.count), -(outcome.verdict == "FAIL")) for outcome in outcomes)
+        )
+    }
     counters = {
-        column.title: _without_red_on_pass(sides, *(Value(text_of(cell.value), rank_of(column, cell.compared)) for cell in (one, other)))
+        column.title: _without_red_on_pass(
+            sides, *(Value(text_of(cell.value), rank_of(column, cell.compared)) for cell in (one, other))
+        )
         for column, one, other in zip(sides[0].view.counter, sides[0].counters, sides[1].counters, strict=False)
         if one.value != other.value and not (column.stage and _is_momentary(column, one, other))
     }
-    return totals | dict(sorted(counters.items(), key=lambda counter: counter[1].broken.rank == counter[1].canonical.rank))
+    return totals | dict(
+        sorted(counters.items(), key=lambda counter: counter[1].broken.rank == counter[1].canonical.rank)
+    )
 
 
 def _is_momentary(column: Column, broken: Cell, canonical: Cell) -> bool:

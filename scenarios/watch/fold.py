@@ -56,11 +56,20 @@ def fold_all(run: s.RunView, news: Iterable[News]) -> s.RunView:
 
 
 def _opened(run: s.RunView, opened: Opened) -> s.RunView:
-    empty = tuple(s.Cell(None if counter.stage or read_measure(counter)[0] == "newest" else 0, 0) for counter in opened.view.counter)
+    empty = tuple(
+        s.Cell(None if counter.stage or read_measure(counter)[0] == "newest" else 0, 0)
+        for counter in opened.view.counter
+    )
     processes = {member.name: s.ProcessSeen(member.name) for member in opened.processes}
     rows: dict[str, dict[int, s.Cell]] = {row: {} for row in opened.rows[: s.ROWS_MAX]}
     return replace(
-        run, opened=opened, toggles=opened.toggles, processes=processes, rows=rows, counters=empty, curves=((),) * len(opened.view.curve)
+        run,
+        opened=opened,
+        toggles=opened.toggles,
+        processes=processes,
+        rows=rows,
+        counters=empty,
+        curves=((),) * len(opened.view.curve),
     )
 
 
@@ -107,13 +116,25 @@ def _fold_process_event(run: s.RunView, line: dict[str, Any]) -> s.RunView:
 
 
 def _fold_fault(run: s.RunView, line: dict[str, Any]) -> s.RunView:
-    step, do, target, at_ns = line.get("step", -1), str(line.get("do", "")), str(line.get("target", "")), line["mono_ns"]
+    step, do, target, at_ns = (
+        line.get("step", -1),
+        str(line.get("do", "")),
+        str(line.get("target", "")),
+        line["mono_ns"],
+    )
     if line.get("phase") == "chosen":
         return run
     if line.get("phase") == "ended":
-        return replace(run, faults=_change_last_fault(run.faults, (step, do, target), lambda fault: replace(fault, ended_ns=at_ns)))
+        return replace(
+            run, faults=_change_last_fault(run.faults, (step, do, target), lambda fault: replace(fault, ended_ns=at_ns))
+        )
     if line.get("phase") == "hit":
-        return replace(run, faults=_change_last_fault(run.faults, (step, do, target), lambda fault: replace(fault, hits=fault.hits + 1)))
+        return replace(
+            run,
+            faults=_change_last_fault(
+                run.faults, (step, do, target), lambda fault: replace(fault, hits=fault.hits + 1)
+            ),
+        )
     if do == "set" and "=" in target:
         toggle, _, value = target.partition("=")
         run = replace(run, toggles={**run.toggles, toggle: value})
@@ -128,7 +149,9 @@ def _change_last_fault(
     faults: tuple[s.FaultSeen, ...], which: tuple[int, str, str], become: Callable[[s.FaultSeen], s.FaultSeen]
 ) -> tuple[s.FaultSeen, ...]:
     """What becomes of the last one of the kind that has not ended."""
-    lasting = [i for i, fault in enumerate(faults) if (fault.step, fault.do, fault.target) == which and not fault.ended_ns]
+    lasting = [
+        i for i, fault in enumerate(faults) if (fault.step, fault.do, fault.target) == which and not fault.ended_ns
+    ]
     if not lasting:
         return faults
     place = lasting[-1]
@@ -143,7 +166,13 @@ def _fold_records(run: s.RunView, told: RecordLines) -> s.RunView:
     columns = [(i, column) for i, column in enumerate(view.column) if concerns_file(column, told.file)]
     counters = [(i, counter) for i, counter in enumerate(view.counter) if concerns_file(counter, told.file)]
     rows, counted, left_out = dict(run.rows), list(run.counters), run.rows_left_out
-    counts, firsts, beats, before, now_ns = dict(run.counts), dict(run.firsts), dict(run.beats), dict(run.before), run.now_ns
+    counts, firsts, beats, before, now_ns = (
+        dict(run.counts),
+        dict(run.firsts),
+        dict(run.beats),
+        dict(run.before),
+        run.now_ns,
+    )
     asked = dict(run.asked.get(told.file, {}))
     touched: set[str] = set()
     for line in told.lines:
@@ -176,10 +205,17 @@ def _fold_records(run: s.RunView, told: RecordLines) -> s.RunView:
         if marks:
             beats[key] = _with_beat(beats.get(key, ()), at_ns // s.BEAT_NS)
     run = replace(
-        run, rows=rows, rows_left_out=left_out, counters=tuple(counted), counts=counts, firsts=firsts, beats=beats, before=before,
+        run,
+        rows=rows,
+        rows_left_out=left_out,
+        counters=tuple(counted),
+        counts=counts,
+        firsts=firsts,
+        beats=beats,
+        before=before,
         now_ns=now_ns,
         asked={**run.asked, told.file: asked} if asked or told.file in run.asked else run.asked,
-    )  # fmt: skip
+    )
     run = _with_curves(run, told) if view.curve else run
     return _with_window(_with_traces(run, told) if told.file.startswith("trace/") else run, told)
 
@@ -189,8 +225,12 @@ def _with_curves(run: s.RunView, told: RecordLines) -> s.RunView:
     for i, curve in enumerate(run.view.curve):
         source = read_source(curve.of)
         if source.is_of(told.file):
-            lines = [line for line in told.lines if kind_of(told.file, line) == source.kind and meets_conditions(curve, line)]
-            curves[i] = _with_counts(curves[i], lines) if curve.show == "count" else _with_values(curves[i], lines, curve.show)
+            lines = [
+                line for line in told.lines if kind_of(told.file, line) == source.kind and meets_conditions(curve, line)
+            ]
+            curves[i] = (
+                _with_counts(curves[i], lines) if curve.show == "count" else _with_values(curves[i], lines, curve.show)
+            )
     return replace(run, curves=tuple(curves))
 
 
@@ -237,14 +277,22 @@ def _with_beat(beats: tuple[int, ...], beat: int) -> tuple[int, ...]:
     return (*beats[:place], beat, *beats[place:])[-s.BEATS_MAX :]
 
 
-def _cell_after_record(part: Column | Stage, kind: str, before: s.Cell | None, line: dict[str, Any], at_ns: int) -> s.Cell:
+def _cell_after_record(
+    part: Column | Stage, kind: str, before: s.Cell | None, line: dict[str, Any], at_ns: int
+) -> s.Cell:
     """What a record makes of a cell."""
     if isinstance(part, Stage):
-        return s.Cell(said(part, line), at_ns, code=stage_value(part, line)) if before is None or at_ns >= before.at_ns else before
+        return (
+            s.Cell(said(part, line), at_ns, code=stage_value(part, line))
+            if before is None or at_ns >= before.at_ns
+            else before
+        )
     return (_cell_taken_back if takes_value_back(part, kind) else _cell)(part, before, line, at_ns)
 
 
-def _is_event(part: Column | Stage, place: str, row: str, line: dict[str, Any], before: dict[str, tuple[str, str]]) -> bool:
+def _is_event(
+    part: Column | Stage, place: str, row: str, line: dict[str, Any], before: dict[str, tuple[str, str]]
+) -> bool:
     """Whether a lane marks this record: one that is counted, or that says something else here than the one `before` it in its file."""
     if isinstance(part, Column) and read_measure(part)[0] != "newest":
         return True
@@ -285,7 +333,11 @@ def _cell_taken_back(column: Column, before: s.Cell | None, line: dict[str, Any]
 
 def _with_traces(run: s.RunView, told: RecordLines) -> s.RunView:
     name = told.file.partition("/")[2].removesuffix(".jsonl")
-    marks = [s.Mark(time_of(line), name, str(line["event"]), _fields_in_words(line)) for line in told.lines if "event" in line]
+    marks = [
+        s.Mark(time_of(line), name, str(line["event"]), _fields_in_words(line))
+        for line in told.lines
+        if "event" in line
+    ]
     if not marks:
         return run
     run = _standing_between(run, name, told)
@@ -298,12 +350,16 @@ def _standing_between(run: s.RunView, name: str, told: RecordLines) -> s.RunView
     ends = [(str(line.get("src", "")), str(line.get("dst", ""))) for line in told.lines if line.get("event") == STANDS]
     if not ends:
         return run
-    return replace(run, processes={**run.processes, name: replace(run.processes.get(name, s.ProcessSeen(name)), between=ends[-1])})
+    return replace(
+        run, processes={**run.processes, name: replace(run.processes.get(name, s.ProcessSeen(name)), between=ends[-1])}
+    )
 
 
 def _fields_in_words(line: dict[str, Any]) -> str:
     """Its fields, but for those that are there to be drawn."""
-    return " ".join(f"{name}={words(value)}" for name, value in line.items() if name not in _UNTOLD and not isinstance(value, dict))
+    return " ".join(
+        f"{name}={words(value)}" for name, value in line.items() if name not in _UNTOLD and not isinstance(value, dict)
+    )
 
 
 def _with_window(run: s.RunView, told: RecordLines) -> s.RunView:

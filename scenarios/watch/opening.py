@@ -19,17 +19,29 @@ from scenarios.watch.tail import Tail
 def opened(card: Card, params: Params, run_dir: Path, workload: Any, failpoints: tuple[str, ...] = ()) -> Opened:
     """`workload`: its items name the rows that a view knows beforehand."""
     return Opened(
-        slug=card.slug, variant=params.variant, toggles=params.toggles, seed=params.seed, scale=params.scale, run_dir=str(run_dir),
+        slug=card.slug,
+        variant=params.variant,
+        toggles=params.toggles,
+        seed=params.seed,
+        scale=params.scale,
+        run_dir=str(run_dir),
         duration_s=card.scenario.duration_s * params.scale,
-        processes=tuple(Member(proc.name, proc.module, proc.client, bool(proc.start_on), proc.editor) for proc in card.proc),
+        processes=tuple(
+            Member(proc.name, proc.module, proc.client, bool(proc.start_on), proc.editor) for proc in card.proc
+        ),
         plan=tuple(
-            Planned(fault.do, fault.target, fault.on or f"at {fault.at_ms} ms", fault.why, holds(fault.when, params.toggles))
+            Planned(
+                fault.do, fault.target, fault.on or f"at {fault.at_ms} ms", fault.why, holds(fault.when, params.toggles)
+            )
             for fault in card.fault
         ),
         hot={toggle.name: toggle.values for toggle in card.toggle if toggle.hot},
-        view=card.view, window=card.window, rows=_rows(card, workload), failpoints=failpoints,
+        view=card.view,
+        window=card.window,
+        rows=_rows(card, workload),
+        failpoints=failpoints,
         fills_time=card.scenario.usual_s[params.variant == "canonical"] >= card.scenario.duration_s,
-    )  # fmt: skip
+    )
 
 
 def _rows(card: Card, workload: Any) -> tuple[str, ...]:
@@ -48,12 +60,16 @@ def told_of(card: Card, run_dir: Path) -> list[News]:
 def _told_of(card: Card, run_dir: Path) -> list[News]:
     records = Records(run_dir)
     params = records.params()
-    news: list[News] = [opened(card_for_toggles(card, params.toggles), params, run_dir, records.truth().get("workload"))]
+    news: list[News] = [
+        opened(card_for_toggles(card, params.toggles), params, run_dir, records.truth().get("workload"))
+    ]
     tail = Tail(run_dir)
     while more := tail.news():
         news += more
     newest = max((time_of(line) for told in news if isinstance(told, RecordLines) for line in told.lines), default=0)
     news.append(Clock(newest, 0))
     if (run_dir / VERDICT).is_file():
-        news.append(Judged(replace(read_verdict(run_dir).outcome, run_dir=str(run_dir))))  # it may have been moved since
+        news.append(
+            Judged(replace(read_verdict(run_dir).outcome, run_dir=str(run_dir)))
+        )  # it may have been moved since
     return news

@@ -126,7 +126,9 @@ class RunView(msgspec.Struct, frozen=True):
     counts: dict[str, int] = {}
     firsts: dict[str, int] = {}
     beats: dict[str, tuple[int, ...]] = {}
-    before: dict[str, tuple[str, str]] = {}  # "trace/w1.jsonl:lock.acquired.0" -> row and words of the newest record there, for column 0
+    before: dict[
+        str, tuple[str, str]
+    ] = {}  # "trace/w1.jsonl:lock.acquired.0" -> row and words of the newest record there, for column 0
     marks: tuple[Mark, ...] = ()
     opens: tuple[int, ...] = ()
     closes: tuple[int, ...] = ()
@@ -148,7 +150,12 @@ class RunView(msgspec.Struct, frozen=True):
         is_vacuous = self.outcome is not None and self.outcome.verdict == "VACUOUS"
         if any(fault.step < 0 and not fault.ended_ns for fault in self.faults):
             return False
-        return is_vacuous and self.opened is not None and not self.opened.fills_time and self.worked_s >= self.opened.duration_s
+        return (
+            is_vacuous
+            and self.opened is not None
+            and not self.opened.fills_time
+            and self.worked_s >= self.opened.duration_s
+        )
 
     @property
     def worked_s(self) -> float:
@@ -205,7 +212,9 @@ def position_to_window(run: RunView, fault: FaultSeen) -> str:
     position = window_position(run, fault)
     if position is None:
         return ""
-    text = {"before": "before the window", "inside": "inside the window", "after": "after the window"}[position.relation]
+    text = {"before": "before the window", "inside": "inside the window", "after": "after the window"}[
+        position.relation
+    ]
     return text if position.distance_ns is None else f"{_apart(position.distance_ns)} {text}"
 
 

@@ -26,7 +26,9 @@ _LAST_WORDS_S = 2.0
 class Seats:
     """`obey(text)` does what a seat asks and says what it did, or raises `UsageError`."""
 
-    def __init__(self, work: Path, records: Path, opened: Opened, obey: Callable[[str], str], stood_ns: Callable[[], int] = int) -> None:
+    def __init__(
+        self, work: Path, records: Path, opened: Opened, obey: Callable[[str], str], stood_ns: Callable[[], int] = int
+    ) -> None:
         self.path = str(work / SOCKET)
         self._records = records
         self._opened = opened

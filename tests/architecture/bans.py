@@ -80,7 +80,9 @@ def _names(source: Source, banned: dict[str, str]) -> list[Finding]:
     called = [node.func for node in nodes if isinstance(node, ast.Call) and isinstance(node.func, ast.Name)]
     ours = {node.id for node in nodes if isinstance(node, ast.Name) and not isinstance(node.ctx, ast.Load)}
     ours |= {node.arg for node in nodes if isinstance(node, ast.arg)}
-    passed = [node for node in nodes if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Load) and node.id not in ours]
+    passed = [
+        node for node in nodes if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Load) and node.id not in ours
+    ]
     found = {(node.lineno, node.id) for node in (*called, *passed) if node.id in banned}
     return [Finding(source.path, line, f"{name} in pure code: {banned[name]}") for line, name in sorted(found)]
 
@@ -146,9 +148,15 @@ def _fed_to_orderless(nodes: Iterable[ast.AST]) -> set[ast.AST]:
             safe.update(node.args)
         elif isinstance(node, ast.Set):
             safe.update(node.elts)
-        elif isinstance(node, ast.If | ast.IfExp) and (single := re.search(r"\blen\((.+?)\) == 1\b", ast.unparse(node.test))):
+        elif isinstance(node, ast.If | ast.IfExp) and (
+            single := re.search(r"\blen\((.+?)\) == 1\b", ast.unparse(node.test))
+        ):
             # A set of one has one order.
-            safe.update(inner for inner in ast.walk(node) if isinstance(inner, ast.Call) and ast.unparse(inner) == f"iter({single[1]})")
+            safe.update(
+                inner
+                for inner in ast.walk(node)
+                if isinstance(inner, ast.Call) and ast.unparse(inner) == f"iter({single[1]})"
+            )
     return safe
 
 
@@ -178,7 +186,10 @@ def _target_names(target: ast.expr) -> Iterator[str]:
 
 
 def _is_set_type(annotation: ast.expr | None) -> bool:
-    return annotation is not None and re.match(r"['\"]?(set|frozenset|AbstractSet|MutableSet)\b", ast.unparse(annotation)) is not None
+    return (
+        annotation is not None
+        and re.match(r"['\"]?(set|frozenset|AbstractSet|MutableSet)\b", ast.unparse(annotation)) is not None
+    )
 
 
 def _is_set(node: ast.expr, known: set[str]) -> bool:
@@ -208,7 +219,9 @@ def swallowed(source: Source) -> list[Finding]:
         if node.type is None:
             findings.append(Finding(source.path, node.lineno, "bare except: name what you handle"))
         elif _is_broad(node.type) and all(_says_nothing(statement) for statement in node.body):
-            findings.append(Finding(source.path, node.lineno, "swallows every error: name what you handle, or report it"))
+            findings.append(
+                Finding(source.path, node.lineno, "swallows every error: name what you handle, or report it")
+            )
     return findings
 
 
@@ -218,12 +231,18 @@ def _is_broad(kind: ast.expr) -> bool:
 
 
 def _says_nothing(statement: ast.stmt) -> bool:
-    return isinstance(statement, ast.Pass | ast.Continue) or (isinstance(statement, ast.Expr) and isinstance(statement.value, ast.Constant))
+    return isinstance(statement, ast.Pass | ast.Continue) or (
+        isinstance(statement, ast.Expr) and isinstance(statement.value, ast.Constant)
+    )
 
 
 def unsafe(source: Source) -> list[Finding]:
     """Modules and builtins that turn bytes into code."""
-    findings = [Finding(source.path, line, f"{name} runs what it reads: use msgspec") for line, name in _imports(source) if name in _UNSAFE]
+    findings = [
+        Finding(source.path, line, f"{name} runs what it reads: use msgspec")
+        for line, name in _imports(source)
+        if name in _UNSAFE
+    ]
     return findings + [
         Finding(source.path, node.lineno, f"{ast.unparse(node.func)} runs what it reads: write a parser")
         for node in source.nodes
@@ -272,7 +291,9 @@ def sleeps(source: Source) -> list[Finding]:
     if source.path in POLLS:
         return []
     return [
-        Finding(source.path, node.lineno, f"{ast.unparse(node)}: wait for the event with a deadline, or use virtual time")
+        Finding(
+            source.path, node.lineno, f"{ast.unparse(node)}: wait for the event with a deadline, or use virtual time"
+        )
         for node in source.nodes
         if isinstance(node, ast.Call) and _is_sleep(node)
     ]
@@ -281,7 +302,9 @@ def sleeps(source: Source) -> list[Finding]:
 def _is_sleep(call: ast.Call) -> bool:
     yields_only = len(call.args) == 1 and isinstance(call.args[0], ast.Constant) and call.args[0].value == 0
     match call.func:
-        case ast.Attribute(attr="sleep", value=ast.Name(id="time" | "asyncio" | "anyio" | "trio")) | ast.Name(id="sleep"):
+        case (
+            ast.Attribute(attr="sleep", value=ast.Name(id="time" | "asyncio" | "anyio" | "trio")) | ast.Name(id="sleep")
+        ):
             return not yields_only
         case ast.Attribute(attr="pause", value=ast.Name(id="pilot")):
             return bool(call.args) and not yields_only
@@ -291,7 +314,9 @@ def _is_sleep(call: ast.Call) -> bool:
 def vague_names(path: str) -> list[Finding]:
     """File and folder names that say nothing of what is inside."""
     parts = (part.removesuffix(".py") for part in PurePosixPath(path).parts)
-    return [Finding(path, 1, f"'{part}' names no idea: call it what it holds") for part in parts if part.lower() in _VAGUE]
+    return [
+        Finding(path, 1, f"'{part}' names no idea: call it what it holds") for part in parts if part.lower() in _VAGUE
+    ]
 
 
 def unopened(source: Source) -> list[Finding]:

@@ -21,11 +21,15 @@ def broken(tree: Path, config: str, scratch: Path) -> str:
     """What the contracts of `config` (a pyproject.toml's text) find wrong in the packages at `tree`; empty if nothing."""
     linter = tomllib.loads(config)["tool"]["importlinter"]
     linter["root_packages"] = [name for name in linter["root_packages"] if (tree / name).is_dir()]
-    linter["contracts"] = [kept for contract in linter["contracts"] if (kept := _existing(contract, linter["root_packages"], tree))]
+    linter["contracts"] = [
+        kept for contract in linter["contracts"] if (kept := _existing(contract, linter["root_packages"], tree))
+    ]
     path = scratch / "contracts.toml"
     path.write_text("\n".join(_toml(linter)))
     lint = [sys.executable, "-c", "from importlinter.cli import lint_imports_command; lint_imports_command()"]
-    done = subprocess.run([*lint, "--config", path, "--no-cache"], cwd=tree, capture_output=True, text=True, check=False, env={"PATH": ""})
+    done = subprocess.run(
+        [*lint, "--config", path, "--no-cache"], cwd=tree, capture_output=True, text=True, check=False, env={"PATH": ""}
+    )
     return "" if done.returncode == 0 else done.stdout + done.stderr
 
 

@@ -58,7 +58,9 @@ def _keys() -> Iterator[str]:
     """List the keys under the topics of the `?` help, with the lab's topics first."""
     for group in dict.fromkeys((*_LAB_GROUPS, *TOPICS)):
         yield f"\n### {TOPICS[group]}\n"
-        yield from _table(("Key", "Action"), ((f"`{action.shown}`", action.help) for action in ACTIONS if action.group == group))
+        yield from _table(
+            ("Key", "Action"), ((f"`{action.shown}`", action.help) for action in ACTIONS if action.group == group)
+        )
     yield ""
 
 
@@ -68,7 +70,10 @@ def _code(words: Iterable[str], separator: str = ", ") -> str:
 
 def _verbs(verbs: Sequence[Verb]) -> Iterator[str]:
     columns = 4 if any(verb.spellings[1:] for verb in verbs) else 3
-    rows = ((_code(verb.usage.split(" · "), " · "), verb.help, f"`{verb.example}`", _code(verb.spellings[1:])) for verb in verbs)
+    rows = (
+        (_code(verb.usage.split(" · "), " · "), verb.help, f"`{verb.example}`", _code(verb.spellings[1:]))
+        for verb in verbs
+    )
     yield from _table(("Command", "Description", "Example", "Aliases")[:columns], (row[:columns] for row in rows))
 
 
@@ -78,7 +83,9 @@ def _signs() -> Iterator[str]:
 
 
 def _check_names() -> Iterator[str]:
-    yield from _table(("On screen", "In JSON and files"), sorted((shown, f"`{stored}`") for stored, shown in DISPLAY_NAMES.items()))
+    yield from _table(
+        ("On screen", "In JSON and files"), sorted((shown, f"`{stored}`") for stored, shown in DISPLAY_NAMES.items())
+    )
 
 
 def _incidents() -> Iterator[str]:
@@ -102,7 +109,11 @@ def _limits() -> Iterator[str]:
     rows = (
         ("Settings (`config.toml`)", "size", size(limits.SETTINGS_BYTES_MAX)),
         ("Incident spec (`incident.toml`)", "size", size(limits.SPEC_BYTES_MAX)),
-        ("Incident spec", "magnitude of a number; no `nan`, and `inf` only in process arguments", f"{limits.SPEC_NUMBER_MAX:,}"),
+        (
+            "Incident spec",
+            "magnitude of a number; no `nan`, and `inf` only in process arguments",
+            f"{limits.SPEC_NUMBER_MAX:,}",
+        ),
         ("Script, drill script, debugger commands", "size", size(limits.SCRIPT_BYTES_MAX)),
         ("Script, drill script", "lines", f"{SCRIPT_LINES_MAX:,}"),
         ("Script", "characters in a line", f"{LINE_CHARS_MAX:,}"),
@@ -116,19 +127,31 @@ def _limits() -> Iterator[str]:
         ("History", "size", size(limits.HISTORY_BYTES_MAX)),
         ("History", "lines", f"{limits.HISTORY_LINES_MAX:,}"),
         ("History", "characters in a record", f"{limits.HISTORY_RECORD_CHARS_MAX:,}"),
-        ("History", "records without a `process` before the first operation", f"{limits.HISTORY_PREAMBLE_RECORDS_MAX:,}"),
+        (
+            "History",
+            "records without a `process` before the first operation",
+            f"{limits.HISTORY_PREAMBLE_RECORDS_MAX:,}",
+        ),
         ("History", "digits in a key or value", f"{limits.HISTORY_VALUE_DIGITS_MAX:,}"),
         ("History", "digits in `time`, `index` or `process`", str(limits.NUMBER_DIGITS_MAX)),
         ("File in a run directory", "size", size(limits.RUN_FILE_BYTES_MAX)),
         ("File in a run directory", "lines", f"{limits.RUN_FILE_LINES_MAX:,}"),
         ("File in a run directory", "size of a line", size(LINE_BYTES_MAX)),
         ("Log segment or snapshot in a data directory", "size", size(limits.NODE_FILE_BYTES_MAX)),
-        ("Effects, saved choices, `version.json`, JSON files in a data directory", "size", size(limits.STATE_BYTES_MAX)),
+        (
+            "Effects, saved choices, `version.json`, JSON files in a data directory",
+            "size",
+            size(limits.STATE_BYTES_MAX),
+        ),
         ("TOML, JSON, EDN", "nesting depth, including the parts of a dotted key", str(limits.NESTING_MAX)),
         ("TOML, JSON documents", "digits in a number (records of a run are exempt)", str(limits.NUMBER_DIGITS_MAX)),
         ("TOML", "keys and values", f"{limits.TOML_ITEMS_MAX:,}"),
         ("JSON documents, files in a run directory", "values", f"{limits.JSON_ITEMS_MAX:,}"),
-        ("gzip data", f"expansion, beyond the first {size(limits.GZIP_RATIO_EXEMPT_BYTES)}", f"{limits.GZIP_RATIO_MAX}:1"),
+        (
+            "gzip data",
+            f"expansion, beyond the first {size(limits.GZIP_RATIO_EXEMPT_BYTES)}",
+            f"{limits.GZIP_RATIO_MAX}:1",
+        ),
         ("Named pipe", "time until a writer opens it", f"{limits.PIPE_WRITER_TIMEOUT_S} s"),
     )
     yield from _table(("Input", "Limit on", "Maximum"), rows)
@@ -148,7 +171,11 @@ def _election() -> Iterator[str]:
     run = DebugRun(Debugger(Setup(seed=4, calm=True, faults=(), steps=1_000), lambda name, data: None), "")
     asyncio.run(run.play())
     ui = UiState(screen="time", moment=Moment(row=6))
-    yield from ("```", *("".join(text for text, _ in row).rstrip() for row in diagram.rows(run.view, ui, 112, 9)), "```")
+    yield from (
+        "```",
+        *("".join(text for text, _ in row).rstrip() for row in diagram.rows(run.view, ui, 112, 9)),
+        "```",
+    )
 
 
 _CRASH = ("7 -n 3 --calm", "to 1s", "crash leader for 2s", "to role leader")
@@ -178,7 +205,9 @@ TABLES: dict[str, Callable[[], Iterable[str]]] = {
         "partition leader,followers.1 | rest for 3s",
         "why violation",
     ),
-    "blame": lambda: _debugged("3 --break credit_acks_to_wrong_follower --faults crash,partition --steps 3000", "why violation", "blame"),
+    "blame": lambda: _debugged(
+        "3 --break credit_acks_to_wrong_follower --faults crash,partition --steps 3000", "why violation", "blame"
+    ),
 }
 
 

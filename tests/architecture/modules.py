@@ -24,5 +24,6 @@ def lines(modules: Iterable[tuple[str, str]], words: Iterable[str] = ()) -> Iter
 if __name__ == "__main__":
     product = (path for path in paths() if path.startswith(PRODUCT) and path.endswith(".py"))
     sys.stdout.writelines(
-        f"{line}\n" for line in lines(((path, (CHECKOUT / path).read_text(encoding="utf-8")) for path in product), sys.argv[1:])
+        f"{line}\n"
+        for line in lines(((path, (CHECKOUT / path).read_text(encoding="utf-8")) for path in product), sys.argv[1:])
     )

@@ -50,7 +50,10 @@ def _dependencies(node: ast.AST, path: str) -> Iterator[str]:
     match node:
         case ast.Constant(value=str(text)) if LINUX_ONLY_PATH.match(text) or _LINUX_ONLY_ADDRESS.match(text):
             yield repr(text)
-        case ast.BinOp(op=ast.Add(), left=ast.Constant(value="\0")) | ast.JoinedStr(values=[ast.Constant(value="\0"), *_]):
+        case (
+            ast.BinOp(op=ast.Add(), left=ast.Constant(value="\0"))
+            | ast.JoinedStr(values=[ast.Constant(value="\0"), *_])
+        ):
             yield "an abstract socket name"
         case ast.Constant(value=str(text)) if text.startswith("import "):
             with suppress(SyntaxError):  # ordinary text
@@ -65,6 +68,8 @@ def _references(node: ast.AST) -> list[tuple[str, str]]:
             return [(owner.id if isinstance(owner, ast.Name) else "", name)]
         case ast.ImportFrom(module=str(module), names=aliases):
             return [(module, alias.name) for alias in aliases]
-        case ast.Call(func=ast.Name(id="getattr" | "hasattr"), args=[ast.Name(id=module), ast.Constant(value=str(name)), *_]):
+        case ast.Call(
+            func=ast.Name(id="getattr" | "hasattr"), args=[ast.Name(id=module), ast.Constant(value=str(name)), *_]
+        ):
             return [(module, name)]
     return []

@@ -17,9 +17,21 @@ from functools import cache
 from tests.architecture.source import Finding, Source
 
 _SEARCH_METHODS = {
-    "startswith", "endswith", "removeprefix", "removesuffix", "split", "rsplit", "partition", "rpartition", "replace", "find", "rfind",
-    "index", "rindex", "count",
-}  # fmt: skip
+    "startswith",
+    "endswith",
+    "removeprefix",
+    "removesuffix",
+    "split",
+    "rsplit",
+    "partition",
+    "rpartition",
+    "replace",
+    "find",
+    "rfind",
+    "index",
+    "rindex",
+    "count",
+}
 _REGEX_FUNCTIONS = {"compile", "match", "fullmatch", "search", "findall", "finditer", "sub", "subn", "split"}
 _PROSE = re.compile(r"[A-Za-z]{2} | [A-Za-z]{2}")
 _REGEX_SYNTAX = re.compile(r"\\[A-Za-z]|\(\?P<\w+>|\[(?:\\.|[^\]\\])*\]")
@@ -38,22 +50,34 @@ def prose_tests(source: Source, modules: Mapping[str, Source]) -> list[tuple[Fin
     }
     found |= {hit for node in source.nodes if isinstance(node, ast.ExceptHandler) for hit in _message_tests(node)}
     readable = sorted((line, text.replace(_FIELD, "{}")) for line, text in found)
-    return [(Finding(source.path, line, f"depends on the wording of {text!r}: use a code or a field"), text) for line, text in readable]
+    return [
+        (Finding(source.path, line, f"depends on the wording of {text!r}: use a code or a field"), text)
+        for line, text in readable
+    ]
 
 
 def _operands(node: ast.AST) -> Iterator[tuple[ast.expr, bool, bool]]:
     """Yield the operands of a string test, whether each is matched against a part of a text, and whether it is a pattern."""
     match node:
         case ast.Compare(left=left, ops=ops, comparators=rights):
-            yield left, isinstance(ops[0], ast.In | ast.NotIn) and not isinstance(rights[0], ast.Tuple | ast.Set | ast.List), False
+            yield (
+                left,
+                isinstance(ops[0], ast.In | ast.NotIn) and not isinstance(rights[0], ast.Tuple | ast.Set | ast.List),
+                False,
+            )
             yield from ((right, False, False) for right in rights)
         case ast.MatchValue(value=value):
             yield value, False, False
-        case ast.Call(func=ast.Attribute(value=ast.Name(id="re"), attr=name), args=[pattern, *_]) if name in _REGEX_FUNCTIONS:
+        case ast.Call(func=ast.Attribute(value=ast.Name(id="re"), attr=name), args=[pattern, *_]) if (
+            name in _REGEX_FUNCTIONS
+        ):
             yield pattern, True, True
         case ast.Call(func=ast.Attribute(attr=name), args=[needle, *_]) if name in _SEARCH_METHODS:
             yield needle, True, False
-        case ast.Call(func=ast.Attribute(value=table, attr="get"), args=[key, *_]) | ast.Subscript(value=table, slice=key, ctx=ast.Load()):
+        case (
+            ast.Call(func=ast.Attribute(value=table, attr="get"), args=[key, *_])
+            | ast.Subscript(value=table, slice=key, ctx=ast.Load())
+        ):
             yield key, False, False
             if isinstance(table, ast.Dict):
                 yield from ((known, False, False) for known in table.keys if known is not None)
@@ -78,7 +102,10 @@ def _constants(module: ast.Module) -> dict[str, ast.expr]:
     found = {}
     for statement in module.body:
         match statement:
-            case ast.Assign(targets=[ast.Name(id=name)], value=value) | ast.AnnAssign(target=ast.Name(id=name), value=ast.expr() as value):
+            case (
+                ast.Assign(targets=[ast.Name(id=name)], value=value)
+                | ast.AnnAssign(target=ast.Name(id=name), value=ast.expr() as value)
+            ):
                 found[name] = value
             case ast.Assign(targets=[ast.Tuple(elts=names)], value=ast.Tuple(elts=values)):
                 found |= {ast.unparse(name): value for name, value in zip(names, values, strict=False)}
@@ -102,7 +129,9 @@ def _message_tests(handler: ast.ExceptHandler) -> Iterator[tuple[int, str]]:
                 continue
             case ast.Compare(left=left, comparators=rights):
                 tested = [left, *rights]
-            case ast.Call(func=ast.Attribute(value=value, attr=name), args=args) if name in _SEARCH_METHODS | _REGEX_FUNCTIONS:
+            case ast.Call(func=ast.Attribute(value=value, attr=name), args=args) if (
+                name in _SEARCH_METHODS | _REGEX_FUNCTIONS
+            ):
                 tested = [value, *args]
             case _:
                 continue

@@ -73,13 +73,16 @@ PLANTED = [
     (bans.sleeps, "async def t(): await asyncio.sleep(1)"),
     (bans.sleeps, "async def t(pilot): await pilot.pause(0.5)"),
     (bans.unopened, "import os"),
-]  # fmt: skip
+]
 
 ALLOWED = [
     (bans.builtins, "def f(reader): return reader.open()"),
     (bans.hash_values, "def f(id): return id\nclass Fault:\n    id: str"),
     (bans.set_order, "for node in sorted({'n1', 'n2'}): pass"),
-    (bans.set_order, "def f(a: set[str]): return any(n for n in a), {n for n in a}, sum(1 for n in a), len(a), 'x' in a"),
+    (
+        bans.set_order,
+        "def f(a: set[str]): return any(n for n in a), {n for n in a}, sum(1 for n in a), len(a), 'x' in a",
+    ),
     (bans.set_order, "def f(a: set[str]): return sorted(n for n in a)"),
     (bans.set_order, "def f(a: set[str]): return next(iter(a)) if len(a) == 1 else None"),
     (bans.swallowed, "try: f()\nexcept ConnectionError: pass"),
@@ -87,7 +90,7 @@ ALLOWED = [
     (bans.loose_tasks, "async def f():\n    async with asyncio.TaskGroup() as tasks: tasks.create_task(g())"),
     (bans.sleeps, "async def t(pilot):\n    await asyncio.sleep(0)\n    await pilot.pause()"),
     (bans.unopened, ""),
-]  # fmt: skip
+]
 
 
 @pytest.mark.parametrize(("check", "text"), PLANTED)
@@ -100,7 +103,9 @@ def test_what_is_allowed_is_not_reported(check: bans.Check, text: str) -> None:
     assert check(Source.of("planted.py", textwrap.dedent(text))) == []
 
 
-@pytest.mark.parametrize("path", ["cluster/utils.py", "tui/helpers/table.py", "cluster/manager.py", "scenarios/common.py"])
+@pytest.mark.parametrize(
+    "path", ["cluster/utils.py", "tui/helpers/table.py", "cluster/manager.py", "scenarios/common.py"]
+)
 def test_a_vague_name_is_found(path: str) -> None:
     assert bans.vague_names(path)
 

@@ -12,11 +12,22 @@ from tests.architecture.source import CHECKOUT
 CONTRACTS = (CHECKOUT / "pyproject.toml").read_text()
 # The smallest tree in which every layer that is not optional exists.
 SKELETON = (
-    "cluster/__init__.py", "cluster/core/__init__.py", "cluster/core/types.py", "cluster/core/errors.py", "cluster/faults.py",
-    "cluster/telemetry/__init__.py", "cluster/node/__init__.py", "cluster/supervisor/__init__.py", "cluster/sim/__init__.py",
-    "scenarios/__init__.py", "tui/__init__.py", "tui/screens/__init__.py", "tui/select/__init__.py", "tui/store.py",
+    "cluster/__init__.py",
+    "cluster/core/__init__.py",
+    "cluster/core/types.py",
+    "cluster/core/errors.py",
+    "cluster/faults.py",
+    "cluster/telemetry/__init__.py",
+    "cluster/node/__init__.py",
+    "cluster/supervisor/__init__.py",
+    "cluster/sim/__init__.py",
+    "scenarios/__init__.py",
+    "tui/__init__.py",
+    "tui/screens/__init__.py",
+    "tui/select/__init__.py",
+    "tui/store.py",
     "tui/widgets/__init__.py",
-)  # fmt: skip
+)
 
 
 def test_the_tree_keeps_its_contracts(tmp_path: Path) -> None:

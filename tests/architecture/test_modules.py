@@ -14,5 +14,7 @@ def test_modules_are_found_by_the_words_that_they_open_with() -> None:
         "cluster/leases.py: Every fault in force, as leases: who asked, what it does.",
         "tui/frame.py: When the screen is painted.",
     ]
-    assert list(lines(modules, ["FAULT", "lease"])) == ["cluster/leases.py: Every fault in force, as leases: who asked, what it does."]
+    assert list(lines(modules, ["FAULT", "lease"])) == [
+        "cluster/leases.py: Every fault in force, as leases: who asked, what it does."
+    ]
     assert list(lines(modules, ["nobody"])) == []

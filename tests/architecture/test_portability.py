@@ -47,7 +47,9 @@ PORTABLE = [
 
 def test_only_the_platform_module_depends_on_the_platform() -> None:
     product = sources(*PRODUCT, "faultline_start.py")
-    findings = [finding for source in product if source.path != PLATFORM_MODULE for finding in platform_dependencies(source)]
+    findings = [
+        finding for source in product if source.path != PLATFORM_MODULE for finding in platform_dependencies(source)
+    ]
     assert not findings, report(findings)
 
 

@@ -44,14 +44,19 @@ ALLOWED = {
         "scenarios/drill/history.py: goes on",
         "scenarios/watch/fold.py: goes on",
     ),
-    "converts units and symbols in finished text for display or speech": ("cluster/telemetry/times.py", "tui/select/spoken.py"),
+    "converts units and symbols in finished text for display or speech": (
+        "cluster/telemetry/times.py",
+        "tui/select/spoken.py",
+    ),
     "drives the real screen as a test does, and fails if a label changes": ("tui/bench/",),
 }
 PLACES = [place for places in ALLOWED.values() for place in places]
 
 
 def covers(place: str, finding: Finding, literal: str) -> bool:
-    return place in (finding.path, f"{finding.path}: {literal}") or (place.endswith("/") and finding.path.startswith(place))
+    return place in (finding.path, f"{finding.path}: {literal}") or (
+        place.endswith("/") and finding.path.startswith(place)
+    )
 
 
 @cache
@@ -66,7 +71,11 @@ def planted(code: str) -> list[str]:
 
 
 def test_no_logic_depends_on_prose() -> None:
-    findings = [finding for finding, literal in product_findings() if not any(covers(place, finding, literal) for place in PLACES)]
+    findings = [
+        finding
+        for finding, literal in product_findings()
+        if not any(covers(place, finding, literal) for place in PLACES)
+    ]
     assert not findings, report(findings)
 
 

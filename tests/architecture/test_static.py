@@ -17,7 +17,13 @@ def run(*command: str | Path, text: str = "") -> subprocess.CompletedProcess[str
     # Without the import path of the start script: to mypy, what is found there is somebody else's package.
     environ = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
     return subprocess.run(
-        [sys.executable, "-m", *command], cwd=CHECKOUT, input=text, env=environ, capture_output=True, text=True, check=False
+        [sys.executable, "-m", *command],
+        cwd=CHECKOUT,
+        input=text,
+        env=environ,
+        capture_output=True,
+        text=True,
+        check=False,
     )
 
 

@@ -41,7 +41,14 @@ _ORIGIN = re.compile(
     re.IGNORECASE,
 )
 _REGISTRY = re.compile(
-    "|".join((_joined("py", "pi.org"), _joined("python", "hosted.org"), _joined("deb.", "debian.org"), _joined("npm", "js.org")))
+    "|".join(
+        (
+            _joined("py", "pi.org"),
+            _joined("python", "hosted.org"),
+            _joined("deb.", "debian.org"),
+            _joined("npm", "js.org"),
+        )
+    )
 )
 
 

@@ -57,7 +57,9 @@ def test_a_build_makes_an_environment_that_is_ready(env: Environment, monkeypatc
     assert not bootstrap.is_ready(Environment("dev", env.venv), "")
 
 
-def test_a_build_leaves_nothing_to_compile_for_the_first_start(env: Environment, checkout: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_build_leaves_nothing_to_compile_for_the_first_start(
+    env: Environment, checkout: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     for module in ("cluster/core.py", "tui/theirs.py"):
         (checkout / module).parent.mkdir()
         (checkout / module).write_text("")
@@ -65,7 +67,9 @@ def test_a_build_leaves_nothing_to_compile_for_the_first_start(env: Environment,
     installs_with(monkeypatch, f"open({str(checkout / 'used.py')!r}, 'w')")
     monkeypatch.setenv("PYTHONDONTWRITEBYTECODE", "1")
     assert run(env) == 0
-    assert {path.name.partition(".")[0] for path in checkout.glob("**/__pycache__/*.pyc") if env.venv not in path.parents} == {
+    assert {
+        path.name.partition(".")[0] for path in checkout.glob("**/__pycache__/*.pyc") if env.venv not in path.parents
+    } == {
         "core",
         "theirs",
         "used",
@@ -94,7 +98,9 @@ def test_a_killed_build_is_made_anew(env: Environment, monkeypatch: pytest.Monke
     assert not (env.venv / "half-a-package").exists()
 
 
-def test_changed_requirements_are_installed_into_the_same_environment(env: Environment, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_changed_requirements_are_installed_into_the_same_environment(
+    env: Environment, monkeypatch: pytest.MonkeyPatch
+) -> None:
     installs_with(monkeypatch, "")
     run(env)
     (env.venv / "kept").touch()
@@ -113,9 +119,15 @@ def test_an_environment_of_another_interpreter_is_not_usable(env: Environment, m
     assert not bootstrap.is_usable(env, "python3.13")
 
 
-@pytest.mark.parametrize(("reason", "is_repaired"), [("Connection refused", False), ("No space left on device", True), ("???", True)])
+@pytest.mark.parametrize(
+    ("reason", "is_repaired"), [("Connection refused", False), ("No space left on device", True), ("???", True)]
+)
 def test_a_failed_build_is_one_line_and_is_remade_if_anything_changed(
-    env: Environment, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], reason: str, is_repaired: bool
+    env: Environment,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+    reason: str,
+    is_repaired: bool,
 ) -> None:
     installs_with(monkeypatch, f"raise SystemExit({reason!r})")
     assert run(env) == bootstrap.EXIT_ENVIRONMENT
@@ -125,7 +137,10 @@ def test_a_failed_build_is_one_line_and_is_remade_if_anything_changed(
 
 
 def test_the_second_installer_is_tried(env: Environment, monkeypatch: pytest.MonkeyPatch) -> None:
-    two = [Installer(name, (sys.executable, "-c", code), os.environ) for name, code in (("one", "raise SystemExit(1)"), ("two", ""))]
+    two = [
+        Installer(name, (sys.executable, "-c", code), os.environ)
+        for name, code in (("one", "raise SystemExit(1)"), ("two", ""))
+    ]
     monkeypatch.setattr(bootstrap, "installers", lambda _python, _folder: iter(two))
     assert run(env) == 0
 
@@ -221,15 +236,21 @@ def test_what_only_incidents_need_is_left_out_and_named_once(
     assert capsys.readouterr().err == ""
 
 
-def test_what_the_lab_needs_is_never_left_out(env: Environment, picky: Callable[[str], Path], capsys: pytest.CaptureFixture[str]) -> None:
+def test_what_the_lab_needs_is_never_left_out(
+    env: Environment, picky: Callable[[str], Path], capsys: pytest.CaptureFixture[str]
+) -> None:
     installed = picky("colours")
     assert run(env) == bootstrap.EXIT_ENVIRONMENT
-    assert "colours has no wheel for this Python and platform; try FAULTLINE_PYTHON=python3.12" in capsys.readouterr().err
+    assert (
+        "colours has no wheel for this Python and platform; try FAULTLINE_PYTHON=python3.12" in capsys.readouterr().err
+    )
     assert not installed.exists()
     assert not bootstrap.is_ready(env, "")
 
 
-def test_what_was_left_out_comes_with_the_first_requirements_that_have_it(env: Environment, picky: Callable[[str], Path]) -> None:
+def test_what_was_left_out_comes_with_the_first_requirements_that_have_it(
+    env: Environment, picky: Callable[[str], Path]
+) -> None:
     picky("native")
     assert run(env) == 0
     picky("nothing")
@@ -261,7 +282,9 @@ def test_a_second_start_waits_and_finds_the_work_done(env: Environment, monkeypa
 def test_an_installer_that_outlives_its_start_keeps_the_lock(env: Environment) -> None:
     reading, writing = os.pipe()
     with bootstrap.exclusive(env) as lock:
-        orphan = subprocess.Popen([sys.executable, "-c", "import sys; sys.stdin.read()"], stdin=reading, pass_fds=[lock])
+        orphan = subprocess.Popen(
+            [sys.executable, "-c", "import sys; sys.stdin.read()"], stdin=reading, pass_fds=[lock]
+        )
     os.close(reading)
     with env.venv.with_name(".venv.lock").open() as another:
         with pytest.raises(BlockingIOError):
@@ -272,5 +295,7 @@ def test_an_installer_that_outlives_its_start_keeps_the_lock(env: Environment) -
 
 
 def test_installers_get_the_lock(env: Environment, monkeypatch: pytest.MonkeyPatch) -> None:
-    installs_with(monkeypatch, "import os, sys; sys.exit(not any(os.path.exists(f'/dev/fd/{n}') for n in range(3, 64)))")
+    installs_with(
+        monkeypatch, "import os, sys; sys.exit(not any(os.path.exists(f'/dev/fd/{n}') for n in range(3, 64)))"
+    )
     assert run(env) == 0

@@ -31,7 +31,9 @@ def checkout(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def test_settings_of_pip_serve_uv_and_misleading_ones_are_dropped() -> None:
-    clean = installers.installer_environ({"PIP_INDEX_URL": "https://mirror/simple", "PIP_CERT": "/ca", "PIP_USER": "1", "PYTHONPATH": "/x"})
+    clean = installers.installer_environ(
+        {"PIP_INDEX_URL": "https://mirror/simple", "PIP_CERT": "/ca", "PIP_USER": "1", "PYTHONPATH": "/x"}
+    )
     assert clean["UV_DEFAULT_INDEX"] == "https://mirror/simple"
     assert clean["SSL_CERT_FILE"] == "/ca"
     assert not {"PIP_USER", "PYTHONPATH"} & clean.keys()
@@ -49,14 +51,24 @@ def test_every_installer_checks_hashes_and_builds_nothing(monkeypatch: pytest.Mo
 
 
 @pytest.mark.parametrize("where", ["file", "environment"])
-def test_only_the_way_to_the_packages_is_taken_from_pips_settings(checkout: Path, monkeypatch: pytest.MonkeyPatch, where: str) -> None:
+def test_only_the_way_to_the_packages_is_taken_from_pips_settings(
+    checkout: Path, monkeypatch: pytest.MonkeyPatch, where: str
+) -> None:
     """With the pip that is here, whatever its age."""
     settings = {
-        "user": "true", "require-virtualenv": "true", "target": "/elsewhere", "constraint": "/old.txt", "no-binary": ":all:",
-        "dry-run": "true", "find-links": "/one /two", "index-url": "https://somebody:secret@mirror/simple",
-    }  # fmt: skip
+        "user": "true",
+        "require-virtualenv": "true",
+        "target": "/elsewhere",
+        "constraint": "/old.txt",
+        "no-binary": ":all:",
+        "dry-run": "true",
+        "find-links": "/one /two",
+        "index-url": "https://somebody:secret@mirror/simple",
+    }
     if where == "file":
-        (checkout / "pip.conf").write_text("[global]\n" + "".join(f"{name} = {value}\n" for name, value in settings.items()))
+        (checkout / "pip.conf").write_text(
+            "[global]\n" + "".join(f"{name} = {value}\n" for name, value in settings.items())
+        )
         monkeypatch.setenv("PIP_CONFIG_FILE", str(checkout / "pip.conf"))
     else:
         monkeypatch.setenv("PIP_CONFIG_FILE", os.devnull)
@@ -68,7 +80,10 @@ def test_only_the_way_to_the_packages_is_taken_from_pips_settings(checkout: Path
     # What this machine's own files say besides is of the kept kind, too.
     assert mine["PIP_CONFIG_FILE"] == os.devnull
     assert (mine["PIP_FIND_LINKS"], mine["PIP_INDEX_URL"]) == ("/one /two", "https://somebody:secret@mirror/simple")
-    assert not {f"PIP_{name}" for name in ("USER", "REQUIRE_VIRTUALENV", "TARGET", "CONSTRAINT", "NO_BINARY", "DRY_RUN")} & mine.keys()
+    assert (
+        not {f"PIP_{name}" for name in ("USER", "REQUIRE_VIRTUALENV", "TARGET", "CONSTRAINT", "NO_BINARY", "DRY_RUN")}
+        & mine.keys()
+    )
 
 
 def test_settings_that_cannot_be_read_are_told_and_do_not_count(
@@ -89,7 +104,9 @@ def test_settings_that_cannot_be_read_are_told_and_do_not_count(
     ],
 )
 def test_pip_is_found_where_it_can_be(monkeypatch: pytest.MonkeyPatch, working: list[str], chosen: list[str]) -> None:
-    monkeypatch.setattr(installers, "runs", lambda command: any(words in " ".join(map(str, command)) for words in working))
+    monkeypatch.setattr(
+        installers, "runs", lambda command: any(words in " ".join(map(str, command)) for words in working)
+    )
     monkeypatch.setattr(installers, "fetch_pip", lambda folder: folder / "wheel")
     assert installers.pip_command(VENV / "bin/python", VENV) == [part.format(venv=VENV) for part in chosen]
 
@@ -100,7 +117,10 @@ def test_pip_is_found_where_it_can_be(monkeypatch: pytest.MonkeyPatch, working: 
         ("ERROR: THESE PACKAGES DO NOT MATCH THE HASHES FROM THE REQUIREMENTS FILE", "locked hash"),
         ("× Failed to download\n╰─▶ dns error: failed to lookup address", "index cannot be reached"),
         ("ERROR: No matching distribution found for msgspec==0.22.0", "msgspec has no wheel for this Python"),
-        ("cause: Because psutil==7.2.2 has no usable wheels and you require psutil==7.2.2, we can", "psutil has no wheel for this Python"),
+        (
+            "cause: Because psutil==7.2.2 has no usable wheels and you require psutil==7.2.2, we can",
+            "psutil has no wheel for this Python",
+        ),
         ("OSError: [Errno 28] No space left on device", "disk is full"),
         ("$ pip --proxy network\nsomething odd", "could not be installed: something odd"),
         ("", "no error message"),
@@ -119,7 +139,10 @@ class Registry(http.server.BaseHTTPRequestHandler):
     """A mirror with one page and one wheel."""
 
     def do_GET(self) -> None:
-        bodies = {"/simple/pip/": f'<a href="../../files/{WHEEL_NAME}#sha256=0">pip</a>'.encode(), f"/files/{WHEEL_NAME}": WHEEL}
+        bodies = {
+            "/simple/pip/": f'<a href="../../files/{WHEEL_NAME}#sha256=0">pip</a>'.encode(),
+            f"/files/{WHEEL_NAME}": WHEEL,
+        }
         body = bodies.get(self.path)
         self.send_response(404 if body is None else 200)
         self.end_headers()
@@ -141,7 +164,9 @@ def registry() -> Iterator[str]:
 
 def lock_pip(checkout: Path, url: str, body: bytes) -> None:
     sha256 = hashlib.sha256(body).hexdigest()
-    (checkout / "uv.lock").write_text(f'[[package]]\nname = "pip"\nwheels = [{{ url = "{url}", hash = "sha256:{sha256}" }}]\n')
+    (checkout / "uv.lock").write_text(
+        f'[[package]]\nname = "pip"\nwheels = [{{ url = "{url}", hash = "sha256:{sha256}" }}]\n'
+    )
 
 
 def test_pips_wheel_is_fetched_and_checked(checkout: Path, registry: str) -> None:

@@ -14,7 +14,9 @@ from packaging.version import Version
 
 CHECKOUT = Path(__file__).resolve().parents[2]
 PROJECT: dict[str, Any] = tomllib.loads((CHECKOUT / "pyproject.toml").read_text())
-LOCK: dict[str, dict[str, Any]] = {package["name"]: package for package in tomllib.loads((CHECKOUT / "uv.lock").read_text())["package"]}
+LOCK: dict[str, dict[str, Any]] = {
+    package["name"]: package for package in tomllib.loads((CHECKOUT / "uv.lock").read_text())["package"]
+}
 PIN = re.compile(r"([a-z0-9._-]+)==(\S+)")
 
 
@@ -48,7 +50,9 @@ def test_the_lock_is_of_this_project() -> None:
     metadata = LOCK["faultline"]["metadata"]
     wanted = set(PROJECT["project"]["dependencies"]).union(*PROJECT["project"]["optional-dependencies"].values())
     assert {entry["name"] for entry in metadata["requires-dist"]} == {name_of(one) for one in wanted}
-    assert {entry["name"] for entry in metadata["requires-dev"]["dev"]} == {name_of(one) for one in PROJECT["dependency-groups"]["dev"]}
+    assert {entry["name"] for entry in metadata["requires-dev"]["dev"]} == {
+        name_of(one) for one in PROJECT["dependency-groups"]["dev"]
+    }
 
 
 def test_the_exports_hold_what_the_project_needs() -> None:
@@ -66,16 +70,25 @@ def test_every_address_in_the_lock_is_one_registrys() -> None:
 def declared_requirements() -> list[Requirement]:
     """Return the base dependencies and those of all extras."""
     project = PROJECT["project"]
-    return [Requirement(line) for lines in (project["dependencies"], *project["optional-dependencies"].values()) for line in lines]
+    return [
+        Requirement(line)
+        for lines in (project["dependencies"], *project["optional-dependencies"].values())
+        for line in lines
+    ]
 
 
 def test_lock_was_made_from_the_declared_ranges() -> None:
-    locked = {entry["name"]: SpecifierSet(entry.get("specifier", "")) for entry in LOCK["faultline"]["metadata"]["requires-dist"]}
+    locked = {
+        entry["name"]: SpecifierSet(entry.get("specifier", ""))
+        for entry in LOCK["faultline"]["metadata"]["requires-dist"]
+    }
     assert locked == {requirement.name: requirement.specifier for requirement in declared_requirements()}
 
 
 def test_every_dependency_has_a_lower_bound() -> None:
-    assert [one.name for one in declared_requirements() if not any(bound.operator == ">=" for bound in one.specifier)] == []
+    assert [
+        one.name for one in declared_requirements() if not any(bound.operator == ">=" for bound in one.specifier)
+    ] == []
 
 
 @pytest.mark.parametrize("name", ["aiomqtt", "amqtt", "textual"])

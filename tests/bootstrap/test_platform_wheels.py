@@ -22,7 +22,10 @@ PYTHONS = [
 
 
 def linux_platforms(machine: str) -> list[str]:
-    return [f"manylinux2014_{machine}", *(f"manylinux_2_{minor}_{machine}" for minor in range(5, OLDEST_GLIBC_MINOR + 1))]
+    return [
+        f"manylinux2014_{machine}",
+        *(f"manylinux_2_{minor}_{machine}" for minor in range(5, OLDEST_GLIBC_MINOR + 1)),
+    ]
 
 
 PLATFORMS = {

@@ -50,7 +50,14 @@ class Place:
         for kind in kinds:
             shutil.copy(self.checkout / "requirements" / f"{kind}.txt", venv / f"faultline-{kind}.txt")
 
-    def start(self, *args: str, script: str | Path | None = None, cwd: Path | None = None, user: int | None = None, **environ: str) -> Said:
+    def start(
+        self,
+        *args: str,
+        script: str | Path | None = None,
+        cwd: Path | None = None,
+        user: int | None = None,
+        **environ: str,
+    ) -> Said:
         done = subprocess.run(
             [script or self.checkout / "faultline", *args],
             cwd=cwd or self.elsewhere,
@@ -98,7 +105,9 @@ def place() -> Iterator[Place]:
 def test_a_ready_environment_is_started_without_any_other_python(place: Place) -> None:
     place.make_ready("runtime")
     said = place.start("live", "-n", "3 4")
-    assert said == Said(0, f"{place.venv}/bin/python -P -m tui live -n 3 4\ncwd={place.elsewhere} path={place.checkout}\n", "")
+    assert said == Said(
+        0, f"{place.venv}/bin/python -P -m tui live -n 3 4\ncwd={place.elsewhere} path={place.checkout}\n", ""
+    )
 
 
 def test_settings_for_other_pythons_do_not_reach_ours(place: Place) -> None:
@@ -107,7 +116,9 @@ def test_settings_for_other_pythons_do_not_reach_ours(place: Place) -> None:
         place.venv / "bin" / "python",
         '#!/bin/sh\necho "$PYTHONPATH ${PYTHONHOME-none} ${PYTHONOPTIMIZE-none} ${PYTHONDONTWRITEBYTECODE-none} $FAULTLINE_PYTHONPATH"\n',
     )
-    told = place.start(PYTHONPATH="/opt/ros/python3.8", PYTHONHOME="/nowhere", PYTHONOPTIMIZE="2", PYTHONDONTWRITEBYTECODE="1").out
+    told = place.start(
+        PYTHONPATH="/opt/ros/python3.8", PYTHONHOME="/nowhere", PYTHONOPTIMIZE="2", PYTHONDONTWRITEBYTECODE="1"
+    ).out
     assert told == f"{place.checkout} none none none /opt/ros/python3.8\n"
 
 
@@ -216,7 +227,9 @@ def test_a_read_only_checkout_has_its_environment_in_the_users_cache(place: Plac
     # To root every folder is writable, so root looks as nobody.
     said = place.start(user=NOBODY if os.geteuid() == 0 else None, XDG_CACHE_HOME="/cache")
     assert f"requirements/bootstrap.py runtime /cache/faultline/{name}" in said.out
-    assert said.err.startswith(f"faultline: the checkout is read-only; creating the environment in /cache/faultline/{name}\n")
+    assert said.err.startswith(
+        f"faultline: the checkout is read-only; creating the environment in /cache/faultline/{name}\n"
+    )
 
 
 # ----------------------------------------------------------------------------------------------------- when it cannot
@@ -224,11 +237,18 @@ def test_a_read_only_checkout_has_its_environment_in_the_users_cache(place: Plac
 
 def complains(said: Said, *words: str) -> bool:
     """One line, code 4, and nothing started."""
-    return said.code == 4 and said.out == "" and said.err.count("\n") == 1 and all(word in said.err for word in ("faultline: ", *words))
+    return (
+        said.code == 4
+        and said.out == ""
+        and said.err.count("\n") == 1
+        and all(word in said.err for word in ("faultline: ", *words))
+    )
 
 
 def test_without_python_it_says_what_to_install(place: Place) -> None:
-    assert complains(place.start(), "needs Python 3.11 or newer, but found none", "apt-get install python3", "brew install")
+    assert complains(
+        place.start(), "needs Python 3.11 or newer, but found none", "apt-get install python3", "brew install"
+    )
 
 
 def test_an_old_python_is_named(place: Place) -> None:
@@ -256,4 +276,6 @@ def test_a_checkout_that_no_search_path_can_name_is_refused(place: Place) -> Non
 def test_a_path_with_blanks_and_umlauts_is_a_path(place: Place) -> None:
     place.make_ready("runtime")
     moved = place.checkout.rename(place.checkout.with_name("Prüf stand 'ß'"))
-    assert place.start("-n", "3", script=moved / "faultline").out.startswith(f"{moved}/.venv/bin/python -P -m tui -n 3\n")
+    assert place.start("-n", "3", script=moved / "faultline").out.startswith(
+        f"{moved}/.venv/bin/python -P -m tui -n 3\n"
+    )

@@ -17,8 +17,11 @@ def start(*folders: Path, ask: tuple[str, ...] = ("--version",)) -> subprocess.C
     """The installed command, with these folders first on the path."""
     return subprocess.run(
         [sys.executable, "-P", "-c", "import faultline_start; faultline_start.main()", *ask],
-        env={**os.environ, "PYTHONPATH": os.pathsep.join(map(str, folders))}, capture_output=True, text=True, check=False,
-    )  # fmt: skip
+        env={**os.environ, "PYTHONPATH": os.pathsep.join(map(str, folders))},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
 
 
 def stranger(folder: Path, name: str, content: str = "") -> None:
@@ -60,6 +63,8 @@ def test_what_the_caller_names_adds_and_replaces_nothing(tmp_path: Path) -> None
     stranger(tmp_path, "only_there", "print('found')")
     asked = "import faultline_start\ntry: faultline_start.main()\nexcept SystemExit: import only_there"
     environ = {**os.environ, "PYTHONPATH": str(CHECKOUT), "FAULTLINE_PYTHONPATH": f":{tmp_path}"}
-    done = subprocess.run([sys.executable, "-P", "-c", asked, "--version"], env=environ, capture_output=True, text=True, check=False)
+    done = subprocess.run(
+        [sys.executable, "-P", "-c", asked, "--version"], env=environ, capture_output=True, text=True, check=False
+    )
     assert (done.returncode, done.stderr) == (0, "")
     assert done.stdout.endswith("found\n")

@@ -47,7 +47,9 @@ def test_toml_strings_and_comments_neither_count_nor_hide_nesting(text, form):
         parse_toml(f"{line}\nb = {'[' * 100}{']' * 100}")
 
 
-@pytest.mark.parametrize(("text", "line", "column"), [("a = 1\nb = ?\n", 2, 5), ("a = 1\nb = [\n1,\n\n", 2, 0), ('\n\na = """\n\n', 3, 0)])
+@pytest.mark.parametrize(
+    ("text", "line", "column"), [("a = 1\nb = ?\n", 2, 5), ("a = 1\nb = [\n1,\n\n", 2, 0), ('\n\na = """\n\n', 3, 0)]
+)
 def test_toml_syntax_error_has_its_position(text, line, column):
     with pytest.raises(TomlSyntaxError) as raised:
         parse_toml(text)

@@ -53,7 +53,11 @@ def controls_in(text):
     """Find control characters by their Unicode properties, independently of the pattern under test."""
     formatting = ("LRE", "RLE", "PDF", "LRO", "RLO", "LRI", "RLI", "FSI", "PDI")
     return {
-        c for c in text if unicodedata.category(c) in ("Cc", "Zl", "Zp") or unicodedata.bidirectional(c) in formatting or c in BIDI_MARKS
+        c
+        for c in text
+        if unicodedata.category(c) in ("Cc", "Zl", "Zp")
+        or unicodedata.bidirectional(c) in formatting
+        or c in BIDI_MARKS
     }
 
 

@@ -71,7 +71,9 @@ def test_pipx_adds_them_to_its_environment(prefix: Path) -> None:
         ({"url": "file:///", "dir_info": {}}, "file:///"),
     ],
 )
-def test_uv_installs_its_tool_again_with_the_extra_from_where_it_came(prefix: Path, origin: dict[str, object], address: str) -> None:
+def test_uv_installs_its_tool_again_with_the_extra_from_where_it_came(
+    prefix: Path, origin: dict[str, object], address: str
+) -> None:
     (prefix / "uv-receipt.toml").write_text("")
     came_from(prefix, origin)
     assert extras.remedy("incidents") == f"uv tool install 'faultline[incidents] @ {address}'"

@@ -51,7 +51,12 @@ class Farm:
         """A process, and what it says when it is ready."""
         environ = {**os.environ, "PYTHONPATH": str(self._path), "DASK_CONFIG": str(self._folder)}
         process = subprocess.Popen(
-            [self._python, "-P", "-m", *command], env=environ, cwd=CHECKOUT, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
+            [self._python, "-P", "-m", *command],
+            env=environ,
+            cwd=CHECKOUT,
+            text=True,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
         )
         self._stack.callback(_end, process)
         found: queue.Queue[str] = queue.Queue()
@@ -147,11 +152,16 @@ def test_scheduler_of_another_version_is_reported_in_one_line(tmp_path: Path) ->
 
 def test_port_that_never_responds_is_reported_as_no_scheduler(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("cluster.farm.PATIENCE_S", 0.2)
-    with socket.create_server(("127.0.0.1", 0)) as silent, pytest.raises(EnvironmentFailed, match="cannot reach a scheduler"):
+    with (
+        socket.create_server(("127.0.0.1", 0)) as silent,
+        pytest.raises(EnvironmentFailed, match="cannot reach a scheduler"),
+    ):
         sweep(SMALL, 0, 3, machines(f"dask://127.0.0.1:{silent.getsockname()[1]}"))
 
 
-@pytest.mark.parametrize("address", ["dask://", "dask://127.0.0.1", "dask://:8786", "dask://127.0.0.1:port", "tcp://127.0.0.1:8786"])
+@pytest.mark.parametrize(
+    "address", ["dask://", "dask://127.0.0.1", "dask://:8786", "dask://127.0.0.1:port", "tcp://127.0.0.1:8786"]
+)
 def test_what_is_no_address_is_refused(address: str) -> None:
     with pytest.raises(UsageError, match="HOST:PORT"):
         machines(address)

@@ -29,17 +29,28 @@ chances = st.sampled_from([0.0, 0.1, 0.5, 1.0])
 def link_faults(draw: st.DrawFn, lease: int) -> LinkFault:
     source, target = draw(st.lists(nodes, min_size=2, max_size=2, unique=True))
     return LinkFault(
-        source, target, draw(st.booleans()), draw(chances), draw(chances), draw(chances),
-        draw(st.sampled_from([0, 5_000, 80_000])), draw(st.sampled_from([0, 1_000])), draw(st.sampled_from([0, 900, 64_000])), lease,
-    )  # fmt: skip
+        source,
+        target,
+        draw(st.booleans()),
+        draw(chances),
+        draw(chances),
+        draw(chances),
+        draw(st.sampled_from([0, 5_000, 80_000])),
+        draw(st.sampled_from([0, 1_000])),
+        draw(st.sampled_from([0, 900, 64_000])),
+        lease,
+    )
 
 
 @st.composite
 def node_faults(draw: st.DrawFn) -> NodeFault:
     return NodeFault(
-        draw(nodes), draw(st.sampled_from([-500_000, 0, 500_000])), draw(st.sampled_from([0.5, 1.0, 2.0])),
-        draw(st.sampled_from(["ok", "slow", "hang", "fail"])), draw(st.sampled_from([0, 200_000])),
-    )  # fmt: skip
+        draw(nodes),
+        draw(st.sampled_from([-500_000, 0, 500_000])),
+        draw(st.sampled_from([0.5, 1.0, 2.0])),
+        draw(st.sampled_from(["ok", "slow", "hang", "fail"])),
+        draw(st.sampled_from([0, 200_000])),
+    )
 
 
 @st.composite
@@ -146,7 +157,9 @@ def test_chances_are_what_they_say() -> None:
 
 @given(st.integers(0, 100_000), st.integers(0, 100_000), st.integers(0, 1 << 32))
 def test_jitter_is_around_the_delay_and_never_before_now(delay_us: int, jitter_us: int, seed: int) -> None:
-    (delayed_us,) = decide(LinkFault("n1", "n2", delay_us=delay_us, jitter_us=jitter_us), 1, random.Random(seed)).delays_us
+    (delayed_us,) = decide(
+        LinkFault("n1", "n2", delay_us=delay_us, jitter_us=jitter_us), 1, random.Random(seed)
+    ).delays_us
     assert max(0, delay_us - jitter_us) <= delayed_us <= delay_us + jitter_us
 
 
@@ -172,7 +185,7 @@ def _cut(*pairs: str) -> FaultPlan:
         ),
         (FaultPlan(links=(LinkFault("n1", "n2", loss=1.0), LinkFault("n2", "n1", loss=1.0))), "n1 n2 n3 n10"),
     ],
-)  # fmt: skip
+)
 def test_sides_are_who_can_still_reach_each_other(plan: FaultPlan, sides: str) -> None:
     found = sides_of(plan, ("n10", "n3", "n2", "n1"))
     assert "|".join(" ".join(side) for side in found) == sides

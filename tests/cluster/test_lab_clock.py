@@ -38,11 +38,22 @@ def test_it_knows_what_time_it_was(tmp_path: Path) -> None:
     for second in range(0, 100, 2):
         clock.run(0, second * S)
         clock.run(PARTS, (second + 1) * S)
-    assert [clock.then(at_us) for at_us in (99 * S, 98 * S + 500 * MS, 97 * S + 500 * MS)] == [49 * S, 49 * S, 48 * S + 500 * MS]
+    assert [clock.then(at_us) for at_us in (99 * S, 98 * S + 500 * MS, 97 * S + 500 * MS)] == [
+        49 * S,
+        49 * S,
+        48 * S + 500 * MS,
+    ]
 
 
-@given(st.lists(st.tuples(st.integers(0, 3 * S), st.sampled_from([0, PARTS // 10, PARTS // 2, PARTS]), st.booleans()), max_size=200))
-def test_it_never_falls_for_a_process_that_was_stopped_between_the_machines_clock_and_the_page(steps: list[tuple[int, int, bool]]) -> None:
+@given(
+    st.lists(
+        st.tuples(st.integers(0, 3 * S), st.sampled_from([0, PARTS // 10, PARTS // 2, PARTS]), st.booleans()),
+        max_size=200,
+    )
+)
+def test_it_never_falls_for_a_process_that_was_stopped_between_the_machines_clock_and_the_page(
+    steps: list[tuple[int, int, bool]],
+) -> None:
     clock, true_us, looked_us, last_us = LabClockSetter(), 0, 0, 0
     for passed_us, speed, stopped in steps:
         true_us += passed_us

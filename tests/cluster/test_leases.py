@@ -87,7 +87,10 @@ def test_at_a_quarter_of_the_pace_a_lease_lasts_four_times_as_long() -> None:
     assert [(lease.id, lease.until_us) for lease in moved] == [(early.id, 17 * S)]  # four seconds were left of it
     late = _grant(leases, "pause n2 1s", now=2 * S)
     assert late.until_us == 6 * S
-    assert {lease.id: lease.until_us for lease in leases.set_pace(1.0, 5 * S)} == {early.id: 8 * S, late.id: 5 * S + S // 4}
+    assert {lease.id: lease.until_us for lease in leases.set_pace(1.0, 5 * S)} == {
+        early.id: 8 * S,
+        late.id: 5 * S + S // 4,
+    }
     assert leases.plan().pace == 1.0
 
 
@@ -134,7 +137,9 @@ def test_a_crash_takes_a_node_out_of_its_pauses() -> None:
     alone, both, crash = _grant(leases, "pause n1"), _grant(leases, "pause n1,n2 7s"), _grant(leases, "crash n3")
     over, smaller = leases.release(model.Pause, ("n1", "n3"))
     assert [lease.id for lease in over] == [alone.id]
-    assert [(lease.id, lease.targets, lease.text, lease.until_us) for lease in smaller] == [(both.id, ("n2",), "pause n2 for 7s", 7 * S)]
+    assert [(lease.id, lease.targets, lease.text, lease.until_us) for lease in smaller] == [
+        (both.id, ("n2",), "pause n2 for 7s", 7 * S)
+    ]
     assert [lease.id for lease in leases.active()] == [both.id, crash.id]
     assert leases.crashed("n3")  # a release of pauses lets no crash go
     assert leases.release(model.Pause, ("n1",)) == ([], [])
@@ -222,10 +227,19 @@ def test_what_is_over_at_once_has_a_number_of_its_own() -> None:
 
 _TEXTS = st.sampled_from(
     [
-        "pause n1 2s", "pause n1,n2 5s", "crash n1 3s", "crash n3", "cut n1 | n2 4s", "isolate n1 1s", "cut ring 3s",
-        "slow n1>n2 80ms for 2s", "loss all 10% for 6s", "skew n1 +1s for 2s", "disk n1 hang for 2s",
+        "pause n1 2s",
+        "pause n1,n2 5s",
+        "crash n1 3s",
+        "crash n3",
+        "cut n1 | n2 4s",
+        "isolate n1 1s",
+        "cut ring 3s",
+        "slow n1>n2 80ms for 2s",
+        "loss all 10% for 6s",
+        "skew n1 +1s for 2s",
+        "disk n1 hang for 2s",
     ]
-)  # fmt: skip
+)
 
 
 class Overlap(RuleBasedStateMachine):

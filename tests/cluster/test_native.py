@@ -58,15 +58,20 @@ def test_one_missing_source_or_file_puts_all_out_of_use(made: tuple[Path, Path])
     assert native.look(folder, native.ROOT) == (native.STALE, {})
 
 
-@pytest.mark.parametrize("spoil", [
-    lambda text: text.replace("for .", "for .cpython-27"),
-    lambda text: text.replace("module cluster.core.raft.log ", "module cluster.core.raft.catalogue "),
-    lambda text: text.replace("source cluster.core.raft.log ", "source cluster.core.raft.catalogue "),
-    lambda text: text[: len(text) // 2],
-    lambda text: "",
-    lambda text: "\x00",
-])  # fmt: skip
-def test_a_manifest_for_another_python_or_other_modules_or_cut_in_the_middle_is_stale(made: tuple[Path, Path], spoil: object) -> None:
+@pytest.mark.parametrize(
+    "spoil",
+    [
+        lambda text: text.replace("for .", "for .cpython-27"),
+        lambda text: text.replace("module cluster.core.raft.log ", "module cluster.core.raft.catalogue "),
+        lambda text: text.replace("source cluster.core.raft.log ", "source cluster.core.raft.catalogue "),
+        lambda text: text[: len(text) // 2],
+        lambda text: "",
+        lambda text: "\x00",
+    ],
+)
+def test_a_manifest_for_another_python_or_other_modules_or_cut_in_the_middle_is_stale(
+    made: tuple[Path, Path], spoil: object
+) -> None:
     folder, root = made
     assert callable(spoil)
     manifest = folder / native.MANIFEST
@@ -86,7 +91,9 @@ def test_the_switch_leaves_them_out_and_says_where_they_are(made: tuple[Path, Pa
 
     def said(switch: str) -> list[str]:
         environ = {**os.environ, "FAULTLINE_NATIVE": switch, "PYTHONPATH": str(native.ROOT)}
-        return subprocess.run([sys.executable, "-P", "-c", code], env=environ, capture_output=True, text=True, check=True).stdout.split()
+        return subprocess.run(
+            [sys.executable, "-P", "-c", code], env=environ, capture_output=True, text=True, check=True
+        ).stdout.split()
 
     assert said("0")[0] == native.OFF
     assert said(str(folder)) == [native.USED, str(folder)]
@@ -120,16 +127,23 @@ def test_every_module_in_the_list_is_there() -> None:
 
 def _unfit(source: Source) -> list[str]:
     """Classes that a compiler of typed classes makes something else of: records, and those with settings or decorators."""
-    return [found.name for found in _classes(source) if found.keywords or found.decorator_list or "Struct" in _bases(found)]
+    return [
+        found.name for found in _classes(source) if found.keywords or found.decorator_list or "Struct" in _bases(found)
+    ]
 
 
 def _crossing(source: Source, *, compiled: bool) -> list[str]:
     """Classes with a base from the other side."""
     origin = {
-        alias.asname or alias.name: node.module or "" for node in source.nodes if isinstance(node, ast.ImportFrom) for alias in node.names
+        alias.asname or alias.name: node.module or ""
+        for node in source.nodes
+        if isinstance(node, ast.ImportFrom)
+        for alias in node.names
     }
     bases = [(found.name, origin.get(base, "")) for found in _classes(source) for base in _bases(found)]
-    return [name for name, module in bases if module.startswith("cluster.") and (module in native.MODULES) is not compiled]
+    return [
+        name for name, module in bases if module.startswith("cluster.") and (module in native.MODULES) is not compiled
+    ]
 
 
 def test_compiled_modules_define_no_records_and_no_classes_with_settings() -> None:
@@ -144,10 +158,14 @@ def test_no_class_has_a_base_from_the_other_side() -> None:
 
 
 def test_these_rules_bite() -> None:
-    record = Source.of("cluster/x.py", "class Held(msgspec.Struct):\n    token: int\nclass Role(Base, frozen=True): pass")
+    record = Source.of(
+        "cluster/x.py", "class Held(msgspec.Struct):\n    token: int\nclass Role(Base, frozen=True): pass"
+    )
     assert _unfit(record) == ["Held", "Role"]
     heir = Source.of("cluster/x.py", "from cluster.sim.clients import Client\nclass Auditor(Client): pass")
     assert _crossing(heir, compiled=False) == ["Auditor"]
     assert not _crossing(heir, compiled=True)
-    stray = Source.of("cluster/x.py", "from cluster.check.invariants.monitor import Monitor\nclass Light(Monitor): pass")
+    stray = Source.of(
+        "cluster/x.py", "from cluster.check.invariants.monitor import Monitor\nclass Light(Monitor): pass"
+    )
     assert _crossing(stray, compiled=True) == ["Light"]

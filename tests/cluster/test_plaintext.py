@@ -9,7 +9,9 @@ from cluster.plaintext import NotText, text_of, undecodable_byte_in
 TEXT = 'at 1 pause n1 2s\n{"value": "Größe 🙂"}\n'
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32", "utf-32-le", "utf-32-be"])
+@pytest.mark.parametrize(
+    "encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32", "utf-32-le", "utf-32-be"]
+)
 def test_every_unicode_encoding_is_read(encoding: str) -> None:
     assert text_of(TEXT.encode(encoding)) == TEXT
 

@@ -37,11 +37,15 @@ if os.fork() == 0:
     os.execvp("sleep", ["sleep", "600"])
 sys.stdin.read()
 """
-without_abstract_sockets = pytest.mark.skipif(platform.IS_LINUX, reason="Linux uses no socket files; tests/macos runs this")
+without_abstract_sockets = pytest.mark.skipif(
+    platform.IS_LINUX, reason="Linux uses no socket files; tests/macos runs this"
+)
 
 
 def start_python(code, *arguments):
-    return subprocess.Popen([sys.executable, "-c", code, *arguments], cwd=ROOT, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    return subprocess.Popen(
+        [sys.executable, "-c", code, *arguments], cwd=ROOT, stdin=subprocess.PIPE, stdout=subprocess.PIPE
+    )
 
 
 @pytest.fixture
@@ -54,7 +58,9 @@ def files_of(name):
 
 
 def test_import_loads_no_heavy_or_posix_only_module():
-    code = "import sys, cluster.platform; print({'asyncio', 'ctypes', 'psutil', 'fcntl', 'resource'} & set(sys.modules))"
+    code = (
+        "import sys, cluster.platform; print({'asyncio', 'ctypes', 'psutil', 'fcntl', 'resource'} & set(sys.modules))"
+    )
     done = subprocess.run([sys.executable, "-S", "-c", code], cwd=ROOT, capture_output=True, text=True, check=True)
     assert done.stdout == "set()\n"
 

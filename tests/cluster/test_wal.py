@@ -207,7 +207,9 @@ def test_a_log_counts_beside_a_snapshot_whose_last_entry_it_holds(index: int, te
     replay = wal.Replay()
     replay.segment(later_segment(persist(1, 9, b"i", b"j", hard=False), origin=ORIGIN), "5", last=True)
     assert replay.meet(image(index, term), "5") is void
-    assert (replay.first_index, replay.base_term, replay.last_index) == ((index + 1, term, index) if void else (9, 3, 10))
+    assert (replay.first_index, replay.base_term, replay.last_index) == (
+        (index + 1, term, index) if void else (9, 3, 10)
+    )
 
 
 def test_a_gap_between_snapshot_and_log_is_refused() -> None:
@@ -230,7 +232,9 @@ def test_an_installed_snapshot_voids_the_log_before_it() -> None:
     snapshot = image(20, 3)
     install = Persist(2, HardState(3, None), None, 21, (), snapshot, installed=True, keep_from=21)
     replay = wal.Replay()
-    replay.segment(segment([[persist(1, 1, b"a", b"b")], [install], [persist(3, 21, b"u", term=3, hard=False)]]), "1", last=True)
+    replay.segment(
+        segment([[persist(1, 1, b"a", b"b")], [install], [persist(3, 21, b"u", term=3, hard=False)]]), "1", last=True
+    )
     assert (replay.first_index, replay.base_term, [entry.data for entry in replay.entries]) == (21, 3, [b"u"])
 
 
@@ -280,7 +284,13 @@ def test_earlier_programs_read_what_is_written_today() -> None:
     assert struct.unpack(">8sHxxQQII", head) == (wal.MAGIC, 2, 3, 9, SALT, zlib.crc32(head[:-4]))
     record = WalWriter(SALT).records(msgspec.structs.replace(persist(1, 1, b"a", hard=False), commit=1))
     marker, kind, length, sequence, synced, crc = struct.unpack_from(">4sBxxxIQQI", record)
-    assert (marker, kind, length, sequence, synced) == (wal.MARKER, wal.Kind.ENTRIES, len(record) - wal.RECORD_HEADER_BYTES, 1, 0)
+    assert (marker, kind, length, sequence, synced) == (
+        wal.MARKER,
+        wal.Kind.ENTRIES,
+        len(record) - wal.RECORD_HEADER_BYTES,
+        1,
+        0,
+    )
     assert crc == zlib.crc32(record[wal.RECORD_HEADER_BYTES :], zlib.crc32(record[: wal.CRC_AT], SALT))
 
 

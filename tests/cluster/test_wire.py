@@ -34,7 +34,10 @@ def test_peer_messages_come_back_as_they_were(message: object) -> None:
 
 
 def test_equal_messages_have_equal_bytes() -> None:
-    one, other = wire.CLIENT.encode(wire.ClientRequest(1, Put("k", "v"))), wire.CLIENT.encode(wire.ClientRequest(1, Put("k", "v")))
+    one, other = (
+        wire.CLIENT.encode(wire.ClientRequest(1, Put("k", "v"))),
+        wire.CLIENT.encode(wire.ClientRequest(1, Put("k", "v"))),
+    )
     assert one == other
 
 

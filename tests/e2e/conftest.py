@@ -43,7 +43,9 @@ def pytest_configure() -> None:
 def small_disk(runtime: Path) -> Iterator[SmallDisk]:
     place = runtime / "small"
     place.mkdir()
-    mounted = subprocess.run(["mount", "-t", "tmpfs", "-o", "size=400k", "tmpfs", str(place)], capture_output=True, check=False)
+    mounted = subprocess.run(
+        ["mount", "-t", "tmpfs", "-o", "size=400k", "tmpfs", str(place)], capture_output=True, check=False
+    )
     if mounted.returncode != 0:
         pytest.skip("mounting a small disk needs root")
     yield SmallDisk(place)

@@ -34,8 +34,12 @@ def faultline(
     """One command line, run to its end."""
     done = subprocess.run(
         [sys.executable, "-P", "-m", "tui", *arguments],
-        input=stdin, capture_output=True, env=environment(runtime, **more), timeout=within_s, check=False,
-    )  # fmt: skip
+        input=stdin,
+        capture_output=True,
+        env=environment(runtime, **more),
+        timeout=within_s,
+        check=False,
+    )
     return subprocess.CompletedProcess(arguments, done.returncode, done.stdout.decode(), done.stderr.decode())
 
 
@@ -99,9 +103,27 @@ async def broken_front(*arguments: str, nodes: int = 3) -> AsyncIterator[Front]:
     """`faultline live --headless`, broken by its script; whatever is left of it at the end is killed."""
     runtime = Path(tempfile.mkdtemp(prefix="fl-", dir="/tmp"))
     process = subprocess.Popen(  # noqa: ASYNC220 - starting takes a moment, and the deadlines here are seconds
-        [sys.executable, "-P", "-m", "tui", "live", "--headless", "-n", str(nodes), "--for", "60s", "--script", "-", *arguments],
-        stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=environment(runtime), start_new_session=True,
-    )  # fmt: skip
+        [
+            sys.executable,
+            "-P",
+            "-m",
+            "tui",
+            "live",
+            "--headless",
+            "-n",
+            str(nodes),
+            "--for",
+            "60s",
+            "--script",
+            "-",
+            *arguments,
+        ],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        env=environment(runtime),
+        start_new_session=True,
+    )
     assert process.stdin is not None
     process.stdin.write(BREAK.encode())
     process.stdin.close()

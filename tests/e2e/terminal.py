@@ -85,7 +85,9 @@ class Terminal:
     def given_back(self) -> str:
         """Wait for the tool's end; returns the screen. The alternate screen is left, and the line is as it was."""
         text = self.until(r"over \d+")
-        modes = self._call("display-message", "-p", "alternate #{alternate_on} cursor #{cursor_flag} mouse #{mouse_any_flag}")
+        modes = self._call(
+            "display-message", "-p", "alternate #{alternate_on} cursor #{cursor_flag} mouse #{mouse_any_flag}"
+        )
         assert modes.strip() == "alternate 0 cursor 1 mouse 0"
         after = self._place / "after"
         self.keys_typed(f"stty -g > {after}.part && mv {after}.part {after}")

@@ -49,14 +49,19 @@ def _doors(lab: Listener) -> dict[str, Connect]:
     """A way in for each TCP port of each node and for the supervisor's socket."""
     path = str(lab.session.run_dir / rundir.SOCKET_NAME)
     return {
-        **{f"{node}": (lambda port=port: asyncio.open_connection("127.0.0.1", port)) for node, port in _ports(lab).items()},
+        **{
+            f"{node}": (lambda port=port: asyncio.open_connection("127.0.0.1", port))
+            for node, port in _ports(lab).items()
+        },
         "": lambda: asyncio.open_unix_connection(path),
     }
 
 
 def _ports(lab: Listener) -> dict[str, int]:
     return {
-        node.node: next(c.laddr.port for c in psutil.Process(node.pid).net_connections("tcp") if c.status == psutil.CONN_LISTEN)
+        node.node: next(
+            c.laddr.port for c in psutil.Process(node.pid).net_connections("tcp") if c.status == psutil.CONN_LISTEN
+        )
         for node in lab.view.nodes.values()
     }
 
@@ -118,7 +123,11 @@ async def test_a_crowd_that_waits_does_not_bar_the_way(labs: Labs) -> None:
     await lab.order(f"crash {follower}")
     await lab.until(lambda view: view.nodes[follower].process == "down")
     await lab.order(f"restart {follower}")
-    await lab.until(lambda view: (state := view.nodes[follower].state) and view.nodes[follower].epoch == 2 and state.leader == leader)
+    await lab.until(
+        lambda view: (
+            (state := view.nodes[follower].state) and view.nodes[follower].epoch == 2 and state.leader == leader
+        )
+    )
     await crowd
     assert any("too many connections" in event.what for event in lab.all_of(NodeComplaint))
 
@@ -135,7 +144,14 @@ async def test_promised_megabytes_are_not_waited_for(labs: Labs) -> None:
 async def test_datagrams_of_strangers_are_counted_and_forgotten(labs: Labs) -> None:
     lab = await labs.open()
     leader, memory = leader_of(lab.view), _memory(lab)
-    kinds = [b"", b"x", DICE.randbytes(16), DICE.randbytes(1_400), bytes(60_000), bytes(16) + b"\x94\xa2n1\xa2n2\x01\xc0"]
+    kinds = [
+        b"",
+        b"x",
+        DICE.randbytes(16),
+        DICE.randbytes(1_400),
+        bytes(60_000),
+        bytes(16) + b"\x94\xa2n1\xa2n2\x01\xc0",
+    ]
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as stranger:
         for _ in range(40):
             for port in _ports(lab).values():

@@ -77,8 +77,11 @@ def test_a_wrong_command_line_is_refused_in_one_line(runtime: Path, arguments: l
 def test_closed_standard_descriptors_are_no_trouble(runtime: Path, descriptor: int) -> None:
     done = subprocess.run(
         [sys.executable, "-P", "-m", "tui", "doctor"],
-        capture_output=True, env=environment(runtime), check=False, preexec_fn=lambda: os.close(descriptor),
-    )  # fmt: skip
+        capture_output=True,
+        env=environment(runtime),
+        check=False,
+        preexec_fn=lambda: os.close(descriptor),
+    )
     assert done.returncode in (0, ENVIRONMENT)
     assert b"Traceback" not in done.stderr
 
@@ -86,11 +89,16 @@ def test_closed_standard_descriptors_are_no_trouble(runtime: Path, descriptor: i
 def test_an_output_that_takes_no_more_is_said_once(runtime: Path) -> None:
     with Path("/dev/full").open("wb") as full:
         done = subprocess.run(
-            [sys.executable, "-P", "-m", "tui", "doctor"], stdout=full, stderr=subprocess.PIPE, env=environment(runtime), check=False
+            [sys.executable, "-P", "-m", "tui", "doctor"],
+            stdout=full,
+            stderr=subprocess.PIPE,
+            env=environment(runtime),
+            check=False,
         )
     assert done.returncode == ENVIRONMENT
     assert re.fullmatch(
-        r"faultline: standard output: No space left on device( \(the exit code would have been 0\))?\n", done.stderr.decode()
+        r"faultline: standard output: No space left on device( \(the exit code would have been 0\))?\n",
+        done.stderr.decode(),
     )
 
 
@@ -132,7 +140,9 @@ def test_a_line_that_cannot_be_carried_out_is_in_the_report_and_the_run_goes_on(
 @pytest.mark.processes
 @pytest.mark.parametrize("at_s", ["0.6", "1"])
 def test_a_world_that_nobody_lets_go_is_judged_all_the_same(runtime: Path, at_s: str) -> None:
-    done = faultline(runtime, "live", "--headless", "-n", "3", "--for", "1s", "--script", "-", stdin=f"at {at_s} freeze\n".encode())
+    done = faultline(
+        runtime, "live", "--headless", "-n", "3", "--for", "1s", "--script", "-", stdin=f"at {at_s} freeze\n".encode()
+    )
     assert done.returncode == 0, done.stderr
     assert "frozen at the end of the run" in done.stderr
     assert "none lost" in done.stdout
@@ -167,7 +177,9 @@ def test_what_is_damaged_in_a_recording_is_left_out(runtime: Path, recording: Pa
     assert done.returncode == 0
     assert len(done.stdout.splitlines()) == 4
     end = recording.stat().st_size - 8
-    assert f"{recording}: damaged frames skipped: 1, the first at offset {end - 9}; damaged at offset {end}" in done.stderr
+    assert (
+        f"{recording}: damaged frames skipped: 1, the first at offset {end - 9}; damaged at offset {end}" in done.stderr
+    )
 
 
 @pytest.mark.parametrize("command", ["export", "replay"])
@@ -216,7 +228,9 @@ def test_a_place_that_cannot_be_written_is_named(runtime: Path, arguments: list[
     assert nothing_ran(runtime)
 
 
-@pytest.mark.parametrize("where", [{"XDG_RUNTIME_DIR": "/proc"}, {"XDG_RUNTIME_DIR": "", "TMPDIR": "/proc"}], ids=["xdg", "tmpdir"])
+@pytest.mark.parametrize(
+    "where", [{"XDG_RUNTIME_DIR": "/proc"}, {"XDG_RUNTIME_DIR": "", "TMPDIR": "/proc"}], ids=["xdg", "tmpdir"]
+)
 def test_a_place_that_is_not_ours_is_passed_over(runtime: Path, where: dict[str, str]) -> None:
     """A lab of a tenth of a second may leave too little to judge; that it ran is what counts here."""
     done = faultline(runtime, *LIVE, **where)
@@ -255,7 +269,9 @@ def test_what_a_sweep_found_is_told_although_its_repro_cannot_be_written(runtime
     repro = small_disk.path / "repro-apply_before_commit-0.json"
     repro.write_text("of before")
     small_disk.fill()
-    done = faultline(runtime, "sim", "--json", "--break", "apply_before_commit", "--seeds", "0", "--out", str(small_disk.path))
+    done = faultline(
+        runtime, "sim", "--json", "--break", "apply_before_commit", "--seeds", "0", "--out", str(small_disk.path)
+    )
     assert done.returncode == VIOLATION
     assert done.stderr == f"faultline: {repro}: No space left on device\n"
     (found,) = json.loads(done.stdout)["violations"]
@@ -277,10 +293,12 @@ def test_what_an_encoding_lacks_is_escaped_and_nothing_is_lost(runtime: Path, en
     plain, poor = (
         subprocess.run(
             [sys.executable, "-P", "-m", "tui", "incidents", "--json"],
-            capture_output=True, env=environment(runtime) | {"PYTHONIOENCODING": by}, check=False,
+            capture_output=True,
+            env=environment(runtime) | {"PYTHONIOENCODING": by},
+            check=False,
         )
         for by in ("utf-8", encoding)
-    )  # fmt: skip
+    )
     assert (plain.returncode, poor.returncode, poor.stderr) == (0, 0, b"")
     assert plain.stdout.decode() != poor.stdout.decode(encoding)
     assert json.loads(plain.stdout) == json.loads(poor.stdout.decode(encoding))

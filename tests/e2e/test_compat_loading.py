@@ -49,8 +49,12 @@ def test_old_name_loads_the_table(code, runtime, search_path, tmp_path):
 
 def test_current_modules_do_not_load_the_table(runtime, search_path, tmp_path):
     """This also shows that no module imports an old name at its top level."""
-    files = [file.relative_to(ROOT) for package in ("cluster", "scenarios", "tui") for file in (ROOT / package).rglob("*.py")]
-    names = [".".join(file.with_suffix("").parts).removesuffix(".__init__") for file in files if file.stem != "__main__"]
+    files = [
+        file.relative_to(ROOT) for package in ("cluster", "scenarios", "tui") for file in (ROOT / package).rglob("*.py")
+    ]
+    names = [
+        ".".join(file.with_suffix("").parts).removesuffix(".__init__") for file in files if file.stem != "__main__"
+    ]
     current = [name for name in names if name not in LAZY_MODULES and not name.startswith("tui.bench.rivals.")]
     run_code("\n".join(f"import {name}" for name in current), runtime, search_path)
     assert read_imports(tmp_path) & LAZY_MODULES == set()

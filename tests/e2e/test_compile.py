@@ -48,12 +48,16 @@ def _compiled(place: Path) -> Path:
 
 def faultline(place: Path | str, *args: str, cwd: Path = native.ROOT) -> subprocess.CompletedProcess[str]:
     environ = {**os.environ, native.SWITCH: str(place), "PYTHONPATH": str(native.ROOT)}
-    return subprocess.run([sys.executable, "-P", "-m", "tui", *args], env=environ, cwd=cwd, capture_output=True, text=True, check=False)
+    return subprocess.run(
+        [sys.executable, "-P", "-m", "tui", *args], env=environ, cwd=cwd, capture_output=True, text=True, check=False
+    )
 
 
 def sim(place: Path | str, cwd: Path, *args: str) -> Any:
     report = json.loads(faultline(place, "sim", "--json", *args, cwd=cwd).stdout)
-    return {name: value for name, value in report.items() if name not in ("wall_s", "cpu_s") and not name.endswith("_per_s")}
+    return {
+        name: value for name, value in report.items() if name not in ("wall_s", "cpu_s") and not name.endswith("_per_s")
+    }
 
 
 def test_sweeps_are_the_same_compiled_or_not(place: Path, tmp_path: Path) -> None:
@@ -83,7 +87,17 @@ def test_a_cluster_of_processes_runs_compiled(place: Path, tmp_path: Path) -> No
 def test_the_machines_tests_hold_for_what_is_compiled(place: Path) -> None:
     """All but those that take the inside of a module apart, and those that plant a mistake: they are about what the others find."""
     environ = {**os.environ, native.SWITCH: str(place), "PYTHONPATH": str(native.ROOT)}
-    command = [sys.executable, "-P", "-m", "pytest", "-q", "-p", "no:cacheprovider", "tests/cluster/core", "tests/cluster/check"]
+    command = [
+        sys.executable,
+        "-P",
+        "-m",
+        "pytest",
+        "-q",
+        "-p",
+        "no:cacheprovider",
+        "tests/cluster/core",
+        "tests/cluster/check",
+    ]
     command += ["-k", "not each_mistake"]
     done = subprocess.run(command, env=environ, cwd=native.ROOT, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout[-4_000:]

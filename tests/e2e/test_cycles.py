@@ -47,4 +47,6 @@ async def test_two_hundred_labs_leave_nothing(labs: Labs, capsys: pytest.Capture
     assert labs.run_dirs == []
     assert sockets_of(labs.base) == []
     with capsys.disabled():
-        print(f"\n{CYCLES} labs of 3 nodes, from nothing to a leader and back: {took_s:.0f} s, {1e3 * took_s / CYCLES:.0f} ms each")  # noqa: T201
+        print(  # noqa: T201
+            f"\n{CYCLES} labs of 3 nodes, from nothing to a leader and back: {took_s:.0f} s, {1e3 * took_s / CYCLES:.0f} ms each"
+        )

@@ -24,7 +24,9 @@ def data(tmp_path: Path) -> Path:
 
 
 def live(runtime: Path, data: Path, *more: str, stdin: bytes = b"") -> tuple[int, dict, str]:
-    done = faultline(runtime, "live", "--headless", "-n", "3", "--for", "1s", "--json", "--data", str(data), *more, stdin=stdin)
+    done = faultline(
+        runtime, "live", "--headless", "-n", "3", "--for", "1s", "--json", "--data", str(data), *more, stdin=stdin
+    )
     return done.returncode, json.loads(done.stdout), done.stderr
 
 

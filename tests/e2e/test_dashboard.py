@@ -164,7 +164,9 @@ def test_who_is_told_to_go_on_without_having_been_stopped_reads_the_terminal_onc
     front = parent_of(t.supervisor())
     threads = os.listdir(f"/proc/{front}/task")
     os.kill(front, signal.SIGCONT)
-    t.wait_for(lambda: os.listdir(f"/proc/{front}/task") != threads)  # what is typed before another reads is thrown away
+    t.wait_for(
+        lambda: os.listdir(f"/proc/{front}/task") != threads
+    )  # what is typed before another reads is thrown away
     t.press("?")
     t.until("HELP: KEYS")
     assert len(os.listdir(f"/proc/{front}/task")) == len(threads)
@@ -178,7 +180,9 @@ def test_an_observer_sees_what_the_operator_does_and_asks_nothing(terminal: Open
     operator, observer = terminal(80, 24), terminal(120, 36)
     operator.start("live", "-n", "3")
     operator.until(r"3/3 QUORUM \[[●★]+\]", "Healthy: ")
-    (lab,) = (socket.parent.name for socket in runtime.rglob("control.sock"))  # by its name: others may run on this machine
+    (lab,) = (
+        socket.parent.name for socket in runtime.rglob("control.sock")
+    )  # by its name: others may run on this machine
     observer.start("attach", lab, "--observe", XDG_RUNTIME_DIR=str(runtime))
     observer.until(r"3/3 QUORUM \[[●★]+\]", "OBSERVE")
     operator.press(":", *"crash", "Space", *"n2", "Enter")

@@ -32,7 +32,9 @@ async def fills_up(labs: Labs, disk: SmallDisk, kib: int, snapshot_every: int) -
     await lab.until(lambda view: len(down(view)) > 1 and all(down(view).values()), 60)
     assert down(lab.view) == {node: f"{disk.path}/data/{node}: No space left on device" for node in down(lab.view)}
     disk.resize(200_000)
-    await lab.ask("crash all")  # the last one may have met the full disk, too, and not yet have told; refused when it has
+    await lab.ask(
+        "crash all"
+    )  # the last one may have met the full disk, too, and not yet have told; refused when it has
     await lab.order("restart all")
     await lab.until(standing)
     await lab.order("workload off")

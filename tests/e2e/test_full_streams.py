@@ -80,7 +80,9 @@ def here(runtime: Path) -> Path:
     journal.write(opened())
     journal.close()
     log = Segments(runtime / "n3")
-    log.append([Persist(1, HardState(2, None), None, 1, (Entry(2, EntryKind.COMMAND, encode_write(Put("colour", "blue"))),))])
+    log.append(
+        [Persist(1, HardState(2, None), None, 1, (Entry(2, EntryKind.COMMAND, encode_write(Put("colour", "blue"))),))]
+    )
     log.close()
     return runtime
 
@@ -92,8 +94,10 @@ def ended(here: Path, name: str, *, full: str) -> tuple[int, str]:
     with Path("/dev/full").open("wb") as disk:
         done = subprocess.run(
             [sys.executable, "-P", "-m", "tests.e2e.hand_made_runs", *line],
-            env=environment(here), check=False, **{full: disk, other: subprocess.PIPE},
-        )  # fmt: skip
+            env=environment(here),
+            check=False,
+            **{full: disk, other: subprocess.PIPE},
+        )
     return done.returncode, getattr(done, other).decode()
 
 

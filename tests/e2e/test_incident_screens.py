@@ -38,7 +38,9 @@ def terminal(runtime: Path) -> Iterator[OpenTerminal]:
 
 
 @pytest.mark.parametrize(("columns", "rows"), [(80, 24), (120, 36), (200, 50)], ids=lambda value: str(value))
-def test_a_run_is_watched_to_its_verdict_and_its_exit_code(terminal: OpenTerminal, runtime: Path, columns: int, rows: int) -> None:
+def test_a_run_is_watched_to_its_verdict_and_its_exit_code(
+    terminal: OpenTerminal, runtime: Path, columns: int, rows: int
+) -> None:
     t = terminal(columns, rows)
     t.start(*WATCH, XDG_STATE_HOME=str(runtime / "state"))
     t.until(r"02 stale-lock-holder", r"running +\d", r"‖Z", r"pause w1 +▒")
@@ -59,7 +61,9 @@ def test_a_toggle_flipped_while_w1_stands_still_cures(terminal: OpenTerminal, ru
     t.until(r"‖Z")
     t.press("t")
     t.until(r"set fencing=on", r"fencing set to on", r"modified manually")
-    t.until(r"PASS +0 violations", r"rejected as stale 10 ✓", r"PASS with 0 violations after manual actions: set fencing=on")
+    t.until(
+        r"PASS +0 violations", r"rejected as stale 10 ✓", r"PASS with 0 violations after manual actions: set fencing=on"
+    )
     t.press("q")
     assert "over 0" in t.given_back()
     (run_dir,) = (runtime / "state" / "faultline" / "runs").iterdir()

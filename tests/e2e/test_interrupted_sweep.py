@@ -68,7 +68,13 @@ def test_failures_found_until_then_are_written(runtime: Path, tmp_path: Path) ->
 def test_no_player_outlives_its_sweep(runtime: Path, tmp_path: Path, ending: str) -> None:
     command = [sys.executable, "-P", "-m", "tui", "sim", "--jobs", "2", "--seeds", "0..9999999"]
     with subprocess.Popen(
-        command, cwd=tmp_path, env=environment(runtime), stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, start_new_session=True
+        command,
+        cwd=tmp_path,
+        env=environment(runtime),
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
+        start_new_session=True,
     ) as sweep:
         assert sweep.stderr is not None
         assert "seeds," in sweep.stderr.readline()
@@ -89,7 +95,9 @@ def test_no_player_outlives_its_sweep(runtime: Path, tmp_path: Path, ending: str
 def test_a_player_that_was_killed_is_no_violation(runtime: Path, tmp_path: Path) -> None:
     command = [sys.executable, "-P", "-m", "tui", "sim", "--json", "--jobs", "2", "--seeds", "0..9999999"]
     pipe = subprocess.PIPE
-    with subprocess.Popen(command, cwd=tmp_path, env=environment(runtime), stdout=pipe, stderr=pipe, text=True) as sweep:
+    with subprocess.Popen(
+        command, cwd=tmp_path, env=environment(runtime), stdout=pipe, stderr=pipe, text=True
+    ) as sweep:
         assert sweep.stderr is not None
         assert "seeds," in sweep.stderr.readline()
         players = [one for one in psutil.Process(sweep.pid).children() if "--multiprocessing-fork" in one.cmdline()]
@@ -99,7 +107,9 @@ def test_a_player_that_was_killed_is_no_violation(runtime: Path, tmp_path: Path)
     assert sweep.returncode == ENVIRONMENT
     assert report["interrupted"] is True
     assert report["seeds"] > 0
-    assert err.splitlines()[-1].startswith("faultline: a worker process was killed by an external signal: interrupted after")
+    assert err.splitlines()[-1].startswith(
+        "faultline: a worker process was killed by an external signal: interrupted after"
+    )
     assert "Traceback" not in err
     _, alive = psutil.wait_procs(players, timeout=WITHIN_S)
     assert not alive

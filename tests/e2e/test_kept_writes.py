@@ -38,7 +38,11 @@ class Hand:
         try:
             async for batch in self.session.events():
                 for event in batch:
-                    if isinstance(event, CommandDone) and event.seat == self.session.name and event.request in self._asked:
+                    if (
+                        isinstance(event, CommandDone)
+                        and event.seat == self.session.name
+                        and event.request in self._asked
+                    ):
                         self._asked.pop(event.request).set_result(event)
         except LostSupervisor:
             pass
@@ -130,4 +134,6 @@ async def test_what_was_acknowledged_outlives_sudden_ends(
     assert await missing(hand, kept | {"nobody.wrote": "this"}) == ["nobody.wrote"]
     await hand.session.close()
     with capsys.disabled():
-        print(f"\n{ends} sudden ends at {sum(rates) // ends} operations a second: {len(kept)} writes were acknowledged, all are there")  # noqa: T201
+        print(  # noqa: T201
+            f"\n{ends} sudden ends at {sum(rates) // ends} operations a second: {len(kept)} writes were acknowledged, all are there"
+        )

@@ -36,4 +36,6 @@ def test_commands_have_their_known_outcomes(runtime, name):
     known_commands.check_report(name, report, code)
     needless = [entry for entry in report["script"] if entry["outcome"] == "needless"]
     assert len(report["needless"]) == len(needless), "the final heal is no script line"
-    assert [entry["value"] for entry in report["script"] if "value" in entry] == (["zebra"] if name == "put is a write" else [])
+    assert [entry["value"] for entry in report["script"] if "value" in entry] == (
+        ["zebra"] if name == "put is a write" else []
+    )

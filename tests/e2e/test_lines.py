@@ -12,7 +12,9 @@ pytestmark = pytest.mark.processes
 
 
 def test_a_piped_script_is_told_and_judged(runtime: Path) -> None:
-    done = faultline(runtime, "live", "--lines", "-n", "3", stdin=b"at 0.5 crash leader\nat 2 restart all\nat 3 get colour\n")
+    done = faultline(
+        runtime, "live", "--lines", "-n", "3", stdin=b"at 0.5 crash leader\nat 2 restart all\nat 3 get colour\n"
+    )
     told = done.stdout.splitlines()
     assert done.returncode == 0, done.stderr
     assert done.stdout.replace("\n", "").isprintable()

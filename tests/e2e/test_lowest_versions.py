@@ -55,8 +55,12 @@ class Installation:
 
     def run(self, *command):
         """Run a command that must succeed, and return its standard output."""
-        environ = {name: value for name, value in os.environ.items() if not name.startswith(("PYTHONPATH", "FAULTLINE_"))}
-        done = subprocess.run(command, cwd=self.folder, env=environ | self.settings, capture_output=True, text=True, check=False)
+        environ = {
+            name: value for name, value in os.environ.items() if not name.startswith(("PYTHONPATH", "FAULTLINE_"))
+        }
+        done = subprocess.run(
+            command, cwd=self.folder, env=environ | self.settings, capture_output=True, text=True, check=False
+        )
         assert done.returncode == 0, f"{shlex.join(map(str, command))}\n{done.stdout}\n{done.stderr}"
         return done.stdout
 
@@ -111,7 +115,9 @@ def command_lines(group, words=()):
 def test_wheel_has_type_markers_and_every_file_of_the_packages(wheel):
     with zipfile.ZipFile(wheel) as archive:
         shipped = set(archive.namelist())
-    tracked = subprocess.run(["git", "ls-files", *PACKAGES], cwd=CHECKOUT, capture_output=True, text=True, check=True).stdout
+    tracked = subprocess.run(
+        ["git", "ls-files", *PACKAGES], cwd=CHECKOUT, capture_output=True, text=True, check=True
+    ).stdout
     assert {f"{package}/py.typed" for package in PACKAGES} <= shipped
     assert set(tracked.splitlines()) - shipped == set()
 
@@ -142,7 +148,17 @@ def test_every_module_can_be_imported(full):
 def test_dashboard_draws_and_applies_a_fault(extras, request, runtime):
     installation = request.getfixturevalue(extras)
     settings = [f"{name}={value}" for name, value in installation.settings.items()]
-    command = ["env", "-u", "PYTHONPATH", f"XDG_RUNTIME_DIR={runtime}", *settings, str(installation.script), "live", "--seed", "3"]
+    command = [
+        "env",
+        "-u",
+        "PYTHONPATH",
+        f"XDG_RUNTIME_DIR={runtime}",
+        *settings,
+        str(installation.script),
+        "live",
+        "--seed",
+        "3",
+    ]
     with closing(Terminal(runtime, 120, 36)) as terminal:
         terminal.keys_typed(f"cd {runtime}; clear; {shlex.join(command)}; echo over $?")
         terminal.until(r"5/5 QUORUM", r"n\d +★ ?(L|leader)")

@@ -40,9 +40,30 @@ class Run(msgspec.Struct, frozen=True):
 def headless(script: str, *mistakes: str, length: str = "5s") -> Run:
     breaks = [argument for mistake in mistakes for argument in ("--break", mistake)]
     done = subprocess.run(
-        [sys.executable, "-P", "-m", "tui", "live", "--headless", "--json", "--for", length, "--rate", "100", "--script", "-", *breaks],
-        input=script, capture_output=True, text=True, cwd=ROOT, env={**os.environ, "PYTHONPATH": str(ROOT)}, timeout=WITHIN_S, check=False,
-    )  # fmt: skip
+        [
+            sys.executable,
+            "-P",
+            "-m",
+            "tui",
+            "live",
+            "--headless",
+            "--json",
+            "--for",
+            length,
+            "--rate",
+            "100",
+            "--script",
+            "-",
+            *breaks,
+        ],
+        input=script,
+        capture_output=True,
+        text=True,
+        cwd=ROOT,
+        env={**os.environ, "PYTHONPATH": str(ROOT)},
+        timeout=WITHIN_S,
+        check=False,
+    )
     assert done.stdout, done.stderr
     return Run(done.returncode, json.loads(done.stdout), done.stderr)
 

@@ -30,9 +30,23 @@ def recorded(tmp_path_factory: pytest.TempPathFactory) -> bytes:
     """The longest segment that a node of a run left, up to the end of its last record."""
     data = tmp_path_factory.mktemp("data")
     done = fronts.faultline(
-        tmp_path_factory.mktemp("runtime"), "live", "--headless", "-n", "3", "--rate", "30", "--for", "6s", "--json", "--data", str(data),
-        "--script", "-", stdin=SCRIPT, within_s=60.0,
-    )  # fmt: skip
+        tmp_path_factory.mktemp("runtime"),
+        "live",
+        "--headless",
+        "-n",
+        "3",
+        "--rate",
+        "30",
+        "--for",
+        "6s",
+        "--json",
+        "--data",
+        str(data),
+        "--script",
+        "-",
+        stdin=SCRIPT,
+        within_s=60.0,
+    )
     report = json.loads(done.stdout)
     assert report["acked"] > 20
     assert len(report["leaders"]) > 1

@@ -46,11 +46,27 @@ def test_released_lab_script_runs(runtime):
 @pytest.mark.slow
 @pytest.mark.timeout(900)
 def test_released_drill_script_gets_full_score(runtime):
-    arguments = ("stale-lock-holder", "--seed", "7", "--level", "3", "--script", copied(SECOND / "drill-script.txt", runtime), "--json")
+    arguments = (
+        "stale-lock-holder",
+        "--seed",
+        "7",
+        "--level",
+        "3",
+        "--script",
+        copied(SECOND / "drill-script.txt", runtime),
+        "--json",
+    )
     done = faultline(runtime, "drill", *arguments, within_s=800, XDG_STATE_HOME=str(runtime / "state"))
     assert done.returncode == 0, done.stderr
     drill = json.loads(done.stdout)
-    assert [action["deed"]["verb"] for action in drill["log"]["deeds"]] == ["take", "pin", "diagnose", "note", "set", "over"]
+    assert [action["deed"]["verb"] for action in drill["log"]["deeds"]] == [
+        "take",
+        "pin",
+        "diagnose",
+        "note",
+        "set",
+        "over",
+    ]
     assert drill["score"]["recovered"] is True
     assert drill["score"]["total"] == 100
 

@@ -17,7 +17,9 @@ LAB = ("live", "--headless", "-n", "3", "--for", "0.1s")
 INCIDENT = ("run", "stale-lock-holder")
 
 
-def last_line(runtime: Path, *arguments: str, here: Path | None = None, files: int = 0, gone: bool = False) -> tuple[int, str]:
+def last_line(
+    runtime: Path, *arguments: str, here: Path | None = None, files: int = 0, gone: bool = False
+) -> tuple[int, str]:
     """Exit code, and the only line that tells of a failure. `gone`: the working directory is removed before the command begins."""
 
     def prepare() -> None:
@@ -28,8 +30,13 @@ def last_line(runtime: Path, *arguments: str, here: Path | None = None, files: i
 
     done = subprocess.run(
         [sys.executable, "-P", "-m", "tui", *arguments],
-        cwd=here, env=environment(runtime), capture_output=True, text=True, check=False, preexec_fn=prepare,
-    )  # fmt: skip
+        cwd=here,
+        env=environment(runtime),
+        capture_output=True,
+        text=True,
+        check=False,
+        preexec_fn=prepare,
+    )
     *others, last = [line for line in done.stderr.splitlines() if "this machine is busy" not in line]
     assert all(line.endswith("…") for line in others), done.stderr  # "stale-lock-holder: broken …"
     return done.returncode, last
@@ -40,25 +47,42 @@ def last_line(runtime: Path, *arguments: str, here: Path | None = None, files: i
     [
         *((files, LAB, "too many open files: raise the limit with ulimit -n 1024") for files in (6, 7, 9)),
         (24, LAB, "a lab of 3 nodes needs 30 open files per process, but the limit is 24: run ulimit -n 1024"),
-        (64, (*LAB, "-n", "60"), "a lab of 60 nodes needs 84 open files per process, but the limit is 64: run ulimit -n 1024"),
-        (32, ("sim", "--jobs", "16"), "--jobs 16 needs 48 open files per process, but the limit is 32: run ulimit -n 1024"),
+        (
+            64,
+            (*LAB, "-n", "60"),
+            "a lab of 60 nodes needs 84 open files per process, but the limit is 64: run ulimit -n 1024",
+        ),
+        (
+            32,
+            ("sim", "--jobs", "16"),
+            "--jobs 16 needs 48 open files per process, but the limit is 32: run ulimit -n 1024",
+        ),
         (32, INCIDENT, "stale-lock-holder needs 64 open files per process, but the limit is 32: run ulimit -n 1024"),
     ],
 )
-def test_too_few_files_are_named_before_anything_starts(runtime: Path, files: int, arguments: tuple[str, ...], said: str) -> None:
+def test_too_few_files_are_named_before_anything_starts(
+    runtime: Path, files: int, arguments: tuple[str, ...], said: str
+) -> None:
     assert last_line(runtime, *arguments, files=files) == (ENVIRONMENT, f"faultline: {said}")
 
 
-@pytest.mark.parametrize(("arguments", "place"), [((*LAB, "--data"), "data"), ((*INCIDENT, "--runs"), "runs")], ids=["data", "runs"])
+@pytest.mark.parametrize(
+    ("arguments", "place"), [((*LAB, "--data"), "data"), ((*INCIDENT, "--runs"), "runs")], ids=["data", "runs"]
+)
 def test_a_folder_whose_name_is_no_text_is_refused(runtime: Path, arguments: tuple[str, ...], place: str) -> None:
     """Named by hand, or only stood in."""
     odd = Path(os.fsdecode(os.fsencode(runtime) + b"/\xff"))
     odd.mkdir()
     for named, here in ((str(odd / place), None), (place, odd)):
-        assert last_line(runtime, *arguments, named, here=here) == (USAGE, rf"faultline: '{runtime}/\udcff/{place}' is not valid UTF-8")
+        assert last_line(runtime, *arguments, named, here=here) == (
+            USAGE,
+            rf"faultline: '{runtime}/\udcff/{place}' is not valid UTF-8",
+        )
 
 
-@pytest.mark.parametrize("arguments", [(*LAB, "--data", "d"), (*INCIDENT, "--runs", "d"), ("verify", "d")], ids=["data", "runs", "verify"])
+@pytest.mark.parametrize(
+    "arguments", [(*LAB, "--data", "d"), (*INCIDENT, "--runs", "d"), ("verify", "d")], ids=["data", "runs", "verify"]
+)
 def test_a_working_directory_that_is_gone_is_named(runtime: Path, arguments: tuple[str, ...]) -> None:
     here = runtime / "here"
     here.mkdir()

@@ -29,7 +29,9 @@ def test_it_fits(runtime: Path, answer: str, theme: object, monkeypatch: pytest.
         return data
 
     monkeypatch.setattr(os, "read", kept)
-    settings = environment(runtime, TERM="xterm-256color", COLORTERM="truecolor", XDG_CONFIG_HOME=str(runtime), XDG_STATE_HOME=str(runtime))
+    settings = environment(
+        runtime, TERM="xterm-256color", COLORTERM="truecolor", XDG_CONFIG_HOME=str(runtime), XDG_STATE_HOME=str(runtime)
+    )
     settings.pop("NO_COLOR", None)
     terminal = Terminal([sys.executable, "-P", "-m", "tui", "replay", RECORDING], settings, 120, 36)
     try:

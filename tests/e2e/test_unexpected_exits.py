@@ -47,8 +47,13 @@ class Held:
 async def held(runtime: Path) -> AsyncIterator[Held]:
     process = subprocess.Popen(  # noqa: ASYNC220 - starting takes a moment, and the deadlines here are seconds
         [sys.executable, "-P", "-m", "tests.e2e.held_run", "-n", "3"],
-        cwd=ROOT, env=environment(runtime), stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
-    )  # fmt: skip
+        cwd=ROOT,
+        env=environment(runtime),
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
+    )
     assert process.stdout is not None
     try:
         assert await asyncio.to_thread(process.stdout.readline) == "held\n"
@@ -94,6 +99,8 @@ async def test_a_node_that_breaks_of_itself_is_a_violation_with_its_last_words(r
         code, missed, complained = await run.ends()
     assert (missed["process"], missed["signal"], missed["exit_code"]) == ("n2", None, 1)
     assert missed["last_words"][-1] == "internal error: LawBroken: terms never fall: from 7 to 3"
-    assert missed["how"] == why == f"exited with 1: {missed['last_words'][-1]}"  # the dashboard's words are the report's
+    assert (
+        missed["how"] == why == f"exited with 1: {missed['last_words'][-1]}"
+    )  # the dashboard's words are the report's
     assert re.fullmatch(rf"faultline: n2 exited at \d+\.\d s: {re.escape(why)}\n", complained)
     assert code == 1

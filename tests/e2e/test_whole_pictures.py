@@ -75,7 +75,12 @@ def test_from_the_first_picture_on_every_frame_is_closed(tmp_path: Path, columns
     terminal = Watched(tmp_path, columns, lines)
     try:
         terminal.shows("NODES")
-        for key, word, gone in (("2", "RAFT", "NODES"), ("3", "GOSSIP", "RAFT"), ("6", "FAULTS", "GOSSIP"), ("1", "NODES", "FAULTS ")):
+        for key, word, gone in (
+            ("2", "RAFT", "NODES"),
+            ("3", "GOSSIP", "RAFT"),
+            ("6", "FAULTS", "GOSSIP"),
+            ("1", "NODES", "FAULTS "),
+        ):
             terminal.type(key)
             terminal.shows(word, gone)
         terminal.type("z")

@@ -16,8 +16,12 @@ def main() -> int:
         scratch = Path(name)
         python = build_interpreter(scratch / "venv")
         for signum in (signal.SIGINT, signal.SIGHUP):
-            signal.signal(signum, lambda *_: None)  # faultline gets these from the terminal too; wait for it, then clean up
-        return subprocess.run([python, "-P", "-m", "tui", *sys.argv[1:]], env=macos_environment(scratch), check=False).returncode
+            signal.signal(
+                signum, lambda *_: None
+            )  # faultline gets these from the terminal too; wait for it, then clean up
+        return subprocess.run(
+            [python, "-P", "-m", "tui", *sys.argv[1:]], env=macos_environment(scratch), check=False
+        ).returncode
 
 
 if __name__ == "__main__":

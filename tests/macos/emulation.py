@@ -119,7 +119,10 @@ def _check_path(path):
 def _is_exempt():
     frame = sys._getframe()
     while frame is not None:
-        if frame.f_globals.get("__name__", "").partition(".")[0] == "psutil" or frame.f_code is _is_running_child.__code__:
+        if (
+            frame.f_globals.get("__name__", "").partition(".")[0] == "psutil"
+            or frame.f_code is _is_running_child.__code__
+        ):
             return True
         frame = frame.f_back
     return False
@@ -149,7 +152,9 @@ def _emulate_files():
     fcntl.F_FULLFSYNC = _F_FULLFSYNC
     fcntl.fcntl = emulated_fcntl
     os.readlink = readlink
-    if _LIMITS_APPLIED not in os.environ:  # once per process tree: children inherit a limit that their parent has raised
+    if (
+        _LIMITS_APPLIED not in os.environ
+    ):  # once per process tree: children inherit a limit that their parent has raised
         os.environ[_LIMITS_APPLIED] = "1"
         soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
         resource.setrlimit(resource.RLIMIT_NOFILE, (min(soft, _OPEN_FILES), hard))
@@ -253,12 +258,18 @@ def _emulate_sockets():
 
 
 def _has_emulated_buffer(endpoint, level, option):
-    return level == socket.SOL_SOCKET and endpoint.type == socket.SOCK_DGRAM and (endpoint.family, option) in _DATAGRAM_BUFFERS
+    return (
+        level == socket.SOL_SOCKET
+        and endpoint.type == socket.SOCK_DGRAM
+        and (endpoint.family, option) in _DATAGRAM_BUFFERS
+    )
 
 
 def _getsockopt(endpoint, level, option, *length):
     if _has_emulated_buffer(endpoint, level, option):
-        return _buffer_sizes.get((os.fstat(endpoint.fileno()).st_ino, option), _DATAGRAM_BUFFERS[endpoint.family, option])
+        return _buffer_sizes.get(
+            (os.fstat(endpoint.fileno()).st_ino, option), _DATAGRAM_BUFFERS[endpoint.family, option]
+        )
     return _RealSocket.getsockopt(endpoint, level, option, *length)
 
 
@@ -325,4 +336,8 @@ class _KqueueLikeSelector(selectors.PollSelector):
         return [(key, events) for key, events in super().select(timeout) if not self._is_at_eof(key.fd, events)]
 
     def _is_at_eof(self, fd, events):
-        return fd in self._without_eof and events == selectors.EVENT_READ and not any(fcntl.ioctl(fd, termios.FIONREAD, bytes(4)))
+        return (
+            fd in self._without_eof
+            and events == selectors.EVENT_READ
+            and not any(fcntl.ioctl(fd, termios.FIONREAD, bytes(4)))
+        )

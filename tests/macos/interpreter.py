@@ -31,5 +31,7 @@ def macos_environment(scratch: Path) -> dict[str, str]:
     """Return this process's environment as on macOS: no XDG_RUNTIME_DIR, and a long TMPDIR, which is created in `scratch`."""
     temporary = Path(f"{scratch}/T".ljust(TMPDIR_LENGTH, "x"))
     temporary.mkdir(exist_ok=True)
-    inherited = {name: value for name, value in os.environ.items() if name not in ("XDG_RUNTIME_DIR", "PYTEST_XDIST_WORKER")}
+    inherited = {
+        name: value for name, value in os.environ.items() if name not in ("XDG_RUNTIME_DIR", "PYTEST_XDIST_WORKER")
+    }
     return {**inherited, "PYTHONPATH": str(ROOT), "TMPDIR": str(temporary)}

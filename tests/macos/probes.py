@@ -125,10 +125,24 @@ def select_named_pipe_at_eof(folder):
 
 
 PROBES = (
-    platform_name, nonblocking_flag, fdatasync, prctl, read_proc, readlink_proc, abstract_socket, long_socket_path,
-    second_loopback_address, large_udp_datagram, large_unix_datagram, datagram_larger_than_receive_buffer, setsockopt_after_reset,
-    select_dev_null, select_file_at_eof, select_named_pipe_at_eof, sigcont_to_running_child_is_reported,
-)  # fmt: skip
+    platform_name,
+    nonblocking_flag,
+    fdatasync,
+    prctl,
+    read_proc,
+    readlink_proc,
+    abstract_socket,
+    long_socket_path,
+    second_loopback_address,
+    large_udp_datagram,
+    large_unix_datagram,
+    datagram_larger_than_receive_buffer,
+    setsockopt_after_reset,
+    select_dev_null,
+    select_file_at_eof,
+    select_named_pipe_at_eof,
+    sigcont_to_running_child_is_reported,
+)
 
 
 def _result(probe, folder):

@@ -45,7 +45,9 @@ subprocess.run([sys.executable, "-I", "-c", code, *sys.argv[1:]], env={}, check=
 
 
 def run_python(python, *arguments):
-    done = subprocess.run([python, *arguments], cwd=ROOT, capture_output=True, text=True, timeout=DEADLINE_S, check=False)
+    done = subprocess.run(
+        [python, *arguments], cwd=ROOT, capture_output=True, text=True, timeout=DEADLINE_S, check=False
+    )
     assert (done.returncode, done.stderr) == (0, "")
     return done.stdout
 

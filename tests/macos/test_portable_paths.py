@@ -29,7 +29,9 @@ TESTS = (
 def test_unit_tests_pass_under_the_emulation(tmp_path):
     report = tmp_path / "report.xml"
     options = ["-q", "-p", "no:cacheprovider", f"--basetemp={tmp_path / 'inner'}", f"--junitxml={report}"]
-    done = subprocess.run([sys.executable, "-P", "-m", "pytest", *options, *TESTS], cwd=ROOT, capture_output=True, text=True, check=False)
+    done = subprocess.run(
+        [sys.executable, "-P", "-m", "pytest", *options, *TESTS], cwd=ROOT, capture_output=True, text=True, check=False
+    )
     assert done.returncode == 0, done.stdout + done.stderr
     # Some of these tests are skipped unless they see macOS.
     assert ET.parse(report).find("testsuite").get("skipped") == "0", done.stdout

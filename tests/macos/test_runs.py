@@ -26,7 +26,10 @@ needs_tmux = pytest.mark.skipif(shutil.which("tmux") is None, reason="tmux is no
 
 # This incident pauses a process and needs to see the pause end. The other pairs are slow tests.
 PAUSING_INCIDENT = "stale-lock-holder"
-EACH_CARD = [pytest.param(card, id=card.slug, marks=() if card.slug == PAUSING_INCIDENT else pytest.mark.slow) for card in cards()]
+EACH_CARD = [
+    pytest.param(card, id=card.slug, marks=() if card.slug == PAUSING_INCIDENT else pytest.mark.slow)
+    for card in cards()
+]
 
 
 async def test_lab_reports_the_end_of_a_pause_and_a_restart():
@@ -54,9 +57,18 @@ async def test_attach_in_line_mode_ends_at_the_end_of_redirected_input(kind, scr
     async with fronts.broken_front() as front:
         with open(script if kind == "file" else kind) as source:  # noqa: ASYNC230 - the file is read by the child
             client = await asyncio.create_subprocess_exec(
-                sys.executable, "-P", "-m", "tui", "attach", "--lines", front.run_dir.name,
-                stdin=source, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, env=fronts.environment(front.run_dir.parents[1]),
-            )  # fmt: skip
+                sys.executable,
+                "-P",
+                "-m",
+                "tui",
+                "attach",
+                "--lines",
+                front.run_dir.name,
+                stdin=source,
+                stdout=subprocess.DEVNULL,
+                stderr=subprocess.PIPE,
+                env=fronts.environment(front.run_dir.parents[1]),
+            )
         _, errors = await asyncio.wait_for(client.communicate(), DEADLINE_S)
         assert (client.returncode, errors) == (0, b"")
         if kind == "file":

@@ -15,7 +15,9 @@ from cluster.compat.patches import OldMember
 
 def read_names(release):
     """Return name -> parameters. `api-extra.txt` adds names to `api.txt`, and marks its keyword-only parameters."""
-    lines = [line.split() for file in ("api.txt", "api-extra.txt") for line in (release / file).read_text().splitlines()]
+    lines = [
+        line.split() for file in ("api.txt", "api-extra.txt") for line in (release / file).read_text().splitlines()
+    ]
     return {name: parameters for name, *parameters in lines}
 
 
@@ -46,12 +48,19 @@ def _find_call_problem(signature, parameters, renamed):
         return f"no parameter {', '.join(missing)}"
     positional = parameters[: parameters.index("*")] if "*" in parameters else parameters
     expected = [renamed.get(name, name) for name in positional if name != "/"]
-    kinds = (inspect.Parameter.POSITIONAL_OR_KEYWORD, *([inspect.Parameter.POSITIONAL_ONLY] if "/" in parameters else []))
+    kinds = (
+        inspect.Parameter.POSITIONAL_OR_KEYWORD,
+        *([inspect.Parameter.POSITIONAL_ONLY] if "/" in parameters else []),
+    )
     order = [parameter.name for parameter in current if parameter.kind in kinds]
     if order[: len(expected)] != expected:
         return f"the positional parameters were {expected} and are {order}"
     passed = {renamed.get(name, name) for name in released}
-    required = [each.name for each in current if each.default is each.empty and each.kind not in (each.VAR_POSITIONAL, each.VAR_KEYWORD)]
+    required = [
+        each.name
+        for each in current
+        if each.default is each.empty and each.kind not in (each.VAR_POSITIONAL, each.VAR_KEYWORD)
+    ]
     if new := [name for name in required if name not in passed]:
         return f"new required parameter {', '.join(new)}"
     return None
@@ -68,6 +77,10 @@ def _is_instance_attribute(name):
         if base.__module__.partition(".")[0] != owner.__module__.partition(".")[0]:
             continue
         for node in ast.walk(ast.parse(textwrap.dedent(inspect.getsource(base)))):
-            if isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Store) and ast.unparse(node) == f"self.{attribute}":
+            if (
+                isinstance(node, ast.Attribute)
+                and isinstance(node.ctx, ast.Store)
+                and ast.unparse(node) == f"self.{attribute}"
+            ):
                 return True
     return False

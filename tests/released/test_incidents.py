@@ -66,7 +66,9 @@ def fork(tmp_path_factory):
 
 def run_python(fork, *arguments):
     environment = {**os.environ, "PYTHONPATH": str(fork), "XDG_STATE_HOME": str(fork / "state")}
-    return subprocess.run([sys.executable, "-P", *arguments], env=environment, capture_output=True, text=True, check=False)
+    return subprocess.run(
+        [sys.executable, "-P", *arguments], env=environment, capture_output=True, text=True, check=False
+    )
 
 
 def test_all_incidents_load(fork):
@@ -91,7 +93,9 @@ def test_released_oracle_checks_released_run(fork, tmp_path):
 
 
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize("slug", [pytest.param(slug, marks=[] if slug == IN_DEFAULT_SUITE else [pytest.mark.slow]) for slug in SLUGS])
+@pytest.mark.parametrize(
+    "slug", [pytest.param(slug, marks=[] if slug == IN_DEFAULT_SUITE else [pytest.mark.slow]) for slug in SLUGS]
+)
 def test_broken_variant_fails_and_canonical_variant_passes(slug, fork):
     done = run_python(fork, "-m", "tui", "pair", slug, "--seed", "7", "--json")
     assert done.stdout, done.stderr

@@ -124,7 +124,8 @@ def _recording(folder: Path, *bodies: object) -> str:
     frames = [msgspec.msgpack.encode(body) for body in bodies]
     file = folder / "later.flt"
     file.write_bytes(
-        (FIRST / "recording-1.flt").read_bytes() + b"".join(len(frame).to_bytes(HEADER_BYTES, "big") + frame for frame in frames)
+        (FIRST / "recording-1.flt").read_bytes()
+        + b"".join(len(frame).to_bytes(HEADER_BYTES, "big") + frame for frame in frames)
     )
     return str(file)
 
@@ -135,11 +136,16 @@ def _opened(file: str) -> Recording:
     return recording
 
 
-def test_new_events_are_left_out_and_named_and_their_neighbours_are_shown(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_new_events_are_left_out_and_named_and_their_neighbours_are_shown(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     before = _opened(str(FIRST / "recording-1.flt"))
     tick = ["tick", before.ended_us + 1, 99]
     file = _recording(
-        tmp_path, ["heard", [["glow", "n1", 5], tick, ["glow", "n2", 6], ["weather", {"of": "tomorrow"}]]], ["notes", 1], ["heard", [tick]]
+        tmp_path,
+        ["heard", [["glow", "n1", 5], tick, ["glow", "n2", 6], ["weather", {"of": "tomorrow"}]]],
+        ["notes", 1],
+        ["heard", [tick]],
     )
     recording = _opened(file)
     assert (recording.count, recording.damaged) == (before.count + 2, 0)

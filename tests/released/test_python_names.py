@@ -128,7 +128,9 @@ def test_incremental_register_checker(initial, read, state, place):
 
     first = ("write", 1) if initial is None else ("cas", (7, 1))
     events = [("invoke", *first), ("ok", *first), ("invoke", "read", None), ("ok", "read", read)]
-    entries = [Entry(line=line, kind=kind, process="0", f=f, value=value) for line, (kind, f, value) in enumerate(events, 1)]
+    entries = [
+        Entry(line=line, kind=kind, process="0", f=f, value=value) for line, (kind, f, value) in enumerate(events, 1)
+    ]
     (operations,) = gathered(entries).by_key.values()
     at_once = Quick(operations, state=initial)
     assert at_once.state == ""
@@ -175,8 +177,23 @@ async def test_caller_insists():
 def test_view_classes_keep_their_positional_order():
     from scenarios.viewing import Column, View, meant, shown, takes_back, tells
 
-    column = Column("charges", "ledger/payd:charged", "sum cents", {"caller": "w1"}, "order", ("ledger/payd:refunded",), "> 1", "== 1")
-    assert (column.show, column.where, column.row, column.bad, column.good) == ("sum cents", {"caller": "w1"}, "order", "> 1", "== 1")
+    column = Column(
+        "charges",
+        "ledger/payd:charged",
+        "sum cents",
+        {"caller": "w1"},
+        "order",
+        ("ledger/payd:refunded",),
+        "> 1",
+        "== 1",
+    )
+    assert (column.show, column.where, column.row, column.bad, column.good) == (
+        "sum cents",
+        {"caller": "w1"},
+        "order",
+        "> 1",
+        "== 1",
+    )
     assert type(column) is view.Column
     assert isinstance(column, Column)
     orders = View("orders", "order", "id", (column,), counter=(column,))
@@ -192,4 +209,6 @@ def test_redis_duty_uses_the_released_lock_name():
     from scenarios.election.split_brain_scheduler import redis_duty
     from scenarios.kit.redis_duty import RedisDuty
 
-    assert vars(RedisDuty([], "run:", replicated=False)) == vars(redis_duty.RedisDuty([], "run:", "duty", replicated=False))
+    assert vars(RedisDuty([], "run:", replicated=False)) == vars(
+        redis_duty.RedisDuty([], "run:", "duty", replicated=False)
+    )

@@ -53,7 +53,9 @@ def test_jepsen_history_is_not_linearizable(name, tmp_path, run_json):
     assert run_json("check", copied(FIRST / name, tmp_path), exit_code=1)["verdict"] == "not-linearizable"
 
 
-@pytest.mark.parametrize(("sample", "events"), [(FIRST / "recording-1.flt", 260), (SECOND / "recording-1.flt", 347)], ids=sample_id)
+@pytest.mark.parametrize(
+    ("sample", "events"), [(FIRST / "recording-1.flt", 260), (SECOND / "recording-1.flt", 347)], ids=sample_id
+)
 def test_recording_opens_whole_and_is_exported(sample, events, tmp_path, capsys):
     file = copied(sample, tmp_path)
     playback = opened(file)
@@ -63,7 +65,11 @@ def test_recording_opens_whole_and_is_exported(sample, events, tmp_path, capsys)
     assert run(["export", file]) == 0
     exported = [json.loads(line) for line in capsys.readouterr().out.splitlines()]
     assert len(exported) == playback.recording.count == events
-    leaders = [(event["node"], event["term"]) for event in exported if event["event"] == "RoleTaken" and event["role"] == "leader"]
+    leaders = [
+        (event["node"], event["term"])
+        for event in exported
+        if event["event"] == "RoleTaken" and event["role"] == "leader"
+    ]
     assert leaders[:2] == [("n2", 1), ("n3", 2)]
 
 
@@ -82,7 +88,9 @@ def test_recording_has_chapters(sample, starts_s, leaderless_ms, tmp_path, run_j
 
 
 def test_debugger_explains_recorded_election(tmp_path, run_json):
-    report = run_json("debug", copied(SECOND / "recording-1-messages.flt", tmp_path), "--do", "to end", "--do", "why role leader")
+    report = run_json(
+        "debug", copied(SECOND / "recording-1-messages.flt", tmp_path), "--do", "to end", "--do", "why role leader"
+    )
     end, why = report["answers"]
     assert end["step"] == report["steps"] == 414
     assert (why["reasons"][0]["step"], why["reasons"][0]["message"]) == (239, 244)

@@ -10,7 +10,9 @@ from scenarios.watch.run_view import RunView
 from tests.scenarios.real_runs import RealRuns
 
 
-async def decided(runs: RealRuns, options: RunOptions, answer: str = "", stands_s: float = 0.0, slug: str = "stale-lock-holder") -> RunView:
+async def decided(
+    runs: RealRuns, options: RunOptions, answer: str = "", stands_s: float = 0.0, slug: str = "stale-lock-holder"
+) -> RunView:
     """The run, once it is over. Every question gets this answer when all has stood for so long."""
     run, told = RunView(), 0
     with runs.place(slug):

@@ -16,7 +16,11 @@ def faultline(*arguments: str | Path) -> tuple[int, Any]:
     """Exit code and the JSON document on standard output."""
     done = subprocess.run(
         [sys.executable, "-P", "-m", "tui", *map(str, arguments), "--json"],
-        cwd=ROOT, env={**os.environ, "PYTHONPATH": str(ROOT)}, capture_output=True, text=True, check=False,
-    )  # fmt: skip
+        cwd=ROOT,
+        env={**os.environ, "PYTHONPATH": str(ROOT)},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
     assert done.stdout, done.stderr
     return done.returncode, json.loads(done.stdout)

@@ -13,7 +13,9 @@ from scenarios.kit.history import History
 class Lived:
     """`hit` is called at every failpoint, by name; `traced` is what it said."""
 
-    def __init__(self, root: Path, args: dict[str, Any], tasks: asyncio.TaskGroup, toggles: dict[str, str] | None = None) -> None:
+    def __init__(
+        self, root: Path, args: dict[str, Any], tasks: asyncio.TaskGroup, toggles: dict[str, str] | None = None
+    ) -> None:
         self.name = "payd"
         self.args = args
         self.tasks = tasks

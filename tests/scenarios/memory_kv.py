@@ -8,7 +8,19 @@ from __future__ import annotations
 from cluster.backends.etcd.port import Deleted, Page, Txned, Wrote
 from cluster.core.errors import Undecided
 from cluster.core.kv import span
-from cluster.core.kv.ops import Branch, Command, Compare, Delete, KeyValue, Put, Range, Reply, Txn, TxnStep, encode_write
+from cluster.core.kv.ops import (
+    Branch,
+    Command,
+    Compare,
+    Delete,
+    KeyValue,
+    Put,
+    Range,
+    Reply,
+    Txn,
+    TxnStep,
+    encode_write,
+)
 from cluster.core.kv.store import COMMAND, Store
 
 
@@ -36,7 +48,9 @@ class MemoryKv:
         self._write(Delete(key))
         return there
 
-    async def txn(self, compares: tuple[Compare, ...], then: tuple[TxnStep, ...], otherwise: tuple[TxnStep, ...] = ()) -> Txned:
+    async def txn(
+        self, compares: tuple[Compare, ...], then: tuple[TxnStep, ...], otherwise: tuple[TxnStep, ...] = ()
+    ) -> Txned:
         body = self._write(Txn(compares, then, otherwise)).body
         assert isinstance(body, Branch)
         return Txned(body.succeeded, tuple(_step(reply) for reply in body.replies))

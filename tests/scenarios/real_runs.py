@@ -32,9 +32,13 @@ class RealRuns:
         self._root = root
         (root / "runs").mkdir(parents=True, exist_ok=True)
 
-    def outcome(self, slug: str, variant: str, settings: tuple[str, ...] = (), without: tuple[str, ...] = (), seed: int = SEED) -> Outcome:
+    def outcome(
+        self, slug: str, variant: str, settings: tuple[str, ...] = (), without: tuple[str, ...] = (), seed: int = SEED
+    ) -> Outcome:
         """Of a run that was made before, or now."""
-        options = [part for setting in settings for part in ("--set", setting)] + [part for what in without for part in ("--without", what)]
+        options = [part for setting in settings for part in ("--set", setting)] + [
+            part for what in without for part in ("--without", what)
+        ]
         command = ("run", slug, "--variant", variant, *options, "--seed", str(seed), "--runs", str(self._root / "runs"))
         said = self._root / f"{slug}-{hashlib.sha256(' '.join(command).encode()).hexdigest()[:12]}.json"
         with _locked(said.with_suffix(".lock"), fcntl.LOCK_EX):
@@ -60,7 +64,10 @@ class RealRuns:
 
     def cases(self, slug: str) -> dict[str, Any]:
         """All metamorphic cases by name, each as in the document of `faultline meta`."""
-        return {wanted.name: msgspec.to_builtins(case(wanted, self.case(slug, wanted))) for wanted in load(slug).play.METAMORPHIC}
+        return {
+            wanted.name: msgspec.to_builtins(case(wanted, self.case(slug, wanted)))
+            for wanted in load(slug).play.METAMORPHIC
+        }
 
     def case(self, slug: str, case: Metamorphic) -> Outcome:
         """Of a metamorphic case."""

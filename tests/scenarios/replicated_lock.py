@@ -22,7 +22,10 @@ if __name__ == "__main__":
         incident.card,
         backend={**incident.card.backend, "redis": Backend(use="x", count=2, replicate=True, when="lock=redis")},
         link=(Link("redis2", "redis"),),
-        fault=(*incident.card.fault, Fault(do="cut", target="redis1 | redis2", on="trace:worker.holds_all@w1", ms="200")),
+        fault=(
+            *incident.card.fault,
+            Fault(do="cut", target="redis1 | redis2", on="trace:worker.holds_all@w1", ms="200"),
+        ),
     )
     changed = msgspec.structs.replace(incident, card=card)
     sys.stdout.write(run(changed, RunOptions("broken", ("ttl_ms=500",)), Path(sys.argv[1])).run_dir)

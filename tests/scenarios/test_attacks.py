@@ -61,8 +61,12 @@ def running(runs: Path, *more: str) -> Iterator[subprocess.Popen[str]]:
         environment.pop("XDG_RUNTIME_DIR", None)
         process = subprocess.Popen(
             [sys.executable, "-P", "-m", "tests.scenarios.until_stopped", str(runs), *more],
-            cwd=ROOT, env=environment, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
-        )  # fmt: skip
+            cwd=ROOT,
+            env=environment,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            text=True,
+        )
         try:
             yield process
         finally:
@@ -263,7 +267,11 @@ def test_an_interrupted_run_cannot_be_verified(tmp_path: Path) -> None:
     (run_dir,) = tmp_path.iterdir()
     done = subprocess.run(
         [sys.executable, "-P", "-m", "tui", "verify", str(run_dir)],
-        cwd=ROOT, env={**os.environ, "PYTHONPATH": str(ROOT)}, capture_output=True, text=True, check=False,
-    )  # fmt: skip
+        cwd=ROOT,
+        env={**os.environ, "PYTHONPATH": str(ROOT)},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
     assert (done.returncode, done.stdout) == (2, "")
     assert done.stderr == f"faultline: {run_dir} is not the directory of a finished run: it has no verdict.json\n"

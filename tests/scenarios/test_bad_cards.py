@@ -80,10 +80,16 @@ def test_the_list_shows_the_others_and_one_line_for_it(
     listed = {entry["slug"]: entry for entry in json.loads(capsys.readouterr().out)}
     assert len(listed) == 24
     assert listed["stale-lock-holder"]["wrong"].startswith(said)
-    assert (listed["stale-lock-holder"]["built"], listed["double-refund"]["built"], listed["double-refund"]["wrong"]) == (False, True, None)
+    assert (
+        listed["stale-lock-holder"]["built"],
+        listed["double-refund"]["built"],
+        listed["double-refund"]["wrong"],
+    ) == (False, True, None)
 
 
-def test_a_card_of_nobody_is_told_beside_the_list(folder: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_card_of_nobody_is_told_beside_the_list(
+    folder: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     (folder / "election" / "unheard_of").mkdir()
     (folder / "election" / "unheard_of" / "incident.toml").write_text("oops")
     assert run(["incidents", "--runs", str(tmp_path / "runs")]) == USAGE

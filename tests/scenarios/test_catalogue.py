@@ -65,7 +65,9 @@ def test_every_cure_of_the_report_is_some_toggles_that_the_canonical_variant_tur
 @each_card
 def test_every_alternative_cure_is_some_toggles_and_a_case_with_it_passes(card: Card) -> None:
     passing = [case for case in load(card.slug).play.METAMORPHIC if case.expect == "PASS" and case.base == "broken"]
-    turned = {name for case in passing for name, value in case.overrides.items() if value != card.toggles("broken")[name]}
+    turned = {
+        name for case in passing for name, value in case.overrides.items() if value != card.toggles("broken")[name]
+    }
     shown = {text for toggle in card.toggle if toggle.name in turned for text in toggle.cures}
     assert {cure for cure in card.seed.canonical if is_alternative(cure)} <= shown | _turned(card)
 
@@ -81,7 +83,9 @@ def test_an_oracle_knows_records_and_checks_and_nothing_else_of_ours(card: Card)
     tree = ast.parse(inspect.getsource(load(card.slug).oracle))  # type: ignore[arg-type]
     found = {alias.name for node in ast.walk(tree) if isinstance(node, ast.Import) for alias in node.names}
     found |= {node.module or "" for node in ast.walk(tree) if isinstance(node, ast.ImportFrom)}
-    strange = {name for name in found if name.partition(".")[0] not in sys.stdlib_module_names and not _may_be_known(name)}
+    strange = {
+        name for name in found if name.partition(".")[0] not in sys.stdlib_module_names and not _may_be_known(name)
+    }
     assert strange == set()
     assert not {"socket", "subprocess", "asyncio"} & found
 

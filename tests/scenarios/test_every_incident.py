@@ -40,7 +40,10 @@ pytestmark = [pytest.mark.processes, pytest.mark.timeout(900)]
 def _quick() -> set[str]:
     """The incidents that are over soonest, for as long as both their variants fit, at their longest."""
     left_s, found = QUICK_S, set()
-    for card in sorted((card for card in CARDS if not card.scenario.alone), key=lambda card: (card.scenario.duration_s, card.scenario.n)):
+    for card in sorted(
+        (card for card in CARDS if not card.scenario.alone),
+        key=lambda card: (card.scenario.duration_s, card.scenario.n),
+    ):
         left_s -= card.scenario.duration_s * len(VARIANTS)
         if left_s < 0:
             break
@@ -52,8 +55,12 @@ def _marks(slug: str, *, quick: Iterable[str] = ()) -> list[pytest.MarkDecorator
     return [] if slug in quick else [pytest.mark.slow]
 
 
-each_pair = pytest.mark.parametrize("card", [pytest.param(card, id=card.slug, marks=_marks(card.slug, quick=_quick())) for card in CARDS])
-each_card = pytest.mark.parametrize("card", [pytest.param(card, id=card.slug, marks=_marks(card.slug)) for card in CARDS])
+each_pair = pytest.mark.parametrize(
+    "card", [pytest.param(card, id=card.slug, marks=_marks(card.slug, quick=_quick())) for card in CARDS]
+)
+each_card = pytest.mark.parametrize(
+    "card", [pytest.param(card, id=card.slug, marks=_marks(card.slug)) for card in CARDS]
+)
 
 
 def _cases() -> Iterator[object]:
@@ -127,7 +134,9 @@ def test_a_room_is_told_both_sides_apart(card: Card, real_runs: RealRuns) -> Non
     """By the number and by the last sentence; and no sentence waits for a moment that never comes."""
     if card.demo is None:
         return
-    runs = [fold_all(RunView(), told_of(card, Path(real_runs.outcome(card.slug, variant).run_dir))) for variant in VARIANTS]
+    runs = [
+        fold_all(RunView(), told_of(card, Path(real_runs.outcome(card.slug, variant).run_dir))) for variant in VARIANTS
+    ]
     broken, canonical = (number_of(run, card.demo.counter) for run in runs)
     assert None not in (broken, canonical)
     assert broken != canonical
@@ -142,8 +151,11 @@ def test_the_verdict_comes_again_from_the_files(card: Card, real_runs: RealRuns)
         outcome = real_runs.outcome(card.slug, variant)
         again = verify(Path(outcome.run_dir))
         assert (again.verdict, again.violations, again.coverage, again.metrics) == (
-            outcome.verdict, outcome.violations, outcome.coverage, outcome.metrics,
-        )  # fmt: skip
+            outcome.verdict,
+            outcome.violations,
+            outcome.coverage,
+            outcome.metrics,
+        )
 
 
 @each_pair
@@ -163,7 +175,9 @@ def test_no_record_can_be_touched_unnoticed(card: Card, real_runs: RealRuns, tmp
 
 
 @each_pair
-def test_books_that_tell_nothing_or_everything_twice_do_not_pass(card: Card, real_runs: RealRuns, tmp_path: Path) -> None:
+def test_books_that_tell_nothing_or_everything_twice_do_not_pass(
+    card: Card, real_runs: RealRuns, tmp_path: Path
+) -> None:
     """Not by their chains, which are made anew, and without the seal: the oracle itself reads every book, and counts.
 
     The books are the ledgers of what is protected; where nothing is, what the clients asked and heard.
@@ -172,7 +186,8 @@ def test_books_that_tell_nothing_or_everything_twice_do_not_pass(card: Card, rea
     run_dir = _copy(real_runs.outcome(card.slug, "canonical").run_dir, tmp_path)
     (run_dir / VERDICT).unlink()
     books = {
-        file: file.read_bytes() for file in sorted((run_dir / "ledger").glob("*.jsonl")) or sorted((run_dir / "history").glob("*.jsonl"))
+        file: file.read_bytes()
+        for file in sorted((run_dir / "ledger").glob("*.jsonl")) or sorted((run_dir / "history").glob("*.jsonl"))
     }
     assert books
     for file, whole in books.items():

@@ -27,8 +27,12 @@ def test_a_replica_has_one_proxy_to_each_other_server() -> None:
 def test_the_replica_follows_through_the_proxy_and_the_cut_lands_on_it(tmp_path: Path) -> None:
     done = subprocess.run(
         [sys.executable, "-P", "-m", "tests.scenarios.replicated_lock", str(tmp_path)],
-        cwd=ROOT, env={**os.environ, "PYTHONPATH": str(ROOT)}, capture_output=True, text=True, check=False,
-    )  # fmt: skip
+        cwd=ROOT,
+        env={**os.environ, "PYTHONPATH": str(ROOT)},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
     assert done.returncode == 0, done.stderr
     run_dir = Path(done.stdout)
     assert read_verdict(run_dir).outcome.verdict == "FAIL"

@@ -37,7 +37,12 @@ def seen(side: str) -> SeenBatch:
 
 def batches(states: str) -> tuple[Batch, ...]:
     """A sign a batch: `✓` clean, `✖` ten violations, `▸` at work, and struck."""
-    made = {"✓": ("clean", 0, "canonical"), "✖": ("harmed", 10, "broken"), "▸": ("work", 0, "broken"), "?": ("strained", 0, "canonical")}
+    made = {
+        "✓": ("clean", 0, "canonical"),
+        "✖": ("harmed", 10, "broken"),
+        "▸": ("work", 0, "broken"),
+        "?": ("strained", 0, "canonical"),
+    }
     began_s = {k: (k - 1) * BEAT_S for k in range(1, len(states) + 1)}
     return tuple(
         Batch(k, made[sign][0], made[sign][1], began_s[k], replace(seen(made[sign][2]), opened_s=began_s[k]))
@@ -45,17 +50,23 @@ def batches(states: str) -> tuple[Batch, ...]:
     )
 
 
-LEVERS = tuple(ServiceSetting(one.name, one.help, one.broken, one.values, one.hot) for one in CARD.toggle if not one.staged)
+LEVERS = tuple(
+    ServiceSetting(one.name, one.help, one.broken, one.values, one.hot) for one in CARD.toggle if not one.staged
+)
 PAGED = Page(44.0, "DuplicateCharges", "duplicate charges: 10", 3)
 STARTING = DrillView(task=CARD.seed.task, batches_max=24, hint_costs=4, levers=LEVERS, answers=PLAN.answers)
 QUIET = replace(STARTING, batches=batches("✓✓"), now_s=33.0, next_s=7.0)
 PAGING = replace(STARTING, batches=batches("✓✓▸"), now_s=46.0, pages=(PAGED,))
 TAKEN = replace(STARTING, batches=batches("✓✓✖"), now_s=52.0, next_s=8.0, pages=(PAGED,), taken_s=50.0)
 ACTED = replace(
-    TAKEN, batches=batches("✓✓✖✖▸"), now_s=86.0, diagnosed=PLAN.answers.index(PLAN.right),
-    pinned=("history/w1",), words="w1 paused while holding the lock",
+    TAKEN,
+    batches=batches("✓✓✖✖▸"),
+    now_s=86.0,
+    diagnosed=PLAN.answers.index(PLAN.right),
+    pinned=("history/w1",),
+    words="w1 paused while holding the lock",
     changes=(Change(71.0, "trainee", "fencing=on (applied immediately)"),),
-)  # fmt: skip
+)
 RECOVERED = replace(ACTED, batches=batches("✓✓✖✖✓✓"), now_s=124.0, next_s=16.0, recovered=True)
 MEASURING = replace(RECOVERED, declared=True, measuring=True)
 LOST = replace(ACTED, lost="the run ended without a verdict")
@@ -75,7 +86,8 @@ def debriefed() -> DrillView:
         batches=tuple(replace(batch, number=number) for number, batch in enumerate(played.batches, 1)),
         alerts=tuple(replace(alert, name=PAGED.name, says=PAGED.says) for alert in played.alerts),
         deeds=tuple(
-            replace(done, deed=replace(done.deed, what=PLAN.right)) if done.deed.verb == "diagnose" else done for done in played.deeds
+            replace(done, deed=replace(done.deed, what=PLAN.right)) if done.deed.verb == "diagnose" else done
+            for done in played.deeds
         ),
     )
     drill = replace(score_and_save(played, CARD, None, blind=True), at_s=0.0)
@@ -85,9 +97,16 @@ def debriefed() -> DrillView:
 
 
 MOMENTS = {
-    "starting": STARTING, "quiet": QUIET, "paging": PAGING, "taken": TAKEN, "acted": ACTED, "recovered": RECOVERED, "measuring": MEASURING,
-    "lost": LOST, "debrief": debriefed(),
-}  # fmt: skip
+    "starting": STARTING,
+    "quiet": QUIET,
+    "paging": PAGING,
+    "taken": TAKEN,
+    "acted": ACTED,
+    "recovered": RECOVERED,
+    "measuring": MEASURING,
+    "lost": LOST,
+    "debrief": debriefed(),
+}
 
 
 class StandingDrill:

@@ -58,7 +58,9 @@ class FakeSearch:
 
     def go_on(self, for_s: float) -> Hits:
         found = [
-            place * 1_000_000 for place in range(1, len(self._events)) if self._wanted(fold_all(EMPTY, self._events[: place + 1]).log[-1])
+            place * 1_000_000
+            for place in range(1, len(self._events))
+            if self._wanted(fold_all(EMPTY, self._events[: place + 1]).log[-1])
         ]
         self.hits = Hits(tuple(found), len(found), whole=True)
         return self.hits
@@ -116,7 +118,9 @@ class FakePlayback(FakeSession):
     def step_chapter(self, chapters: int = 1) -> ClusterView:
         begins = [chapter.told for chapter in self.position.outline.chapters]
         later = min((place for place in begins if place > self.place), default=len(self._playback))
-        return self.step((later if chapters > 0 else max((place for place in begins if place < self.place), default=1)) - self.place)
+        return self.step(
+            (later if chapters > 0 else max((place for place in begins if place < self.place), default=1)) - self.place
+        )
 
     @property
     def told(self) -> str:

@@ -27,7 +27,10 @@ def run_of(slug: str, lines: Lines, now_ms: int, workload: Any = ()) -> RunView:
     """After so many milliseconds. A line is (file without its ending, record), its time in `ms`; they are told in any order."""
     card = load(slug).card
     first = opened(card, Params(slug, "broken", card.toggles("broken"), 1, 1.0), Path("/nowhere"), list(workload))
-    told = [RecordLines(f"{file}.jsonl", 1, (_timed(file, line),)) for file, line in [("phases", {"ms": 0, "phase": "running"}), *lines]]
+    told = [
+        RecordLines(f"{file}.jsonl", 1, (_timed(file, line),))
+        for file, line in [("phases", {"ms": 0, "phase": "running"}), *lines]
+    ]
     return fold_all(RunView(), (first, *told, Clock((BEGAN_MS + now_ms) * MS, 0)))
 
 
@@ -42,7 +45,10 @@ def view_of(slug: str, run: RunView) -> IncidentView:
 def with_late_setting(view: IncidentView) -> tuple[IncidentView, IncidentView]:
     """Before and after somebody turns fencing on in the broken run, where that no longer mends everything."""
     assert view.card is not None
-    toggles = tuple(replace(one, late="holds taken before never expire") if one.name == "fencing" else one for one in view.card.toggles)
+    toggles = tuple(
+        replace(one, late="holds taken before never expire") if one.name == "fencing" else one
+        for one in view.card.toggles
+    )
     before, run = replace(view, card=replace(view.card, toggles=toggles)), view.runs["broken"]
     turned = FaultSeen(-1, "set", "fencing=on", "hand", None, run.went_ns, run.went_ns)
     run = replace(run, faults=(*run.faults, turned), toggles=run.toggles | {"fencing": "on"})
@@ -50,18 +56,28 @@ def with_late_setting(view: IncidentView) -> tuple[IncidentView, IncidentView]:
 
 
 def started(names: list[str], ms: int = -1_000) -> Lines:
-    return [("supervisor", {"ms": ms, "event": "started", "process": name, "pid": 100 + i}) for i, name in enumerate(names)]
+    return [
+        ("supervisor", {"ms": ms, "event": "started", "process": name, "pid": 100 + i}) for i, name in enumerate(names)
+    ]
 
 
 @cache
 def seedless() -> RunView:
     """Incident 09: the only seed is down, one node asks for it, one has given up twice, and one is just being started again."""
     lines = started([f"db{i}" for i in range(1, 10)])
-    lines += [("supervisor", {"ms": 1_000, "event": "exited", "process": name, "status": -15}) for name in ("db1", "db2", "db4", "db5")]
+    lines += [
+        ("supervisor", {"ms": 1_000, "event": "exited", "process": name, "status": -15})
+        for name in ("db1", "db2", "db4", "db5")
+    ]
     lines += started(["db2", "db4", "db5"], 2_000)
     for ms in (5_000, 9_000):
-        lines += [(f"trace/{name}", {"ms": ms, "event": "store.gave_up", "process": name, "seeds": ["db1"]}) for name in ("db4", "db5")]
-        lines += [("supervisor", {"ms": ms + 1, "event": "exited", "process": name, "status": 1}) for name in ("db4", "db5")]
+        lines += [
+            (f"trace/{name}", {"ms": ms, "event": "store.gave_up", "process": name, "seeds": ["db1"]})
+            for name in ("db4", "db5")
+        ]
+        lines += [
+            ("supervisor", {"ms": ms + 1, "event": "exited", "process": name, "status": 1}) for name in ("db4", "db5")
+        ]
         lines += started(["db4", "db5"] if ms == 5_000 else ["db5"], ms + 1_000)
     lines.append(("trace/db2", {"ms": 2_100, "event": "store.shadow", "process": "db2", "asks": ["db1"]}))
     lines.append(("trace/prober", {"ms": 9_500, "event": "served", "process": "prober", "ranges": 0}))
@@ -112,7 +128,12 @@ def oceans_apart() -> RunView:
     for i in range(100):
         for dc, value in (("eu", "eu-1"), ("us", "us-1" if i < 60 else "eu-1")):
             if dc == "eu" or i < 90:
-                reads.append((f"history/w{dc}", {"ms": i, "type": "ok", "f": "get", "value": {"key": f"shared-{i}", "value": value}}))
+                reads.append(
+                    (
+                        f"history/w{dc}",
+                        {"ms": i, "type": "ok", "f": "get", "value": {"key": f"shared-{i}", "value": value}},
+                    )
+                )
     return run_of("local-quorum-divergence", reads, 20_000)
 
 
@@ -122,7 +143,9 @@ def old_configuration() -> RunView:
     members = [f"kv{i}" for i in range(1, 6)]
     lines = [*started(members[::-1]), ("supervisor", {"ms": 5_000, "event": "exited", "process": "kv1", "status": -9})]
     for name in members:
-        role, term, applied = ("leader", 4, 19) if name == "kv1" else ("follower", 4, 18) if name == "kv5" else ("follower", 5, 20)
+        role, term, applied = (
+            ("leader", 4, 19) if name == "kv1" else ("follower", 4, 18) if name == "kv5" else ("follower", 5, 20)
+        )
         state = {"event": "raft.state", "process": name, "role": role, "term": term, "applied": applied}
         lines.append((f"trace/{name}", {"ms": 4_900 if name == "kv1" else 8_900, **state}))
     gets = [("kv5", 1)] * 3 + [("kv2", 2)] * 2
@@ -144,12 +167,16 @@ def profiles(seen: int = 30) -> RunView:
             value = {"user": user, "round": 1, "field": field, "ahead_s": ahead_s}
             lines.append((f"history/{region}", {"ms": 2_000 + i, "type": "ok", "f": "set", "value": value}))
     looks = [{"user": user, "round": 1, "email": "nothing", "phone": "us-1"} for user in users[:seen]]
-    lines += [("history/europe", {"ms": 7_000 + i, "type": "ok", "f": "see", "value": look}) for i, look in enumerate(looks)]
+    lines += [
+        ("history/europe", {"ms": 7_000 + i, "type": "ok", "f": "see", "value": look}) for i, look in enumerate(looks)
+    ]
     return run_of("lww-lost-update", lines, 7_500, [{"user": user} for user in users])
 
 
 @cache
-def three_texts(alice: str = "GOOD MORNING the nistopped ght train ", others: str = "GOOD MORNING the night train stopped ") -> RunView:
+def three_texts(
+    alice: str = "GOOD MORNING the nistopped ght train ", others: str = "GOOD MORNING the night train stopped "
+) -> RunView:
     """Incident 23: alice has another text than bob and the server."""
     names = ["alice", "bob", "docs"]
     shown = {"alice": (alice, 4), "bob": (others, 0), "docs": (others, None)}
@@ -164,7 +191,15 @@ def three_texts(alice: str = "GOOD MORNING the nistopped ght train ", others: st
 def oversold(now_ms: int = 10_000) -> RunView:
     """Incident 22: twenty units are sold in Europe and fifteen in America; at 9 s the shops hear of each other."""
     sold = started(["europe", "america", "warehouse", "customers"])
-    cut = {"ms": 1_500, "step": 0, "phase": "landed", "do": "cut", "target": "europe kv1 | america kv2", "on": "time", "who": ["x1"]}
+    cut = {
+        "ms": 1_500,
+        "step": 0,
+        "phase": "landed",
+        "do": "cut",
+        "target": "europe kv1 | america kv2",
+        "on": "time",
+        "who": ["x1"],
+    }
     sold.append(("faults", cut))
     stock = {"europe": 20, "america": 20}
     for ms in range(0, 10_000, 200):
@@ -172,11 +207,26 @@ def oversold(now_ms: int = 10_000) -> RunView:
             number = (ms - 3_000) * orders // 4_000
             if 3_000 <= ms < 7_000 and 20 - number <= stock[shop]:
                 stock[shop] -= 1
-                sold.append(("history/customers", {"ms": ms, "type": "ok", "f": "buy", "value": {"shop": shop, "time": "first"}}))
+                sold.append(
+                    (
+                        "history/customers",
+                        {"ms": ms, "type": "ok", "f": "buy", "value": {"shop": shop, "time": "first"}},
+                    )
+                )
             shown = -15 if ms >= 9_000 else stock[shop]
-            sold.append(("history/customers", {"ms": ms, "type": "ok", "f": "look", "value": {"shop": shop, "stock": shown}}))
-    sold += [("ledger/warehouse", {"ms": 9_000 + i, "kind": "missing", "shop": "america", "order": f"{i}"}) for i in range(15)]
-    return run_of("pn-counter-oversell", [(file, line) for file, line in sold if line["ms"] <= now_ms], now_ms, [{"shop": "europe"}])
+            sold.append(
+                ("history/customers", {"ms": ms, "type": "ok", "f": "look", "value": {"shop": shop, "stock": shown}})
+            )
+    sold += [
+        ("ledger/warehouse", {"ms": 9_000 + i, "kind": "missing", "shop": "america", "order": f"{i}"})
+        for i in range(15)
+    ]
+    return run_of(
+        "pn-counter-oversell",
+        [(file, line) for file, line in sold if line["ms"] <= now_ms],
+        now_ms,
+        [{"shop": "europe"}],
+    )
 
 
 @cache
@@ -188,7 +238,12 @@ def storm(right: int = 17) -> RunView:
     for i, name in enumerate(names):
         knows = 50 if i < right else 47 if i == right else 20 + i % 20
         lines.append(("ledger/rollout", {"ms": 13_800, "kind": "map", "look": 55, "node": name, "knows": knows}))
-    lines.append(("ledger/rollout", {"ms": 13_801, "kind": "looked", "look": 55, "right": right, "rolling": False, "since_s": 4.1}))
+    lines.append(
+        (
+            "ledger/rollout",
+            {"ms": 13_801, "kind": "looked", "look": 55, "right": right, "rolling": False, "since_s": 4.1},
+        )
+    )
     for ms, percent in ((2_000, 0), (4_000, 12), (6_000, 41), (9_000, 63), (12_000, 38), (13_500, 21)):
         lines.append(("trace/c1", {"ms": ms, "event": "redirects", "process": "c1", "percent": percent, "asked": 12}))
     return run_of("gossip-storm", lines, 14_000)

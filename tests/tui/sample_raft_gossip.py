@@ -48,7 +48,9 @@ def lab(count: int, voters: int) -> e.LabOpened:
 
 def up(count: int, at_us: int = ZERO) -> list[e.Event]:
     """Every process has started."""
-    return [e.ProcessChanged(at_us, node, "up", 4_000 + number, 1, "started") for number, node in enumerate(names(count), 1)]
+    return [
+        e.ProcessChanged(at_us, node, "up", 4_000 + number, 1, "started") for number, node in enumerate(names(count), 1)
+    ]
 
 
 def state(node: NodeId, at_us: int, count: int, **changes: object) -> e.NodeState:
@@ -87,7 +89,10 @@ def state(node: NodeId, at_us: int, count: int, **changes: object) -> e.NodeStat
 
 
 def beliefs(
-    observer: NodeId, nodes: Iterable[NodeId], suspects: Iterable[NodeId] = (), behind: Mapping[NodeId, int] | None = None
+    observer: NodeId,
+    nodes: Iterable[NodeId],
+    suspects: Iterable[NodeId] = (),
+    behind: Mapping[NodeId, int] | None = None,
 ) -> tuple[e.Belief, ...]:
     """What `observer` thinks of the others: fine, except for `suspects`; `behind` says by how many heartbeats it lags."""
     suspected = set(suspects)
@@ -117,9 +122,16 @@ def progress(followers: Mapping[NodeId, int], last: int, ack_age_us: int = 20 * 
 
 # What a node without a vote reports of Raft.
 NO_LOG: dict[str, object] = {
-    "role": "observer", "term": 0, "vote": None, "leader": None, "election_in_us": -1,
-    "commit": 0, "applied": 0, "last_index": 0, "log": (),
-}  # fmt: skip
+    "role": "observer",
+    "term": 0,
+    "vote": None,
+    "leader": None,
+    "election_in_us": -1,
+    "commit": 0,
+    "applied": 0,
+    "last_index": 0,
+    "log": (),
+}
 
 
 def leading(table: tuple[e.PeerProgress, ...], quorum_age_us: int) -> dict[str, object]:
@@ -193,9 +205,19 @@ def mock_up() -> ClusterView:
         e.VoteGiven("n7", base + 1_500 * MS, "n3", 8, True, False, "n4 leads: heard 80 ms ago, 2 ticks left"),
         e.VoteGiven("n1", base + 1_788 * MS, "n3", 8, False, True, "its log ends at 1166 (term 7), mine at 1166"),
         e.VoteGiven("n2", base + 1_789 * MS, "n3", 8, False, True, "its log ends at 1166 (term 7), mine at 1166"),
-        e.VoteGiven("n9", base + 2_100 * MS, "n4", 8, True, False, "my log is newer: it ends at 1169 (term 7), its at 1160 (term 7)"),
+        e.VoteGiven(
+            "n9",
+            base + 2_100 * MS,
+            "n4",
+            8,
+            True,
+            False,
+            "my log is newer: it ends at 1169 (term 7), its at 1160 (term 7)",
+        ),
         reigned(base + 1_818 * MS, "n3", 8),
-        e.FaultBegan(ZERO + 160_801 * MS, 18, "pause", "pause n11 for 5s", "pause n11 5s", ("n11",), ZERO + 165_801 * MS, "you"),
+        e.FaultBegan(
+            ZERO + 160_801 * MS, 18, "pause", "pause n11 for 5s", "pause n11 5s", ("n11",), ZERO + 165_801 * MS, "you"
+        ),
         e.FaultBegan(ZERO + 161_004 * MS, 19, "crash", "crash n12", "crash n12", ("n12",), 0, "you"),
     ]
     followers = {"n1": 1204, "n2": 1204, "n5": 1203, "n6": 1204, "n7": 1198, "n8": 1204, "n4": 1161, "n9": 1161}
@@ -211,7 +233,15 @@ def mock_up() -> ClusterView:
                 extra = {"last_index": 1206, "commit": 1204, **leading(progress(followers, 1206), 12 * MS)}
             extra["dropped"] = tuple((other, 900) for other in SIDE_B)
         else:
-            extra = {"term": 7, "leader": "n4", "vote": "n4", "log": old, "commit": 1161, "applied": 1161, "last_index": 1161}
+            extra = {
+                "term": 7,
+                "leader": "n4",
+                "vote": "n4",
+                "log": old,
+                "commit": 1161,
+                "applied": 1161,
+                "last_index": 1161,
+            }
             if node == "n4":
                 extra |= {"last_index": 1166, **leading(progress(theirs, 1166, 3_000 * MS), 3_200 * MS)}
             if node == "n9":
@@ -241,7 +271,15 @@ def no_leader() -> ClusterView:
     ]
     later = now + 2_400 * MS
     campaign = [
-        e.VoteGiven("n2", later - 900 * MS, "n1", 9, True, False, "my log is newer: it ends at 1204 (term 8), its at 1198 (term 8)"),
+        e.VoteGiven(
+            "n2",
+            later - 900 * MS,
+            "n1",
+            9,
+            True,
+            False,
+            "my log is newer: it ends at 1204 (term 8), its at 1198 (term 8)",
+        ),
         e.VoteGiven("n1", later - 300 * MS, "n2", 9, True, True, "its log ends at 1204 (term 8), mine at 1198"),
         state("n1", later, 5, role="follower", leader=None, election_in_us=120 * MS, commit=1198, last_index=1198),
         state("n2", later, 5, role="precandidate", leader=None, election_in_us=210 * MS),
@@ -281,7 +319,9 @@ def spread(
     events: list[e.Event] = [e.RumourLearned(origin, began, "rumour", origin, 9, origin, text)]
     for number, pairs in rounds.items():
         events += [
-            e.RumourLearned(learner, began + number * GOSSIP_US - 60 * MS + place * MS, "rumour", origin, 9, teller, text)
+            e.RumourLearned(
+                learner, began + number * GOSSIP_US - 60 * MS + place * MS, "rumour", origin, 9, teller, text
+            )
             for place, (learner, teller) in enumerate(pairs)
         ]
     last = max(rounds, default=0)

@@ -21,9 +21,15 @@ from cluster.telemetry.view import EMPTY, ClusterView, Sample
 ZERO: Micros = 7_000 * SECOND  # the machine's clock when the lab opened
 NOW: Micros = ZERO + 161 * SECOND + 300 * MS  # t+02:41.3
 INVARIANTS = (
-    "election safety", "vote once", "term never falls", "commit never falls", "applied ≤ commit ≤ last",
-    "state-machine safety", "leader completeness", "committed entries stay",
-)  # fmt: skip
+    "election safety",
+    "vote once",
+    "term never falls",
+    "commit never falls",
+    "applied ≤ commit ≤ last",
+    "state-machine safety",
+    "leader completeness",
+    "committed entries stay",
+)
 
 
 class Stage(msgspec.Struct, frozen=True, kw_only=True):
@@ -61,19 +67,44 @@ def names(count: int) -> tuple[NodeId, ...]:
 def opened(stage: Stage) -> e.LabOpened:
     voters = names(stage.voters or min(stage.count, 5))
     return e.LabOpened(
-        at_us=ZERO, run="split-brain-3", seed=0x7F3A, nodes=names(stage.count), voters=voters, profile="demo",
-        quorum=len(voters) // 2 + 1, threshold=8.0, detector="akka", heartbeat_us=50 * MS, election_min_us=150 * MS,
-        gossip_interval_us=100 * MS, fanout=3, started_wall_s=1.7e9, version="0.1.0", mistakes=stage.mistakes,
-    )  # fmt: skip
+        at_us=ZERO,
+        run="split-brain-3",
+        seed=0x7F3A,
+        nodes=names(stage.count),
+        voters=voters,
+        profile="demo",
+        quorum=len(voters) // 2 + 1,
+        threshold=8.0,
+        detector="akka",
+        heartbeat_us=50 * MS,
+        election_min_us=150 * MS,
+        gossip_interval_us=100 * MS,
+        fanout=3,
+        started_wall_s=1.7e9,
+        version="0.1.0",
+        mistakes=stage.mistakes,
+    )
 
 
 def fault(
-    number: int, kind: str, text: str, targets: tuple[NodeId, ...], *, age_us: Micros = 3 * SECOND, left_us: Micros = 41 * SECOND
+    number: int,
+    kind: str,
+    text: str,
+    targets: tuple[NodeId, ...],
+    *,
+    age_us: Micros = 3 * SECOND,
+    left_us: Micros = 41 * SECOND,
 ) -> e.FaultBegan:
     return e.FaultBegan(
-        at_us=NOW - age_us, id=number, kind=kind, text=text, asked=text, targets=targets,
-        until_us=NOW + left_us if left_us else 0, by="you",
-    )  # fmt: skip
+        at_us=NOW - age_us,
+        id=number,
+        kind=kind,
+        text=text,
+        asked=text,
+        targets=targets,
+        until_us=NOW + left_us if left_us else 0,
+        by="you",
+    )
 
 
 def plan_of(stage: Stage) -> FaultPlan:
@@ -83,7 +114,9 @@ def plan_of(stage: Stage) -> FaultPlan:
         pairs += [(a, b) for a in side for b in names(stage.count) if b not in side]
     links = [LinkFault(source=a, target=b, cut=True, lease=17) for a, b in dict.fromkeys(pairs)]
     for node, delay_us in stage.slow.items():
-        links += [LinkFault(source=node, target=b, delay_us=delay_us, lease=20) for b in names(stage.count) if b != node]
+        links += [
+            LinkFault(source=node, target=b, delay_us=delay_us, lease=20) for b in names(stage.count) if b != node
+        ]
     nodes = tuple(NodeFault(node=node, disk=mode) for node, mode in stage.disks.items())
     return FaultPlan(version=3, links=tuple(links), nodes=nodes)
 
@@ -93,9 +126,10 @@ def _silent(stage: Stage, plan: FaultPlan) -> Callable[[NodeId, NodeId], bool]:
     sides = sides_of(plan, names(stage.count))
     side = {node: number for number, members in enumerate(sides) for node in members}
     muted = {
-        node for node in names(stage.count)
+        node
+        for node in names(stage.count)
         if {link.target for link in plan.links if link.cut and link.source == node} >= {*names(stage.count)} - {node}
-    }  # fmt: skip
+    }
 
     def silent(observer: NodeId, subject: NodeId) -> bool:
         return subject in stage.dead or subject in stage.paused or side[observer] != side[subject] or subject in muted
@@ -103,7 +137,9 @@ def _silent(stage: Stage, plan: FaultPlan) -> Callable[[NodeId, NodeId], bool]:
     return silent
 
 
-def _believes(observer: NodeId, count: int, silent: Callable[[NodeId, NodeId], bool], age_us: Micros) -> tuple[e.Belief, ...]:
+def _believes(
+    observer: NodeId, count: int, silent: Callable[[NodeId, NodeId], bool], age_us: Micros
+) -> tuple[e.Belief, ...]:
     beliefs = []
     for subject in names(count):
         if subject == observer:
@@ -131,22 +167,48 @@ def node_state(stage: Stage, node: NodeId, plan: FaultPlan, at_us: Micros) -> e.
     enough = len(voters) - len([v for v in others if v in blocked]) >= len(voters) // 2 + 1
     age = max(0, at_us - stage.cut_at_us)
     return e.NodeState(
-        node=node, at_us=at_us, epoch=1, role=role, term=0 if role == "observer" else term,
-        vote=boss, leader=boss, commit=commit, applied=commit, last_index=commit + (3 if node in stage.stale else 0),
+        node=node,
+        at_us=at_us,
+        epoch=1,
+        role=role,
+        term=0 if role == "observer" else term,
+        vote=boss,
+        leader=boss,
+        commit=commit,
+        applied=commit,
+        last_index=commit + (3 if node in stage.stale else 0),
         log=(e.TermRun(900, 6), e.TermRun(1100, 7), e.TermRun(1162, 8)),
         progress=tuple(
-            e.PeerProgress(v, commit + 1, commit - (43 if v in blocked else 0), "probe" if v in blocked else "replicate",
-                           age if v in blocked else 12 * MS) for v in others) if leads else (),
+            e.PeerProgress(
+                v,
+                commit + 1,
+                commit - (43 if v in blocked else 0),
+                "probe" if v in blocked else "replicate",
+                age if v in blocked else 12 * MS,
+            )
+            for v in others
+        )
+        if leads
+        else (),
         quorum_age_us=(20 * MS if enough else age) if leads else -1,
         election_in_us=180 * MS if role == "follower" else -1,
-        reads_waiting=0, proposals_waiting=0 if enough else 6,
-        disk_busy_us=900 * MS if stage.disks.get(node) == "hang" else 0, fsync_us=90,
-        beliefs=_believes(node, stage.count, _silent(stage, plan), age), gossip_rounds=1610, membership_digest=7,
-        sent=9_000, received=8_900,
-        dropped=tuple((b, 40 + int(b[1:])) for b in names(stage.count) if b in blocked and b not in (*stage.dead, *stage.paused)),
+        reads_waiting=0,
+        proposals_waiting=0 if enough else 6,
+        disk_busy_us=900 * MS if stage.disks.get(node) == "hang" else 0,
+        fsync_us=90,
+        beliefs=_believes(node, stage.count, _silent(stage, plan), age),
+        gossip_rounds=1610,
+        membership_digest=7,
+        sent=9_000,
+        received=8_900,
+        dropped=tuple(
+            (b, 40 + int(b[1:])) for b in names(stage.count) if b in blocked and b not in (*stage.dead, *stage.paused)
+        ),
         rtt=tuple((b, 1_800 + 150 * int(b[1:])) for b in names(stage.count) if b != node and b not in blocked),
-        cpu_us=4_000_000, telemetry_lost=0, skew_us=0,
-    )  # fmt: skip
+        cpu_us=4_000_000,
+        telemetry_lost=0,
+        skew_us=0,
+    )
 
 
 def build(stage: Stage) -> ClusterView:
@@ -155,17 +217,27 @@ def build(stage: Stage) -> ClusterView:
     story: list[e.Event] = [opened(stage)]
     story += [e.ProcessChanged(ZERO, node, "up", 4_000 + number, 1, "started") for number, node in enumerate(nodes, 1)]
     first = stage.stale[0] if stage.stale else stage.leader or "n1"
-    began = e.RoleTaken(first, ZERO + SECOND, "leader", stage.term - 1 if stage.stale else stage.term, first, "votes of n1 n2 n3")
+    began = e.RoleTaken(
+        first, ZERO + SECOND, "leader", stage.term - 1 if stage.stale else stage.term, first, "votes of n1 n2 n3"
+    )
     story.append(began)
     story += list(stage.faults)
     story += [e.PlanChanged(stage.cut_at_us, plan, sides_of(plan, nodes))]
-    story += [node_state(stage, node, plan, NOW - 2_900 * MS if node in stage.paused else NOW - 60 * MS) for node in nodes]
-    story += [e.ProcessChanged(NOW - 3 * SECOND, node, "paused", 4_000, 1, "SIGSTOP (pause #18)") for node in stage.paused]
+    story += [
+        node_state(stage, node, plan, NOW - 2_900 * MS if node in stage.paused else NOW - 60 * MS) for node in nodes
+    ]
+    story += [
+        e.ProcessChanged(NOW - 3 * SECOND, node, "paused", 4_000, 1, "SIGSTOP (pause #18)") for node in stage.paused
+    ]
     story += [e.ProcessChanged(NOW - 3 * SECOND, node, "down", 0, 1, "SIGKILL (crash #19)") for node in stage.dead]
     if stage.stale and stage.leader:
-        story.append(e.RoleTaken(stage.leader, NOW - 1_400 * MS, "leader", stage.term, stage.leader, "votes of n1 n2 n5"))
+        story.append(
+            e.RoleTaken(stage.leader, NOW - 1_400 * MS, "leader", stage.term, stage.leader, "votes of n1 n2 n5")
+        )
     if stage.lost_at_us:
-        story.append(e.RoleTaken(first, stage.lost_at_us, "follower", stage.term, None, "no majority answered for 300 ms"))
+        story.append(
+            e.RoleTaken(first, stage.lost_at_us, "follower", stage.term, None, "no majority answered for 300 ms")
+        )
     story += verdicts(stage, plan)
     story.append(e.OpsCounted(NOW - 100 * MS, 6_000, 5_950, 10, 40, 3_100, 9_800, stage.rate))
     story += [e.LightChanged(NOW - 100 * MS, light, "ok", "", 900) for light in ("linearizable", "acked", *INVARIANTS)]
@@ -189,11 +261,17 @@ def series(stage: Stage, count: int = 120) -> tuple[Sample, ...]:
         hurt = at_us > stage.cut_at_us and bool(stage.sides or stage.dead or stage.paused or stage.one_way)
         stalled = hurt and stage.leader is None
         wobble = (place * 7) % 5
-        samples.append(Sample(
-            at_us=at_us, ops_per_s=0 if stalled else 36 + wobble, commit_per_s=0 if stalled else 35 + wobble,
-            phi_max_tenths=92 if hurt else 4 + wobble, gossip_per_s=10 * stage.count - (20 if hurt else 0) + wobble,
-            dropped_per_s=900 + 10 * wobble if hurt and (stage.sides or stage.one_way) else 0, has_leader=not stalled,
-        ))  # fmt: skip
+        samples.append(
+            Sample(
+                at_us=at_us,
+                ops_per_s=0 if stalled else 36 + wobble,
+                commit_per_s=0 if stalled else 35 + wobble,
+                phi_max_tenths=92 if hurt else 4 + wobble,
+                gossip_per_s=10 * stage.count - (20 if hurt else 0) + wobble,
+                dropped_per_s=900 + 10 * wobble if hurt and (stage.sides or stage.one_way) else 0,
+                has_leader=not stalled,
+            )
+        )
     return tuple(samples)
 
 
@@ -209,16 +287,25 @@ def healthy(count: int = 5, voters: int = 0) -> ClusterView:
 
 def mock_up(voters: int = 12) -> ClusterView:
     """Twelve nodes cut 7 | 5: n3 leads term 8, n4 still believes that it leads term 7, n11 is frozen, n12 is killed, n7 is slow."""
-    return build(Stage(
-        count=12, voters=voters, sides=(_MOCK_A, _MOCK_B), stale=("n4",), paused=("n11",), dead=("n12",),
-        behind={"n5": 1, "n7": 6, **dict.fromkeys(_MOCK_B, 43)}, slow={"n7": 80 * MS}, mistakes=("check_quorum",),
-        faults=(
-            fault(17, "cut", "cut n4,n9,n10,n11,n12 | n1,n2,n3,n5,n6,n7,n8", (*_MOCK_B, *_MOCK_A)),
-            fault(18, "pause", "pause n11 for 5s", ("n11",), left_us=3_200 * MS),
-            fault(19, "crash", "crash n12", ("n12",), left_us=590 * SECOND),
-            fault(20, "slow", "slow n7 80ms", ("n7",)),
-        ),
-    ))  # fmt: skip
+    return build(
+        Stage(
+            count=12,
+            voters=voters,
+            sides=(_MOCK_A, _MOCK_B),
+            stale=("n4",),
+            paused=("n11",),
+            dead=("n12",),
+            behind={"n5": 1, "n7": 6, **dict.fromkeys(_MOCK_B, 43)},
+            slow={"n7": 80 * MS},
+            mistakes=("check_quorum",),
+            faults=(
+                fault(17, "cut", "cut n4,n9,n10,n11,n12 | n1,n2,n3,n5,n6,n7,n8", (*_MOCK_B, *_MOCK_A)),
+                fault(18, "pause", "pause n11 for 5s", ("n11",), left_us=3_200 * MS),
+                fault(19, "crash", "crash n12", ("n12",), left_us=590 * SECOND),
+                fault(20, "slow", "slow n7 80ms", ("n7",)),
+            ),
+        )
+    )
 
 
 def fifty(*, cut: bool = True) -> ClusterView:
@@ -228,20 +315,35 @@ def fifty(*, cut: bool = True) -> ClusterView:
         return build(Stage(count=50))
     far = ("n4", "n5", *nodes[30:])
     near = tuple(node for node in nodes if node not in far)
-    return build(Stage(
-        count=50, sides=(near, far), stale=("n4",), dead=("n50",), paused=("n49",), mistakes=("check_quorum",),
-        behind={"n4": 43, "n5": 43},
-        faults=(fault(17, "cut", f"cut {','.join(far)} | rest", nodes), fault(19, "crash", "crash n50", ("n50",)),
-                fault(18, "pause", "pause n49", ("n49",))),
-    ))  # fmt: skip
+    return build(
+        Stage(
+            count=50,
+            sides=(near, far),
+            stale=("n4",),
+            dead=("n50",),
+            paused=("n49",),
+            mistakes=("check_quorum",),
+            behind={"n4": 43, "n5": 43},
+            faults=(
+                fault(17, "cut", f"cut {','.join(far)} | rest", nodes),
+                fault(19, "crash", "crash n50", ("n50",)),
+                fault(18, "pause", "pause n49", ("n49",)),
+            ),
+        )
+    )
 
 
 def no_leader() -> ClusterView:
     """Five nodes whose leader has just been killed; n2 campaigns, nobody leads yet."""
-    return build(Stage(
-        leader=None, dead=("n3",), roles={"n2": "candidate"}, lost_at_us=NOW - 400 * MS,
-        faults=(fault(19, "crash", "crash n3", ("n3",), age_us=SECOND),),
-    ))  # fmt: skip
+    return build(
+        Stage(
+            leader=None,
+            dead=("n3",),
+            roles={"n2": "candidate"},
+            lost_at_us=NOW - 400 * MS,
+            faults=(fault(19, "crash", "crash n3", ("n3",), age_us=SECOND),),
+        )
+    )
 
 
 def fresh() -> ClusterView:
@@ -260,15 +362,26 @@ def three_sides() -> ClusterView:
     """Nine voters in three groups of three: nobody has five."""
     sides = (("n1", "n2", "n3"), ("n4", "n5", "n6"), ("n7", "n8", "n9"))
     text = "cut n1,n2,n3 | n4,n5,n6 | n7,n8,n9"
-    return build(Stage(
-        count=9, voters=9, leader=None, sides=sides, lost_at_us=NOW - 2 * SECOND, roles={"n5": "precandidate"},
-        faults=(fault(17, "cut", text, names(9)),),
-    ))  # fmt: skip
+    return build(
+        Stage(
+            count=9,
+            voters=9,
+            leader=None,
+            sides=sides,
+            lost_at_us=NOW - 2 * SECOND,
+            roles={"n5": "precandidate"},
+            faults=(fault(17, "cut", text, names(9)),),
+        )
+    )
 
 
 def paused_leader() -> ClusterView:
     """n4 led term 7, was frozen, and n3 has taken over with term 8; n4 does not know."""
-    return build(Stage(stale=("n4",), paused=("n4",), faults=(fault(18, "pause", "pause n4 for 5s", ("n4",), left_us=2 * SECOND),)))
+    return build(
+        Stage(
+            stale=("n4",), paused=("n4",), faults=(fault(18, "pause", "pause n4 for 5s", ("n4",), left_us=2 * SECOND),)
+        )
+    )
 
 
 def crashed_leader() -> ClusterView:
@@ -281,10 +394,15 @@ def crashed_follower() -> ClusterView:
 
 def quorum_lost() -> ClusterView:
     """Three of five voters are dead."""
-    return build(Stage(
-        leader=None, dead=("n3", "n4", "n5"), lost_at_us=NOW - 2_500 * MS, roles={"n1": "precandidate"},
-        faults=(fault(19, "crash", "crash n3,n4,n5", ("n3", "n4", "n5")),),
-    ))  # fmt: skip
+    return build(
+        Stage(
+            leader=None,
+            dead=("n3", "n4", "n5"),
+            lost_at_us=NOW - 2_500 * MS,
+            roles={"n1": "precandidate"},
+            faults=(fault(19, "crash", "crash n3,n4,n5", ("n3", "n4", "n5")),),
+        )
+    )
 
 
 def gray_disk() -> ClusterView:
@@ -299,12 +417,16 @@ def false_suspicion() -> ClusterView:
     view = fold_all(view, [verdict])
     state = view.nodes["n1"].state
     assert state is not None
-    beliefs = tuple(replace(b, phi_tenths=84, alive=False, countdown_us=0) if b.node == "n2" else b for b in state.beliefs)
+    beliefs = tuple(
+        replace(b, phi_tenths=84, alive=False, countdown_us=0) if b.node == "n2" else b for b in state.beliefs
+    )
     return fold_all(view, [replace(state, beliefs=beliefs)])
 
 
 def red_light() -> ClusterView:
-    return fold_all(healthy(), [e.LightChanged(NOW, "linearizable", "violated", "k3: c2 read 17 after c1 had written 18", 4_120)])
+    return fold_all(
+        healthy(), [e.LightChanged(NOW, "linearizable", "violated", "k3: c2 read 17 after c1 had written 18", 4_120)]
+    )
 
 
 def healed() -> ClusterView:
@@ -318,9 +440,13 @@ def healed() -> ClusterView:
 def isolated_leader() -> ClusterView:
     """n3 leads, and was cut off from everybody 120 ms ago: nobody has noticed."""
     rest = ("n1", "n2", "n4", "n5")
-    return build(Stage(
-        sides=(rest, ("n3",)), cut_at_us=NOW - 120 * MS, faults=(fault(17, "isolate", "isolate n3", ("n3",), age_us=120 * MS),),
-    ))  # fmt: skip
+    return build(
+        Stage(
+            sides=(rest, ("n3",)),
+            cut_at_us=NOW - 120 * MS,
+            faults=(fault(17, "isolate", "isolate n3", ("n3",), age_us=120 * MS),),
+        )
+    )
 
 
 def stopped(view: ClusterView, stood_us: Micros = 14 * SECOND) -> ClusterView:
@@ -328,8 +454,9 @@ def stopped(view: ClusterView, stood_us: Micros = 14 * SECOND) -> ClusterView:
     at_us = view.now_us
     still = [
         e.ProcessChanged(at_us + MS, name, "paused", node.pid, node.epoch, "freeze")
-        for name, node in view.nodes.items() if node.process in ("up", "starting")
-    ]  # fmt: skip
+        for name, node in view.nodes.items()
+        if node.process in ("up", "starting")
+    ]
     ticks = [e.Heartbeat(at_us + later_us, 900_000) for later_us in range(SECOND // 4, stood_us + 1, SECOND // 4)]
     return fold_all(view, [e.FreezeChanged(at_us, True), *still, *ticks])
 
@@ -338,7 +465,9 @@ def released(view: ClusterView) -> ClusterView:
     """It has just gone on."""
     at_us = view.heard_us
     running = [
-        e.ProcessChanged(at_us + MS, name, "up", node.pid, node.epoch, "thaw") for name, node in view.nodes.items() if node.process == "up"
+        e.ProcessChanged(at_us + MS, name, "up", node.pid, node.epoch, "thaw")
+        for name, node in view.nodes.items()
+        if node.process == "up"
     ]
     return fold_all(view, [e.FreezeChanged(at_us, False), *running])
 
@@ -355,9 +484,25 @@ def ring_cut() -> ClusterView:
 
 
 ALL: dict[str, Callable[[], ClusterView]] = {
-    "healthy": healthy, "healthy twelve": lambda: healthy(12, 5), "mock-up": mock_up, "mock-up, 5 voters": lambda: mock_up(5),
-    "fifty": fifty, "fifty healthy": lambda: fifty(cut=False), "no leader": no_leader, "fresh": fresh, "empty": lambda: EMPTY,
-    "one-way": one_way, "three sides": three_sides, "paused leader": paused_leader, "crashed follower": crashed_follower,
-    "quorum lost": quorum_lost, "gray disk": gray_disk, "false suspicion": false_suspicion, "red light": red_light,
-    "healed": healed, "isolated leader": isolated_leader, "frozen world": frozen_world, "ring cut": ring_cut,
-}  # fmt: skip
+    "healthy": healthy,
+    "healthy twelve": lambda: healthy(12, 5),
+    "mock-up": mock_up,
+    "mock-up, 5 voters": lambda: mock_up(5),
+    "fifty": fifty,
+    "fifty healthy": lambda: fifty(cut=False),
+    "no leader": no_leader,
+    "fresh": fresh,
+    "empty": lambda: EMPTY,
+    "one-way": one_way,
+    "three sides": three_sides,
+    "paused leader": paused_leader,
+    "crashed follower": crashed_follower,
+    "quorum lost": quorum_lost,
+    "gray disk": gray_disk,
+    "false suspicion": false_suspicion,
+    "red light": red_light,
+    "healed": healed,
+    "isolated leader": isolated_leader,
+    "frozen world": frozen_world,
+    "ring cut": ring_cut,
+}

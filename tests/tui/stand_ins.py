@@ -7,9 +7,27 @@ from tui.screens.painting import Selector
 from tui.state import Row, UiState
 
 PANES = (
-    "title", "pulse", "narrator", "nodes", "phi", "topology", "events", "metrics", "why", "lanes", "ribbon", "progress", "wave",
-    "beliefs", "lag", "bands", "faultlist", "journal", "inspector", "spread",
-)  # fmt: skip
+    "title",
+    "pulse",
+    "narrator",
+    "nodes",
+    "phi",
+    "topology",
+    "events",
+    "metrics",
+    "why",
+    "lanes",
+    "ribbon",
+    "progress",
+    "wave",
+    "beliefs",
+    "lag",
+    "bands",
+    "faultlist",
+    "journal",
+    "inspector",
+    "spread",
+)
 
 
 def stand_in(name: str) -> Selector:

@@ -51,11 +51,19 @@ def events() -> tuple[e.Event, ...]:
     recording.close()
     at_us = found[-1].at_us
     found[-1:-1] = [
-        e.NodeEnlisted(at_us, "n4"), e.FreezeChanged(at_us, True), e.TelemetryLost("n1", at_us, 3), e.NodeComplaint("n1", at_us, "what"),
-        e.DiskStalled("n1", at_us, 5_000), e.SnapshotMade("n1", at_us, 5, 1, 3_000, 6, ""), e.ClockGap("n1", at_us, 99),
-        e.LogTruncated("n1", at_us, 1, 2, 1), e.FaultBegan(at_us, 77, "pause", "pause n1", "pause n1", ("n1",), 0, "ada"),
-        e.CommandDone(at_us, "ada", 1, "heal", False, "no"), e.LabKept(at_us), e.LightChanged(at_us, "order", "violated", "so", 3),
-    ]  # fmt: skip
+        e.NodeEnlisted(at_us, "n4"),
+        e.FreezeChanged(at_us, True),
+        e.TelemetryLost("n1", at_us, 3),
+        e.NodeComplaint("n1", at_us, "what"),
+        e.DiskStalled("n1", at_us, 5_000),
+        e.SnapshotMade("n1", at_us, 5, 1, 3_000, 6, ""),
+        e.ClockGap("n1", at_us, 99),
+        e.LogTruncated("n1", at_us, 1, 2, 1),
+        e.FaultBegan(at_us, 77, "pause", "pause n1", "pause n1", ("n1",), 0, "ada"),
+        e.CommandDone(at_us, "ada", 1, "heal", False, "no"),
+        e.LabKept(at_us),
+        e.LightChanged(at_us, "order", "violated", "so", 3),
+    ]
     return tuple(found)
 
 
@@ -86,12 +94,20 @@ def doubled(data: bytes, dice: random.Random) -> bytes:
 def swapped(data: bytes, dice: random.Random) -> bytes:
     one, other = sorted(dice.sample(range(len(data)), 2))
     size = dice.choice((1, 7, min(900, other - one)))
-    return data[:one] + data[other : other + size] + data[one + size : other] + data[one : one + size] + data[other + size :]
+    return (
+        data[:one]
+        + data[other : other + size]
+        + data[one + size : other]
+        + data[one : one + size]
+        + data[other + size :]
+    )
 
 
 @pytest.mark.parametrize("number", [FEW, pytest.param(1_000, marks=pytest.mark.slow)])
 def test_damage_anywhere_is_told_and_the_rest_is_played(tmp_path: Path, number: int) -> None:
-    whole = written(tmp_path / "whole.flt", [list(events()[at : at + 20]) for at in range(0, len(events()), 20)]).read_bytes()
+    whole = written(
+        tmp_path / "whole.flt", [list(events()[at : at + 20]) for at in range(0, len(events()), 20)]
+    ).read_bytes()
     path, before = tmp_path / "damaged.flt", memory_bytes()
     for seed in range(number):
         dice = random.Random(seed)
@@ -108,7 +124,12 @@ Told = TypeVar("Told", e.Event, HistoryLine)
 INTS = (0, -1, 1, 1 << 31, 1 << 41, (1 << 63) - 1, -(1 << 63), (1 << 64) - 1)
 FLOATS = (0.0, -1.0, math.nan, math.inf, -math.inf, 1e308, 1e-308)
 TEXTS = ("", "n1", "n99", "leader", "x" * 100_000, "\x1b[31m\n\x00", "漢字" * 40)
-LISTS: tuple[Callable[[list[Any]], list[Any]], ...] = (lambda _: [], lambda of: of * 2, lambda of: of * 9_000, lambda of: of[::-1])
+LISTS: tuple[Callable[[list[Any]], list[Any]], ...] = (
+    lambda _: [],
+    lambda of: of * 2,
+    lambda of: of * 9_000,
+    lambda of: of[::-1],
+)
 
 
 def places(plain: Any, at: Path_ = (), kind: Path_ = ()) -> Iterator[tuple[Path_, Path_]]:
@@ -123,7 +144,15 @@ def instead(value: Any) -> tuple[Any, ...]:
     """Extreme ones of its type."""
     if isinstance(value, list):
         return tuple(change(value) for change in LISTS)
-    return (not value,) if isinstance(value, bool) else INTS if isinstance(value, int) else FLOATS if isinstance(value, float) else TEXTS
+    return (
+        (not value,)
+        if isinstance(value, bool)
+        else INTS
+        if isinstance(value, int)
+        else FLOATS
+        if isinstance(value, float)
+        else TEXTS
+    )
 
 
 def absurd(event: Told) -> Iterator[Told]:

@@ -9,7 +9,8 @@ from tui.amounts import DecimalNumber, NumberRange, OperationsPerSecond, correct
 
 
 @pytest.mark.parametrize(
-    ("text", "value"), [("1.5", 1.5), ("1,5", 1.5), ("1e1", 10.0), (" 2 ", 2.0), ("0x", None), ("99", None), ("1,500", None)]
+    ("text", "value"),
+    [("1.5", 1.5), ("1,5", 1.5), ("1e1", 10.0), (" 2 ", 2.0), ("0x", None), ("99", None), ("1,500", None)],
 )
 def test_a_factor(text: str, value: float | None) -> None:
     if value is None:
@@ -26,7 +27,12 @@ def test_a_pace(text: str, value: float) -> None:
 
 def test_a_range_has_both_ends_and_a_bound() -> None:
     seeds = NumberRange("seeds", 100)
-    assert [seeds.convert(text, None, None) for text in ("0..99", "0-99", "0–99", "7")] == [(0, 99), (0, 99), (0, 99), (7, 7)]
+    assert [seeds.convert(text, None, None) for text in ("0..99", "0-99", "0–99", "7")] == [
+        (0, 99),
+        (0, 99),
+        (0, 99),
+        (7, 7),
+    ]
     for text in ("0..100", "9..1", "0,99", "all"):
         with pytest.raises(click.BadParameter, match="range of seeds"):
             seeds.convert(text, None, None)

@@ -20,7 +20,9 @@ from tui.state import Moment, UiState
 async def test_a_click_chooses_a_row_and_a_second_one_opens_it() -> None:
     run = opened()
     await run.play()
-    app = FaultlineApp(IdleSession(), EMPTY, UiState(screen="time", moment=Moment(), lab=False), staging=DashboardOptions(debugged=run))
+    app = FaultlineApp(
+        IdleSession(), EMPTY, UiState(screen="time", moment=Moment(), lab=False), staging=DashboardOptions(debugged=run)
+    )
     async with app.run_test(size=(120, 36)) as pilot:
         await painted(pilot)
         lines = text_of(app, "diagram").splitlines()
@@ -39,10 +41,14 @@ async def test_a_click_chooses_a_row_and_a_second_one_opens_it() -> None:
 async def test_the_whole_answer_can_be_seen_where_it_was_asked_for(size: tuple[int, int]) -> None:
     run = opened()
     await run.play()
-    app = FaultlineApp(IdleSession(), EMPTY, UiState(screen="time", moment=Moment(), lab=False), staging=DashboardOptions(debugged=run))
+    app = FaultlineApp(
+        IdleSession(), EMPTY, UiState(screen="time", moment=Moment(), lab=False), staging=DashboardOptions(debugged=run)
+    )
     async with app.run_test(size=size) as pilot:
         await painted(pilot)
-        await pilot.press("colon", *("space" if character == " " else character for character in "why commit 21 of n1"), "enter")
+        await pilot.press(
+            "colon", *("space" if character == " " else character for character in "why commit 21 of n1"), "enter"
+        )
         while not app.store.debug.asked:
             await pilot.pause()
         await painted(pilot)
@@ -56,7 +62,9 @@ async def test_the_whole_answer_can_be_seen_where_it_was_asked_for(size: tuple[i
 async def test_a_question_that_takes_long_is_ended_with_one_key() -> None:
     run = opened(Setup(seed=0, mistakes=("apply_before_commit",), steps=2_000))
     await run.play()
-    app = FaultlineApp(IdleSession(), EMPTY, UiState(screen="time", moment=Moment(), lab=False), staging=DashboardOptions(debugged=run))
+    app = FaultlineApp(
+        IdleSession(), EMPTY, UiState(screen="time", moment=Moment(), lab=False), staging=DashboardOptions(debugged=run)
+    )
     async with app.run_test(size=(80, 24)) as pilot:
         await painted(pilot)
         await pilot.press("colon", *"blame", "enter")
@@ -75,7 +83,9 @@ async def test_comparing_takes_the_other_pane_along_and_away() -> None:
     await run.play()
     await run.ask("drop m260", 0)
     await run.play()
-    app = FaultlineApp(IdleSession(), EMPTY, UiState(screen="time", moment=Moment(), lab=False), staging=DashboardOptions(debugged=run))
+    app = FaultlineApp(
+        IdleSession(), EMPTY, UiState(screen="time", moment=Moment(), lab=False), staging=DashboardOptions(debugged=run)
+    )
     async with app.run_test(size=(120, 36)) as pilot:
         await painted(pilot)
         assert visible(app) == {"diagram", "message", "reasons"}
@@ -94,7 +104,9 @@ async def test_comparing_takes_the_other_pane_along_and_away() -> None:
 async def test_the_pane_of_causes_offers_to_go_there_only_where_it_has_any() -> None:
     run = opened(Setup(seed=4, steps=2_000, calm=True))
     await run.play()
-    app = FaultlineApp(IdleSession(), EMPTY, UiState(screen="time", moment=Moment(), lab=False), staging=DashboardOptions(debugged=run))
+    app = FaultlineApp(
+        IdleSession(), EMPTY, UiState(screen="time", moment=Moment(), lab=False), staging=DashboardOptions(debugged=run)
+    )
     async with app.run_test(size=(120, 36)) as pilot:
         await painted(pilot)
         assert isinstance(app.screen, TimeScreen)

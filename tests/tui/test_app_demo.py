@@ -39,7 +39,9 @@ async def test_what_was_opened_by_mistake_goes_with_the_next_key() -> None:
 
 async def test_one_key_plays_a_real_pair(tmp_path: Path) -> None:
     ui = UiState(screen="demo", demo=Demo(("stale-lock-holder",)), lab=False)
-    app = FaultlineApp(IdleSession(), EMPTY, ui, staging=DashboardOptions(tmp_path, begin=lambda app: app.demo_keys.enter()))
+    app = FaultlineApp(
+        IdleSession(), EMPTY, ui, staging=DashboardOptions(tmp_path, begin=lambda app: app.demo_keys.enter())
+    )
     changed = asyncio.Event()
     app.store.listen(changed.set)
 

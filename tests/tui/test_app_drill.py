@@ -34,7 +34,10 @@ async def test_a_drill_is_cured_by_keys(tmp_path: Path) -> None:
         app.keyboard.drill.enter()
 
     app = FaultlineApp(
-        IdleSession(), EMPTY, UiState(screen="desk", desk=Desk(), lab=False), staging=DashboardOptions(drill=drill, begin=begin)
+        IdleSession(),
+        EMPTY,
+        UiState(screen="desk", desk=Desk(), lab=False),
+        staging=DashboardOptions(drill=drill, begin=begin),
     )
     changed = asyncio.Event()
     app.store.listen(changed.set)
@@ -51,7 +54,9 @@ async def test_a_drill_is_cured_by_keys(tmp_path: Path) -> None:
         await pilot.press(*["down"] * place, "right", "enter")
         await pilot.press("d", "abcdefgh"[app.store.drill.answers.index(CARD.drill.right)], "enter")
         await until(lambda view: view.recovered)
-        assert CARD.slug not in "".join(text_of(app, pane) for pane in ("title", "pulse", "page", "changes", "log", "narrator", "status"))
+        assert CARD.slug not in "".join(
+            text_of(app, pane) for pane in ("title", "pulse", "page", "changes", "log", "narrator", "status")
+        )
         await pilot.press("D", "enter", *"asleep", "enter")
         await until(lambda view: view.debrief)
         await painted(pilot)

@@ -18,10 +18,17 @@ from tui.state import UiState
 
 
 async def test_enter_on_a_violation_opens_its_raw_records(tmp_path: Path) -> None:
-    run_dir = stale_lock_run(tmp_path / "20260101-000000.000-stale-lock-holder-broken", [charged("order-1", who) for who in ("w2", "w1")])
+    run_dir = stale_lock_run(
+        tmp_path / "20260101-000000.000-stale-lock-holder-broken", [charged("order-1", who) for who in ("w2", "w1")]
+    )
     seal(run_dir, judge(load("stale-lock-holder"), run_dir, 1.0))
     ui = UiState(screen="run", slug="stale-lock-holder", lab=False)
-    app = FaultlineApp(FakeSession(), healthy(), ui, staging=DashboardOptions(tmp_path, begin=lambda app: app.incident_keys.visit(run_dir)))
+    app = FaultlineApp(
+        FakeSession(),
+        healthy(),
+        ui,
+        staging=DashboardOptions(tmp_path, begin=lambda app: app.incident_keys.visit(run_dir)),
+    )
     async with app.run_test(size=(120, 36)) as pilot:
         while "charged by" not in text_of(app, "findings"):
             await pilot.pause()
@@ -40,10 +47,17 @@ async def test_enter_on_a_violation_opens_its_raw_records(tmp_path: Path) -> Non
 
 @pytest.mark.parametrize(("key", "screen"), [("6", "faults"), ("tab", "run")])
 async def test_the_keys_below_the_raw_records_do_what_they_say(tmp_path: Path, key: str, screen: str) -> None:
-    run_dir = stale_lock_run(tmp_path / "20260101-000000.000-stale-lock-holder-broken", [charged("order-1", who) for who in ("w2", "w1")])
+    run_dir = stale_lock_run(
+        tmp_path / "20260101-000000.000-stale-lock-holder-broken", [charged("order-1", who) for who in ("w2", "w1")]
+    )
     seal(run_dir, judge(load("stale-lock-holder"), run_dir, 1.0))
     ui = UiState(screen="run", slug="stale-lock-holder")
-    app = FaultlineApp(FakeSession(), healthy(), ui, staging=DashboardOptions(tmp_path, begin=lambda app: app.incident_keys.visit(run_dir)))
+    app = FaultlineApp(
+        FakeSession(),
+        healthy(),
+        ui,
+        staging=DashboardOptions(tmp_path, begin=lambda app: app.incident_keys.visit(run_dir)),
+    )
     async with app.run_test(size=(120, 36)) as pilot:
         while "charged by" not in text_of(app, "findings"):
             await pilot.pause()

@@ -24,14 +24,22 @@ ANOTHER = replace(ASKING, card=card_of(entry("lock-leak-crash")), runs={}, going
 
 def heading(bench: Bench, width: int) -> str:
     view = bench.store.incidents
-    rows = title.rows(healthy(), bench.ui, width, 1) if bench.ui.place == "lab" else incident_title.rows(view, bench.ui, width, 1)
+    rows = (
+        title.rows(healthy(), bench.ui, width, 1)
+        if bench.ui.place == "lab"
+        else incident_title.rows(view, bench.ui, width, 1)
+    )
     return lines(rows)[0]
 
 
 @pytest.mark.parametrize("width", [80, 120])
 @pytest.mark.parametrize(
     ("screen", "view"),
-    [*((screen, ASKING) for screen in ("live", "raft", "gossip", "faults", "incidents")), ("incidents", ANOTHER), ("run", ANOTHER)],
+    [
+        *((screen, ASKING) for screen in ("live", "raft", "gossip", "faults", "incidents")),
+        ("incidents", ANOTHER),
+        ("run", ANOTHER),
+    ],
 )
 def test_every_other_screen_says_so(screen: str, view: IncidentView, width: int) -> None:
     bench = Bench(screen=screen)

@@ -16,5 +16,7 @@ from tui import blame_apart
 def test_it_does_nothing_for_a_dashboard_that_is_gone() -> None:
     """Another process than the one that started it is its parent then."""
     setup = msgspec.json.encode(Setup(seed=4, steps=100))
-    orphan = subprocess.run([sys.executable, "-P", "-m", blame_apart.__name__, "1"], input=setup, capture_output=True, check=False)
+    orphan = subprocess.run(
+        [sys.executable, "-P", "-m", blame_apart.__name__, "1"], input=setup, capture_output=True, check=False
+    )
     assert (orphan.returncode, orphan.stdout) == (1, b"")

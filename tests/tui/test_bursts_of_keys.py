@@ -56,7 +56,9 @@ async def at_rest(app: FaultlineApp) -> None:
 
 
 @pytest.mark.parametrize("seed", range(6))
-async def test_a_burst_runs_what_the_cursor_stood_on(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, seed: int) -> None:
+async def test_a_burst_runs_what_the_cursor_stood_on(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, seed: int
+) -> None:
     rng, last, answers = random.Random(seed), IncidentRuns._last, threading.Event()
 
     def slowly(runs: IncidentRuns, slug: str) -> dict[str, RunView]:
@@ -87,7 +89,9 @@ async def test_a_burst_runs_what_the_cursor_stood_on(tmp_path: Path, monkeypatch
             assert set(Judge.asked) == ({meant} if meant else set())
             if meant:
                 app.incident_runs.turn_to(meant)
-                assert {run.outcome.slug for run in app.store.incidents.runs.values() if run.outcome is not None} == {meant}
+                assert {run.outcome.slug for run in app.store.incidents.runs.values() if run.outcome is not None} == {
+                    meant
+                }
                 app.incident_runs.turn_to(app.store.ui.slug)
             if app.store.ui.screen == "run":
                 assert app.store.ui.slug in text_of(app, "title")

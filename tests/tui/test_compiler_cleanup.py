@@ -18,7 +18,9 @@ COMPILER = "import subprocess; cc = subprocess.Popen(['sleep', '600']); print(os
 
 @pytest.mark.processes
 def test_compiler_and_its_children_exit_when_the_parent_is_killed():
-    with subprocess.Popen([sys.executable, "-c", PARENT, _EXIT_WITH_PARENT + COMPILER], stdout=subprocess.PIPE) as parent:
+    with subprocess.Popen(
+        [sys.executable, "-c", PARENT, _EXIT_WITH_PARENT + COMPILER], stdout=subprocess.PIPE
+    ) as parent:
         group = int(parent.stdout.readline())
         parent.kill()
         try:

@@ -27,7 +27,9 @@ def settled(path: Path, text: str | bytes) -> Path:
 def test_an_option_comes_before_the_environment_that_before_the_file_and_that_before_a_choice(tmp_path: Path) -> None:
     (tmp_path / "choices.json").write_text('{"theme": "nord", "signs": "ascii"}')
     file = settled(tmp_path, 'theme = "gruvbox"\nmotion = "reduced"\n')
-    config = merged_config({"theme": "dracula"}, {"FAULTLINE_THEME": "monokai", "FAULTLINE_MOTION": "full"}, file, tmp_path)
+    config = merged_config(
+        {"theme": "dracula"}, {"FAULTLINE_THEME": "monokai", "FAULTLINE_MOTION": "full"}, file, tmp_path
+    )
     assert {name: (value.text, value.source) for name, value in config.values.items()} == {
         "theme": ("dracula", "option"),
         "signs": ("ascii", "last choice"),
@@ -96,7 +98,10 @@ def test_a_file_of_nonsense_is_told_within_bounds(tmp_path: Path) -> None:
 
 def test_a_wrong_variable_is_told_and_passed_over() -> None:
     config = merged_config({}, {"FAULTLINE_SIGNS": "morse"}, None, None)
-    assert (config.of("signs"), config.complaints) == ("unicode", ('FAULTLINE_SIGNS=morse: expected "unicode" or "ascii"',))
+    assert (config.of("signs"), config.complaints) == (
+        "unicode",
+        ('FAULTLINE_SIGNS=morse: expected "unicode" or "ascii"',),
+    )
 
 
 def test_a_choice_is_kept_unless_somebody_has_settled_it(tmp_path: Path) -> None:
@@ -121,7 +126,9 @@ def test_a_damaged_choice_is_none(tmp_path: Path, text: str) -> None:
 async def test_the_dashboard_opens_with_a_word_on_what_is_wrong_and_leaves_as_settled(tmp_path: Path) -> None:
     file = settled(tmp_path, 'leave = "at-once"\nsigns = 3\nclipboard = "no-such-command"\nmotion = "reduced"')
     config = merged_config({}, {}, file, tmp_path)
-    app = FaultlineApp(FakeSession(), healthy(), UiState(), staging=DashboardOptions(tmp_path, kept=tmp_path, config=config))
+    app = FaultlineApp(
+        FakeSession(), healthy(), UiState(), staging=DashboardOptions(tmp_path, kept=tmp_path, config=config)
+    )
     async with app.run_test(size=(120, 36), notifications=True) as pilot:
         await painted(pilot)
         assert toasts(app)[0].startswith(f"{file}:2: signs is 3")
@@ -137,7 +144,9 @@ async def test_the_dashboard_opens_with_a_word_on_what_is_wrong_and_leaves_as_se
 
 async def test_a_command_gets_the_text(tmp_path: Path) -> None:
     config = merged_config({}, {"FAULTLINE_CLIPBOARD": f"dd of={tmp_path}/taken"}, None, None)
-    app = FaultlineApp(FakeSession(), healthy(), UiState(screen="raft"), staging=DashboardOptions(tmp_path, config=config))
+    app = FaultlineApp(
+        FakeSession(), healthy(), UiState(screen="raft"), staging=DashboardOptions(tmp_path, config=config)
+    )
     async with app.run_test(size=(120, 36), notifications=True) as pilot:
         await painted(pilot)
         await pilot.press("Y")
@@ -149,7 +158,9 @@ async def test_a_command_gets_the_text(tmp_path: Path) -> None:
 @pytest.mark.parametrize(("said", "takes"), [("on", True), ("off", False)])
 def test_the_mouse_can_be_left_to_the_terminal(said: str, takes: bool) -> None:
     config = merged_config({}, {"FAULTLINE_MOUSE": said}, None, None)
-    assert FaultlineApp(FakeSession(), healthy(), UiState(), staging=DashboardOptions(config=config)).takes_mouse is takes
+    assert (
+        FaultlineApp(FakeSession(), healthy(), UiState(), staging=DashboardOptions(config=config)).takes_mouse is takes
+    )
 
 
 def test_lines_that_were_given_are_there_the_next_time(tmp_path: Path) -> None:

@@ -17,7 +17,11 @@ from tui.config import merged_config
 from tui.copying import CLIPBOARD_BYTES_MAX, Copying
 from tui.state import Row, UiState
 
-EVENTS: list[Row] = [((" 00:01 n1 LEADER term 1", ""),), ((" 00:02 n2 VOTE for n1 ‖ ★", ""),), ((" 00:03 n3 READY", ""),)]
+EVENTS: list[Row] = [
+    ((" 00:01 n1 LEADER term 1", ""),),
+    ((" 00:02 n2 VOTE for n1 ‖ ★", ""),),
+    ((" 00:03 n3 READY", ""),),
+]
 
 
 def at_home(app: FaultlineApp, home: Path) -> None:
@@ -101,7 +105,9 @@ async def test_any_other_key_drops_what_was_selected() -> None:
     [(lambda path: path, "; saved to "), (lambda path: None, "too large for the terminal's clipboard")],
     ids=["a folder", "none"],
 )
-async def test_what_no_clipboard_takes_is_in_the_file(tmp_path: Path, home: Callable[[Path], Path | None], told: str) -> None:
+async def test_what_no_clipboard_takes_is_in_the_file(
+    tmp_path: Path, home: Callable[[Path], Path | None], told: str
+) -> None:
     async with dashboard() as (app, _, pilot):
         copying = Copying(app, home(tmp_path))
         copying.take("a line\n" * CLIPBOARD_BYTES_MAX)

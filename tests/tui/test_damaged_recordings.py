@@ -62,7 +62,9 @@ def test_each_flipped_bit_is_told(tmp_path: Path, told: tuple[Event | HistoryLin
         assert re.search("damaged frames skipped: 1, the first at offset|playback stops there", told_of(path)), at
 
 
-def test_recordings_without_checksums_are_drawn_whatever_bit_is_flipped(tmp_path: Path, told: tuple[Event | HistoryLine, ...]) -> None:
+def test_recordings_without_checksums_are_drawn_whatever_bit_is_flipped(
+    tmp_path: Path, told: tuple[Event | HistoryLine, ...]
+) -> None:
     events = [event for event in told if not isinstance(event, HistoryLine)]
     frames = [CONTROL.encode(Heard(tuple(events[at : at + 20]))) for at in range(0, len(events), 20)]
     whole, dice, path = MAGIC + b"".join(frames), random.Random(2), tmp_path / "old.flt"
@@ -98,7 +100,12 @@ def test_a_rumour_learned_after_weeks_is_drawn_by_who_learned_it() -> None:
 
 @pytest.mark.parametrize(
     "impossible",
-    [STRANGER, RumourLearned("n2", LATE_US, "rumour/0", "n1", 1, "n1", "news"), Heartbeat(LATE_US, 0), Heartbeat(-LATE_US, 0)],
+    [
+        STRANGER,
+        RumourLearned("n2", LATE_US, "rumour/0", "n1", 1, "n1", "news"),
+        Heartbeat(LATE_US, 0),
+        Heartbeat(-LATE_US, 0),
+    ],
     ids=["progress of nobody", "late rumour", "late beat", "early beat"],
 )
 @pytest.mark.parametrize("last", [False, True])
@@ -109,7 +116,10 @@ def test_a_name_or_a_time_that_cannot_be_is_damage(tmp_path: Path, impossible: E
     path.write_bytes(MAGIC + b"".join(CONTROL.encode(Heard(tuple(batch))) for batch in batches))
     recording = Recording(str(path))
     assert "damaged frames skipped: 1" in recording.note
-    assert [type(event) for event in recording.events(recording.count - 2, recording.count)] == [RumourLearned, Heartbeat]
+    assert [type(event) for event in recording.events(recording.count - 2, recording.count)] == [
+        RumourLearned,
+        Heartbeat,
+    ]
     assert recording.ended_us == 3 * SECOND
     recording.close()
 

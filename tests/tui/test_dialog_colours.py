@@ -17,15 +17,32 @@ def contrasts(app: FaultlineApp) -> dict[str, float]:
     found = {}
     for strip in app.screen._compositor.render_strips():
         for text, style, _ in strip:
-            if any(map(str.isalnum, text)) and style is not None and style.color is not None and style.bgcolor is not None:
+            if (
+                any(map(str.isalnum, text))
+                and style is not None
+                and style.color is not None
+                and style.bgcolor is not None
+            ):
                 assert not style.bgcolor.is_default, f"{text.strip()} stands on whatever ground the terminal has"
-                found[text.strip()] = contrast(*(Color.parse(colour.get_truecolor().hex) for colour in (style.color, style.bgcolor)))
+                found[text.strip()] = contrast(
+                    *(Color.parse(colour.get_truecolor().hex) for colour in (style.color, style.bgcolor))
+                )
     return found
 
 
 @pytest.mark.parametrize(
     "theme",
-    ["faultline", "paper", "textual-light", "solarized-dark", "atom-one-dark", "atom-one-light", "gruvbox", "ansi-light", "ansi-dark"],
+    [
+        "faultline",
+        "paper",
+        "textual-light",
+        "solarized-dark",
+        "atom-one-dark",
+        "atom-one-light",
+        "gruvbox",
+        "ansi-light",
+        "ansi-dark",
+    ],
 )
 async def test_what_lies_over_the_screen_can_be_read(theme: str) -> None:
     async with dashboard(UiState(marked=("n1", "n2", "n3"))) as (app, _, pilot):

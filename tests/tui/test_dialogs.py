@@ -132,7 +132,9 @@ async def test_tab_switches_between_keys_and_the_legend_of_the_current_screen(si
         await pilot.press("tab", "end")
         await painted(pilot)
         assert "▸q " in text_of(app, "overlay")
-        assert ("LEGEND: LOGS" in text_of(app, "overlay")) == (size[0] >= 120), "the legend stays beside the scrolled keys"
+        assert ("LEGEND: LOGS" in text_of(app, "overlay")) == (size[0] >= 120), (
+            "the legend stays beside the scrolled keys"
+        )
 
 
 async def test_slash_starts_the_help_search_in_a_demo() -> None:
@@ -161,7 +163,12 @@ async def test_until_the_first_command_one_line_says_how_to_begin(tmp_path: Path
     for seen in (True, False):
         config = merged_config({}, {}, None, tmp_path)
         session = FakeSession()
-        app = FaultlineApp(session, healthy(), UiState(newcomer=config.newcomer), staging=DashboardOptions(config=config, kept=tmp_path))
+        app = FaultlineApp(
+            session,
+            healthy(),
+            UiState(newcomer=config.newcomer),
+            staging=DashboardOptions(config=config, kept=tmp_path),
+        )
         async with app.run_test(size=(80, 24)) as pilot:
             await painted(pilot)
             assert (hint in text_of(app, "status")) == seen
@@ -184,7 +191,9 @@ async def test_the_palette_does_what_a_key_does() -> None:
         assert session.asked == ["isolate n1"]
 
 
-@pytest.mark.parametrize(("keys", "asked"), [("H", ["heal"]), ("x", ["crash n1"]), (["p", "enter"], ["partition n3,n4 | rest"])])
+@pytest.mark.parametrize(
+    ("keys", "asked"), [("H", ["heal"]), ("x", ["crash n1"]), (["p", "enter"], ["partition n3,n4 | rest"])]
+)
 async def test_whoever_looks_at_a_node_can_act_at_once(keys: str | list[str], asked: list[str]) -> None:
     async with dashboard() as (app, session, pilot):
         await pilot.press("enter")

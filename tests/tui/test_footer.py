@@ -22,7 +22,9 @@ def text(row: Row) -> str:
 
 
 @pytest.mark.parametrize("width", [60, 80, 100, 120, 160, 200])
-@pytest.mark.parametrize("ui", [UiState(), UiState(observer=True), UiState(mode="REPLAY", observer=True)], ids=["live", "look", "tape"])
+@pytest.mark.parametrize(
+    "ui", [UiState(), UiState(observer=True), UiState(mode="REPLAY", observer=True)], ids=["live", "look", "tape"]
+)
 def test_the_row_of_keys_fits(width: int, ui: UiState) -> None:
     (row,) = key_rows(ui, width)
     assert len(text(row).rstrip()) <= width
@@ -70,7 +72,9 @@ def test_the_key_of_toggles_is_there_only_where_one_can_be_turned() -> None:
 )
 def test_a_small_terminal_shows_what_t_would_set(turn: str, said: str) -> None:
     name, value = turn.split(" → ")
-    shown = re.split("  +", text(key_rows(UiState(screen="run", toggle=name, turn=(turn, f"→ {value}", name)), 80)[0]).strip())
+    shown = re.split(
+        "  +", text(key_rows(UiState(screen="run", toggle=name, turn=(turn, f"→ {value}", name)), 80)[0]).strip()
+    )
     assert said in shown
     assert {"m Manual", "? Help", "q Quit"} <= set(shown)
 
@@ -170,14 +174,22 @@ def test_preview_row_shared_with_a_caution_is_highlighted():
 
 def test_what_was_just_over_stands_beside_the_target_as_much_of_it_as_fits() -> None:
     at_us = healthy().now_us
-    view = fold_all(healthy(), [
-        e.RoleTaken("n2", at_us, "leader", 9, "n2", "votes"), e.RoleTaken("n3", at_us + 160_000, "follower", 8, None, "it heard term 9"),
-    ])  # fmt: skip
-    assert text(status_rows(view, UiState(), 120)[0]).endswith("were both leader for 160 ms; n3 stepped down: it heard term 9")
+    view = fold_all(
+        healthy(),
+        [
+            e.RoleTaken("n2", at_us, "leader", 9, "n2", "votes"),
+            e.RoleTaken("n3", at_us + 160_000, "follower", 8, None, "it heard term 9"),
+        ],
+    )
+    assert text(status_rows(view, UiState(), 120)[0]).endswith(
+        "were both leader for 160 ms; n3 stepped down: it heard term 9"
+    )
     assert text(status_rows(view, UiState(), 70)[0]).endswith("just now n2 and n3 were both leader for 160 ms")
 
 
-@pytest.mark.parametrize(("slug", "offered"), [("stale-lock-holder", True), ("bloom-skips-urls", False), ("rate-limit-bypass", False)])
+@pytest.mark.parametrize(
+    ("slug", "offered"), [("stale-lock-holder", True), ("bloom-skips-urls", False), ("rate-limit-bypass", False)]
+)
 def test_by_hand_is_offered_only_where_something_would_strike(slug: str, offered: bool) -> None:
     ui = with_existing_run_choices(UiState(screen="incidents", slug=slug), IncidentView(card=card_of(entry(slug))))
     assert ("Manual" in "".join(text for text, _ in key_rows(ui, 120)[0])) is offered
@@ -200,7 +212,8 @@ def test_a_list_that_has_no_room_ends_with_a_whole_word() -> None:
 
 
 @pytest.mark.parametrize(
-    ("last", "short"), [("as it happened (broken)", "as it happened"), ("idempotency=on for the next broken run", "idempotency=on")]
+    ("last", "short"),
+    [("as it happened (broken)", "as it happened"), ("idempotency=on for the next broken run", "idempotency=on")],
 )
 def test_what_was_done_last_in_a_run_is_whole_at_every_width(last: str, short: str) -> None:
     ui = UiState(screen="run", process="refund-worker", toggle="idempotency", last=StatusText(last, short))
@@ -210,7 +223,10 @@ def test_what_was_done_last_in_a_run_is_whole_at_every_width(last: str, short: s
 
 def test_beside_a_long_setting_what_was_done_last_is_whole_and_the_key_t_names_the_setting() -> None:
     ui = UiState(
-        screen="run", process="auditor-1", toggle="inconsistency_metric", last=StatusText("as it happened (broken)", "as it happened")
+        screen="run",
+        process="auditor-1",
+        toggle="inconsistency_metric",
+        last=StatusText("as it happened (broken)", "as it happened"),
     )
     told = [text(incident_status_rows(IncidentView(), ui, width)[0]) for width in (80, 120)]
     assert told[0] == " target auditor-1, broken run   last as it happened (broken)"

@@ -112,7 +112,9 @@ async def test_a_setting_that_was_tried_alone_is_not_taken_along_when_both_sides
     await runs.run(SLUG, ("broken",))
     await runs.run(SLUG, ("broken",))
     with monkeypatch.context() as calm:
-        calm.setattr(runs_module, "holds", lambda *_: False)  # no fault of the card would land: nothing runs, and nothing is forgotten
+        calm.setattr(
+            runs_module, "holds", lambda *_: False
+        )  # no fault of the card would land: nothing runs, and nothing is forgotten
         with pytest.raises(UsageError, match="no fault to inject"):
             await runs.run(SLUG, ("broken",), by_hand=True)
     assert runs.view.chosen == {"broken": {"fencing": "off"}}
@@ -156,7 +158,9 @@ def requests(monkeypatch: pytest.MonkeyPatch, seat: type[Kept] = Kept) -> list[R
 
 
 @pytest.mark.parametrize("judged", [True, False])
-async def test_what_this_session_ran_is_told_from_what_lay_there(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, judged: bool) -> None:
+async def test_what_this_session_ran_is_told_from_what_lay_there(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, judged: bool
+) -> None:
     monkeypatch.setattr(runs_module, "RunSession", Kept)
     monkeypatch.setattr(Kept, "judged", judged)
     old = stale_lock_run(tmp_path / f"20250101-000000.000-{SLUG}-canonical", [])
@@ -181,7 +185,9 @@ async def test_a_side_that_is_run_after_the_other_has_its_seed(tmp_path: Path, m
     assert asked[-1].options.seed == first.seed
 
 
-async def test_what_runs_stays_with_its_incident_while_another_one_is_looked_at(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_what_runs_stays_with_its_incident_while_another_one_is_looked_at(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(runs_module, "RunSession", Waiting)
     monkeypatch.setattr(Waiting, "up", asyncio.Event())
     house = await opened(tmp_path, scale=1.0)
@@ -233,7 +239,9 @@ class Waiting(Kept):
         self._over.set()
 
 
-async def test_a_run_that_waits_can_be_told_to_go_before_it_is_there(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_run_that_waits_can_be_told_to_go_before_it_is_there(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(runs_module, "RunSession", Waiting)
     monkeypatch.setattr(Waiting, "up", asyncio.Event())
     house = await opened(tmp_path, scale=1.0)
@@ -245,7 +253,9 @@ async def test_a_run_that_waits_can_be_told_to_go_before_it_is_there(tmp_path: P
     assert house.run("broken").outcome is not None
 
 
-async def test_a_run_that_is_ended_while_it_is_being_started_does_not_go_on(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_run_that_is_ended_while_it_is_being_started_does_not_go_on(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(runs_module, "RunSession", Waiting)
     monkeypatch.setattr(Waiting, "up", asyncio.Event())
     house = await opened(tmp_path, scale=1.0)
@@ -268,7 +278,10 @@ async def test_a_pair_runs_at_once_under_one_seed_and_stands_beside_each_other(t
     assert len({outcome.seed for outcome in outcomes if outcome}) == 1
     assert any(len(view.going) == 2 for view in house.views)
     assert house.incident_runs.view.going == ()
-    assert next(line for line in house.incident_runs.view.listed if line.slug == SLUG).last == {"broken": "FAIL", "canonical": "PASS"}
+    assert next(line for line in house.incident_runs.view.listed if line.slug == SLUG).last == {
+        "broken": "FAIL",
+        "canonical": "PASS",
+    }
     raw = house.incident_runs.raw("broken", 0)
     assert len(raw) == 2
     assert all('"kind":"charged"' in line for _, line in raw)
@@ -327,7 +340,8 @@ async def test_where_nothing_strikes_there_is_nothing_to_decide(tmp_path: Path) 
 
 
 @pytest.mark.parametrize(
-    ("answers", "again"), [(("as it happened",), None), (("nothing",), None), (("pause w1 3s",), ("pause w1 3s",)), ((), None)]
+    ("answers", "again"),
+    [(("as it happened",), None), (("nothing",), None), (("pause w1 3s",), ("pause w1 3s",)), ((), None)],
 )
 async def test_both_sides_get_what_was_decided_by_hand(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, answers: tuple[str, ...], again: tuple[str, ...] | None
@@ -340,7 +354,9 @@ async def test_both_sides_get_what_was_decided_by_hand(
     assert [(request.options.answers, request.options.by_hand) for request in begun] == [(again, again is not None)] * 2
 
 
-async def test_whoever_runs_an_incident_again_that_ran_out_of_time_gets_more_of_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_whoever_runs_an_incident_again_that_ran_out_of_time_gets_more_of_it(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     class RunsOut(Kept):
         """Its time is over before its work is done."""
 

@@ -44,16 +44,22 @@ def test_what_was_turned_of_the_cure_by_hand_stays_when_another_part_of_it_is_ch
     over = incidents_at()
     assert over.card is not None
     over = replace(over, card=replace(over.card, cure=("fencing=on", "lock=raft")))
-    turned = replace(over.runs["broken"], toggles=over.runs["broken"].toggles | {"fencing": "on"}, answers=("as it happened",))
+    turned = replace(
+        over.runs["broken"], toggles=over.runs["broken"].toggles | {"fencing": "on"}, answers=("as it happened",)
+    )
     by_hand = replace(over, runs={**over.runs, "broken": turned})
     assert by_hand.cure_begun("broken", "lock") == {"fencing": "on"}
     assert by_hand.cure_begun("broken", "ttl_ms") == {}, "which is no part of it"
-    assert replace(by_hand, chosen={"broken": {"fencing": "off"}}).cure_begun("broken", "lock") == {}, "somebody chose since"
+    assert replace(by_hand, chosen={"broken": {"fencing": "off"}}).cure_begun("broken", "lock") == {}, (
+        "somebody chose since"
+    )
     assert over.cure_begun("broken", "lock") == {}
 
 
 def test_the_next_run_has_that_part_too(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(IncidentView, "cure_begun", lambda _, side, toggle: {"fencing": "on"} if toggle == "lock" else {})
+    monkeypatch.setattr(
+        IncidentView, "cure_begun", lambda _, side, toggle: {"fencing": "on"} if toggle == "lock" else {}
+    )
     runs = IncidentRuns(tmp_path, lambda _: None, lambda *_: None, Settings())
     runs.turn_to("stale-lock-holder")
     runs.choose("stale-lock-holder", "broken", "lock", "raft")

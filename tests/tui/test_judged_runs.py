@@ -41,4 +41,6 @@ def test_a_setting_that_is_turned_after_the_verdict_is_for_the_next_run() -> Non
     assert leaving.settings("broken")["fencing"] == "on"
     assert not replace(leaving, waiting=("canonical",)).leaves
     assert incidents_at(1.0).goes_on("broken")
-    assert Bench(replace(over, going=("broken",))).press("t").incident_runs.asked == [("choose", "broken", "fencing", "on")]
+    assert Bench(replace(over, going=("broken",))).press("t").incident_runs.asked == [
+        ("choose", "broken", "fencing", "on")
+    ]

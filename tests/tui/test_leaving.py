@@ -20,7 +20,9 @@ def question(app: FaultlineApp) -> str:
     return str(app.screen.query_one("#sentence", Static).content)
 
 
-@pytest.mark.parametrize("keys", [("q", "q"), ("ctrl+c", "ctrl+c"), ("q", "ctrl+c"), (":", "q", "enter", "q")], ids=" ".join)
+@pytest.mark.parametrize(
+    "keys", [("q", "q"), ("ctrl+c", "ctrl+c"), ("q", "ctrl+c"), (":", "q", "enter", "q")], ids=" ".join
+)
 async def test_a_lab_that_would_end_is_named_first_and_the_key_once_more_leaves(keys: tuple[str, ...]) -> None:
     async with dashboard() as (app, _, pilot):
         await pilot.press(*keys[:-1])
@@ -83,7 +85,11 @@ async def test_another_observer_does_not_keep_a_lab() -> None:
 
 async def test_a_recording_is_left_at_once() -> None:
     playback = FakePlayback([lab(5, 5), *up(5)])
-    async with dashboard(UiState(mode="REPLAY", paused=True), session=playback, view=playback.initial) as (app, _, pilot):
+    async with dashboard(UiState(mode="REPLAY", paused=True), session=playback, view=playback.initial) as (
+        app,
+        _,
+        pilot,
+    ):
         await pilot.press("q")
         await pilot.pause()
         assert app._exit
@@ -127,4 +133,7 @@ async def test_a_key_that_answers_nothing_is_told_which_do() -> None:
     async with dashboard() as (app, _, pilot):
         await pilot.press("q", "x")
         await painted(pilot)
-        assert str(app.screen.query_one("#other", Static).content) == "Unknown key x. Press q to quit, k to keep the lab, esc to cancel."
+        assert (
+            str(app.screen.query_one("#other", Static).content)
+            == "Unknown key x. Press q to quit, k to keep the lab, esc to cancel."
+        )

@@ -21,7 +21,9 @@ def line(value: str, at: int = -1) -> Prompt:
 
 def typed(prompt: Prompt, *keys: str, offers: Sequence[str] = (), past: Sequence[str] = ()) -> Prompt:
     for key in keys:
-        prompt = prompt_after_key(prompt, key, key if len(key) == 1 else " " if key == "space" else "", offers=offers, past=past)
+        prompt = prompt_after_key(
+            prompt, key, key if len(key) == 1 else " " if key == "space" else "", offers=offers, past=past
+        )
     return prompt
 
 
@@ -56,7 +58,9 @@ def test_a_line_is_bounded() -> None:
     assert typed(line(full), "y").value == full
 
 
-@given(st.lists(st.sampled_from(["a", "space", "backspace", "delete", "left", "right", "home", "end", "ctrl+w", "ctrl+u"])))
+@given(
+    st.lists(st.sampled_from(["a", "space", "backspace", "delete", "left", "right", "home", "end", "ctrl+w", "ctrl+u"]))
+)
 def test_the_caret_is_always_within_the_line(keys: list[str]) -> None:
     prompt = typed(line("cut n1 | rest", 4), *keys)
     assert 0 <= prompt.caret <= len(prompt.value)
@@ -74,7 +78,10 @@ def test_tab_writes_what_can_only_follow(offers: tuple[str, ...], after: str) ->
 
 def test_the_arrows_walk_through_earlier_lines() -> None:
     past = ("isolate n1", "crash n2")
-    seen = [typed(line(""), *keys, past=past).value for keys in (["up"], ["up"] * 2, ["up"] * 3, ["up", "up", "down"], ["up", "down"])]
+    seen = [
+        typed(line(""), *keys, past=past).value
+        for keys in (["up"], ["up"] * 2, ["up"] * 3, ["up", "up", "down"], ["up", "down"])
+    ]
     assert seen == ["crash n2", "isolate n1", "isolate n1", "crash n2", ""]
 
 

@@ -70,7 +70,9 @@ async def test_what_was_held_back_is_there_in_the_end(tmp_path: Path) -> None:
     async with app.run_test(size=(120, 36)) as pilot:
         await painted(pilot)
         for number in range(1, 6):
-            session.tell(e.RumourLearned("n1", views.NOW + number * MS, f"word-{number}", "n1", number, "n1", f"word {number}"))
+            session.tell(
+                e.RumourLearned("n1", views.NOW + number * MS, f"word-{number}", "n1", number, "n1", f"word {number}")
+            )
             await pilot.press("down")
         while app.store.view.log[-1].text != "word 5":
             await pilot.pause()

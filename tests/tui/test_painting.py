@@ -22,7 +22,9 @@ async def test_painting_changes_nothing(screen: str) -> None:
         for _ in range(3):  # the first frame brings the screen up, the next ones fill it
             await pilot.pause()
             app.paint()
-        assert all(now is was for now, was in zip((app.store.ui, app.store.view, app.store.incidents), before, strict=True))
+        assert all(
+            now is was for now, was in zip((app.store.ui, app.store.view, app.store.incidents), before, strict=True)
+        )
 
 
 async def test_a_frame_does_not_stop_a_recording_at_its_end_but_its_keys_do() -> None:

@@ -26,7 +26,20 @@ VIEWS: dict[str, ClusterView] = {
     "fifty split": sample.fifty(split=True),
     "wave": sample.stopped_wave(),
 }
-SIGNS = ("leader", "follower", "candidate", "stale", "paused", "dead", "side.a", "side.b", "side.c", "good", "bad", "warn")
+SIGNS = (
+    "leader",
+    "follower",
+    "candidate",
+    "stale",
+    "paused",
+    "dead",
+    "side.a",
+    "side.b",
+    "side.c",
+    "good",
+    "bad",
+    "warn",
+)
 
 
 def styles_of(rows: list[Row]) -> set[str]:
@@ -38,7 +51,10 @@ def painted(view: ClusterView) -> Iterator[tuple[str, str]]:
     for name in PANES:
         rows_of = selector(name)
         for width, height in ((48, 14), (118, 40)):
-            for ui in (UiState(cursor="n3", marked=("n4",)), UiState(colour=False, ascii=True, order="commit", armed=False)):
+            for ui in (
+                UiState(cursor="n3", marked=("n4",)),
+                UiState(colour=False, ascii=True, order="commit", armed=False),
+            ):
                 for style in sorted(styles_of(rows_of(view, ui, width, height))):
                     yield name, style
 
@@ -80,7 +96,9 @@ def contrast_of(style: Style) -> float:
 def too_pale(style_of: Callable[[str], Style], names: Iterable[str]) -> list[str]:
     """Names whose letters or signs do not stand out from their own ground; lines may have less, and grey keys and hatches need 3."""
     least = {"line": 1.0, "frame": 1.0, "frame.lit": 3.0, "nodata": 3.0, "disabled": 3.0}
-    return [name for name in names if not name.startswith("phi.") and contrast_of(style_of(name)) < least.get(name, 4.5)]
+    return [
+        name for name in names if not name.startswith("phi.") and contrast_of(style_of(name)) < least.get(name, 4.5)
+    ]
 
 
 @cache
@@ -88,7 +106,9 @@ def written() -> frozenset[str]:
     """Every style that the panes and the frame write with, and each of them under the cursor."""
     ui = UiState(marked=("n1",), filter="x", last=StatusText("heal"), undo=StatusText("cut"))
     names = {style for view in VIEWS.values() for _, style in painted(view)}
-    names |= styles_of([*key_rows(ui, 120), *key_rows(UiState(armed=False), 120), *status_rows(VIEWS["mock-up"], ui, 120)])
+    names |= styles_of(
+        [*key_rows(ui, 120), *key_rows(UiState(armed=False), 120), *status_rows(VIEWS["mock-up"], ui, 120)]
+    )
     for verb in (":", "/", "cut", "degrade"):
         names |= styles_of(prompt_rows(Prompt(verb, "?", "n1", (PreviewLine("a"), PreviewLine("b", "warning"))), 80, 3))
     names |= set(STYLES)
@@ -101,7 +121,9 @@ def test_letters_and_signs_stand_out_from_the_ground_they_stand_on(theme: Theme)
 
 
 def test_a_pale_style_would_be_found() -> None:
-    assert too_pale(lambda name: Style.parse("#666666 on #000000" if name == "dim" else "white on black"), ("dim", "text")) == ["dim"]
+    assert too_pale(
+        lambda name: Style.parse("#666666 on #000000" if name == "dim" else "white on black"), ("dim", "text")
+    ) == ["dim"]
 
 
 @pytest.mark.parametrize("theme", ALL_THEMES, ids=lambda theme: theme.name)

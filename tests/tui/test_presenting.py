@@ -22,7 +22,9 @@ async def test_one_pane_the_sentence_in_a_frame_and_the_keys_with_their_words() 
         at_work = shown(app)
         await pilot.press("B")
         await painted(pilot)
-        assert [pane.pane for pane in app.screen.query(".framed").results(RowPane) if pane.display and pane.region.area] == ["nodes"]
+        assert [
+            pane.pane for pane in app.screen.query(".framed").results(RowPane) if pane.display and pane.region.area
+        ] == ["nodes"]
         sentence = text_of(app, "narrator").splitlines()
         assert (sentence[0][0], sentence[-1][0], len(sentence)) == ("╭", "╰", 6)
         assert "n3 is the leader in term 8" in sentence[1]

@@ -20,13 +20,27 @@ VIEWS = {
     **{
         name: getattr(sample, name)()
         for name in (
-            "healthy", "mock_up", "no_leader", "fresh", "one_way", "three_sides", "paused_leader", "crashed_leader", "crashed_follower",
-            "quorum_lost", "gray_disk", "false_suspicion", "healed", "isolated_leader", "frozen_world", "ring_cut",
+            "healthy",
+            "mock_up",
+            "no_leader",
+            "fresh",
+            "one_way",
+            "three_sides",
+            "paused_leader",
+            "crashed_leader",
+            "crashed_follower",
+            "quorum_lost",
+            "gray_disk",
+            "false_suspicion",
+            "healed",
+            "isolated_leader",
+            "frozen_world",
+            "ring_cut",
         )
     },
     "fifty": sample.fifty(cut=False),
     "observers": sample.healthy(9, 5),
-}  # fmt: skip
+}
 ROLES = ("leader", "followers", "followers.1", "followers.2", "leader+1", "minority", "majority", "n2,followers.1")
 
 
@@ -58,7 +72,9 @@ def test_the_sides_of_a_previewed_cut_are_those_that_are_cut(seen: str, role: st
 
 
 @pytest.mark.parametrize("seen", VIEWS)
-@pytest.mark.parametrize("text", ["crash majority", "wipe leader", "wipe followers.1", "pause followers", "crash minority"])
+@pytest.mark.parametrize(
+    "text", ["crash majority", "wipe leader", "wipe followers.1", "pause followers", "crash minority"]
+)
 def test_what_a_dialog_asks_about_is_sent_by_name(seen: str, text: str) -> None:
     bench = Bench(VIEWS[seen])
     bench.press("colon")
@@ -71,7 +87,10 @@ def test_what_a_dialog_asks_about_is_sent_by_name(seen: str, text: str) -> None:
 
 
 def test_nobody_is_named_where_chance_decides() -> None:
-    assert typed(sample.healthy(), "cut any | rest")[0].text == "'any' is chosen at random when the command runs, from n1 n2 n3 n4 n5"
+    assert (
+        typed(sample.healthy(), "cut any | rest")[0].text
+        == "'any' is chosen at random when the command runs, from n1 n2 n3 n4 n5"
+    )
     assert not re.search(r"\bn\d", typed(sample.healthy(), "wipe any")[0].text)
 
 

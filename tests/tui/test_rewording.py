@@ -68,8 +68,12 @@ def test_cells_keep_their_style_when_the_spec_is_reworded(scene, monkeypatch):
 @pytest.mark.parametrize("card", cards(), ids=lambda card: card.slug)
 def test_stages_that_are_compared_declare_a_value(card):
     columns = (*card.view.column, *card.view.counter)
-    referenced = {column.same_as for column in columns} | ({card.demo.counter.counter, card.demo.counter.column} if card.demo else set())
-    compared = [column for column in columns if column.bad or column.good or column.same_as or column.title in referenced]
+    referenced = {column.same_as for column in columns} | (
+        {card.demo.counter.counter, card.demo.counter.column} if card.demo else set()
+    )
+    compared = [
+        column for column in columns if column.bad or column.good or column.same_as or column.title in referenced
+    ]
     assert [stage.says for column in compared for stage in column.stage if not stage.value] == []
 
 
@@ -100,14 +104,18 @@ def test_verdict_without_subjects_marks_the_row_that_its_text_names(tmp_path):
     judging.seal(run_dir, judging.judge(load(SLUG), run_dir, 1.0))
     path = run_dir / judging.VERDICT
     verdict = json.loads(path.read_text())
-    verdict["outcome"]["violations"]["evidence"] = [{"rule": "missed_charge", "records": [], "text": f"{never_charged}: never charged"}]
+    verdict["outcome"]["violations"]["evidence"] = [
+        {"rule": "missed_charge", "records": [], "text": f"{never_charged}: never charged"}
+    ]
     path.write_text(json.dumps(verdict))
     assert marked_rows(reworded_card(SLUG), run_dir) == [never_charged]
 
 
 @pytest.mark.parametrize("archive", ARCHIVES, ids=lambda path: path.parent.name)
 @pytest.mark.parametrize(("side", "verdict", "count"), [("broken", "FAIL", 10), ("canonical", "PASS", 0)])
-def test_released_run_keeps_its_verdict_and_styles_after_rewording(archive, side, verdict, count, tmp_path, monkeypatch):
+def test_released_run_keeps_its_verdict_and_styles_after_rewording(
+    archive, side, verdict, count, tmp_path, monkeypatch
+):
     with tarfile.open(archive) as files:
         files.extractall(tmp_path, filter="data")
     run_dir = tmp_path / f"run-{side}"

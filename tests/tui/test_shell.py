@@ -19,7 +19,9 @@ async def test_without_a_way_back_nobody_goes() -> None:
 
 @pytest.mark.processes
 @pytest.mark.parametrize(
-    ("settings", "waits"), [({"start_new_session": True}, False), ({"process_group": 0}, True)], ids=["a session of its own", "a job"]
+    ("settings", "waits"),
+    [({"start_new_session": True}, False), ({"process_group": 0}, True)],
+    ids=["a session of its own", "a job"],
 )
 def test_who_could_bring_it_back(settings: dict[str, object], waits: bool) -> None:
     code = "from tui.shell import shell_waits; print(shell_waits())"

@@ -47,9 +47,19 @@ def test_reach_counts_running_voters_in_both_directions() -> None:
 def test_states_put_the_process_before_the_role() -> None:
     states = states_of(sample.mock_up())
     assert states == {
-        "n1": "follower", "n2": "follower", "n3": "leader", "n4": "stale", "n5": "follower", "n6": "follower", "n7": "follower",
-        "n8": "follower", "n9": "follower", "n10": "observer", "n11": "paused", "n12": "dead",
-    }  # fmt: skip
+        "n1": "follower",
+        "n2": "follower",
+        "n3": "leader",
+        "n4": "stale",
+        "n5": "follower",
+        "n6": "follower",
+        "n7": "follower",
+        "n8": "follower",
+        "n9": "follower",
+        "n10": "observer",
+        "n11": "paused",
+        "n12": "dead",
+    }
     assert set(states_of(sample.fresh()).values()) == {"starting"}
     view = sample.no_leader()
     assert states_of(view)["n2"] == "candidate"

@@ -39,7 +39,12 @@ def test_an_answer_goes_to_the_seat_and_request_that_asked() -> None:
     known = store()
     known.asked(7, "isolate n1")
     mine = e.CommandDone(ZERO, "me", 7, "isolate n1", True, "#4 isolate n1")
-    assert known.feed((e.CommandDone(ZERO, "you", 7, "crash n1", True, ""), e.CommandDone(ZERO, "me", 6, "heal", True, ""))) == []
+    assert (
+        known.feed(
+            (e.CommandDone(ZERO, "you", 7, "crash n1", True, ""), e.CommandDone(ZERO, "me", 6, "heal", True, ""))
+        )
+        == []
+    )
     (answer,) = known.feed((mine,))
     assert (answer.text, answer.ok, answer.undoable) == ("isolate n1", True, True)
     assert known.feed((mine,)) == [], "an answer is given once"
@@ -120,7 +125,13 @@ def test_a_cut_puts_a_fault_of_someone_else_on_the_screen_but_not_into_undo() ->
 def test_the_sign_of_a_recording_goes_out_with_it() -> None:
     known = store(recording=True)
     known.feed((e.CommandDone(ZERO, "you", 1, "heal 9", False, "#9 is not in force"),))
-    known.feed((e.CommandDone(ZERO, e.RECORDER, 0, "record", False, "recording of the history ended", CommandOutcome.HISTORY_STOPPED),))
+    known.feed(
+        (
+            e.CommandDone(
+                ZERO, e.RECORDER, 0, "record", False, "recording of the history ended", CommandOutcome.HISTORY_STOPPED
+            ),
+        )
+    )
     assert known.ui.recording
     known.feed((e.CommandDone(ZERO, e.RECORDER, 0, "record", False, "disk full", CommandOutcome.RECORDING_STOPPED),))
     assert not known.ui.recording

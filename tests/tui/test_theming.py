@@ -18,7 +18,11 @@ from tui.state import UiState
 async def test_it_fits_the_ground_until_a_theme_is_chosen(tmp_path: Path) -> None:
     config = merged_config({}, {}, None, tmp_path)
     app = FaultlineApp(
-        FakeSession(), healthy(), UiState(), theme=config.of("theme"), staging=DashboardOptions(tmp_path, config=config, kept=tmp_path)
+        FakeSession(),
+        healthy(),
+        UiState(),
+        theme=config.of("theme"),
+        staging=DashboardOptions(tmp_path, config=config, kept=tmp_path),
     )
     async with app.run_test(size=(120, 36)) as pilot:
         await painted(pilot)

@@ -42,7 +42,12 @@ class TracedSession(FakeSession):
         """Report that n1 leads, and advance the clock so that the reports are merged."""
         assert self.hear is not None
         for node in healthy().nodes:
-            state = dict.fromkeys(FIELDS, 0) | {"role": "leader" if node == "n1" else "follower", "term": 1, "vote": "n1", "leader": "n1"}
+            state = dict.fromkeys(FIELDS, 0) | {
+                "role": "leader" if node == "n1" else "follower",
+                "term": 1,
+                "vote": "n1",
+                "leader": "n1",
+            }
             self.hear(Turns(node, encode_turn_reports([turn_note(at_us, at_us, first_input, tuple(state.values()))])))
         self.tell(Heartbeat(at_us + SECOND // 2, 0))
 
@@ -127,7 +132,9 @@ async def test_lab_commands_on_the_timeline_pass_the_dashboard_checks() -> None:
         await open_timeline(app, session, pilot)
         await pilot.press("f", "x", "d", "space", "colon", *"crash", "space", *"n2", "enter")
         await until(pilot, lambda: len(session.asked) == 3)
-        await pilot.press("exclamation_mark", "colon", *"crash", "space", *"n3", "enter", "colon", *"break", "space", *"off", "enter")
+        await pilot.press(
+            "exclamation_mark", "colon", *"crash", "space", *"n3", "enter", "colon", *"break", "space", *"off", "enter"
+        )
         await until(pilot, lambda: "debug --live" in chosen.moment(app.store.ui).notice)
         assert session.asked == ["messages on", "freeze", "crash n2"]
 

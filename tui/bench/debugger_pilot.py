@@ -24,9 +24,22 @@ KEY_HELD = "4 time, ↓ held"
 _MESSAGE = re.compile(r"message (m\d+)")
 
 
-def measure_time_screen(nodes: int, size: tuple[int, int], for_s: float, presses: int) -> tuple[dict[str, dict[str, float]], Latencies]:
+def measure_time_screen(
+    nodes: int, size: tuple[int, int], for_s: float, presses: int
+) -> tuple[dict[str, dict[str, float]], Latencies]:
     """Percent of a core by what is done, and milliseconds from key to sight."""
-    command = [sys.executable, "-P", "-m", "tui", "debug", "--live", "-n", str(nodes), "--for", f"{for_s + 4 * SETTLE_S:.0f}s"]
+    command = [
+        sys.executable,
+        "-P",
+        "-m",
+        "tui",
+        "debug",
+        "--live",
+        "-n",
+        str(nodes),
+        "--for",
+        f"{for_s + 4 * SETTLE_S:.0f}s",
+    ]
     terminal = Terminal(command, environment(), *size)
     try:
         if terminal.until(_stands, START_WITHIN_S) is None:

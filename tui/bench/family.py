@@ -32,7 +32,13 @@ class DashboardProcesses:
         supervisors = front.children()
         zygotes = [child for supervisor in supervisors for child in supervisor.children()]
         cluster = [child for zygote in zygotes for child in zygote.children()]
-        self._members = {"front": [front], "supervisor": supervisors, "zygote": zygotes, "cluster": cluster, "bench": [psutil.Process()]}
+        self._members = {
+            "front": [front],
+            "supervisor": supervisors,
+            "zygote": zygotes,
+            "cluster": cluster,
+            "bench": [psutil.Process()],
+        }
 
     def usage(self) -> Usage:
         """So far; whoever has ended since is left out."""

@@ -30,7 +30,9 @@ def machine_line(found: dict[str, Any]) -> str:
     """The same in one line."""
     libraries = ", ".join(f"{name} {version}" for name, version in found["libraries"].items())
     python = f"{found['python']} ({'compiled' if found['compiled'] else 'interpreted'} hot path)"
-    return f"{found['cpu']}, {found['cores']} cores, {found['system']}, {python}, {libraries}, load {found['load_before']}"
+    return (
+        f"{found['cpu']}, {found['cores']} cores, {found['system']}, {python}, {libraries}, load {found['load_before']}"
+    )
 
 
 def _version(name: str) -> str:

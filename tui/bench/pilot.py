@@ -89,7 +89,9 @@ def press(terminal: Terminal, keys: str, sight: Sight) -> float | None:
         terminal.type(key)
         terminal.rest(TYPE_S)
     if terminal.until(lambda screen: not sight(screen), START_WITHIN_S) is None:
-        raise EnvironmentFailed(f"the expected effect of {keys!r} is already on the screen, so its latency cannot be measured")
+        raise EnvironmentFailed(
+            f"the expected effect of {keys!r} is already on the screen, so its latency cannot be measured"
+        )
     pressed_s = terminal.type(last)
     at_s = terminal.until(sight, EFFECT_WITHIN_S)
     return None if at_s is None else 1_000 * (at_s - pressed_s)

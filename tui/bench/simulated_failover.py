@@ -27,9 +27,18 @@ def failover_us(loss: str, width_ms: tuple[int, int], seed: int, nodes: int) -> 
     least, most = (bound * MS for bound in width_ms)
     at_us = SETTLED_US + random.Random(seed).randrange(least)
     schedule = (f"at {at_us / SECOND:.6f} {loss} leader for 60s",)
-    world = World(Setup(
-        seed=seed, nodes=nodes, faults=(), schedule=schedule, calm=True, clients=1, think_us=20 * MS, election_us=(least, most),
-    ))  # fmt: skip
+    world = World(
+        Setup(
+            seed=seed,
+            nodes=nodes,
+            faults=(),
+            schedule=schedule,
+            calm=True,
+            clients=1,
+            think_us=20 * MS,
+            election_us=(least, most),
+        )
+    )
     world.begin()
     for _ in range(STEPS_MAX):
         if any(world.played):

@@ -91,7 +91,9 @@ class Commands(click.Group):
     """Commands by name, each in `tui.cli.<name>`, imported when used: `--help` must not cost an import of Textual."""
 
     context_class = HelpContext
-    HELP: ClassVar[dict[str, str]] = {name: summary for section in SECTIONS.values() for name, summary in section.items()}
+    HELP: ClassVar[dict[str, str]] = {
+        name: summary for section in SECTIONS.values() for name, summary in section.items()
+    }
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         return list(self.HELP)
@@ -115,7 +117,9 @@ class Commands(click.Group):
             with formatter.section(heading):
                 formatter.write_dl([(name.ljust(width), summary) for name, summary in commands.items()])
 
-    def resolve_command(self, ctx: click.Context, args: list[str]) -> tuple[str | None, click.Command | None, list[str]]:
+    def resolve_command(
+        self, ctx: click.Context, args: list[str]
+    ) -> tuple[str | None, click.Command | None, list[str]]:
         from cluster.commands.words import did_you_mean
 
         if args and args[0] == "test" and not ctx.resilient_parsing:
@@ -223,7 +227,9 @@ def _check_dashes(arguments: list[str]) -> None:
     for argument in arguments:
         name = argument.lstrip("–—")
         if name != argument and name[:1].isalpha() and not os.path.exists(argument):
-            raise UsageError(f"{argument!r} starts with a typographic dash: use {'--' if len(name.partition('=')[0]) > 1 else '-'}{name}")
+            raise UsageError(
+                f"{argument!r} starts with a typographic dash: use {'--' if len(name.partition('=')[0]) > 1 else '-'}{name}"
+            )
 
 
 def _invoke(arguments: list[str]) -> object:

@@ -19,7 +19,11 @@ from tui.select.spoken import ended, plain
 
 SETTLED_US: Micros = 300 * MS  # for so long a sentence must have been true
 LATE_US: Micros = 2 * SECOND  # where it changes all the time: what is true by then
-OUTCOME_LABELS: dict[str, str] = {CommandOutcome.MISSED: "Missed", CommandOutcome.FAILED: "Failed", CommandOutcome.NEEDLESS: "No effect"}
+OUTCOME_LABELS: dict[str, str] = {
+    CommandOutcome.MISSED: "Missed",
+    CommandOutcome.FAILED: "Failed",
+    CommandOutcome.NEEDLESS: "No effect",
+}
 
 
 def answers(batch: Iterable[Event], seat: str) -> list[str]:
@@ -65,11 +69,15 @@ class Announcer:
 
     def _fault_news(self, view: ClusterView) -> list[str]:
         held = [fault.fault for fault in view.faults.values()]
-        over = sorted((past for past in view.past_faults if past.ended_us > self._ended), key=lambda past: past.ended_us)
+        over = sorted(
+            (past for past in view.past_faults if past.ended_us > self._ended), key=lambda past: past.ended_us
+        )
         begun = sorted({f.id: f for f in (*held, *(past.fault for past in over)) if f.id > self._begun}.items())
         lines = [f"Fault {number}: {display_command(fault.text)}." for number, fault in begun]
         self._told += [number for number, _ in begun]
-        lines += [f"Fault {past.fault.id} ended: {past.why}{f', {past.residue}' if past.residue else ''}." for past in over]
+        lines += [
+            f"Fault {past.fault.id} ended: {past.why}{f', {past.residue}' if past.residue else ''}." for past in over
+        ]
         self._begun = max([self._begun, *(number for number, _ in begun)])
         self._ended = max([self._ended, *(past.ended_us for past in over)])
         return lines

@@ -14,7 +14,13 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 @click.command("attach")
 @click.argument("run", default="")
 @click.option("--observe", "--read-only", "observe", is_flag=True, help="Attach read-only.")
-@click.option("--stop", "--end", "end_it", is_flag=True, help="Stop the lab, such as one started with --keep, instead of attaching.")
+@click.option(
+    "--stop",
+    "--end",
+    "end_it",
+    is_flag=True,
+    help="Stop the lab, such as one started with --keep, instead of attaching.",
+)
 @click.option("--lines", is_flag=True, help="Plain-text interface for screen readers and braille displays.")
 @click.option("--theme", default="", help="Color theme: a Textual theme, paper, deuteranopia or tritanopia.")
 @click.option("--ascii", "ascii_only", is_flag=True, help="Draw with ASCII characters only.")
@@ -46,7 +52,10 @@ async def _list_labs(labs: Sequence[Path]) -> list[str]:
     """A line each: its number, how it is, and its name."""
     told = await asyncio.gather(*map(_state_of_lab, labs))
     cells = max(map(len, told))
-    return [f"{number:>3}  {text:<{cells}}   {path.name}" for number, (text, path) in enumerate(zip(told, labs, strict=True), 1)]
+    return [
+        f"{number:>3}  {text:<{cells}}   {path.name}"
+        for number, (text, path) in enumerate(zip(told, labs, strict=True), 1)
+    ]
 
 
 async def _state_of_lab(lab: Path) -> str:

@@ -34,7 +34,11 @@ from tui.cli.witness_picture import WIDTH
 
 EXIT = {LINEARIZABLE: GOOD, NOT_LINEARIZABLE: VIOLATION}
 _JEPSEN = b"JEPSEN"  # so test.jepsen begins
-_JEPSEN_HISTORY_FILES = ("history.edn", "history.txt", "jepsen.log")  # in a directory below Jepsen's store, the best first
+_JEPSEN_HISTORY_FILES = (
+    "history.edn",
+    "history.txt",
+    "jepsen.log",
+)  # in a directory below Jepsen's store, the best first
 _WORST_FIRST = (VIOLATION, USAGE, UNKNOWN, GOOD)
 
 EPILOG = """\b
@@ -99,7 +103,12 @@ Exit codes (with several histories, 1 takes precedence, then 2, then 3):
     type=click.Choice(list(MODELS), case_sensitive=False),
     help="Data model of each key.  [default: inferred from the operations]",
 )
-@click.option("--format", "name", type=click.Choice(list(FORMATS), case_sensitive=False), help="Input format.  [default: detected]")
+@click.option(
+    "--format",
+    "name",
+    type=click.Choice(list(FORMATS), case_sensitive=False),
+    help="Input format.  [default: detected]",
+)
 @click.option(
     "--steps",
     type=click.IntRange(1, 100_000_000),
@@ -112,10 +121,16 @@ Exit codes (with several histories, 1 takes precedence, then 2, then 3):
     metavar="VALUE",
     help="Initial value of every key: 0, '\"text\"' or nil.  [default: unknown]",
 )
-@click.option("--json", "as_json", is_flag=True, help="Print the report as JSON; for several histories, {verdict, histories}.")
-def command(histories: tuple[str, ...], model: str | None, name: str | None, steps: int, initial: str | None, as_json: bool) -> int:
+@click.option(
+    "--json", "as_json", is_flag=True, help="Print the report as JSON; for several histories, {verdict, histories}."
+)
+def command(
+    histories: tuple[str, ...], model: str | None, name: str | None, steps: int, initial: str | None, as_json: bool
+) -> int:
     """Check client histories for linearizability."""
-    asked = CheckOptions(model or "", name or "", steps, UNSTATED if initial is None else said(initial), as_json, len(histories) > 1)
+    asked = CheckOptions(
+        model or "", name or "", steps, UNSTATED if initial is None else said(initial), as_json, len(histories) > 1
+    )
     if len(histories) == 1:
         code, told = _judge_and_print(histories[0], asked)
         if as_json:
@@ -132,7 +147,9 @@ def command(histories: tuple[str, ...], model: str | None, name: str | None, ste
         documents.append({"history": history, **told})
     worst = next(code for code in _WORST_FIRST if code in codes)
     if as_json:
-        print(msgspec.json.encode({"verdict": documents[codes.index(worst)]["verdict"], "histories": documents}).decode())
+        print(
+            msgspec.json.encode({"verdict": documents[codes.index(worst)]["verdict"], "histories": documents}).decode()
+        )
     return worst
 
 
@@ -170,7 +187,9 @@ def _judge_and_print(history: str, asked: CheckOptions) -> tuple[int, dict[str, 
     found = [witness(finding, operations.by_key[finding.key]) for finding in judgement.findings[:1]]
     if not asked.as_json:
         lines = explanation(operations, judgement, found, _width(), asked.others)
-        print("".join(f"{seen(line)}\n" for line in (*lines, *[""] * (asked.others and lines != []))), end="", flush=True)
+        print(
+            "".join(f"{seen(line)}\n" for line in (*lines, *[""] * (asked.others and lines != []))), end="", flush=True
+        )
     return EXIT.get(judgement.verdict, UNKNOWN), document(operations, judgement, found, ms) if asked.as_json else {}
 
 

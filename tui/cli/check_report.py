@@ -24,7 +24,9 @@ _SKIP_LABELS = {
     "fields of other names": "other unknown fields",
     "answers to writes with a value of their own": "values in write responses",
 }
-_FAILED_MEANS = "(`fail` means that the operation had no effect; record an unknown outcome, such as a timeout, as `info`)"
+_FAILED_MEANS = (
+    "(`fail` means that the operation had no effect; record an unknown outcome, such as a timeout, as `info`)"
+)
 _PARTS_MEAN = "(each file is checked separately; to combine the clients of one run: `cat FILE… | faultline check -`)"
 
 
@@ -53,7 +55,9 @@ def explanation(
         lines += ["", *wrapped(f"also violated: {', '.join(others[:_UNDECIDED_SHOWN])}{more}", width)]
     lines += _undecided(operations, judgement, width)
     if operations.passed_over:
-        told = ", ".join(f"{_SKIP_LABELS.get(what, what)} ({count:,})" for what, count in operations.passed_over.items())
+        told = ", ".join(
+            f"{_SKIP_LABELS.get(what, what)} ({count:,})" for what, count in operations.passed_over.items()
+        )
         lines += wrapped(f"skipped: {told}", width)
     return lines
 
@@ -86,7 +90,9 @@ def _left_out(one: Witness) -> str:
         return f"; the diagram is incomplete: the proof needs {one.left_out} more operations, too many to show"
     if not one.left_out:
         return ""
-    return f"; {one.left_out:,} irrelevant operations omitted" if one.left_out > 1 else "; 1 irrelevant operation omitted"
+    return (
+        f"; {one.left_out:,} irrelevant operations omitted" if one.left_out > 1 else "; 1 irrelevant operation omitted"
+    )
 
 
 def _why_unexplained(reason: Reason) -> str:
@@ -129,17 +135,23 @@ def _first_values(found: dict[str, tuple[State, ...]], keys: int, width: int) ->
     for key, values in list(found.items())[:_UNDECIDED_SHOWN]:
         which = f"key {key}" if key else "the register"
         lines += wrapped(
-            f"the verdict for {which} depends on its unknown initial value: linearizable if that value was {either(values)}", width
+            f"the verdict for {which} depends on its unknown initial value: linearizable if that value was {either(values)}",
+            width,
         )
     if len(found) > _UNDECIDED_SHOWN:
         lines.append(f"the same applies to {len(found) - _UNDECIDED_SHOWN} more keys")
-    common = next((value for value in next(iter(found.values())) if all(value in values for values in found.values())), None)
+    common = next(
+        (value for value in next(iter(found.values())) if all(value in values for values in found.values())), None
+    )
     did = (
         f"pass `--initial {shlex.quote(common)}` if {'every key' if keys > 1 else 'the key'} started with that value; "
         if common is not None
         else ""
     )
-    return [*lines, *wrapped(f"{did}pass `--initial nil` if the store started empty (the history is then not linearizable)", width)]
+    return [
+        *lines,
+        *wrapped(f"{did}pass `--initial nil` if the store started empty (the history is then not linearizable)", width),
+    ]
 
 
 # ---- for programs ---------------------------------------------------------------------------------------------------
@@ -190,4 +202,8 @@ def _witness_document(one: Witness) -> dict[str, Any]:
 
 
 def _plain_reason(reason: Reason) -> dict[str, Any]:
-    return {"kind": reason.kind, "value": reason.value, "line": None if reason.operation is None else reason.operation.line}
+    return {
+        "kind": reason.kind,
+        "value": reason.value,
+        "line": None if reason.operation is None else reason.operation.line,
+    }

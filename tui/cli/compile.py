@@ -32,11 +32,15 @@ def command(take_away: bool, as_json: bool) -> int:
     from tui.compiler import compile_modules, remove
 
     if take_away:
-        print("compiled modules removed" if remove(native.place()) else "no compiled modules to remove", file=sys.stderr)
+        print(
+            "compiled modules removed" if remove(native.place()) else "no compiled modules to remove", file=sys.stderr
+        )
         return GOOD
     done = compile_modules(lambda line: print(f"faultline: {line}", file=sys.stderr, flush=True))
     if as_json:
         sys.stdout.buffer.write(msgspec.json.encode(done) + b"\n")
     else:
-        print(f"{done.modules} modules compiled: identical results on {done.seeds} seeds, {done.speedup:g} times as fast")
+        print(
+            f"{done.modules} modules compiled: identical results on {done.seeds} seeds, {done.speedup:g} times as fast"
+        )
     return GOOD

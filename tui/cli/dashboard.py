@@ -56,7 +56,9 @@ def need_terminal() -> None:
     for name in ("COLUMNS", "LINES"):  # exported once, they would hold for every size that the terminal takes later
         os.environ.pop(name, None)
     if os.environ.get("TERM") in UNDRAWABLE:
-        raise EnvironmentFailed(f"the dashboard does not support TERM={os.environ['TERM']} (to run without it: faultline live --headless)")
+        raise EnvironmentFailed(
+            f"the dashboard does not support TERM={os.environ['TERM']} (to run without it: faultline live --headless)"
+        )
 
 
 def run_dashboard(spec: LabSpec, steps: Steps, *, theme: str, ascii_only: bool, reads_stdin: bool) -> int:
@@ -147,10 +149,17 @@ def _draws_ascii(ui: UiState) -> bool:
     """As `configured_app` finds it, before a theme can be looked for."""
     from tui.config import merged_config
 
-    return merged_config({"signs": "ascii" if ui.ascii else ""}, os.environ, config_file(), state_home(), ("signs",)).of("signs") == "ascii"
+    return (
+        merged_config({"signs": "ascii" if ui.ascii else ""}, os.environ, config_file(), state_home(), ("signs",)).of(
+            "signs"
+        )
+        == "ascii"
+    )
 
 
-def configured_app(session: Session, initial: ClusterView, ui: UiState, theme: str, staging: DashboardOptions) -> FaultlineApp:
+def configured_app(
+    session: Session, initial: ClusterView, ui: UiState, theme: str, staging: DashboardOptions
+) -> FaultlineApp:
     """The dashboard as this person has settled it; options come first."""
     from tui.app import FaultlineApp
     from tui.config import merged_config
@@ -158,7 +167,9 @@ def configured_app(session: Session, initial: ClusterView, ui: UiState, theme: s
     home = state_home()
     config = merged_config({"theme": theme, "signs": "ascii" if ui.ascii else ""}, os.environ, config_file(), home)
     ui = replace(ui, ascii=config.of("signs") == "ascii", newcomer=config.newcomer, past=config.lines)
-    return FaultlineApp(session, initial, ui, theme=config.of("theme"), staging=staging._replace(config=config, kept=home))
+    return FaultlineApp(
+        session, initial, ui, theme=config.of("theme"), staging=staging._replace(config=config, kept=home)
+    )
 
 
 async def run_app(
@@ -171,7 +182,9 @@ async def run_app(
     from tui.config import keep_lines
 
     # Textual catches an exception in a handler, prints it to this console, and returns normally with `return_code` set.
-    app.error_console = Console(stderr=True, markup=False, force_terminal=False, quiet=not os.environ.get(TRACEBACK_VARIABLE))
+    app.error_console = Console(
+        stderr=True, markup=False, force_terminal=False, quiet=not os.environ.get(TRACEBACK_VARIABLE)
+    )
     before = app.store.ui.past
     taken = first_rows.hand_on if first_rows is not None else None
     app.driver_class = partial(TerminalOutputDriver, taken=taken)  # type: ignore[assignment]  # it is called, and nothing else

@@ -78,7 +78,11 @@ HELP = f"{LINES}\n{WHAT}"
 @click.argument("what", metavar="SEED|REPRO|RECORDING", default="")
 @click.option("--live", is_flag=True, help="Debug a real cluster, which is frozen between commands.")
 @click.option(
-    "--for", "for_us", type=Duration(), default=10 * SECOND, help="With --live: time limit of `to` and `continue`.  [default: 10s]"
+    "--for",
+    "for_us",
+    type=Duration(),
+    default=10 * SECOND,
+    help="With --live: time limit of `to` and `continue`.  [default: 10s]",
 )
 @click.option("-n", "--nodes", default=5, show_default=True, help="Number of nodes; at most five are voters.")
 @click.option("--steps", default=STEPS_DEFAULT, show_default=True, help="Steps before all faults are healed.")
@@ -99,15 +103,37 @@ HELP = f"{LINES}\n{WHAT}"
 )
 @click.option("--clients", default=0, help="Number of clients.  [default: sampled from the seed]")
 @click.option("--calm", is_flag=True, help="Use a fast, low-jitter network and fast disks.")
-@click.option("--script", default="", metavar="FILE", help="Run timed faults such as 'at 1 crash leader'; - reads standard input.")
-@click.option("--rerun", is_flag=True, help="If a repro replays differently, show the new run instead of the stored recording.")
-@click.option("--do", "asked", multiple=True, metavar="COMMAND", help="Run a debugger command (repeatable); - reads standard input.")
+@click.option(
+    "--script", default="", metavar="FILE", help="Run timed faults such as 'at 1 crash leader'; - reads standard input."
+)
+@click.option(
+    "--rerun", is_flag=True, help="If a repro replays differently, show the new run instead of the stored recording."
+)
+@click.option(
+    "--do",
+    "asked",
+    multiple=True,
+    metavar="COMMAND",
+    help="Run a debugger command (repeatable); - reads standard input.",
+)
 @click.option("--json", "as_json", is_flag=True, help="Print all command output as one JSON document.")
 @click.pass_context
 def command(
-    ctx: click.Context, what: str, live: bool, for_us: Micros, nodes: int, steps: int, faults: str | None, mistakes: tuple[str, ...],
-    clients: int, calm: bool, script: str, rerun: bool, asked: tuple[str, ...], as_json: bool,
-) -> int:  # fmt: skip
+    ctx: click.Context,
+    what: str,
+    live: bool,
+    for_us: Micros,
+    nodes: int,
+    steps: int,
+    faults: str | None,
+    mistakes: tuple[str, ...],
+    clients: int,
+    calm: bool,
+    script: str,
+    rerun: bool,
+    asked: tuple[str, ...],
+    as_json: bool,
+) -> int:
     """Step through a run, ask why an event happened, and try alternatives.
 
     Opens a simulator seed, a repro or a recording. With --live, it starts a real cluster and stops it at breakpoints.
@@ -130,9 +156,15 @@ def command(
     elif what.isascii() and what.isdigit() and len(what) < 19:
         usual = "none" if calm or script else "all"
         setup = Setup(
-            seed=int(what), nodes=nodes, steps=steps, faults=faults_named(faults or usual), mistakes=mistakes, clients=clients, calm=calm,
+            seed=int(what),
+            nodes=nodes,
+            steps=steps,
+            faults=faults_named(faults or usual),
+            mistakes=mistakes,
+            clients=clients,
+            calm=calm,
             schedule=_schedule(script) if script else None,
-        )  # fmt: skip
+        )
         check_setup(setup)
         debugger, source, other = Debugger(setup, _write), f"seed {what}", ""
     else:
@@ -147,7 +179,9 @@ def command(
 
 def _lines(asked: tuple[str, ...]) -> tuple[str, ...]:
     if not asked:
-        raise UsageError("no commands given: use --do 'to role leader' --do why, or --do - to read standard input (see --help)")
+        raise UsageError(
+            "no commands given: use --do 'to role leader' --do why, or --do - to read standard input (see --help)"
+        )
     return asked
 
 
@@ -156,7 +190,9 @@ def _lab(seed: str, nodes: int, mistakes: tuple[str, ...]) -> LabSpec:
     from cluster.supervisor.profiles import check_spec
 
     if seed and not (seed.isascii() and seed.isdigit() and int(seed) <= SEED_MAX):
-        raise UsageError(f"{seed!r} is not a valid seed: --live starts a new cluster and accepts only a seed from 0 to {SEED_MAX}")
+        raise UsageError(
+            f"{seed!r} is not a valid seed: --live starts a new cluster and accepts only a seed from 0 to {SEED_MAX}"
+        )
     spec = LabSpec(nodes=nodes, seed=int(seed) if seed else None, mistakes=mistakes, turns=True)
     check_spec(spec)
     return spec

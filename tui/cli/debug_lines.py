@@ -60,7 +60,9 @@ def drawn_svg(story: Story, first: int, last: int) -> Export:
     return export_svg(story, first, last)
 
 
-def answered(debugger: Answering, asked: Sequence[str], source: str, help: str, *, as_json: bool, other: str = "") -> int:
+def answered(
+    debugger: Answering, asked: Sequence[str], source: str, help: str, *, as_json: bool, other: str = ""
+) -> int:
     """All that was asked. `other`: why this is not the run that was recorded. Returns the exit code."""
     given: Iterable[str] = chain.from_iterable(map(lines_of, asked))
     several = "-" in asked and _is_pipe()
@@ -75,8 +77,14 @@ def answered(debugger: Answering, asked: Sequence[str], source: str, help: str, 
     run = debugger.run
     found = run.violation
     if as_json:
-        broken = [] if found is None else [{"monitor": found.light, "evidence": found.evidence, "at_step": run.broken_at}]
-        print(json.dumps({"source": source, "steps": run.played, "violations": broken, "answers": told}, ensure_ascii=False))
+        broken = (
+            [] if found is None else [{"monitor": found.light, "evidence": found.evidence, "at_step": run.broken_at}]
+        )
+        print(
+            json.dumps(
+                {"source": source, "steps": run.played, "violations": broken, "answers": told}, ensure_ascii=False
+            )
+        )
     if trouble:
         return complain(trouble, code)
     if other:
@@ -168,7 +176,9 @@ def _lines_as_they_come() -> Iterator[str]:
     stdin = sys.stdin.buffer
     first = stdin.readline(SCRIPT_BYTES_MAX)
     if not is_read_by_line(first):
-        yield from _asked_in(text_of(decompress(first + stdin.read(SCRIPT_BYTES_MAX), "standard input", SCRIPT_BYTES_MAX)))
+        yield from _asked_in(
+            text_of(decompress(first + stdin.read(SCRIPT_BYTES_MAX), "standard input", SCRIPT_BYTES_MAX))
+        )
         return
     known = 0
     for number, line in enumerate(chain([first], iter(partial(stdin.readline, SCRIPT_BYTES_MAX), b"")), 1):

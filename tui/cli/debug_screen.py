@@ -34,7 +34,9 @@ def show(debugger: Reader[Any], source: str, other: str) -> int:
     from tui.debug_run import DebugRun
 
     need_terminal()
-    asyncio.run(_run_debugger_screen(DebugRun(debugger, source, other), "" if isinstance(debugger, Debugger) else "recorded"))
+    asyncio.run(
+        _run_debugger_screen(DebugRun(debugger, source, other), "" if isinstance(debugger, Debugger) else "recorded")
+    )
     if other:
         return complain(other, UNKNOWN)
     return GOOD if debugger.run.violation is None else VIOLATION

@@ -23,9 +23,17 @@ MINUTES_EACH = 4
 # In the order of the talk; those that stay when there is no time for all are marked. It begins with what needs no explanation, and
 # ends with fifty processes.
 PLAYLIST = {
-    "stale-lock-holder": True, "gc-false-positive": True, "split-brain-scheduler": False, "election-storm": True, "2pc-in-doubt": False,
-    "stale-config-read": False, "rate-limit-bypass": True, "pn-counter-oversell": False, "ot-divergence": True, "gossip-storm": True,
-}  # fmt: skip
+    "stale-lock-holder": True,
+    "gc-false-positive": True,
+    "split-brain-scheduler": False,
+    "election-storm": True,
+    "2pc-in-doubt": False,
+    "stale-config-read": False,
+    "rate-limit-bypass": True,
+    "pn-counter-oversell": False,
+    "ot-divergence": True,
+    "gossip-storm": True,
+}
 
 
 def _chosen_incidents(ctx: click.Context, param: click.Parameter, text: str) -> tuple[str, ...]:
@@ -41,12 +49,18 @@ def _chosen_incidents(ctx: click.Context, param: click.Parameter, text: str) -> 
 
 @click.command("demo")
 @click.option("--list", "listing", is_flag=True, help="Print the playlist and exit.")
-@click.option("--only", default="", metavar="SLUG,…", callback=_chosen_incidents, help="Present these incidents, in this order.")
 @click.option(
-    "--minutes", type=click.IntRange(1, 600), help=f"Fit the demo into this many minutes.  [default: {MINUTES_EACH} per incident]"
+    "--only", default="", metavar="SLUG,…", callback=_chosen_incidents, help="Present these incidents, in this order."
+)
+@click.option(
+    "--minutes",
+    type=click.IntRange(1, 600),
+    help=f"Fit the demo into this many minutes.  [default: {MINUTES_EACH} per incident]",
 )
 @click.option("--at", type=click.IntRange(1), default=1, metavar="N", help="Start at the Nth incident of the playlist.")
-@click.option("--rehearse", is_flag=True, help="Run and record each incident without the UI, and report which are ready.")
+@click.option(
+    "--rehearse", is_flag=True, help="Run and record each incident without the UI, and report which are ready."
+)
 @click.option("--recorded", is_flag=True, help="Replay the latest recorded pairs instead of running the incidents.")
 @click.option("--theme", default="", help="Color theme: a Textual theme, deuteranopia or tritanopia.")
 @click.option("--ascii", "ascii_only", is_flag=True, help="Use only ASCII symbols.")
@@ -81,7 +95,9 @@ def command(
         _need_pairs(stops, runs_dir(runs))
     demo = Demo(stops, at=at - 1, each_s=each_s, left_s=each_s, headlines=_headlines(stops), recorded=recorded)
     need_terminal()
-    return asyncio.run(_run_stage(UiState(screen="demo", demo=demo, ascii=ascii_only, lab=False), runs_dir(runs), theme))
+    return asyncio.run(
+        _run_stage(UiState(screen="demo", demo=demo, ascii=ascii_only, lab=False), runs_dir(runs), theme)
+    )
 
 
 def playlist(only: Sequence[str], minutes: int | None) -> tuple[tuple[str, ...], int]:
@@ -138,7 +154,11 @@ def _rehearse(stops: Iterable[str], runs: Path) -> int:
     stops = tuple(stops)
     failing = asyncio.run(all_of_them())
     if failing and len(failing) < len(stops):
-        print(as_typed(f"to skip the failed incidents: faultline demo --only {','.join(slug for slug in stops if slug not in failing)}"))
+        print(
+            as_typed(
+                f"to skip the failed incidents: faultline demo --only {','.join(slug for slug in stops if slug not in failing)}"
+            )
+        )
     return VIOLATION if failing else GOOD
 
 
@@ -152,7 +172,9 @@ def _need_pairs(stops: Iterable[str], runs: Path) -> None:
     from scenarios.verdict.judging import last_good_pair
 
     if missing := [slug for slug in stops if last_good_pair(runs, slug) is None]:
-        raise UsageError(f"no recorded pair of {', '.join(missing)}: run faultline demo --rehearse --only {','.join(missing)}")
+        raise UsageError(
+            f"no recorded pair of {', '.join(missing)}: run faultline demo --rehearse --only {','.join(missing)}"
+        )
 
 
 async def _run_stage(ui: UiState, runs: Path, theme: str) -> int:

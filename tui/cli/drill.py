@@ -63,18 +63,36 @@ Exit codes: 0 recovered and correctly diagnosed, 1 not recovered or not correctl
 @click.command("drill", epilog=EPILOG)
 @SLUG_IF_ANY
 @click.option("--random", "anything", is_flag=True, help="Choose any incident, even one that is not due for practice.")
-@click.option("--family", default="", metavar="WORD", help="Choose from one incident family, such as locks, quorum or saga.")
+@click.option(
+    "--family", default="", metavar="WORD", help="Choose from one incident family, such as locks, quorum or saga."
+)
 @click.option("--level", type=click.IntRange(1, 3), default=LEVEL, show_default=True, help=_LEVELS)
-@click.option("--batches", type=click.IntRange(1, 100), help="Maximum number of batches.  [default: 16, 24 or 30, by level]")
+@click.option(
+    "--batches", type=click.IntRange(1, 100), help="Maximum number of batches.  [default: 16, 24 or 30, by level]"
+)
 @click.option("--lab", is_flag=True, help="Diagnose a node or network fault in a five-node lab cluster.")
-@click.option("--join", "--seat", "seat", type=click.Choice(get_args(Seat)), is_flag=False, flag_value="trainee", help=_SEATS)
+@click.option(
+    "--join", "--seat", "seat", type=click.Choice(get_args(Seat)), is_flag=False, flag_value="trainee", help=_SEATS
+)
 @click.option("--lines", is_flag=True, help="Use a text prompt instead of the full-screen console.")
 @click.option("--script", default="", metavar="FILE", help="Run timed actions from FILE (- for standard input).")
 @run_options
 def command(
-    slug: str, anything: bool, family: str, level: int, batches: int | None, lab: bool, seat: Seat | None, lines: bool, script: str,
-    seed: int | None, scale: float | None, backends: tuple[str, ...], runs: str, as_json: bool,
-) -> int:  # fmt: skip
+    slug: str,
+    anything: bool,
+    family: str,
+    level: int,
+    batches: int | None,
+    lab: bool,
+    seat: Seat | None,
+    lines: bool,
+    script: str,
+    seed: int | None,
+    scale: float | None,
+    backends: tuple[str, ...],
+    runs: str,
+    as_json: bool,
+) -> int:
     """Practice on-call response to an incident and get a score.
 
     You are paged, investigate, mitigate and resolve. Without SLUG, the incident is not revealed until the debrief: it is one that is due
@@ -116,7 +134,9 @@ def command(
     elif backends:
         raise UsageError("--backend requires an incident: give its SLUG")
     scale = scale or (1.0 if lab else float(scale_here(card.scenario.core_share)))  # a cluster keeps its own time
-    asked = DrillOptions(card, level, batches or 0, seed, scale, urls, kept, drills_home(), effects_home(), blind, taken_up)
+    asked = DrillOptions(
+        card, level, batches or 0, seed, scale, urls, kept, drills_home(), effects_home(), blind, taken_up
+    )
     if by_hand and not lines and _has_screen():
         return _drill_on_screen(asked)
     return _drill_in_lines(asked, plan, deeds, by_hand=by_hand, as_json=as_json)
@@ -131,7 +151,9 @@ def _deeds(script: str, card: Card, plan: Plan) -> tuple[Deed, ...]:
         if number > SCRIPT_LINES_MAX:
             raise UsageError(f"{name}: the script exceeds the limit of {SCRIPT_LINES_MAX:,} lines")
         if len(line) > DRILL_LINE_CHARS_MAX:
-            raise UsageError(f"{name}:{number}: the line is longer than the limit of {DRILL_LINE_CHARS_MAX:,} characters")
+            raise UsageError(
+                f"{name}:{number}: the line is longer than the limit of {DRILL_LINE_CHARS_MAX:,} characters"
+            )
     deeds = read_deeds(text, name, card, plan.choices)
     if not deeds:
         progress(f"warning: {name}: the drill script has no commands, so the drill runs without any action")
@@ -145,8 +167,12 @@ def _drill_in_lines(asked: DrillOptions, plan: Plan, deeds: tuple[Deed, ...], *,
     from tui.cli.drill_report import document_of_drill, told
 
     card, before, began_s = asked.card, asked.taken_up, time.monotonic()
-    progress(f"{'drill' if asked.blind else card.slug}: level {plan.level}, seed {plan.seed}, at most {len(plan.batches)} batches")
-    shift = new_shift(card, plan, deeds, asked.runs, asked.scale, asked.backends, lambda text: _tell(time.monotonic() - began_s, text))
+    progress(
+        f"{'drill' if asked.blind else card.slug}: level {plan.level}, seed {plan.seed}, at most {len(plan.batches)} batches"
+    )
+    shift = new_shift(
+        card, plan, deeds, asked.runs, asked.scale, asked.backends, lambda text: _tell(time.monotonic() - began_s, text)
+    )
     shift.pace, shift.by_hand = partial(scale_needed_here, card.scenario.core_share), by_hand
     if before is not None:
         shift.go_on(before)

@@ -52,7 +52,9 @@ def told(card: Card, drill: Saved) -> str:
         lines += [f"  ruled out  {reason}"] if reason else []
         lines.append(f"  cause      {log.plan.right}")
     lines += _changes_and_cure(log)
-    lines.append(f"  times      page {_after(times.page)} · ack {_after(times.take)} · recovery {_after(times.recover)}")
+    lines.append(
+        f"  times      page {_after(times.page)} · ack {_after(times.take)} · recovery {_after(times.recover)}"
+    )
     lesson = " ".join(card.drill.lesson.split())
     return "\n".join([*(folded(line) for line in lines), "", folded(telltale_sentence(card)), "", folded(lesson)])
 
@@ -70,7 +72,8 @@ def document_of_drill(drill: Saved) -> dict[str, Any]:
     """As it is saved; and what each of one's changes came to, with the least that cures it: empty where nobody has measured that."""
     measured = _measured(drill.log.plan.slug)
     changed = [
-        {**one._asdict(), "does": impact.json_value if impact else "", "why": why} for one, impact, why in _changes(drill.log, measured)
+        {**one._asdict(), "does": impact.json_value if impact else "", "why": why}
+        for one, impact, why in _changes(drill.log, measured)
     ]
     return {**asdict(drill), "changed": changed, "cure": measured.cure if measured is not None else ()}
 
@@ -87,7 +90,9 @@ def _warn_once(text: str) -> None:
 
 def _changes(log: Log, measured: Effects | None) -> list[tuple[Effect, Impact | None, str]]:
     """With what a setting does that was changed alone, and what of that the number of violations does not tell."""
-    does = {one.settings: (measured.of(one), measured.why(one)) for one in measured.alone} if measured is not None else {}
+    does = (
+        {one.settings: (measured.of(one), measured.why(one)) for one in measured.alone} if measured is not None else {}
+    )
     return [(one, *does.get(one.settings, (None, ""))) for one in effects(log)]
 
 

@@ -57,7 +57,9 @@ def invite(slug: str, first_seed: int, level: int, batches: int) -> int:
     seed = seed_for(slug, cards(), first_seed)
     options = f" --level {level}" * (level != LEVEL) + f" --batches {batches}" * bool(batches)
     there = f"On another machine:\n  faultline drill --seed {seed}{options}"
-    here = "Waiting for a trainee, who will not see the incident's name.\nIn another terminal:\n  faultline drill --join"
+    here = (
+        "Waiting for a trainee, who will not see the incident's name.\nIn another terminal:\n  faultline drill --join"
+    )
     print(as_typed(f"{here}\n{there}"), flush=True)
     earlier = {*open_drills()}
     try:
@@ -102,7 +104,12 @@ async def _gone_on(lost: OpenDrill) -> OpenDrill | None:
             return found[-1]
         if state == "rests" and not told:
             told = True
-            print(as_typed("The trainee disconnected and can resume with `faultline drill --join`. Press ctrl+c to leave."), flush=True)
+            print(
+                as_typed(
+                    "The trainee disconnected and can resume with `faultline drill --join`. Press ctrl+c to leave."
+                ),
+                flush=True,
+            )
         await asyncio.sleep(LOOK_EVERY_S)
     if told:
         print(f"The drill was not resumed within {RESTS_S / 60:.0f} minutes and has ended.", flush=True)

@@ -22,9 +22,15 @@ if TYPE_CHECKING:
 
 @click.command("drills")
 @click.argument("files", metavar="[FILE]...", nargs=-1, type=click.Path())
-@click.option("--due", is_flag=True, help="List up to three incidents that are due for practice, from different families.")
-@click.option("--score", "again", is_flag=True, help="Recompute the scores from the saved drills and print full reports.")
-@click.option("--postmortem", "wanted", is_flag=True, help="Print a draft post-mortem of the latest drill, in Markdown.")
+@click.option(
+    "--due", is_flag=True, help="List up to three incidents that are due for practice, from different families."
+)
+@click.option(
+    "--score", "again", is_flag=True, help="Recompute the scores from the saved drills and print full reports."
+)
+@click.option(
+    "--postmortem", "wanted", is_flag=True, help="Print a draft post-mortem of the latest drill, in Markdown."
+)
 @JSON
 def command(files: tuple[str, ...], due: bool, again: bool, wanted: bool, as_json: bool) -> int:
     """List past drills and their scores, or compare saved drills.
@@ -65,7 +71,9 @@ def _read(files: Sequence[str]) -> dict[str, Saved]:
         for why in wrong:
             complain(why, USAGE)
         return {str(number): drill for number, drill in enumerate(own)}
-    paths = [path for name in files for path in (sorted(Path(name).glob("*.json")) if Path(name).is_dir() else [Path(name)])]
+    paths = [
+        path for name in files for path in (sorted(Path(name).glob("*.json")) if Path(name).is_dir() else [Path(name)])
+    ]
     if not paths:
         raise UsageError(f"{', '.join(files)}: no saved drills (*.json) found")
     stems = Counter(path.stem for path in paths)
@@ -81,7 +89,11 @@ def _score_again(drills: dict[str, Saved], *, as_json: bool) -> None:
 
     cards = {name: card_of(drill.log.plan.slug, drill.log.plan.seed) for name, drill in drills.items()}
     found = {name: replace(drill, score=scored(drill.log, cards[name].drill)) for name, drill in drills.items()}
-    put({"drills": [*found.values()]}, lambda: "\n\n".join(told(cards[name], drill) for name, drill in found.items()), as_json=as_json)
+    put(
+        {"drills": [*found.values()]},
+        lambda: "\n\n".join(told(cards[name], drill) for name, drill in found.items()),
+        as_json=as_json,
+    )
 
 
 # ---- one's own
@@ -91,7 +103,11 @@ def _list(drills: Sequence[Saved], *, as_json: bool) -> None:
     from scenarios.drill.history import all_due_s
 
     when = {slug: _day(at_s) for slug, at_s in all_due_s(drills).items()}
-    put({"drills": drills, "due": when}, lambda: "\n".join([_table_of_drills(drills, when), *_resting()]), as_json=as_json)
+    put(
+        {"drills": drills, "due": when},
+        lambda: "\n".join([_table_of_drills(drills, when), *_resting()]),
+        as_json=as_json,
+    )
 
 
 def _resting() -> Iterable[str]:
@@ -135,9 +151,22 @@ def _rows(drills: Sequence[Saved], due: dict[str, str], when: str) -> list[str]:
     cells = [("date", "incident", "score", "level", "seed", "recovered", "next due")]
     for drill in drills:
         at, plan = time.strftime(when, time.localtime(drill.at_s)), drill.log.plan
-        cells.append((at, seen(plan.slug), _points(drill), str(plan.level), str(plan.seed), _recovered(drill), due.get(plan.slug, "")))
+        cells.append(
+            (
+                at,
+                seen(plan.slug),
+                _points(drill),
+                str(plan.level),
+                str(plan.seed),
+                _recovered(drill),
+                due.get(plan.slug, ""),
+            )
+        )
     widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
-    return ["  ".join(f"{cell:{side}{width}}" for cell, side, width in zip(row, "<<>>><<", widths, strict=True)).rstrip() for row in cells]
+    return [
+        "  ".join(f"{cell:{side}{width}}" for cell, side, width in zip(row, "<<>>><<", widths, strict=True)).rstrip()
+        for row in cells
+    ]
 
 
 def _day(at_s: float) -> str:
@@ -149,7 +178,11 @@ def _points(drill: Saved) -> str:
 
 
 def _footnote(drills: Iterable[Saved]) -> list[str]:
-    return ["* not comparable with other scores: an instructor injected a fault"] if any(drill.log.injected for drill in drills) else []
+    return (
+        ["* not comparable with other scores: an instructor injected a fault"]
+        if any(drill.log.injected for drill in drills)
+        else []
+    )
 
 
 def _how_broken_off(drills: Iterable[Saved]) -> list[str]:
@@ -161,7 +194,11 @@ def _how_broken_off(drills: Iterable[Saved]) -> list[str]:
 def _recovered(drill: Saved) -> str:
     if not drill.ended:
         return "interrupted"
-    return f"in {drill.score.times.recover:g} s" if drill.score.recovered and drill.score.times.recover is not None else "no"
+    return (
+        f"in {drill.score.times.recover:g} s"
+        if drill.score.recovered and drill.score.times.recover is not None
+        else "no"
+    )
 
 
 # ---- those of several people

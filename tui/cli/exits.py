@@ -24,7 +24,10 @@ def complain(text: str, code: int) -> int:
     from tui.cli.typed_commands import as_typed
 
     print(
-        "\n".join(with_whole_words(f"faultline: {seen(_shortened(line))}") for line in as_typed(text).splitlines() or [""]), file=sys.stderr
+        "\n".join(
+            with_whole_words(f"faultline: {seen(_shortened(line))}") for line in as_typed(text).splitlines() or [""]
+        ),
+        file=sys.stderr,
     )
     return code
 

@@ -30,7 +30,11 @@ def command(file: str, kind: str) -> int:
     encoder = msgspec.json.Encoder()
     out = sys.stdout.buffer
     with closing(Recording(file)) as recording:
-        lines = map(record, recording.history()) if kind == "history" else map(_fields_by_name, recording.events(0, recording.count))
+        lines = (
+            map(record, recording.history())
+            if kind == "history"
+            else map(_fields_by_name, recording.events(0, recording.count))
+        )
         for line in lines:
             out.write(escape_controls(encoder.encode(line).decode()).encode() + b"\n")
     out.flush()
@@ -41,7 +45,9 @@ def command(file: str, kind: str) -> int:
 
 def _fields_by_name(event: Event) -> dict[str, object]:
     """Fields by name: the wire's arrays are for machines that know the order."""
-    return {"event": type(event).__name__} | {name: _json_value(getattr(event, name)) for name in event.__struct_fields__}
+    return {"event": type(event).__name__} | {
+        name: _json_value(getattr(event, name)) for name in event.__struct_fields__
+    }
 
 
 def _json_value(value: object) -> object:

@@ -21,11 +21,28 @@ from tui.state import Row, UiState
 
 TAKE, GIVE_BACK = "\x1b[?1049h\x1b[?25l\x1b[2J", "\x1b[?25h\x1b[?1049l"
 # The names are those of `tui.palette`; what is not here is written plainly.
-_LOUDNESS = {"title": "1", "heading": "1", "badge": "7", "badge.warn": "7", "badge.bad": "7;1", "dim": "2", "faint": "2", "line": "2"}
+_LOUDNESS = {
+    "title": "1",
+    "heading": "1",
+    "badge": "7",
+    "badge.warn": "7",
+    "badge.bad": "7;1",
+    "dim": "2",
+    "faint": "2",
+    "line": "2",
+}
 _COLOURS = {
-    "accent": "36", "key": "33;1", "good": "32", "warn": "33", "bad": "31;1",
-    "leader": "33;1", "follower": "36", "candidate": "33;1", "dead": "31;1", "starting": "2",
-}  # fmt: skip
+    "accent": "36",
+    "key": "33;1",
+    "good": "32",
+    "warn": "33",
+    "bad": "31;1",
+    "leader": "33;1",
+    "follower": "36",
+    "candidate": "33;1",
+    "dead": "31;1",
+    "starting": "2",
+}
 
 
 class FirstRows:
@@ -44,7 +61,9 @@ class FirstRows:
         self._draw()
         return self
 
-    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> None:
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
         self._is_over = True
         if not self._handed_on:
             self._write(GIVE_BACK)
@@ -71,7 +90,9 @@ class FirstRows:
                 self._write(text)
 
     def _written(self, row: Row) -> str:
-        return "".join([f"\x1b[{code}m{text}\x1b[m" if (code := self._styles.get(style)) else text for text, style in row])
+        return "".join(
+            [f"\x1b[{code}m{text}\x1b[m" if (code := self._styles.get(style)) else text for text, style in row]
+        )
 
     def _write(self, text: str) -> None:
         with suppress(OSError):

@@ -45,11 +45,19 @@ def run_headless(spec: LabSpec, steps: Steps, for_us: Micros, *, as_json: bool, 
     document = reporter.document()
     if stage.is_kept:
         document["kept"] = stage.lab
-        complain(f"the lab is still running: faultline attach {stage.lab} (to stop it: attach --stop {stage.lab})", GOOD)
+        complain(
+            f"the lab is still running: faultline attach {stage.lab} (to stop it: attach --stop {stage.lab})", GOOD
+        )
     failure = stage.why_failed()
     verdict = stage.derive_verdict()
     document["exit_code"] = ENVIRONMENT if failure else INTERRUPTED if interrupted else int(verdict.code)
-    print(json.dumps(document, ensure_ascii=False) if as_json else spoken_summary(document) if lines else summary(document))
+    print(
+        json.dumps(document, ensure_ascii=False)
+        if as_json
+        else spoken_summary(document)
+        if lines
+        else summary(document)
+    )
     for lost in reporter.unwritten:
         complain(lost, GOOD)  # the verdict stands without it
     if failure:
@@ -115,7 +123,10 @@ class _HeadlessRun:
                 self.reporter.feed(batch)
                 self._batch_came.set()
                 if self._announcer is not None:
-                    for line in (*answers(batch, self._session.name), *self._announcer.news(self.reporter.view, now_us())):
+                    for line in (
+                        *answers(batch, self._session.name),
+                        *self._announcer.news(self.reporter.view, now_us()),
+                    ):
                         print(seen(line), flush=True)
         except LostSupervisor as error:
             self.lost = str(error)
@@ -133,13 +144,17 @@ class _HeadlessRun:
         reporter = self.reporter
         unknown = reporter.unjudged and f"the run could not be fully checked: {reporter.unjudged}"
         lines = reporter.script.results.snapshot()
-        return derive_verdict(lines, violated=reporter.violated, environment=self._describe_environment_failure(), unknown=unknown)
+        return derive_verdict(
+            lines, violated=reporter.violated, environment=self._describe_environment_failure(), unknown=unknown
+        )
 
     def _describe_environment_failure(self) -> str:
         view = self.reporter.view
         if not (self.is_kept or (view.closed and view.clean)):
             return self.lost or f"the lab did not shut down cleanly: {view.closed or 'no reason reported'}"
-        return "a lab process failed; see the unexpected exits in the report" if self.reporter.has_failed_process else ""
+        return (
+            "a lab process failed; see the unexpected exits in the report" if self.reporter.has_failed_process else ""
+        )
 
     async def _wait_until(self, met: Callable[[], object], deadline_s: float) -> None:
         async with asyncio.timeout(deadline_s):
@@ -151,7 +166,9 @@ class _HeadlessRun:
         """Wait for the cluster, play the script, let the time pass, count."""
         reporter = self.reporter
         try:
-            await self._wait_until(lambda: self._first_node_down() or (reporter.all_ready and reporter.has_leader), READY_DEADLINE_S)
+            await self._wait_until(
+                lambda: self._first_node_down() or (reporter.all_ready and reporter.has_leader), READY_DEADLINE_S
+            )
         except TimeoutError:
             missing = "no leader was elected" if reporter.all_ready else "not all nodes started"
             self.failed = f"{missing} within {READY_DEADLINE_S:.0f} s"

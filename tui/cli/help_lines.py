@@ -67,4 +67,6 @@ def _indent(line: str) -> int:
 
 def _wrapped(text: str, columns: int, indent: int) -> list[str]:
     blank = " " * indent
-    return wrap(text, columns, initial_indent=blank, subsequent_indent=blank, break_long_words=False, break_on_hyphens=False)
+    return wrap(
+        text, columns, initial_indent=blank, subsequent_indent=blank, break_long_words=False, break_on_hyphens=False
+    )

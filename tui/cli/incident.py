@@ -55,7 +55,9 @@ _BACKENDS = (
 _OPTIONS = (
     click.option("--seed", type=click.IntRange(0, 2**32 - 1), help="Workload seed.  [default: random]"),
     click.option(
-        "--scale", type=DecimalNumber(0.1, 20.0), help="Multiply all durations by this factor.  [default: 1, higher on a busy machine]"
+        "--scale",
+        type=DecimalNumber(0.1, 20.0),
+        help="Multiply all durations by this factor.  [default: 1, higher on a busy machine]",
     ),
     click.option("--backend", "backends", multiple=True, metavar="NAME=URL", help=_BACKENDS),
     RUNS,
@@ -119,7 +121,9 @@ def read_backends(
             progress(f"{card.slug}: {stretched_times_notice(scale)}")
     possible = probe_external_servers(card, checked, runs, scale) if checked else scale
     if possible != scale:
-        progress(f"{card.slug}: this etcd's minimum lease TTL is too long for --scale {scale:g}; using --scale {possible:g}")
+        progress(
+            f"{card.slug}: this etcd's minimum lease TTL is too long for --scale {scale:g}; using --scale {possible:g}"
+        )
     return checked, possible
 
 
@@ -138,7 +142,11 @@ def fitted(text: str) -> str:
         begun = line.lstrip()
         below = " " * (len(line) - len(begun) + 2 * begun.startswith("- "))
         whole = len(line) <= columns()
-        lines += [line] if whole else wrap(line, columns(), subsequent_indent=below, break_long_words=False, break_on_hyphens=False)
+        lines += (
+            [line]
+            if whole
+            else wrap(line, columns(), subsequent_indent=below, break_long_words=False, break_on_hyphens=False)
+        )
     return "\n".join(lines)
 
 
@@ -168,7 +176,9 @@ def worst(outcomes: Iterable[Any]) -> int:
 
 def exit_of_pair(found: Pair) -> int:
     """Good is: broken FAIL, canonical PASS, under the same faults."""
-    return GOOD if found.good else worst((found.broken, found.canonical)) or (VIOLATION if found.same_faults else UNKNOWN)
+    return (
+        GOOD if found.good else worst((found.broken, found.canonical)) or (VIOLATION if found.same_faults else UNKNOWN)
+    )
 
 
 def progress(text: str) -> None:

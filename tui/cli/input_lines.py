@@ -46,7 +46,9 @@ class InputWatcher:
 class InputLines:
     """`line(text)` for each; `ended()` at the end of a pipe or a file, or whenever ctrl+d is pressed; `gone()`: the terminal is."""
 
-    def __init__(self, source: int, line: Callable[[str], None], ended: Callable[[], None], gone: Callable[[], None]) -> None:
+    def __init__(
+        self, source: int, line: Callable[[str], None], ended: Callable[[], None], gone: Callable[[], None]
+    ) -> None:
         self._source, self._line, self._ended, self._gone = source, line, ended, gone
         self._unread = b""
         self._watcher = InputWatcher(source, self._read)

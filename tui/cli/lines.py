@@ -41,7 +41,9 @@ from tui.state import UiState
 from tui.store import Store
 
 LOOK_S = 0.1
-WELCOME = "Type a command and press enter. Type help to list the commands, or enter an empty line for the cluster status."
+WELCOME = (
+    "Type a command and press enter. Type help to list the commands, or enter an empty line for the cluster status."
+)
 QUESTIONS: dict[str, tuple[Callable[[ClusterView], list[str]], str]] = {
     "": (spoken.standing, "the cluster status. You can also type status"),
     "why": (spoken.reasons, "why there is no leader, why writes do not commit, and which followers lag"),
@@ -82,7 +84,12 @@ async def _listen_at_seat(session: LiveSession, steps: Steps = ()) -> int:
     seat = Seat(session, store, steps, asks=os.isatty(source), leaves_at_once=at_once)
     lines = InputLines(source, seat.given, seat.no_more_lines, seat.ended)
     loop = asyncio.get_running_loop()
-    heard = {signal.SIGINT: seat.interrupted, signal.SIGTERM: seat.ended, signal.SIGHUP: seat.ended, signal.SIGTSTP: seat.to_the_shell}
+    heard = {
+        signal.SIGINT: seat.interrupted,
+        signal.SIGTERM: seat.ended,
+        signal.SIGHUP: seat.ended,
+        signal.SIGTSTP: seat.to_the_shell,
+    }
     for number, hear in heard.items():
         if signal.getsignal(number) is not signal.SIG_IGN:
             loop.add_signal_handler(number, hear)
@@ -113,7 +120,9 @@ class Seat:
     `asks`: somebody is there to be asked; what comes from a pipe is done as it stands, and ends with its last answer.
     """
 
-    def __init__(self, session: LiveSession, store: Store, steps: Steps = (), *, asks: bool = True, leaves_at_once: bool = False) -> None:
+    def __init__(
+        self, session: LiveSession, store: Store, steps: Steps = (), *, asks: bool = True, leaves_at_once: bool = False
+    ) -> None:
         self._session = session
         self.store = store
         self.script = ScriptTracker(steps, session.name)
@@ -150,7 +159,9 @@ class Seat:
                 for line in answers(batch, self._session.name):
                     say(line)
                 self._tell_news()
-                for done in (event for event in batch if isinstance(event, CommandDone) and event.seat == self._session.name):
+                for done in (
+                    event for event in batch if isinstance(event, CommandDone) and event.seat == self._session.name
+                ):
                     self._count_answer(ok=done.ok)
         except FaultlineError as error:
             self._lost = str(error)
@@ -201,9 +212,13 @@ class Seat:
         except UsageError as error:
             verb = verb_at(text)
             more = (
-                f" Type help {verb.name} for usage." if verb is not None and not self.store.ui.observer else " Type help to list commands."
+                f" Type help {verb.name} for usage."
+                if verb is not None and not self.store.ui.observer
+                else " Type help to list commands."
             )
-            problem = error.problem if isinstance(error, ParseError) else str(error)  # a column number is useless when spoken
+            problem = (
+                error.problem if isinstance(error, ParseError) else str(error)
+            )  # a column number is useless when spoken
             say(f"Error: {spoken.ended(problem)}{more}")
             self._failed = USAGE
             return
@@ -255,7 +270,11 @@ class Seat:
             self.left.set()
             return
         self._leaving = True
-        say(spoken.plain(f"{' '.join(ends)} Type quit again to confirm, or type keep to leave the lab running after you quit."))
+        say(
+            spoken.plain(
+                f"{' '.join(ends)} Type quit again to confirm, or type keep to leave the lab running after you quit."
+            )
+        )
 
     def to_the_shell(self) -> None:
         """ctrl+z: the lab goes on, and costs nobody who does not listen; after `fg` comes what is true by then."""
@@ -295,5 +314,7 @@ def _help(about: str) -> list[str]:
     verb = verb_at(about)
     if verb is None:
         return [f"Unknown command {about}. Type help to list commands."]
-    named = [f", with a {name}" for sign, name in (("|", "vertical bar"), (">", "greater-than sign")) if sign in verb.example]
+    named = [
+        f", with a {name}" for sign, name in (("|", "vertical bar"), (">", "greater-than sign")) if sign in verb.example
+    ]
     return [verb.help, f"For example: {verb.example}{''.join(named)}"]

@@ -33,7 +33,9 @@ def _verbs() -> str:
     lines: list[str] = []
     for group, forms in groups.items():
         text = " · ".join(form.replace(" ", _TIED) for form in forms)
-        lines += textwrap.wrap(text, 76, initial_indent=f"  {group:<10}", subsequent_indent=" " * 12, break_on_hyphens=False)
+        lines += textwrap.wrap(
+            text, 76, initial_indent=f"  {group:<10}", subsequent_indent=" " * 12, break_on_hyphens=False
+        )
     return "\n".join(lines).replace(_TIED, " ")
 
 
@@ -83,24 +85,59 @@ def _mistakes(ctx: click.Context, param: click.Parameter, incomplete: str) -> li
 
 
 @click.command("live", epilog=EPILOG)
-@click.option("-n", "--nodes", type=click.IntRange(1, NODES_MAX), help="Number of nodes.  [default: 5, or the nodes in --data]")
+@click.option(
+    "-n", "--nodes", type=click.IntRange(1, NODES_MAX), help="Number of nodes.  [default: 5, or the nodes in --data]"
+)
 @click.option("--voters", type=click.IntRange(1, NODES_MAX), help="Number of voting nodes.  [default: min(nodes, 5)]")
-@click.option("--profile", default="demo", show_default=True, metavar="demo|lan|wan", help="Timing profile (heartbeats and timeouts).")
+@click.option(
+    "--profile",
+    default="demo",
+    show_default=True,
+    metavar="demo|lan|wan",
+    help="Timing profile (heartbeats and timeouts).",
+)
 @click.option("--seed", type=click.IntRange(0, SEED_MAX), help="Seed for all random choices.  [default: random]")
-@click.option("--rate", type=OperationsPerSecond(0, 100_000), default=40.0, show_default=True, help="Client operations per second.")
-@click.option("--break", "--bug", "made", multiple=True, metavar="BUG", shell_complete=_mistakes, callback=list_if_asked,
-              help="Inject a protocol bug (repeatable). `--break '?'` lists the bugs.")  # fmt: skip
+@click.option(
+    "--rate",
+    type=OperationsPerSecond(0, 100_000),
+    default=40.0,
+    show_default=True,
+    help="Client operations per second.",
+)
+@click.option(
+    "--break",
+    "--bug",
+    "made",
+    multiple=True,
+    metavar="BUG",
+    shell_complete=_mistakes,
+    callback=list_if_asked,
+    help="Inject a protocol bug (repeatable). `--break '?'` lists the bugs.",
+)
 @click.option("--record", type=click.Path(dir_okay=False), default="", help="Write a recording for `faultline replay`.")
 @click.option("--messages", is_flag=True, help="Also record messages between nodes, for `faultline debug`.")
 @click.option("--script", type=click.Path(), default="", help="Run a script of timed commands; - reads standard input.")
-@click.option("--data", type=click.Path(file_okay=False), default="", help="Store node data here, and reuse it on the next start.")
-@click.option("--damaged", is_flag=True, help="Start from the readable part of damaged logs in --data, and report what is lost.")
-@click.option("--port", "base_port", type=click.IntRange(1024, 65_000), help="Port of the first node; the others use consecutive ports.")
+@click.option(
+    "--data", type=click.Path(file_okay=False), default="", help="Store node data here, and reuse it on the next start."
+)
+@click.option(
+    "--damaged", is_flag=True, help="Start from the readable part of damaged logs in --data, and report what is lost."
+)
+@click.option(
+    "--port",
+    "base_port",
+    type=click.IntRange(1024, 65_000),
+    help="Port of the first node; the others use consecutive ports.",
+)
 @click.option("--keep", is_flag=True, help="Keep the lab running after you quit. Reattach with `faultline attach`.")
 @click.option("--headless", is_flag=True, help="Run without the dashboard and print a report.")
 @click.option("--lines", is_flag=True, help="Plain-text interface for screen readers and braille displays.")
 @click.option(
-    "--for", "for_us", type=Duration(), default=None, help="Length of a headless run.  [default: 10s, or until 3s after the script ends]"
+    "--for",
+    "for_us",
+    type=Duration(),
+    default=None,
+    help="Length of a headless run.  [default: 10s, or until 3s after the script ends]",
 )
 @click.option("--json", "as_json", is_flag=True, help="Print the headless report as JSON.")
 @click.option("--theme", default="", help="Color theme: a Textual theme, paper, deuteranopia or tritanopia.")
@@ -224,7 +261,9 @@ def _run_length(for_us: Micros | None, steps: list[ScriptLine]) -> Micros:
         return default_run_length_us(steps)
     last = max(steps, key=first_result_due_us, default=None)
     if last is not None and (last_us := first_result_due_us(last)) > for_us:
-        what = f"a line at {last.at_us / SECOND:g} s" + (f" that is checked until {last_us / SECOND:g} s" if last_us > last.at_us else "")
+        what = f"a line at {last.at_us / SECOND:g} s" + (
+            f" that is checked until {last_us / SECOND:g} s" if last_us > last.at_us else ""
+        )
         raise UsageError(f"the script has {what}, but the run ends at {for_us / SECOND:g} s: increase --for")
     return for_us
 

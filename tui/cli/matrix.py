@@ -26,7 +26,9 @@ if TYPE_CHECKING:
 @SLUG
 @click.option("--save", is_flag=True, help="Also search for the minimal fix, and save the results for drill debriefs.")
 @run_options
-def command(slug: str, save: bool, seed: int | None, scale: float | None, backends: tuple[str, ...], runs: str, as_json: bool) -> int:
+def command(
+    slug: str, save: bool, seed: int | None, scale: float | None, backends: tuple[str, ...], runs: str, as_json: bool
+) -> int:
     """Test an incident's mitigations one at a time.
 
     Runs the broken variant, then each single setting change, then the fixed variant, all with the same seed. If the incident spec crosses
@@ -42,12 +44,17 @@ def command(slug: str, save: bool, seed: int | None, scale: float | None, backen
     incident, kept = load(slug), runs_dir(runs)
     card, seed = incident.card, drawn_seed(seed)
     given = named_backends(backends, card)
-    changed = {settings: why or why_unusable(card, choose(card, "broken", settings), given) for settings, why in changes(card).items()}
+    changed = {
+        settings: why or why_unusable(card, choose(card, "broken", settings), given)
+        for settings, why in changes(card).items()
+    }
     plans: list[tuple[str, str, tuple[str, ...]]] = [("broken", "broken", ())]
     plans += [(name_of_run(settings), "broken", settings) for settings, why in changed.items() if not why]
     plans.append(("canonical", "canonical", ()))
     run_here = partial(run_one if scale is not None else run_stretched, incident, runs=kept)
-    urls, scale = read_backends(backends, card, [choose(card, variant, settings) for _, variant, settings in plans], scale)
+    urls, scale = read_backends(
+        backends, card, [choose(card, variant, settings) for _, variant, settings in plans], scale
+    )
     rows: list[Row] = []
     for number, (label, variant, settings) in enumerate(plans, 1):
         progress(f"{slug}: {number} of {len(plans)}: {variant_name(label)} …")
@@ -58,11 +65,17 @@ def command(slug: str, save: bool, seed: int | None, scale: float | None, backen
     if save:
         found = _measure_mitigations(card, rows, RunOptions("broken", (), seed, scale, urls), run_here)
         document["effects"] = found
-    put(document, lambda: words_of_matrix(rows, left_out, table) + (_smallest_cure_text(found) if save else ""), as_json=as_json)
+    put(
+        document,
+        lambda: words_of_matrix(rows, left_out, table) + (_smallest_cure_text(found) if save else ""),
+        as_json=as_json,
+    )
     return worst(row.outcome for row in rows)
 
 
-def _measure_mitigations(card: Card, rows: Sequence[Row], asked: RunOptions, run_here: Callable[..., Outcome]) -> Effects:
+def _measure_mitigations(
+    card: Card, rows: Sequence[Row], asked: RunOptions, run_here: Callable[..., Outcome]
+) -> Effects:
     """Each mitigation alone, and the least of the canonical settings that cures it: kept for debriefs."""
     from scenarios.drill import effects as e
     from scenarios.drill.plan import possible
@@ -77,7 +90,9 @@ def _measure_mitigations(card: Card, rows: Sequence[Row], asked: RunOptions, run
         return known[label].cures
 
     levers = {toggle.name for toggle in card.toggle if not toggle.staged}
-    alone = tuple(one for one in known.values() if len(one.settings) == 1 and one.settings[0].partition("=")[0] in levers)
+    alone = tuple(
+        one for one in known.values() if len(one.settings) == 1 and one.settings[0].partition("=")[0] in levers
+    )
     untouched = e.measured_of(card, (), rows[0].outcome)
     progress(f"{card.slug}: repeating the broken run to measure variation …")
     further = [run_here(asked, first=False)]

@@ -8,7 +8,18 @@ from typing import TYPE_CHECKING
 import click
 
 from tui.cli.exits import GOOD, VIOLATION
-from tui.cli.incident import SLUG, SLUG_HELP, fitted, named_backends, progress, put, read_backends, run_options, runs_dir, worst
+from tui.cli.incident import (
+    SLUG,
+    SLUG_HELP,
+    fitted,
+    named_backends,
+    progress,
+    put,
+    read_backends,
+    run_options,
+    runs_dir,
+    worst,
+)
 from tui.cli.run_in_series import run_one, run_stretched
 
 if TYPE_CHECKING:
@@ -18,7 +29,9 @@ if TYPE_CHECKING:
 @click.command("meta", epilog=SLUG_HELP)
 @SLUG
 @run_options
-def command(slug: str, seed: int | None, scale: float | None, backends: tuple[str, ...], runs: str, as_json: bool) -> int:
+def command(
+    slug: str, seed: int | None, scale: float | None, backends: tuple[str, ...], runs: str, as_json: bool
+) -> int:
     """Run an incident's metamorphic tests.
 
     Each test is a variation of the incident whose verdict follows from the root cause. The actual verdict is compared with the
@@ -32,7 +45,10 @@ def command(slug: str, seed: int | None, scale: float | None, backends: tuple[st
 
     incident, kept = load(slug), runs_dir(runs)
     card, given = incident.card, named_backends(backends, incident.card)
-    cases_of = [(wanted, tuple(f"{name}={value}" for name, value in wanted.overrides.items())) for wanted in incident.play.METAMORPHIC]
+    cases_of = [
+        (wanted, tuple(f"{name}={value}" for name, value in wanted.overrides.items()))
+        for wanted in incident.play.METAMORPHIC
+    ]
     toggles = {wanted.name: choose(card, wanted.base, settings) for wanted, settings in cases_of}
     # Where nothing at all can be done on these servers, the incident's own run says why.
     left_out = {name: why for name, chosen in toggles.items() if (why := why_unusable(card, chosen, given))}

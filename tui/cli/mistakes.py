@@ -18,7 +18,11 @@ def listed(live: bool) -> str:
     lines = []
     for name, mistake in sorted(MISTAKES.items()):
         how = ", then ".join(mistake.shown_by) or f"faultline sim --break {name}"
-        lines += [name, *wrap(mistake.does, 80, initial_indent="  ", subsequent_indent="  "), *([f"  to trigger: {how}"] if live else [])]
+        lines += [
+            name,
+            *wrap(mistake.does, 80, initial_indent="  ", subsequent_indent="  "),
+            *([f"  to trigger: {how}"] if live else []),
+        ]
     return "\n".join(lines)
 
 

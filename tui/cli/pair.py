@@ -35,7 +35,9 @@ VARIANTS = ("broken", "canonical")
 @click.command("pair", epilog=SLUG_HELP)
 @SLUG
 @run_options
-def command(slug: str, seed: int | None, scale: float | None, backends: tuple[str, ...], runs: str, as_json: bool) -> int:
+def command(
+    slug: str, seed: int | None, scale: float | None, backends: tuple[str, ...], runs: str, as_json: bool
+) -> int:
     """Run an incident's broken and fixed variants under the same faults.
 
     The exit code is 0 if the broken run fails and the fixed run passes.
@@ -56,14 +58,20 @@ def command(slug: str, seed: int | None, scale: float | None, backends: tuple[st
     found, differing = pair(incident.card, *outcomes), _differences(incident.card, outcomes)
 
     def words() -> str:
-        compared = ["", "Differences (broken → fixed):", *lines_of(differing, columns())] if differing is not None else []
+        compared = (
+            ["", "Differences (broken → fixed):", *lines_of(differing, columns())] if differing is not None else []
+        )
         drill = incident.card.drill
         learnt = ["", f"Root cause: {drill.right.rstrip('.')}.", " ".join(drill.lesson.split())] if found.good else []
         return "\n".join([fitted(words_of_pair(found)), *compared, *map(fitted, learnt)])
 
     if not found.good and (why := busier_since(scale, incident.card.scenario.core_share)):
         progress(f"{slug}: {why}")
-    put({**{name: getattr(found, name) for name in found.__struct_fields__}, "differences": differing}, words, as_json=as_json)
+    put(
+        {**{name: getattr(found, name) for name in found.__struct_fields__}, "differences": differing},
+        words,
+        as_json=as_json,
+    )
     if as_json:
         tell_exits(outcomes)
     return exit_of_pair(found)
@@ -80,7 +88,9 @@ def _differences(card: Card, outcomes: list[Outcome]) -> Differences | None:
     if any(outcome.verdict == "ERROR" for outcome in outcomes):
         return None
     try:
-        broken, canonical = (fold_all(RunView(outcome=outcome), told_of(card, Path(outcome.run_dir))) for outcome in outcomes)
+        broken, canonical = (
+            fold_all(RunView(outcome=outcome), told_of(card, Path(outcome.run_dir))) for outcome in outcomes
+        )
     except FaultlineError:  # somebody has removed a run directory meanwhile
         return None
     return differences(broken, canonical, least_cure(card.scenario.slug, progress))

@@ -22,7 +22,12 @@ from tui.cli.typed_commands import as_typed
     help="Data directory of the new cluster.  [default: DIRECTORY-recovered]",
 )
 @click.option(
-    "-n", "--nodes", type=click.IntRange(1, 100), default=5, show_default=True, help="Number of nodes in the new cluster; all are voters."
+    "-n",
+    "--nodes",
+    type=click.IntRange(1, 100),
+    default=5,
+    show_default=True,
+    help="Number of nodes in the new cluster; all are voters.",
 )
 @click.option("--damaged", is_flag=True, help="Use the readable part of a damaged log, and report what is lost.")
 @click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
@@ -42,9 +47,14 @@ def command(directory: Path, target: Path | None, nodes: int, damaged: bool, as_
         print(msgspec.json.encode(done).decode())
         return 0
     torn = f"; discarded {done.cut_bytes} bytes of a torn write" if done.cut_bytes else ""
-    print(f"Recovered up to entry {done.index} of term {done.term} (keys: {done.keys}, log entries replayed: {done.entries}){torn}")
+    print(
+        f"Recovered up to entry {done.index} of term {done.term} (keys: {done.keys}, log entries replayed: {done.entries}){torn}"
+    )
     for line in left_out(done.damage, done.index, done.last_seen):
         print(line)
     print(as_typed(f"The new cluster is in {target}. To start it: faultline live --data {quote_path(target)}"))
-    print("Writes stored only on the lost nodes are gone. The recovered data may include unacknowledged writes.", file=sys.stderr)
+    print(
+        "Writes stored only on the lost nodes are gone. The recovered data may include unacknowledged writes.",
+        file=sys.stderr,
+    )
     return 0

@@ -82,7 +82,9 @@ class Rehearsal:
         runs = self._runs.view.runs
         outcomes = [runs[side].outcome for side in SIDES if side in runs]
         verdicts = {side: _verdict(runs[side].outcome if side in runs else None) for side in SIDES}
-        lost = next((f"{variant_name(side)}: {runs[side].lost}" for side in SIDES if side in runs and runs[side].lost), "")
+        lost = next(
+            (f"{variant_name(side)}: {runs[side].lost}" for side in SIDES if side in runs and runs[side].lost), ""
+        )
         broken, canonical = outcomes if len(outcomes) == len(SIDES) else (None, None)
         found = pair(load(slug).card, broken, canonical) if broken is not None and canonical is not None else None
         good, why = (found.good, found.why) if found is not None else (False, "")
@@ -103,7 +105,9 @@ def line_of(found: RehearsalResult, runs: Path) -> str:
     if found.up_s > SLOW_S:
         more.append(f"startup takes {found.up_s:.0f} s: use the time to ask the audience the question")
     if found.between_s > SLOW_S:
-        more.append(f"the fixed run is ready {found.between_s:.0f} s after the broken run ends: use the time to discuss the fixes")
+        more.append(
+            f"the fixed run is ready {found.between_s:.0f} s after the broken run ends: use the time to discuss the fixes"
+        )
     if not found.good:
         more.append(instead(runs, found.slug))
     return "\n".join([said, *(f"{'':<26} {text}" for text in more)])

@@ -23,7 +23,9 @@ if TYPE_CHECKING:
 @click.option("--theme", default="", help="Color theme: a Textual theme, paper, deuteranopia or tritanopia.")
 @click.option("--ascii", "ascii_only", is_flag=True, help="Draw with ASCII characters only.")
 @click.option("--chapters", is_flag=True, help="List the chapters (faults and other key events) and exit.")
-@click.option("--lines", is_flag=True, help="Print the whole recording as plain text, for screen readers and braille displays.")
+@click.option(
+    "--lines", is_flag=True, help="Print the whole recording as plain text, for screen readers and braille displays."
+)
 @click.option("--json", "as_json", is_flag=True, help="With --chapters: print the list as JSON.")
 def command(file: str, theme: str, ascii_only: bool, chapters: bool, lines: bool, as_json: bool) -> int:
     """Replay a recording, or a repro file saved by `sim`.
@@ -54,7 +56,13 @@ def command(file: str, theme: str, ascii_only: bool, chapters: bool, lines: bool
     need_terminal()
     if playback.note:
         print(f"faultline: {playback.note}", file=sys.stderr)
-    ui = UiState(mode="REPLAY", observer=True, paused=True, ascii=ascii_only, last=StatusText(playback.note.removeprefix(f"{file}: ")))
+    ui = UiState(
+        mode="REPLAY",
+        observer=True,
+        paused=True,
+        ascii=ascii_only,
+        last=StatusText(playback.note.removeprefix(f"{file}: ")),
+    )
     return show(playback, playback.initial, ui, theme)
 
 
@@ -90,10 +98,13 @@ def _list_chapters(file: str, as_json: bool) -> int:
     with closing(playback.recording) as recording:
         outline, length_us = recording.outline, playback.length_us
     document = {
-        "length_s": length_us / SECOND, "note": playback.note,
+        "length_s": length_us / SECOND,
+        "note": playback.note,
         "chapters": [{"at_s": chapter.at_us / SECOND, "said": chapter.said} for chapter in outline.chapters],
-    }  # fmt: skip
-    lines = [f"{number:>3}  {clock(chapter.at_us, 0)}  {chapter.text}" for number, chapter in enumerate(outline.chapters, 1)]
+    }
+    lines = [
+        f"{number:>3}  {clock(chapter.at_us, 0)}  {chapter.text}" for number, chapter in enumerate(outline.chapters, 1)
+    ]
     if outline.calm:
         lines.append("no faults or other events in this recording")
     put(document, lambda: "\n".join(lines), as_json=as_json)

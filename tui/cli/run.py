@@ -22,8 +22,12 @@ from tui.cli.incident import (
 
 @click.command("run", epilog=SLUG_HELP)
 @SLUG
-@click.option("--variant", type=VariantChoice(), default="broken", show_default=True, help="Run without or with the fix.")
-@click.option("--set", "settings", multiple=True, metavar="SETTING=VALUE", help="Override a setting of the variant (repeatable).")
+@click.option(
+    "--variant", type=VariantChoice(), default="broken", show_default=True, help="Run without or with the fix."
+)
+@click.option(
+    "--set", "settings", multiple=True, metavar="SETTING=VALUE", help="Override a setting of the variant (repeatable)."
+)
 @click.option("--watch", is_flag=True, help="Show the run in the interactive dashboard.")
 @click.option("--lines", is_flag=True, help="Print events as plain text, for screen readers and braille displays.")
 @click.option("--theme", default="", help="With --watch: a Textual theme, paper, deuteranopia or tritanopia.")
@@ -37,9 +41,21 @@ from tui.cli.incident import (
 @click.option("--exact", is_flag=True, help="Use the original incident report's timing instead of scaled timing.")
 @run_options
 def command(
-    slug: str, variant: str, settings: tuple[str, ...], watch: bool, lines: bool, theme: str, ascii_only: bool, without: tuple[str, ...],
-    exact: bool, seed: int | None, scale: float | None, backends: tuple[str, ...], runs: str, as_json: bool,
-) -> int:  # fmt: skip
+    slug: str,
+    variant: str,
+    settings: tuple[str, ...],
+    watch: bool,
+    lines: bool,
+    theme: str,
+    ascii_only: bool,
+    without: tuple[str, ...],
+    exact: bool,
+    seed: int | None,
+    scale: float | None,
+    backends: tuple[str, ...],
+    runs: str,
+    as_json: bool,
+) -> int:
     """Run an incident on real processes and check the results.
 
     Exit codes: 0 PASS, 1 FAIL, 2 usage error, 3 VACUOUS (the run proved nothing), 4 ERROR.
@@ -58,7 +74,9 @@ def command(
             raise UsageError("--exact cannot be combined with --scale")
         scale = incident.card.scenario.exact_scale
         if not as_json:
-            progress(f"{slug}: with the original timing, the run takes up to {incident.card.scenario.duration_s * scale:.0f} s")
+            progress(
+                f"{slug}: with the original timing, the run takes up to {incident.card.scenario.duration_s * scale:.0f} s"
+            )
     toggles = choose(incident.card, variant, settings)  # what is wrong is said before anything else is
     # At the dashboard the other variant may be run, too.
     runs_of = [toggles, *map(incident.card.toggles, ("broken", "canonical"))] if watch else [toggles]

@@ -47,7 +47,9 @@ def run_by_ear(slug: str, asked: RunOptions, runs: Path) -> int:
 
 async def _run(slug: str, asked: RunOptions, runs: Path) -> int:
     told = RunAnnouncer(asked.variant)
-    incident_runs = IncidentRuns(runs, told.changed, lambda text, bad: say(plain(text)), Settings(asked.seed, asked.scale, asked.backends))
+    incident_runs = IncidentRuns(
+        runs, told.changed, lambda text, bad: say(plain(text)), Settings(asked.seed, asked.scale, asked.backends)
+    )
     try:
         await incident_runs.look(slug)
         for setting in asked.settings:

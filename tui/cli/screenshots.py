@@ -28,9 +28,15 @@ NAMES = (*(shot.name for shot in (*SHOTS, *INCIDENT_SHOTS)), DRILL_SHOT.name, DE
 
 
 @click.command("screenshots")
-@click.option("--out", type=click.Path(file_okay=False), default="screenshots", show_default=True, help="Output directory.")
-@click.option("--only", "chosen", multiple=True, type=click.Choice(NAMES), help="Generate only this screenshot (repeatable).")
-@click.option("--recordings", type=click.Path(file_okay=False), default="", help="Store recordings here, and reuse existing ones.")
+@click.option(
+    "--out", type=click.Path(file_okay=False), default="screenshots", show_default=True, help="Output directory."
+)
+@click.option(
+    "--only", "chosen", multiple=True, type=click.Choice(NAMES), help="Generate only this screenshot (repeatable)."
+)
+@click.option(
+    "--recordings", type=click.Path(file_okay=False), default="", help="Store recordings here, and reuse existing ones."
+)
 def command(out: str, chosen: tuple[str, ...], recordings: str) -> int:
     """Regenerate the screenshots from real cluster runs.
 
@@ -71,7 +77,9 @@ def _photograph(run: Run, shots: list[Shot], path: Path, out: Path) -> None:
 
     views = _views_of_shots(run, shots, path)
     for shot in shots:
-        write(asyncio.run(picture_of_dashboard(views[shot.name], shot.size, shot.keys)).svg, shot.size[0], out / shot.name)
+        write(
+            asyncio.run(picture_of_dashboard(views[shot.name], shot.size, shot.keys)).svg, shot.size[0], out / shot.name
+        )
         _say(f"{out / shot.name}.svg and .png")
 
 
@@ -81,7 +89,11 @@ def _photograph_incident(shot: IncidentShot, runs: Path, out: Path) -> None:
 
     view = asyncio.run(_judged_pair(shot, runs))
     ui = UiState(screen=shot.screen, slug=shot.slug)
-    write(asyncio.run(picture_of_dashboard(EMPTY, shot.size, shot.keys, ui, incidents=view)).svg, shot.size[0], out / shot.name)
+    write(
+        asyncio.run(picture_of_dashboard(EMPTY, shot.size, shot.keys, ui, incidents=view)).svg,
+        shot.size[0],
+        out / shot.name,
+    )
     _say(f"{out / shot.name}.svg and .png")
 
 
@@ -113,7 +125,9 @@ async def _photograph_drill(runs: Path, out: Path) -> None:
         while not running.done() and not any(batch.state in ("harmed", "strained") for batch in drill.view.batches):
             await asyncio.wait([running], timeout=REPORT_PERIOD_S)
         if drill.view.pages and not running.done():
-            picture = await picture_of_dashboard(EMPTY, shot.size, (), UiState(screen="desk", desk=Desk(), lab=False), drill=drill)
+            picture = await picture_of_dashboard(
+                EMPTY, shot.size, (), UiState(screen="desk", desk=Desk(), lab=False), drill=drill
+            )
         await drill.close()
     if picture is None:
         raise EnvironmentFailed(f"the drill of {shot.slug} did not page: retry when the host is idle")
@@ -141,15 +155,22 @@ async def _judged_pair(shot: IncidentShot, runs: Path) -> IncidentView:
     """Both sides: those that are there, or a pair that is run now. A picture of anything but FAIL and PASS would show nothing."""
     from tui.incident_runs import IncidentRuns, Settings
 
-    incident_runs = IncidentRuns(runs, lambda view: None, lambda text, bad: _say(text), Settings(seed=shot.seed, scale=1.0))
+    incident_runs = IncidentRuns(
+        runs, lambda view: None, lambda text, bad: _say(text), Settings(seed=shot.seed, scale=1.0)
+    )
     await incident_runs.load()
     await incident_runs.look(shot.slug)
     if incident_runs.view.runs.keys() != set(SIDES):
         _say(f"running {shot.slug}, broken and fixed")
         await incident_runs.run(shot.slug, SIDES)
-    verdicts = [one.outcome.verdict if one.outcome is not None else "" for one in map(incident_runs.view.runs.__getitem__, SIDES)]
+    verdicts = [
+        one.outcome.verdict if one.outcome is not None else ""
+        for one in map(incident_runs.view.runs.__getitem__, SIDES)
+    ]
     if verdicts != ["FAIL", "PASS"]:
-        raise EnvironmentFailed(f"the runs of {shot.slug} ended {' and '.join(verdicts)}, not FAIL and PASS ({runs}): run them again")
+        raise EnvironmentFailed(
+            f"the runs of {shot.slug} ended {' and '.join(verdicts)}, not FAIL and PASS ({runs}): run them again"
+        )
     return incident_runs.view
 
 
@@ -164,7 +185,9 @@ def _views_of_shots(run: Run, shots: list[Shot], path: Path) -> dict[str, Cluste
         if not missing:
             return views
         if not left:
-            raise EnvironmentFailed(f"run {run.name} never reached the state needed for {missing} ({path}): record it again")
+            raise EnvironmentFailed(
+                f"run {run.name} never reached the state needed for {missing} ({path}): record it again"
+            )
         _say(f"the run did not reach the state needed for {missing}; recording again")
         path.unlink()
 
@@ -175,7 +198,10 @@ def _record(run: Run, path: Path) -> None:
     _say(f"recording {run.name}: {run.nodes} nodes for {run.seconds} s")
     report = io.StringIO()
     # What did not come to its end must not be taken for a recording later.
-    with tempfile.TemporaryDirectory(prefix=".unfinished-", dir=path.parent) as folder, contextlib.redirect_stdout(report):
+    with (
+        tempfile.TemporaryDirectory(prefix=".unfinished-", dir=path.parent) as folder,
+        contextlib.redirect_stdout(report),
+    ):
         unfinished = Path(folder) / path.name
         spec = LabSpec(nodes=run.nodes, voters=run.voters, record=str(unfinished))
         code = run_headless(spec, parse_script_lines(run.script, run.name), run.seconds * SECOND, as_json=False)
@@ -190,7 +216,9 @@ def _views(path: Path, shots: list[Shot]) -> dict[str, ClusterView]:
     from tui.pictures.moments import view_when
 
     with contextlib.closing(Recording(str(path))) as recording:
-        views = {shot.name: view_when(recording.events(0, recording.count), shot.wanted, shot.later_us) for shot in shots}
+        views = {
+            shot.name: view_when(recording.events(0, recording.count), shot.wanted, shot.later_us) for shot in shots
+        }
     return {name: view for name, view in views.items() if view is not None}
 
 

@@ -28,7 +28,11 @@ _UNFINISHED = (CommandOutcome.NOT_RUN, CommandOutcome.NO_RESPONSE, CommandOutcom
 def is_cluster_ready(view: ClusterView) -> bool:
     """Return whether every node runs and has reported its state, and one of them leads."""
     known = view.nodes.values()
-    return bool(known) and all(node.process == "up" and node.state is not None for node in known) and leader_of(view) is not None
+    return (
+        bool(known)
+        and all(node.process == "up" and node.state is not None for node in known)
+        and leader_of(view) is not None
+    )
 
 
 async def play_once_ready(store: Store, session: Session, script: ScriptTracker) -> None:

@@ -32,8 +32,13 @@ def _describe_line(entry: Mapping[str, Any]) -> str:
     counts = entry["counts"]
     if sum(counts.values()) == 1:
         return f"{head}: {entry['detail']}"
-    parts = [f"{count} {outcome_label(outcome).lower()} (first: {entry['details'][outcome]})" for outcome, count in counts.items()]
+    parts = [
+        f"{count} {outcome_label(outcome).lower()} (first: {entry['details'][outcome]})"
+        for outcome, count in counts.items()
+    ]
     if len(entry.get("values", ())) > 1:
-        values = [f"{'no value' if read['value'] is None else read['value']} ({read['count']})" for read in entry["values"]]
+        values = [
+            f"{'no value' if read['value'] is None else read['value']} ({read['count']})" for read in entry["values"]
+        ]
         parts.append(f"values: {', '.join(values)}{', and more' if entry['values_truncated'] else ''}")
     return f"{head}: {'; '.join(parts)}"

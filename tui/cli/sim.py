@@ -79,7 +79,14 @@ WORTH_COMPILING_S = 240.0  # of a sweep that is to come: half of it is more than
 
 @click.command("sim", epilog=EPILOG)
 @click.option("-n", "--nodes", default=5, show_default=True, help="Number of nodes; at most five are voters.")
-@click.option("--seeds", type=NumberRange("seeds", _SEEDS_MAX), default="0..99", show_default=True, metavar="A..B", help="Seeds to run.")
+@click.option(
+    "--seeds",
+    type=NumberRange("seeds", _SEEDS_MAX),
+    default="0..99",
+    show_default=True,
+    metavar="A..B",
+    help="Seeds to run.",
+)
 @click.option(
     "--steps",
     type=int,
@@ -99,7 +106,9 @@ WORTH_COMPILING_S = 240.0  # of a sweep that is to come: half of it is more than
     metavar="FILE",
     help="Run this script on every seed; - reads standard input.",
 )
-@click.option("--calm", is_flag=True, help="Use a fast, low-jitter network and fast disks instead of conditions sampled per seed.")
+@click.option(
+    "--calm", is_flag=True, help="Use a fast, low-jitter network and fast disks instead of conditions sampled per seed."
+)
 @click.option(
     "--break",
     "--bug",
@@ -110,7 +119,9 @@ WORTH_COMPILING_S = 240.0  # of a sweep that is to come: half of it is more than
     help="Inject a protocol bug (repeatable). `--break '?'` lists the bugs.",
 )
 @click.option("--jobs", type=click.IntRange(1, 1_024), default=1, show_default=True, help="Number of worker processes.")
-@click.option("--engine", default="", metavar="dask://HOST:PORT", help="Run the seeds on this Dask scheduler's workers.")
+@click.option(
+    "--engine", default="", metavar="dask://HOST:PORT", help="Run the seeds on this Dask scheduler's workers."
+)
 @click.option(
     "--stop",
     "stop_after",
@@ -120,7 +131,11 @@ WORTH_COMPILING_S = 240.0  # of a sweep that is to come: half of it is more than
     help="Stop after this many failing seeds; 0 means no limit.",
 )
 @click.option(
-    "--out", type=click.Path(file_okay=False), default=".", show_default=True, help="Directory for the repro files of failing seeds."
+    "--out",
+    type=click.Path(file_okay=False),
+    default=".",
+    show_default=True,
+    help="Directory for the repro files of failing seeds.",
 )
 @click.option(
     "--repro",
@@ -153,9 +168,13 @@ def command(
     usual = ("none", 1) if script else ("all", STEPS_DEFAULT)
     known = toggles.mistakes()
     template = Setup(
-        seed=0, nodes=nodes, steps=usual[1] if steps is None else steps, faults=faults_named(faults or usual[0]),
-        mistakes=tuple(corrected_spelling(name, known) for name in mistakes), calm=calm,
-    )  # fmt: skip
+        seed=0,
+        nodes=nodes,
+        steps=usual[1] if steps is None else steps,
+        faults=faults_named(faults or usual[0]),
+        mistakes=tuple(corrected_spelling(name, known) for name in mistakes),
+        calm=calm,
+    )
     check_setup(template)
     lines = _script(script, template.members) if script else []
     template = msgspec.structs.replace(template, script=encode_script(lines))
@@ -165,7 +184,11 @@ def command(
     repros, trouble = _write_repros(totals, Path(out))
     code, reason = _exit_status(totals, seeds[1] - seeds[0] + 1)
     report = {**document(totals, repros), "exit_code": code}
-    print(json.dumps(report, ensure_ascii=False) if as_json else as_typed(summary(report, has_injected_bug=bool(mistakes))))
+    print(
+        json.dumps(report, ensure_ascii=False)
+        if as_json
+        else as_typed(summary(report, has_injected_bug=bool(mistakes)))
+    )
     if trouble:
         complain(trouble, ENVIRONMENT)
     return complain(reason, code) if reason else code
@@ -238,7 +261,8 @@ class _Progress:
             self._advised = True
             self.end()
             complain(
-                f"about {left_s / 60:.0f} minutes remaining; `faultline compile` takes one minute and halves the time of later sweeps", GOOD
+                f"about {left_s / 60:.0f} minutes remaining; `faultline compile` takes one minute and halves the time of later sweeps",
+                GOOD,
             )
         self._shown_s, self._open = now_s, self._is_terminal
         rate = totals.messages / max(totals.wall_s, 1e-9)
@@ -305,5 +329,10 @@ def _describe_conditions(conditions: Mapping[str, Any]) -> list[str]:
         network.append("reordering")
     load = f"disk sync {ms('disk_us')}; clients {conditions['clients']}, think time {ms('think_us')}"
     kinds = ", ".join(map(display_fault_kind, conditions["fault_kinds"]))
-    faults = f"{kinds}; one about every {ms('fault_gap_us')}, lasting about {ms('fault_length_us')}" if kinds else "none"
-    return [f"  conditions{' (calm)' if conditions['calm'] else ''}: {', '.join(network)}; {load}", f"  sampled faults: {faults}"]
+    faults = (
+        f"{kinds}; one about every {ms('fault_gap_us')}, lasting about {ms('fault_length_us')}" if kinds else "none"
+    )
+    return [
+        f"  conditions{' (calm)' if conditions['calm'] else ''}: {', '.join(network)}; {load}",
+        f"  sampled faults: {faults}",
+    ]

@@ -51,7 +51,9 @@ def replay_repro(path: str, seeds: range, out: Path, *, as_json: bool) -> int:
     if not same:
         complain(f"{path}: {describe_divergence(repro)}", GOOD)
     if not same and repro.monitor and not repro.edited and replayed.monitor != repro.monitor:
-        complain(f"searching seeds {seeds[0]}..{seeds[-1]} for the stored violation ({display_check(repro.monitor)})", GOOD)
+        complain(
+            f"searching seeds {seeds[0]}..{seeds[-1]} for the stored violation ({display_check(repro.monitor)})", GOOD
+        )
         search = _search_and_save(repro, seeds, out / f"{Path(path).stem}-found.json")
 
     if as_json:
@@ -98,7 +100,10 @@ def _build_document(repro: Repro, outcome: Outcome | None, search: _Search | Non
         "trace_hash": "" if outcome is None else outcome.trace_hash,
         "simulator_revision": SIMULATOR_REVISION,
         "edited": repro.edited,
-        "stored": {**msgspec.structs.asdict(_stored_finding(repro)), "simulator_revision": repro.simulator_revision or None},
+        "stored": {
+            **msgspec.structs.asdict(_stored_finding(repro)),
+            "simulator_revision": repro.simulator_revision or None,
+        },
         "search": msgspec.to_builtins(search),
     }
 

@@ -95,7 +95,10 @@ def _rows(report: dict[str, Any]) -> list[Row]:
         ("acked", _acked(report)),
         ("history", _yes_no(report["linearizable"], "linearizable", "NOT LINEARIZABLE")),
         ("invariants", _invariants(report["invariants"], totals["violations"])),
-        *[("VIOLATION", f"{display_check(found['light'])}: {found['evidence']}") for found in report["invariants"]["violations"]],
+        *[
+            ("VIOLATION", f"{display_check(found['light'])}: {found['evidence']}")
+            for found in report["invariants"]["violations"]
+        ],
         *_truncation_rows(report, "violations", "violations"),
         ("exit", _exit(report)),
     ]

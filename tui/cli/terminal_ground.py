@@ -15,7 +15,9 @@ from textual.message import Message
 from tui.palette import contrast
 
 QUESTION = "\x1b]11;?\x1b\\"  # xterm's OSC 11
-_ANSWER = re.compile(r"\x1b\]11;(?:rgba?:([0-9a-fA-F]{1,4})/([0-9a-fA-F]{1,4})/([0-9a-fA-F]{1,4}))?[^\x07\x1b]{0,30}(?:\x07|\x1b\\)")
+_ANSWER = re.compile(
+    r"\x1b\]11;(?:rgba?:([0-9a-fA-F]{1,4})/([0-9a-fA-F]{1,4})/([0-9a-fA-F]{1,4}))?[^\x07\x1b]{0,30}(?:\x07|\x1b\\)"
+)
 _ANSWER_BEGINNING = re.compile(r"\x1b\](?:1(?:1(?:;[^\x07\x1b]{0,50}\x1b?)?)?)?\Z")
 
 

@@ -65,7 +65,9 @@ class TerminalOutputDriver(LinuxDriver):
     `ground(light)` of the app is called when the terminal has said what its ground is like, `taken(write)` when it is taken.
     """
 
-    def __init__(self, app: App[Any], *, taken: Callable[[Callable[[str], None]], None] | None = None, **settings: Any) -> None:
+    def __init__(
+        self, app: App[Any], *, taken: Callable[[Callable[[str], None]], None] | None = None, **settings: Any
+    ) -> None:
         super().__init__(app, **settings)
         loop = asyncio.get_running_loop()
         self._ground = lambda light: loop.call_soon_threadsafe(app.ground, light)  # type: ignore[attr-defined]

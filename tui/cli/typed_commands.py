@@ -19,4 +19,6 @@ def as_typed(text: str) -> str:
     from tui.cli import Commands
 
     name = shlex.quote(name)
-    return _COMMAND.sub(lambda found: name if (found[1] or "-")[0] == "-" or found[1] in Commands.HELP else found[0], text)
+    return _COMMAND.sub(
+        lambda found: name if (found[1] or "-")[0] == "-" or found[1] in Commands.HELP else found[0], text
+    )

@@ -31,7 +31,10 @@ def leaving(slug: str, newest: Mapping[tuple[str, str], RunView]) -> tuple[list[
             codes.append(worst([run.outcome]) if len(runs) == len(SIDES) else exit_code(run.outcome.verdict))
         else:
             early = run.lost in ("", ENDED)
-            lines.append(f"{slug} · {variant_name(side)} · " + ("no verdict: stopped early" if early else f"no verdict: {run.lost}"))
+            lines.append(
+                f"{slug} · {variant_name(side)} · "
+                + ("no verdict: stopped early" if early else f"no verdict: {run.lost}")
+            )
             codes.append(UNKNOWN if early else ENVIRONMENT)
     return lines, max(codes)
 
@@ -40,7 +43,11 @@ def _of_pair(slug: str, broken: Outcome, canonical: Outcome) -> tuple[list[str],
     found = entry(slug)
     assert found.card is not None, "an incident that ran has a spec"
     if why_not_comparable := card_of(found).why_not_comparable(broken, canonical):
-        lines = [words_of_run(broken), words_of_run(canonical), f"✗ the two runs cannot be compared: {why_not_comparable}"]
+        lines = [
+            words_of_run(broken),
+            words_of_run(canonical),
+            f"✗ the two runs cannot be compared: {why_not_comparable}",
+        ]
         return lines, worst((broken, canonical)) or UNKNOWN
     both = pair(found.card, broken, canonical)
     return [words_of_pair(both)], exit_of_pair(both)

@@ -104,7 +104,12 @@ def _draw(lane: list[str], entry: Shown, label: str, columns: dict[int, int]) ->
 
 def _operation_rows(shown: Sequence[Shown], width: int) -> list[str]:
     rows = []
-    times = [time for entry in shown for time in (entry.operation.invoked_ns, entry.operation.returned_ns) if time is not None]
+    times = [
+        time
+        for entry in shown
+        for time in (entry.operation.invoked_ns, entry.operation.returned_ns)
+        if time is not None
+    ]
     since_ns = min(times, default=0)
     unit = next(((size, name) for size, name in _UNITS_NS if max(times, default=0) - since_ns >= size), _UNITS_NS[0])
     for letter, entry in zip(_LETTERS, shown, strict=False):
@@ -127,7 +132,8 @@ def _operation_rows(shown: Sequence[Shown], width: int) -> list[str]:
             lines.append(line)
         if entry.could_see is not None:
             lines += _indented(
-                f"{'could have swapped' if entry.operation.f == 'cas' else 'valid results:'} {either(entry.could_see, entry.more)}", width
+                f"{'could have swapped' if entry.operation.f == 'cas' else 'valid results:'} {either(entry.could_see, entry.more)}",
+                width,
             )
     return lines
 

@@ -22,9 +22,13 @@ KEYS_OF_PANES = frozenset({"next-pane", "last-pane", "zoom", "newest", "back"})
 IN_DEBUGGER = frozenset({"present"})
 # Keys that mean something in some of the questions of a drill only. Elsewhere they are the desk's, and close the question.
 QUESTIONS_OF_KEY = {
-    "letter": ("diagnose",), "words": ("diagnose",), "value-back": ("act",), "value-on": ("act",), "set-and-stay": ("act",),
+    "letter": ("diagnose",),
+    "words": ("diagnose",),
+    "value-back": ("act",),
+    "value-on": ("act",),
+    "set-and-stay": ("act",),
     **dict.fromkeys(("up", "down", "scroll-up", "scroll-down"), ("diagnose", "act")),
-}  # fmt: skip
+}
 LAB_GROUPS = ("break", "repair", "steer", "recording")
 # Keys of the debugger that mean nothing there: only a living cluster goes on by itself, and only a simulated run has other futures.
 IDLE_IN_DEBUGGER = {
@@ -107,13 +111,19 @@ class Action(msgspec.Struct, frozen=True, kw_only=True):
     def _exists_here(self, ui: UiState) -> bool:
         if ui.place == "demo":
             return self.place == "demo" or self.name in KEYS_ON_STAGE
-        if ui.place == "question" and ui.desk is not None and ui.desk.asks not in QUESTIONS_OF_KEY.get(self.name, (ui.desk.asks,)):
+        if (
+            ui.place == "question"
+            and ui.desk is not None
+            and ui.desk.asks not in QUESTIONS_OF_KEY.get(self.name, (ui.desk.asks,))
+        ):
             return False
         if ui.on_timeline_tab and self.name in ON_TIMELINE_TAB | IDLE_IN_DEBUGGER[ui.debugged]:
             return self.name in ON_TIMELINE_TAB
         if ui.place in PLACES_WITHOUT_LAB:
             shared = (
-                KEYS_WITHOUT_LAB | (KEYS_OF_PANES if ui.place != "question" else set()) | (IN_DEBUGGER if ui.place == "time" else set())
+                KEYS_WITHOUT_LAB
+                | (KEYS_OF_PANES if ui.place != "question" else set())
+                | (IN_DEBUGGER if ui.place == "time" else set())
             )
             return self.place == ui.place or self.name in shared
         place = self.place or ("lab" if self.group in LAB_GROUPS else "any")

@@ -26,7 +26,11 @@ class Actions(Provider):
 
     def _offered_actions(self) -> Iterable[tuple[Action, Callable[[], None]]]:
         app = cast("HasKeyboard", self.app)
-        return ((action, partial(app.keyboard.do, action.name)) for action in offered(app.store.ui) if action.name != "palette")
+        return (
+            (action, partial(app.keyboard.do, action.name))
+            for action in offered(app.store.ui)
+            if action.name != "palette"
+        )
 
     async def discover(self) -> Hits:
         for action, deed in self._offered_actions():

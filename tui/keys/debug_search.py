@@ -41,7 +41,9 @@ class SearchKeys:
     def answer(self, prompt: Prompt, key: str, character: str) -> None:
         """A key in the line of the search."""
         if key != "enter":
-            self._store.act(r.PromptKeyTyped(key, character, debug_words.patterns(prompt.value) if key == "tab" else ()))
+            self._store.act(
+                r.PromptKeyTyped(key, character, debug_words.patterns(prompt.value) if key == "tab" else ())
+            )
             return
         self._store.act(r.PromptClosed())
         self._store.act(r.FilterChanged(prompt.value.strip() or self._store.ui.filter))
@@ -74,7 +76,11 @@ class SearchKeys:
         view, text = self._store.debug, self._store.ui.filter
         moment, here = chosen.moment(self._store.ui), chosen.step(view, self._store.ui)
         try:
-            found = [(hit.step, hit.message) for hit in searched.found(view.future, text)] if text else self._turning_points()
+            found = (
+                [(hit.step, hit.message) for hit in searched.found(view.future, text)]
+                if text
+                else self._turning_points()
+            )
         except UsageError as error:
             self._store.act(r.FilterChanged(""))
             self._moves.show_notice(str(error))

@@ -66,10 +66,14 @@ class DebugKeys:
         run.changed = self._watch
         store.watch(run.view)
         self._line = CommandLine(
-            store, dashboard, "debug:", label=lambda: ":",
+            store,
+            dashboard,
+            "debug:",
+            label=lambda: ":",
             offers=lambda text: debug_words.offers(text, store.debug.future.nodes, living=store.debug.living),
-            explained=lambda text: debug_words.explained(text, living=store.debug.living), give=lambda line: self.ask(line, read=True),
-        )  # fmt: skip
+            explained=lambda text: debug_words.explained(text, living=store.debug.living),
+            give=lambda line: self.ask(line, read=True),
+        )
         self.answers: dict[str, PromptHandler] = {"debug:": self._line.answer, "find:": self._search.answer}
         self._handlers: dict[str, Callable[[], None]] = {
             "time-back": partial(self._go_by_message, -1),
@@ -136,7 +140,9 @@ class DebugKeys:
         """Another moment."""
         self._search.end_wait()
         self._store.act(
-            r.MomentChanged(replace(self._moment, **{"reason": self._kept_reason, "hit": 0, "step": 0, "notice": "", **fields}))
+            r.MomentChanged(
+                replace(self._moment, **{"reason": self._kept_reason, "hit": 0, "step": 0, "notice": "", **fields})
+            )
         )
 
     @property
@@ -154,7 +160,9 @@ class DebugKeys:
         view, ui = self._view, self._store.ui
         if self._dashboard.pane() == "reasons":
             if count := len(related.listed(view, ui)) or len(view.answer):
-                self._store.act(r.MomentChanged(replace(self._moment, reason=min(max(0, self._moment.reason + by), count - 1))))
+                self._store.act(
+                    r.MomentChanged(replace(self._moment, reason=min(max(0, self._moment.reason + by), count - 1)))
+                )
                 return
             self._choose_pane(DIAGRAM)
         self._choose(row=min(max(0, chosen.place(view, ui) + by), max(0, len(self._rows) - 1)), message=0)
@@ -188,7 +196,11 @@ class DebugKeys:
             self._compare()
         elif (fold := self._fold_here()) is not None:
             opened = tuple(step for step in self._moment.opened if step != fold)
-            self._store.act(r.MomentChanged(chosen.moment_at_step(self._view.future, replace(self._moment, opened=opened), fold, -1)))
+            self._store.act(
+                r.MomentChanged(
+                    chosen.moment_at_step(self._view.future, replace(self._moment, opened=opened), fold, -1)
+                )
+            )
         elif self._store.ui.filter:
             self._store.act(r.FilterChanged(""))
         else:
@@ -340,7 +352,9 @@ class DebugKeys:
         if other is None:
             living = "a live cluster has no branches to compare"
             self.show_notice(
-                living if self._view.living else "no branch to compare with: press d to drop the selected message in a new branch"
+                living
+                if self._view.living
+                else "no branch to compare with: press d to drop the selected message in a new branch"
             )
             return
         self._store.act(r.MomentChanged(replace(self._moment, compares=not self._moment.compares)))

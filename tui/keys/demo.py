@@ -189,7 +189,9 @@ class DemoKeys:
         """Another incident, or the same once more: a clean stage."""
         demo = self._demo
         if not 0 <= demo.at + by < len(demo.stops):
-            self._dashboard.say("this is the last incident: press q to quit" if by > 0 else "this is the first incident")
+            self._dashboard.say(
+                "this is the last incident: press q to quit" if by > 0 else "this is the first incident"
+            )
             return
         self._change_stage(replace(demo, at=demo.at + by, step=Demo.STEPS[0], left_s=demo.each_s, leaving=False))
         self._pairs_requested += 1
@@ -228,7 +230,9 @@ class DemoKeys:
         self._dashboard.begin(self._show_recorded(self._pairs_requested), "recorded")
 
     async def _show_recorded(self, asked: int) -> None:
-        await self._play_if_still_wanted(await self._runs.recorded(self._demo.slug), asked)  # where there is none, what runs goes on
+        await self._play_if_still_wanted(
+            await self._runs.recorded(self._demo.slug), asked
+        )  # where there is none, what runs goes on
 
     async def _play_if_still_wanted(self, pair: tuple[Path, Path], asked: int) -> None:
         await self._end_runs()
@@ -243,7 +247,9 @@ class DemoKeys:
         scale = card.demo.scale if card is not None and card.demo is not None else 1.0
         for side in self._sides_so_far():
             self._playback.go(side)
-        await self._playback.play(self._demo.slug, pair, [side for side in self._sides_so_far() if side != self._demo.step], scale)
+        await self._playback.play(
+            self._demo.slug, pair, [side for side in self._sides_so_far() if side != self._demo.step], scale
+        )
 
     def _leave(self) -> None:
         """A run that would end is asked about as everywhere; else a key that was hit by mistake must not empty the screen."""

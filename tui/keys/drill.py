@@ -32,8 +32,12 @@ WORDS_HINT = "Summarize the incident in one sentence. enter saves, esc cancels."
 ALL_LINES = 1_000_000_000  # more than any pane has
 # Panes of text, in which no row is chosen.
 SCROLLED = {
-    "page": page.rows, "happened": happened.rows, "points": points.rows, "lesson": lesson.rows, "mitigations": mitigations.rows,
-}  # fmt: skip
+    "page": page.rows,
+    "happened": happened.rows,
+    "points": points.rows,
+    "lesson": lesson.rows,
+    "mitigations": mitigations.rows,
+}
 
 
 class Drill(Protocol):
@@ -58,10 +62,19 @@ class DrillKeys:
         drill.changed = self._take_view
         self._reading = 0  # the older batch whose lines were asked for
         self._line = CommandLine(
-            store, dashboard, "drill:", label=lambda: ":", offers=drill.offers,
-            explained=lambda text: hints(*drill.explained(text)), give=self._execute_typed_line,
-        )  # fmt: skip
-        self.answers: dict[str, PromptHandler] = {"drill:": self._line.answer, "words:": self._write_words, "account:": self._tell_first}
+            store,
+            dashboard,
+            "drill:",
+            label=lambda: ":",
+            offers=drill.offers,
+            explained=lambda text: hints(*drill.explained(text)),
+            give=self._execute_typed_line,
+        )
+        self.answers: dict[str, PromptHandler] = {
+            "drill:": self._line.answer,
+            "words:": self._write_words,
+            "account:": self._tell_first,
+        }
         self._handlers: dict[str, Callable[[], None]] = {
             "take": self._take,
             "diagnose": partial(self._ask, "diagnose"),
@@ -80,7 +93,9 @@ class DrillKeys:
             "set-and-stay": lambda: self._answer(stay=True) if self._desk.asks == "act" else None,
             "value-back": partial(self._turn_value, -1),
             "value-on": partial(self._turn_value, 1),
-            "words": lambda: store.act(r.PromptOpened(Prompt("words:", "Summary:", store.drill.words, hints(WORDS_HINT)))),
+            "words": lambda: store.act(
+                r.PromptOpened(Prompt("words:", "Summary:", store.drill.words, hints(WORDS_HINT)))
+            ),
             "close-question": self._close,
             "post-mortem": self._write_post_mortem,
             "drill-again": self.enter,
@@ -149,7 +164,9 @@ class DrillKeys:
             self._stay_at_batch()
             self._change_desk(row=-1 if place >= count - 1 else place)
         elif names := self._names():
-            at = changes.place(store.drill, store.ui) if self._dashboard.pane() == "changes" else chosen(store.ui, names)
+            at = (
+                changes.place(store.drill, store.ui) if self._dashboard.pane() == "changes" else chosen(store.ui, names)
+            )
             self._change_desk(name=names[min(max(0, at + by), len(names) - 1)])
 
     def _scroll(self, by: int) -> None:

@@ -12,9 +12,19 @@ from tui.state import UiState
 
 # Topic titles by `Action.group`, in display order. The topics of a single screen come first.
 TOPICS = {
-    "incidents": "Incidents", "stage": "Demo", "drill": "Drill", "debugger": "Timeline", "recording": "Replay", "break": "Inject faults",
-    "repair": "Recover", "steer": "Control the lab", "screens": "Screens", "target": "Select", "look": "View", "tool": "General",
-}  # fmt: skip
+    "incidents": "Incidents",
+    "stage": "Demo",
+    "drill": "Drill",
+    "debugger": "Timeline",
+    "recording": "Replay",
+    "break": "Inject faults",
+    "repair": "Recover",
+    "steer": "Control the lab",
+    "screens": "Screens",
+    "target": "Select",
+    "look": "View",
+    "tool": "General",
+}
 COMMANDS = "Commands"
 _WARNINGS = {"residue": " In-memory state is lost.", "data": " This can lose data."}
 
@@ -67,7 +77,13 @@ def _rank(entry: HelpEntry, query: str, words: list[str]) -> int | None:
     if query in entry.keys.split():
         return 0
     searched = ""
-    fields = (f"{entry.label} {entry.keywords}" if entry.topic != COMMANDS else "", entry.label, entry.text, entry.keywords, entry.topic)
+    fields = (
+        f"{entry.label} {entry.keywords}" if entry.topic != COMMANDS else "",
+        entry.label,
+        entry.text,
+        entry.keywords,
+        entry.topic,
+    )
     if entry.topic != COMMANDS and entry.label.lower() == query.lower():
         return 1
     for rank, field in enumerate(fields, 2):

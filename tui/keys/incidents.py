@@ -37,7 +37,9 @@ class Runs(Protocol):
     def turn_to(self, slug: str) -> None: ...
     async def read(self, slug: str) -> None: ...
     async def open(self, run_dir: Path) -> None: ...
-    async def run(self, slug: str, sides: tuple[str, ...], *, by_hand: bool = False, without: tuple[str, ...] = ()) -> None: ...
+    async def run(
+        self, slug: str, sides: tuple[str, ...], *, by_hand: bool = False, without: tuple[str, ...] = ()
+    ) -> None: ...
     async def end(self) -> None: ...
     def ask(self, slug: str, side: str, text: str) -> None: ...
     def choose(self, slug: str, side: str, toggle: str, value: str) -> None: ...
@@ -107,7 +109,9 @@ class IncidentKeys:
             await self._runs.open(run_dir)
             self._store.act(r.IncidentItemChosen("slug", self._store.incidents.slug))
             first = next(iter(self._store.incidents.runs))
-            self._store.act(r.IncidentItemChosen("side", first if self._store.incidents.differences is None else SIDES[0]))
+            self._store.act(
+                r.IncidentItemChosen("side", first if self._store.incidents.differences is None else SIDES[0])
+            )
 
         self._dashboard.begin(come(), "visit")
 
@@ -173,7 +177,9 @@ class IncidentKeys:
     def _load_chosen_incident(self) -> None:
         another = self._store.incidents.slug != self._store.ui.slug
         self._runs.turn_to(self._store.ui.slug)
-        for what in ("process", "toggle") if another else ():  # also one of the same name was that of the other incident
+        for what in (
+            ("process", "toggle") if another else ()
+        ):  # also one of the same name was that of the other incident
             self._store.act(r.IncidentItemChosen(what, ""))
         if another:
             self._store.note(last=StatusText())  # it was done to that one
@@ -238,7 +244,9 @@ class IncidentKeys:
     def _end(self) -> None:
         view = self._store.incidents
         if view.elsewhere is not None:
-            self._dashboard.say(f"{view.elsewhere.slug} is the running incident: select it and press s to stop it", bad=True)
+            self._dashboard.say(
+                f"{view.elsewhere.slug} is the running incident: select it and press s to stop it", bad=True
+            )
         else:
             self._dashboard.begin(self._runs.end(), "end")
 
@@ -273,7 +281,11 @@ class IncidentKeys:
     def _set_for_next_run(self, toggle: str, value: str) -> None:
         side = self._store.ui.side
         self._runs.choose(self._store.ui.slug, side, toggle, value)
-        self._store.note(last=StatusText(f"{toggle}={value} for the next {variant_name(self._store.ui.side)} run", f"{toggle}={value}"))
+        self._store.note(
+            last=StatusText(
+                f"{toggle}={value} for the next {variant_name(self._store.ui.side)} run", f"{toggle}={value}"
+            )
+        )
 
     def _answer(self, answer: str, text: str) -> None:
         self._runs.ask(self._store.ui.slug, self._store.ui.side, answer)

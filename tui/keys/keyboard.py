@@ -31,9 +31,15 @@ class Keyboard:
     """`press(key)` and `do(action's name)`. `playback`: of a recording; `incidents`: where there are incident screens."""
 
     def __init__(
-        self, store: Store, dashboard: Dashboard, playback: Playback | None = None, incidents: IncidentKeys | None = None,
-        demo: DemoKeys | None = None, drill: Drill | None = None, debugged: DebuggedRun | None = None,
-    ) -> None:  # fmt: skip
+        self,
+        store: Store,
+        dashboard: Dashboard,
+        playback: Playback | None = None,
+        incidents: IncidentKeys | None = None,
+        demo: DemoKeys | None = None,
+        drill: Drill | None = None,
+        debugged: DebuggedRun | None = None,
+    ) -> None:
         self._store = store
         self._dashboard = dashboard
         self.lab = LabKeys(store, dashboard)
@@ -44,9 +50,12 @@ class Keyboard:
         self.playback = PlaybackKeys(store, playback) if playback is not None else None
         self._filter = FilterLine(store)
         self._answers: dict[str, PromptHandler] = {
-            "/": self._filter.answer, **self.lab.answers, **(incidents.answers if incidents is not None else {}),
-            **(self.drill.answers if self.drill is not None else {}), **(self.debug.answers if self.debug is not None else {}),
-        }  # fmt: skip
+            "/": self._filter.answer,
+            **self.lab.answers,
+            **(incidents.answers if incidents is not None else {}),
+            **(self.drill.answers if self.drill is not None else {}),
+            **(self.debug.answers if self.debug is not None else {}),
+        }
         self._screen_actions = self._make_screen_actions()
 
     def press(self, key: str, character: str = "") -> bool:

@@ -47,8 +47,11 @@ class LabKeys:
             give=self.ask,
         )
         self.answers: dict[str, PromptHandler] = {
-            ":": self._line.answer, "cut": self._answer_cut, "pause": self._pause.answer, **dict.fromkeys(MENUS, self._answer_menu),
-        }  # fmt: skip
+            ":": self._line.answer,
+            "cut": self._answer_cut,
+            "pause": self._pause.answer,
+            **dict.fromkeys(MENUS, self._answer_menu),
+        }
 
     @property
     def _roster(self) -> Roster:
@@ -207,7 +210,9 @@ def weighed(text: str, roster: Roster) -> CheckedCommand:
         return CheckedCommand(text, danger)
     # Whom the question names is struck, whoever leads when it is answered.
     meant = command if command.drawn else command.resolved(roster)
-    return CheckedCommand(text if meant == command else display_command(meant.canonical()), danger, sentence, _to_be_typed(meant))
+    return CheckedCommand(
+        text if meant == command else display_command(meant.canonical()), danger, sentence, _to_be_typed(meant)
+    )
 
 
 def _to_be_typed(command: Command) -> str:

@@ -47,7 +47,13 @@ def offers(view: IncidentView, side: str, text: str) -> list[str]:
         among: tuple[str, ...] = VERBS
     elif words[0] == "set":
         named = next((toggle for toggle in view.toggles if toggle.name == words[-1]), None)
-        among = tuple(toggle.name for toggle in view.toggles) if len(words) == 1 else named.values if named is not None else ()
+        among = (
+            tuple(toggle.name for toggle in view.toggles)
+            if len(words) == 1
+            else named.values
+            if named is not None
+            else ()
+        )
     elif words[0] == "arm":
         among = (_failpoints(view, side), ACTIONS, ("2s",))[min(len(words), 3) - 1]
     elif words[0] == "type":
@@ -64,7 +70,11 @@ def _links_with_proxy(view: IncidentView, side: str, words: list[str]) -> tuple[
     """What may follow in `drop-response A > B`: those whose link has a proxy that knows calls."""
     opened, run = _opened(view, side), view.runs.get(side)
     clients = {member.name for member in opened.processes} if opened is not None else set()
-    ways = [process.between for process in run.processes.values() if set(process.between) <= clients] if run is not None else []
+    ways = (
+        [process.between for process in run.processes.values() if set(process.between) <= clients]
+        if run is not None
+        else []
+    )
     ways = [way for way in ways if way]
     match words[1:]:
         case []:

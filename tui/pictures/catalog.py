@@ -40,13 +40,17 @@ class Shot(NamedTuple):
 RUNS = (
     Run("calm", 5, 5, 14, "at 1 workload 80"),
     Run(
-        "cut", 7, 7, 14,
-        "at 1 workload 120\n"
-        "at 8 cut leader,followers.1 | rest for 6s\n"
-        "at 8 pause followers.1 5s",
+        "cut",
+        7,
+        7,
+        14,
+        "at 1 workload 120\nat 8 cut leader,followers.1 | rest for 6s\nat 8 pause followers.1 5s",
     ),
     Run(
-        "faults", 12, 7, 16,
+        "faults",
+        12,
+        7,
+        16,
         "at 1 workload 60\n"
         "at 2 pause followers.2 2s\n"
         "at 3 slow leader>followers.1 60ms for 2s\n"
@@ -57,14 +61,17 @@ RUNS = (
         "at 9 rumour the bridge is out",
     ),
     Run(
-        "crowd", 50, 5, 14,
+        "crowd",
+        50,
+        5,
+        14,
         "at 1 workload 120\n"
         "at 6 rumour the bridge is out\n"
         "at 7 cut leader,followers.1,n10,n11,n12,n13,n14,n15,n16,n17,n18,n19,n20 | rest for 6s\n"
         "at 7.1 pause n30,n31 5s\n"
         "at 7.2 crash n40",
     ),
-)  # fmt: skip
+)
 
 SHOTS = (
     Shot("healthy", "calm", MEDIUM, moments.healthy),

@@ -58,7 +58,9 @@ def needed(name: str) -> ModuleType:
     try:
         return importlib.import_module(name)
     except (ImportError, OSError) as error:
-        cure = "./faultline test installs them" + " in a checkout, where pictures are made" * (extras.way() != extras.CHECKOUT)
+        cure = "./faultline test installs them" + " in a checkout, where pictures are made" * (
+            extras.way() != extras.CHECKOUT
+        )
         raise EnvironmentFailed(f"pictures need the development packages ({name}: {error}): {cure}") from error
 
 
@@ -66,13 +68,21 @@ def svg_of(screen: RenderableType, size: tuple[int, int], title: str, ground: st
     """The screen as an SVG in a window of the ground's colour; `ground` and `writing` are `#rrggbb`."""
     width, height = size
     console = Console(
-        width=width, height=height, file=io.StringIO(), force_terminal=True, color_system="truecolor", record=True, legacy_windows=False,
+        width=width,
+        height=height,
+        file=io.StringIO(),
+        force_terminal=True,
+        color_system="truecolor",
+        record=True,
+        legacy_windows=False,
         safe_box=False,
-    )  # fmt: skip
+    )
     console.print(screen)
     back, fore = Color.parse(ground).get_truecolor(), Color.parse(writing).get_truecolor()
     theme = TerminalTheme(back, fore, [back] * 8)
-    svg = console.export_svg(title=escape_line(title), theme=theme, code_format=_FORMAT, font_aspect_ratio=_CELL_ASPECT, unique_id="fl")
+    svg = console.export_svg(
+        title=escape_line(title), theme=theme, code_format=_FORMAT, font_aspect_ratio=_CELL_ASPECT, unique_id="fl"
+    )
     # The window has the ground already; cells that repeat it only leave hairlines between one another.
     return re.sub(rf'<rect fill="{ground}" x=[^>]*/>', "", svg)
 

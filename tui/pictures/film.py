@@ -36,7 +36,9 @@ FONT_SIZE, CELL = 13.289, (8, 15)  # DejaVu Sans Mono: 0.602 em wide is 8 dots, 
 MARGIN = 8
 COLOURS = 128
 # What a terminal is asked, and modes that the emulator does not know: nothing of it can be seen.
-_INVISIBLE = re.compile(rb"\x1b\[[<>=][0-9;]*[a-zA-Z]|\x1b\[\?[0-9;]*\$p|\x1b[P_][^\x1b]*\x1b\\|\x1b\]1[0-9];[^\x07\x1b]*(?:\x07|\x1b\\)")
+_INVISIBLE = re.compile(
+    rb"\x1b\[[<>=][0-9;]*[a-zA-Z]|\x1b\[\?[0-9;]*\$p|\x1b[P_][^\x1b]*\x1b\\|\x1b\]1[0-9];[^\x07\x1b]*(?:\x07|\x1b\\)"
+)
 
 
 class TypedKeys(NamedTuple):
@@ -55,7 +57,9 @@ class TerminalRecording(NamedTuple):
     leader_s: float
 
 
-def record(arguments: Sequence[str], size: tuple[int, int], acts: Sequence[TypedKeys], seconds: float) -> TerminalRecording:
+def record(
+    arguments: Sequence[str], size: tuple[int, int], acts: Sequence[TypedKeys], seconds: float
+) -> TerminalRecording:
     """Run `faultline ARGUMENTS` in a terminal of `size` cells until `seconds` after the first leader, and leave it with `q`."""
     presses = sorted((act.at_s + place * act.every_s, key) for act in acts for place, key in enumerate(act.keys))
     program, terminal = _start_in_terminal(arguments, size)
@@ -89,7 +93,12 @@ def _start_in_terminal(arguments: Sequence[str], size: tuple[int, int]) -> tuple
     width, height = size
     fcntl.ioctl(far, termios.TIOCSWINSZ, struct.pack("HHHH", height, width, 0, 0))
     program = subprocess.Popen(
-        [sys.executable, "-P", "-m", "tui", *arguments], stdin=far, stdout=far, stderr=far, env=surroundings, start_new_session=True
+        [sys.executable, "-P", "-m", "tui", *arguments],
+        stdin=far,
+        stdout=far,
+        stderr=far,
+        env=surroundings,
+        start_new_session=True,
     )
     os.close(far)
     return program, terminal
@@ -157,7 +166,15 @@ def write_gif(tape: TerminalRecording, path: Path) -> None:
         raise EnvironmentFailed("nothing was drawn: there is no film")
     palette = _palette([image for image, _ in film])
     drawn = [image.quantize(palette=palette, dither=0) for image, _ in film]
-    drawn[0].save(path, save_all=True, append_images=drawn[1:], duration=[held for _, held in film], loop=0, optimize=True, disposal=1)
+    drawn[0].save(
+        path,
+        save_all=True,
+        append_images=drawn[1:],
+        duration=[held for _, held in film],
+        loop=0,
+        optimize=True,
+        disposal=1,
+    )
 
 
 def _palette(images: list[Any]) -> Any:
@@ -179,13 +196,18 @@ class _CellPainter:
         self._image_module = needed("PIL.Image")
         fonts = needed("PIL.ImageFont")
         try:
-            self._fonts = {bold: fonts.truetype(f"DejaVuSansMono{'-Bold' if bold else ''}.ttf", FONT_SIZE) for bold in (False, True)}
+            self._fonts = {
+                bold: fonts.truetype(f"DejaVuSansMono{'-Bold' if bold else ''}.ttf", FONT_SIZE)
+                for bold in (False, True)
+            }
         except OSError as error:
             raise EnvironmentFailed("pictures need the font DejaVu Sans Mono (package fonts-dejavu-core)") from error
         self._cells: dict[tuple[int, int], tuple[str, str, str, bool]] = {}
         self._tiles: dict[tuple[str, str, str, bool], Any] = {}
         self._size = (width, height)
-        self.image = self._image_module.new("RGB", (width * CELL[0] + 2 * MARGIN, height * CELL[1] + 2 * MARGIN), "#0b1017")
+        self.image = self._image_module.new(
+            "RGB", (width * CELL[0] + 2 * MARGIN, height * CELL[1] + 2 * MARGIN), "#0b1017"
+        )
 
     def draw(self, screen: Any) -> bool:
         """Bring the image up to the screen; whether anything changed."""

@@ -43,8 +43,17 @@ def stale_leader(view: ClusterView) -> bool:
 
 def doomed_entries(view: ClusterView) -> bool:
     """A cut with a leader beyond it that has committed something of its own."""
-    leader = max((n.state for n in view.nodes.values() if n.state and n.state.role == "leader"), key=lambda s: s.term, default=None)
-    return len(view.sides) > 1 and leader is not None and leader.term > 1 and leader.log[-1].term == leader.term == _committed(leader)
+    leader = max(
+        (n.state for n in view.nodes.values() if n.state and n.state.role == "leader"),
+        key=lambda s: s.term,
+        default=None,
+    )
+    return (
+        len(view.sides) > 1
+        and leader is not None
+        and leader.term > 1
+        and leader.log[-1].term == leader.term == _committed(leader)
+    )
 
 
 def _committed(state: object) -> int:

@@ -41,12 +41,14 @@ def _document(lines: list[Row], sheet: ThemeStyles) -> str:
     width, height = WIDTH * _CELL + 2 * _EDGE, len(lines) * _LINE + 2 * _EDGE
     rows = [_row(line, _EDGE + (place + 0.75) * _LINE, sheet) for place, line in enumerate(lines)]
     size = f'width="{width:.0f}" height="{height:.0f}" viewBox="0 0 {width:.0f} {height:.0f}"'
-    return "\n".join((
-        f'<svg xmlns="http://www.w3.org/2000/svg" {size} font-family="monospace" font-size="14">',
-        f'<rect width="100%" height="100%" fill="{_hex(sheet.base, ground=True)}"/>',
-        *rows,
-        "</svg>\n",
-    ))  # fmt: skip
+    return "\n".join(
+        (
+            f'<svg xmlns="http://www.w3.org/2000/svg" {size} font-family="monospace" font-size="14">',
+            f'<rect width="100%" height="100%" fill="{_hex(sheet.base, ground=True)}"/>',
+            *rows,
+            "</svg>\n",
+        )
+    )
 
 
 def _row(line: Row, y: float, sheet: ThemeStyles) -> str:

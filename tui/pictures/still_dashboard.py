@@ -93,7 +93,9 @@ def _svg(app: FaultlineApp, title: str) -> str:
     colours = app.get_css_variables()
     update = app.screen._compositor.render_update(full=True, screen_stack=app._background_screens)
     assert update is not None, "a full update of a screen that is up"
-    return svg_of(update, (app.size.width, app.size.height), title, colours["background"].lower(), colours["foreground"].lower())
+    return svg_of(
+        update, (app.size.width, app.size.height), title, colours["background"].lower(), colours["foreground"].lower()
+    )
 
 
 def _text(app: FaultlineApp) -> str:

@@ -25,7 +25,9 @@ class ChangedLines(CompositorUpdate):
         return "".join([f"\x1b[{y + 1};{x + 1}H{text}" for x, y, text in self.lines])
 
 
-def changed_lines(changed: Collection[Region], visible: Mapping[Widget, tuple[Region, Region]], console: Console) -> ChangedLines | None:
+def changed_lines(
+    changed: Collection[Region], visible: Mapping[Widget, tuple[Region, Region]], console: Console
+) -> ChangedLines | None:
     """`visible`: widgets with their regions, the uppermost first. None: law 1."""
     by_pane: dict[RowPane, list[int]] = {}
     for region in changed:
@@ -39,5 +41,8 @@ def changed_lines(changed: Collection[Region], visible: Mapping[Widget, tuple[Re
     lines: list[tuple[int, int, str]] = []
     for pane, on_screen in by_pane.items():
         left, top = visible[pane][0].offset
-        lines += [(left, y, text) for y, text in zip(on_screen, pane.written([y - top for y in on_screen], console), strict=True)]
+        lines += [
+            (left, y, text)
+            for y, text in zip(on_screen, pane.written([y - top for y in on_screen], console), strict=True)
+        ]
     return ChangedLines(lines)

@@ -16,8 +16,12 @@ from tui.select.drawing.spans import width_of
 from tui.state import Row, UiState
 
 TITLES = {
-    "page": "ALERTS", "figures": "METRICS  per batch", "log": "LOG", "changes": "CHANGES", "processes": "PROCESSES",
-}  # fmt: skip
+    "page": "ALERTS",
+    "figures": "METRICS  per batch",
+    "log": "LOG",
+    "changes": "CHANGES",
+    "processes": "PROCESSES",
+}
 PAGE_LINES, PAGE_LINES_SMALL = 7, 5
 HINT_LINES_MAX = 2
 QUESTION = "desk_question"

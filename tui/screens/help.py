@@ -43,7 +43,14 @@ class HelpScreen(Overlay):
     def foot(self, below: int) -> Row:
         more: Row = (("↑↓ ", "key"), (f"{below} more  ", "dim")) if below > 0 else ()
         run: Row = (("enter ", "key"), ("run  ", "dim")) if self._is_searching and not self._shows_legend else ()
-        return (*more, *run, ("tab ", "key"), ("keys  " if self._shows_legend else "legend  ", "dim"), ("esc ", "key"), ("close", "dim"))
+        return (
+            *more,
+            *run,
+            ("tab ", "key"),
+            ("keys  " if self._shows_legend else "legend  ", "dim"),
+            ("esc ", "key"),
+            ("close", "dim"),
+        )
 
     def text(self, view: View, ui: UiState, width: int) -> list[Row]:
         if self._shows_legend:

@@ -174,7 +174,11 @@ class LabScreen(CompleteFrames):
     def _frame_footer(self, ui: UiState, panes: int) -> Row:
         if not self.single:
             return ()
-        return (("z ", "key"), ("all panes", "dim")) if ui.zoom else ((("tab ", "key"), ("next pane", "dim")) if panes > 1 else ())
+        return (
+            (("z ", "key"), ("all panes", "dim"))
+            if ui.zoom
+            else ((("tab ", "key"), ("next pane", "dim")) if panes > 1 else ())
+        )
 
     def _frame_rows(self, view: View, ui: UiState, position: Position | None) -> int:
         changed = 0
@@ -214,7 +218,9 @@ class LabScreen(CompleteFrames):
         if event.key not in NOT_OURS:
             event.stop()
             event.prevent_default()
-            self.post_message(self.Pressed(event.key, event.character if event.character and event.is_printable else ""))
+            self.post_message(
+                self.Pressed(event.key, event.character if event.character and event.is_printable else "")
+            )
 
     def on_paste(self, event: events.Paste) -> None:
         self.post_message(self.Pressed("paste", event.text))

@@ -29,7 +29,12 @@ class LeaveScreen(ModalScreen[str]):
     def __init__(self, sentences: Sequence[str], *, lab: bool, runs: bool) -> None:
         super().__init__()
         self._sentences = sentences
-        self._answers = {"leave": "q  Quit", "keep": "k  Keep running", "wait": "w  Wait, then quit", "stay": "esc  Cancel"}
+        self._answers = {
+            "leave": "q  Quit",
+            "keep": "k  Keep running",
+            "wait": "w  Wait, then quit",
+            "stay": "esc  Cancel",
+        }
         if not lab:
             del self._answers["keep"]
         if not runs:
@@ -40,7 +45,9 @@ class LeaveScreen(ModalScreen[str]):
         self.set_class(small, "-small")
         with Vertical(id="dialog"):
             yield Static("Quit?", id="what", markup=False)
-            yield Static("\n".join((*self._sentences, *(self._explained() if not small else ()))), id="sentence", markup=False)
+            yield Static(
+                "\n".join((*self._sentences, *(self._explained() if not small else ()))), id="sentence", markup=False
+            )
             with Horizontal(id="buttons"):
                 for answer, label in self._answers.items():
                     variant = {"stay": "primary", "leave": "error"}.get(answer, "default")
@@ -48,7 +55,10 @@ class LeaveScreen(ModalScreen[str]):
             yield Static("", id="other", markup=False)
 
     def _explained(self) -> list[str]:
-        told = {"keep": "k keeps the lab running; reconnect with faultline attach.", "wait": "w waits for the verdict, then quits."}
+        told = {
+            "keep": "k keeps the lab running; reconnect with faultline attach.",
+            "wait": "w waits for the verdict, then quits.",
+        }
         return [text for answer, text in told.items() if answer in self._answers]
 
     def on_button_pressed(self, event: Button.Pressed) -> None:

@@ -116,7 +116,16 @@ class Overlay(CompleteFrames, ModalScreen[str]):
         elif event.key in ("up", "down", "pageup", "pagedown", "home", "end", "j", "k"):
             event.stop()
             page = max(1, self.query_one(RowPane).lines_free - 2)
-            by = {"up": -1, "k": -1, "down": 1, "j": 1, "pageup": -page, "pagedown": page, "home": -ROWS_MAX, "end": ROWS_MAX}[event.key]
+            by = {
+                "up": -1,
+                "k": -1,
+                "down": 1,
+                "j": 1,
+                "pageup": -page,
+                "pagedown": page,
+                "home": -ROWS_MAX,
+                "end": ROWS_MAX,
+            }[event.key]
             self._top = max(0, self._top + by)
             self.post_message(self.Turned())
         elif self.LETS_KEYS_THROUGH and (event.is_printable or event.key in KEYS_WITHOUT_A_SIGN):
@@ -208,7 +217,12 @@ class ConfirmScreen(ModalScreen[bool]):
                 yield Input(id="line", max_length=200)
             with Horizontal(id="buttons"):
                 yield Button("esc  Cancel" if self._typed else "esc n  Cancel", id="cancel", variant="primary")
-                yield Button("enter  Confirm" if self._typed else "y  Confirm", id="go", variant="error", disabled=bool(self._typed))
+                yield Button(
+                    "enter  Confirm" if self._typed else "y  Confirm",
+                    id="go",
+                    variant="error",
+                    disabled=bool(self._typed),
+                )
             yield Static("", id="other", markup=False)
 
     def on_mount(self) -> None:
@@ -237,4 +251,6 @@ class ConfirmScreen(ModalScreen[bool]):
             self.dismiss(event.key == "y")
         elif event.is_printable and not isinstance(self.focused, Input):
             event.stop()
-            self.query_one("#other", Static).update(f"Unknown key {event.character}. Press y to confirm or esc to cancel.")
+            self.query_one("#other", Static).update(
+                f"Unknown key {event.character}. Press y to confirm or esc to cancel."
+            )

@@ -72,7 +72,11 @@ class Painter:
             if name not in self._selectors:
                 self._selectors[name] = selector(name)
             view, ui, *size = asked
-            return list(self._selectors[name](public(view) if ui.presenting and isinstance(view, ClusterView) else view, ui, *size))
+            return list(
+                self._selectors[name](
+                    public(view) if ui.presenting and isinstance(view, ClusterView) else view, ui, *size
+                )
+            )
         except Exception as error:  # noqa: BLE001 - law 2: whatever a selector does, the cluster and the screen go on
             if name not in self.complaints and len(self.complaints) < COMPLAINTS_MAX:
                 self.complaints[name] = "".join(traceback.format_exception(error))

@@ -60,4 +60,6 @@ class RaftScreen(LabScreen):
         body = self.query_one("#body").size.height
         ribbon = RIBBON_LINES_WIDE if self.has_class("-wide") else RIBBON_LINES
         room = body - ribbon - BELOW_LINES_MIN
-        self.query_one("#lanes").styles.height = "1fr" if self.single else max(LANES_FRAME + 3, min(LANES_FRAME + lanes, room))
+        self.query_one("#lanes").styles.height = (
+            "1fr" if self.single else max(LANES_FRAME + 3, min(LANES_FRAME + lanes, room))
+        )

@@ -106,7 +106,9 @@ class RunScreen(LabScreen):
 
     def fit_panes(self, nodes: int, *, stacked: bool) -> None:
         """The course takes what its lanes need and a comparison leaves, the pictures get the rest."""
-        self.query_one("#toggles").styles.width = "1fr" if self.single else min(self._toggles_cells, self.size.width * 3 // 5)
+        self.query_one("#toggles").styles.width = (
+            "1fr" if self.single else min(self._toggles_cells, self.size.width * 3 // 5)
+        )
         course, below = self.query_one("#course").styles, self.query_one("#below").styles
         if not self.single:
             below_lines = BELOW_LINES_WIDE if self.has_class("-wide") else BELOW_LINES

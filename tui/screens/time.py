@@ -77,13 +77,19 @@ class TimeScreen(LabScreen):
     def _way_in(self) -> Row:
         """How to go through the causes or an answer, and out of it."""
         if not self._reads:
-            return (("   w ", "key"), ("read more", "dim")) if self._answers else (("   w ↑↓ enter ", "key"), ("jump", "dim"))
+            return (
+                (("   w ", "key"), ("read more", "dim"))
+                if self._answers
+                else (("   w ↑↓ enter ", "key"), ("jump", "dim"))
+            )
         closes: Row = (("   esc ", "key"), ("close", "dim")) if self.has_class("-answers") else ()
         return ((("   ↑↓", "key"),) if self._answers else (("   ↑↓ enter ", "key"), ("jump", "dim"))) + closes
 
     def _frame_rows(self, view: View, ui: UiState, position: Position | None) -> int:
         line = self._bar("timeline")
-        return super()._frame_rows(view, ui, position) + line.show(self._painter.rows("time_line", view, ui, line.cells, 1))
+        return super()._frame_rows(view, ui, position) + line.show(
+            self._painter.rows("time_line", view, ui, line.cells, 1)
+        )
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
         return self._painter.rows("time_status", view, ui, width, 1)

@@ -56,7 +56,11 @@ def disk_cause(view: ClusterView, name: NodeId) -> str:
     """Why the node stores slowly or not at all."""
     for fault in view.plan.nodes:
         if fault.node == name and fault.disk != "ok":
-            return f"disk {fault.disk}s" if fault.disk != "slow" else f"disk adds {duration(fault.disk_delay_us)} of latency"
+            return (
+                f"disk {fault.disk}s"
+                if fault.disk != "slow"
+                else f"disk adds {duration(fault.disk_delay_us)} of latency"
+            )
     node = view.nodes.get(name)
     state = node.state if node is not None else None
     if state is not None and state.disk_busy_us > DISK_BUSY_US:

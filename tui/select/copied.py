@@ -41,7 +41,11 @@ def text_of_lab_row(pane: str, view: ClusterView, ui: UiState) -> str:
 def text_of_events(view: ClusterView, ui: UiState, height: int) -> str:
     """As many lines as stand in a pane of that height."""
     lines = shown(view, ui)
-    return "\n".join(_line(lines[place], view) for place in window_around(len(lines), chosen(lines, ui), height)) if lines else ""
+    return (
+        "\n".join(_line(lines[place], view) for place in window_around(len(lines), chosen(lines, ui), height))
+        if lines
+        else ""
+    )
 
 
 def text_of_incident_row(pane: str, view: IncidentView, ui: UiState) -> str:
@@ -76,4 +80,6 @@ def text_of_message(view: DebugView, ui: UiState) -> str:
 def _line(line: Folded, view: ClusterView) -> str:
     zero_us = view.lab.at_us if view.lab is not None else 0
     hundredths = max(0, line.first_us - zero_us) // 10_000 % 10
-    return f"{clock(line.first_us, zero_us)}{hundredths} {','.join(line.nodes) or '-'} {line.kind} {line.text}{line.tail}"
+    return (
+        f"{clock(line.first_us, zero_us)}{hundredths} {','.join(line.nodes) or '-'} {line.kind} {line.text}{line.tail}"
+    )

@@ -13,12 +13,34 @@ from tui.state import Row, UiState
 
 # The style of each kind of line, here and in the journal.
 KIND_STYLES = {
-    "LEADER": "leader", "ELECT": "candidate", "RESIGN": "stale", "VOTE": "dim", "FAULT": "warn", "HEAL": "good", "SUSPECT": "warn",
-    "CLEAR": "good", "PAUSE": "paused", "DOWN": "dead", "UP": "good", "READY": "good", "START": "dim", "GAP": "paused", "STALL": "bad",
-    "TRUNC": "stale", "GROUP": "accent", "SNAP": "dim",
-    "LIGHT": "bad", "COUNT": "good", "RUMOUR": "accent", "REFUSED": "bad", "MISSED": "bad", "WARN": "warn", "LOST": "bad",
-    "STANDS": "paused", "LAB": "dim",
-}  # fmt: skip
+    "LEADER": "leader",
+    "ELECT": "candidate",
+    "RESIGN": "stale",
+    "VOTE": "dim",
+    "FAULT": "warn",
+    "HEAL": "good",
+    "SUSPECT": "warn",
+    "CLEAR": "good",
+    "PAUSE": "paused",
+    "DOWN": "dead",
+    "UP": "good",
+    "READY": "good",
+    "START": "dim",
+    "GAP": "paused",
+    "STALL": "bad",
+    "TRUNC": "stale",
+    "GROUP": "accent",
+    "SNAP": "dim",
+    "LIGHT": "bad",
+    "COUNT": "good",
+    "RUMOUR": "accent",
+    "REFUSED": "bad",
+    "MISSED": "bad",
+    "WARN": "warn",
+    "LOST": "bad",
+    "STANDS": "paused",
+    "LAB": "dim",
+}
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:

@@ -83,7 +83,9 @@ class _Fold:
 
     def result(self) -> Folded:
         first = self.first
-        return Folded(first.at_us, self.last.at_us, tuple(self.nodes), first.kind, self._text(), first.fault, self.times)
+        return Folded(
+            first.at_us, self.last.at_us, tuple(self.nodes), first.kind, self._text(), first.fault, self.times
+        )
 
     def _text(self) -> str:
         spans = (low if low == high else f"{low}–{high}" for low, high in zip(self.least, self.most, strict=True))
@@ -100,7 +102,9 @@ def folded(lines: Iterable[LogLine], *, crowd: bool = False) -> tuple[Folded, ..
     return _folded(tuple(lines), crowd)
 
 
-@lru_cache(maxsize=3)  # a frame that tells nothing new asks with the same log: hashing it costs a hundredth of folding it
+@lru_cache(
+    maxsize=3
+)  # a frame that tells nothing new asks with the same log: hashing it costs a hundredth of folding it
 def _folded(lines: tuple[LogLine, ...], crowd: bool) -> tuple[Folded, ...]:
     folds: list[_Fold] = []
     growing: dict[tuple[str, int, str], _Fold] = {}
@@ -148,4 +152,6 @@ def _pattern_and_measures(line: LogLine, crowd: bool) -> tuple[str, str, tuple[s
 
 def _is_measure(number: re.Match[str], line: LogLine) -> bool:
     """Return whether a number may differ between alike lines: a duration, the φ of a suspicion, or the line's PID."""
-    return bool(number["unit"] or (number["fraction"] and line.kind == "SUSPECT") or (line.pid and number[0] == str(line.pid)))
+    return bool(
+        number["unit"] or (number["fraction"] and line.kind == "SUSPECT") or (line.pid and number[0] == str(line.pid))
+    )

@@ -41,21 +41,39 @@ STATES = {
     "starting": "starting",
 }
 _WAVE = {
-    "origin": "origin of the rumor", "new": "received the rumor this round", "knows": "received it earlier", "not": "has not received it",
-    "cut": "partitioned from the origin", "paused": "paused", "dead": "down",
-}  # fmt: skip
+    "origin": "origin of the rumor",
+    "new": "received the rumor this round",
+    "knows": "received it earlier",
+    "not": "has not received it",
+    "cut": "partitioned from the origin",
+    "paused": "paused",
+    "dead": "down",
+}
 _FAULTS = {
-    "cut": "partition or isolation", "pause": "pause", "crash": "crash", "slow": "latency", "loss": "packet loss", "dup": "duplication",
-    "reorder": "reordering", "throttle": "bandwidth limit", "skew": "clock skew or drift", "disk": "disk fault",
-}  # fmt: skip
+    "cut": "partition or isolation",
+    "pause": "pause",
+    "crash": "crash",
+    "slow": "latency",
+    "loss": "packet loss",
+    "dup": "duplication",
+    "reorder": "reordering",
+    "throttle": "bandwidth limit",
+    "skew": "clock skew or drift",
+    "disk": "disk fault",
+}
 _LAG = {
-    lag.OLD_KEYS: "has outdated keys", lag.OLD_GENERATION: "knows only an earlier generation", lag.NEVER: "never heard from this node",
-    lag.NO_DATA: "no report from this observer", lag.SELF: "the node itself",
-}  # fmt: skip
+    lag.OLD_KEYS: "has outdated keys",
+    lag.OLD_GENERATION: "knows only an earlier generation",
+    lag.NEVER: "never heard from this node",
+    lag.NO_DATA: "no report from this observer",
+    lag.SELF: "the node itself",
+}
 _BATCHES = {
-    "work": "batch running", "clean": "batch without violations", "harmed": "batch with violations, and how many",
+    "work": "batch running",
+    "clean": "batch without violations",
+    "harmed": "batch with violations, and how many",
     "strained": "not scored: the host was overloaded",
-}  # fmt: skip
+}
 
 
 class Entry(Protocol):
@@ -91,7 +109,10 @@ def _state(state: str, meaning: str = "") -> Symbol:
 
 
 _NODES_HEADING = "Nodes (symbol, state letter)"
-_NODES = [Symbol(f"{glyph} {letter}", state, STATES[state], f"{plain} {letter}") for state, (glyph, plain, letter) in SHAPES.items()]
+_NODES = [
+    Symbol(f"{glyph} {letter}", state, STATES[state], f"{plain} {letter}")
+    for state, (glyph, plain, letter) in SHAPES.items()
+]
 _CLUSTER = [
     Symbol("▸ •", "marked", "selected node, marked node", "> +"),
     Symbol("A B", "side.a", "partition sides, largest first"),
@@ -122,7 +143,11 @@ _LEGENDS: dict[str, dict[str, list[Symbol]]] = {
             Symbol("╎", "line", "boundary between partition sides", "|"),
             Symbol("━ ╍", "leader", "time with a leader, without one", "="),
             Symbol("n3+2", "text", "event on n3 and 2 other nodes"),
-            Symbol("lag", "text", "entries behind the highest commit index. Values are sampled per node, so a follower can appear ahead."),
+            Symbol(
+                "lag",
+                "text",
+                "entries behind the highest commit index. Values are sampled per node, so a follower can appear ahead.",
+            ),
         ],
     },
     "raft": {
@@ -234,14 +259,18 @@ def legend(ui: UiState) -> dict[str, list[Symbol]]:
 
 def legend_rows(ui: UiState, query: str, width: int) -> list[Row]:
     """Lay out the symbols that match `query`."""
-    return _fit(list(_legend_rows(ui, query, width)) or [((f"No symbol matches “{query.strip()}”.", "dim"),)], ui, width)
+    return _fit(
+        list(_legend_rows(ui, query, width)) or [((f"No symbol matches “{query.strip()}”.", "dim"),)], ui, width
+    )
 
 
 def _legend_rows(ui: UiState, query: str, width: int) -> Iterator[Row]:
     for section, symbols in legend(ui).items():
         shown = [(symbol.plain if ui.ascii and symbol.plain else symbol.glyph, symbol) for symbol in symbols]
         found = [
-            (glyph, one) for glyph, one in shown if all(w in f"{glyph} {one.meaning} {section}".lower() for w in query.lower().split())
+            (glyph, one)
+            for glyph, one in shown
+            if all(w in f"{glyph} {one.meaning} {section}".lower() for w in query.lower().split())
         ]
         if found:
             yield ((f"LEGEND: {section.upper()}", "heading"),)

@@ -44,7 +44,12 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         else:
             lines = _beside([*left, *_events_of_node(view, node, half)], right, half)
     else:
-        lines = [*_facts(view, node, width), *_faults(view, node, width), *_peers(view, ui, node), *_events_of_node(view, node, width)]
+        lines = [
+            *_facts(view, node, width),
+            *_faults(view, node, width),
+            *_peers(view, ui, node),
+            *_events_of_node(view, node, width),
+        ]
     room = height - 1
     start = min(max(0, ui.scroll), max(0, len(lines) - room))
     shown = lines[start : start + room]
@@ -202,7 +207,9 @@ def _peers(view: ClusterView, ui: UiState, node: NodeView) -> list[Row]:
     rtt = dict(node.state.rtt) if node.state is not None else {}
     dropped = dict(node.state.dropped) if node.state is not None else {}
     states, me = states_of(view), node.node
-    lines: list[Row] = [((f"peer   {f'φ of {me}':>9}{f'φ by {me}':>9}  {'suspects in':>11}{'rtt':>8}{'dropped':>9}", "axis"),)]
+    lines: list[Row] = [
+        ((f"peer   {f'φ of {me}':>9}{f'φ by {me}':>9}  {'suspects in':>11}{'rtt':>8}{'dropped':>9}", "axis"),)
+    ]
     for name in sorted_by_number(other for other in view.nodes if other != node.node):
         theirs = _belief_about(view, name, me)
         spans: list[Span] = [(f"{shape(states[name], ui.ascii)} {name:<5}", states[name])]
@@ -250,7 +257,11 @@ def _events_of_node(view: ClusterView, node: NodeView, width: int) -> list[Row]:
     related = folded(line for line in view.log if line.node == node.node or _mentions(line, node.node))
     for line in reversed(related[-EVENTS_MAX:]):
         reporters = [name for name in line.nodes if name]
-        who = f"{listed(sorted_by_number(reporters), 4)}: " if reporters not in ([], [node.node]) and not line.fault else ""
+        who = (
+            f"{listed(sorted_by_number(reporters), 4)}: "
+            if reporters not in ([], [node.node]) and not line.fault
+            else ""
+        )
         kind = (f"{display_tag(line.kind):<8}", KIND_STYLES.get(line.kind, "dim"))
         lines.append(clip(((f"{clock(line.first_us, zero)} ", "dim"), kind, (who + line.text + line.tail, "")), width))
     return lines if len(lines) > 1 else []

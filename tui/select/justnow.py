@@ -33,14 +33,30 @@ def just_now(view: ClusterView, *, brief: bool = False) -> str:
 def _gap_or_overlap(view: ClusterView, old: LeaderTerm, new: LeaderTerm) -> list[tuple[Micros, str, str]]:
     """Describe a gap or overlap between two leader terms: when it ended, what it was, and how it ended."""
     if old.ended_us < new.began_us:
-        return [(new.began_us, f"no leader for {_time_in_lab(view, old.ended_us, new.began_us)}", f"{new.node} elected in term {new.term}")]
+        return [
+            (
+                new.began_us,
+                f"no leader for {_time_in_lab(view, old.ended_us, new.began_us)}",
+                f"{new.node} elected in term {new.term}",
+            )
+        ]
     if old.resigned_us > new.began_us and old.node != new.node:
         if was_paused(view, old.node, new.began_us):
             return [
-                (old.resigned_us, f"{old.node} was paused while {new.node} took over", f"{old.node} resumed and stepped down: {old.why}")
+                (
+                    old.resigned_us,
+                    f"{old.node} was paused while {new.node} took over",
+                    f"{old.node} resumed and stepped down: {old.why}",
+                )
             ]
         took = _time_in_lab(view, new.began_us, old.resigned_us)
-        return [(old.resigned_us, f"{new.node} and {old.node} were both leader for {took}", f"{old.node} stepped down: {old.why}")]
+        return [
+            (
+                old.resigned_us,
+                f"{new.node} and {old.node} were both leader for {took}",
+                f"{old.node} stepped down: {old.why}",
+            )
+        ]
     return []
 
 

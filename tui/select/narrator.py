@@ -81,7 +81,10 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         text = f"{text} {hint.key}"
     rows = wrapped_sentence(text, style, ui, width, height)
     if ui.presenting and (past := just_now(view)):  # the row where it stands at work has the keys
-        forms = [wrapped_sentence(f"Just now: {text}.", "accent", ui, width, height) for text in (past, just_now(view, brief=True))]
+        forms = [
+            wrapped_sentence(f"Just now: {text}.", "accent", ui, width, height)
+            for text in (past, just_now(view, brief=True))
+        ]
         rows += next((form for form in forms if len(rows) + len(form) <= height), [])
     return fit(rows, width, height)
 
@@ -90,7 +93,11 @@ def wrapped_sentence(text: str, style: str, ui: UiState, width: int, height: int
     """On two rows, or for a whole room on four, and bold. Law 3."""
     lines_max = max(1, min(ROWS_MAX_PRESENTING if ui.presenting else ROWS_MAX, height))
     return wrapped(
-        _statements_that_fit(text, width, lines_max), width - 1, f"{style}+bold" if ui.presenting else style, " ", lines_max=lines_max
+        _statements_that_fit(text, width, lines_max),
+        width - 1,
+        f"{style}+bold" if ui.presenting else style,
+        " ",
+        lines_max=lines_max,
     )
 
 
@@ -147,7 +154,9 @@ def _first_matching_rule(view: ClusterView) -> tuple[Callable[[ClusterView], Sen
 
 def _law_violated(view: ClusterView) -> Sentence | None:
     """Lost writes before all else: they are what a customer would notice."""
-    red = sorted((light for light in view.lights.values() if light.state == "violated"), key=lambda light: light.light != "acked")
+    red = sorted(
+        (light for light in view.lights.values() if light.state == "violated"), key=lambda light: light.light != "acked"
+    )
     if not red:
         return None
     headline = VIOLATED.get(red[0].light, f"Invariant violated ({display_check(red[0].light)})")
@@ -174,7 +183,10 @@ def _too_few_voters(view: ClusterView) -> Sentence | None:
         return None
     missing = needed - up
     more = "1 more voter recovers" if missing == 1 else f"{missing} more voters recover"
-    return f"Quorum lost: {up} of {len(voters)} voters running, {needed} needed. Writes cannot commit until {more}.", "bad"
+    return (
+        f"Quorum lost: {up} of {len(voters)} voters running, {needed} needed. Writes cannot commit until {more}.",
+        "bad",
+    )
 
 
 def _leaderless(view: ClusterView) -> Sentence | None:
@@ -182,11 +194,17 @@ def _leaderless(view: ClusterView) -> Sentence | None:
         return None
     together, needed = len(best_reach(view, cut_links(view))), quorum_of(view)
     if together < needed:
-        return f"No leader can be elected: the largest connected group has {count(together, 'voter')}, and quorum is {needed}.", "bad"
+        return (
+            f"No leader can be elected: the largest connected group has {count(together, 'voter')}, and quorum is {needed}.",
+            "bad",
+        )
     storing = sum(can_store(view, voter) for voter in best_reach(view, cut_links(view)))
     if storing < needed:
         able = f"only {storing}" if storing else "none"
-        return f"No leader can be elected: {able} of {together} voters can write their vote to disk, and quorum is {needed}.", "bad"
+        return (
+            f"No leader can be elected: {able} of {together} voters can write their vote to disk, and quorum is {needed}.",
+            "bad",
+        )
     return "No leader. The first voter whose election timeout expires starts an election.", "warn"
 
 
@@ -200,7 +218,10 @@ def _no_write_commits(view: ClusterView) -> Sentence | None:
     wait = f" {count(waits, 'write')} pending, none lost." if waits > 0 else ""
     stalled = f"Writes are stalled under leader {stuck.leader}: {stuck.why}."
     if stuck.count < quorum_of(view):
-        return f"{stalled} {stuck.count} of {len(voters_of(view))} voters can write to disk, {quorum_of(view)} needed.{wait}", "bad"
+        return (
+            f"{stalled} {stuck.count} of {len(voters_of(view))} voters can write to disk, {quorum_of(view)} needed.{wait}",
+            "bad",
+        )
     return f"{stalled}{wait}", "bad"
 
 
@@ -225,7 +246,10 @@ def _leader_troubled(view: ClusterView) -> Sentence | None:
     leader = _leader(view)
     node, needed = view.nodes[leader.node], quorum_of(view)
     if node.process == "paused":
-        return f"Leader {leader.node} (term {leader.term}) is paused. Without its heartbeats, the followers elect a new leader.", "warn"
+        return (
+            f"Leader {leader.node} (term {leader.term}) is paused. Without its heartbeats, the followers elect a new leader.",
+            "warn",
+        )
     met = len(reach(view, cut_links(view), leader.node))
     if met < needed:
         return (
@@ -248,7 +272,10 @@ def _network_cut(view: ClusterView) -> Sentence | None:
     met = len(reach(view, cuts, leader.node))
     others = [node for node in voters_of(view) if view.nodes[node].side != view.nodes[leader.node].side]
     tail = f"{listed(others)} cannot elect a leader or commit." if others else "All voters are on the leader's side."
-    return f"Network partition. Leader {leader.node} (term {leader.term}) reaches {count(met, 'voter')} and can commit. {tail}", "warn"
+    return (
+        f"Network partition. Leader {leader.node} (term {leader.term}) reaches {count(met, 'voter')} and can commit. {tail}",
+        "warn",
+    )
 
 
 def _cut_without_sides(view: ClusterView, leader: NodeState, links: int) -> Sentence:
@@ -256,7 +283,10 @@ def _cut_without_sides(view: ClusterView, leader: NodeState, links: int) -> Sent
     if links == 1:
         ((source, target),) = cut_links(view)
         what = f"messages from {source} to {target} are dropped"
-    return f"Partial partition: {what}, but no node is isolated. {leader.node} is the leader in term {leader.term}.", "warn"
+    return (
+        f"Partial partition: {what}, but no node is isolated. {leader.node} is the leader in term {leader.term}.",
+        "warn",
+    )
 
 
 def _nodes_paused(view: ClusterView) -> Sentence | None:
@@ -271,7 +301,10 @@ def _nodes_down(view: ClusterView) -> Sentence | None:
     down = [name for name, node in view.nodes.items() if node.process == "down"]
     if not down:
         return None
-    return f"{listed(down)} {'is' if len(down) == 1 else 'are'} down{_cause_from_outside(view, down)}. {_losses_left(view)}", "warn"
+    return (
+        f"{listed(down)} {'is' if len(down) == 1 else 'are'} down{_cause_from_outside(view, down)}. {_losses_left(view)}",
+        "warn",
+    )
 
 
 def _cause_from_outside(view: ClusterView, down: list[NodeId]) -> str:
@@ -290,7 +323,10 @@ def _cause_from_outside(view: ClusterView, down: list[NodeId]) -> str:
 def _fault_in_force(view: ClusterView) -> Sentence | None:
     if not view.faults:
         return None
-    return f"Active fault: {display_command(view.faults[max(view.faults)].fault.text)}. {_effect_of_newest_fault(view)}", "warn"
+    return (
+        f"Active fault: {display_command(view.faults[max(view.faults)].fault.text)}. {_effect_of_newest_fault(view)}",
+        "warn",
+    )
 
 
 def _effect_of_newest_fault(view: ClusterView) -> str:
@@ -303,16 +339,25 @@ def _catching_up(view: ClusterView) -> Sentence | None:
     """Nothing is broken any more, and somebody still lacks what the others have."""
     leader = _leader(view)
     worst, lag = _furthest_behind(view)
-    a_second = view.series[-1].commit_per_s if view.series else 0.0  # of writes: what nodes say of themselves may be as old as that
+    a_second = (
+        view.series[-1].commit_per_s if view.series else 0.0
+    )  # of writes: what nodes say of themselves may be as old as that
     if lag < max(CATCHING_UP_ENTRIES, a_second):
         return None
-    return f"No active faults. {worst} is catching up: {lag} entries behind leader {leader.node} (term {leader.term}).", "good"
+    return (
+        f"No active faults. {worst} is catching up: {lag} entries behind leader {leader.node} (term {leader.term}).",
+        "good",
+    )
 
 
 def _furthest_behind(view: ClusterView) -> tuple[NodeId, int]:
     """Return the voter with the lowest commit index, and its distance from the leader's."""
     commit = _leader(view).commit
-    lags = [(n.node, commit - n.state.commit) for n in view.nodes.values() if n.state is not None and n.node in voters_of(view)]
+    lags = [
+        (n.node, commit - n.state.commit)
+        for n in view.nodes.values()
+        if n.state is not None and n.node in voters_of(view)
+    ]
     return max(lags, key=lambda lag: lag[1], default=("", 0))
 
 
@@ -385,5 +430,7 @@ def _losses_left(view: ClusterView) -> str:
     voters = voters_of(view)
     up = sum(1 for voter in voters if running(view.nodes[voter]))
     spare = up - quorum_of(view)
-    left = "one more failure stops all writes" if spare == 0 else f"the cluster tolerates {count(spare, 'more failure')}"
+    left = (
+        "one more failure stops all writes" if spare == 0 else f"the cluster tolerates {count(spare, 'more failure')}"
+    )
     return f"{up} of {len(voters)} voters are running: {left}."

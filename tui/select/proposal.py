@@ -47,7 +47,9 @@ def preview(text: str, roster: Roster) -> tuple[PreviewLine, ...]:
         command.resolved(roster)
         return hints(f"'any' is chosen at random when the command runs, from {' '.join(roster.running)}")
     sides = _sides_after(text, roster)
-    return tuple(_side_line(letter, side, roster) for letter, side in zip("ABCDEFGHIJKLMNOPQRSTUVWXYZ", sides, strict=False))
+    return tuple(
+        _side_line(letter, side, roster) for letter, side in zip("ABCDEFGHIJKLMNOPQRSTUVWXYZ", sides, strict=False)
+    )
 
 
 def _sides_after(text: str, roster: Roster) -> tuple[tuple[NodeId, ...], ...]:

@@ -35,7 +35,9 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     return fit([spans], width, height)
 
 
-def _side(view: ClusterView, ui: UiState, states: dict[NodeId, str], number: int, side: tuple[NodeId, ...], quorum: Quorum) -> list[Span]:
+def _side(
+    view: ClusterView, ui: UiState, states: dict[NodeId, str], number: int, side: tuple[NodeId, ...], quorum: Quorum
+) -> list[Span]:
     voters = voters_of(view)
     spans: list[Span] = []
     if split(view):

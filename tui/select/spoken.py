@@ -55,7 +55,9 @@ def plain(text: str) -> str:
     """`cut n1 | n2 for 3s` -> `cut n1 from n2 for 3 seconds`."""
     for sign, words in _SIGNS:
         text = sign.sub(words, text)
-    text = _CLOCK.sub(lambda found: f"{f'{int(found[1])} h ' if found[1] else ''}{int(found[2])} min {int(found[3])} s", text)
+    text = _CLOCK.sub(
+        lambda found: f"{f'{int(found[1])} h ' if found[1] else ''}{int(found[2])} min {int(found[3])} s", text
+    )
     return _AMOUNT.sub(lambda found: f"{found[1]} {_UNITS[found[2]]}{'' if found[1] == '1' else 's'}", text).strip()
 
 
@@ -84,7 +86,11 @@ def _verdict_sentence(view: ClusterView) -> str:
     states = [light.state for light in view.lights.values()]
     if not states:
         return "No check results yet."
-    red = [f"{display_check(light.light)}: {describe_check(light)}" for light in view.lights.values() if light.state == "violated"]
+    red = [
+        f"{display_check(light.light)}: {describe_check(light)}"
+        for light in view.lights.values()
+        if light.state == "violated"
+    ]
     if red:
         return f"{len(red)} of {len(states)} checks failed. {' '.join(map(ended, red))}"
     unknown = states.count("unknown")
@@ -120,7 +126,9 @@ def node(view: ClusterView, name: NodeId) -> str:
         "leader": f"is the leader in term {own.term}",
         "stale": f"is a stale leader from term {own.term}",
         "candidate": f"is a {state_name(known, state)} in term {own.term}",
-    }.get(state, f"follows {own.leader} in term {own.term}" if own.leader else f"has no known leader in term {own.term}")
+    }.get(
+        state, f"follows {own.leader} in term {own.term}" if own.leader else f"has no known leader in term {own.term}"
+    )
     suspects = [belief.node for belief in own.beliefs if not belief.alive]
     more = [f"has committed up to entry {own.commit}"] if not voter else []
     more += [f"suspects {listed(suspects)}"] if suspects else []

@@ -49,12 +49,18 @@ def _column(at_us: Micros, length_us: Micros, cells: int) -> int:
 def _marks(outline: Outline, hits: Hits | None, length_us: Micros, cells: int, *, ascii: bool) -> dict[int, Span]:
     """By cell: where chapters begin or something is found, who leads, and where nobody does."""
     nobody, chapter, harm = "%+x" if ascii else "▒┼✖"
-    marked: dict[int, Span] = {_column(at_us, length_us, cells): (chapter, "title") for at_us in (hits.at_us if hits is not None else ())}
+    marked: dict[int, Span] = {
+        _column(at_us, length_us, cells): (chapter, "title") for at_us in (hits.at_us if hits is not None else ())
+    }
     # Where several begin at once the cause stands first.
-    marks = [(begins.at_us, 0, harm if begins.harm else chapter, "bad" if begins.harm else "title") for begins in outline.chapters[1:]]
+    marks = [
+        (begins.at_us, 0, harm if begins.harm else chapter, "bad" if begins.harm else "title")
+        for begins in outline.chapters[1:]
+    ]
     marks = [mark for mark in marks if hits is None or mark[2] == harm]
     marks += [
-        (led.at_us, 1, str(led.term % 10), term_style(led.term)) if led.term else (led.at_us, 1, nobody, "bad") for led in outline.led
+        (led.at_us, 1, str(led.term % 10), term_style(led.term)) if led.term else (led.at_us, 1, nobody, "bad")
+        for led in outline.led
     ]
     for at_us, _, sign, style in sorted(marks):
         start = _column(at_us, length_us, cells)

@@ -11,7 +11,16 @@ from msgspec.structs import replace
 from cluster.core.raft.reasons import VoteReason
 from cluster.core.types import NodeId
 from cluster.telemetry.events import NodeState, PeerProgress, VoteGiven
-from cluster.telemetry.quorum import best_reach, can_store, cut_links, present_leader, quorum_of, reach, running, voters_of
+from cluster.telemetry.quorum import (
+    best_reach,
+    can_store,
+    cut_links,
+    present_leader,
+    quorum_of,
+    reach,
+    running,
+    voters_of,
+)
 from cluster.telemetry.view import ClusterView
 from tui.select.causes import disk_cause, process_cause, why_silent
 from tui.select.drawing.spans import count, duration, fit, listed, whole_paragraphs, wrapped
@@ -39,7 +48,9 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def blocks(view: ClusterView) -> list[list[Line]]:
     """A question and its answers, or that nothing stands in the way; then the votes that were refused."""
-    troubles = [block for block in (leadership(view), stale_leaders(view), *(commitment(view) or [left_behind(view)])) if block]
+    troubles = [
+        block for block in (leadership(view), stale_leaders(view), *(commitment(view) or [left_behind(view)])) if block
+    ]
     refused = refusals(view)
     first = troubles or [[(_all_well(view, refused=bool(refused)), "good")]]
     return [*first, refused] if refused else first
@@ -82,7 +93,9 @@ def leadership(view: ClusterView) -> list[Line]:
         return lines
     names = listed(best)
     if leader is not None and leader.node not in best:
-        lines.append((f"{names} form a quorum ({len(best)} of {total}) and will elect a leader after an election timeout.", ""))
+        lines.append(
+            (f"{names} form a quorum ({len(best)} of {total}) and will elect a leader after an election timeout.", "")
+        )
     else:
         lines.append((f"{names} can elect a leader: {len(best)} of {total} voters are connected, {quorum} needed.", ""))
     lines += _campaign(view, best)
@@ -95,7 +108,11 @@ def _question(view: ClusterView, leader: NodeState | None) -> str:
         return f"Why is there no leader yet? The lab started {duration(since)} ago."
     if leader is None:
         ended = view.reigns[-1].ended_us
-        told = f"The last leader was lost {duration(view.now_us - ended)} ago." if ended else "No node reports the leader role."
+        told = (
+            f"The last leader was lost {duration(view.now_us - ended)} ago."
+            if ended
+            else "No node reports the leader role."
+        )
         return f"Why is there no leader? {told}"
     process = view.nodes[leader.node].process
     state = "is paused" if process == "paused" else "has lost contact with a quorum"
@@ -108,7 +125,11 @@ def _voters_out_of_action(view: ClusterView) -> list[str]:
     if all(view.nodes[v].process == "starting" for v in voters):
         return ["All voters are still starting."]
     gone = [(v, process_cause(view, v)) for v in voters]
-    texts = [f"{v} is {cause}" if view.nodes[v].process == "starting" else f"{v} has been {cause}" for v, cause in gone if cause]
+    texts = [
+        f"{v} is {cause}" if view.nodes[v].process == "starting" else f"{v} has been {cause}"
+        for v, cause in gone
+        if cause
+    ]
     texts += [f"{v}'s {cause}" for v, cause in ((v, disk_cause(view, v)) for v in voters) if cause]
     return [listed(texts, 8) + "."] if texts else []
 
@@ -136,11 +157,21 @@ def _campaign(view: ClusterView, best: list[NodeId]) -> list[Line]:
     for state in asking:
         term = state.term + (state.role == "precandidate")
         asks = "is requesting pre-votes" if state.role == "precandidate" else "is a candidate"
-        lines.append((f"{state.node} {asks} for term {term}{_answers(view, state.node, term, state.role == 'precandidate')}.", "candidate"))
+        lines.append(
+            (
+                f"{state.node} {asks} for term {term}{_answers(view, state.node, term, state.role == 'precandidate')}.",
+                "candidate",
+            )
+        )
     waiting = [s for s in states if s is not None and s.role == "follower" and s.election_in_us >= 0]
     if not asking and waiting:
         first = min(waiting, key=lambda s: s.election_in_us)
-        lines.append((f"No candidate yet: {first.node}'s election timeout expires first, in {duration(first.election_in_us)}.", "dim"))
+        lines.append(
+            (
+                f"No candidate yet: {first.node}'s election timeout expires first, in {duration(first.election_in_us)}.",
+                "dim",
+            )
+        )
     return lines
 
 
@@ -167,7 +198,14 @@ def stale_leaders(view: ClusterView) -> list[Line]:
     for state in stale:
         reached = len(reach(view, cuts, state.node))
         text = f"{state.node} (term {state.term}) reaches {count(reached, 'voter')} including itself and needs {quorum}"
-        lines.append((f"{text}. It cannot commit." if reached < quorum else f"{text}. It will see the newer term and step down.", ""))
+        lines.append(
+            (
+                f"{text}. It cannot commit."
+                if reached < quorum
+                else f"{text}. It will see the newer term and step down.",
+                "",
+            )
+        )
     return lines
 
 
@@ -177,9 +215,13 @@ def stale_leaders(view: ClusterView) -> list[Line]:
 def commitment(view: ClusterView) -> list[list[Line]]:
     """Return one block for each leader that cannot commit its next entry, naming the voters that have and lack it."""
     leaders = [
-        node.state for node in view.nodes.values() if node.state is not None and node.state.role == "leader" and node.process != "down"
+        node.state
+        for node in view.nodes.values()
+        if node.state is not None and node.state.role == "leader" and node.process != "down"
     ]
-    return [block for leader in sorted(leaders, key=lambda state: -state.term) if (block := _why_uncommitted(view, leader))]
+    return [
+        block for leader in sorted(leaders, key=lambda state: -state.term) if (block := _why_uncommitted(view, leader))
+    ]
 
 
 def _why_uncommitted(view: ClusterView, leader: NodeState) -> list[Line]:
@@ -243,8 +285,14 @@ def _fate_of_entry(view: ClusterView, leader: NodeState, cuts: dict[tuple[NodeId
     can = len(reach(view, cuts, leader.node))
     if leader.term < highest_term(view):
         newer = present_leader(view)
-        by = f", and {newer.node} is now the leader in term {newer.term}" if newer is not None and newer.term > leader.term else ""
-        return f"{leader.node} reaches {count(can, 'voter')}{by}. {leader.node}'s uncommitted entries will be overwritten."
+        by = (
+            f", and {newer.node} is now the leader in term {newer.term}"
+            if newer is not None and newer.term > leader.term
+            else ""
+        )
+        return (
+            f"{leader.node} reaches {count(can, 'voter')}{by}. {leader.node}'s uncommitted entries will be overwritten."
+        )
     return f"{leader.node} reaches {can} of the {quorum_of(view)} voters it needs. The entry is pending, not lost."
 
 

@@ -152,13 +152,21 @@ class RowPane(Widget):
     def render_lines(self, crop: Region) -> list[Strip]:
         """Law 5: Textual's own way draws a box around every line, and costs more than the lines."""
         strips = self.strips(crop.line_range)
-        return strips if crop.column_span == (0, self.outer_size.width) else [strip.crop(*crop.column_span) for strip in strips]
+        return (
+            strips
+            if crop.column_span == (0, self.outer_size.width)
+            else [strip.crop(*crop.column_span) for strip in strips]
+        )
 
     def strips(self, lines: Collection[int]) -> list[Strip]:
         """Whole lines as they go to the screen."""
         width = self.outer_size.width
         keys = [(self._rows[y] if y < len(self._rows) else BLANK, self._marked(y)) for y in lines]
-        missing = {key: y for key, y in zip(keys, lines, strict=True) if key not in self._strips or self._strips[key].cell_length != width}
+        missing = {
+            key: y
+            for key, y in zip(keys, lines, strict=True)
+            if key not in self._strips or self._strips[key].cell_length != width
+        }
         if missing:
             filters = self._filters()
             for key, y in missing.items():
@@ -239,7 +247,9 @@ class RowPane(Widget):
 
     def on_mouse_move(self, event: events.MouseMove) -> None:
         if self._drag_start is not None and (self._selection is not None or self._cell(event) != self._drag_start):
-            self._selection = Selection(self._drag_start, self._cell(event), int(self.framed), self.outer_size.width - int(self.framed))
+            self._selection = Selection(
+                self._drag_start, self._cell(event), int(self.framed), self.outer_size.width - int(self.framed)
+            )
             self.refresh()
 
     def on_mouse_up(self, event: events.MouseUp) -> None:
@@ -291,7 +301,11 @@ def legible(text: str) -> str:
 
 
 def _legible(row: Row) -> Row:
-    return row if "".join([text for text, _ in row]).isprintable() else tuple((legible(text), style) for text, style in row)
+    return (
+        row
+        if "".join([text for text, _ in row]).isprintable()
+        else tuple((legible(text), style) for text, style in row)
+    )
 
 
 def width_of(row: Row) -> int:

@@ -26,12 +26,16 @@ class Selection(NamedTuple):
         top, bottom = sorted((self.first, self.last))
         if not top.line <= line <= bottom.line:
             return 0, 0
-        return (top.column if line == top.line else self.left), (bottom.column + 1 if line == bottom.line else self.right)
+        return (top.column if line == top.line else self.left), (
+            bottom.column + 1 if line == bottom.line else self.right
+        )
 
     def text(self, rows: list[str]) -> str:
         """As it stands on the pane, without what is blank at its ends, and without the pane's own margin before its lines."""
         top, bottom = sorted((self.first, self.last))
-        first, *more = [_cells(row, *self.on(line)).rstrip() for line, row in enumerate(rows) if top.line <= line <= bottom.line] or [""]
+        first, *more = [
+            _cells(row, *self.on(line)).rstrip() for line, row in enumerate(rows) if top.line <= line <= bottom.line
+        ] or [""]
         before = _cells(rows[top.line], self.left, top.column) if top.line < len(rows) else ""
         if before.strip():  # it begins within a line: only those below begin at the margin
             return "\n".join((first, dedent("\n".join(more)))).strip("\n")

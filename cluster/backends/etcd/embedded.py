@@ -36,7 +36,16 @@ from cluster.supervisor.collector import Collector
 from cluster.supervisor.control_connection import ConnectionHandler, ControlConnection
 from cluster.supervisor.event_hub import EventHub
 from cluster.telemetry.control import Hello, NodeSpec
-from cluster.telemetry.events import Event, FaultHeard, LabOpened, NodeReady, NodeState, PlanChanged, ProcessChanged, RoleTaken
+from cluster.telemetry.events import (
+    Event,
+    FaultHeard,
+    LabOpened,
+    NodeReady,
+    NodeState,
+    PlanChanged,
+    ProcessChanged,
+    RoleTaken,
+)
 from cluster.telemetry.roster import roster_of
 from cluster.workload.run_clock import then_us
 
@@ -73,7 +82,9 @@ class RaftGroup(Group):
         self._pids = dict.fromkeys(self._process_of_node, 0)
         self._serving: set[NodeId] = set()
         self._plan = FaultPlan()
-        self._confirmed = dict.fromkeys(self._process_of_node, 0)  # node -> version of the newest plan that it has put in force
+        self._confirmed = dict.fromkeys(
+            self._process_of_node, 0
+        )  # node -> version of the newest plan that it has put in force
         self._report_came = asyncio.Event()
         self._chronicle = EventHub()
         self._collector = Collector(self, self._chronicle, _NoSeats(), lambda history: None)
@@ -94,11 +105,20 @@ class RaftGroup(Group):
         data_dir = self._spec.folder / name
         data_dir.mkdir(mode=0o700, exist_ok=True)
         spec = NodeSpec(
-            node=node, epoch=self._epochs[node], members=self._members, voters=tuple(self._members), policy=self._policy,
-            secret=self._secret, data_dir=str(data_dir), control_path=str(self._spec.folder / "control.sock"),
-            seed=self._spec.seed * 1_009 + int(node[1:]) * 101 + self._epochs[node], state_interval_us=_STATE_INTERVAL_US,
-            plan=self._plan, niceness=0, clock_path=self._spec.clock,
-        )  # fmt: skip
+            node=node,
+            epoch=self._epochs[node],
+            members=self._members,
+            voters=tuple(self._members),
+            policy=self._policy,
+            secret=self._secret,
+            data_dir=str(data_dir),
+            control_path=str(self._spec.folder / "control.sock"),
+            seed=self._spec.seed * 1_009 + int(node[1:]) * 101 + self._epochs[node],
+            state_interval_us=_STATE_INTERVAL_US,
+            plan=self._plan,
+            niceness=0,
+            clock_path=self._spec.clock,
+        )
         return Launch(_ENTRY, msgspec.msgpack.encode(spec))
 
     async def answers(self, name: str) -> None:
@@ -145,7 +165,9 @@ class RaftGroup(Group):
 
     async def apply(self, links: tuple[LinkFault, ...]) -> None:
         own = tuple(
-            msgspec.structs.replace(link, source=self._node_of_process[link.source], target=self._node_of_process[link.target])
+            msgspec.structs.replace(
+                link, source=self._node_of_process[link.source], target=self._node_of_process[link.target]
+            )
             for link in links
             if link.source in self._node_of_process and link.target in self._node_of_process
         )
@@ -167,7 +189,11 @@ class RaftGroup(Group):
     def _unconfirmed(self) -> list[NodeId]:
         """Nodes that run and have not said that the newest plan is in force at their end."""
         nodes = self._chronicle.view.nodes
-        return [node for node in self._process_of_node if nodes[node].process == "up" and self._confirmed[node] < self._plan.version]
+        return [
+            node
+            for node in self._process_of_node
+            if nodes[node].process == "up" and self._confirmed[node] < self._plan.version
+        ]
 
     # ---- what the nodes report ----------------------------------------------------------------------------------
 
@@ -190,7 +216,12 @@ class RaftGroup(Group):
         """Into the node's trace, as far as incidents want to know; and the bell for whoever waits."""
         match event:
             case RoleTaken():
-                fields = {"role": event.role, "term": event.term, "leader": self._process_of_node.get(event.leader or ""), "why": event.why}
+                fields = {
+                    "role": event.role,
+                    "term": event.term,
+                    "leader": self._process_of_node.get(event.leader or ""),
+                    "why": event.why,
+                }
                 self._trace_event(event, "raft.role", fields)
             case FaultHeard():
                 self._confirmed[event.node] = event.version
@@ -231,8 +262,20 @@ class _NoSeats:
 
 def _lab_opened_event(members: dict[NodeId, int], policy: Policy, seed: int) -> LabOpened:
     return LabOpened(
-        at_us=now_us(), run="kv", seed=seed, nodes=tuple(members), voters=tuple(members), profile="", quorum=len(members) // 2 + 1,
-        threshold=policy.detect.threshold, detector=policy.detect.decider, heartbeat_us=policy.raft.heartbeat_us,
-        election_min_us=policy.raft.election_min_us, gossip_interval_us=policy.gossip.interval_us, fanout=policy.gossip.fanout,
-        started_wall_s=time.time(), version=__version__, mistakes=mistakes_in(policy),
-    )  # fmt: skip
+        at_us=now_us(),
+        run="kv",
+        seed=seed,
+        nodes=tuple(members),
+        voters=tuple(members),
+        profile="",
+        quorum=len(members) // 2 + 1,
+        threshold=policy.detect.threshold,
+        detector=policy.detect.decider,
+        heartbeat_us=policy.raft.heartbeat_us,
+        election_min_us=policy.raft.election_min_us,
+        gossip_interval_us=policy.gossip.interval_us,
+        fanout=policy.gossip.fanout,
+        started_wall_s=time.time(),
+        version=__version__,
+        mistakes=mistakes_in(policy),
+    )

@@ -45,9 +45,12 @@ _NAMELESS = "user name is empty"
 _END_OF_KEYS = b"\0"  # as a range's end: no end
 # It says so itself, before doing anything.
 _REFUSALS = (
-    rpc.StatusCode.INVALID_ARGUMENT, rpc.StatusCode.FAILED_PRECONDITION, rpc.StatusCode.UNAUTHENTICATED, rpc.StatusCode.NOT_FOUND,
+    rpc.StatusCode.INVALID_ARGUMENT,
+    rpc.StatusCode.FAILED_PRECONDITION,
+    rpc.StatusCode.UNAUTHENTICATED,
+    rpc.StatusCode.NOT_FOUND,
     rpc.StatusCode.PERMISSION_DENIED,
-)  # fmt: skip
+)
 _TARGETS = {"version": "VERSION", "create": "CREATE", "mod": "MOD", "value": "VALUE", "lease": "LEASE"}
 _FIELDS = {"version": "version", "create": "create_revision", "mod": "mod_revision", "value": "value", "lease": "lease"}
 _RELATIONS = {"=": "EQUAL", "!=": "NOT_EQUAL", "<": "LESS", ">": "GREATER"}
@@ -63,7 +66,9 @@ class EtcdKv:
     async def connecting_to(cls, urls: Iterable[str], timeout_ms: float) -> EtcdKv:
         """Whoever is there: the first of them is the first to be asked, and nothing was asked before. Raises `EnvironmentFailed` when no
         host has such a name."""
-        return cls(Members(await members_of(address for url in urls for address in read(ETCD, url)), timeout_ms / 1_000))
+        return cls(
+            Members(await members_of(address for url in urls for address in read(ETCD, url)), timeout_ms / 1_000)
+        )
 
     @classmethod
     async def open(cls, urls: Iterable[str], timeout_ms: float, within_s: float = 0.0) -> EtcdKv:
@@ -81,7 +86,11 @@ class EtcdKv:
             raise EnvironmentFailed(f"cannot reach etcd at {where}{why}") from None
         except Refused as refused:
             await kv.close()
-            why = "authentication required: use etcd://USER:PASSWORD@HOST:PORT" if _NAMELESS in str(refused) else str(refused)
+            why = (
+                "authentication required: use etcd://USER:PASSWORD@HOST:PORT"
+                if _NAMELESS in str(refused)
+                else str(refused)
+            )
             raise EnvironmentFailed(f"etcd at {where} rejected the request: {why}") from None
         return kv
 
@@ -122,7 +131,9 @@ class EtcdKv:
     async def delete(self, key: str) -> bool:
         return bool((await self._write("kv", "DeleteRange", rpc.DeleteRangeRequest(key=key.encode()))).deleted)
 
-    async def txn(self, compares: tuple[Compare, ...], then: tuple[TxnStep, ...], otherwise: tuple[TxnStep, ...] = ()) -> Txned:
+    async def txn(
+        self, compares: tuple[Compare, ...], then: tuple[TxnStep, ...], otherwise: tuple[TxnStep, ...] = ()
+    ) -> Txned:
         request = rpc.TxnRequest(
             compare=[_compare(compare) for compare in compares],
             success=[_step_request(step) for step in then],
@@ -223,9 +234,13 @@ def _step_request(step: TxnStep) -> Any:
         case Delete(key=key):
             return rpc.RequestOp(request_delete_range=rpc.DeleteRangeRequest(key=key.encode()))
         case DeleteRange(first=first, end=end):
-            return rpc.RequestOp(request_delete_range=rpc.DeleteRangeRequest(key=first.encode(), range_end=_encoded_end_of_range(end)))
+            return rpc.RequestOp(
+                request_delete_range=rpc.DeleteRangeRequest(key=first.encode(), range_end=_encoded_end_of_range(end))
+            )
         case Range(first=first, end=end, limit=limit, revision=revision):
-            asked = rpc.RangeRequest(key=first.encode(), range_end=_encoded_end_of_range(end), limit=limit, revision=revision)
+            asked = rpc.RangeRequest(
+                key=first.encode(), range_end=_encoded_end_of_range(end), limit=limit, revision=revision
+            )
             return rpc.RequestOp(request_range=asked)
 
 
@@ -245,4 +260,6 @@ def _step_result(response: Any) -> Wrote | Deleted | Page:
 
 
 def _key_value(held: Any) -> KeyValue:
-    return KeyValue(held.key.decode(), held.value.decode(), held.create_revision, held.mod_revision, held.version, held.lease)
+    return KeyValue(
+        held.key.decode(), held.value.decode(), held.create_revision, held.mod_revision, held.version, held.lease
+    )

@@ -91,12 +91,26 @@ class EtcdGroup(Group):
         client = f"http://127.0.0.1:{self._ports[name]}"
         heartbeat_ms = heartbeat_of(self._spec)
         argv = (
-            self._program, "--name", name, "--data-dir", str(self._spec.folder / name),
-            "--initial-cluster", ",".join(f"{member}={peer}" for member, peer in peers.items()),
-            "--listen-client-urls", client, "--advertise-client-urls", client,
-            "--listen-peer-urls", self._listen[self._spec.names.index(name)], "--initial-advertise-peer-urls", peers[name],
-            "--heartbeat-interval", str(heartbeat_ms), "--election-timeout", str(_ELECTION_HEARTBEATS * heartbeat_ms),
-        )  # fmt: skip
+            self._program,
+            "--name",
+            name,
+            "--data-dir",
+            str(self._spec.folder / name),
+            "--initial-cluster",
+            ",".join(f"{member}={peer}" for member, peer in peers.items()),
+            "--listen-client-urls",
+            client,
+            "--advertise-client-urls",
+            client,
+            "--listen-peer-urls",
+            self._listen[self._spec.names.index(name)],
+            "--initial-advertise-peer-urls",
+            peers[name],
+            "--heartbeat-interval",
+            str(heartbeat_ms),
+            "--election-timeout",
+            str(_ELECTION_HEARTBEATS * heartbeat_ms),
+        )
         return Launch(_ENTRY, msgspec.msgpack.encode(Member(argv, str(pid_file(self._spec.folder, name)))))
 
     async def answers(self, name: str) -> None:
@@ -120,7 +134,11 @@ class EtcdGroup(Group):
     async def _poll_status(self, name: str) -> None:
         before: Mapping[str, object] = {}
         while True:
-            if self._states[name] == "up" and (status := await _status_of(self._ports[name])) and self._states[name] == "up":
+            if (
+                self._states[name] == "up"
+                and (status := await _status_of(self._ports[name]))
+                and self._states[name] == "up"
+            ):
                 if status.leads and self._leader_of_term.setdefault(status.raft_term, name) != name:
                     # It has won the next term: etcd tells who leads before it tells the term.
                     await asyncio.sleep(_POLL_S)
@@ -139,10 +157,19 @@ class EtcdGroup(Group):
     def resolve(self, role: str) -> tuple[str, ...]:
         """Of two that say they lead, the one with the higher term does."""
         nodes = {f"n{number}": name for number, name in enumerate(self._spec.names, 1)}
-        claims = [(said.raft_term, node) for node, name in nodes.items() if (said := self._last_status.get(name)) and said.leads]
-        states = {state: tuple(node for node, name in nodes.items() if self._states[name] == state) for state in ("down", "paused")}
+        claims = [
+            (said.raft_term, node)
+            for node, name in nodes.items()
+            if (said := self._last_status.get(name)) and said.leads
+        ]
+        states = {
+            state: tuple(node for node, name in nodes.items() if self._states[name] == state)
+            for state in ("down", "paused")
+        }
         leader = max(claims, default=(0, None))[1]
-        roster = Roster(nodes=tuple(nodes), voters=tuple(nodes), down=states["down"], paused=states["paused"], leader=leader)
+        roster = Roster(
+            nodes=tuple(nodes), voters=tuple(nodes), down=states["down"], paused=states["paused"], leader=leader
+        )
         return tuple(nodes[node] for node in resolve((role,), roster))
 
 
@@ -158,7 +185,9 @@ def prepare(spec: GroupSpec, trace: Trace) -> EtcdGroup:
     """Raises `EnvironmentFailed` when there is no such program here."""
     program = shutil.which("etcd")
     if program is None:
-        raise EnvironmentFailed("etcd not found on PATH: install it (etcd-server), pass --backend kv=etcd://HOST:PORT, or omit --backend")
+        raise EnvironmentFailed(
+            "etcd not found on PATH: install it (etcd-server), pass --backend kv=etcd://HOST:PORT, or omit --backend"
+        )
     return EtcdGroup(spec, trace, program)
 
 

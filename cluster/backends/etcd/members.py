@@ -22,7 +22,11 @@ from cluster.backends.address import ETCD, Address
 from cluster.core.errors import EnvironmentFailed
 
 CONNECT_S = 2.0
-_FINAL_CONNECTION_STATES = (grpc.ChannelConnectivity.READY, grpc.ChannelConnectivity.TRANSIENT_FAILURE, grpc.ChannelConnectivity.SHUTDOWN)
+_FINAL_CONNECTION_STATES = (
+    grpc.ChannelConnectivity.READY,
+    grpc.ChannelConnectivity.TRANSIENT_FAILURE,
+    grpc.ChannelConnectivity.SHUTDOWN,
+)
 # The last is what a member says that ran out of time a moment before its client did.
 _UNREACHABLE_CODES = (rpc.StatusCode.UNAVAILABLE, rpc.StatusCode.DEADLINE_EXCEEDED, rpc.StatusCode.UNKNOWN)
 
@@ -33,14 +37,22 @@ class Member:
     def __init__(self, address: Address, target: str) -> None:
         self._address = address
         options = (
-            ("grpc.enable_http_proxy", 0), ("grpc.default_authority", address.where),
-            ("grpc.initial_reconnect_backoff_ms", 100), ("grpc.max_reconnect_backoff_ms", 1_000),
-        )  # fmt: skip
+            ("grpc.enable_http_proxy", 0),
+            ("grpc.default_authority", address.where),
+            ("grpc.initial_reconnect_backoff_ms", 100),
+            ("grpc.max_reconnect_backoff_ms", 1_000),
+        )
         secure = address.scheme == ETCD.secure
         self.channel = (
-            rpc.secure_channel(target, _tls_credentials(address.options), options) if secure else rpc.insecure_channel(target, options)
+            rpc.secure_channel(target, _tls_credentials(address.options), options)
+            if secure
+            else rpc.insecure_channel(target, options)
         )
-        self.kv, self.lease, self.auth = rpc.KVStub(self.channel), rpc.LeaseStub(self.channel), rpc.AuthStub(self.channel)
+        self.kv, self.lease, self.auth = (
+            rpc.KVStub(self.channel),
+            rpc.LeaseStub(self.channel),
+            rpc.AuthStub(self.channel),
+        )
         self.needs_login = bool(address.user)
         self.token: tuple[tuple[str, str], ...] = ()
 
@@ -141,6 +153,7 @@ def _tls_credentials(files: dict[str, str]) -> Any:
     """Without an authority of its own: those that the system trusts, as Python finds them; grpc would take a list that it brings."""
     cacert, cert, key = (files.get(name) for name in ("cacert", "cert", "key"))
     root, cert_chain, private_key = (
-        Path(name).read_bytes() if name else None for name in (cacert or get_default_verify_paths().cafile, cert, key or cert)
+        Path(name).read_bytes() if name else None
+        for name in (cacert or get_default_verify_paths().cafile, cert, key or cert)
     )
     return grpc.ssl_channel_credentials(root, private_key, cert_chain)

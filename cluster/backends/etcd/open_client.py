@@ -20,6 +20,8 @@ async def open_urls(
         from cluster.backends.etcd.etcd_client import EtcdKv
 
         return await (
-            EtcdKv.connecting_to((*urls[first - 1 :], *urls[: first - 1]), timeout_ms) if first else EtcdKv.open(urls, timeout_ms)
+            EtcdKv.connecting_to((*urls[first - 1 :], *urls[: first - 1]), timeout_ms)
+            if first
+            else EtcdKv.open(urls, timeout_ms)
         )
     return RaftKv(urls, name, dice, attempt_ms=attempt_ms, timeout_ms=timeout_ms, first=f"n{first}" if first else "")

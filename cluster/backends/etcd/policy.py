@@ -58,9 +58,13 @@ def lease_ms(options: Mapping[str, Any]) -> float:
 def _policy_of_timers(heartbeat_ms: float, election_ms: float, spread: float) -> Policy:
     least_us = round(election_ms * MS)
     raft = msgspec.structs.replace(
-        Policy().raft, heartbeat_us=round(heartbeat_ms * MS), election_min_us=least_us, election_max_us=round(least_us * spread),
-        storage_stall_us=4 * least_us, transfer_timeout_us=2 * least_us,
-    )  # fmt: skip
+        Policy().raft,
+        heartbeat_us=round(heartbeat_ms * MS),
+        election_min_us=least_us,
+        election_max_us=round(least_us * spread),
+        storage_stall_us=4 * least_us,
+        transfer_timeout_us=2 * least_us,
+    )
     # A gap in its own clock that is longer than any other node would have waited: it was frozen.
     return Policy(raft=raft, freeze_gap_us=max(Policy().freeze_gap_us, least_us))
 

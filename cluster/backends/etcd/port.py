@@ -12,12 +12,37 @@ from typing import Protocol
 import msgspec
 
 from cluster.core.errors import FaultlineError
-from cluster.core.kv.ops import LINEARIZABLE, SERIALIZABLE, Compare, Delete, Deleted, DeleteRange, KeyValue, Page, Put, Range, TxnStep
+from cluster.core.kv.ops import (
+    LINEARIZABLE,
+    SERIALIZABLE,
+    Compare,
+    Delete,
+    Deleted,
+    DeleteRange,
+    KeyValue,
+    Page,
+    Put,
+    Range,
+    TxnStep,
+)
 
 __all__ = [
-    "LINEARIZABLE", "SERIALIZABLE", "Compare", "Delete", "DeleteRange", "Deleted", "KeyValue", "Kv",
-    "Page", "Put", "Range", "Refused", "TxnStep", "Txned", "Wrote",
-]  # fmt: skip
+    "LINEARIZABLE",
+    "SERIALIZABLE",
+    "Compare",
+    "Delete",
+    "DeleteRange",
+    "Deleted",
+    "KeyValue",
+    "Kv",
+    "Page",
+    "Put",
+    "Range",
+    "Refused",
+    "TxnStep",
+    "Txned",
+    "Wrote",
+]
 
 
 class Refused(FaultlineError):
@@ -54,7 +79,9 @@ class Kv(Protocol):
     async def delete(self, key: str) -> bool:
         """Whether it was there."""
 
-    async def txn(self, compares: tuple[Compare, ...], then: tuple[TxnStep, ...], otherwise: tuple[TxnStep, ...] = ()) -> Txned:
+    async def txn(
+        self, compares: tuple[Compare, ...], then: tuple[TxnStep, ...], otherwise: tuple[TxnStep, ...] = ()
+    ) -> Txned:
         """If all of `compares` hold, `then`, else `otherwise`: at once, under one revision."""
 
     async def grant(self, ttl_ms: float) -> int:

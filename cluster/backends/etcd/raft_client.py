@@ -58,9 +58,15 @@ class RaftKv:
     """`first`: the node to be asked first. `attempt_ms`: how long one is waited for; `timeout_ms`: for how long one is looked for."""
 
     def __init__(
-        self, urls: Iterable[str], name: str, dice: Dice, *, first: str = "",
-        attempt_ms: float = ATTEMPT_MS, timeout_ms: float = TIMEOUT_MS,
-    ) -> None:  # fmt: skip
+        self,
+        urls: Iterable[str],
+        name: str,
+        dice: Dice,
+        *,
+        first: str = "",
+        attempt_ms: float = ATTEMPT_MS,
+        timeout_ms: float = TIMEOUT_MS,
+    ) -> None:
         members, secret = _members_and_secret(urls)
         self._route = Route(name, members, tuple(members), secret, dice)
         self._route.target = first or self._route.target
@@ -73,7 +79,9 @@ class RaftKv:
         items = await self.range(*span.of_key(key), 1, mode)
         return items[0] if items else None
 
-    async def range(self, first: str, end: str | None, limit: int = 1_000, mode: str = LINEARIZABLE) -> tuple[KeyValue, ...]:
+    async def range(
+        self, first: str, end: str | None, limit: int = 1_000, mode: str = LINEARIZABLE
+    ) -> tuple[KeyValue, ...]:
         reply = await self._ask(Range(first, end, limit, mode=mode))
         assert isinstance(reply.body, Page)
         return reply.body.items
@@ -96,7 +104,9 @@ class RaftKv:
         assert isinstance(reply.body, Deleted)
         return reply.body.count > 0
 
-    async def txn(self, compares: tuple[Compare, ...], then: tuple[TxnStep, ...], otherwise: tuple[TxnStep, ...] = ()) -> Txned:
+    async def txn(
+        self, compares: tuple[Compare, ...], then: tuple[TxnStep, ...], otherwise: tuple[TxnStep, ...] = ()
+    ) -> Txned:
         reply = await self._ask(Txn(compares, then, otherwise))
         assert isinstance(reply.body, Branch)
         return Txned(reply.body.succeeded, tuple(map(_step_result, reply.body.replies)))
@@ -144,7 +154,9 @@ class RaftKv:
             if reply.outcome == "fail" and (reply.revision > 0 or reply.error in _DEFINITE_ERRORS):
                 raise Refused(reply.error)  # the store's own word: asking again would not change it
             if now_us() >= ends_us:
-                raise Refused(f"no node served the request within {self._timeout_us // MS} ms; last error from {node}: {reply.error}")
+                raise Refused(
+                    f"no node served the request within {self._timeout_us // MS} ms; last error from {node}: {reply.error}"
+                )
             await asyncio.sleep(_PAUSE_S)
 
 

@@ -49,12 +49,18 @@ class PersistentHandler(BrokerProtocolHandler):
         flights, number = self.session.inflight_out, app_message.packet_id
         flights[number] = app_message
         if app_message.qos == _QOS_1:
-            app_message.puback_packet = await self._send_and_await_ack(self._puback_waiters, number, self._publish(app_message))
+            app_message.puback_packet = await self._send_and_await_ack(
+                self._puback_waiters, number, self._publish(app_message)
+            )
         else:
             if app_message.pubrec_packet is None:
-                app_message.pubrec_packet = await self._send_and_await_ack(self._pubrec_waiters, number, self._publish(app_message))
+                app_message.pubrec_packet = await self._send_and_await_ack(
+                    self._pubrec_waiters, number, self._publish(app_message)
+                )
             app_message.pubrel_packet = PubrelPacket.build(number)
-            app_message.pubcomp_packet = await self._send_and_await_ack(self._pubcomp_waiters, number, app_message.pubrel_packet)
+            app_message.pubcomp_packet = await self._send_and_await_ack(
+                self._pubcomp_waiters, number, app_message.pubrel_packet
+            )
         flights.pop(number, None)
 
     def _publish(self, app_message: Any) -> Any:
@@ -86,7 +92,9 @@ async def _deliver(flow: Coroutine[Any, Any, Any]) -> None:
 class PersistentBroker(Broker):
     """Of one run."""
 
-    async def _handle_disconnect(self, client_session: Session, handler: BrokerProtocolHandler, disconnect_waiter: Any) -> None:
+    async def _handle_disconnect(
+        self, client_session: Session, handler: BrokerProtocolHandler, disconnect_waiter: Any
+    ) -> None:
         """No wills here, and no plugins that would want to know."""
         await self._stop_handler(handler)
         if self._get_handler(client_session) is handler:

@@ -62,7 +62,9 @@ class MqttPort:
             raise EnvironmentFailed(f"cannot connect to the MQTT broker: {error}") from error
         return self
 
-    async def __aexit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> None:
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
         await self._client.__aexit__(kind, error, trace)
 
     async def publish(self, topic: str, payload: bytes, qos: int) -> None:

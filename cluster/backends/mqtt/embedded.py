@@ -54,7 +54,12 @@ class AmqttGroup(Group):
 
 
 def prepare(spec: GroupSpec, trace: Trace) -> AmqttGroup:
-    return AmqttGroup({name: Server(port, secrets.token_hex(16), spec.clock) for name, port in zip(spec.names, spec.ports, strict=True)})
+    return AmqttGroup(
+        {
+            name: Server(port, secrets.token_hex(16), spec.clock)
+            for name, port in zip(spec.names, spec.ports, strict=True)
+        }
+    )
 
 
 def serve(payload: bytes) -> None:

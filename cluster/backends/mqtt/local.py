@@ -65,9 +65,13 @@ def _configure(folder: Path, server: Server) -> Path:
     passwords, config = folder / "passwords", folder / "mosquitto.conf"
     _write(passwords, f"{USER}:{_hashed(server.password)}\n")
     lines = (
-        f"listener {server.port} 127.0.0.1", "allow_anonymous false", f"password_file {passwords}", "persistence true",
-        f"persistence_location {folder}/", "log_dest stderr",
-    )  # fmt: skip
+        f"listener {server.port} 127.0.0.1",
+        "allow_anonymous false",
+        f"password_file {passwords}",
+        "persistence true",
+        f"persistence_location {folder}/",
+        "log_dest stderr",
+    )
     _write(config, "\n".join((*_user_setting(), *lines)) + "\n")
     return config
 

@@ -78,7 +78,9 @@ class RedisPort:
         self, text: str, keys: tuple[str, ...], *values: str | int, replicas: int, timeout_ms: int
     ) -> tuple[Any, int]:
         """`script`, and how many replicas have what it wrote, once they are so many or the time is up (`WAIT`)."""
-        pipe = self._redis.pipeline(transaction=False)  # over one connection: of what another one wrote, WAIT knows nothing
+        pipe = self._redis.pipeline(
+            transaction=False
+        )  # over one connection: of what another one wrote, WAIT knows nothing
         pipe.eval(text, len(keys), *keys, *map(str, values))
         pipe.wait(replicas, timeout_ms)
         result, count = await pipe.execute()

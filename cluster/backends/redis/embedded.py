@@ -104,11 +104,22 @@ def prepare_one(folder: Path, port: int, password: str = "", program: str = "") 
     password = password or secrets.token_hex(16)
     config = folder / "redis.conf"
     lines = (
-        "bind 127.0.0.1", f"port {port}", f"requirepass {password}", f"masterauth {password}", f"dir {folder}", "save \"\"",
-        "appendonly no", "daemonize no", "databases 1", "maxclients 500", "maxmemory 64mb",
+        "bind 127.0.0.1",
+        f"port {port}",
+        f"requirepass {password}",
+        f"masterauth {password}",
+        f"dir {folder}",
+        'save ""',
+        "appendonly no",
+        "daemonize no",
+        "databases 1",
+        "maxclients 500",
+        "maxmemory 64mb",
         # A replica is there at once, and what it was promoted to it may do: serve whoever writes.
-        "repl-diskless-sync yes", "repl-diskless-sync-delay 0", "repl-ping-replica-period 1",
-    )  # fmt: skip
+        "repl-diskless-sync yes",
+        "repl-diskless-sync-delay 0",
+        "repl-ping-replica-period 1",
+    )
     config.touch(mode=0o600)
     config.write_text("\n".join(lines) + "\n", encoding="utf-8")
     return Server((program, str(config)), f"redis://:{password}@127.0.0.1:{port}/0", port, password)
@@ -165,5 +176,7 @@ async def _is_replica_in_sync(reader: asyncio.StreamReader, writer: asyncio.Stre
     writer.write(b"ROLE\r\n")
     if await reader.readline() != b"*5\r\n":
         return False
-    said = [await reader.readline() for _ in range(8)]  # role, host (a length and a text each), port, state (likewise), offset
+    said = [
+        await reader.readline() for _ in range(8)
+    ]  # role, host (a length and a text each), port, state (likewise), offset
     return said[6] == b"connected\r\n"

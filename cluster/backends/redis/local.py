@@ -22,5 +22,7 @@ def prepare(spec: GroupSpec, trace: Trace) -> embedded.ValkeyGroup:
     """Raises `EnvironmentFailed` when there is no such program here."""
     program = shutil.which("redis-server")
     if program is None:
-        raise EnvironmentFailed("redis-server not found on PATH: install it, pass --backend redis=redis://…, or omit --backend")
+        raise EnvironmentFailed(
+            "redis-server not found on PATH: install it, pass --backend redis=redis://…, or omit --backend"
+        )
     return embedded.prepare(spec, trace, program)

@@ -74,7 +74,11 @@ class StreamPort:
         """XREADGROUP: what nobody was handed yet; waits until there is some. `acknowledged`: NOACK, handing out is all."""
         wanted: dict[Any, Any] = dict.fromkeys(streams, ">")
         answer = await self._redis.xreadgroup(group, consumer, wanted, count=BATCH, block=0, noack=acknowledged)
-        return [(_text(stream), _text(entry), fields[_FIELD]) for stream, entries in _pairs(answer) for entry, fields in entries]
+        return [
+            (_text(stream), _text(entry), fields[_FIELD])
+            for stream, entries in _pairs(answer)
+            for entry, fields in entries
+        ]
 
     async def acknowledge(self, stream: str, group: str, entry: str) -> None:
         await self._redis.xack(stream, group, entry)

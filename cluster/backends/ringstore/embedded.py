@@ -70,9 +70,13 @@ class StoreGroup(Group):
         self._layout = layout_of(spec.names, data_centres(spec.options), spec.options.get("policy", {}))
         self._registry = None
         if self._layout.seeds == ():
-            self._registry = Registry(spec.registry, f"faultline:store:{secrets.token_hex(8)}:", round(_ENTRY_MS * spec.scale))
+            self._registry = Registry(
+                spec.registry, f"faultline:store:{secrets.token_hex(8)}:", round(_ENTRY_MS * spec.scale)
+            )
         self._starts = dict.fromkeys(spec.names, 0)
-        self._ended_by_themselves: set[NodeId] = set()  # who has ended by itself: whoever starts it again follows no runbook
+        self._ended_by_themselves: set[NodeId] = (
+            set()
+        )  # who has ended by itself: whoever starts it again follows no runbook
         self._plan = FaultPlan()
         self._plan_versions: dict[NodeId, int] = {}  # of those that run: the version of the plan in force there
         self._node_of_line: dict[CallbackConnection[Any], NodeId] = {}
@@ -83,7 +87,9 @@ class StoreGroup(Group):
     async def open(self) -> None:
         path = str(self._spec.folder / "control.sock")
         loop = asyncio.get_running_loop()
-        self._server = await loop.create_unix_server(lambda: CallbackConnection(FROM_NODE, self._on_message, self._on_line_closed), path)
+        self._server = await loop.create_unix_server(
+            lambda: CallbackConnection(FROM_NODE, self._on_message, self._on_line_closed), path
+        )
 
     def close(self) -> None:
         if self._server is not None:
@@ -98,11 +104,21 @@ class StoreGroup(Group):
         again = self._starts[name] > 1
         held_back = again and name in layout.later and name not in self._ended_by_themselves
         spec = StoreSpec(
-            node=name, life=self._starts[name], ports=self._ports, ring=layout.ring, policy=self._policy, secret=self._secret,
-            file=str(self._spec.folder / f"{name}.db"), control=str(self._spec.folder / "control.sock"), seed=self._spec.seed,
-            plan=self._plan, seeds=layout.seeds if again else None, registry=self._registry,
-            wait_us=round(SECOND * self._spec.scale) if held_back else 0, clock=self._spec.clock,
-        )  # fmt: skip
+            node=name,
+            life=self._starts[name],
+            ports=self._ports,
+            ring=layout.ring,
+            policy=self._policy,
+            secret=self._secret,
+            file=str(self._spec.folder / f"{name}.db"),
+            control=str(self._spec.folder / "control.sock"),
+            seed=self._spec.seed,
+            plan=self._plan,
+            seeds=layout.seeds if again else None,
+            registry=self._registry,
+            wait_us=round(SECOND * self._spec.scale) if held_back else 0,
+            clock=self._spec.clock,
+        )
         return Launch(_ENTRY, msgspec.msgpack.encode(spec))
 
     async def answers(self, name: str) -> None:
@@ -125,7 +141,9 @@ class StoreGroup(Group):
     def heard(self, report: Report) -> None:
         if isinstance(report, Exited):
             self._plan_versions.pop(report.name, None)
-            (self._ended_by_themselves.add if report.status == self.leaves_with else self._ended_by_themselves.discard)(report.name)
+            (self._ended_by_themselves.add if report.status == self.leaves_with else self._ended_by_themselves.discard)(
+                report.name
+            )
             self._wake_waiters()
 
     def resolve(self, role: str) -> tuple[str, ...]:

@@ -34,11 +34,15 @@ def layout_of(nodes: tuple[NodeId, ...], dcs: tuple[str, ...], policy_fields: Ma
     turns = sorted(range(len(nodes)), key=lambda i: (i % each % in_rack, i % each // in_rack, i // each))
     tokens = even_tokens([nodes[i] for i in turns], int(policy_fields.get("tokens", 1)))
     ring = {
-        node: Member(1, Standing.NORMAL, dcs[i // each], f"r{(i // each) * racks + i % each // in_rack + 1}", tokens[node])
+        node: Member(
+            1, Standing.NORMAL, dcs[i // each], f"r{(i // each) * racks + i % each // in_rack + 1}", tokens[node]
+        )
         for i, node in enumerate(nodes)
     }
     seeds = _seeds(ring, policy_fields.get("seeds", "none"))
-    return Layout(ring, seeds, frozenset(_started_last(nodes, seeds, policy_fields.get("order", "together")) if seeds else ()))
+    return Layout(
+        ring, seeds, frozenset(_started_last(nodes, seeds, policy_fields.get("order", "together")) if seeds else ())
+    )
 
 
 def rack_of(ring: Mapping[NodeId, Member], rack: str) -> tuple[NodeId, ...]:
@@ -46,7 +50,9 @@ def rack_of(ring: Mapping[NodeId, Member], rack: str) -> tuple[NodeId, ...]:
 
 
 def _started_last(nodes: tuple[NodeId, ...], seeds: tuple[NodeId, ...], order: str) -> tuple[NodeId, ...]:
-    return {"together": (), "seeds_last": seeds, "seeds_first": tuple(node for node in nodes if node not in seeds)}[order]
+    return {"together": (), "seeds_last": seeds, "seeds_first": tuple(node for node in nodes if node not in seeds)}[
+        order
+    ]
 
 
 def _seeds(ring: Mapping[NodeId, Member], which: str) -> tuple[NodeId, ...] | None:

@@ -38,12 +38,18 @@ class LiveNode:
     """`tell(message)` goes to the runner; `broken(error)` is called when the node must not go on."""
 
     def __init__(
-        self, spec: StoreSpec, dice: Dice, tell: Callable[[PlanInForce | Traced], None], broken: Callable[[BaseException], None]
+        self,
+        spec: StoreSpec,
+        dice: Dice,
+        tell: Callable[[PlanInForce | Traced], None],
+        broken: Callable[[BaseException], None],
     ) -> None:
         self._spec, self._tell_runner, self._broken = spec, tell, broken
         self._file = RowFile(spec.file)
         ring = {**spec.ring, **self._file.ring()}
-        self._node = StoreNode(spec.node, ring, spec.policy, dice, spec.life, self._file.rows(), self._file.hints(), spec.seeds)
+        self._node = StoreNode(
+            spec.node, ring, spec.policy, dice, spec.life, self._file.rows(), self._file.hints(), spec.seeds
+        )
         self._shim = FaultShim(spec.node, dice)
         complaints = Complaints(lambda text: self._trace("complaint", text=text), now_us)
         identity = Identity(spec.node, spec.life, spec.ports, spec.secret)
@@ -56,7 +62,9 @@ class LiveNode:
         self._token = 0
         self._is_turn_due = False
         self._timer: asyncio.TimerHandle | None = None
-        self.gave_up: asyncio.Future[tuple[NodeId, ...]] = asyncio.get_running_loop().create_future()  # the seeds that it has not found
+        self.gave_up: asyncio.Future[tuple[NodeId, ...]] = (
+            asyncio.get_running_loop().create_future()
+        )  # the seeds that it has not found
 
     async def serve(self, tasks: asyncio.TaskGroup, plan: FaultPlan) -> None:
         """Take the port and begin. Raises `PortTaken`."""
@@ -85,7 +93,9 @@ class LiveNode:
 
     def peer(self, sender: NodeId, messages: Sequence[Message]) -> None:
         """Beyond the bound messages are dropped: whoever sent them waits no longer than for a dead node."""
-        self._waiting_inputs.extend([Heard(sender, message) for message in messages[: INBOX_MAX - len(self._waiting_inputs)]])
+        self._waiting_inputs.extend(
+            [Heard(sender, message) for message in messages[: INBOX_MAX - len(self._waiting_inputs)]]
+        )
         self.wake()
 
     def gossip(self, sender: NodeId, message: GossipMessage) -> None:
@@ -179,7 +189,9 @@ class LiveNode:
         now = now_us()
         held = self._shim.due_us()
         due = min(
-            self._node.deadline(), now + self._freeze_watch.interval_us, now + self._freeze_watch.interval_us if held is None else held
+            self._node.deadline(),
+            now + self._freeze_watch.interval_us,
+            now + self._freeze_watch.interval_us if held is None else held,
         )
         self._timer = asyncio.get_running_loop().call_later(max(0, due - now) / 1e6, self.wake)
 

@@ -33,8 +33,19 @@ _LAYOUT_CHOICES: Final = {
     "seeds": ("none", "one", "each_rack", "registry"),
     "order": ("together", "seeds_first", "seeds_last"),
 }
-_SWITCHES: Final = tuple(name for name, value in msgspec.structs.asdict(RingstorePolicy()).items() if isinstance(value, bool))
-_TIMERS: Final = ("write_timeout", "read_timeout", "hint_every", "hint_window", "repair_every", "ring_delay", "gossip", "suspect")
+_SWITCHES: Final = tuple(
+    name for name, value in msgspec.structs.asdict(RingstorePolicy()).items() if isinstance(value, bool)
+)
+_TIMERS: Final = (
+    "write_timeout",
+    "read_timeout",
+    "hint_every",
+    "hint_window",
+    "repair_every",
+    "ring_delay",
+    "gossip",
+    "suspect",
+)
 _DETECTORS: Final = {"timeout": "timeout", "phi_exponential": "cassandra", "phi_normal": "normal", "akka": "akka"}
 _FIELDS: Final = (
     "factor",
@@ -79,14 +90,18 @@ def _store_settings(said: Mapping[str, str]) -> dict[str, Any]:
     store: dict[str, Any] = {}
     for name, value in said.items():
         if name == "on_suspect":
-            store["removal_on_suspicion"] = _checked_choice("policy.on_suspect", value, ("mark_down", "decommission")) == "decommission"
+            store["removal_on_suspicion"] = (
+                _checked_choice("policy.on_suspect", value, ("mark_down", "decommission")) == "decommission"
+            )
         elif name == "on_no_seed":
             store[name] = _checked_choice("policy.on_no_seed", value, ("exit", "wait"))
         elif name in _LAYOUT_CHOICES:
             _checked_choice(f"policy.{name}", value, _LAYOUT_CHOICES[name])  # the layout's
         elif name in _CHOICES:
             # "on" is the usual way: what a toggle of two values says.
-            store[name] = _checked_choice(f"policy.{name}", _CHOICES[name][0] if value == "on" else value, _CHOICES[name])
+            store[name] = _checked_choice(
+                f"policy.{name}", _CHOICES[name][0] if value == "on" else value, _CHOICES[name]
+            )
         elif name in _SWITCHES:
             store[name] = _checked_choice(f"policy.{name}", value, ("off", "on")) == "on"
     factors = _factors(said.get("factor", "3"))
@@ -116,7 +131,11 @@ def data_centres(options: Mapping[str, Any]) -> tuple[str, ...]:
 
 
 def _with_scaled_times(policy: Any, scale: float) -> Any:
-    times = {name: round(value * scale) for name, value in msgspec.structs.asdict(policy).items() if name.endswith(_TIME_SUFFIX)}
+    times = {
+        name: round(value * scale)
+        for name, value in msgspec.structs.asdict(policy).items()
+        if name.endswith(_TIME_SUFFIX)
+    }
     return msgspec.structs.replace(policy, **times)
 
 

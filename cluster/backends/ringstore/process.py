@@ -15,7 +15,16 @@ import traceback
 import msgspec
 
 from cluster.backends.ringstore.node import LiveNode
-from cluster.backends.ringstore.protocol import EXIT_NO_SEEDS, FROM_NODE, TO_NODE, PlanInForce, SetPlan, SetPolicy, StoreSpec, Traced
+from cluster.backends.ringstore.protocol import (
+    EXIT_NO_SEEDS,
+    FROM_NODE,
+    TO_NODE,
+    PlanInForce,
+    SetPlan,
+    SetPolicy,
+    StoreSpec,
+    Traced,
+)
 from cluster.backends.ringstore.registry import follow_seed_registry
 from cluster.framed_connection import CallbackConnection
 from cluster.node.process import loop_factory

@@ -21,13 +21,17 @@ _SEED = "seed"
 _LOOKS_PER_ENTRY_LIFE = 8  # in the life of an entry
 
 
-async def follow_seed_registry(registry: Registry, node: NodeId, life: int, dice: Dice, named: Callable[[NodeId], None]) -> None:
+async def follow_seed_registry(
+    registry: Registry, node: NodeId, life: int, dice: Dice, named: Callable[[NodeId], None]
+) -> None:
     """For as long as the node lives. `named` hears of each other seed."""
     me = f"{node}.{life}"
     known, lock = "", None
     while True:
         try:
-            lock = lock or KvLock(await open_urls(registry.urls, me, dice, timeout_ms=registry.entry_ms), registry.prefix)
+            lock = lock or KvLock(
+                await open_urls(registry.urls, me, dice, timeout_ms=registry.entry_ms), registry.prefix
+            )
             entry = await _renew_or_read_entry(lock, me, registry.entry_ms)
         except (Refused, Undecided, EnvironmentFailed):
             entry = known

@@ -87,7 +87,9 @@ def read_rows(path: Path) -> dict[str, Row]:
 def read_removals(path: Path) -> list[tuple[str, int, int]]:
     """Whom this node has removed: node, epoch, and when (microseconds of the machine's own clock)."""
     with closing(sqlite3.connect(path)) as connection:
-        return [(node, epoch, at_us) for node, epoch, at_us in connection.execute("SELECT node, epoch, at_us FROM removals")]
+        return [
+            (node, epoch, at_us) for node, epoch, at_us in connection.execute("SELECT node, epoch, at_us FROM removals")
+        ]
 
 
 def rows_in(connection: sqlite3.Connection) -> Iterable[tuple[str, Row]]:

@@ -22,7 +22,9 @@ FORMATS: dict[str, Callable[[str, SkipReasons | None], Iterator[HistoryEntry]]] 
 
 _COLOUR = re.compile(r"\x1b\[[\d;]*[mK]")
 _BLANKS_AND_REMARKS = re.compile(rf"(?:[{BLANK}]|{REMARK.pattern})*+")
-_JSON = re.compile(rf"""(?:\[[{BLANK}]*)?(?:\{{[{BLANK}]*(?:"[^"\\]*+(?:\\.[^"\\]*+)*+"[{BLANK}]*:|\w+:|\}}|['\u201c\u201d])|\])""")
+_JSON = re.compile(
+    rf"""(?:\[[{BLANK}]*)?(?:\{{[{BLANK}]*(?:"[^"\\]*+(?:\\.[^"\\]*+)*+"[{BLANK}]*:|\w+:|\}}|['\u201c\u201d])|\])"""
+)
 _EDN = re.compile(rf"(?:\#[\w./-]++[{BLANK}]*+)*+[\[({{]")
 # What `docker logs`, `journalctl` or `grep` put before a record; and what `kubectl logs --prefix` does, which might begin a vector.
 _LOG_PREFIX = re.compile(rf"""[^\x00-\x20\[({{#"'][^{{\n]*\{{[{BLANK}]*["':]""")
@@ -45,7 +47,9 @@ def detected_format(text: str) -> str:
         return "jepsen-log"
     number = text.count("\n", 0, start) + 1
     if _LOG_PREFIX.match(text, start) or _NAME_IN_BRACKETS.match(text, start):
-        raise Malformed(number, "unexpected prefix before the record; to strip it: `sed 's/^[^{]*//' FILE | faultline check -`")
+        raise Malformed(
+            number, "unexpected prefix before the record; to strip it: `sed 's/^[^{]*//' FILE | faultline check -`"
+        )
     known = f"{', '.join(FORMATS)} (see `faultline check --help` for examples)"
     raise Malformed(number, f"unrecognized format in {line.strip()[:40]!r}: expected one of {known}")
 

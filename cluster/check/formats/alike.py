@@ -84,7 +84,9 @@ def _decoder(fields: frozenset[str]) -> msgspec.json.Decoder[Any]:
     """Of records that have these fields, each of them, and no others."""
     there = [(field, _TYPES[field]) for field in sorted(fields)]
     missing = [(field, None, None) for field in sorted(FIELDS - fields)]
-    return msgspec.json.Decoder(msgspec.defstruct("Record", [*there, *missing], kw_only=True, gc=False, forbid_unknown_fields=True))
+    return msgspec.json.Decoder(
+        msgspec.defstruct("Record", [*there, *missing], kw_only=True, gc=False, forbid_unknown_fields=True)
+    )
 
 
 def _entry(record: Any, line: int, read: Records) -> HistoryEntry | None:

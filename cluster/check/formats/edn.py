@@ -62,7 +62,9 @@ class EdnSet(msgspec.Struct, frozen=True):
 # Commas are white space, and so is what nobody sees: marks of direction, joiners, a byte-order mark where files were joined.
 BLANK = r"\s,\u00ad\u200b-\u200f\u2060\ufeff"
 # What looks like a space, or like nothing; joiners are left, since scripts and emoji are made with them.
-UNSEEN = re.compile("[\x7f-\xa0\xad\u034f\u061c\u1680\u180e\u2000-\u200b\u200e\u200f\u2028-\u202f\u205f-\u206f\u3000\ufeff]")
+UNSEEN = re.compile(
+    "[\x7f-\xa0\xad\u034f\u061c\u1680\u180e\u2000-\u200b\u200e\u200f\u2028-\u202f\u205f-\u206f\u3000\ufeff]"
+)
 _WORD = rf"""[^{BLANK};"()\[\]{{}}\\]"""
 # One token and what separates it from the last one. Possessive, so that no text makes it backtrack.
 _TOKEN = re.compile(
@@ -146,7 +148,13 @@ def _top_level_values(text: str, inside: bool) -> Iterator[tuple[Any, int, int]]
         found = _take_token(stack, kind, token[kind], line)
         line += text.count("\n", token.start(kind), token.end())
         at = token.end()
-        if inside and kind == "open" and not base and token[kind] in _SEQUENCES and all(one.kind == "tag" for one in stack[:-1]):
+        if (
+            inside
+            and kind == "open"
+            and not base
+            and token[kind] in _SEQUENCES
+            and all(one.kind == "tag" for one in stack[:-1])
+        ):
             base = len(stack)
         elif len(stack) < base:
             base, found = 0, []
@@ -198,7 +206,11 @@ def _take_token(stack: list[_OpenBracket], kind: str, token: str, line: int) -> 
     if kind in ("open", "tag", "discard"):
         if len(stack) >= DEPTH_MAX:
             raise EdnError(line, f"nested deeper than {DEPTH_MAX}")
-        stack.append(_OpenBracket(token, line) if kind == "open" else _OpenBracket(kind, line, f"#{token}" if kind == "tag" else "#_"))
+        stack.append(
+            _OpenBracket(token, line)
+            if kind == "open"
+            else _OpenBracket(kind, line, f"#{token}" if kind == "tag" else "#_")
+        )
         return []
     if kind == "close":
         return _add_to_parent(stack, _closed_collection(stack, token, line))
@@ -219,7 +231,9 @@ def _add_to_parent(stack: list[_OpenBracket], value: Any) -> list[Any]:
 
 def _closed_collection(stack: list[_OpenBracket], token: str, line: int) -> Any:
     if not stack or _CLOSER.get(stack[-1].kind) != token:
-        expected = f" where {_CLOSER.get(stack[-1].kind) or f'a value after {stack[-1].tag}'} is expected" if stack else ""
+        expected = (
+            f" where {_CLOSER.get(stack[-1].kind) or f'a value after {stack[-1].tag}'} is expected" if stack else ""
+        )
         raise EdnError(line, f"{token}{expected}")
     opened = stack.pop()
     if opened.kind == "#{":
@@ -267,7 +281,10 @@ def _atom(token: str, line: int) -> Any:
     strange = "'" if token[0] == "'" else next((character for character in token if not " " <= character < "\x7f"), "")
     if strange:
         shown, sign = (text if text.isprintable() else ascii(text) for text in (token[:40], strange))
-        raise EdnError(line, f"{shown}: invalid character {sign} (U+{ord(strange):04X}) in a number or name; use double quotes for strings")
+        raise EdnError(
+            line,
+            f"{shown}: invalid character {sign} (U+{ord(strange):04X}) in a number or name; use double quotes for strings",
+        )
     return Symbol(token)
 
 

@@ -77,7 +77,9 @@ def kind_of(value: Any, line: int) -> str:
     for kind in KINDS:
         if kind == name:
             return kind
-    raise Malformed(line, f"unknown type {name!r}: expected one of {', '.join(KINDS)}" if name else "record has no `type`")
+    raise Malformed(
+        line, f"unknown type {name!r}: expected one of {', '.join(KINDS)}" if name else "record has no `type`"
+    )
 
 
 def process_of(value: Any, line: int) -> str:

@@ -21,20 +21,30 @@ from sys import intern
 from typing import Any
 
 from cluster.check.formats.edn import BLANK, EdnError, Keyword, first_value_and_rest
-from cluster.check.formats.entry import KINDS, NEMESIS, REMARK, HistoryEntry, Malformed, MissingValue, SkipReasons, kind_of, process_of
+from cluster.check.formats.entry import (
+    KINDS,
+    NEMESIS,
+    REMARK,
+    HistoryEntry,
+    Malformed,
+    MissingValue,
+    SkipReasons,
+    kind_of,
+    process_of,
+)
 from cluster.plaintext import undecodable_byte_in
 
 _KIND = r":?(?:invoke|ok|fail|info)"
 _NAME = rf"""[^{BLANK}:;"()\[\]{{}}][^{BLANK};"()\[\]{{}}]*"""
-_COLUMNS = (
-    rf"""(?P<process>:?{_NAME}|"[^"]*")[{BLANK}]+(?P<kind>{_KIND}|:{_NAME})[{BLANK}]+(?P<f>:?{_NAME}|"[^"]*")(?P<rest>[{BLANK}].*|$)"""
-)
+_COLUMNS = rf"""(?P<process>:?{_NAME}|"[^"]*")[{BLANK}]+(?P<kind>{_KIND}|:{_NAME})[{BLANK}]+(?P<f>:?{_NAME}|"[^"]*")(?P<rest>[{BLANK}].*|$)"""
 # Where the logger's name is, what it says follows; before it a fork may have put the time.
 LOGGER = re.compile(rf"\bjepsen\.(?:util|print)(?:[{BLANK}]+-|:)?[{BLANK}]+(?:\[[\d{BLANK}]*\][{BLANK}]*)?")
 _LOGGED = re.compile(rf"""^(?>[^"\n]*?\bjepsen\.(?:util|print)\b)[^"\n]*[{BLANK}]:\w""", re.MULTILINE)
 OPERATION = re.compile(rf"[{BLANK}]*{_COLUMNS}", re.IGNORECASE)
 # A type and an operation side by side, as columns have them and maps (`:type :ok, :f :read`) do not.
-_OPERATION_OF_UNKNOWN_LOGGER = re.compile(rf"(?<!:type)(?<![{BLANK}])[{BLANK}]+:(?:invoke|ok|fail|info)[{BLANK}]+:\w", re.IGNORECASE)
+_OPERATION_OF_UNKNOWN_LOGGER = re.compile(
+    rf"(?<!:type)(?<![{BLANK}])[{BLANK}]+:(?:invoke|ok|fail|info)[{BLANK}]+:\w", re.IGNORECASE
+)
 # A type anywhere but in a map.
 _OPERATION_TYPE = re.compile(r"(?<!:type)(?<!:type )(?<!:type\t):(?:invoke|ok|fail|info)\b", re.IGNORECASE)
 # What Jepsen's logger says of a process, and of nothing else.
@@ -94,7 +104,8 @@ def _logged_operations(text: str, passed: SkipReasons) -> Iterator[Columns]:
             raise Malformed(number, f"expected process, :type, :f and value, not {line[logger.end() :].strip()[:40]!r}")
         elif not logger and _OPERATION_OF_UNKNOWN_LOGGER.search(line):
             raise Malformed(
-                number, "this line looks like an operation, but it was not logged by jepsen.util or jepsen.print like the others"
+                number,
+                "this line looks like an operation, but it was not logged by jepsen.util or jepsen.print like the others",
             )
         elif begun and _NEXT_TEST.search(line):
             raise Malformed(number, "another test starts here: split the log and check each test separately")
@@ -117,7 +128,9 @@ def _listed_operations(text: str, passed: SkipReasons) -> Iterator[Columns]:
         elif position == 0 and _names_columns(line):
             passed["lines of column names"] += 1
         else:
-            raise Malformed(number, f"not an operation: expected process, :type, :f and value, not {line.strip()[:40]!r}")
+            raise Malformed(
+                number, f"not an operation: expected process, :type, :f and value, not {line.strip()[:40]!r}"
+            )
 
 
 def _names_columns(line: str) -> bool:

@@ -55,7 +55,9 @@ def _entries_of_records(records: Iterable[tuple[Any, int]], read: Records) -> It
         if not isinstance(found, dict):
             raise Malformed(line, f"not a JSON object: {json.dumps(found)[:40]}")
         if "event" in found and "at_us" in found:
-            raise Malformed(line, "this is an exported event, not an operation: use `faultline export FILE --to history`")
+            raise Malformed(
+                line, "this is an exported event, not an operation: use `faultline export FILE --to history`"
+            )
         entry = read.entry(found, line)
         if entry is not None:
             yield entry
@@ -108,7 +110,9 @@ def _bounded_int(digits: str) -> int:
     return int(digits)
 
 
-_value = json.JSONDecoder(object_pairs_hook=_object_without_duplicates, parse_constant=_refuse_constant, parse_int=_bounded_int).raw_decode
+_value = json.JSONDecoder(
+    object_pairs_hook=_object_without_duplicates, parse_constant=_refuse_constant, parse_int=_bounded_int
+).raw_decode
 
 
 class _BoundedDecoder:

@@ -23,7 +23,11 @@ def sorted_entries(entries: list[HistoryEntry]) -> list[HistoryEntry]:
                     entry.line,
                     f"duplicate index {entry.index}: each record needs its own index, including the two records of one operation",
                 )
-    elif all(entry.index is None for entry in entries) and _all_have("time_ns", entries) and _have_different_times(entries):
+    elif (
+        all(entry.index is None for entry in entries)
+        and _all_have("time_ns", entries)
+        and _have_different_times(entries)
+    ):
         entries.sort(key=attrgetter("time_ns"))
         _let_same_time_overlap(entries)
     return entries

@@ -15,7 +15,17 @@ from sys import intern
 from typing import Any
 
 from cluster.check.formats.edn import edn_text
-from cluster.check.formats.entry import NEMESIS, HistoryEntry, Malformed, MissingValue, SkipReasons, kind_of, name_of, process_of, whole_of
+from cluster.check.formats.entry import (
+    NEMESIS,
+    HistoryEntry,
+    Malformed,
+    MissingValue,
+    SkipReasons,
+    kind_of,
+    name_of,
+    process_of,
+    whole_of,
+)
 from cluster.input_limits import HISTORY_PREAMBLE_RECORDS_MAX
 
 FIELDS = frozenset(("type", "process", "f", "value", "key", "index", "time", "node", "error"))
@@ -80,10 +90,20 @@ class Records:
         self._has_operation = True
         for field in unknown:
             if field.lower() in _KEYS and "key" not in found:
-                raise Malformed(line, f"field `{field}` looks like the operation's key: rename it to `key`, or remove it if it is not")
+                raise Malformed(
+                    line,
+                    f"field `{field}` looks like the operation's key: rename it to `key`, or remove it if it is not",
+                )
             ordered = found.get("time") is not None or found.get("index") is not None
-            self._count_unknown_field(field, "" if ordered or field.lower() not in _CLOCKS else ", so that the lines' order counts")
-        said, kind, value, key = name_of(found.get("f")), name_of(found.get("type")), found.get("value"), found.get("key")
+            self._count_unknown_field(
+                field, "" if ordered or field.lower() not in _CLOCKS else ", so that the lines' order counts"
+            )
+        said, kind, value, key = (
+            name_of(found.get("f")),
+            name_of(found.get("type")),
+            found.get("value"),
+            found.get("key"),
+        )
         if value is None and unknown and "value" not in found:
             value = MissingValue(unknown[0])
         node, error, index, time_ns = found.get("node"), found.get("error"), found.get("index"), found.get("time")

@@ -51,7 +51,9 @@ class Monitors:
 
     def __init__(self) -> None:
         self.monitors = tuple(kind() for kind in MONITORS)
-        self._handlers: dict[type, list[Handler]] = {TelemetryLost: [monitor.on_telemetry_lost for monitor in self.monitors]}
+        self._handlers: dict[type, list[Handler]] = {
+            TelemetryLost: [monitor.on_telemetry_lost for monitor in self.monitors]
+        }
         self._handlers_of_followers: list[Handler] = []  # of states, when a node does not lead
         for monitor in self.monitors:
             for event_type, handler in monitor.handlers().items():

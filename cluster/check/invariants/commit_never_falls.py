@@ -52,5 +52,8 @@ class CommitNeverFalls(Monitor):
     def _violation_of_fall(self, node: NodeId, commit: int, at_us: Micros, later: int, later_us: Micros) -> Violation:
         evidence = f"the commit index of {node} decreased from {commit} to {later}"
         return self._violated(
-            later_us, evidence, Observation(node, at_us, f"commit {commit}"), Observation(node, later_us, f"commit {later}")
+            later_us,
+            evidence,
+            Observation(node, at_us, f"commit {commit}"),
+            Observation(node, later_us, f"commit {later}"),
         )

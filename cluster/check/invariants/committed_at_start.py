@@ -71,10 +71,19 @@ def _evidence_of_missing_entries(ready: Collection[NodeReady], before: tuple[int
     which = f"entry {first} is" if first == last else f"entries {first} to {last} are"
     ends = ", ".join(f"{event.node}'s log ends at {event.recovered}" for event in lacking.values())
     observations = (
-        Observation(knower.node, knower.at_us, f"{who} recorded entry {last} (term {entry[0]}) as committed, voters {knower.group}"),
-        *(Observation(event.node, event.at_us, f"log ends at {event.recovered} (term {event.last_term})") for event in lacking.values()),
+        Observation(
+            knower.node,
+            knower.at_us,
+            f"{who} recorded entry {last} (term {entry[0]}) as committed, voters {knower.group}",
+        ),
+        *(
+            Observation(event.node, event.at_us, f"log ends at {event.recovered} (term {event.last_term})")
+            for event in lacking.values()
+        ),
     )
-    return MissingEntries(f"{which} committed according to {who}, but missing from a majority of logs: {ends}", observations)
+    return MissingEntries(
+        f"{which} committed according to {who}, but missing from a majority of logs: {ends}", observations
+    )
 
 
 def _can_elect_leader(group: Membership, nodes: Collection[NodeId]) -> bool:

@@ -15,7 +15,15 @@ from cluster.check.invariants.committed_at_start import CommittedAtStart, Missin
 from cluster.check.invariants.monitor import NODES_KEPT_MAX, Handler, Monitor, forget_oldest, term_at
 from cluster.check.violation import Observation, Violation
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.events import AppliedMark, FaultBegan, LabOpened, LogTruncated, NodeReady, NodeState, ProcessChanged
+from cluster.telemetry.events import (
+    AppliedMark,
+    FaultBegan,
+    LabOpened,
+    LogTruncated,
+    NodeReady,
+    NodeState,
+    ProcessChanged,
+)
 
 MARKS_MAX = 16_384
 
@@ -60,16 +68,22 @@ class CommittedEntriesStay(Monitor):
 
     def _on_log_truncated(self, event: LogTruncated) -> Violation | None:
         self.checked += 1
-        cut = Observation(event.node, event.at_us, f"overwrites entries {event.from_index}–{event.to_index} (term {event.term})")
+        cut = Observation(
+            event.node, event.at_us, f"overwrites entries {event.from_index}–{event.to_index} (term {event.term})"
+        )
         mark, state = self._applied.get(event.node), self._states.get(event.node)
         if mark is not None and mark.index >= event.from_index and mark.at_us <= event.at_us:
             evidence = f"{event.node} overwrites entry {event.from_index} after applying up to {mark.index}"
-            return self._violated(event.at_us, evidence, Observation(mark.node, mark.at_us, f"applied {mark.index}"), cut)
+            return self._violated(
+                event.at_us, evidence, Observation(mark.node, mark.at_us, f"applied {mark.index}"), cut
+            )
         if state is None or state.at_us > event.at_us:
             return None
         if state.commit >= event.from_index:
             evidence = f"{event.node} overwrites entry {event.from_index} although its commit index is {state.commit}"
-            return self._violated(event.at_us, evidence, Observation(state.node, state.at_us, f"commit {state.commit}"), cut)
+            return self._violated(
+                event.at_us, evidence, Observation(state.node, state.at_us, f"commit {state.commit}"), cut
+            )
         return self._applied_elsewhere(event, state, cut) or self._committed_before(event, state, cut)
 
     def _committed_before(self, event: LogTruncated, state: NodeState, cut: Observation) -> Violation | None:
@@ -80,10 +94,10 @@ class CommittedEntriesStay(Monitor):
         for index in range(event.from_index, min(event.to_index, former.commit, state.last_index) + 1):
             term = term_at(state.log, index)
             if term and term == term_at(former.log, index):
-                evidence = (
-                    f"{event.node} overwrites entry {index} of term {term} although its commit index was {former.commit} before the restart"
+                evidence = f"{event.node} overwrites entry {index} of term {term} although its commit index was {former.commit} before the restart"
+                return self._violated(
+                    event.at_us, evidence, Observation(former.node, former.at_us, f"commit {former.commit}"), cut
                 )
-                return self._violated(event.at_us, evidence, Observation(former.node, former.at_us, f"commit {former.commit}"), cut)
         return None
 
     def _applied_elsewhere(self, event: LogTruncated, state: NodeState, cut: Observation) -> Violation | None:

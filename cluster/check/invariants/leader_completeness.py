@@ -16,7 +16,10 @@ class LeaderCompleteness(Monitor):
     def __init__(self) -> None:
         super().__init__()
         self._committed: dict[int, LeaderCommit] = {}  # term -> its highest commit
-        self._highest_commit_before: tuple[int, LeaderCommit | None] = (0, None)  # a term, and the highest commit of those before it
+        self._highest_commit_before: tuple[int, LeaderCommit | None] = (
+            0,
+            None,
+        )  # a term, and the highest commit of those before it
 
     def handlers(self) -> Mapping[type, Handler]:
         return {LeaderCommit: self._on_leader_commit, NodeState: self._on_node_state}
@@ -41,7 +44,11 @@ class LeaderCompleteness(Monitor):
             return self._violation_of_missing_entry(event, commit, f"log ends at {event.last_index}")
         # Whoever commits in a term holds nothing newer than that term.
         held = term_at(event.log, commit.index)
-        return self._violation_of_missing_entry(event, commit, f"has an entry of term {held} at that index") if held > commit.term else None
+        return (
+            self._violation_of_missing_entry(event, commit, f"has an entry of term {held} at that index")
+            if held > commit.term
+            else None
+        )
 
     def _highest_before(self, term: int) -> LeaderCommit | None:
         """Of all that was committed in terms before `term`, what lies furthest on. Asked again and again about one term."""

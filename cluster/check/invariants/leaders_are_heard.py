@@ -41,7 +41,11 @@ class LeadersAreHeard(Monitor):
         if event.quorum_age_us < self._limit_us:
             self._overdue.pop(event.node, None)
             return None
-        if first is None or (first.epoch, first.term) != (event.epoch, event.term) or event.quorum_age_us <= first.quorum_age_us:
+        if (
+            first is None
+            or (first.epoch, first.term) != (event.epoch, event.term)
+            or event.quorum_age_us <= first.quorum_age_us
+        ):
             self._overdue[event.node] = event
             forget_oldest(self._overdue, NODES_KEPT_MAX)
             return None
@@ -50,6 +54,14 @@ class LeadersAreHeard(Monitor):
         return self._violated(
             event.at_us,
             f"{event.node} is still leader in term {event.term} after {event.quorum_age_us // 1_000} ms without contact with a quorum",
-            Observation(first.node, first.at_us, f"is leader in term {first.term}, quorum confirmed {first.quorum_age_us // 1_000} ms ago"),
-            Observation(event.node, event.at_us, f"is leader in term {event.term}, quorum confirmed {event.quorum_age_us // 1_000} ms ago"),
+            Observation(
+                first.node,
+                first.at_us,
+                f"is leader in term {first.term}, quorum confirmed {first.quorum_age_us // 1_000} ms ago",
+            ),
+            Observation(
+                event.node,
+                event.at_us,
+                f"is leader in term {event.term}, quorum confirmed {event.quorum_age_us // 1_000} ms ago",
+            ),
         )

@@ -47,7 +47,11 @@ class LogMatching(Monitor):
         self.checked += 1
         first = runs[0]
         # The oldest run shown may have begun before what is shown, unless it begins the log.
-        violation = self._check_run_beginning(event, first, 0) if first.first_index == 1 else self._check_oldest_run(event, first)
+        violation = (
+            self._check_run_beginning(event, first, 0)
+            if first.first_index == 1
+            else self._check_oldest_run(event, first)
+        )
         for before, run in pairwise(runs):
             violation = violation or self._check_run_beginning(event, run, before.term)
         return violation
@@ -72,6 +76,8 @@ class LogMatching(Monitor):
         return self._violated(
             event.at_us,
             f"the logs of {known.node} and {event.node} both contain entries of term {run.term} but differ before them",
-            Observation(known.node, known.at_us, f"term {run.term} starts at {known.index} after term {known.after_term}"),
+            Observation(
+                known.node, known.at_us, f"term {run.term} starts at {known.index} after term {known.after_term}"
+            ),
             Observation(event.node, event.at_us, f"term {run.term} {words}"),
         )

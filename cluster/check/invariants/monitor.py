@@ -53,7 +53,9 @@ class Monitor:
             self._state = UNKNOWN
             self._evidence = f"{lost.count} safety events from {lost.node} were lost at {lost.at_us / SECOND:.3f} s"
 
-    def _violated(self, at_us: Micros, evidence: str, *observations: Observation, detail: ViolationDetail | None = None) -> Violation:
+    def _violated(
+        self, at_us: Micros, evidence: str, *observations: Observation, detail: ViolationDetail | None = None
+    ) -> Violation:
         """Record a violation. The check status keeps the first one. By default, the nodes involved are the observed ones."""
         detail = detail or ViolationDetail(tuple(dict.fromkeys(observation.node for observation in observations)))
         self.violations += 1
@@ -61,7 +63,9 @@ class Monitor:
             self._state = VIOLATED
             self._evidence = evidence
             self._detail = detail
-        return Violation(self.name, at_us, evidence, tuple(map(str, observations)), detail=detail, observations=observations)
+        return Violation(
+            self.name, at_us, evidence, tuple(map(str, observations)), detail=detail, observations=observations
+        )
 
 
 def term_at(log: Sequence[TermRun], index: int) -> int:

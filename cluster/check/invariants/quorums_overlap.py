@@ -42,14 +42,20 @@ class QuorumsOverlap(Monitor):
         return self._violated(
             event.at_us,
             f"{event.node} changes membership from “{known.membership}” to “{event.membership}”, {why}",
-            Observation(known.node, known.at_us, f"entry {known.index}: {known.membership}{'' if known.committed else ' (not committed)'}"),
+            Observation(
+                known.node,
+                known.at_us,
+                f"entry {known.index}: {known.membership}{'' if known.committed else ' (not committed)'}",
+            ),
             Observation(event.node, event.at_us, f"entry {event.index}: {event.membership}"),
         )
 
 
 def overlap(one: Membership, other: Membership) -> bool:
     """Whether any majority of `one` shares a node with any of `other`. A joint one needs both of its halves, so either will do."""
-    return any(_must_majorities_meet(set(half), set(half_of_other)) for half in one.halves for half_of_other in other.halves)
+    return any(
+        _must_majorities_meet(set(half), set(half_of_other)) for half in one.halves for half_of_other in other.halves
+    )
 
 
 def _must_majorities_meet(one: Collection[NodeId], other: Collection[NodeId]) -> bool:

@@ -38,5 +38,8 @@ class StateMachineSafety(Monitor):
         return self._violated(
             event.at_us,
             found,
-            *(Observation(m.node, m.at_us, f"index {m.index}, term {m.term}, digest {m.digest:#x}") for m in (known, event)),
+            *(
+                Observation(m.node, m.at_us, f"index {m.index}, term {m.term}, digest {m.digest:#x}")
+                for m in (known, event)
+            ),
         )

@@ -60,4 +60,6 @@ class TermNeverFalls(Monitor):
 
     def _violation_of_fall(self, node: NodeId, term: int, at_us: Micros, later: int, later_us: Micros) -> Violation:
         evidence = f"the term of {node} decreased from {term} to {later}"
-        return self._violated(later_us, evidence, Observation(node, at_us, f"term {term}"), Observation(node, later_us, f"term {later}"))
+        return self._violated(
+            later_us, evidence, Observation(node, at_us, f"term {term}"), Observation(node, later_us, f"term {later}")
+        )

@@ -28,7 +28,9 @@ class TermsBeginWithLeave(Monitor):
         super().__init__()
         self._quorum = 0  # 0: not told yet
         self._voters: dict[NodeId, None] = {}  # all that ever were
-        self._pre_votes_granted: dict[tuple[NodeId, int], dict[NodeId, Micros]] = {}  # candidate, term -> voters that would, when
+        self._pre_votes_granted: dict[
+            tuple[NodeId, int], dict[NodeId, Micros]
+        ] = {}  # candidate, term -> voters that would, when
         self._terms_to_judge: deque[RoleTaken] = deque(maxlen=TERMS_MAX)
         self._heard_up_to: dict[NodeId, Micros] = {}  # all that happened at a node up to here has been heard
         self._process_ended_at: dict[NodeId, Micros] = {}  # when its process ended last
@@ -87,8 +89,14 @@ class TermsBeginWithLeave(Monitor):
         missing = self._quorum - 1 - len(voters)
         if missing > 0:
             others = [voter for voter in self._voters if voter != begun.node and voter not in voters]
-            lost = [voter for voter in others if self._process_ended_at.get(voter, -UNTOLD_US) + UNTOLD_US > begun.at_us]
-            awaited = [voter for voter in others if voter not in {*lost, *self._down} and self._heard_up_to.get(voter, 0) <= begun.at_us]
+            lost = [
+                voter for voter in others if self._process_ended_at.get(voter, -UNTOLD_US) + UNTOLD_US > begun.at_us
+            ]
+            awaited = [
+                voter
+                for voter in others
+                if voter not in {*lost, *self._down} and self._heard_up_to.get(voter, 0) <= begun.at_us
+            ]
             if missing <= len(lost) + len(awaited):
                 if not awaited:
                     self._terms_to_judge.remove(begun)  # nobody will ever know
@@ -100,6 +108,9 @@ class TermsBeginWithLeave(Monitor):
         return self._violated(
             now,
             f"{begun.node} started term {begun.term} with {len(voters)} of the {self._quorum - 1} pre-votes it needs from other nodes",
-            *(Observation(voter, leave[voter], f"grants a pre-vote to {begun.node} in term {begun.term}") for voter in voters),
+            *(
+                Observation(voter, leave[voter], f"grants a pre-vote to {begun.node} in term {begun.term}")
+                for voter in voters
+            ),
             Observation(begun.node, begun.at_us, f"starts an election in term {begun.term}: {begun.why}"),
         )

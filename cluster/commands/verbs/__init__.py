@@ -7,12 +7,34 @@ from __future__ import annotations
 
 from cluster.commands.spelling import with_keyboard_signs
 from cluster.commands.verb import Verb
-from cluster.commands.verbs import data, debugging, drill, group, keep, lab_time, machine, network, of_runs, processes, repair, settings
+from cluster.commands.verbs import (
+    data,
+    debugging,
+    drill,
+    group,
+    keep,
+    lab_time,
+    machine,
+    network,
+    of_runs,
+    processes,
+    repair,
+    settings,
+)
 
 VERBS: tuple[Verb, ...] = (
-    *network.VERBS, *processes.VERBS, *machine.VERBS, *repair.VERBS, *lab_time.VERBS, *keep.VERBS, *debugging.VERBS, *group.VERBS,
-    *data.VERBS, *settings.VERBS, *drill.VERBS,
-)  # fmt: skip
+    *network.VERBS,
+    *processes.VERBS,
+    *machine.VERBS,
+    *repair.VERBS,
+    *lab_time.VERBS,
+    *keep.VERBS,
+    *debugging.VERBS,
+    *group.VERBS,
+    *data.VERBS,
+    *settings.VERBS,
+    *drill.VERBS,
+)
 BY_NAME: dict[str, Verb] = {verb.verb: verb for verb in VERBS}
 BY_SPELLING: dict[str, Verb] = {spelling: verb for verb in VERBS for spelling in verb.spellings}
 # Only an incident's run has these.

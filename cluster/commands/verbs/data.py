@@ -80,15 +80,34 @@ def _workload(line: Line) -> Workload:
 
 VERBS = (
     Verb(
-        verb="put", aliases=("write",), read=_put, usage="put K V", group="data", danger="none",
-        help="Write a key through a client.", example="put color blue",
+        verb="put",
+        aliases=("write",),
+        read=_put,
+        usage="put K V",
+        group="data",
+        danger="none",
+        help="Write a key through a client.",
+        example="put color blue",
     ),
     Verb(
-        verb="get", aliases=("read",), read=_get, usage="get K [linearizable|lease|serializable]", group="data", danger="none",
-        words=READ_MODES, help="Read a key through a client.", example="get color",
+        verb="get",
+        aliases=("read",),
+        read=_get,
+        usage="get K [linearizable|lease|serializable]",
+        group="data",
+        danger="none",
+        words=READ_MODES,
+        help="Read a key through a client.",
+        example="get color",
     ),
     Verb(
-        verb="workload", read=_workload, usage="workload on|off|RATE", group="data", danger="none", words=("on", "off"),
-        help="Start or stop the clients, or set their total rate in operations per second.", example="workload 40",
+        verb="workload",
+        read=_workload,
+        usage="workload on|off|RATE",
+        group="data",
+        danger="none",
+        words=("on", "off"),
+        help="Start or stop the clients, or set their total rate in operations per second.",
+        example="workload 40",
     ),
-)  # fmt: skip
+)

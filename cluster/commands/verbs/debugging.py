@@ -26,7 +26,13 @@ def _messages(line: Line) -> Messages:
 
 VERBS = (
     Verb(
-        verb="messages", read=_messages, usage="messages on|off", group="lab", danger="none", words=("on", "off"),
-        help="Also record all messages between nodes, for `faultline debug`.", example="messages on",
+        verb="messages",
+        read=_messages,
+        usage="messages on|off",
+        group="lab",
+        danger="none",
+        words=("on", "off"),
+        help="Also record all messages between nodes, for `faultline debug`.",
+        example="messages on",
     ),
-)  # fmt: skip
+)

@@ -155,13 +155,23 @@ def _length_in(line: Line) -> tuple[Micros, Micros]:
 
 VERBS = (
     Verb(
-        verb="every", read=_every, usage="every 5s [for 1min] COMMAND", group="script", undo="stop repeating",
-        help="Run a command now and repeat it at this interval until healed.", example="every 5s pause any 1s",
+        verb="every",
+        read=_every,
+        usage="every 5s [for 1min] COMMAND",
+        group="script",
+        undo="stop repeating",
+        help="Run a command now and repeat it at this interval until healed.",
+        example="every 5s pause any 1s",
     ),
     Verb(
-        verb="expect", aliases=("assert",), read=_expect, usage="expect [no] leader|writes within 2s · expect T [not] up for 5s",
-        group="script", danger="none", example="expect leader within 2s",
+        verb="expect",
+        aliases=("assert",),
+        read=_expect,
+        usage="expect [no] leader|writes within 2s · expect T [not] up for 5s",
+        group="script",
+        danger="none",
+        example="expect leader within 2s",
         words=("no", *EXPECTED, "T", "not", *EXPECTED_OF_NODES, "within", "for"),
         help="Fail the run unless the condition becomes true (within) or stays true (for).",
     ),
-)  # fmt: skip
+)

@@ -15,7 +15,12 @@ class Keep(BaseCommand, frozen=True):
 
 VERBS = (
     Verb(
-        verb="keep", read=lambda line: line.end_with(Keep()), usage="keep", group="lab", danger="none",
-        help="Keep the lab running after all clients detach, like --keep.", example="keep",
+        verb="keep",
+        read=lambda line: line.end_with(Keep()),
+        usage="keep",
+        group="lab",
+        danger="none",
+        help="Keep the lab running after all clients detach, like --keep.",
+        example="keep",
     ),
-)  # fmt: skip
+)

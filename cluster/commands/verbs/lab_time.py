@@ -59,7 +59,9 @@ class PaceStep(BaseCommand, frozen=True):
         paces = list(PACES.values())
         place = paces.index(pace) + (1 if self.slower else -1)
         if not 0 <= place < len(paces):
-            raise UsageError("already at the slowest pace" if self.slower else "already at the fastest pace (real time)")
+            raise UsageError(
+                "already at the slowest pace" if self.slower else "already at the fastest pace (real time)"
+            )
         return paces[place]
 
 
@@ -96,23 +98,46 @@ def _run_to(line: Line) -> RunTo:
 
 VERBS = (
     Verb(
-        verb="freeze", read=lambda line: line.end_with(Freeze()), usage="freeze", group="lab", danger="reversible",
+        verb="freeze",
+        read=lambda line: line.end_with(Freeze()),
+        usage="freeze",
+        group="lab",
+        danger="reversible",
         undo="resume the lab",
-        help="Freeze all nodes, clients and clocks to inspect the cluster.", example="freeze",
+        help="Freeze all nodes, clients and clocks to inspect the cluster.",
+        example="freeze",
     ),
     Verb(
-        verb="thaw", shown_as="resume", aliases=("unfreeze", "unpause", "sigcont"), read=_resume, usage="resume [T]", group="lab",
-        danger="none", words=("T",),
-        help="Resume the frozen lab, or the paused processes T (SIGCONT).", example="resume",
+        verb="thaw",
+        shown_as="resume",
+        aliases=("unfreeze", "unpause", "sigcont"),
+        read=_resume,
+        usage="resume [T]",
+        group="lab",
+        danger="none",
+        words=("T",),
+        help="Resume the frozen lab, or the paused processes T (SIGCONT).",
+        example="resume",
     ),
     Verb(
-        verb="to", read=_run_to, usage="to role leader", group="lab", danger="reversible", words=("role", "leader"),
+        verb="to",
+        read=_run_to,
+        usage="to role leader",
+        group="lab",
+        danger="reversible",
+        words=("role", "leader"),
         undo="cancel with resume",
-        help="Run until the next leader is elected, then freeze the lab.", example="to role leader",
+        help="Run until the next leader is elected, then freeze the lab.",
+        example="to role leader",
     ),
     Verb(
-        verb="pace", read=_pace, usage="pace 1|1/2|1/4|1/10|slower|faster", group="lab", danger="none",
+        verb="pace",
+        read=_pace,
+        usage="pace 1|1/2|1/4|1/10|slower|faster",
+        group="lab",
+        danger="none",
         words=("slower", "faster", *PACES),
-        help="Run the lab in slow motion, to see brief states such as two leaders.", example="pace 1/4",
+        help="Run the lab in slow motion, to see brief states such as two leaders.",
+        example="pace 1/4",
     ),
-)  # fmt: skip
+)

@@ -18,7 +18,9 @@ class Skew(NodeCommand, frozen=True, kw_only=True):
     for_us: Micros = 0
 
     def canonical(self) -> str:
-        return f"skew {self.whom} {'+' if self.skew_us > 0 else ''}{write_duration(self.skew_us)}{for_text(self.for_us)}"
+        return (
+            f"skew {self.whom} {'+' if self.skew_us > 0 else ''}{write_duration(self.skew_us)}{for_text(self.for_us)}"
+        )
 
 
 class Drift(NodeCommand, frozen=True, kw_only=True):
@@ -73,16 +75,36 @@ def _disk(line: Line) -> Disk:
 
 VERBS = (
     Verb(
-        verb="skew", read=_skew, usage="skew T +500ms", group="clock", lasts=True, words=("T",),
-        help="Step the nodes' clocks forward or back.", undo="remove the clock skew", example="skew n2 +500ms",
+        verb="skew",
+        read=_skew,
+        usage="skew T +500ms",
+        group="clock",
+        lasts=True,
+        words=("T",),
+        help="Step the nodes' clocks forward or back.",
+        undo="remove the clock skew",
+        example="skew n2 +500ms",
     ),
     Verb(
-        verb="drift", read=_drift, usage="drift T 1.02", group="clock", lasts=True, words=("T",),
+        verb="drift",
+        read=_drift,
+        usage="drift T 1.02",
+        group="clock",
+        lasts=True,
+        words=("T",),
         help="Run the nodes' clocks faster (factor above 1) or slower.",
-        undo="restore the normal clock rate", example="drift n2 1.02",
+        undo="restore the normal clock rate",
+        example="drift n2 1.02",
     ),
     Verb(
-        verb="disk", read=_disk, usage="disk T slow 200ms | hang | fail", group="disk", lasts=True, words=("T", *DISK_MODES),
-        help="Make the nodes' disks slow, hang or fail.", undo="restore the disks", example="disk leader hang",
+        verb="disk",
+        read=_disk,
+        usage="disk T slow 200ms | hang | fail",
+        group="disk",
+        lasts=True,
+        words=("T", *DISK_MODES),
+        help="Make the nodes' disks slow, hang or fail.",
+        undo="restore the disks",
+        example="disk leader hang",
     ),
-)  # fmt: skip
+)

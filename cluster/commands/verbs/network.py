@@ -16,7 +16,7 @@ from cluster.commands.quantities import (
     write_duration,
     write_percent,
     write_rate,
-)  # fmt: skip
+)
 from cluster.commands.roster import Pair, Roster, resolve
 from cluster.commands.targets import Links, Targets, joined_with_commas
 from cluster.commands.verb import Verb
@@ -41,7 +41,11 @@ class Cut(BaseCommand, frozen=True, kw_only=True):
     for_us: Micros = 0
 
     def canonical(self) -> str:
-        return "cut " + (" > " if self.one_way else " | ").join(map(joined_with_commas, self.sides)) + for_text(self.for_us)
+        return (
+            "cut "
+            + (" > " if self.one_way else " | ").join(map(joined_with_commas, self.sides))
+            + for_text(self.for_us)
+        )
 
     def expressions(self) -> tuple[Targets, ...]:
         return self.sides
@@ -64,7 +68,13 @@ class Cut(BaseCommand, frozen=True, kw_only=True):
     def links_touched(self, roster: Roster) -> tuple[Pair, ...]:
         if self.one_way:
             return _links_between(self.sides[0], self.sides[1])
-        return tuple(pair for one in self.sides for other in self.sides if one is not other for pair in _links_between(one, other))
+        return tuple(
+            pair
+            for one in self.sides
+            for other in self.sides
+            if one is not other
+            for pair in _links_between(one, other)
+        )
 
     @property
     def cuts(self) -> bool:
@@ -124,14 +134,18 @@ class LinkCommand(BaseCommand, frozen=True, kw_only=True):
         if not links.target:
             return msgspec.structs.replace(self, links=Links(resolve(links.source, roster)))
         named = (*resolve(_without_rest(links.source), roster), *resolve(_without_rest(links.target), roster))
-        return msgspec.structs.replace(self, links=Links(resolve(links.source, roster, named), resolve(links.target, roster, named)))
+        return msgspec.structs.replace(
+            self, links=Links(resolve(links.source, roster, named), resolve(links.target, roster, named))
+        )
 
     def touched(self, roster: Roster) -> tuple[NodeId, ...]:
         return tuple(dict.fromkeys((*self.links.source, *self.links.target)))
 
     def links_touched(self, roster: Roster) -> tuple[Pair, ...]:
         links = self.links
-        return _links_between(links.source, links.target) if links.target else _links_touching(links.source, roster.nodes)
+        return (
+            _links_between(links.source, links.target) if links.target else _links_touching(links.source, roster.nodes)
+        )
 
     @property
     def which(self) -> str:
@@ -268,44 +282,93 @@ def _throttle(line: Line) -> Throttle:
     word = line.take("a rate such as 64kB/s")
     rate = read_rate(word.text)
     if not rate or rate > _BYTES_PER_S_MAX:
-        raise wrong_amount(word, "a rate such as 64kB/s (at most 10000MB/s)" if rate else "a rate such as 64kB/s", "kB/s", "kbit/s")
+        raise wrong_amount(
+            word, "a rate such as 64kB/s (at most 10000MB/s)" if rate else "a rate such as 64kB/s", "kB/s", "kbit/s"
+        )
     return line.end_with(Throttle(links=links, bytes_per_s=rate, for_us=line.for_us))
 
 
 VERBS = (
     Verb(
-        verb="cut", shown_as="partition", aliases=("split",), read=_cut, group="network", lasts=True,
+        verb="cut",
+        shown_as="partition",
+        aliases=("split",),
+        read=_cut,
+        group="network",
+        lasts=True,
         usage="partition A B | C D · partition A > B · partition ring|bridge",
         help="Split the network into sides, or drop only the messages from A to B.",
-        undo="restore connectivity", example="partition leader | rest", words=("T", *CUT_SHAPES, "|", ">"),
+        undo="restore connectivity",
+        example="partition leader | rest",
+        words=("T", *CUT_SHAPES, "|", ">"),
     ),
     Verb(
-        verb="isolate", read=_isolate, usage="isolate T", group="network", lasts=True, words=("T",),
+        verb="isolate",
+        read=_isolate,
+        usage="isolate T",
+        group="network",
+        lasts=True,
+        words=("T",),
         help="Partition each target from all other nodes.",
-        undo="restore connectivity", example="isolate leader for 5s",
+        undo="restore connectivity",
+        example="isolate leader for 5s",
     ),
     Verb(
-        verb="slow", shown_as="latency", aliases=("delay",), read=_slow, group="network", lasts=True, words=("T",),
+        verb="slow",
+        shown_as="latency",
+        aliases=("delay",),
+        read=_slow,
+        group="network",
+        lasts=True,
+        words=("T",),
         usage="latency A>B 80ms [±20ms] · latency T 80ms",
         help="Delay messages from A to B, or all messages to and from T.",
-        undo="remove the added latency", example="latency n1>n2 80ms ±20ms",
+        undo="remove the added latency",
+        example="latency n1>n2 80ms ±20ms",
     ),
     Verb(
-        verb="loss", read=_spoil, usage="loss T 20% · loss A>B 20%", group="network", lasts=True, words=("T",),
-        help="Drop this percentage of messages.", undo="stop dropping messages", example="loss all 20%",
+        verb="loss",
+        read=_spoil,
+        usage="loss T 20% · loss A>B 20%",
+        group="network",
+        lasts=True,
+        words=("T",),
+        help="Drop this percentage of messages.",
+        undo="stop dropping messages",
+        example="loss all 20%",
     ),
     Verb(
-        verb="dup", aliases=("duplicate",), read=_spoil, usage="dup T 5% · dup A>B 5%", group="network", lasts=True, words=("T",),
-        help="Deliver this percentage of messages twice.", undo="stop duplicating messages", example="dup all 5%",
+        verb="dup",
+        aliases=("duplicate",),
+        read=_spoil,
+        usage="dup T 5% · dup A>B 5%",
+        group="network",
+        lasts=True,
+        words=("T",),
+        help="Deliver this percentage of messages twice.",
+        undo="stop duplicating messages",
+        example="dup all 5%",
     ),
     Verb(
-        verb="reorder", read=_spoil, usage="reorder T 10% · reorder A>B 10%", group="network", lasts=True, words=("T",),
+        verb="reorder",
+        read=_spoil,
+        usage="reorder T 10% · reorder A>B 10%",
+        group="network",
+        lasts=True,
+        words=("T",),
         help="Deliver this percentage of messages out of order.",
-        undo="stop reordering messages", example="reorder followers 10%",
+        undo="stop reordering messages",
+        example="reorder followers 10%",
     ),
     Verb(
-        verb="throttle", read=_throttle, usage="throttle A>B 64kB/s · throttle T 64kB/s", group="network", lasts=True, words=("T",),
+        verb="throttle",
+        read=_throttle,
+        usage="throttle A>B 64kB/s · throttle T 64kB/s",
+        group="network",
+        lasts=True,
+        words=("T",),
         help="Limit the bandwidth of these links.",
-        undo="remove the bandwidth limit", example="throttle leader 64kB/s",
+        undo="remove the bandwidth limit",
+        example="throttle leader 64kB/s",
     ),
-)  # fmt: skip
+)

@@ -107,7 +107,9 @@ def _calls_as_written(command: DropResponse | HoldResponse) -> str:
 def _calls_in_words(command: DropResponse | HoldResponse) -> str:
     calls = "the next call" if command.hits == 1 else f"the next {command.hits} calls"
     which = "for each of" if len(command.values) > 1 else "with"
-    return f"{calls} from {command.caller}" + (f" {which} {command.field}={','.join(command.values)}" if command.field else "")
+    return f"{calls} from {command.caller}" + (
+        f" {which} {command.field}={','.join(command.values)}" if command.field else ""
+    )
 
 
 def _action_in_words(action: str, length: str) -> str:
@@ -203,23 +205,45 @@ def _type(line: Line) -> Type:
 
 VERBS = (
     Verb(
-        verb="drop-response", read=_read_drop_response, usage="drop-response A > B [N] [FIELD=V,V]", group="network",
+        verb="drop-response",
+        read=_read_drop_response,
+        usage="drop-response A > B [N] [FIELD=V,V]",
+        group="network",
         help="Drop the responses to the next N calls from A to B; the calls still take effect.",
-        undo="stop dropping responses", example="drop-response checkout > payd 3", words=("T", ">"),
+        undo="stop dropping responses",
+        example="drop-response checkout > payd 3",
+        words=("T", ">"),
     ),
     Verb(
-        verb="hold-response", read=_read_hold_response, usage="hold-response A > B 800ms [N] [FIELD=V,V]", group="network",
+        verb="hold-response",
+        read=_read_hold_response,
+        usage="hold-response A > B 800ms [N] [FIELD=V,V]",
+        group="network",
         help="Delay the responses to the next N calls from A to B.",
-        undo="stop delaying responses", example="hold-response checkout > payd 800ms", words=("T", ">"),
+        undo="stop delaying responses",
+        example="hold-response checkout > payd 800ms",
+        words=("T", ">"),
     ),
     Verb(
-        verb="arm", read=_arm, usage="arm FAILPOINT@P pause 2s | crash [8s] | term [8s] | delay 80ms", group="process", danger="residue",
+        verb="arm",
+        read=_arm,
+        usage="arm FAILPOINT@P pause 2s | crash [8s] | term [8s] | delay 80ms",
+        group="process",
+        danger="residue",
         help="Pause, crash, terminate or delay P when it next reaches the failpoint.",
-        undo="resume or restart the process", example="arm pay.before_charge@w1 pause 2s", words=("FAILPOINT", *ACTIONS),
+        undo="resume or restart the process",
+        example="arm pay.before_charge@w1 pause 2s",
+        words=("FAILPOINT", *ACTIONS),
     ),
     Verb(
-        verb="type", read=_type, usage="type EDITOR TEXT", group="process", danger="residue",
+        verb="type",
+        read=_type,
+        usage="type EDITOR TEXT",
+        group="process",
+        danger="residue",
         help="Type text into an editor of the run, at its user's cursor.",
-        undo="typed text cannot be undone", example="type alice hello there", words=("EDITOR",),
+        undo="typed text cannot be undone",
+        example="type alice hello there",
+        words=("EDITOR",),
     ),
-)  # fmt: skip
+)

@@ -67,15 +67,31 @@ def _reader_without_words(command: Undo | Reset) -> Callable[[Line], Undo | Rese
 
 VERBS = (
     Verb(
-        verb="heal", read=_heal, usage="heal [ID … | T]", group="repair", words=("ID", "T"), danger="none",
-        help="End the faults with these IDs, all faults on T, or all faults.", example="heal",
+        verb="heal",
+        read=_heal,
+        usage="heal [ID … | T]",
+        group="repair",
+        words=("ID", "T"),
+        danger="none",
+        help="End the faults with these IDs, all faults on T, or all faults.",
+        example="heal",
     ),
     Verb(
-        verb="undo", read=_reader_without_words(Undo()), usage="undo", group="repair", danger="none",
-        help="End your most recent fault.", example="undo",
+        verb="undo",
+        read=_reader_without_words(Undo()),
+        usage="undo",
+        group="repair",
+        danger="none",
+        help="End your most recent fault.",
+        example="undo",
     ),
     Verb(
-        verb="reset", read=_reader_without_words(Reset()), usage="reset", group="repair", danger="data",
-        help="Reset the cluster: heal all faults, erase all disks and restart all nodes.", example="reset",
+        verb="reset",
+        read=_reader_without_words(Reset()),
+        usage="reset",
+        group="repair",
+        danger="data",
+        help="Reset the cluster: heal all faults, erase all disks and restart all nodes.",
+        example="reset",
     ),
-)  # fmt: skip
+)

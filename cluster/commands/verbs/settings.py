@@ -25,8 +25,13 @@ def _set(line: Line) -> SetToggle:
 
 VERBS = (
     Verb(
-        verb="set", read=_set, usage="set NAME VALUE", group="protocol", danger="reversible",
-        help="Change a protocol setting. Each node applies it when it next starts.", example="set pre_vote off",
+        verb="set",
+        read=_set,
+        usage="set NAME VALUE",
+        group="protocol",
+        danger="reversible",
+        help="Change a protocol setting. Each node applies it when it next starts.",
+        example="set pre_vote off",
         undo="restore the old value and restart",
     ),
-)  # fmt: skip
+)

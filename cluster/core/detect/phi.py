@@ -67,12 +67,16 @@ def score_at(form: str, threshold: float) -> int:
     return low
 
 
-def patience_us(form: str, threshold: float, mean_us: Micros, std_us: Micros, pause_us: Micros, timeout_us: Micros) -> Micros:
+def patience_us(
+    form: str, threshold: float, mean_us: Micros, std_us: Micros, pause_us: Micros, timeout_us: Micros
+) -> Micros:
     """Silence at which the verdict `form` convicts, at least 1 µs. Whole-number arithmetic only (Law 2)."""
     return patiences_us(threshold, mean_us, std_us, pause_us, timeout_us)[DETECTORS.index(form)]
 
 
-def patiences_us(threshold: float, mean_us: Micros, std_us: Micros, pause_us: Micros, timeout_us: Micros) -> list[Micros]:
+def patiences_us(
+    threshold: float, mean_us: Micros, std_us: Micros, pause_us: Micros, timeout_us: Micros
+) -> list[Micros]:
     """The same for every verdict, in the order of `DETECTORS`. Asked for with every piece of evidence."""
     akka_score, normal_score, cassandra_score = _scores(threshold)
     learned_us = mean_us + pause_us
@@ -90,7 +94,13 @@ def _scores(threshold: float) -> tuple[int, int, int]:
 
 
 def phi_tenths(
-    form: str, threshold: float, silence_us: Micros, mean_us: Micros, std_us: Micros, pause_us: Micros, timeout_us: Micros
+    form: str,
+    threshold: float,
+    silence_us: Micros,
+    mean_us: Micros,
+    std_us: Micros,
+    pause_us: Micros,
+    timeout_us: Micros,
 ) -> int:
     """φ now in whole tenths, 0…999, for screens and traces. `std_us` at least 1."""
     if form == "timeout":

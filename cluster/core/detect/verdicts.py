@@ -139,7 +139,9 @@ class Detector:
     def _update_patience(self, known: WatchedNode) -> None:
         policy, window = self._policy, known.window
         std_us = max(window.std_us, policy.std_floor_us)
-        known.patience_us = patiences_us(policy.threshold, window.mean_us, std_us, policy.acceptable_pause_us, policy.timeout_us)
+        known.patience_us = patiences_us(
+            policy.threshold, window.mean_us, std_us, policy.acceptable_pause_us, policy.timeout_us
+        )
         self._due_us = min(self._due_us, known.arrival_us + min(known.patience_us))
 
     def _convict(self, name: NodeId, known: WatchedNode, now: Micros, changes: list[DetectEvent]) -> None:
@@ -152,7 +154,9 @@ class Detector:
                 continue
             known.convicted[index] = True
             if index == self._decider:
-                changes.append(VerdictChanged(name, True, self._phi_tenths(known, silence) / 10, DETECTORS[index], silence))
+                changes.append(
+                    VerdictChanged(name, True, self._phi_tenths(known, silence) / 10, DETECTORS[index], silence)
+                )
             else:
                 changes.append(ShadowConvicted(name, DETECTORS[index], silence))
 

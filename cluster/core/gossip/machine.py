@@ -56,7 +56,9 @@ class Gossip:
         seeds: Iterable[NodeId] = (),
     ) -> None:
         digests = NODES_MAX * DIGEST_BYTES_MAX
-        assert policy.mtu_bytes + digests + ENVELOPE_BYTES_MAX <= DATAGRAM_BYTES_MAX, "deltas and digests share a datagram"
+        assert policy.mtu_bytes + digests + ENVELOPE_BYTES_MAX <= DATAGRAM_BYTES_MAX, (
+            "deltas and digests share a datagram"
+        )
         self.node = node
         self.rounds = 0
         self.refused = 0  # generations, names and nodes not admitted
@@ -211,7 +213,9 @@ class Gossip:
             if isinstance(message, Push) and message.pull:
                 ready.sends.append((sender, self._push_message(pull=False)))
 
-    def _compare(self, digests: tuple[Digest, ...], now: Micros) -> tuple[list[Digest], list[tuple[EndpointState, Digest | None]]]:
+    def _compare(
+        self, digests: tuple[Digest, ...], now: Micros
+    ) -> tuple[list[Digest], list[tuple[EndpointState, Digest | None]]]:
         """What to ask of the sender of `digests`, and what to offer: (state, where the sender stands; None: nowhere)."""
         known_of = self._known
         asks: list[Digest] = []
@@ -246,7 +250,9 @@ class Gossip:
         """Deltas within the MTU: every node's heartbeat first (evidence must not starve behind keys), then keys in rank order."""
         budget = self._policy.mtu_bytes
         room = max(1, budget // DELTA_HEAD_BYTES_MAX)
-        if len(offers) > room or any(digest is None or digest.max_version < known.max_version for known, digest in offers):
+        if len(offers) > room or any(
+            digest is None or digest.max_version < known.max_version for known, digest in offers
+        ):
             offers = sorted(offers, key=_offer_rank)[:room]
         budget -= len(offers) * DELTA_HEAD_BYTES_MAX
         deltas: list[Delta] = []
@@ -259,7 +265,18 @@ class Gossip:
             keys, cost = _keys_within_budget(known.newer_than(start), budget, spent)
             budget, spent = budget - cost, spent or bool(keys)
             truncated = bool(known.keys) and (keys[-1].version if keys else start) < _last_version(known)
-            deltas.append(Delta(known.node, known.generation, known.heartbeat, known.gc_version, keys, start, known.max_version, truncated))
+            deltas.append(
+                Delta(
+                    known.node,
+                    known.generation,
+                    known.heartbeat,
+                    known.gc_version,
+                    keys,
+                    start,
+                    known.max_version,
+                    truncated,
+                )
+            )
         return tuple(deltas)
 
     def _merge(self, sender: NodeId, deltas: tuple[Delta, ...], now: Micros, ready: GossipReady) -> None:
@@ -280,7 +297,9 @@ class Gossip:
                 known.beat(delta.heartbeat)
                 ready.evidence.append(delta.node)
             if delta.keys or delta.max_version > known.max_version:
-                self._report_rumours(sender, delta.node, known.merge(delta, now + self._policy.tombstone_grace_us), ready)
+                self._report_rumours(
+                    sender, delta.node, known.merge(delta, now + self._policy.tombstone_grace_us), ready
+                )
 
     def _replace(self, delta: Delta) -> EndpointState:
         newcomer = delta.node not in self._known
@@ -298,7 +317,13 @@ class Gossip:
         zombie = removed is not None and generation <= removed[0] and now < removed[1]
         full = known is None and len(self._known) >= NODES_MAX
         named = 0 < len(node.encode()) <= NODE_ID_BYTES_MAX
-        admitted = known is not self._own_state and named and not zombie and not full and generation <= base + GENERATION_LEAP_MAX
+        admitted = (
+            known is not self._own_state
+            and named
+            and not zombie
+            and not full
+            and generation <= base + GENERATION_LEAP_MAX
+        )
         self.refused += not admitted
         return admitted
 

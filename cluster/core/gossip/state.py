@@ -47,7 +47,9 @@ class EndpointState:
 
     def full_delta(self) -> Delta:
         """Everything, for a receiver that has nothing."""
-        return Delta(self.node, self.generation, self.heartbeat, self.gc_version, tuple(self.keys.values()), 0, self.max_version)
+        return Delta(
+            self.node, self.generation, self.heartbeat, self.gc_version, tuple(self.keys.values()), 0, self.max_version
+        )
 
     def beat(self, heartbeat: int) -> None:
         assert heartbeat > self.heartbeat
@@ -59,7 +61,9 @@ class EndpointState:
     def put(self, key: str, value: str) -> KeyValue:
         """Publish. Raises `UsageError` (nothing happened) when key, value or their number exceeds the bounds."""
         if len(key.encode()) > KEY_BYTES_MAX or len(value.encode()) > GOSSIP_VALUE_BYTES_MAX:
-            raise UsageError(f"gossip entry too large (maximum: key {KEY_BYTES_MAX} bytes, value {GOSSIP_VALUE_BYTES_MAX} bytes)")
+            raise UsageError(
+                f"gossip entry too large (maximum: key {KEY_BYTES_MAX} bytes, value {GOSSIP_VALUE_BYTES_MAX} bytes)"
+            )
         if key not in self.keys and len(self.keys) >= GOSSIP_KEYS_MAX:
             raise UsageError(f"a node gossips at most {GOSSIP_KEYS_MAX} keys")
         entry = KeyValue(key, value, self.max_version + 1)
@@ -121,7 +125,9 @@ class EndpointState:
 
     def _must_reset(self, delta: Delta) -> bool:
         behind = self.max_version < delta.gc_version and self.gc_version < delta.gc_version
-        brings = delta.from_version == 0 and delta.max_version > self.max_version and bool(delta.keys or not delta.truncated)
+        brings = (
+            delta.from_version == 0 and delta.max_version > self.max_version and bool(delta.keys or not delta.truncated)
+        )
         return behind and brings
 
     def _take_news(self, keys: tuple[KeyValue, ...], collect_us: Micros) -> list[KeyValue]:

@@ -103,13 +103,22 @@ def from_bytes(data: bytes | bytearray | memoryview) -> Image:
 def _check_consistency(image: Image) -> None:
     """What the store itself would not notice while it becomes this image."""
     counters = image.counters
-    if min(msgspec.structs.astuple(counters)) < 0 or counters.compacted > counters.revision or counters.digest >= 1 << 32:
+    if (
+        min(msgspec.structs.astuple(counters)) < 0
+        or counters.compacted > counters.revision
+        or counters.digest >= 1 << 32
+    ):
         raise ProtocolError("malformed image: its counters contradict each other")
     if counters.revision != (image.changes[-1].mod_revision if image.changes else counters.compacted):
         raise ProtocolError("malformed image: its revision is not that of its last change")
-    if not (_is_rising(held.key for held in image.base) and all(_has_possible_revisions(held, counters.compacted) for held in image.base)):
+    if not (
+        _is_rising(held.key for held in image.base)
+        and all(_has_possible_revisions(held, counters.compacted) for held in image.base)
+    ):
         raise ProtocolError("malformed image: its keys are out of order or have impossible revisions")
-    if not (_is_rising(lease.lease for lease in image.leases) and _is_rising(session.session for session in image.sessions)):
+    if not (
+        _is_rising(lease.lease for lease in image.leases) and _is_rising(session.session for session in image.sessions)
+    ):
         raise ProtocolError("malformed image: its leases or sessions are out of order")
     if not all(_is_possible_session(session, counters) for session in image.sessions):
         raise ProtocolError("malformed image: invalid session state")
@@ -126,6 +135,10 @@ def _has_possible_revisions(held: KeyValue, compacted: int) -> bool:
 
 def _is_possible_session(session: SessionImage, counters: Counters) -> bool:
     sequences = [sequence for sequence, _ in session.replies]
-    if session.active_index > counters.applied or session.active_us > counters.time_us or len(sequences) > SESSION_WINDOW:
+    if (
+        session.active_index > counters.applied
+        or session.active_us > counters.time_us
+        or len(sequences) > SESSION_WINDOW
+    ):
         return False
     return _is_rising(sequences) and (not sequences or sequences[0] >= session.unanswered)

@@ -172,7 +172,9 @@ class Keyspace:
         for change in changes:
             held = items.pop(change.key, None)
             if not (before <= change.mod_revision <= self.revision and _can_be_next_change(change, held)):
-                raise ProtocolError(f"malformed image: invalid change of {change.key!r} at revision {change.mod_revision}")
+                raise ProtocolError(
+                    f"malformed image: invalid change of {change.key!r} at revision {change.mod_revision}"
+                )
             before = change.mod_revision
             self.history.changes.append(change)
             self.history.replaced.append(held)

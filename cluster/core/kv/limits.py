@@ -162,7 +162,11 @@ def _check_compare(compare: Compare) -> str:
     if compare.target not in _TARGETS or compare.relation not in _RELATIONS:
         return f"a comparison is of {', '.join(_TARGETS)} by {', '.join(_RELATIONS)}"
     if compare.target == "value":
-        return too_large(compare.key, compare.operand) if isinstance(compare.operand, str) else "a value compares with a text"
+        return (
+            too_large(compare.key, compare.operand)
+            if isinstance(compare.operand, str)
+            else "a value compares with a text"
+        )
     if isinstance(compare.operand, str):
         return f"{compare.target} compares with a number"
     return too_large(compare.key, "") or _check_number(compare.operand, compare.target)

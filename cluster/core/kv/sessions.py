@@ -70,7 +70,9 @@ class Sessions:
         return held is not None
 
     def expire(self, now_us: Micros) -> None:
-        for session in [session for session, held in self._sessions.items() if held.active_us + SESSION_TTL_US <= now_us]:
+        for session in [
+            session for session, held in self._sessions.items() if held.active_us + SESSION_TTL_US <= now_us
+        ]:
             self.end(session)
 
     def earliest_us(self) -> Micros | None:

@@ -96,7 +96,9 @@ class Store(Keyspace):
         """Apply entry `index` (the next one; anything else is a broken law). Only commands do anything."""
         return self.apply_all(index, (_Single(term, kind, data),))[0]
 
-    def apply_all(self, first: int, entries: Sequence[LogEntry], marks: list[tuple[int, int, int]] | None = None) -> list[Reply]:
+    def apply_all(
+        self, first: int, entries: Sequence[LogEntry], marks: list[tuple[int, int, int]] | None = None
+    ) -> list[Reply]:
         """Apply the entries from `first` on, which must be the next one; a reply for each.
 
         `marks` gets (index, term, digest) of each that is to be marked.
@@ -118,7 +120,12 @@ class Store(Keyspace):
                 answer(self.fail(f"log entry holds no write: {error}"))
                 continue
             # A short put is the common case, and has nothing in it that could be too large.
-            if type(command) is Put and not command.lease and len(data) <= KEY_BYTES_MAX and self._weight <= self._weight_due:
+            if (
+                type(command) is Put
+                and not command.lease
+                and len(data) <= KEY_BYTES_MAX
+                and self._weight <= self._weight_due
+            ):
                 revision = self.revision + 1
                 self.write(command.key, command.value, 0, revision)
                 answer(Reply("ok", None, revision))
@@ -256,7 +263,15 @@ class Store(Keyspace):
         history = self.history
         return image.Image(
             image.IMAGE_VERSION,
-            image.Counters(self.applied, self.revision, self.digest, self.time_us, history.compacted, history.dropped, self._weight_due),
+            image.Counters(
+                self.applied,
+                self.revision,
+                self.digest,
+                self.time_us,
+                history.compacted,
+                history.dropped,
+                self._weight_due,
+            ),
             tuple(self.base()),
             tuple(history.changes),
             tuple(image.LeaseImage(lease, held.ttl_us, held.deadline_us) for lease, held in self.leases.items()),

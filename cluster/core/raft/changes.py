@@ -104,7 +104,9 @@ def _promote_learners(s: RaftState, now: Micros) -> None:
     if len(ready) == len(new):
         _append_configuration(s, next_configuration(config, config.goal, config.learners), now)
     elif ready and not any(_has_answered_lately(s, node) for node in new if node not in ready):
-        _append_configuration(s, next_configuration(config, (*config.voters, *ready), config.learners, config.goal), now)
+        _append_configuration(
+            s, next_configuration(config, (*config.voters, *ready), config.learners, config.goal), now
+        )
 
 
 def _first_step_of_change(s: RaftState, change: Change) -> Membership:
@@ -123,7 +125,9 @@ def _first_step_of_change(s: RaftState, change: Change) -> Membership:
 def _caught_up(s: RaftState, node: str) -> bool:
     """It holds all that there was at the last heartbeat: less than a heartbeat behind."""
     progress = s.progress.get(node)
-    return node == s.node or (progress is not None and progress.state == REPLICATE and progress.match_index >= s.beat_index)
+    return node == s.node or (
+        progress is not None and progress.state == REPLICATE and progress.match_index >= s.beat_index
+    )
 
 
 def _has_answered_lately(s: RaftState, node: str) -> bool:

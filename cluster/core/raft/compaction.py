@@ -22,7 +22,9 @@ class Compaction:
     def __init__(self, every: int, snapshot: Snapshot | None) -> None:
         self._every = every
         self._bytes = 0
-        self.reset_after_snapshot(0 if snapshot is None else snapshot.index, 0 if snapshot is None else len(snapshot.data))
+        self.reset_after_snapshot(
+            0 if snapshot is None else snapshot.index, 0 if snapshot is None else len(snapshot.data)
+        )
 
     def reset_after_snapshot(self, index: int, size_bytes: int) -> None:
         """A snapshot up to `index` exists."""

@@ -56,7 +56,11 @@ def describe_role_change(reason: RoleReason) -> str:
 def describe_vote(reason: VoteReason) -> str:
     """Return the reason for a vote decision as a short phrase, from the voter's point of view."""
     return VOTE_TEMPLATES[reason.code].format(
-        node=reason.node or "a leader", term=reason.term, ms=reason.age_ms, candidate=reason.candidate_log, voter=reason.voter_log
+        node=reason.node or "a leader",
+        term=reason.term,
+        ms=reason.age_ms,
+        candidate=reason.candidate_log,
+        voter=reason.voter_log,
     )
 
 

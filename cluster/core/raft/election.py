@@ -79,7 +79,9 @@ def decide_vote(s: RaftState, candidate: NodeId, message: RequestVote, now: Micr
         if s.vote is None and (lease := why_leader_still_lives(s, message, now)) is not None:
             return lease
     rule = VoteRule.LOG_BEHIND if s.log.newer_than(message.last_index, message.last_term) else VoteRule.LOG_UP_TO_DATE
-    return VoteReason(rule, candidate_log=(message.last_index, message.last_term), voter_log=(s.log.last_index, s.log.last_term))
+    return VoteReason(
+        rule, candidate_log=(message.last_index, message.last_term), voter_log=(s.log.last_index, s.log.last_term)
+    )
 
 
 def on_vote(s: RaftState, voter: NodeId, message: Vote, now: Micros) -> None:

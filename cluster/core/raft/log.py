@@ -22,7 +22,17 @@ _data = attrgetter("data")
 class Log:
     """Entries `first_index..last_index`; what lies before them ends with `base_term` (0 for an empty beginning)."""
 
-    __slots__ = ("_entries", "_run_starts", "_run_terms", "_shown", "_shown_limit", "base_term", "first_index", "last_index", "last_term")
+    __slots__ = (
+        "_entries",
+        "_run_starts",
+        "_run_terms",
+        "_shown",
+        "_shown_limit",
+        "base_term",
+        "first_index",
+        "last_index",
+        "last_term",
+    )
 
     def __init__(self, entries: Sequence[Entry] = (), first_index: int = 1, base_term: int = 0) -> None:
         self.first_index, self.base_term = first_index, base_term
@@ -98,7 +108,9 @@ class Log:
         if index == self.first_index - 1:
             return self.base_term
         if not self.first_index <= index < self.last_index:
-            raise LawBroken("only held entries have terms", f"index {index} is not in {self.first_index}..{self.last_index}")
+            raise LawBroken(
+                "only held entries have terms", f"index {index} is not in {self.first_index}..{self.last_index}"
+            )
         return self._entries[index - self.first_index].term
 
     def holds(self, index: int, term: int) -> bool:
@@ -155,5 +167,8 @@ class Log:
     def runs(self, limit: int) -> tuple[tuple[int, int], ...]:
         """The last `limit` term runs as (first index, term), oldest first."""
         if self._shown is None or self._shown_limit != limit:
-            self._shown_limit, self._shown = limit, tuple(zip(self._run_starts[-limit:], self._run_terms[-limit:], strict=True))
+            self._shown_limit, self._shown = (
+                limit,
+                tuple(zip(self._run_starts[-limit:], self._run_terms[-limit:], strict=True)),
+            )
         return self._shown

@@ -103,7 +103,9 @@ class Raft:
     ) -> None:
         covered = 0 if snapshot is None else snapshot.index
         if not base[0] <= covered <= base[0] + len(entries):
-            raise ValueError(f"the log {base[0] + 1}..{base[0] + len(entries)} is not contiguous with the snapshot at {covered}")
+            raise ValueError(
+                f"the log {base[0] + 1}..{base[0] + len(entries)} is not contiguous with the snapshot at {covered}"
+            )
         self.state = RaftState(node, voters, policy, dice, hard, entries, snapshot, base)
         self.due_us: Micros = 0  # of the next `Tick`: at once, for this machine has never heard the time
 
@@ -216,7 +218,9 @@ class Raft:
 
     def progress(self, now: Micros) -> tuple[tuple[NodeId, int, int, str, Micros], ...]:
         """Per follower (node, next index, match index, "probe" | "replicate" | "snapshot", µs since its answer); empty unless leader."""
-        return tuple((peer, p.next_index, p.match_index, p.state, now - p.acked_us) for peer, p in self.state.progress.items())
+        return tuple(
+            (peer, p.next_index, p.match_index, p.state, now - p.acked_us) for peer, p in self.state.progress.items()
+        )
 
     def quorum_age_us(self, now: Micros) -> Micros:
         """Leader: since a majority last answered; -1 otherwise."""
@@ -371,7 +375,9 @@ def _persist(s: RaftState, hard: HardState | None, now: Micros) -> None:
 def _with_snapshot(s: RaftState, persist: Persist) -> Persist:
     s.snapshot_token = persist.token
     installed = s.ready.snapshot is not None
-    return msgspec.structs.replace(persist, snapshot=s.unsaved_snapshot, installed=installed, keep_from=s.log.first_index)
+    return msgspec.structs.replace(
+        persist, snapshot=s.unsaved_snapshot, installed=installed, keep_from=s.log.first_index
+    )
 
 
 def _send_or_defer(s: RaftState, ready: Ready) -> None:

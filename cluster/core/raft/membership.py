@@ -119,7 +119,9 @@ class History:
             del self._indexes[:drop], self._configurations[:drop]
 
 
-def next_configuration(now: Membership, voters: Iterable[NodeId], learners: Iterable[NodeId], goal: Iterable[NodeId] = ()) -> Membership:
+def next_configuration(
+    now: Membership, voters: Iterable[NodeId], learners: Iterable[NodeId], goal: Iterable[NodeId] = ()
+) -> Membership:
     """The next configuration on the way from `now`, which is not joint, to these voters (Law 2).
 
     With a `goal` there is more to come: newcomers who have no vote yet learn, and whoever is to lose its vote last stands among
@@ -129,5 +131,8 @@ def next_configuration(now: Membership, voters: Iterable[NodeId], learners: Iter
     one_step = len(wanted ^ {*now.voters}) <= 1
     learning = ({*learners} - (later or wanted)) | (later - wanted)
     return Membership(
-        tuple(sorted_by_number(wanted)), () if one_step else now.voters, tuple(sorted_by_number(learning)), tuple(sorted_by_number(later))
-    )  # fmt: skip
+        tuple(sorted_by_number(wanted)),
+        () if one_step else now.voters,
+        tuple(sorted_by_number(learning)),
+        tuple(sorted_by_number(later)),
+    )

@@ -188,7 +188,16 @@ class MembershipChanged(msgspec.Struct, frozen=True, gc=False):
     committed: bool
 
 
-RaftEvent = RoleChanged | VoteDecided | VoteHeard | Truncated | StorageStalled | SnapshotTaken | SnapshotInstalled | MembershipChanged
+RaftEvent = (
+    RoleChanged
+    | VoteDecided
+    | VoteHeard
+    | Truncated
+    | StorageStalled
+    | SnapshotTaken
+    | SnapshotInstalled
+    | MembershipChanged
+)
 
 
 class Ready(msgspec.Struct, gc=False):

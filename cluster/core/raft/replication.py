@@ -38,7 +38,9 @@ def become_leader(s: RaftState, voters: tuple[NodeId, ...], now: Micros) -> None
     if not s.policy.commit_old_terms_by_counting:  # the mistake's author saw no need for one
         s.append((Entry(s.term, EntryKind.NOOP, b""),))
     s.noop_index = s.log.last_index
-    s.ready.events.append(MembershipChanged(s.history.newest_index, s.term, s.config, s.commit >= s.history.newest_index))
+    s.ready.events.append(
+        MembershipChanged(s.history.newest_index, s.term, s.config, s.commit >= s.history.newest_index)
+    )
     broadcast(s, now)
 
 
@@ -191,7 +193,8 @@ def advance_commit(s: RaftState, now: Micros) -> None:
 def commit_to(s: RaftState, index: int) -> None:
     if not s.commit <= index <= s.log.last_index:
         raise LawBroken(
-            "commit stays in the log", f"commit index would move from {s.commit} to {index}, but the log ends at {s.log.last_index}"
+            "commit stays in the log",
+            f"commit index would move from {s.commit} to {index}, but the log ends at {s.log.last_index}",
         )
     changed = s.commit < s.history.newest_index <= index
     s.commit = index

@@ -22,7 +22,9 @@ def on_compact(s: RaftState, input: Compact, now: Micros) -> None:
     """The state machine has made an image of itself: it stands for the log up to there from now on."""
     index = input.index
     if not (s.snapshot.index if s.snapshot else 0) < index <= min(s.handed, s.commit):
-        raise LawBroken("a snapshot covers what is applied", f"snapshot at {index}, commit {s.commit}, applied {s.handed}")
+        raise LawBroken(
+            "a snapshot covers what is applied", f"snapshot at {index}, commit {s.commit}, applied {s.handed}"
+        )
     s.snapshot = s.unsaved_snapshot = Snapshot(index, s.log.term_at(index), s.history.at(index), input.data)
     s.log.compact(index - s.policy.snapshot_trailing)
     s.history.compact(index)

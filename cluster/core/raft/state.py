@@ -220,11 +220,15 @@ class RaftState:
 
     def quorum_index(self) -> int:
         """The newest index that a majority holds durably; the leader's own disk counts like any other."""
-        return self._by_majority(_match_index, self.log.last_index if self.policy.ack_before_fsync else self.mailbox.durable_index)
+        return self._by_majority(
+            _match_index, self.log.last_index if self.policy.ack_before_fsync else self.mailbox.durable_index
+        )
 
     def _by_majority(self, reached: Callable[[Progress], int], own: int) -> int:
         """What a majority reached, this node itself `own`."""
-        if len(self.halves) == 1 and self.voters_followed:  # by far the most frequent: once per acknowledgement that is news
+        if (
+            len(self.halves) == 1 and self.voters_followed
+        ):  # by far the most frequent: once per acknowledgement that is news
             values = list(map(reached, self.voters_followed))
             if self.has_vote:
                 values.append(own)
@@ -239,14 +243,20 @@ class RaftState:
 
         (dissertation §4.2.2).
         """
-        return self.has_vote or (self.commit < self.history.newest_index and self.history.may_have_vote(self.node, self.commit))
+        return self.has_vote or (
+            self.commit < self.history.newest_index and self.history.may_have_vote(self.node, self.commit)
+        )
 
     def lease_reason(self, now: Micros) -> VoteReason | None:
         """Return the lease that makes this node assume a live leader, or None if it holds none (§4.2.3, §9.6)."""
         limit = self.policy.election_min_us
         if self.role is Role.LEADER:
             age = now - self.quorum_heard_us(now)
-            return VoteReason(VoteRule.OWN_LEASE, age_ms=age // MS) if self._is_leadership_confirmed() and age < limit else None
+            return (
+                VoteReason(VoteRule.OWN_LEASE, age_ms=age // MS)
+                if self._is_leadership_confirmed() and age < limit
+                else None
+            )
         if self.leader_heard_us is None or now - self.leader_heard_us >= limit:
             return None
         age_ms = (now - self.leader_heard_us) // MS

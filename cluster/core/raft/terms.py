@@ -36,7 +36,9 @@ def apply_term_rules(s: RaftState, sender: NodeId, message: RaftMessage, now: Mi
     elif isinstance(message, Vote) and message.pre and message.granted:
         return True  # its term is the one asked about, which does not exist yet
     leader = sender if isinstance(message, Append | Install) else None
-    become_follower(s, RoleReason(RoleEvent.HIGHER_TERM, (sender,), message.term), now, term=message.term, leader=leader)
+    become_follower(
+        s, RoleReason(RoleEvent.HIGHER_TERM, (sender,), message.term), now, term=message.term, leader=leader
+    )
     return True
 
 
@@ -70,7 +72,9 @@ def refuse_vote(s: RaftState, candidate: NodeId, message: RequestVote, reason: V
         s.replicate_to_outsider(candidate)
 
 
-def become_follower(s: RaftState, reason: RoleReason, now: Micros, *, term: int | None = None, leader: NodeId | None = None) -> None:
+def become_follower(
+    s: RaftState, reason: RoleReason, now: Micros, *, term: int | None = None, leader: NodeId | None = None
+) -> None:
     """Become a follower, of `term` if it is a new one."""
     if term is not None:
         if term <= s.term:

@@ -47,5 +47,7 @@ def encode_vote_reason(reason: VoteReason) -> str:
 
 def encode_step_down_error(reason: RoleReason) -> str:
     """Return the error for reads that were waiting when their leader stepped down."""
-    cause = STEP_DOWN_WIRE_TEXT[reason.code].format(nodes=" ".join(reason.nodes), term=reason.term, ms=reason.duration_ms)
+    cause = STEP_DOWN_WIRE_TEXT[reason.code].format(
+        nodes=" ".join(reason.nodes), term=reason.term, ms=reason.duration_ms
+    )
     return f"leadership lost: {cause}"

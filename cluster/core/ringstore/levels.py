@@ -31,7 +31,9 @@ class AnswersNeeded(msgspec.Struct, frozen=True):
         return all(heard[dc] >= count for dc, count in self.counts.items())
 
 
-def need(level: str, replicas: Replicas, own_dc: str, dc_of: Callable[[NodeId], str], *, pending: bool = False) -> AnswersNeeded:
+def need(
+    level: str, replicas: Replicas, own_dc: str, dc_of: Callable[[NodeId], str], *, pending: bool = False
+) -> AnswersNeeded:
     """What `level` asks for when the coordinator is in `own_dc`. `pending`: Law 2, for writes."""
     natural = Counter(dc_of(node) for node in replicas.natural)
     extra = Counter(dc_of(node) for node in replicas.pending) if pending else Counter[str]()

@@ -154,7 +154,10 @@ class RingStore:
 
     def _on_message(self, input: Heard) -> None:
         """A removed node's requests are refused; its answers are still answers."""
-        if isinstance(input.message, _REQUESTS) and (refused := self._topology.refuses(input.sender, input.message.id)) is not None:
+        if (
+            isinstance(input.message, _REQUESTS)
+            and (refused := self._topology.refuses(input.sender, input.message.id)) is not None
+        ):
             self._state.send(input.sender, refused)
             return
         _MESSAGES[type(input.message)](self, input.sender, input.message)
@@ -209,7 +212,11 @@ class RingStore:
 
     def _applied(self, sender: NodeId, message: Applied) -> None:
         """Of a write, a hint or a repair; a late one is nobody's."""
-        _ = self._writes.applied(sender, message.id) or self._hints.applied(message.id) or self._reads.applied(message.id)
+        _ = (
+            self._writes.applied(sender, message.id)
+            or self._hints.applied(message.id)
+            or self._reads.applied(message.id)
+        )
 
     def _on_refused(self, sender: NodeId, message: Refused) -> None:
         self._writes.refused(sender, message.id)

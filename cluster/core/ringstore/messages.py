@@ -115,7 +115,19 @@ class RingAsk(msgspec.Struct, frozen=True, array_like=True, tag="G"):
 
 
 Message = (
-    Mutate | Applied | Fetch | Fetched | Leaves | DifferingRows | Sample | Sampled | StreamAsk | StreamPart | Refused | ShadowAsk | Shadow
+    Mutate
+    | Applied
+    | Fetch
+    | Fetched
+    | Leaves
+    | DifferingRows
+    | Sample
+    | Sampled
+    | StreamAsk
+    | StreamPart
+    | Refused
+    | ShadowAsk
+    | Shadow
 )
 
 

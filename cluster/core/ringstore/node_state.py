@@ -82,14 +82,20 @@ class Rows:
     def tombstones(self, before: int) -> tuple[tuple[str, str, int], ...]:
         """Those with an older stamp: key, column, stamp."""
         cells = ((key, column, cell) for key, row in self._rows.items() for column, cell in row.items())
-        return tuple((key, column, cell.stamp) for key, column, cell in cells if cell.value is None and cell.stamp < before)
+        return tuple(
+            (key, column, cell.stamp) for key, column, cell in cells if cell.value is None and cell.stamp < before
+        )
 
     def leaves(self, number: int) -> tuple[int, ...]:
         return tuple(self._leaves[number])
 
     def rows_in_leaves(self, number: int, leaves: tuple[int, ...]) -> dict[str, dict[str, Cell]]:
         """The rows of one range that lie in these leaves."""
-        return {key: dict(row) for key, row in self._rows.items() if leaf_of(key) in leaves and self._placement.range_of(key) == number}
+        return {
+            key: dict(row)
+            for key, row in self._rows.items()
+            if leaf_of(key) in leaves and self._placement.range_of(key) == number
+        }
 
     def compute_leaves(self, placement: Placement) -> None:
         """The ring has changed, and the ranges with it."""

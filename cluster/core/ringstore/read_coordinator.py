@@ -58,7 +58,9 @@ class ReadCoordinator:
         wanted = need(read.level, replicas, state.own_dc, state.placement.dc_of)
         order = self._replicas_by_preference([node for node in replicas.natural if state.alive(node)])
         if not wanted.met(map(state.placement.dc_of, order)):
-            state.answer(token, Reply("fail", f"unavailable: {len(order)} of {len(replicas.natural)} replicas are alive"))
+            state.answer(
+                token, Reply("fail", f"unavailable: {len(order)} of {len(replicas.natural)} replicas are alive")
+            )
             return
         enough = next(n for n in range(1, len(order) + 1) if wanted.met(map(state.placement.dc_of, order[:n])))
         id = state.next_id()
@@ -77,7 +79,9 @@ class ReadCoordinator:
         far = next((node for node in living if dc_of(node) != self._state.own_dc), None)
         if near is not None and far is not None:
             id = self._state.next_id()
-            self._pending_reads[id] = PendingRead(NO_CLIENT, read, AnswersNeeded({dc_of(near): 1, dc_of(far): 1}), [near, far], [])
+            self._pending_reads[id] = PendingRead(
+                NO_CLIENT, read, AnswersNeeded({dc_of(near): 1, dc_of(far): 1}), [near, far], []
+            )
             for node in (near, far):
                 self._state.send(node, Fetch(id, read.key))
             self._state.call_later(self._state.policy.read_timeout_us, self._on_timeout, id)
@@ -161,7 +165,9 @@ class ReadCoordinator:
     def _repair(self, id: int, reading: PendingRead) -> None:
         """The replicas that answered get what they lack, and pending ones everything; nobody else, and no hints are kept."""
         state = self._state
-        held = {node: reading.rows.get(node, reading.answer) for node in reading.deciding}  # who sent a digest only has the same
+        held = {
+            node: reading.rows.get(node, reading.answer) for node in reading.deciding
+        }  # who sent a digest only has the same
         held |= dict.fromkeys(self._successors(reading.read), EMPTY)
         for node, row in held.items():
             if lacking := newer_cells(row, reading.answer):
@@ -207,7 +213,9 @@ class ReadCoordinator:
         for repair in reading.repairs:
             self._repairs.pop(repair, None)
         if reading.token != NO_CLIENT:
-            self._state.answer(reading.token, Reply("fail", "too few replicas answered in time", nodes=tuple(reading.digests)))
+            self._state.answer(
+                reading.token, Reply("fail", "too few replicas answered in time", nodes=tuple(reading.digests))
+            )
             self._state.trace("read", key=reading.read.key, responders=[], heard=list(reading.digests))
 
 

@@ -41,7 +41,9 @@ class Repairs:
         """Once, at the node's start. Nodes that start together must not all compare in the same moment."""
         every_us = self._state.policy.repair_every_us
         if every_us:
-            self._state.call_later(every_us // 2 + self._state.dice.randrange(every_us // 2 + 1), self._compare_periodically)
+            self._state.call_later(
+                every_us // 2 + self._state.dice.randrange(every_us // 2 + 1), self._compare_periodically
+            )
 
     def _compare_periodically(self) -> None:
         if self._state.policy.repair_every_us:
@@ -63,7 +65,9 @@ class Repairs:
             number = self._waiting.popleft()
             if number >= len(state.placement.ranges):
                 continue  # the ring has changed since
-            peers = tuple(node for node in state.placement.replicas(number).natural if node != state.node and state.alive(node))
+            peers = tuple(
+                node for node in state.placement.replicas(number).natural if node != state.node and state.alive(node)
+            )
             id = state.next_id()
             self._sessions[id] = session = RangeComparison(number, peers, state.rows.leaves(number))
             for peer in peers:
@@ -101,7 +105,10 @@ class Repairs:
         own = state.rows.rows_in_leaves(session.range, leaves) if session.range < len(state.placement.ranges) else {}
         sent = 0
         for key in sorted({*own, *(key for differs in session.heard.values() for key in differs.rows)}):
-            held = {state.node: own.get(key, {}), **{node: _row_held_by_peer(differs, key, own) for node, differs in session.heard.items()}}
+            held = {
+                state.node: own.get(key, {}),
+                **{node: _row_held_by_peer(differs, key, own) for node, differs in session.heard.items()},
+            }
             whole = self._restamped(merged(held.values()))
             for node, row in held.items():
                 if lacking := newer_cells(row, whole):

@@ -59,4 +59,6 @@ def even_tokens(nodes: Iterable[NodeId], each: int = 1) -> dict[NodeId, tuple[in
     """Tokens that part the ring evenly, dealt round by round: neighbours on the ring are neighbours in `nodes`."""
     names = tuple(nodes)
     step = 2**64 // max(1, len(names) * each)
-    return {node: tuple((number + turn * len(names)) * step for turn in range(each)) for number, node in enumerate(names)}
+    return {
+        node: tuple((number + turn * len(names)) * step for turn in range(each)) for number, node in enumerate(names)
+    }

@@ -33,7 +33,11 @@ class Sampling:
         if not state.policy.inconsistency_metric or not keys:
             return
         for key in state.dice.sample(keys, max(1, len(keys) // SHARE)):
-            far = [node for node in state.placement.of(key).natural if state.placement.dc_of(node) != state.own_dc and state.alive(node)]
+            far = [
+                node
+                for node in state.placement.of(key).natural
+                if state.placement.dc_of(node) != state.own_dc and state.alive(node)
+            ]
             if far:
                 id, node = state.next_id(), far[state.dice.randrange(len(far))]
                 self._unanswered_samples[id] = key, node

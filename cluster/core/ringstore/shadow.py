@@ -36,7 +36,9 @@ class ShadowRound:
         self.found: Ring = {}
         self._node = node
         self._policy = policy
-        self._members = tuple(other for other, member in ring.items() if member.standing is not Standing.LEFT and other != node)
+        self._members = tuple(
+            other for other, member in ring.items() if member.standing is not Standing.LEFT and other != node
+        )
         self._majority = (len(self._members) + 1) // 2 + 1
         self._set_seeds(seeds)
         self._nodes_traced: tuple[NodeId, ...] = ()  # whom it asks, as the trace has it
@@ -47,7 +49,9 @@ class ShadowRound:
 
     def deadline(self) -> Micros:
         """When the next `tick` is due; 0 before the first."""
-        return NEVER_US if self._is_finished else min(self._ask_us, NEVER_US if self._ends_us is None else self._ends_us)
+        return (
+            NEVER_US if self._is_finished else min(self._ask_us, NEVER_US if self._ends_us is None else self._ends_us)
+        )
 
     def tick(self, now: Micros) -> list[Send | Trace | GaveUp]:
         """Ask, if it is time; look whether waiting has an end."""

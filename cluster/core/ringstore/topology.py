@@ -38,7 +38,9 @@ class Topology:
 
     def __init__(self, state: NodeState, streams: Streams, forget: Callable[[], None]) -> None:
         self._state, self._streams, self._forget = state, streams, forget
-        self._nodes_with_gain: dict[tuple[NodeId, int], set[NodeId]] = {}  # (removed node, epoch) -> who has fetched what it gains
+        self._nodes_with_gain: dict[
+            tuple[NodeId, int], set[NodeId]
+        ] = {}  # (removed node, epoch) -> who has fetched what it gains
         self._removals_seen: set[tuple[NodeId, int]] = set()
 
     @property
@@ -110,7 +112,11 @@ class Topology:
         for node, member in self._state.placement.ring.items():
             if node == self._state.node and member.standing is Standing.LEFT:
                 self._come_back(member)
-            elif member.standing is Standing.REMOVING and node != self._state.node and (node, member.epoch) not in self._removals_seen:
+            elif (
+                member.standing is Standing.REMOVING
+                and node != self._state.node
+                and (node, member.epoch) not in self._removals_seen
+            ):
                 self._removals_seen.add((node, member.epoch))
                 self._state.call_later(SETTLE_US, self._fetch_gained_ranges, node, member.epoch)
 
@@ -187,7 +193,9 @@ class Topology:
         ring = state.placement.ring
         if self._own_member != joining:
             return
-        waiting = {number for number in state.placement.ranges if state.node in state.placement.replicas(number).pending}
+        waiting = {
+            number for number in state.placement.ranges if state.node in state.placement.replicas(number).pending
+        }
 
         def fetched(number: int) -> None:
             waiting.discard(number)

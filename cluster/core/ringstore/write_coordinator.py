@@ -49,7 +49,9 @@ class WriteCoordinator:
             return
         asked = [node for node in (*living.natural, *living.pending) if state.alive(node)]
         if not wanted.met(map(state.placement.dc_of, asked)):
-            state.answer(token, Reply("fail", f"unavailable: {len(asked)} of {len(replicas.natural)} replicas are alive"))
+            state.answer(
+                token, Reply("fail", f"unavailable: {len(asked)} of {len(replicas.natural)} replicas are alive")
+            )
             return
         stamp = (0 if state.policy.coordinator_stamps else write.stamp) or state.stamps.next(state.wall)
         cells = {column: Cell(stamp, value, write.over.get(column, 0)) for column, value in write.values.items()}
@@ -87,7 +89,10 @@ class WriteCoordinator:
         if writing is None:
             return
         if not writing.answered:
-            self._answer_client(writing, Reply("unknown", "too few replicas answered in time", writing.stamp, nodes=tuple(writing.heard)))
+            self._answer_client(
+                writing,
+                Reply("unknown", "too few replicas answered in time", writing.stamp, nodes=tuple(writing.heard)),
+            )
         for node in writing.silent:
             self._hints.keep(node, writing.key, writing.cells)
 

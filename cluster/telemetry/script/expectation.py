@@ -62,15 +62,23 @@ class ExpectationCheck:
 
         In `at 1 expect leader for 2s` and `at 3 crash leader`, the crash is outside the window, even if it arrives slightly early.
         """
-        return bool(self.expect.for_us) and command_at_us >= self.deadline_us - min(_JITTER_US, self.expect.for_us // 10)
+        return bool(self.expect.for_us) and command_at_us >= self.deadline_us - min(
+            _JITTER_US, self.expect.for_us // 10
+        )
 
     def evaluate(self, view: ClusterView, now_us: Micros) -> CommandResult | None:
         """Return the result if it is certain by now. A result never changes."""
         if self._result is None:
             now_us = min(max(now_us, self.began_us), self.deadline_us)
-            seen = self._find_write_evidence(now_us) if self.expect.what == "writes" else self._find_state_evidence(view, now_us)
+            seen = (
+                self._find_write_evidence(now_us)
+                if self.expect.what == "writes"
+                else self._find_state_evidence(view, now_us)
+            )
             if seen:
-                self._result = CommandResult(CommandOutcome.MET if self.expect.within_us else CommandOutcome.MISSED, seen)
+                self._result = CommandResult(
+                    CommandOutcome.MET if self.expect.within_us else CommandOutcome.MISSED, seen
+                )
         return self._result
 
     def conclude(self, view: ClusterView) -> CommandResult:
@@ -119,7 +127,11 @@ def leader_in_office(view: ClusterView) -> NodeId | None:
         return None
     gone = {(link.source, link.target) for link in view.plan.links if link.cut}
     voters = view.lab.voters
-    reached = [v for v in voters if v == leader or (_is_healthy(view, v) and (leader, v) not in gone and (v, leader) not in gone)]
+    reached = [
+        v
+        for v in voters
+        if v == leader or (_is_healthy(view, v) and (leader, v) not in gone and (v, leader) not in gone)
+    ]
     return leader if _is_healthy(view, leader) and len(reached) > len(voters) // 2 else None
 
 
@@ -182,4 +194,6 @@ def _describe_nodes(expect: Expect, view: ClusterView) -> str:
         else:
             state = _process_state(view, node)
         by_state.setdefault(state, []).append(node)
-    return ", ".join(f"{','.join(nodes)} {'are' if len(nodes) > 1 else 'is'} {state}" for state, nodes in by_state.items())
+    return ", ".join(
+        f"{','.join(nodes)} {'are' if len(nodes) > 1 else 'is'} {state}" for state, nodes in by_state.items()
+    )

@@ -64,7 +64,9 @@ class LeaderRequest:
     def evaluate(self, view: ClusterView) -> CommandResult | None:
         """Return the result if there is one by now. A result never changes."""
         if self._result is None and self._is_complete(view):
-            self._result = CommandResult(CommandOutcome.DONE if self._sent_to else CommandOutcome.NEEDLESS, self._describe_goal(view))
+            self._result = CommandResult(
+                CommandOutcome.DONE if self._sent_to else CommandOutcome.NEEDLESS, self._describe_goal(view)
+            )
         return self._result
 
     def conclude(self, view: ClusterView) -> CommandResult:
@@ -84,7 +86,11 @@ class LeaderRequest:
     def _describe_goal(self, view: ClusterView) -> str:
         if isinstance(self.command, model.Transfer):
             target = self.command.targets[0]
-            return f"{self._sent_to} transferred leadership to {target}" if self._is_accepted else f"{target} was elected in the meantime"
+            return (
+                f"{self._sent_to} transferred leadership to {target}"
+                if self._is_accepted
+                else f"{target} was elected in the meantime"
+            )
         assert view.group is not None, "the change is complete"
         return f"{'committed' if self._sent_to else 'nothing to change'}: voters {view.group.membership}"
 

@@ -27,7 +27,9 @@ def select_stop_targets(fault: model.Pause | model.Crash, down: Container[NodeId
     return targets
 
 
-def select_restart_targets(asked: model.Restart, resolved: model.Restart, down: Container[NodeId]) -> tuple[NodeId, ...]:
+def select_restart_targets(
+    asked: model.Restart, resolved: model.Restart, down: Container[NodeId]
+) -> tuple[NodeId, ...]:
     """Return the targets of a restart that are down."""
     targets = tuple(node for node in resolved.targets if node in down)
     if targets:

@@ -16,7 +16,10 @@ AFTERMATH_US: Micros = 3 * SECOND
 
 def default_run_length_us(lines: Iterable[ScriptLine]) -> Micros:
     """Return a run length that covers every expectation window and every bounded repetition."""
-    ends_us = [first_result_due_us(line) + (line.command.for_us if isinstance(line.command, model.Every) else 0) for line in lines]
+    ends_us = [
+        first_result_due_us(line) + (line.command.for_us if isinstance(line.command, model.Every) else 0)
+        for line in lines
+    ]
     return max(RUN_MIN_US, max(ends_us, default=0) + AFTERMATH_US)
 
 

@@ -25,7 +25,9 @@ class RunVerdict(msgspec.Struct, frozen=True):
     reason: str = ""
 
 
-def derive_verdict(lines: Sequence[LineResult], *, violated: bool, environment: str = "", unknown: str = "") -> RunVerdict:
+def derive_verdict(
+    lines: Sequence[LineResult], *, violated: bool, environment: str = "", unknown: str = ""
+) -> RunVerdict:
     """Return the most severe finding.
 
     `violated`: a safety check failed. `environment`: how the machine failed the run. `unknown`: why the checks have no complete result.

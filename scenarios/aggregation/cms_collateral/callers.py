@@ -49,7 +49,9 @@ async def main(process: Process) -> None:
 
 
 def _requests(caller: dict[str, Any], args: dict[str, Any]) -> list[str]:
-    requests = [f"{caller['ip']}-{number}" for number in range(1, round(caller["requests"] * args["percent"] / 100) + 1)]
+    requests = [
+        f"{caller['ip']}-{number}" for number in range(1, round(caller["requests"] * args["percent"] / 100) + 1)
+    ]
     half = len(requests) // 2
     return {"first": requests[:half], "second": requests[half:], "all": requests}[args["part"]]
 

@@ -26,16 +26,24 @@ async def main(process: Process) -> None:
 
     def settings() -> Settings:
         width, _, depth = process.toggle("sketch").partition("x")
-        return Settings(Shape(int(width), int(depth)), process.toggle("update") == "conservative", process.toggle("allowlist") == "exact")
+        return Settings(
+            Shape(int(width), int(depth)),
+            process.toggle("update") == "conservative",
+            process.toggle("allowlist") == "exact",
+        )
 
-    limiter = SketchedWindows(Limit(LIMIT, args["period_ms"]), lambda ip: CONTRACT if ip.startswith(PARTNERS) else None, settings)
+    limiter = SketchedWindows(
+        Limit(LIMIT, args["period_ms"]), lambda ip: CONTRACT if ip.startswith(PARTNERS) else None, settings
+    )
 
     async def look() -> None:
         alarmed = False
         while True:
             sketch = limiter.sketch
             _tell_rows(process, sketch, args["visitor"])
-            process.trace("sketch.level", total=sketch.total, fill=round(sketch.fill, 3), error=round(sketch.error_bound, 1))
+            process.trace(
+                "sketch.level", total=sketch.total, fill=round(sketch.fill, 3), error=round(sketch.error_bound, 1)
+            )
             if process.toggle("overflow_monitor") == "on" and sketch.error_bound > ALARM_AT and not alarmed:
                 alarmed = True
                 process.trace("sketch.alarm", total=sketch.total, error=round(sketch.error_bound, 1))

@@ -26,19 +26,25 @@ def judge(records: Records, params: Params) -> Judgement:
     histories = {client: records.history(client) for client in CLIENTS}
     history = [line for client in CLIENTS for line in histories[client]]
     asked = _requests_by_caller(history)
-    arrived = [Line(line.where, {"request": request}) for line in records.ledger("origin") for request in line["requests"]]
+    arrived = [
+        Line(line.where, {"request": request}) for line in records.ledger("origin") for request in line["requests"]
+    ]
     refusals = [line for line in history if line["type"] == "ok" and line["value"]["refused"]]
     refused = Counter[str]()
     for line in refusals:
         refused[line["value"]["user"]] += line["value"]["refused"]
-    kinds = {kind: [ip for ip, caller in callers.items() if caller["kind"] == kind] for kind in ("visitor", "partner", "abuser")}
+    kinds = {
+        kind: [ip for ip, caller in callers.items() if caller["kind"] == kind]
+        for kind in ("visitor", "partner", "abuser")
+    }
 
     def came(kind: str) -> bool:
         return bool(kinds[kind]) and all(asked[ip] == callers[ip]["requests"] for ip in kinds[kind])
 
     coverage = {
         "every partner sent its 300 requests": came("partner"),
-        "the visitors returned after the partner traffic": _came_after(histories["again"], histories["partners"]) and came("visitor"),
+        "the visitors returned after the partner traffic": _came_after(histories["again"], histories["partners"])
+        and came("visitor"),
         "10 abusers sent 400 requests each": came("abuser"),
         "every admitted request reached the origin exactly once": once_each(history, arrived),
     }
@@ -46,7 +52,9 @@ def judge(records: Records, params: Params) -> Judgement:
     if params.toggles["overflow_monitor"] == "on":
         cured["the alarm fired when the error bound first exceeded 80"] = _alarmed_in_time(records)
     violations = (*_refused_without_cause(refusals, callers), *_let_through(arrived, kinds["abuser"]))
-    metrics: dict[str, int | float] = {f"{kind}s_refused": sum(refused[ip] > 0 for ip in ips) for kind, ips in kinds.items()}
+    metrics: dict[str, int | float] = {
+        f"{kind}s_refused": sum(refused[ip] > 0 for ip in ips) for kind, ips in kinds.items()
+    }
     metrics["pages_refused"] = sum(refused[ip] for ip in kinds["visitor"])
     for line in records.trace("edge", "sketch.level")[-1:]:
         metrics |= {"counted": line["total"], "error_bound": line["error"], "fill_percent": round(100 * line["fill"])}
@@ -56,7 +64,12 @@ def judge(records: Records, params: Params) -> Judgement:
 
 def _requests_by_caller(history: list[Line]) -> Counter[str]:
     """Caller -> how many different requests he sent."""
-    requests = {(line["value"]["user"], request) for line in history if line["type"] == "invoke" for request in line["value"]["requests"]}
+    requests = {
+        (line["value"]["user"], request)
+        for line in history
+        if line["type"] == "invoke"
+        for request in line["value"]["requests"]
+    }
     return Counter(ip for ip, _ in requests)
 
 

@@ -40,7 +40,10 @@ class SketchedWindows:
 
     async def admit(self, user: str, now_ms: float) -> bool:
         settings, is_over = self._settings(), now_ms >= self._until_ms
-        if is_over or (settings.shape, settings.conservative) != (self._settings_in_force.shape, self._settings_in_force.conservative):
+        if is_over or (settings.shape, settings.conservative) != (
+            self._settings_in_force.shape,
+            self._settings_in_force.conservative,
+        ):
             self._begin(settings)
         if is_over:
             self._until_ms = now_ms + self._limit.period_ms

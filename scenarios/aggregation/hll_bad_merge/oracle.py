@@ -15,7 +15,9 @@ REGISTERS_LEAST = {"mixed": 1 << 13, "14": 1 << 14}
 
 
 def judge(records: Records, params: Params) -> Judgement:
-    wanted = {shard["shard"]: range(shard["first"], shard["first"] + shard["users"]) for shard in records.truth()["workload"]}
+    wanted = {
+        shard["shard"]: range(shard["first"], shard["first"] + shard["users"]) for shard in records.truth()["workload"]
+    }
     history = records.history("users")
     told = records.ledger("merger") if records.births("merger") else []  # it begins when all users were counted
     sent = {line["index"]: line["value"] for line in history if line["type"] == "invoke"}
@@ -32,7 +34,10 @@ def judge(records: Records, params: Params) -> Judgement:
         and all(len(users) >= USERS_LEAST for users in counted.values()),
         "the merge covered all 10 shards": [line["shards"] for line in told] == [SHARDS],
     }
-    finished = {"all users were sent and counted": records.all_done() and all({*own} <= counted[shard] for shard, own in wanted.items())}
+    finished = {
+        "all users were sent and counted": records.all_done()
+        and all({*own} <= counted[shard] for shard, own in wanted.items())
+    }
     cured = {"a total was published, or the sketches were incompatible": bool(published) or not belong}
     metrics: dict[str, int | float] = {"users": users}
     tolerance = 3 * 1.04 / REGISTERS_LEAST[toggles["precision"]] ** 0.5

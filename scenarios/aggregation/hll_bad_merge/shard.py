@@ -71,6 +71,8 @@ def key_of(process: Process, name: str) -> str:
 def tell(process: Process, row: str, sketch: HyperLogLog, used: int | None = None) -> None:
     """`used`: so many of its registers went into a merge; all, where there was none."""
     ranks = sketch.registers
-    levels = [min(9, round(SHADES_PER_RANK * sum(ranks[at : at + STRETCH]) / STRETCH)) for at in range(0, len(ranks), STRETCH)]
+    levels = [
+        min(9, round(SHADES_PER_RANK * sum(ranks[at : at + STRETCH]) / STRETCH)) for at in range(0, len(ranks), STRETCH)
+    ]
     cells = {"levels": "".join(map(str, levels)), "used": (len(ranks) if used is None else used) // STRETCH}
     process.trace("hll.row", row=row, users=sketch.estimate, precision=sketch.precision, seed=sketch.seed, cells=cells)

@@ -19,10 +19,16 @@ BATCH = 500
 async def main(process: Process) -> None:
     args = process.args
     shards = args["shards"][: round(args["shards_max"])]
-    seen = _users_seen_by_shard([range(shard["first"], shard["first"] + shard["users"]) for shard in shards], args["overlap"])
+    seen = _users_seen_by_shard(
+        [range(shard["first"], shard["first"] + shard["users"]) for shard in shards], args["overlap"]
+    )
     names = [shard["shard"] for shard in shards]
     longest = max(map(len, seen), default=0)
-    batches = [(name, users[at : at + BATCH]) for at in range(0, longest, BATCH) for name, users in zip(names, seen, strict=True)]
+    batches = [
+        (name, users[at : at + BATCH])
+        for at in range(0, longest, BATCH)
+        for name, users in zip(names, seen, strict=True)
+    ]
     callers = {name: Caller(process.socket_of(name)) for name in names}
     await process.go()
     clock = asyncio.get_running_loop().time

@@ -38,7 +38,9 @@ class CentralCounter:
     the expiry: `atomic` says whether it is there already.
     """
 
-    def __init__(self, counts: SharedCounts, limit: Limit, atomic: Callable[[], bool], counted: Callable[[], Awaitable[None]]) -> None:
+    def __init__(
+        self, counts: SharedCounts, limit: Limit, atomic: Callable[[], bool], counted: Callable[[], Awaitable[None]]
+    ) -> None:
         self._counts = counts
         self._limit = limit
         self._atomic = atomic

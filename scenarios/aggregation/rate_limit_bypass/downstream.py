@@ -18,7 +18,9 @@ async def main(process: Process) -> None:
 
     async def arrive(args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         user, gateway, requests = args["user"], args["gateway"], args["requests"]
-        await asyncio.gather(*(ledger.append("served", user=user, gateway=gateway, request=request) for request in requests))
+        await asyncio.gather(
+            *(ledger.append("served", user=user, gateway=gateway, request=request) for request in requests)
+        )
         return OK, {"served": len(requests)}
 
     await serve(process.socket_of(process.name), {"serve": arrive}, process.tasks)

@@ -39,7 +39,9 @@ async def main(process: Process) -> None:
         ("local", "sliding"): SlidingWindows(limit),
         ("local_fifth", "fixed"): FixedWindows(Limit(LIMIT // GATEWAYS, limit.period_ms)),
         ("local_fifth", "sliding"): SlidingWindows(Limit(LIMIT // GATEWAYS, limit.period_ms)),
-        ("central", "fixed"): failing(CentralCounter(counts, limit, atomic, lambda: process.failpoint("limit.after_incr"))),
+        ("central", "fixed"): failing(
+            CentralCounter(counts, limit, atomic, lambda: process.failpoint("limit.after_incr"))
+        ),
         ("central", "sliding"): failing(CentralLog(counts, limit)),
         ("leased", "fixed"): failing(Leased(counts, limit, int(args["lease"]))),
         ("async_sync", "fixed"): synced,

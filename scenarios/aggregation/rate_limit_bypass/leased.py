@@ -50,5 +50,7 @@ class Leased:
             return True
 
     async def _buy(self, budget: _Budget, user: str, now_ms: float) -> None:
-        budget.left, left_ms = await self._counts.script(BUY, user, self._lease, self._limit.requests, round(self._limit.period_ms))
+        budget.left, left_ms = await self._counts.script(
+            BUY, user, self._lease, self._limit.requests, round(self._limit.period_ms)
+        )
         budget.until_ms, budget.sold_out = now_ms + left_ms, budget.left < self._lease

@@ -34,9 +34,12 @@ def judge(records: Records, params: Params) -> Judgement:
     }
     finished = {
         "all requests were sent and all clients finished": records.all_done() and _sum(asked, wanted) == wanted,
-        "the remaining Redis keys were recorded": [line["keys"] for line in dump if line["kind"] == "dumped"] == [len(keys)],
+        "the remaining Redis keys were recorded": [line["keys"] for line in dump if line["kind"] == "dumped"]
+        == [len(keys)],
     }
-    refused = {user: sum(line["value"]["refused"] for line in answered if line["value"]["user"] == user) for user in wanted}
+    refused = {
+        user: sum(line["value"]["refused"] for line in answered if line["value"]["user"] == user) for user in wanted
+    }
     busiest = {user: _busiest([line for line in arrived if line["user"] == user], EVEN * period_ns) for user in wanted}
     violations = (*_beyond_limit(busiest), *_refused(answered, wanted), *_keys_without_expiry(keys))
     cured = {"mallory's excess requests were rejected": refused["mallory"] > 0}
@@ -48,7 +51,10 @@ def judge(records: Records, params: Params) -> Judgement:
     return Judgement(violations, coverage, metrics, cured, finished)
 
 
-_MOMENT = {"steady": "all requests were sent within one window", "at_the_edge": "requests were sent on both sides of a window boundary"}
+_MOMENT = {
+    "steady": "all requests were sent within one window",
+    "at_the_edge": "requests were sent on both sides of a window boundary",
+}
 
 
 def _is_evenly_spread(asked: list[Line], shares: list[dict[str, Any]]) -> bool:
@@ -57,7 +63,9 @@ def _is_evenly_spread(asked: list[Line], shares: list[dict[str, Any]]) -> bool:
     for line in asked:
         found[line["value"]["gateway"]] += len(line["value"]["requests"]) if line["value"]["user"] == "mallory" else 0
     return (
-        len(shares) == GATEWAYS and found == {share["gateway"]: share["mallory"] for share in shares} and set(found.values()) == {LIMIT - 1}
+        len(shares) == GATEWAYS
+        and found == {share["gateway"]: share["mallory"] for share in shares}
+        and set(found.values()) == {LIMIT - 1}
     )
 
 
@@ -70,7 +78,8 @@ def _came_when_planned(asked: list[Line], timing: str, period_ns: float) -> bool
 
 def _sum(asked: list[Line], wanted: dict[str, int]) -> dict[str, int]:
     return {
-        user: len({request for line in asked if line["value"]["user"] == user for request in line["value"]["requests"]}) for user in wanted
+        user: len({request for line in asked if line["value"]["user"] == user for request in line["value"]["requests"]})
+        for user in wanted
     }
 
 
@@ -97,7 +106,10 @@ def _refused(answered: list[Line], wanted: dict[str, int]) -> Iterator[Evidence]
         user, gateway = line["value"]["user"], line["value"]["gateway"]
         if wanted[user] <= LIMIT:
             text = f"{gateway} rejected {user}, who sent only {wanted[user]} requests (limit {LIMIT})"
-            yield from (Evidence("refused_within_limit", (line.where,), text, subjects=(gateway,)) for _ in range(line["value"]["refused"]))
+            yield from (
+                Evidence("refused_within_limit", (line.where,), text, subjects=(gateway,))
+                for _ in range(line["value"]["refused"])
+            )
 
 
 def _keys_without_expiry(keys: list[Line]) -> Iterator[Evidence]:

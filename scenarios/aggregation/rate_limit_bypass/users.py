@@ -26,7 +26,11 @@ async def main(process: Process) -> None:
     users = Users(process, Traffic(process, [share["gateway"] for share in args["shares"]]))
     await process.go()
     async with asyncio.TaskGroup() as asking:
-        asking.create_task(users.steadily("carol", _pinned(users.dealt("carol")) if args["carol"] == "pinned" else users.dealt("carol")))
+        asking.create_task(
+            users.steadily(
+                "carol", _pinned(users.dealt("carol")) if args["carol"] == "pinned" else users.dealt("carol")
+            )
+        )
         mallory = users.around_the_edge if args["timing"] == "at_the_edge" and args["shares"] else users.steadily
         asking.create_task(mallory("mallory", users.dealt("mallory")))
     process.trace("users.done")
@@ -43,7 +47,10 @@ class Users:
 
     def dealt(self, user: str) -> Dealt:
         shares = {share["gateway"]: round(share[user] * self._args["percent"] / 100) for share in self._args["shares"]}
-        return {gateway: [f"{user}-{gateway}-{number:03}" for number in range(1, count + 1)] for gateway, count in shares.items()}
+        return {
+            gateway: [f"{user}-{gateway}-{number:03}" for number in range(1, count + 1)]
+            for gateway, count in shares.items()
+        }
 
     async def steadily(self, user: str, dealt: Dealt) -> None:
         """Over the whole time."""

@@ -27,7 +27,9 @@ async def main(process: Process) -> None:
         now_s, user, gateway = clock(), asked["user"], asked["gateway"]
         kinds = ["queued" if checks.take(request, now_s) else "dropped" for request in asked["requests"]]
         lines = zip(kinds, asked["requests"], strict=True)
-        await asyncio.gather(*(ledger.append(kind, user=user, gateway=gateway, request=request) for kind, request in lines))
+        await asyncio.gather(
+            *(ledger.append(kind, user=user, gateway=gateway, request=request) for kind, request in lines)
+        )
         return OK, {"served": kinds.count("queued"), "dropped": kinds.count("dropped")}
 
     async def tell() -> None:

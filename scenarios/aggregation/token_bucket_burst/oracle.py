@@ -30,15 +30,23 @@ def judge(records: Records, params: Params) -> Judgement:
     size = sum(len(line["value"]["requests"]) for line in burst)
     coverage = {
         "mallory was idle for a minute": bool(burst),
-        "mallory then sent 6000 requests at once": size == 6_000 and burst[-1]["time"] - burst[0]["time"] < AT_ONCE_SECONDS * second_ns,
-        "her bucket was full or held a minute's worth of tokens": bool(burst) and _was_full(records, rate, burst[0]["time"]),
+        "mallory then sent 6000 requests at once": size == 6_000
+        and burst[-1]["time"] - burst[0]["time"] < AT_ONCE_SECONDS * second_ns,
+        "her bucket was full or held a minute's worth of tokens": bool(burst)
+        and _was_full(records, rate, burst[0]["time"]),
         "every admitted request reached the fraud service exactly once": once_each(history, arrived),
     }
-    refused = {user: sum(line["value"]["refused"] for line in answered if line["value"]["user"] == user) for user in wanted}
+    refused = {
+        user: sum(line["value"]["refused"] for line in answered if line["value"]["user"] == user) for user in wanted
+    }
     finished = {"all clients finished": records.all_done()}
     cured = {"mallory's requests beyond the burst limit were rejected": refused.get("mallory", 0) > 0}
     dropped = [line for line in arrived if line["kind"] == "dropped"]
-    over = [line for user in wanted for line in _arrivals_beyond_burst([line for line in arrived if line["user"] == user], second_ns)]
+    over = [
+        line
+        for user in wanted
+        for line in _arrivals_beyond_burst([line for line in arrived if line["user"] == user], second_ns)
+    ]
     violations = (*map(_burst_evidence, over), *map(_dropped, dropped), *_steady_users_refused(answered, wanted))
     metrics: dict[str, int | float] = {"over_burst": len(over), "dropped": len(dropped)}
     for user in wanted:
@@ -77,7 +85,10 @@ def _burst_evidence(line: Line) -> Evidence:
 
 def _dropped(line: Line) -> Evidence:
     return Evidence(
-        "dropped_unchecked", (line.where,), f"{line['request']}: dropped without a fraud check because the queue was full", subjects=()
+        "dropped_unchecked",
+        (line.where,),
+        f"{line['request']}: dropped without a fraud check because the queue was full",
+        subjects=(),
     )
 
 

@@ -34,7 +34,9 @@ return string.format('%.17g', tokens)
 class RedisBuckets:
     """`server_clock`: whether Redis says what time it is."""
 
-    def __init__(self, port: RedisPort, prefix: str, size: Callable[[], Size], server_clock: Callable[[], bool]) -> None:
+    def __init__(
+        self, port: RedisPort, prefix: str, size: Callable[[], Size], server_clock: Callable[[], bool]
+    ) -> None:
         self._port = port
         self._prefix = prefix
         self._size = size
@@ -48,5 +50,7 @@ class RedisBuckets:
 
     async def _take(self, user: str, now_ms: float, tokens: int) -> float:
         size, now = self._size(), "TIME" if self._server_clock() else repr(now_ms)
-        before = await self._port.script(TAKE, (f"{self._prefix}tb:{user}",), repr(size.capacity), repr(size.token_ms), now, tokens)
+        before = await self._port.script(
+            TAKE, (f"{self._prefix}tb:{user}",), repr(size.capacity), repr(size.token_ms), now, tokens
+        )
         return float(before)

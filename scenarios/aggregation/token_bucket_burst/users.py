@@ -22,7 +22,9 @@ async def main(process: Process) -> None:
         for user in process.args["users"]:
             requests = [f"{user['user']}-{number:04}" for number in range(1, user["requests"] + 1)]
             if user["burst"]:
-                paying.create_task(_burst(process, traffic, user["user"], requests[: -user["burst"]], requests[-user["burst"] :]))
+                paying.create_task(
+                    _burst(process, traffic, user["user"], requests[: -user["burst"]], requests[-user["burst"] :])
+                )
             else:
                 steady = pipelines(requests, STEADY_PIPELINE)
                 paying.create_task(traffic.send_steadily(GATEWAY, user["user"], steady, process.args["steady_ms"]))

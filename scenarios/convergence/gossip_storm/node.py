@@ -46,7 +46,9 @@ def node_names(count: int) -> tuple[NodeId, ...]:
 
 async def main(process: Process) -> None:
     node = Node(process)
-    await serve(process.socket_of(process.name), {"get": node.get, "slots": node.slots, "assign": node.assign}, process.tasks)
+    await serve(
+        process.socket_of(process.name), {"get": node.get, "slots": node.slots, "assign": node.assign}, process.tasks
+    )
     process.tasks.create_task(node.gossip())
     with closing(node.datagrams):
         await process.for_ever()
@@ -95,4 +97,6 @@ class Node:
         write_whole(file_of(self._process.work, self._process.name), msgspec.msgpack.encode(self._member.saved()))
 
     def _spread(self) -> Spread:
-        return spread_of({name: self._process.toggle(name) for name in TOGGLES}, self._process.args["second_ms"] / 1_000)
+        return spread_of(
+            {name: self._process.toggle(name) for name in TOGGLES}, self._process.args["second_ms"] / 1_000
+        )

@@ -86,7 +86,9 @@ def _late(look: Look, true: list[str], second: int) -> Evidence:
     old = look.old(true)
     count = len(old) + len(NODES) - len(look.maps)
     said = f"{count} of {len(NODES)} maps {'is' if count == 1 else 'are'} stale or missing"
-    return Evidence("old_maps", tuple(line.where for line in old[:3]), f"second {second} past the deadline: {said}", subjects=())
+    return Evidence(
+        "old_maps", tuple(line.where for line in old[:3]), f"second {second} past the deadline: {said}", subjects=()
+    )
 
 
 def _lost(asked: Iterable[Line], from_ns: float) -> Iterator[Evidence]:
@@ -119,9 +121,13 @@ def _coverage(records: Records, moves: list[Line], last_ns: int, until_ns: int) 
             fates[line["process"]].append(line)
     answered = {client: sum(line["type"] == "ok" for line in records.history(client)) for client in CLIENTS}
     return {
-        "every node was restarted": all(sum(line["event"] == "started" for line in fate) > 1 for fate in fates.values()),
+        "every node was restarted": all(
+            sum(line["event"] == "started" for line in fate) > 1 for fate in fates.values()
+        ),
         "every slot range was moved": {line["range"] for line in moves} == set(range(len(NODES))),
-        f"each client received at least {REQUESTS_MIN} responses": all(count >= REQUESTS_MIN for count in answered.values()),
+        f"each client received at least {REQUESTS_MIN} responses": all(
+            count >= REQUESTS_MIN for count in answered.values()
+        ),
         "all nodes were running after the last move": last_ns > 0
         and all(fate and fate[-1]["event"] in ("started", "continued") for fate in fates.values()),
     }

@@ -54,7 +54,9 @@ class Rollout:
                         await self._move(range_, Claim(next(epochs), fresh), node)
                 self._process.trace("restart", node=node)
             fresh = node
-        await asyncio.sleep((len(self._nodes) - args["restarts"]) * args["every_ms"] / 1_000)  # a day without a rollout is no shorter
+        await asyncio.sleep(
+            (len(self._nodes) - args["restarts"]) * args["every_ms"] / 1_000
+        )  # a day without a rollout is no shorter
         self._rolling = False
 
     async def _move(self, range_: int, claim: Claim, before: NodeId) -> None:
@@ -82,7 +84,11 @@ class Rollout:
         """How many nodes know the owner of every range."""
         true, last_ns = self._true.owners, max(self._moved_ns)
         async with asyncio.TaskGroup() as lines:
-            maps = {node: saved.claims for node in self._nodes if (saved := read_saved(self._process.work, node)) is not None}
+            maps = {
+                node: saved.claims
+                for node in self._nodes
+                if (saved := read_saved(self._process.work, node)) is not None
+            }
             unknown = [0] * len(true)  # in how many maps each range is wrong
             right = 0
             for node, claims in maps.items():
@@ -91,10 +97,14 @@ class Rollout:
                     unknown[range_] += 1
                 right += not wrong
                 owners = " ".join(claim.owner for claim in claims)
-                lines.create_task(self._ledger.append("map", look=look, node=node, owners=owners, knows=len(true) - len(wrong)))
+                lines.create_task(
+                    self._ledger.append("map", look=look, node=node, owners=owners, knows=len(true) - len(wrong))
+                )
             if last_ns:
                 since_s = round((now_ns() - last_ns) / 1e9, 1)
-                lines.create_task(self._ledger.append("looked", look=look, right=right, rolling=self._rolling, since_s=since_s))
+                lines.create_task(
+                    self._ledger.append("looked", look=look, right=right, rolling=self._rolling, since_s=since_s)
+                )
         self._measure([moved_ns for range_, moved_ns in enumerate(self._moved_ns) if unknown[range_]], last_ns)
         return right
 

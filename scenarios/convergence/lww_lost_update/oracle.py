@@ -27,7 +27,9 @@ def judge(records: Records, params: Params) -> Judgement:
     together = _changed_at_once(changes, TOGETHER_MS * params.scale * 1e6)
     followed = sum(_is_of_round(line, "ok", 2) for line in changes["europe"])
     begun = [line["time"] for lines in changes.values() for line in lines]
-    landed = {line["do"] for line in records.faults() if line["phase"] == "landed" and line["mono_ns"] < min(begun, default=0)}
+    landed = {
+        line["do"] for line in records.faults() if line["phase"] == "landed" and line["mono_ns"] < min(begun, default=0)
+    }
     coverage = {
         "clock skew and latency were injected before the first write": landed >= {"skew", "slow"},
         "both regions updated every profile concurrently": len(users) > 0 and together == len(users),
@@ -39,7 +41,11 @@ def judge(records: Records, params: Params) -> Judgement:
     }
     fields = sum(evidence.rule == "lost_field" for evidence in lost)
     noticed = sum(len(records.trace(f"db{i}", "store.cell.hidden")) for i in range(1, NODES + 1))
-    metrics: dict[str, int | float] = {"lost_fields": fields, "lost_later_writes": len(lost) - fields, "conflicts_told": noticed}
+    metrics: dict[str, int | float] = {
+        "lost_fields": fields,
+        "lost_later_writes": len(lost) - fields,
+        "conflicts_told": noticed,
+    }
     return Judgement(tuple(lost), coverage, metrics, finished=finished)
 
 
@@ -50,7 +56,12 @@ def _is_of_round(line: Line, kind: str, round_: int) -> bool:
 def _lost(changes: Mapping[str, list[Line]], disks: list[Line], round_: int, rule: str) -> Iterator[Evidence]:
     """In each round every field that is looked at here has one last writer."""
     held, from_ns = _profiles(disks), read_from_ns(disks)
-    for line in (line for lines in changes.values() for line in lines if _is_of_round(line, "ok", round_) and line["time"] < from_ns):
+    for line in (
+        line
+        for lines in changes.values()
+        for line in lines
+        if _is_of_round(line, "ok", round_) and line["time"] < from_ns
+    ):
         user, field, value = line["value"]["user"], line["value"]["field"], line["value"]["value"]
         now = held.get(user, {}).get(field)
         if now != value:
@@ -65,7 +76,9 @@ def _lost(changes: Mapping[str, list[Line]], disks: list[Line], round_: int, rul
 
 def _in_time(changes: Mapping[str, list[Line]], disks: list[Line], round_: int) -> bool:
     from_ns = read_from_ns(disks)
-    return all(line["time"] < from_ns for lines in changes.values() for line in lines if _is_of_round(line, "ok", round_))
+    return all(
+        line["time"] < from_ns for lines in changes.values() for line in lines if _is_of_round(line, "ok", round_)
+    )
 
 
 def _profiles(disks: list[Line]) -> dict[str, dict[str, str]]:
@@ -84,5 +97,8 @@ def _profiles(disks: list[Line]) -> dict[str, dict[str, str]]:
 
 def _changed_at_once(changes: Mapping[str, list[Line]], within_ns: float) -> int:
     """Profiles whose two fields were changed at the same moment."""
-    begun = [{line["value"]["user"]: line["time"] for line in changes[region] if _is_of_round(line, "invoke", 1)} for region in REGIONS]
+    begun = [
+        {line["value"]["user"]: line["time"] for line in changes[region] if _is_of_round(line, "invoke", 1)}
+        for region in REGIONS
+    ]
     return sum(abs(at - begun[1][user]) < within_ns for user, at in begun[0].items() if user in begun[1])

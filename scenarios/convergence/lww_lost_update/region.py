@@ -29,7 +29,11 @@ async def main(process: Process) -> None:
     kv = await open_kv(process, REGISTERS) if process.toggle("cas") != "none" else None
     region = Region(process, Profiles(store, process.args["node"], kv))
     await process.go()
-    keeping = process.tasks.create_task(keep_time(process, "timed", partial(setattr, store.stamps, "offset_us"))) if clock == NTP else None
+    keeping = (
+        process.tasks.create_task(keep_time(process, "timed", partial(setattr, store.stamps, "offset_us")))
+        if clock == NTP
+        else None
+    )
     await region.work()
     if keeping is not None:
         keeping.cancel()
@@ -47,7 +51,9 @@ class Region:
             for round_, start in ((1, "first_ms"), (2, "later_ms")):
                 for number, user in enumerate(args["users"]):
                     await _until(began_s + (args[start] + number * args["every_ms"]) / 1_000)
-                    changing.create_task(self._first_round(user["user"]) if round_ == 1 else self._second_round(user["user"]))
+                    changing.create_task(
+                        self._first_round(user["user"]) if round_ == 1 else self._second_round(user["user"])
+                    )
                 if self._region == EUROPE:
                     await _until(began_s + args["first_look_ms" if round_ == 1 else "later_look_ms"] / 1_000)
                     for user in args["users"]:
@@ -72,7 +78,9 @@ class Region:
         """What is left of what was confirmed: for the eye; the verdict goes by the disks."""
         history, granularity = self._process.history, self._process.toggle("granularity")
         index = history.invoke("see", {"user": user, "round": round_})
-        found = {field: await self._profiles.read(user, field, granularity) or "nothing" for field in ("email", "phone")}
+        found = {
+            field: await self._profiles.read(user, field, granularity) or "nothing" for field in ("email", "phone")
+        }
         history.ok(index, "see", {"user": user, "round": round_, **found})
 
     async def _change(self, user: str, field: str, value: str, round_: int) -> None:

@@ -54,7 +54,9 @@ class ServerSession:
     def _policy(self) -> Policy:
         toggle = self._process.toggle
         return Policy(
-            transforms=toggle("client_buffer") == "on", breaks_ties=toggle("transform") == "tp1", echoes=toggle("wait_ack") == "off"
+            transforms=toggle("client_buffer") == "on",
+            breaks_ties=toggle("transform") == "tp1",
+            echoes=toggle("wait_ack") == "off",
         )
 
     async def open(self) -> None:

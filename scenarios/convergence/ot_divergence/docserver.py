@@ -44,7 +44,12 @@ class DocServer:
     async def open(self, args: dict[str, Any]) -> Reply:
         """The document, the number of an author's last operation in it, and who has left."""
         order = self._order
-        return OK, {"text": order.text, "revision": order.revision, "number": order.number_of(args["by"]), "left": sorted(self._left)}
+        return OK, {
+            "text": order.text,
+            "revision": order.revision,
+            "number": order.number_of(args["by"]),
+            "left": sorted(self._left),
+        }
 
     async def submit(self, args: dict[str, Any]) -> Reply:
         submission = msgspec.convert(args["submission"], Submission)
@@ -53,7 +58,9 @@ class DocServer:
             return OK, {}
         revision, text = self._order.revision, self._order.text
         self._show()
-        await self._ledger.append("edit", revision=revision, written_for=submission.revision, **msgspec.structs.asdict(entry))
+        await self._ledger.append(
+            "edit", revision=revision, written_for=submission.revision, **msgspec.structs.asdict(entry)
+        )
         if entry.last and entry.by not in self._left:
             self._left.add(entry.by)
             if self._left >= {*editors(self._process.toggle("edits"))}:

@@ -35,13 +35,20 @@ def judge(records: Records, params: Params) -> Judgement:
     if edits == "one_word":
         coverage["alice, bob and carol edited concurrently"] = _typed_before_hearing(typed, heard)
         if not by_server:
-            coverage["alice received bob's edit before carol's"] = [line["by"] for line in heard["alice"] if line["keys"]] == [
+            coverage["alice received bob's edit before carol's"] = [
+                line["by"] for line in heard["alice"] if line["keys"]
+            ] == [
                 "bob",
                 "carol",
             ]
     else:
         coverage[f"at least {AT_ONCE} remote words arrived while local edits were pending"] = at_once >= AT_ONCE
-    shown = {name: line for name, lines in histories.items() for line in lines if (line["f"], line["type"]) == ("save", "invoke")}
+    shown = {
+        name: line
+        for name, lines in histories.items()
+        for line in lines
+        if (line["f"], line["type"]) == ("save", "invoke")
+    }
     if settled := [line for line in docs if line["kind"] == "settled"]:
         shown[SERVER] = settled[0]
     saves = [line for line in docs if line["kind"] in ("saved", "refused")]
@@ -68,7 +75,10 @@ def judge(records: Records, params: Params) -> Judgement:
 def _wanted(workload: list[dict[str, str]], editors: tuple[str, ...], edits: str) -> set[tuple[str, str, str]]:
     """Of the workload, what this kind of edits makes of it."""
     if edits == "one_word":
-        first = {(name, "insert", next((item["word"] for item in workload if item["by"] == name), "")) for name in ("alice", "carol")}
+        first = {
+            (name, "insert", next((item["word"] for item in workload if item["by"] == name), ""))
+            for name in ("alice", "carol")
+        }
         return first | {("bob", "delete", next((item["word"] for item in workload if item["by"] == "draft"), ""))}
     every = {(item["by"], item["do"], item["word"]) for item in workload if item["by"] in editors}
     return {one for one in every if edits == "both_ends" or one[1] == "insert"}
@@ -76,7 +86,10 @@ def _wanted(workload: list[dict[str, str]], editors: tuple[str, ...], edits: str
 
 def _typed(typed: Mapping[str, list[Line]]) -> set[tuple[str, str, str]]:
     return {
-        (name, line["value"]["do"], line["value"]["word"]) for name, lines in typed.items() for line in lines if line["type"] == "invoke"
+        (name, line["value"]["do"], line["value"]["word"])
+        for name, lines in typed.items()
+        for line in lines
+        if line["type"] == "invoke"
     }
 
 
@@ -106,11 +119,17 @@ def _diverged_texts(shown: Mapping[str, Line]) -> Iterator[Evidence]:
         text = _text(line)
         if text not in known and known:
             other, whose = next(iter(known.items()))
-            at = next((i for i, (one, two) in enumerate(zip(text, other, strict=False)) if one != two), min(len(text), len(other)))
+            at = next(
+                (i for i, (one, two) in enumerate(zip(text, other, strict=False)) if one != two),
+                min(len(text), len(other)),
+            )
             around = slice(max(0, at - AROUND), at + AROUND)
             where = (line.where, shown[whose].where)
             yield Evidence(
-                "diverged", where, f"at character {at}, {name} has {text[around]!r} but {whose} has {other[around]!r}", subjects=(name,)
+                "diverged",
+                where,
+                f"at character {at}, {name} has {text[around]!r} but {whose} has {other[around]!r}",
+                subjects=(name,),
             )
         known.setdefault(text, name)
 

@@ -79,7 +79,11 @@ class Peer:
             before = _with_seen_changed(seen, site, -1)
             if count > request.seen[site] and self._is_a_text(before):
                 other = self._requests[site][count - 1]
-                return transform(self._transformed_to(request, before), self._transformed_to(other, before), first=request.site < site)
+                return transform(
+                    self._transformed_to(request, before),
+                    self._transformed_to(other, before),
+                    first=request.site < site,
+                )
         raise AssertionError("no transformation path to the requested document state")
 
     def _is_a_text(self, seen: Seen) -> bool:

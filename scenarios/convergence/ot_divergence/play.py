@@ -22,7 +22,11 @@ CAROL = "Yesterday"
 def workload(_rng: random.Random) -> list[dict[str, Any]]:
     """Word by word: the draft; alice's lines before it; bob, who takes its end back and writes another; and one word of carol's."""
     draft, bob = DRAFT.split(), BOB.split()
-    revised = [(do, word) for pair in zip(reversed(draft), bob, strict=False) for do, word in zip(("delete", "insert"), pair, strict=True)]
+    revised = [
+        (do, word)
+        for pair in zip(reversed(draft), bob, strict=False)
+        for do, word in zip(("delete", "insert"), pair, strict=True)
+    ]
     return [
         *({"by": "draft", "do": "insert", "word": word} for word in draft),
         *({"by": "alice", "do": "insert", "word": word} for word in ALICE.split()),

@@ -77,11 +77,15 @@ class BoundedCounter(msgspec.Struct, frozen=True):
 
     def merge(self, other: Self) -> Self:
         givers = {**self.rights, **other.rights}
-        rights = {giver: _maximum_by_replica(self.rights.get(giver, {}), other.rights.get(giver, {})) for giver in givers}
+        rights = {
+            giver: _maximum_by_replica(self.rights.get(giver, {}), other.rights.get(giver, {})) for giver in givers
+        }
         return msgspec.structs.replace(self, rights=rights, taken=_maximum_by_replica(self.taken, other.taken))
 
     def _give(self, giver: str, receiver: str, count: int) -> Self:
-        return msgspec.structs.replace(self, rights={**self.rights, giver: _with_added_count(self.rights.get(giver, {}), receiver, count)})
+        return msgspec.structs.replace(
+            self, rights={**self.rights, giver: _with_added_count(self.rights.get(giver, {}), receiver, count)}
+        )
 
 
 def _with_added_count(counts: Counts, replica: str, by: int) -> Counts:

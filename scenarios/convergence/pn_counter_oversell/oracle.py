@@ -29,11 +29,14 @@ def judge(records: Records, params: Params) -> Judgement:
         "all orders were placed during the partition": len(wanted) > 0
         and _while_cut(records, list(first.values()))
         and {order: line["value"]["shop"] for order, line in first.items()} == wanted,
-        "both shops showed full stock before the first order": all(_stock_before_customers(pages[shop], asked) == UNITS for shop in SHOPS),
+        "both shops showed full stock before the first order": all(
+            _stock_before_customers(pages[shop], asked) == UNITS for shop in SHOPS
+        ),
     }
     arrived = Counter(line["order"] for line in packed)
     finished = {
-        "every order got a response, and the shops synced afterwards": records.all_done() and last.keys() == wanted.keys(),
+        "every order got a response, and the shops synced afterwards": records.all_done()
+        and last.keys() == wanted.keys(),
         "the warehouse received each confirmed order once": arrived == dict.fromkeys(confirmed, 1),
     }
     missing = [line for line in packed if line["kind"] == "missing"]
@@ -41,7 +44,11 @@ def judge(records: Records, params: Params) -> Judgement:
     violations = (*map(_oversold, missing), *_below_zero(pages))
     if all(finished.values()):
         violations += (*_miscounted(pages, UNITS - len(confirmed)), *_refused_with_stock_left(last, left))
-    metrics: dict[str, int | float] = {"confirmed": len(confirmed), "sent_away": len(last) - len(confirmed), "units_left": left}
+    metrics: dict[str, int | float] = {
+        "confirmed": len(confirmed),
+        "sent_away": len(last) - len(confirmed),
+        "units_left": left,
+    }
     for shop in SHOPS:
         metrics[f"{shop}_confirmed"] = sum(wanted.get(order) == shop for order in confirmed)
         metrics[f"{shop}_shows"] = pages[shop][-1]["value"]["stock"] if pages[shop] else 0
@@ -55,7 +62,9 @@ def _wanted(workload: list[dict[str, str]], customers: str) -> dict[str, str]:
     """Order -> its shop, of so many customers in each ("20+15")."""
     found = dict[str, str]()
     for shop, count in zip(SHOPS, customers.split("+"), strict=True):
-        found |= {order["order"]: shop for order in [order for order in workload if order["shop"] == shop][: int(count)]}
+        found |= {
+            order["order"]: shop for order in [order for order in workload if order["shop"] == shop][: int(count)]
+        }
     return found
 
 
@@ -91,14 +100,19 @@ def _stock_before_customers(pages: list[Line], asked: list[Line]) -> int | None:
 
 def _oversold(line: Line) -> Evidence:
     return Evidence(
-        "oversold", (line.where,), f"{line['order']}: confirmed by {line['shop']}, but the warehouse is out of stock", subjects=()
+        "oversold",
+        (line.where,),
+        f"{line['order']}: confirmed by {line['shop']}, but the warehouse is out of stock",
+        subjects=(),
     )
 
 
 def _below_zero(pages: dict[str, list[Line]]) -> Iterator[Evidence]:
     for shop, lines in pages.items():
         for line in [line for line in lines if line["value"]["stock"] < 0][:1]:
-            yield Evidence("below_zero", (line.where,), f"{shop} shows a stock of {line['value']['stock']}", subjects=(shop,))
+            yield Evidence(
+                "below_zero", (line.where,), f"{shop} shows a stock of {line['value']['stock']}", subjects=(shop,)
+            )
 
 
 def _miscounted(pages: dict[str, list[Line]], left: int) -> Iterator[Evidence]:
@@ -114,4 +128,6 @@ def _miscounted(pages: dict[str, list[Line]], left: int) -> Iterator[Evidence]:
 
 def _refused_with_stock_left(last: dict[str, Line], left: int) -> Iterator[Evidence]:
     for line in [line for line in last.values() if line["type"] != "ok"][: max(0, left)]:
-        yield Evidence("sent_away", (line.where,), f"an order was rejected although {left} units remain in stock", subjects=())
+        yield Evidence(
+            "sent_away", (line.where,), f"an order was rejected although {left} units remain in stock", subjects=()
+        )

@@ -13,7 +13,10 @@ CUSTOMERS = {"europe": 25, "america": 25}
 def workload(rng: random.Random) -> list[dict[str, Any]]:
     """All who may come; in the report's case twenty do in Europe and fifteen in America, who want fifteen units more than there are."""
     shops = [shop for shop, count in CUSTOMERS.items() for _ in range(count)]
-    return [{"order": f"order-{number:03}", "shop": shop} for number, shop in zip(rng.sample(range(1_000), len(shops)), shops, strict=True)]
+    return [
+        {"order": f"order-{number:03}", "shop": shop}
+        for number, shop in zip(rng.sample(range(1_000), len(shops)), shops, strict=True)
+    ]
 
 
 METAMORPHIC = (

@@ -91,13 +91,21 @@ class Alarms:
     def _of_clients(self, ops: OpsCounted) -> Iterator[Alarm]:
         asked, answered = self._served(ops)
         if asked and answered < asked * ANSWERED_MIN:
-            yield Alarm("unanswered", asked - answered, f"{answered} of {asked} requests succeeded in the last {WINDOW_US // SECOND} s")
+            yield Alarm(
+                "unanswered",
+                asked - answered,
+                f"{answered} of {asked} requests succeeded in the last {WINDOW_US // SECOND} s",
+            )
             return
         if ops.p99_us > max(SLOW_US, SLOWER * (calm_us := median(self._calm or [0]))):
             calm = f" (baseline {calm_us / MS:.0f} ms)" if calm_us else ""
             yield Alarm("latency", ops.p99_us / MS, f"p99 latency {ops.p99_us / MS:.0f} ms{calm}")
         if asked and answered < FEWER * (usual := median(self._calm_answered or [0])):
-            yield Alarm("throughput", answered, f"{answered} successful requests in {WINDOW_US // SECOND} s (baseline {usual:.0f})")
+            yield Alarm(
+                "throughput",
+                answered,
+                f"{answered} successful requests in {WINDOW_US // SECOND} s (baseline {usual:.0f})",
+            )
 
     def _served(self, ops: OpsCounted) -> tuple[int, int]:
         """Requests and answers of the last seconds; none before so many have passed."""
@@ -113,7 +121,12 @@ class Alarms:
 def suspicions(view: ClusterView) -> Counter[NodeId]:
     """Voters that at least two others take for dead, and how many do."""
     voters = frozenset(view.lab.voters) if view.lab is not None else frozenset()
-    dead = Counter(belief.node for state in recent_states(view) for belief in state.beliefs if not belief.alive and belief.node in voters)
+    dead = Counter(
+        belief.node
+        for state in recent_states(view)
+        for belief in state.beliefs
+        if not belief.alive and belief.node in voters
+    )
     return Counter({node: count for node, count in sorted(dead.items()) if count > 1})
 
 
@@ -122,7 +135,11 @@ def entries_behind(view: ClusterView) -> dict[NodeId, int]:
     leading = [state for state in recent_states(view) if state.role == "leader"]
     leader = max(leading, key=lambda state: state.term, default=None)
     voters = view.lab.voters if view.lab is not None else ()
-    return {} if leader is None else {peer.node: leader.last_index - peer.match_index for peer in leader.progress if peer.node in voters}
+    return (
+        {}
+        if leader is None
+        else {peer.node: leader.last_index - peer.match_index for peer in leader.progress if peer.node in voters}
+    )
 
 
 def recent_states(view: ClusterView) -> list[NodeState]:

@@ -9,7 +9,10 @@ from collections.abc import Sequence
 
 # Fault kind -> its wording for one node and for several.
 _TEMPLATES = {
-    "stopped": ("the process of {nodes} is there and stands still", "the processes of {nodes} are there and stand still"),
+    "stopped": (
+        "the process of {nodes} is there and stands still",
+        "the processes of {nodes} are there and stand still",
+    ),
     "killed": (
         "the process of {nodes} has died, and nobody starts it again",
         "the processes of {nodes} have died, and nobody starts them again",

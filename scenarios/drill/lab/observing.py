@@ -18,10 +18,21 @@ from scenarios.drill.seen import SeenBatch, SeenLine, SeenProcess
 CLIENTS = "clients"
 # What a node's own log would say of it.
 _VERBS: Final = {
-    "LEADER": "became leader", "ELECT": "election", "RESIGN": "stepped down", "VOTE": "vote", "SUSPECT": "peer suspected",
-    "CLEAR": "peer recovered", "GAP": "pause detected", "STALL": "disk stall", "DOWN": "exited", "UP": "started", "READY": "ready",
-    "WARN": "warning", "TRUNC": "log truncated", "SNAP": "snapshot",
-}  # fmt: skip
+    "LEADER": "became leader",
+    "ELECT": "election",
+    "RESIGN": "stepped down",
+    "VOTE": "vote",
+    "SUSPECT": "peer suspected",
+    "CLEAR": "peer recovered",
+    "GAP": "pause detected",
+    "STALL": "disk stall",
+    "DOWN": "exited",
+    "UP": "started",
+    "READY": "ready",
+    "WARN": "warning",
+    "TRUNC": "log truncated",
+    "SNAP": "snapshot",
+}
 _SLOWEST = f"{CLIENTS} p99 latency ms"
 _US_NS = 1_000
 _STANDS_EVERY_S = 5
@@ -57,7 +68,9 @@ class LabObserver:
         self._told = view.log_total
         for name, node in view.nodes.items():
             if node.state is not None:
-                self._silent_us[name] = max(self._silent_us.get(name, 0), view.now_us - max(node.state.at_us, self._began_us))
+                self._silent_us[name] = max(
+                    self._silent_us.get(name, 0), view.now_us - max(node.state.at_us, self._began_us)
+                )
         if view.now_us - self._looked_us >= SECOND:
             self._looked_us = view.now_us
             self._measure(view)
@@ -94,7 +107,9 @@ class LabObserver:
             self._lines.append(SeenLine(view.now_us * _US_NS, f"trace/{process}", f"{what}={value}", steady=True))
             self._figures.setdefault(name, []).append(value)
         if len(self._figures.get(_SLOWEST, ())) % _STANDS_EVERY_S == 1:
-            self._lines += [SeenLine(state.at_us * _US_NS, f"trace/{state.node}", _stands(state)) for state in recent_states(view)]
+            self._lines += [
+                SeenLine(state.at_us * _US_NS, f"trace/{state.node}", _stands(state)) for state in recent_states(view)
+            ]
 
     def seen(self, now_ns: int = 0) -> SeenBatch:
         """`now_ns` is not needed: the cluster tells the time itself."""

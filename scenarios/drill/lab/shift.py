@@ -129,9 +129,17 @@ class LabShift(Shift):
         self._lines_of_batches[batch.number] = self._observer.seen()
         violations = round(self._raised_us / SECOND)
         return Played(
-            batch.number, batch.struck, round(began_s - self._began_s, 3), self._now_s(), "FAIL" if violations else "PASS", violations,
-            self.toggles, "", self._card.drill.shown_by, round(min(1.0, answered_per_s / max(1e-9, self._calm_per_s)), 3),
-        )  # fmt: skip
+            batch.number,
+            batch.struck,
+            round(began_s - self._began_s, 3),
+            self._now_s(),
+            "FAIL" if violations else "PASS",
+            violations,
+            self.toggles,
+            "",
+            self._card.drill.shown_by,
+            round(min(1.0, answered_per_s / max(1e-9, self._calm_per_s)), 3),
+        )
 
     def earlier(self, batch: Played) -> SeenBatch:
         return replace(self._lines_of_batches[batch.number], opened_s=batch.began_s)

@@ -66,7 +66,10 @@ symptom is silence, and only a timeout ends the wait.""",
         shows="a crashed process is listed as down",
         lesson="""The cluster stays available while a majority is up, but each lost node reduces the number of further failures that it
 can tolerate. Alert on every node that is down.""",
-        actions=("Find out why the process crashed and was not restarted", "Run the process under a supervisor that restarts it"),
+        actions=(
+            "Find out why the process crashed and was not restarted",
+            "Run the process under a supervisor that restarts it",
+        ),
     ),
     "hung": Kind(
         one="Stalled disk on {nodes}",
@@ -84,7 +87,10 @@ cannot acknowledge entries or vote, and falls behind. Monitor the age of the old
         shows="a partitioned node keeps running and logging, and each side of the partition suspects the other",
         lesson="""Both sides of a partition see the same symptom: the other side is unreachable. The quorum decides which side continues:
 only a majority of all voters can commit.""",
-        actions=("Repair the network", "Spread the voters across failure domains so that a majority survives any single partition"),
+        actions=(
+            "Repair the network",
+            "Spread the voters across failure domains so that a majority survives any single partition",
+        ),
         counts=(1, 2),
     ),
     "far": Kind(
@@ -119,7 +125,9 @@ class Trouble(msgspec.Struct, frozen=True):
     @property
     def says(self) -> str:
         kind = KINDS[self.kind]
-        return (kind.one if len(self.nodes) == 1 else kind.many).format(nodes=listed(self.nodes), others=listed(self._others))
+        return (kind.one if len(self.nodes) == 1 else kind.many).format(
+            nodes=listed(self.nodes), others=listed(self._others)
+        )
 
     @property
     def command(self) -> str:
@@ -158,7 +166,9 @@ def planned(seed: int, level: int, batches: int = 0) -> Plan:
     choices = [trouble.choice, *_wrong(trouble, dice)[: rules.answers - 2], FALSE_ALARM]
     dice.shuffle(choices)
     made = tuple(Batch(k, crc32(f"{seed}/{k}".encode()), k > quiet) for k in range(1, count + 1))
-    return Plan(LAB, seed, level, made, tuple(choice.text for choice in choices), trouble.says, (), tuple(choices), trouble.id)
+    return Plan(
+        LAB, seed, level, made, tuple(choice.text for choice in choices), trouble.says, (), tuple(choices), trouble.id
+    )
 
 
 def _wrong(trouble: Trouble, dice: random.Random) -> list[Choice]:
@@ -182,17 +192,25 @@ def card(seed: int) -> Card:
     kind = KINDS[trouble.kind]
     return Card(
         scenario=Head(LAB, 0, trouble.says, "Lab cluster", "agreement", 600.0, ""),
-        seed=SeedRow("", "", "A five-node cluster stores writes from four clients with low latency", "", "", (), (), ()),
+        seed=SeedRow(
+            "", "", "A five-node cluster stores writes from four clients with low latency", "", "", (), (), ()
+        ),
         proc=tuple(Proc(node, "cluster.node") for node in NODES),
         toggle=_operator_settings(),
         verdict=Rule("a second during which an alert was firing", 1),
         drill=Drill(
-            alerts=(), diagnosis=tuple(_diagnoses(trouble)), right_actions=kind.actions, telltale=kind.shows,
+            alerts=(),
+            diagnosis=tuple(_diagnoses(trouble)),
+            right_actions=kind.actions,
+            telltale=kind.shows,
             hints=(WHERE_TO_LOOK, f"{kind.shows[:1].upper()}{kind.shows[1:]}.", f"Look at {listed(trouble.nodes)}."),
             shown_by=tuple(f"trace/{node}" for node in trouble.nodes),
-            lesson=kind.lesson, reference="", par_detect_s=20.0, par_recover_s=25.0,
+            lesson=kind.lesson,
+            reference="",
+            par_detect_s=20.0,
+            par_recover_s=25.0,
         ).completed(),
-    )  # fmt: skip
+    )
 
 
 def _diagnoses(trouble: Trouble) -> Iterator[Diagnosis]:
@@ -201,13 +219,17 @@ def _diagnoses(trouble: Trouble) -> Iterator[Diagnosis]:
         for nodes in combinations(NODES, count):
             for one in _plausible_troubles(nodes):
                 why_not = "" if one == trouble else KINDS[one.kind].shows
-                yield Diagnosis(id=one.id, text=one.says, right=one == trouble, why_not=why_not, formerly=one.choice.formerly)
+                yield Diagnosis(
+                    id=one.id, text=one.says, right=one == trouble, why_not=why_not, formerly=one.choice.formerly
+                )
 
 
 def _operator_settings() -> tuple[Toggle, ...]:
     """What an operator of such a cluster can do. Each is done once, and stands at "no" again."""
     return (
-        _operator_setting("repair", ("yes",), "send a crew to repair the fault you diagnosed; no effect if the diagnosis is wrong"),
+        _operator_setting(
+            "repair", ("yes",), "send a crew to repair the fault you diagnosed; no effect if the diagnosis is wrong"
+        ),
         _operator_setting("transfer", NODES, "transfer leadership to this node"),
         _operator_setting("replace", NODES, "replace this voter with a new node"),
     )

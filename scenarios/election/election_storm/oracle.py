@@ -42,7 +42,8 @@ def judge(records: Records, params: Params) -> Judgement:
     flap = _flap(records, params.scale)
     found = judge_operations(_operations(history))
     coverage = {
-        "the network flap lasted 10 s": flap is not None and flap.end_ns - flap.begin_ns >= FLAP_MS * params.scale * 1e6 * 0.99,
+        "the network flap lasted 10 s": flap is not None
+        and flap.end_ns - flap.begin_ns >= FLAP_MS * params.scale * 1e6 * 0.99,
         "a leader acknowledged writes before the flap": flap is not None and _led_before(records, history, flap),
         "every writer kept sending requests": flap is not None
         and all(_requests_during_flap(records, writer, flap) >= ASKED_MIN for writer in WRITERS),
@@ -58,12 +59,16 @@ def judge(records: Records, params: Params) -> Judgement:
     lost_ns = sum(until.data["time"] - since.data["time"] for since, until in gaps)
     if lost_ns > BUDGET_MS * params.scale * 1e6:
         violations += [evidence for gap in gaps for evidence in _windows(*gap, flap, WINDOW_MS * params.scale * 1e6)]
-    return Judgement(tuple(violations), coverage, {"no_write_s": round(lost_ns / 1e9, 2), **_metrics(records, history, flap)})
+    return Judgement(
+        tuple(violations), coverage, {"no_write_s": round(lost_ns / 1e9, 2), **_metrics(records, history, flap)}
+    )
 
 
 def _flap(records: Records, scale: float) -> Flap | None:
     """From the moment when the last node acts by the slow links to that when the last one does not."""
-    slow = [line for line in records.faults() if line["do"] == "slow" and line["on"] != HAND]  # the card's, not somebody's own
+    slow = [
+        line for line in records.faults() if line["do"] == "slow" and line["on"] != HAND
+    ]  # the card's, not somebody's own
     steps = {line["phase"]: line for line in slow if line["ms"] >= FLAP_MS * scale}
     if "landed" not in steps or "ended" not in steps:
         return None
@@ -89,7 +94,12 @@ def _windows(since: Line, until: Line, flap: Flap, window_ns: float) -> list[Evi
     begins_s = [(since["time"] - flap.begin_ns + i * window_ns) / 1e9 for i in range(count)]
     length_s = window_ns / 1e9
     return [
-        Evidence("no_write", (since.where, until.where), f"{s:.1f} s into the flap: no write acknowledged for {length_s:g} s", subjects=())
+        Evidence(
+            "no_write",
+            (since.where, until.where),
+            f"{s:.1f} s into the flap: no write acknowledged for {length_s:g} s",
+            subjects=(),
+        )
         for s in begins_s
     ]
 
@@ -99,7 +109,9 @@ def _windows(since: Line, until: Line, flap: Flap, window_ns: float) -> list[Evi
 
 def _led_before(records: Records, history: list[Line], flap: Flap) -> bool:
     roles = [line for node in NODES for line in records.trace(node, "raft.role") if line["mono_ns"] < flap.begin_ns]
-    return any(line["role"] == "leader" for line in roles) and any(line["time"] < flap.begin_ns for line in _answered(history))
+    return any(line["role"] == "leader" for line in roles) and any(
+        line["time"] < flap.begin_ns for line in _answered(history)
+    )
 
 
 def _requests_during_flap(records: Records, writer: str, flap: Flap) -> int:
@@ -116,7 +128,9 @@ def _messages_during_flap(records: Records, flap: Flap) -> int:
 
 
 def _metrics(records: Records, history: list[Line], flap: Flap) -> dict[str, int | float]:
-    terms = [line["term"] for node in NODES for line in records.trace(node, "raft.state") if flap.holds(line["mono_ns"])]
+    terms = [
+        line["term"] for node in NODES for line in records.trace(node, "raft.state") if flap.holds(line["mono_ns"])
+    ]
     times = [line["time"] for line in _answered(history) if flap.holds(line["time"])]
     longest_ns = max(after - before for before, after in pairwise([flap.begin_ns, *times, flap.end_ns]))
     raised = max(terms, default=0) - min(terms, default=0)
@@ -146,6 +160,11 @@ def _not_linearizable(found: KeyViolation, history: list[Line]) -> Evidence:
 
 def _entry(number: int, line: Line) -> HistoryEntry:
     return HistoryEntry(
-        line=number, kind=line["type"], process=f"{line['process']}-{line['index']}", f=line["f"], key=line["value"].get("key"),
-        value=line["value"].get("value"), time_ns=line["time"],
-    )  # fmt: skip
+        line=number,
+        kind=line["type"],
+        process=f"{line['process']}-{line['index']}",
+        f=line["f"],
+        key=line["value"].get("key"),
+        value=line["value"].get("value"),
+        time_ns=line["time"],
+    )

@@ -20,7 +20,9 @@ ENDS = ("released", "lost", "reaped")
 
 
 async def main(process: Process) -> None:
-    inventory = Inventory(round(process.args["skus"]), round(process.args["units"]), Ledger.open(process.ledger_path, process.tasks))
+    inventory = Inventory(
+        round(process.args["skus"]), round(process.args["units"]), Ledger.open(process.ledger_path, process.tasks)
+    )
     methods = {name: getattr(inventory, name) for name in ("stock", "held", "sell", "end", "refuse")}
     await serve(process.socket_of(process.name), methods, process.tasks)
     await process.for_ever()
@@ -30,7 +32,9 @@ class Inventory:
     """Its methods are what workers may ask."""
 
     def __init__(self, skus: int, units: int, ledger: Ledger) -> None:
-        self._unsold = {f"sku{sku}": [f"sku{sku}.u{unit}" for unit in range(1, units + 1)] for sku in range(1, skus + 1)}
+        self._unsold = {
+            f"sku{sku}": [f"sku{sku}.u{unit}" for unit in range(1, units + 1)] for sku in range(1, skus + 1)
+        }
         self._ledger = ledger
 
     async def stock(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
@@ -56,7 +60,9 @@ class Inventory:
 
     async def refuse(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Nothing could be held of what a shopper wanted."""
-        await self._ledger.append("refused", sku=args["sku"], purchase=args["purchase"], left=len(self._unsold[args["sku"]]))
+        await self._ledger.append(
+            "refused", sku=args["sku"], purchase=args["purchase"], left=len(self._unsold[args["sku"]])
+        )
         return OK, {}
 
     async def _write(self, kind: str, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:

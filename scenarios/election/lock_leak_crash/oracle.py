@@ -27,21 +27,30 @@ def judge(records: Records, params: Params) -> Judgement:
     deaths = _deaths(records)
     spans = _spans(ledger)
     violations = (
-        *_stranded(dump, deaths, limit_ns), *_refused(ledger, spans, deaths, limit_ns), *_sold_twice(ledger),
-        *_held_twice(spans, deaths), *_answers_unlike_ledger(records.history("shopper"), ledger),
-    )  # fmt: skip
+        *_stranded(dump, deaths, limit_ns),
+        *_refused(ledger, spans, deaths, limit_ns),
+        *_sold_twice(ledger),
+        *_held_twice(spans, deaths),
+        *_answers_unlike_ledger(records.history("shopper"), ledger),
+    )
     died_ns = _first_death(records)
-    late = [line for line in records.history("shopper") if line["type"] == "invoke" and line["time"] > died_ns + limit_ns]
+    late = [
+        line for line in records.history("shopper") if line["type"] == "invoke" and line["time"] > died_ns + limit_ns
+    ]
     coverage = {
         "w1 exited holding exactly the five units of sku3": _units_held_at_death(records, died_ns) == _units(),
-        "a checkout took more than twice the hold TTL": any(span.length_ns > 2 * TTL_NS * params.scale for span in spans),
-        "sku3 was requested well after the crash": sum(line["value"]["sku"] == SKU for line in late) >= ASKED_AFTERWARDS,
+        "a checkout took more than twice the hold TTL": any(
+            span.length_ns > 2 * TTL_NS * params.scale for span in spans
+        ),
+        "sku3 was requested well after the crash": sum(line["value"]["sku"] == SKU for line in late)
+        >= ASKED_AFTERWARDS,
         "the remaining Redis keys were recorded": any(line["kind"] == "dumped" for line in dump),
     }
     metrics = {
-        "sold": sum(line["kind"] == "sold" for line in ledger), "refused": sum(line["kind"] == "refused" for line in ledger),
+        "sold": sum(line["kind"] == "sold" for line in ledger),
+        "refused": sum(line["kind"] == "refused" for line in ledger),
         "keys_at_end": sum(line["kind"] == "key" for line in dump),
-    }  # fmt: skip
+    }
     wanted = {purchase["id"] for purchase in records.truth()["workload"]}
     finished = {"every purchase has a recorded outcome": wanted <= _outcomes(records.history("shopper")).keys()}
     return Judgement(violations, coverage, metrics, finished=finished)
@@ -74,7 +83,11 @@ def _spans(ledger: list[Line]) -> list[_Span]:
 
 def _deaths(records: Records) -> dict[str, int]:
     """A life (`w1/4711`) -> when its parent reaped it."""
-    return {f"{line['process']}/{line['pid']}": line["mono_ns"] for line in records.supervisor() if line["event"] == "exited"}
+    return {
+        f"{line['process']}/{line['pid']}": line["mono_ns"]
+        for line in records.supervisor()
+        if line["event"] == "exited"
+    }
 
 
 def _died_ns(owner: str, deaths: dict[str, int]) -> int:
@@ -91,7 +104,9 @@ def _first_death(records: Records) -> int:
 def _units_held_at_death(records: Records, died_ns: int) -> set[str]:
     """What the victim had taken in its first life, and not sold."""
     taken = {line["unit"] for line in records.trace(VICTIM, "hold.taken") if line["mono_ns"] < died_ns < _NEVER}
-    sold = {line["unit"] for line in records.ledger("inventory") if line["kind"] == "sold" and line["mono_ns"] < died_ns}
+    sold = {
+        line["unit"] for line in records.ledger("inventory") if line["kind"] == "sold" and line["mono_ns"] < died_ns
+    }
     return taken - sold
 
 
@@ -109,7 +124,9 @@ def _stranded(dump: list[Line], deaths: dict[str, int], limit_ns: int) -> list[E
             subjects=(line["key"].removeprefix("hold:"),),
         )
         for line in dump
-        if line["kind"] == "key" and line["key"].startswith("hold:") and line["mono_ns"] - _died_ns(line["value"], deaths) > limit_ns
+        if line["kind"] == "key"
+        and line["key"].startswith("hold:")
+        and line["mono_ns"] - _died_ns(line["value"], deaths) > limit_ns
     ]
 
 
@@ -118,7 +135,10 @@ def _refused(ledger: list[Line], spans: list[_Span], deaths: dict[str, int], lim
     for line in ledger:
         if line["kind"] != "refused":
             continue
-        span = next((span for span in spans if _blocks_shopper(span, spans, line, _died_ns(span.owner, deaths) + limit_ns)), None)
+        span = next(
+            (span for span in spans if _blocks_shopper(span, spans, line, _died_ns(span.owner, deaths) + limit_ns)),
+            None,
+        )
         if span is not None:
             text = f"{line['purchase']}: purchase of {line['sku']} rejected while {span.unit} was held by exited process {span.owner}"
             found.append(Evidence("refused_for_a_stranded_unit", (line.where, span.held.where), text, subjects=()))
@@ -169,13 +189,20 @@ def _answers_unlike_ledger(history: list[Line], ledger: list[Line]) -> list[Evid
     asked = {line["value"]["purchase"] for line in history if line["type"] == "invoke"}
     heard, sold = _outcomes(history), {line["purchase"]: line for line in ledger if line["kind"] == "sold"}
     found = [
-        Evidence("sale_without_a_line", (line.where,), f"{purchase}: confirmed by the worker, but missing from the ledger", subjects=())
+        Evidence(
+            "sale_without_a_line",
+            (line.where,),
+            f"{purchase}: confirmed by the worker, but missing from the ledger",
+            subjects=(),
+        )
         for purchase, line in heard.items()
         if line["type"] == "ok" and purchase not in sold
     ]
     for purchase, line in sold.items():
         if purchase not in asked:
-            found.append(Evidence("sale_without_a_buyer", (line.where,), f"{purchase}: sold but never requested", subjects=()))
+            found.append(
+                Evidence("sale_without_a_buyer", (line.where,), f"{purchase}: sold but never requested", subjects=())
+            )
         elif purchase in heard and heard[purchase]["type"] != "ok":
             text = f"{purchase}: sold, but the shopper received {'an error' if heard[purchase]['type'] == 'fail' else 'no response'}"
             found.append(Evidence("sale_without_a_buyer", (line.where, heard[purchase].where), text, subjects=()))

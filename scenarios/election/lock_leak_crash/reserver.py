@@ -71,7 +71,9 @@ class Reserver:
                 continue
             if (await self._inventory.call("held", unit=unit, owner=owner, purchase=purchase)).status == OK:
                 return str(unit)
-            await self._holds.drop(unit, self._owner_to_compare(owner))  # sold between our look at the stock and our hold
+            await self._holds.drop(
+                unit, self._owner_to_compare(owner)
+            )  # sold between our look at the stock and our hold
         return None
 
     async def _take_hold(self, unit: str, owner: str) -> bool:

@@ -27,7 +27,9 @@ async def _shop(process: Process, purchase: dict[str, Any], at_s: float) -> None
     index = process.history.invoke("purchase", value)
     worker = Caller(process.socket_of(purchase["worker"]))
     try:
-        answer = await worker.call("purchase", purchase=purchase["id"], sku=purchase["sku"], checkout=purchase["checkout"])
+        answer = await worker.call(
+            "purchase", purchase=purchase["id"], sku=purchase["sku"], checkout=purchase["checkout"]
+        )
     except Unreached as error:
         process.history.fail(index, "purchase", {**value, "error": str(error)})
         return

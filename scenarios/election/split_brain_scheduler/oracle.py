@@ -23,8 +23,11 @@ def judge(records: Records, params: Params) -> Judgement:
     rejected = [line for line in ledger if line["kind"] == "rejected"]
     cured: dict[str, bool] = {}
     coverage = {
-        "s1 was paused for longer than the lock TTL": _longest_ms(records) > float(params.toggles["ttl_ms"]) * params.scale,
-        "the network was partitioned": any(line["do"] == "cut" and line["phase"] == "landed" for line in records.faults()),
+        "s1 was paused for longer than the lock TTL": _longest_ms(records)
+        > float(params.toggles["ttl_ms"]) * params.scale,
+        "the network was partitioned": any(
+            line["do"] == "cut" and line["phase"] == "landed" for line in records.faults()
+        ),
     }
     if params.toggles["lock"] == "raft" or params.toggles["replication"] == "async":
         coverage["another scheduler sent email while s1 was paused"] = bool(_sent_during_pause(records, delivered))
@@ -38,9 +41,11 @@ def judge(records: Records, params: Params) -> Judgement:
     violations = (*_duplicate_mails(delivered), *_missed(jobs, delivered, over=over))
     callers = {line["caller"] for line in delivered}
     metrics: dict[str, int | float] = {
-        "mails": sum(line["last"] - line["first"] + 1 for line in delivered), "rejections": len(rejected), "callers": len(callers),
+        "mails": sum(line["last"] - line["first"] + 1 for line in delivered),
+        "rejections": len(rejected),
+        "callers": len(callers),
         "pause_ms": round(_longest_ms(records), 1),
-    }  # fmt: skip
+    }
     return Judgement(violations, coverage, metrics, cured, {"all schedulers finished": over})
 
 
@@ -49,12 +54,13 @@ def _duplicate_mails(delivered: list[Line]) -> list[Evidence]:
     mails = ((key, line) for line in delivered for key in _mails(line))
     return [
         Evidence(
-            "mailed_twice", (first.where, again.where),
+            "mailed_twice",
+            (first.where, again.where),
             f"{key}: sent by {first['caller']} with token {first['token']}, and again by {again['caller']} with token {again['token']}",
             subjects=(str(key.slot),),
         )
         for (key, first), (_, again) in repeats(mails, lambda mail: mail[0])
-    ]  # fmt: skip
+    ]
 
 
 class _Mail(NamedTuple):
@@ -81,9 +87,14 @@ def _missed(jobs: list[dict[str, object]], delivered: list[Line], *, over: bool)
     missing = [key for key in dict.fromkeys(wanted) if key not in sent]
     expected = set(wanted)
     unexpected = [key for key in sent if key not in expected]
-    missed = [Evidence("never_mailed", ("truth.json",), f"{key}: never sent", subjects=(str(key.slot),)) for key in missing if over]
+    missed = [
+        Evidence("never_mailed", ("truth.json",), f"{key}: never sent", subjects=(str(key.slot),))
+        for key in missing
+        if over
+    ]
     strange = [
-        Evidence("strange_mail", ("ledger/mailer.jsonl",), f"{key}: not in the workload", subjects=(str(key.slot),)) for key in unexpected
+        Evidence("strange_mail", ("ledger/mailer.jsonl",), f"{key}: not in the workload", subjects=(str(key.slot),))
+        for key in unexpected
     ]
     return [*missed, *strange]
 
@@ -97,11 +108,17 @@ def _longest_ms(records: Records) -> float:
 
 
 def _sent_during_pause(records: Records, delivered: list[Line]) -> list[Line]:
-    return [line for line in delivered if line["caller"] != OLD and any(a < line["mono_ns"] < b for a, b in _pauses_of_old_leader(records))]
+    return [
+        line
+        for line in delivered
+        if line["caller"] != OLD and any(a < line["mono_ns"] < b for a, b in _pauses_of_old_leader(records))
+    ]
 
 
 def _interleaved(delivered: list[Line]) -> bool:
     """Whether one worked, then another, then the first again: no two terms of office that follow each other look like that."""
-    callers = [line["caller"] for line in delivered if line["caller"] != OLD]  # s1 wakes and acts once, whoever is on duty
+    callers = [
+        line["caller"] for line in delivered if line["caller"] != OLD
+    ]  # s1 wakes and acts once, whoever is on duty
     changes = [caller for i, caller in enumerate(callers) if i == 0 or callers[i - 1] != caller]
     return len(changes) > len(set(changes))

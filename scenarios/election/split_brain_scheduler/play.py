@@ -14,7 +14,15 @@ CAMPAIGN_SLOT, BATCHES, RECIPIENTS = 11, 20, 100
 def workload(rng: random.Random) -> list[dict[str, Any]]:
     """Jobs by the slot in which they are due. The campaign's name is drawn; when it is due is not, nor how many it is for."""
     ticks = [{"job": "tick", "slot": slot, "batches": 1, "recipients": 1} for slot in range(1, TICKS + 1)]
-    return [*ticks, {"job": f"newsletter-{rng.randint(10, 99)}", "slot": CAMPAIGN_SLOT, "batches": BATCHES, "recipients": RECIPIENTS}]
+    return [
+        *ticks,
+        {
+            "job": f"newsletter-{rng.randint(10, 99)}",
+            "slot": CAMPAIGN_SLOT,
+            "batches": BATCHES,
+            "recipients": RECIPIENTS,
+        },
+    ]
 
 
 METAMORPHIC = (

@@ -42,7 +42,9 @@ class Promoter:
         self._new_at = urlsplit(urls[1])
         self._probe_s = args["probe_ms"] / 1_000
         self._others = [Caller(process.socket_of(name)) for name in args["others"]]
-        self._detectors = {kind: _detector(form, args["probe_ms"], args["timeout_ms"]) for kind, form in DECIDERS.items()}
+        self._detectors = {
+            kind: _detector(form, args["probe_ms"], args["timeout_ms"]) for kind, form in DECIDERS.items()
+        }
         self._promoted = False
 
     async def opinion(self, _args: dict[str, Any]) -> tuple[int, dict[str, Any]]:

@@ -130,8 +130,13 @@ class Scheduler:
             await asyncio.sleep(self._process.args["batch_ms"] / 1_000)
         first = batch * job["recipients"] + 1
         value = {
-            "job": job["job"], "slot": job["slot"], "batch": batch, "first": first, "last": first + job["recipients"] - 1, "token": token,
-        }  # fmt: skip
+            "job": job["job"],
+            "slot": job["slot"],
+            "batch": batch,
+            "first": first,
+            "last": first + job["recipients"] - 1,
+            "token": token,
+        }
         index = self._process.history.invoke("execute", value)
         answer = await self._mailer.call("execute", caller=self._process.name, **value)
         if answer.status == OK:

@@ -20,13 +20,16 @@ def judge(records: Records, params: Params) -> Judgement:
     cured: dict[str, bool] = {}
     coverage = {
         "every order's lock passed from w1 to w2": bool(orders) and set(orders) == _orders_with_two_holders(records),
-        "w1 sent a charge for every order after its pause": bool(orders) and set(orders) == {line["value"]["order"] for line in late},
+        "w1 sent a charge for every order after its pause": bool(orders)
+        and set(orders) == {line["value"]["order"] for line in late},
     }
     if params.toggles["fencing"] == "on":
         turned_away = {line["order"] for line in rejected if line["caller"] == OLD}
         cured["payd received and rejected every late charge"] = bool(orders) and set(orders) == turned_away
     finished = {"both workers finished all orders": records.all_done()}
-    violations = _violations(orders, charged, certain=set(orders) if records.all_done() else _orders_reported_charged(records))
+    violations = _violations(
+        orders, charged, certain=set(orders) if records.all_done() else _orders_reported_charged(records)
+    )
     metrics = {"orders": len(orders), "charges": len(charged), "rejections": len(rejected), "late_charges": len(late)}
     return Judgement(violations, coverage, metrics | _pause_metric(records), cured, finished)
 
@@ -49,7 +52,12 @@ def _violations(orders: list[str], charged: list[Line], *, certain: set[str]) ->
     ]
     first_of = {line["order"]: line for line in reversed(charged)}
     strange = [
-        Evidence("strange_charge", (first_of[order].where,), f"{order}: charged but not in the workload", subjects=(str(order),))
+        Evidence(
+            "strange_charge",
+            (first_of[order].where,),
+            f"{order}: charged but not in the workload",
+            subjects=(str(order),),
+        )
         for order in count.strange
     ]
     return (*duplicates, *missed, *strange)

@@ -42,7 +42,9 @@ class Redlock:
         """Raises `EnvironmentFailed` when no majority answers."""
         ports = [RedisPort(url) for url in urls]
         lock = cls(RedisLock(port, prefix) for port in ports)
-        answers = await asyncio.gather(*(asyncio.wait_for(port.ping(), CONNECT_TIMEOUT_S) for port in ports), return_exceptions=True)
+        answers = await asyncio.gather(
+            *(asyncio.wait_for(port.ping(), CONNECT_TIMEOUT_S) for port in ports), return_exceptions=True
+        )
         if answers.count(None) < lock._majority:
             await lock.close()
             why = next(str(answer) for answer in answers if answer is not None)
@@ -75,7 +77,9 @@ class Redlock:
         for server in self._servers:
             await server.close()
 
-    async def _ask_all_servers(self, ask: Callable[[RedisLock], Awaitable[T]], ttl_ms: float = math.inf) -> list[T | None]:
+    async def _ask_all_servers(
+        self, ask: Callable[[RedisLock], Awaitable[T]], ttl_ms: float = math.inf
+    ) -> list[T | None]:
         """What each server says; None for one that is dead, or says nothing for so long that the lock's life would go by."""
         patience_s = min(PATIENCE_S, ttl_ms * _PATIENCE_SHARE / 1_000)
 

@@ -77,7 +77,9 @@ class HyperLogLog:
         packed = 0
         for rank in reversed(self.registers):
             packed = packed << REGISTER_BITS | rank
-        header = MAGIC + bytes([DENSE, self.precision]) + self.seed.to_bytes(2, "little") + COUNT_STALE.to_bytes(8, "little")
+        header = (
+            MAGIC + bytes([DENSE, self.precision]) + self.seed.to_bytes(2, "little") + COUNT_STALE.to_bytes(8, "little")
+        )
         return header + packed.to_bytes(len(self.registers) * REGISTER_BITS // 8, "little")
 
 
@@ -95,7 +97,10 @@ def is_dense(data: bytes) -> bool:
 def from_bytes(data: bytes) -> HyperLogLog:
     """Of `to_bytes`, or of Redis. Raises `Incompatible` for anything else."""
     precision = (data[5] or REDIS_PRECISION) if is_dense(data) else 0
-    if not PRECISION_LEAST <= precision <= PRECISION_MOST or len(data) != HEADER_BYTES + (REGISTER_BITS << precision) // 8:
+    if (
+        not PRECISION_LEAST <= precision <= PRECISION_MOST
+        or len(data) != HEADER_BYTES + (REGISTER_BITS << precision) // 8
+    ):
         raise Incompatible("invalid sketch: expected a HyperLogLog in the Redis dense encoding")
     sketch = HyperLogLog(precision, int.from_bytes(data[6:8], "little"))
     body = data[HEADER_BYTES:]

@@ -28,19 +28,27 @@ def judge(records: Records, params: Params) -> Judgement:
     violations = [_false_removal(line) for line in false] + [_lost(line, disks) for line in lost]
     waited = [_writes_during_pauses(records, writes, node) for node in PAUSED]
     coverage = {
-        "both nodes were paused for at least 1.3 s": all(_stood_still_ms(records, node) >= PAUSE_MS * params.scale for node in PAUSED),
+        "both nodes were paused for at least 1.3 s": all(
+            _stood_still_ms(records, node) >= PAUSE_MS * params.scale for node in PAUSED
+        ),
         f"at least {WAITING_MIN} writes were sent to each node during its pause": min(waited) >= WAITING_MIN,
         "all other nodes detected the real crash within 4 s": _is_death_noticed(records, params.scale),
     }
     if _must_remove(params.toggles):
-        in_time = any(pause.from_ns <= line["decided_ns"] < (pause.until_ns or 0) for line in false for pause in records.pauses(line["of"]))
+        in_time = any(
+            pause.from_ns <= line["decided_ns"] < (pause.until_ns or 0)
+            for line in false
+            for pause in records.pauses(line["of"])
+        )
         coverage["a node was removed while it was paused"] = in_time
     at_the_end = len(disks) == len(SURVIVORS) + 1 and all(line["time"] < from_ns for line in confirmed)
     finished = {"every disk was read at the end": at_the_end}
     metrics: dict[str, int | float] = {
-        "false_removals": len(false), "lost_writes": len(lost), "written": len(confirmed),
+        "false_removals": len(false),
+        "lost_writes": len(lost),
+        "written": len(confirmed),
         "rows_streamed": sum(line["rows"] for node in SURVIVORS for line in records.trace(node, "store.streamed")),
-    }  # fmt: skip
+    }
     return Judgement(tuple(violations), coverage, metrics, finished=finished)
 
 
@@ -51,12 +59,19 @@ def _must_remove(toggles: dict[str, str]) -> bool:
 
 
 def _false_removal(line: Line) -> Evidence:
-    return Evidence("removed_alive", (line.where,), f"{line['by']} removed {line['of']}, which was still running", subjects=(line["by"],))
+    return Evidence(
+        "removed_alive",
+        (line.where,),
+        f"{line['by']} removed {line['of']}, which was still running",
+        subjects=(line["by"],),
+    )
 
 
 def _lost(line: Line, disks: list[Line]) -> Evidence:
     where, acks = (line.where, *(disk.where for disk in disks[:1])), ", ".join(line["value"]["acks"])
-    return Evidence("lost_write", where, f"{line['value']['key']} was acknowledged by {acks} but is not on any disk", subjects=())
+    return Evidence(
+        "lost_write", where, f"{line['value']['key']} was acknowledged by {acks} but is not on any disk", subjects=()
+    )
 
 
 def _stood_still_ms(records: Records, node: str) -> float:
@@ -74,4 +89,7 @@ def _is_death_noticed(records: Records, scale: float) -> bool:
         return False
     within = range(deaths[0], deaths[0] + round(NOTICED_MS * scale * 1e6))
     verdicts = {node: records.trace(node, "store.verdict") for node in SURVIVORS}
-    return all(any(line["of"] == KILLED and line["dead"] and line["mono_ns"] in within for line in lines) for lines in verdicts.values())
+    return all(
+        any(line["of"] == KILLED and line["dead"] and line["mono_ns"] in within for line in lines)
+        for lines in verdicts.values()
+    )

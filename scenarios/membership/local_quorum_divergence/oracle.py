@@ -29,11 +29,17 @@ def judge(records: Records, params: Params) -> Judgement:
     refused = sum(line["f"] == "put" and line["type"] == "fail" for history in histories.values() for line in history)
     coverage = {
         "the datacenters were partitioned and then reconnected": healed > began > 0,
-        f"each side was sent writes to at least {WRITTEN_MIN} keys during the partition": min(written.values()) >= WRITTEN_MIN,
+        f"each side was sent writes to at least {WRITTEN_MIN} keys during the partition": min(written.values())
+        >= WRITTEN_MIN,
     }
     whole = sorted(line["node"] for line in disks) == [node for nodes in SIDES.values() for node in nodes]
     settled_ns = read_from_ns(disks) - LATE_MS * params.scale * 1e6
-    late = {line["value"]["key"] for history in histories.values() for line in history if _is_put(line) and line["time"] > settled_ns}
+    late = {
+        line["value"]["key"]
+        for history in histories.values()
+        for line in history
+        if _is_put(line) and line["time"] > settled_ns
+    }
     finished = {"every disk was read once at the end": whole and not late}
     sides = {dc: _newest([held[node] for node in nodes if node in held]) for dc, nodes in SIDES.items()}
     keys = sorted((sides["eu"].keys() | sides["us"].keys()) - late) if whole else []
@@ -44,7 +50,9 @@ def judge(records: Records, params: Params) -> Judgement:
     metrics = {"keys_apart": len(apart), "refused": refused, "read_differently": differently, "alarm_ms": alarm_ms}
     cured = {}
     if params.toggles["inconsistency_metric"] == "on":
-        cured["the inconsistency metric reported the divergence within 4 s"] = 0 <= alarm_ms <= ALARM_WITHIN_MS * params.scale
+        cured["the inconsistency metric reported the divergence within 4 s"] = (
+            0 <= alarm_ms <= ALARM_WITHIN_MS * params.scale
+        )
     return Judgement(evidence, coverage, metrics, cured, finished)
 
 
@@ -70,12 +78,16 @@ def _newest(disks: list[Line]) -> Newest:
 def _evidence(key: str, sides: Mapping[str, Newest], held: Mapping[str, Line]) -> Evidence:
     values = {dc: side.get(key, (0, None))[1] for dc, side in sides.items()}
     where = tuple(held[nodes[0]].where for nodes in SIDES.values() if nodes[0] in held)
-    return Evidence("apart", where, f"{key}: {', '.join(f'{value} in {dc}' for dc, value in values.items())}", subjects=(key,))
+    return Evidence(
+        "apart", where, f"{key}: {', '.join(f'{value} in {dc}' for dc, value in values.items())}", subjects=(key,)
+    )
 
 
 def _alarm_ms(records: Records, healed: int) -> int:
     """From the heal to the first difference that a node told of; -1: none did."""
-    told = [line["mono_ns"] for nodes in SIDES.values() for node in nodes for line in records.trace(node, "store.mismatch")]
+    told = [
+        line["mono_ns"] for nodes in SIDES.values() for node in nodes for line in records.trace(node, "store.mismatch")
+    ]
     return min((round((at - healed) / 1e6) for at in told if at >= healed > 0), default=-1)
 
 

@@ -44,7 +44,9 @@ class Application:
 
     async def read(self, work: asyncio.TaskGroup, began_s: float) -> None:
         args = self._process.args
-        for number, key in zip(range(1, int(args["reads_until_ms"] / args["read_every_ms"])), cycle(self._shared), strict=False):
+        for number, key in zip(
+            range(1, int(args["reads_until_ms"] / args["read_every_ms"])), cycle(self._shared), strict=False
+        ):
             work.create_task(self._get(key))
             await _until(began_s + number * args["read_every_ms"] / 1_000)
 

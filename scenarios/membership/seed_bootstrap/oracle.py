@@ -41,12 +41,17 @@ def judge(records: Records, params: Params) -> Judgement:
     second_ns = 1e9 * params.scale
     outage_s = (until_ns - power_ns) / second_ns
     late = outage_s > ALLOWED_MS / 1_000
-    violations = [_unserved_second(rounds, power_ns, second, second_ns) for second in range(int(outage_s))] if late else []
+    violations = (
+        [_unserved_second(rounds, power_ns, second, second_ns) for second in range(int(outage_s))] if late else []
+    )
     violations += [_lost(line) for line in history if line["f"] == "probe" and line["type"] == "ok" and _is_lost(line)]
     gave_up = sum(line["event"] == "exited" and line["status"] == NO_SEEDS for line in records.supervisor())
     return Judgement(
         tuple(violations),
-        {f"{ROWS_MIN} rows were written before the shutdown": filled >= ROWS_MIN, **_coverage(records, params, power_ns, gave_up)},
+        {
+            f"{ROWS_MIN} rows were written before the shutdown": filled >= ROWS_MIN,
+            **_coverage(records, params, power_ns, gave_up),
+        },
         {"outage_s": round(outage_s, 2), "gave_up": gave_up, "probes": sum(len(one.asked) for one in rounds)},
         finished={
             "all ranges recovered for 1 s, or the outage exceeded the limit": up is not None or late,
@@ -100,7 +105,10 @@ def _unserved_second(rounds: list[Round], power_ns: int, second: int, second_ns:
     """One second of an outage, with the first probe in it."""
     where = [one.asked[0].where for one in rounds if int((one.at_ns - power_ns) / second_ns) == second]
     return Evidence(
-        "not_served", tuple(where[:1]), f"token ranges unavailable {second} to {second + 1} s after power returned", subjects=()
+        "not_served",
+        tuple(where[:1]),
+        f"token ranges unavailable {second} to {second + 1} s after power returned",
+        subjects=(),
     )
 
 
@@ -110,5 +118,8 @@ def _is_lost(line: Line) -> bool:
 
 def _lost(line: Line) -> Evidence:
     return Evidence(
-        "lost_row", (line.where,), f"{line['value']['key']} returned {line['value']['value']} instead of the written value", subjects=()
+        "lost_row",
+        (line.where,),
+        f"{line['value']['key']} returned {line['value']['value']} instead of the written value",
+        subjects=(),
     )

@@ -53,7 +53,9 @@ class Prober:
         history, store = self._process.history, self._store
         index, stamp = history.invoke("put", {"key": key}), store.stamp()
         while True:
-            reply = await store.write(self._process.rng.choice(store.nodes), key, {"v": key}, ALL, stamp, 10 * self._timeout_ms)
+            reply = await store.write(
+                self._process.rng.choice(store.nodes), key, {"v": key}, ALL, stamp, 10 * self._timeout_ms
+            )
             if reply.outcome == "ok":
                 history.ok(index, "put", {"key": key})
                 return
@@ -79,7 +81,9 @@ class Prober:
         nodes = await self._store.answering(self._timeout_ms / 2)
         if nodes:
             ranges = enumerate(zip(asked, probed, strict=True))
-            served = await asyncio.gather(*(self._ask(index, row["key"], nodes[(number + i) % len(nodes)]) for i, (index, row) in ranges))
+            served = await asyncio.gather(
+                *(self._ask(index, row["key"], nodes[(number + i) % len(nodes)]) for i, (index, row) in ranges)
+            )
         else:
             served = [False]
             for index in asked:

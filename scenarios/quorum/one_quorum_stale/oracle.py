@@ -19,26 +19,37 @@ def judge(records: Records, params: Params) -> Judgement:
     asked = {line["index"]: line for line in opens if line["type"] == "invoke"}
     told = [line for line in opens if line["type"] == "ok"]
     stale = [evidence for line in told for evidence in _stale(asked[line["index"]], line, saves)]
-    alone = sum(_saved_by_one_replica(records, line) for line in saves if line["type"] == "invoke" and line["value"]["version"] == 2)
+    alone = sum(
+        _saved_by_one_replica(records, line)
+        for line in saves
+        if line["type"] == "invoke" and line["value"]["version"] == 2
+    )
     still = [line for line in asked.values() if _stood_still(records, line["time"])]
     coverage = {
-        f"at least {SAVED_ALONE_MIN} carts were written while the coordinator could reach no replica": alone >= SAVED_ALONE_MIN,
+        f"at least {SAVED_ALONE_MIN} carts were written while the coordinator could reach no replica": alone
+        >= SAVED_ALONE_MIN,
         f"at least {ASKED_MIN} carts were requested while the coordinator was paused": len(still) >= ASKED_MIN,
     }
     questions = sum(line["type"] == "invoke" for line in opens)
     finished = {"every cart was requested exactly once": questions == len(asked) == len(records.truth()["workload"])}
     saved = [line for line in saves if line["type"] == "ok" and line["value"]["version"] == 2]
     metrics: dict[str, int | float] = {
-        "saved": len(saved), "saved_by_one": sum(len(line["value"]["acks"]) == 1 for line in saved),
-        "opened": len(told), "not_opened": len(asked) - len(told),
-    }  # fmt: skip
+        "saved": len(saved),
+        "saved_by_one": sum(len(line["value"]["acks"]) == 1 for line in saved),
+        "opened": len(told),
+        "not_opened": len(asked) - len(told),
+    }
     return Judgement(tuple(stale), coverage, metrics, finished=finished)
 
 
 def _stale(asked: Line, told: Line, saves: list[Line]) -> Iterator[Evidence]:
     """Only what had been confirmed before the question counts: what is saved meanwhile may be seen or not."""
     cart, seen = told["value"]["cart"], told["value"]["version"]
-    before = [line for line in saves if line["type"] == "ok" and line["value"]["cart"] == cart and line["time"] < asked["time"]]
+    before = [
+        line
+        for line in saves
+        if line["type"] == "ok" and line["value"]["cart"] == cart and line["time"] < asked["time"]
+    ]
     newest = max(before, key=lambda line: line["value"]["version"], default=None)
     if newest is not None and seen < newest["value"]["version"]:
         acks, responders = ", ".join(newest["value"]["acks"]), ", ".join(told["value"]["responders"])

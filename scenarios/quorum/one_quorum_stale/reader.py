@@ -34,7 +34,9 @@ class Customers:
         began = loop.time()
         async with asyncio.TaskGroup() as opening:
             for number, cart in enumerate(args["carts"]):
-                await asyncio.sleep(max(0.0, began + (args["from_ms"] + number * args["every_ms"]) / 1_000 - loop.time()))
+                await asyncio.sleep(
+                    max(0.0, began + (args["from_ms"] + number * args["every_ms"]) / 1_000 - loop.time())
+                )
                 node = self._nodes[number % len(self._nodes)]
                 opening.create_task(self._open(node, cart["cart"], loop.time() + args["patience_ms"] / 1_000))
 

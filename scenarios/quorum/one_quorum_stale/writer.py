@@ -38,7 +38,9 @@ class Shop:
                 for cart in args["carts"]:
                     await self._save(cart["cart"], 1)
                 for number, cart in enumerate(args["carts"]):
-                    await asyncio.sleep(max(0.0, began + (args["from_ms"] + number * args["every_ms"]) / 1_000 - loop.time()))
+                    await asyncio.sleep(
+                        max(0.0, began + (args["from_ms"] + number * args["every_ms"]) / 1_000 - loop.time())
+                    )
                     saving.create_task(self._save(cart["cart"], 2))
         except TimeoutError:
             self._process.trace("shop.gave_up")
@@ -50,7 +52,9 @@ class Shop:
         try:
             while True:
                 level = ALL if version == 1 else self._process.toggle("write_level")
-                reply = await self._store.write(self._node, cart, {"items": str(version)}, level, stamp, self._timeout_ms)
+                reply = await self._store.write(
+                    self._node, cart, {"items": str(version)}, level, stamp, self._timeout_ms
+                )
                 if reply.outcome == "ok":
                     history.ok(index, "save", {**what, "level": level, "acks": list(reply.nodes)})
                     return

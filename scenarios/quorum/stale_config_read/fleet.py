@@ -30,7 +30,9 @@ async def main(process: Process) -> None:
     began_s = loop.time()
     async with asyncio.TaskGroup() as starting:
         for number, service in enumerate(process.args["services"]):
-            await asyncio.sleep(max(0.0, began_s + (process.args["from_ms"] + number * process.args["every_ms"]) / 1_000 - loop.time()))
+            await asyncio.sleep(
+                max(0.0, began_s + (process.args["from_ms"] + number * process.args["every_ms"]) / 1_000 - loop.time())
+            )
             starting.create_task(fleet.start(service))
 
 
@@ -56,7 +58,9 @@ class Fleet:
     async def _read(self, first: int, known: int, mode: str, told: int) -> KeyValue | None:
         """From the next member, when this one has less than the service was told of."""
         while True:
-            kv = await open_kv(self._process, BACKEND, timeout_ms=self._process.args["timeout_ms"], first=first, known=known)
+            kv = await open_kv(
+                self._process, BACKEND, timeout_ms=self._process.args["timeout_ms"], first=first, known=known
+            )
             try:
                 held = await kv.get(self._process.key_prefix + KEY, mode)
             finally:

@@ -23,21 +23,32 @@ def judge(records: Records, params: Params) -> Judgement:
     confirmed_ns = max((line["time"] for line in changes if line["value"]["version"] == 2), default=0)
     cut = _times_of_fault(records, "cut")
     killed = _times_of_fault(records, "kill")
-    late = [line for line in asked.values() if line["value"]["rack"] == 5 and cut[0] < confirmed_ns < line["time"] < cut[1]]
+    late = [
+        line for line in asked.values() if line["value"]["rack"] == 5 and cut[0] < confirmed_ns < line["time"] < cut[1]
+    ]
     coverage = {
         "version 2 was committed while a member was partitioned": cut[0] < confirmed_ns < cut[1],
         "the leader crashed after that commit": confirmed_ns < killed[0],
-        f"at least {SERVICES_MIN} services in that member's rack started during the partition": len(late) >= SERVICES_MIN,
+        f"at least {SERVICES_MIN} services in that member's rack started during the partition": len(late)
+        >= SERVICES_MIN,
     }
     waits_ms = sorted((line["time"] - asked[line["index"]]["time"]) / 1e6 for line in told)
-    metrics = {"started": len(told), "failed": len(asked) - len(told), "slowest_start_ms": round(waits_ms[-1]) if waits_ms else 0}
+    metrics = {
+        "started": len(told),
+        "failed": len(asked) - len(told),
+        "slowest_start_ms": round(waits_ms[-1]) if waits_ms else 0,
+    }
     finished = {"every service started": len(told) == len(records.truth()["workload"])}
     return Judgement(tuple(stale), coverage, {**metrics}, finished=finished)
 
 
 def _stale(asked: Line, told: Line, changes: list[Line]) -> Iterator[Evidence]:
     """What was confirmed before the question must be in the answer."""
-    newest = max((line for line in changes if line["time"] < asked["time"]), key=lambda line: line["value"]["version"], default=None)
+    newest = max(
+        (line for line in changes if line["time"] < asked["time"]),
+        key=lambda line: line["value"]["version"],
+        default=None,
+    )
     version = told["value"]["version"]
     if newest is not None and version < newest["value"]["version"]:
         text = f"{told['value']['service']} (first endpoint {asked['value']['asks']}) started with version {version}"

@@ -33,7 +33,11 @@ def judge(records: Records, params: Params) -> Judgement:
         cured["the monitor alerted if and when the false positive rate passed 2%"] = _alarmed_in_time(records)
     # What was not offered yet, or said to be new and not fetched yet, is late: coverage says so.
     lost = tuple(url for url in skipped if url in taken and url not in fresh)
-    violations = (*_high_value_missed(lost, new, taken), *_beyond_budget(lost, new, taken), *_fetched_again(served, new))
+    violations = (
+        *_high_value_missed(lost, new, taken),
+        *_beyond_budget(lost, new, taken),
+        *_fetched_again(served, new),
+    )
     return Judgement(violations, coverage, _metrics(records, new, skipped, answers), cured)
 
 
@@ -57,7 +61,9 @@ def _high_value_missed(skipped: tuple[str, ...], new: dict[str, bool], taken: di
 def _beyond_budget(skipped: tuple[str, ...], new: dict[str, bool], taken: dict[str, Line]) -> list[Evidence]:
     budget = int(len(new) * BUDGET)
     text = f"never fetched; skipped pages exceed the 1% error budget ({budget} pages)"
-    return [Evidence("skipped_beyond_budget", _where(url, taken), f"{url}: {text}", subjects=()) for url in skipped[budget:]]
+    return [
+        Evidence("skipped_beyond_budget", _where(url, taken), f"{url}: {text}", subjects=()) for url in skipped[budget:]
+    ]
 
 
 def _fetched_again(served: list[Line], new: dict[str, bool]) -> list[Evidence]:
@@ -74,7 +80,9 @@ def _fetched_again(served: list[Line], new: dict[str, bool]) -> list[Evidence]:
 def _was_full(records: Records, answers: list[Line], new: dict[str, bool]) -> bool:
     """Of its trace: full is what it was loaded with, additions that set no bit included."""
     loaded = records.trace("filter", "filter.loaded")
-    offers = [line["time"] for line in answers if line["f"] == "offer" and any(url in new for url in line["value"]["fresh"])]
+    offers = [
+        line["time"] for line in answers if line["f"] == "offer" and any(url in new for url in line["value"]["fresh"])
+    ]
     return bool(loaded and offers) and loaded[0]["offered"] >= HISTORY and loaded[0]["mono_ns"] < min(offers)
 
 
@@ -85,16 +93,25 @@ def _alarmed_in_time(records: Records) -> bool:
     return len(alarms) == 1 and alarms[0] <= high[0] if high else not alarms
 
 
-def _metrics(records: Records, new: dict[str, bool], skipped: tuple[str, ...], answers: list[Line]) -> dict[str, int | float]:
+def _metrics(
+    records: Records, new: dict[str, bool], skipped: tuple[str, ...], answers: list[Line]
+) -> dict[str, int | float]:
     metrics: dict[str, int | float] = {
-        "offered": len(new), "skipped": len(skipped), "skipped_percent": round(100 * len(skipped) / max(1, len(new)), 2),
+        "offered": len(new),
+        "skipped": len(skipped),
+        "skipped_percent": round(100 * len(skipped) / max(1, len(new)), 2),
         "high_value_missed": sum(new[url] for url in skipped),
-        "exact_lookups": sum(len(line["value"]["urls"]) for crawler in CRAWLERS for line in _confirms(records, crawler)),
-    }  # fmt: skip
+        "exact_lookups": sum(
+            len(line["value"]["urls"]) for crawler in CRAWLERS for line in _confirms(records, crawler)
+        ),
+    }
     for line in records.trace("filter", "filter.loaded"):
         metrics["error_at_start_percent"] = round(100 * line["error"], 2)
     for line in records.trace("filter", "filter.level")[-1:]:
-        metrics |= {"error_at_end_percent": round(100 * line["error"], 2), "fill_at_end_percent": round(100 * line["fill"], 1)}
+        metrics |= {
+            "error_at_end_percent": round(100 * line["error"], 2),
+            "fill_at_end_percent": round(100 * line["fill"], 1),
+        }
         metrics |= {"bits": line["bits"]}
     for line in records.trace("filter", "filter.alarm"):
         metrics["alarm_at_entries"] = line["entries"]

@@ -45,7 +45,9 @@ class UrlFilter:
         """What was crawled before this run."""
         for number in range(count):
             self._add(pages.address(number))
-        self._process.trace("filter.loaded", entries=self._entries, offered=count, bits=self._seen.bits, error=self._seen.error)
+        self._process.trace(
+            "filter.loaded", entries=self._entries, offered=count, bits=self._seen.bits, error=self._seen.error
+        )
 
     async def offer(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Addresses -> those that were certainly not there, and those that perhaps were."""
@@ -58,7 +60,13 @@ class UrlFilter:
             return False
         self._entries += 1
         if self._entries % LEVEL_EVERY == 0:
-            self._process.trace("filter.level", entries=self._entries, fill=self._seen.fill, error=self._seen.error, bits=self._seen.bits)
+            self._process.trace(
+                "filter.level",
+                entries=self._entries,
+                fill=self._seen.fill,
+                error=self._seen.error,
+                bits=self._seen.bits,
+            )
         if not self._alarmed and self._process.toggle("fpr_monitor") == "on" and self._seen.error > ALARM_AT:
             self._alarmed = True
             self._process.trace("filter.alarm", entries=self._entries, error=self._seen.error)

@@ -27,7 +27,8 @@ def judge(records: Records, params: Params) -> Judgement:
     again = _asked_again(history)
     cured: dict[str, bool] = {}
     coverage = {
-        "six responses were dropped after the charge": len(_recipients_of_lost_answers(records, charged)) >= LOST_ANSWERS,
+        "six responses were dropped after the charge": len(_recipients_of_lost_answers(records, charged))
+        >= LOST_ANSWERS,
         "those payments were retried": len(again) >= LOST_ANSWERS,
     }
     if params.toggles["server_idem"] == "on" and params.toggles["key_ttl_ms"] != "50":
@@ -40,9 +41,13 @@ def judge(records: Records, params: Params) -> Judgement:
     violations = _violations(intents, charged, heard)
     missing = sum(intent["cents"] for intent in intents) - sum(line["cents"] for line in charged)
     metrics = {
-        "intents": len(intents), "told_ok": len(told), "charges": len(charged), "missing_cents": missing,
-        "replays": sum(line["kind"] == "replayed" for line in ledger), "mismatches": sum(line["kind"] == "mismatch" for line in ledger),
-    }  # fmt: skip
+        "intents": len(intents),
+        "told_ok": len(told),
+        "charges": len(charged),
+        "missing_cents": missing,
+        "replays": sum(line["kind"] == "replayed" for line in ledger),
+        "mismatches": sum(line["kind"] == "mismatch" for line in ledger),
+    }
     finished = {"every payment got a response or ran out of retries": not heard.unfinished}
     return Judgement(violations, coverage, metrics, cured, finished)
 
@@ -109,7 +114,9 @@ def _intent_in_words(intent: dict[str, Any]) -> str:
 def _recipients_of_lost_answers(records: Records, charged: list[Line]) -> set[str]:
     """Recipients of whom an answer was eaten when a charge was in the ledger already."""
     hits = {line["value"]: line["mono_ns"] for line in records.faults() if line["phase"] == "hit"}
-    return {line["recipient"] for line in charged if line["recipient"] in hits and line["mono_ns"] < hits[line["recipient"]]}
+    return {
+        line["recipient"] for line in charged if line["recipient"] in hits and line["mono_ns"] < hits[line["recipient"]]
+    }
 
 
 def _asked_again(history: list[Line]) -> set[str]:

@@ -25,7 +25,13 @@ def _of(user: int, rng: random.Random) -> list[dict[str, Any]]:
         {**who, "op": "rent", "entity": f"flat-{flat}", "cents": RENT_CENTS, "recipient": f"landlord-{user:02}"}
         for flat in flats[: 2 if user <= WITH_TWO_FLATS else 1]
     ]
-    utilities = {**who, "op": "utilities", "entity": f"meter-{rng.randrange(1_000, 9_999)}", "cents": UTILITIES_CENTS, "recipient": "city"}
+    utilities = {
+        **who,
+        "op": "utilities",
+        "entity": f"meter-{rng.randrange(1_000, 9_999)}",
+        "cents": UTILITIES_CENTS,
+        "recipient": "city",
+    }
     return [rents[0], utilities, *rents[1:]]
 
 

@@ -29,15 +29,20 @@ def judge(records: Records, params: Params) -> Judgement:
     coverage = {
         "every order was placed once, with its event": bool(wanted) and _orders(placed) == sorted(wanted),
         "the relay crashed with a full batch between publish and mark": _batch(between) == BATCH,
-        "the consumer crashed between apply and acknowledge": _is(records.last_words("inventory"), "inv.after_apply_before_ack"),
+        "the consumer crashed between apply and acknowledge": _is(
+            records.last_words("inventory"), "inv.after_apply_before_ack"
+        ),
         "the expected duplicates were delivered": again >= due,
     }
     if toggles["consumer_dedup"] == "on" and toggles["dedup_store"] == "same_txn":
         cured["all duplicates were dropped"] = len(dropped) >= due
     metrics = {
-        "events": len(placed), "decrements": len(counted), "dropped": len(dropped), "came_again": again,
+        "events": len(placed),
+        "decrements": len(counted),
+        "dropped": len(dropped),
+        "came_again": again,
         "published": sum(line["type"] == "ok" for line in records.history("relay")),
-    }  # fmt: skip
+    }
     over = records.all_done()
     finished = {"the relay and the consumer finished processing": over}
     return Judgement(_violations(placed, counted, over=over), coverage, metrics, cured, finished)
@@ -48,14 +53,20 @@ def _violations(placed: dict[str, Line], counted: list[Line], *, over: bool) -> 
     count = exactly_once(placed, (line["event"] for line in counted))
     twice = [
         Evidence(
-            "counted_twice", (first.where, again.where),
+            "counted_twice",
+            (first.where, again.where),
             f"{_name(placed, first['event'])}: processed as message {first['message']} and again as {again['message']}",
             subjects=(first["event"],),
         )
         for first, again in repeats(counted, lambda line: line["event"])
-    ]  # fmt: skip
+    ]
     never = [
-        Evidence("never_counted", (placed[event].where,), f"{_name(placed, event)}: the stock was never decremented", subjects=(event,))
+        Evidence(
+            "never_counted",
+            (placed[event].where,),
+            f"{_name(placed, event)}: the stock was never decremented",
+            subjects=(event,),
+        )
         for event in count.missing
         if over
     ]

@@ -55,7 +55,9 @@ class Outbox:
 
     def pending(self, limit: int) -> list[Row]:
         """The oldest that are not marked."""
-        found = self._db.execute("SELECT row, event, body FROM outbox WHERE published = 0 ORDER BY row LIMIT ?", (limit,))
+        found = self._db.execute(
+            "SELECT row, event, body FROM outbox WHERE published = 0 ORDER BY row LIMIT ?", (limit,)
+        )
         return [Row(row, event, msgspec.json.decode(body)) for row, event, body in found]
 
     def mark(self, rows: list[Row]) -> None:

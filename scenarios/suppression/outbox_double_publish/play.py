@@ -17,7 +17,10 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     customers = [f"customer-{number}" for number in rng.sample(range(1_000, 10_000), ORDERS)]
     for first, again in EQUAL.items():
         customers[again] = customers[first]
-    return [{"id": f"order-{1_001 + i}", "customer": customer, "sku": "sku-7", "units": 1} for i, customer in enumerate(customers)]
+    return [
+        {"id": f"order-{1_001 + i}", "customer": customer, "sku": "sku-7", "units": 1}
+        for i, customer in enumerate(customers)
+    ]
 
 
 METAMORPHIC = (

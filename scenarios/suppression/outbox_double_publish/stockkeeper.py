@@ -49,7 +49,9 @@ async def _take(process: Process, stock: Stock, ledger: Ledger, delivery: Delive
     event = delivery.body["event"]
     process.trace("inv.delivered", of=event, message=delivery.id)
     await asyncio.sleep(process.args["pick_ms"] / 1_000)
-    await stock.take(event, delivery.body["order"], delivery.id, dedup=process.toggle("consumer_dedup") == "on").tell(ledger)
+    await stock.take(event, delivery.body["order"], delivery.id, dedup=process.toggle("consumer_dedup") == "on").tell(
+        ledger
+    )
     await process.failpoint("inv.after_apply_before_ack", of=event)
 
 

@@ -24,10 +24,13 @@ def judge(records: Records, params: Params) -> Judgement:
     if _cured(params):
         cured["15 responses were replays of stored results"] = len(replayed) >= EATEN + OVERLAPPING
     metrics = {
-        "payments": len(payments), "charges": len(charged), "attempts": sum(line["type"] == "invoke" for line in history),
-        "silences": sum(line["type"] == "info" for line in history), "replayed": len(replayed),
+        "payments": len(payments),
+        "charges": len(charged),
+        "attempts": sum(line["type"] == "invoke" for line in history),
+        "silences": sum(line["type"] == "info" for line in history),
+        "replayed": len(replayed),
         "told_busy": sum(line["kind"] == "busy" for line in ledger),
-    }  # fmt: skip
+    }
     finished = {"every payment got a response or ran out of retries": not heard.unfinished}
     return Judgement(_violations(payments, charged, heard), coverage, metrics, cured, finished)
 
@@ -38,7 +41,8 @@ def _coverage(records: Records, params: Params, ledger: list[Line], history: lis
         return {"payd crashed after a charge, before responding": bool(records.stranded("payd", CLIENT, "charged"))}
     coverage = {
         "10 responses were dropped after the charge": len(_payments_of_lost_answers(records, charged)) >= EATEN,
-        "5 payments were still in progress when the client timed out": len(_slow(records, ledger, history)) >= OVERLAPPING,
+        "5 payments were still in progress when the client timed out": len(_slow(records, ledger, history))
+        >= OVERLAPPING,
     }
     if params.toggles["retries"] != "0":
         overlapping = len(_overlapping(records, ledger, history))
@@ -55,26 +59,38 @@ def _violations(payments: list[str], charged: list[Line], heard: Asked) -> tuple
     count = exactly_once(payments, (line["payment"] for line in charged))
     doubles = [
         Evidence(
-            "double_charge", (first.where, again.where),
-            f"{first['payment']}: charged for both request {first['request']} and request {again['request']}", subjects=(first["payment"],),
+            "double_charge",
+            (first.where, again.where),
+            f"{first['payment']}: charged for both request {first['request']} and request {again['request']}",
+            subjects=(first["payment"],),
         )
         for first, again in repeats(charged, lambda line: line["payment"])
-    ]  # fmt: skip
+    ]
     phantoms = [
-        Evidence("told_and_not_charged", (line.where,), f"{payment}: confirmed to the client but not charged", subjects=(payment,))
+        Evidence(
+            "told_and_not_charged",
+            (line.where,),
+            f"{payment}: confirmed to the client but not charged",
+            subjects=(payment,),
+        )
         for payment, line in heard.told.items()
         if payment in count.missing
     ]
     unknown = [
-        Evidence("outcome_unknown", (line.where,), f"{payment}: outcome unknown after the last attempt", subjects=(payment,))
+        Evidence(
+            "outcome_unknown", (line.where,), f"{payment}: outcome unknown after the last attempt", subjects=(payment,)
+        )
         for payment, line in heard.given_up.items()
     ]
     refused = [
-        Evidence("refused", (line.where,), f"{payment}: rejected by payd", subjects=(payment,)) for payment, line in heard.refused.items()
+        Evidence("refused", (line.where,), f"{payment}: rejected by payd", subjects=(payment,))
+        for payment, line in heard.refused.items()
     ]
     first_of = {line["payment"]: line for line in reversed(charged)}
     strange = [
-        Evidence("strange_charge", (first_of[payment].where,), f"{payment}: charge matches no order", subjects=(payment,))
+        Evidence(
+            "strange_charge", (first_of[payment].where,), f"{payment}: charge matches no order", subjects=(payment,)
+        )
         for payment in count.strange
     ]
     return (*doubles, *phantoms, *unknown, *refused, *strange)
@@ -100,7 +116,9 @@ def _slow(records: Records, ledger: list[Line], history: list[Line]) -> dict[str
         if line["type"] == "invoke":
             first.setdefault(line["value"]["intent"], line["index"])
     ended = {
-        line["payment"]: line["mono_ns"] for line in ledger if line["payment"] in delayed and line["request"] == first.get(line["payment"])
+        line["payment"]: line["mono_ns"]
+        for line in ledger
+        if line["payment"] in delayed and line["request"] == first.get(line["payment"])
     }
     return {payment: at for payment, at in ended.items() if silent.get(first[payment], at) < at}
 
@@ -111,4 +129,8 @@ def _overlapping(records: Records, ledger: list[Line], history: list[Line]) -> s
     for line in history:
         if line["type"] == "invoke":
             sent.setdefault(line["value"]["intent"], []).append(line["time"])
-    return {payment for payment, at in _slow(records, ledger, history).items() if len(sent[payment]) > 1 and sent[payment][1] < at}
+    return {
+        payment
+        for payment, at in _slow(records, ledger, history).items()
+        if len(sent[payment]) > 1 and sent[payment][1] < at
+    }

@@ -68,7 +68,9 @@ class Bank:
             holder = await self._wait_until_unlocked(part.account)
             # While it waited, the transfer may have been aborted.
             if self._book.state(part.id) == "":
-                await self._publish(self._book.refuse(part, "lock", holder=holder) if holder else self._book.prepare(part))
+                await self._publish(
+                    self._book.refuse(part, "lock", holder=holder) if holder else self._book.prepare(part)
+                )
         return (OK if self._book.state(part.id) == "prepared" else NO), {}
 
     async def resolve(self, args: dict[str, Any]) -> Reply:

@@ -86,7 +86,9 @@ class Bankbook:
                 self._db.execute("UPDATE accounts SET cents = cents + ? WHERE name = ?", (part.cents, part.account))
             self._db.execute("DELETE FROM locks WHERE holder = ?", (txn,))
             kind = _KINDS[outcome if state else "abort"]
-            self._db.execute("INSERT OR REPLACE INTO transfers VALUES (?, ?, ?, ?)", (txn, part.account, part.cents, kind))
+            self._db.execute(
+                "INSERT OR REPLACE INTO transfers VALUES (?, ?, ?, ?)", (txn, part.account, part.cents, kind)
+            )
             return self._log(kind, txn=txn, account=part.account, cents=part.cents, by=by)
 
     def in_doubt(self) -> list[Prepared]:
@@ -118,7 +120,9 @@ class Bankbook:
             reason = self._objection(part.account, part.cents)
             self._db.execute("INSERT INTO steps VALUES (?, ?, ?)", (part.id, step, not reason))
             if reason:
-                return self._log("refused", txn=part.id, account=part.account, cents=part.cents, reason=reason, step=step)
+                return self._log(
+                    "refused", txn=part.id, account=part.account, cents=part.cents, reason=reason, step=step
+                )
             self._db.execute("UPDATE accounts SET cents = cents + ? WHERE name = ?", (part.cents, part.account))
             return self._log("stepped", txn=part.id, account=part.account, cents=part.cents, step=step)
 
@@ -160,7 +164,9 @@ class Bankbook:
         return "not enough money" if balance + change < 0 else ""
 
     def _refuse(self, part: Prepared, reason: str, **fields: Any) -> Entry:
-        self._db.execute("INSERT OR IGNORE INTO transfers VALUES (?, ?, ?, 'refused')", (part.id, part.account, part.cents))
+        self._db.execute(
+            "INSERT OR IGNORE INTO transfers VALUES (?, ?, ?, 'refused')", (part.id, part.account, part.cents)
+        )
         return self._log("refused", txn=part.id, account=part.account, cents=part.cents, reason=reason, **fields)
 
     def _part(self, txn: str) -> Prepared:
@@ -171,5 +177,7 @@ class Bankbook:
 
     def _log(self, kind: str, **fields: Any) -> Entry:
         entry = Entry(kind, {**fields, "at_ns": now_ns()})
-        self._db.execute("INSERT INTO log (kind, fields) VALUES (?, ?)", (kind, msgspec.json.encode(entry.fields).decode()))
+        self._db.execute(
+            "INSERT INTO log (kind, fields) VALUES (?, ?)", (kind, msgspec.json.encode(entry.fields).decode())
+        )
         return entry

@@ -55,7 +55,9 @@ def _saga(process: Process, kv: Kv | None, banks: dict[str, Caller]) -> Transfer
 def _leadership(process: Process, kv: Kv | None) -> Leadership:
     if kv is None or process.args["coordinator"] == "single":
         return Alone()
-    leadership = LeaseLeadership(kv, f"{process.key_prefix}leader", process.args["lease_ms"], lambda: process.trace("coord.leads"))
+    leadership = LeaseLeadership(
+        kv, f"{process.key_prefix}leader", process.args["lease_ms"], lambda: process.trace("coord.leads")
+    )
     process.tasks.create_task(leadership.contend())
     return leadership
 

@@ -35,7 +35,9 @@ class Alone:
 class LeaseLeadership:
     """Run `contend` in the task group of its process. `tell` hears of every time that this one became the leader."""
 
-    def __init__(self, kv: Kv, key: str, lease_ms: float, tell: Callable[[], None], clock_ns: Callable[[], int] = now_ns) -> None:
+    def __init__(
+        self, kv: Kv, key: str, lease_ms: float, tell: Callable[[], None], clock_ns: Callable[[], int] = now_ns
+    ) -> None:
         self._kv = kv
         self._key = key
         self._lease_ns = lease_ms * 1e6

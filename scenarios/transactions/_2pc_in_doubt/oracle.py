@@ -68,14 +68,21 @@ def judge(records: Records, params: Params) -> Judgement:
     died, back = _death(records)
     wanted_open = WANTED.get(params.toggles["kill_point"], WANTED_ELSE)
     coverage = {
-        f"{wanted_open} or more transfers were open at the coordinator crash": len(_open_at(books, died)) >= wanted_open,
-        "transfers succeeded before the crash": any(line["kind"] in _CHANGES and died and line["at_ns"] < died for line in lines),
+        f"{wanted_open} or more transfers were open at the coordinator crash": len(_open_at(books, died))
+        >= wanted_open,
+        "transfers succeeded before the crash": any(
+            line["kind"] in _CHANGES and died and line["at_ns"] < died for line in lines
+        ),
         "transfers resumed after the coordinator restarted": any(
             line["kind"] in _CHANGES and back and line["at_ns"] > back for line in lines
         ),
-        "a bank rejected an invalid transfer": any(line["kind"] == "refused" and line["reason"] != "lock" for line in lines),
+        "a bank rejected an invalid transfer": any(
+            line["kind"] == "refused" and line["reason"] != "lock" for line in lines
+        ),
     }
-    finished = {"no transfer was interrupted by the end of the run": max(_left_open(lines).values(), default=0) <= young_ns}
+    finished = {
+        "no transfer was interrupted by the end of the run": max(_left_open(lines).values(), default=0) <= young_ns
+    }
     return Judgement(violations, coverage, _metrics(books, lines, outcomes), finished=finished)
 
 
@@ -89,9 +96,15 @@ def _book(ledger: Iterable[Line]) -> Book:
 
 def _death(records: Records) -> tuple[int | None, int | None]:
     """When the coordinator was killed and when it was there again, in nanoseconds."""
-    lives = [line for line in records.supervisor() if line["process"] == COORDINATOR and line["event"] in ("started", "exited")]
+    lives = [
+        line
+        for line in records.supervisor()
+        if line["process"] == COORDINATOR and line["event"] in ("started", "exited")
+    ]
     died = next((line["mono_ns"] for line in lives if line["event"] == "exited" and line["status"] < 0), None)
-    back = next((line["mono_ns"] for line in lives if line["event"] == "started" and died and line["mono_ns"] > died), None)
+    back = next(
+        (line["mono_ns"] for line in lives if line["event"] == "started" and died and line["mono_ns"] > died), None
+    )
     return died, back
 
 
@@ -102,7 +115,9 @@ def _open_at(books: dict[str, Book], moment_ns: int | None) -> set[str]:
         return line is not None and moment_ns is not None and line["at_ns"] < moment_ns
 
     source, target = (books[bank] for bank in BANKS)
-    promised = {txn for txn in source.keys() & target.keys() if before(source[txn].prepared) and before(target[txn].prepared)}
+    promised = {
+        txn for txn in source.keys() & target.keys() if before(source[txn].prepared) and before(target[txn].prepared)
+    }
     half = {txn for txn in promised if not (before(source[txn].end) and before(target[txn].end))}
     taken = {txn for txn, part in source.items() if sum(map(before, part.steps)) == 1}
     given = {txn for txn, part in target.items() if any(map(before, part.steps))}
@@ -117,13 +132,21 @@ def _in_doubt(books: dict[str, Book], limit_ns: float, young_ns: float) -> Itera
     waited: dict[str, list[tuple[str, _Part]]] = {}
     for bank, book in books.items():
         for txn, part in book.items():
-            if part.prepared is not None and (part.prepared["at_ns"] <= young_ns if part.end is None else _wait_ns(part) > limit_ns):
+            if part.prepared is not None and (
+                part.prepared["at_ns"] <= young_ns if part.end is None else _wait_ns(part) > limit_ns
+            ):
                 waited.setdefault(txn, []).append((bank, part))
     for txn, parts in waited.items():
-        time = (f"for {_wait_ns(part) / 1e9:.1f} s" if part.end is not None else "until the end of the run" for _, part in parts)
+        time = (
+            f"for {_wait_ns(part) / 1e9:.1f} s" if part.end is not None else "until the end of the run"
+            for _, part in parts
+        )
         said = ", ".join(f"at {bank} {how_long}" for (bank, _), how_long in zip(parts, time, strict=True))
         yield Evidence(
-            "in_doubt", _where(line for _, part in parts for line in (part.prepared, part.end)), f"{txn}: locked {said}", subjects=()
+            "in_doubt",
+            _where(line for _, part in parts for line in (part.prepared, part.end)),
+            f"{txn}: locked {said}",
+            subjects=(),
         )
 
 
@@ -151,7 +174,12 @@ def _first_wrong_sum(lines: list[Line], young_ns: float) -> Iterator[Evidence]:
         at_end = number == len(lines) - 1 and all(since_ns <= young_ns for since_ns in open_now.values())
         if change and (at_end or not open_now):
             what = f"total balance is {abs(change)} cents {'below' if change < 0 else 'above'} the initial {total}"
-            yield Evidence("sum", (line.where,), f"{what} {'at the end of the run' if at_end else 'with no transfer open'}", subjects=())
+            yield Evidence(
+                "sum",
+                (line.where,),
+                f"{what} {'at the end of the run' if at_end else 'with no transfer open'}",
+                subjects=(),
+            )
             return
 
 
@@ -176,7 +204,9 @@ def _update_open(open_now: dict[tuple[str, str], int], line: Line) -> None:
             open_now.pop((line["txn"], ""), None)
 
 
-def _answers_not_kept(books: dict[str, Book], lines: list[Line], outcomes: list[Line], young_ns: float) -> Iterator[Evidence]:
+def _answers_not_kept(
+    books: dict[str, Book], lines: list[Line], outcomes: list[Line], young_ns: float
+) -> Iterator[Evidence]:
     """A customer was told yes and it did not happen at both ends, or no and something is left of it."""
     open_now = {txn for (txn, _), since_ns in _left_open(lines).items() if since_ns > young_ns}
     moved = {line["txn"] for line in lines if line["kind"] == "moved"}
@@ -207,7 +237,9 @@ def _unrequested_changes(lines: list[Line], wanted: dict[str, dict[str, object]]
         asked = wanted.get(line["txn"])
         seen[line["txn"], line["kind"], str(line.get("step")), line.where.partition(":")[0]] += 1
         if asked is None or not _as_asked(line, asked):
-            yield Evidence("strange", (line.where,), f"{line['txn']}: {line['kind']} without a matching request", subjects=())
+            yield Evidence(
+                "strange", (line.where,), f"{line['txn']}: {line['kind']} without a matching request", subjects=()
+            )
         elif seen[line["txn"], line["kind"], str(line.get("step")), line.where.partition(":")[0]] > 1:
             yield Evidence("strange", (line.where,), f"{line['txn']}: {line['kind']} twice", subjects=())
 
@@ -229,7 +261,8 @@ def _metrics(books: dict[str, Book], lines: list[Line], outcomes: list[Line]) ->
     return {
         "committed": sum(part.cents < 0 for part in books[BANKS[0]].values()),
         "moved": kinds["moved"],
-        "gave_up_waiting": kinds["blocked"] + sum(line["kind"] == "refused" and line["reason"] == "lock" for line in lines),
+        "gave_up_waiting": kinds["blocked"]
+        + sum(line["kind"] == "refused" and line["reason"] == "lock" for line in lines),
         "turned_away": sum(line["type"] == "fail" and line["value"]["status"] is None for line in outcomes),
         "longest_in_doubt_ms": round(max(waits, default=0) / 1e6, 1),
     }

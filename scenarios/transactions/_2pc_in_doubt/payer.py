@@ -64,7 +64,10 @@ class Payer:
     async def _transfer(self, transfer: dict[str, Any]) -> Answer | None:
         """None when nobody took it in."""
         source, target, cents = transfer["source"], transfer["target"], transfer["cents"]
-        parts = {bank_of(account): {"account": account, "cents": change} for account, change in ((source, -cents), (target, cents))}
+        parts = {
+            bank_of(account): {"account": account, "cents": change}
+            for account, change in ((source, -cents), (target, cents))
+        }
         clock = asyncio.get_running_loop().time
         ends_s = clock() + self._process.args["patience_ms"] / 1_000
         while clock() < ends_s:

@@ -32,7 +32,14 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
         found.append({"id": f"t{number + 1}", "source": source, "target": target, "cents": cents})
         bank = "AB"[number % 2]
         here, there = rng.sample(range(1, ACCOUNTS + 1), 2)
-        found.append({"id": f"m{number + 1}", "source": f"{bank}{here}", "target": f"{bank}{there}", "cents": rng.randrange(1, _CENTS_MAX)})
+        found.append(
+            {
+                "id": f"m{number + 1}",
+                "source": f"{bank}{here}",
+                "target": f"{bank}{there}",
+                "cents": rng.randrange(1, _CENTS_MAX),
+            }
+        )
     return found
 
 

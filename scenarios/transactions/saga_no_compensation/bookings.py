@@ -46,8 +46,12 @@ class Bookings:
     def cancel(self, booking: str) -> Entry:
         """Give back the places that it has; a second time there is none to give."""
         with transaction(self._db):
-            rows = self._db.execute("SELECT place FROM bookings WHERE booking = ? AND state = 'booked' ORDER BY id", (booking,)).fetchall()
-            self._db.execute("UPDATE bookings SET state = 'cancelled' WHERE booking = ? AND state = 'booked'", (booking,))
+            rows = self._db.execute(
+                "SELECT place FROM bookings WHERE booking = ? AND state = 'booked' ORDER BY id", (booking,)
+            ).fetchall()
+            self._db.execute(
+                "UPDATE bookings SET state = 'cancelled' WHERE booking = ? AND state = 'booked'", (booking,)
+            )
             if not rows:
                 return Entry("repeated", {"booking": booking})
             return telling.enter(self._db, "cancelled", {"booking": booking, "places": [place for (place,) in rows]})
@@ -66,7 +70,9 @@ class Bookings:
         return telling.enter(self._db, state, {"booking": booking, "place": place})
 
     def _state(self, booking: str) -> str | None:
-        row = self._db.execute("SELECT state FROM bookings WHERE booking = ? ORDER BY id LIMIT 1", (booking,)).fetchone()
+        row = self._db.execute(
+            "SELECT state FROM bookings WHERE booking = ? ORDER BY id LIMIT 1", (booking,)
+        ).fetchone()
         return None if row is None else str(row[0])
 
     def _count(self, state: str) -> int:

@@ -48,10 +48,13 @@ def judge(records: Records, params: Params) -> Judgement:
     answered = {booking for booking, found in bookings.items() if found.roomed or found.refused}
     coverage = {
         "every booking was requested": bool(wanted) and set(wanted) == _requested_bookings(records),
-        "the hotel rejected exactly the bookings beyond its capacity": bool(refused) and len(refused) == len(answered) - ROOMS,
-        "every rejection happened while the compensator was down": bool(refusals) and _all_during_death(records, "comp", refusals),
+        "the hotel rejected exactly the bookings beyond its capacity": bool(refused)
+        and len(refused) == len(answered) - ROOMS,
+        "every rejection happened while the compensator was down": bool(refusals)
+        and _all_during_death(records, "comp", refusals),
         "coord crashed between a rejection and its compensation": _died_between(records, bookings),
-        "all sagas finished, or had 5 s to finish after the last fault": settled or _grace_s(records) >= GRACE_S * params.scale,
+        "all sagas finished, or had 5 s to finish after the last fault": settled
+        or _grace_s(records) >= GRACE_S * params.scale,
     }
     if params.toggles["handler_crash"] == "once" and params.toggles["compensation"] == "on":
         last = records.last_words("comp", 1)
@@ -59,9 +62,11 @@ def judge(records: Records, params: Params) -> Judgement:
             last is not None and last["event"] == "comp.refunded_not_cancelled"
         )
     metrics: dict[str, int | float] = {
-        "bookings": len(wanted), "refusals": len(refused), "refunds": sum(len(found.refunded) for found in bookings.values()),
+        "bookings": len(wanted),
+        "refusals": len(refused),
+        "refunds": sum(len(found.refunded) for found in bookings.values()),
         "tries": len(records.trace("coord", "saga.compensating")),
-    }  # fmt: skip
+    }
     finished = {"the hotel responded to every booking": set(wanted) <= answered}
     return Judgement((*_violations(wanted, bookings), *_shared_places(records)), coverage, metrics, finished=finished)
 
@@ -90,13 +95,19 @@ def _violations(wanted: list[str], bookings: dict[str, Booking]) -> Iterator[Evi
         paid = len(found.charged) - len(found.refunded)
         tickets = len(found.ticketed) - len(found.cancelled)
         if paid > 0 and found.refused and not found.roomed:
-            yield _evidence("charged_without_room", booking, found, f"{booking}: charged for a flight, no room, {_refunds(found)}")
+            yield _evidence(
+                "charged_without_room", booking, found, f"{booking}: charged for a flight, no room, {_refunds(found)}"
+            )
         if found.refunded and tickets > 0:
-            yield _evidence("refunded_with_ticket", booking, found, f"{booking}: refunded, but the ticket is still valid")
+            yield _evidence(
+                "refunded_with_ticket", booking, found, f"{booking}: refunded, but the ticket is still valid"
+            )
         for rule, what, lines in (
-            ("refunded_twice", "refunded", found.refunded), ("charged_twice", "charged", found.charged),
-            ("two_tickets", "ticket issued", found.ticketed), ("two_rooms", "room booked", found.roomed),
-        ):  # fmt: skip
+            ("refunded_twice", "refunded", found.refunded),
+            ("charged_twice", "charged", found.charged),
+            ("two_tickets", "ticket issued", found.ticketed),
+            ("two_rooms", "room booked", found.roomed),
+        ):
             if len(lines) > 1:
                 yield _evidence(rule, booking, found, f"{booking}: {what} {len(lines)} times")
         if found.roomed and (paid < 1 or tickets < 1):
@@ -153,7 +164,11 @@ def _all_during_death(records: Records, process: str, lines: list[Line]) -> bool
 def _died_between(records: Records, bookings: dict[str, Booking]) -> bool:
     """Of the failure that coord knew last: the hotel had refused before its death, and no refund was before it."""
     deaths = records.deaths("coord", killed=True)
-    known = [line for line in records.trace("coord", "saga.after_fail_before_compensate") if deaths and line["mono_ns"] < deaths[0]]
+    known = [
+        line
+        for line in records.trace("coord", "saga.after_fail_before_compensate")
+        if deaths and line["mono_ns"] < deaths[0]
+    ]
     if not known:
         return False
     found = bookings.get(known[-1]["booking"], Booking())
@@ -164,5 +179,9 @@ def _died_between(records: Records, bookings: dict[str, Booking]) -> bool:
 def _grace_s(records: Records) -> float:
     """From the last time that a fault was undone to the first process that was told to leave."""
     undone = [line["mono_ns"] for line in records.faults() if line.get("phase") == "ended"]
-    ends = [line["mono_ns"] for line in records.supervisor() if undone and line["event"] == "exited" and line["mono_ns"] > undone[-1]]
+    ends = [
+        line["mono_ns"]
+        for line in records.supervisor()
+        if undone and line["event"] == "exited" and line["mono_ns"] > undone[-1]
+    ]
     return (min(ends) - undone[-1]) / 1e9 if ends else 0.0

@@ -16,7 +16,15 @@ from scenarios.kit.calls import Caller, Undecided, Unreached
 from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process
 from scenarios.transactions.saga_no_compensation import journey
-from scenarios.transactions.saga_no_compensation.saga import Plan, Saga, Step, given_up, next_action, was_refused, went_well
+from scenarios.transactions.saga_no_compensation.saga import (
+    Plan,
+    Saga,
+    Step,
+    given_up,
+    next_action,
+    was_refused,
+    went_well,
+)
 from scenarios.transactions.saga_no_compensation.saga_log import Overtaken, SagaLog
 
 _CALLS = {"flight": ("flight", "book"), "room": ("hotel", "book"), "undo_flight": ("comp", "undo")}
@@ -25,7 +33,9 @@ _CALLS = {"flight": ("flight", "book"), "room": ("hotel", "book"), "undo_flight"
 async def main(process: Process) -> None:
     async with journey.open_journey_bus(process) as bus:
         if journey.is_choreography(process):
-            await journey.listen(process, bus, journey.ROOM_REFUSED, lambda booking: _wait_at_failure_point(process, booking["id"]))
+            await journey.listen(
+                process, bus, journey.ROOM_REFUSED, lambda booking: _wait_at_failure_point(process, booking["id"])
+            )
         log = SagaLog(await open_kv(process, "kv"), process.key_prefix)
         orchestrator = Orchestrator(process, log)
         await orchestrator.go_on()

@@ -29,7 +29,13 @@ def certificates(folder: Path) -> dict[str, str]:
         made("req", *new_key, "-subj", f"/CN={name}", "-keyout", f"{name}.key", "-out", f"{name}.csr")
         signed = ("-CA", "ca.pem", "-CAkey", "ca.key", "-CAcreateserial")
         made("x509", "-req", "-in", f"{name}.csr", *signed, "-days", "2", *names, "-out", f"{name}.pem")
-    files = {"cacert": "ca.pem", "cert": "client.pem", "key": "client.key", "server": "localhost.pem", "server_key": "localhost.key"}
+    files = {
+        "cacert": "ca.pem",
+        "cert": "client.pem",
+        "key": "client.key",
+        "server": "localhost.pem",
+        "server_key": "localhost.key",
+    }
     return {name: str(folder / file) for name, file in files.items()}
 
 

@@ -40,9 +40,13 @@ def embedded(kind: str, folder: Path, program: str = "") -> Iterator[str]:
     group = module.prepare(GroupSpec((kind,), allocated.ports, folder, seed=7), lambda _process, _event, _fields: None)
     launch = group.launch(kind)
     process = subprocess.Popen(
-        [sys.executable, "-P", "-m", "tests.cluster.backends.servers", launch.entry], cwd=ROOT,
-        env={**os.environ, "PYTHONPATH": str(ROOT)}, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
-    )  # fmt: skip
+        [sys.executable, "-P", "-m", "tests.cluster.backends.servers", launch.entry],
+        cwd=ROOT,
+        env={**os.environ, "PYTHONPATH": str(ROOT)},
+        stdin=subprocess.PIPE,
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.DEVNULL,
+    )
     assert process.stdin is not None
     with process, process.stdin:
         process.stdin.write(launch.payload)
@@ -92,11 +96,16 @@ def redis_6_0(folder: Path) -> Iterator[str]:
     """One that lacks all commands that came later. It is asked how old they are; one that cannot tell (before 7.0) stays as it is."""
     with redis_server(folder) as url, Redis.from_url(url, decode_responses=True) as client:
         try:
-            answer: Any = client.execute_command("COMMAND DOCS")  # in one word: redis-py would take the answer for that of COMMAND
+            answer: Any = client.execute_command(
+                "COMMAND DOCS"
+            )  # in one word: redis-py would take the answer for that of COMMAND
         except ResponseError:
             answer = {}
     known = answer if isinstance(answer, dict) else dict(zip(answer[::2], answer[1::2], strict=True))
-    about = {name: told if isinstance(told, dict) else dict(zip(told[::2], told[1::2], strict=True)) for name, told in known.items()}
+    about = {
+        name: told if isinstance(told, dict) else dict(zip(told[::2], told[1::2], strict=True))
+        for name, told in known.items()
+    }
     later = [name for name, told in about.items() if tuple(map(int, told["since"].split(".")[:2])) > (6, 0)]
     assert "xautoclaim" in later or not known
     with redis_server(folder, *(f'rename-command {name} ""' for name in later)) as url:
@@ -106,7 +115,9 @@ def redis_6_0(folder: Path) -> Iterator[str]:
 @contextmanager
 def _running(argv: list[str], allocated: ports.Ports, ready: str) -> Iterator[int]:
     """Until it says that it is `ready`."""
-    process = subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, env=server_environment())
+    process = subprocess.Popen(
+        argv, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, env=server_environment()
+    )
     with process:
         assert process.stdout is not None
         try:

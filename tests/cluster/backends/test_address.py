@@ -45,7 +45,11 @@ REFUSED = [
     ("etcd", "etcd:2379", "expected a URL such as etcd://HOST:2379 (did you mean etcd://etcd:2379?)"),
     ("redis", "redis:/localhost", "expected a URL such as redis://HOST:6379 (did you mean redis://localhost?)"),
     ("redis", "redis//localhost:1/2", "expected a URL such as redis://HOST:6379 (did you mean redis://localhost:1/2?)"),
-    ("redis", "redis:localhost:6379", "expected a URL such as redis://HOST:6379 (did you mean redis://localhost:6379?)"),
+    (
+        "redis",
+        "redis:localhost:6379",
+        "expected a URL such as redis://HOST:6379 (did you mean redis://localhost:6379?)",
+    ),
     ("etcd", "ectd://h:1", "unsupported scheme ectd:// for etcd: expected etcd://HOST:2379"),
     ("redis", "http://h:1", "unsupported scheme http:// for Redis: expected redis://HOST:6379"),
     ("mqtt", "redis://h:1", "unsupported scheme redis:// for MQTT: expected mqtt://HOST:1883"),
@@ -63,15 +67,26 @@ REFUSED = [
     ("etcd", "etcd://@h:1", "missing user and password before the @: expected etcd://HOST:2379"),
     ("etcd", "etcd://h:1?cacert=/none", "cacert requires TLS: expected etcds://HOST:2379?cacert=FILE"),
     ("etcd", "etcds://h:1?cacert=/none/ca.pem", "cacert: file not found: /none/ca.pem"),
-    ("etcd", "etcds://h:1?cacrt=x", "unknown option 'cacrt' (did you mean 'cacert'?): expected cacert, cert, key, cafile, ca"),
+    (
+        "etcd",
+        "etcds://h:1?cacrt=x",
+        "unknown option 'cacrt' (did you mean 'cacert'?): expected cacert, cert, key, cafile, ca",
+    ),
 ]
 
 # What is left of a password with these signs in it must not be repeated.
 SECRETS = [
-    ("redis", "redis://:sec/ret@h:1"), ("redis", "redis://u:sec/ret@h:1"), ("redis", "redis://u:sec#ret@h:1"),
-    ("redis", "redis://u:sec?ret@h:1"), ("redis", "redis://u:sec?ret=1@h:1"), ("etcd", "etcd://u:se@cret@a:1,u:se@cret@b:1"),
-    ("etcd", "u:secret@h:1"), ("etcd", "etcd:/u:secret@h:1"), ("redis", "redis://:sec/ret"), ("mqtt", "redis://u:secret@h:1"),
-]  # fmt: skip
+    ("redis", "redis://:sec/ret@h:1"),
+    ("redis", "redis://u:sec/ret@h:1"),
+    ("redis", "redis://u:sec#ret@h:1"),
+    ("redis", "redis://u:sec?ret@h:1"),
+    ("redis", "redis://u:sec?ret=1@h:1"),
+    ("etcd", "etcd://u:se@cret@a:1,u:se@cret@b:1"),
+    ("etcd", "u:secret@h:1"),
+    ("etcd", "etcd:/u:secret@h:1"),
+    ("redis", "redis://:sec/ret"),
+    ("mqtt", "redis://u:secret@h:1"),
+]
 
 
 @pytest.mark.parametrize(("kind", "written", "taken"), READ)

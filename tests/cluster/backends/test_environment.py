@@ -96,7 +96,9 @@ def test_mqtt_client_reaches_a_loopback_broker_without_the_proxy(configured, mon
     def connect_through_proxy(*_, **__):
         raise ConnectionRefusedError("the client used the proxy")
 
-    pysocks = SimpleNamespace(HTTP=1, SOCKS4=2, SOCKS5=3, get_default_proxy=lambda: None, create_connection=connect_through_proxy)
+    pysocks = SimpleNamespace(
+        HTTP=1, SOCKS4=2, SOCKS5=3, get_default_proxy=lambda: None, create_connection=connect_through_proxy
+    )
     monkeypatch.setattr("paho.mqtt.client.socks", pysocks)
     with embedded("mqtt", tmp_path) as url:
         assert asyncio.run(check(url)) == 0

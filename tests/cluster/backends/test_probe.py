@@ -40,7 +40,9 @@ def test_redis_by_password_database_and_socket(tmp_path: Path) -> None:
         ours = with_user(url, f":{ENCODED}")
         inside = f"unix://:{ENCODED}@{sock}?db=1"
         assert refused("redis", ours, ours.replace("/0", "/3"), inside) == ["", "", ""]
-        *known, may = refused("redis", url, with_user(url, ":guessed"), ours.replace("/0", "/99"), with_user(url, "drill:drill"))
+        *known, may = refused(
+            "redis", url, with_user(url, ":guessed"), ours.replace("/0", "/99"), with_user(url, "drill:drill")
+        )
     assert known == [
         "Redis rejected the request: authentication required: use redis://USER:PASSWORD@HOST:PORT",
         "Redis rejected the request: invalid username-password pair or user is disabled.",
@@ -57,12 +59,18 @@ def test_redis_in_cluster_mode(tmp_path: Path) -> None:
 
 def test_redis_with_tls(tmp_path: Path) -> None:
     files = certificates(tmp_path)
-    lines = [f"tls-cert-file {files['server']}", f"tls-key-file {files['server_key']}", f"tls-ca-cert-file {files['cacert']}"]
+    lines = [
+        f"tls-cert-file {files['server']}",
+        f"tls-key-file {files['server_key']}",
+        f"tls-ca-cert-file {files['cacert']}",
+    ]
     with socket.create_server(("127.0.0.1", 0)) as reserved:
         port = reserved.getsockname()[1]
     with redis_server(tmp_path, f"tls-port {port}", *lines):
         secure = f"rediss://localhost:{port}?cacert={files['cacert']}"
-        found = refused("redis", f"{secure}&cert={files['cert']}&key={files['key']}", secure, f"redis://localhost:{port}")
+        found = refused(
+            "redis", f"{secure}&cert={files['cert']}&key={files['key']}", secure, f"redis://localhost:{port}"
+        )
     assert found[0] == ""
     assert found[1].startswith("the server requires a trusted client certificate: add ?cert=FILE&key=FILE")
     assert found[2] == "the server requires TLS: use rediss://HOST:PORT"
@@ -75,7 +83,13 @@ def test_mqtt_by_password_and_by_what_its_user_may(tmp_path: Path) -> None:
         (tmp_path / file).chmod(0o600)
     lines = ("allow_anonymous false", f"password_file {tmp_path / 'passwords'}", f"acl_file {tmp_path / 'acl'}")
     with mosquitto(tmp_path, *lines) as url:
-        found = refused("mqtt", with_user(url, f"drill:{ENCODED}"), with_user(url, "drill:guessed"), url, with_user(url, "guest:guest"))
+        found = refused(
+            "mqtt",
+            with_user(url, f"drill:{ENCODED}"),
+            with_user(url, "drill:guessed"),
+            url,
+            with_user(url, "guest:guest"),
+        )
     assert found[0] == ""
     assert "Not authorized" in found[1]
     assert "Not authorized" in found[2]
@@ -84,7 +98,12 @@ def test_mqtt_by_password_and_by_what_its_user_may(tmp_path: Path) -> None:
 
 def test_mqtt_with_tls(tmp_path: Path) -> None:
     files = certificates(tmp_path)
-    lines = ("allow_anonymous true", f"cafile {files['cacert']}", f"certfile {files['server']}", f"keyfile {files['server_key']}")
+    lines = (
+        "allow_anonymous true",
+        f"cafile {files['cacert']}",
+        f"certfile {files['server']}",
+        f"keyfile {files['server_key']}",
+    )
     with mosquitto(tmp_path, *lines) as url:
         secure = url.replace("mqtt://127.0.0.1", "mqtts://localhost")
         found = refused("mqtt", f"{secure}?cafile={files['cacert']}", secure)
@@ -109,7 +128,9 @@ def test_of_several_servers_so_many_must_answer_as_are_enough(tmp_path: Path) ->
     assert found["2"].refused == f"localhost:1: {why}; localhost:2: {why}"
 
 
-@pytest.mark.parametrize("failure", [socket.gaierror(socket.EAI_NONAME, "Name or service not known"), UnicodeError("label too long")])
+@pytest.mark.parametrize(
+    "failure", [socket.gaierror(socket.EAI_NONAME, "Name or service not known"), UnicodeError("label too long")]
+)
 async def test_a_host_that_nobody_knows(failure: Exception, monkeypatch: pytest.MonkeyPatch) -> None:
     async def look_up(*_: Any, **__: Any) -> Any:
         raise failure

@@ -214,15 +214,24 @@ class GroundTruth:
 
     def _observe_world(self, world):
         leases = {lease.id: lease for lease in world.leases.active()}
-        self.fault_starts += [(self._step, lease.id, lease.text) for lease in leases.values() if lease is not self._leases.get(lease.id)]
+        self.fault_starts += [
+            (self._step, lease.id, lease.text) for lease in leases.values() if lease is not self._leases.get(lease.id)
+        ]
         self.fault_ends |= dict.fromkeys(self._leases.keys() - leases.keys(), self._step)
         self._leases = leases
         for node, host in world.hosts.items():
             files = host.disk._files
-            version = (tuple(files._segments), len(files._segments[files._newest_segment]), id(files.snapshot), host.epoch)
+            version = (
+                tuple(files._segments),
+                len(files._segments[files._newest_segment]),
+                id(files.snapshot),
+                host.epoch,
+            )
             if version != self._disk_versions.get(node):
                 self._disk_versions[node] = version
-                self._disks[node].append((self._step, DiskImage([bytes(data) for data in files._segments.values()], files.snapshot)))
+                self._disks[node].append(
+                    (self._step, DiskImage([bytes(data) for data in files._segments.values()], files.snapshot))
+                )
 
     def _change_process(self, original, host, state):
         self.process_changes[host.node].append((self._step, state))
@@ -238,7 +247,9 @@ class GroundTruth:
         original(link, payload)
         queued = {event[1] for event in world.heap}
         for number in range(first, world.order + 1):
-            message = self.messages[number] = RealMessage(number, link.source.node, link.target.node, payload, self._turn)
+            message = self.messages[number] = RealMessage(
+                number, link.source.node, link.target.node, payload, self._turn
+            )
             if number in queued:
                 continue
             # A link loses a message as a whole, but a throttle rejects single copies of it.
@@ -253,7 +264,9 @@ class GroundTruth:
             lease.id
             for lease in world.leases.active()
             for link in lease.plan.links
-            if (link.source, link.target) == (message.sender, message.receiver) and cause in causes and getattr(link, causes[cause])
+            if (link.source, link.target) == (message.sender, message.receiver)
+            and cause in causes
+            and getattr(link, causes[cause])
         )
 
     def _post(self, original, host, input):
@@ -275,7 +288,9 @@ class GroundTruth:
         message = self._message_of_input.pop(id(input)) if isinstance(input, FromPeer | FromGossip) else None
         before = self.turns[node][-1].after if self.turns[node] else RealState()
         number = 0 if message is None else message.id
-        turn = self._turn = RealTurn(self._step, host._world.now, host.protocol_now(), node, host.epoch, is_start, input, number, before)
+        turn = self._turn = RealTurn(
+            self._step, host._world.now, host.protocol_now(), node, host.epoch, is_start, input, number, before
+        )
         self.turns[node].append(turn)
         if message is not None:
             message.received = turn

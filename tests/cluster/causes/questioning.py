@@ -44,7 +44,9 @@ class Tally:
 def begun_mid_run(future, truth, rng):
     """Return a trace that begins at a random step, and the facts about it."""
     begin = rng.randrange(truth.steps // 8, truth.steps // 2)
-    return future.story.behind(begin, future.nodes), Facts(truth, [(node, GapCause.BEFORE_TRACE, 0, begin) for node in future.nodes])
+    return future.story.behind(begin, future.nodes), Facts(
+        truth, [(node, GapCause.BEFORE_TRACE, 0, begin) for node in future.nodes]
+    )
 
 
 def with_dropped_records(future, truth, rng):
@@ -64,7 +66,9 @@ def with_dropped_records(future, truth, rng):
         for turn in missing[-6:]:  # the first reports after a drop need not contain the node's state
             if turn.step < last.step and not any(one.took == START for one in missing[-6:]):
                 replaced[id(turn)].append(replace(turn, changed=()))
-        states = [(name, whole.value(node, name, known[-1].step), whole.value(node, name, last.step)) for name in FIELDS]
+        states = [
+            (name, whole.value(node, name, known[-1].step), whole.value(node, name, last.step)) for name in FIELDS
+        ]
         changed = tuple(FieldChange(*state) for state in states if state[1] != state[2])
         replaced[id(last)].append(Turn(last.step, last.at_us, node, RECORD, 0, Tick(), changed, (), (), ()))
         withheld.append((node, GapCause.DROPPED, known[-1].step, last.step))
@@ -98,7 +102,11 @@ def log_questions(turn):
     before = turn.before
     after = turn.after
     message = getattr(turn.input, "message", None)
-    if isinstance(message, Append) and message.entries and any(isinstance(one, Appended) and not one.accepted for one in turn.replies):
+    if (
+        isinstance(message, Append)
+        and message.entries
+        and any(isinstance(one, Appended) and not one.accepted for one in turn.replies)
+    ):
         reason = (message.term < before.term, message.prev_index > before.last_index)
         yield ("rejection", reason), 0, f"why commit {message.prev_index + 1} of {turn.input.sender}"
     if before.terms is not after.terms and (truncated := truncation_of(turn)) is not None:
@@ -162,12 +170,22 @@ def fixed_questions(truth):
 
 def writes_before_restarts(truth):
     """Return the steps of the writes that were a process's last action."""
-    return [last.step for turns in truth.turns.values() for last, start in pairwise(turns) if last.writes and start.is_start]
+    return [
+        last.step for turns in truth.turns.values() for last, start in pairwise(turns) if last.writes and start.is_start
+    ]
 
 
 def form_of(asked):
     if asked.pattern is None:
-        return "violation" if asked.violation else "message id" if asked.message else "here" if asked.step is None else "step"
+        return (
+            "violation"
+            if asked.violation
+            else "message id"
+            if asked.message
+            else "here"
+            if asked.step is None
+            else "step"
+        )
     if asked.pattern.what == "commit" and asked.pattern.value:
         return "commit index"
     return "lost" if asked.pattern.lost else asked.pattern.what
@@ -218,8 +236,15 @@ def quorum_situations(claim, step, truth):
 def check_verdict(asked, answer, step, facts):
     """Check that `why commit I of N` leads with the right verdict, and that a claim which lacks a value comes with the reason."""
     if any(getattr(claim, "quorum", True) is None for claim in answer):
-        require(any(isinstance(claim, claims.TraceIncomplete) for claim in answer), "the answer does not say why the quorum is unknown")
-    if form_of(asked) != "commit index" or len(asked.pattern.of) != 1 or asked.pattern.of[0] not in facts.truth.setup.members:
+        require(
+            any(isinstance(claim, claims.TraceIncomplete) for claim in answer),
+            "the answer does not say why the quorum is unknown",
+        )
+    if (
+        form_of(asked) != "commit index"
+        or len(asked.pattern.of) != 1
+        or asked.pattern.of[0] not in facts.truth.setup.members
+    ):
         return
     turns = facts.truth.turns_until(asked.pattern.of[0], step)
     index = int(asked.pattern.value)
@@ -264,7 +289,11 @@ def check_run(setup, count, tally):
             try:
                 wanted -= _check_answer(reader, step, line, facts, tally, examples)
                 if rng.random() < 0.1:  # the claims behind `to`, `blame` and `show`
-                    described = [*happened_at(story, step), *written(story, step), *how_it_stands(story, run.nodes, step)]
+                    described = [
+                        *happened_at(story, step),
+                        *written(story, step),
+                        *how_it_stands(story, run.nodes, step),
+                    ]
                     check_claims(described, step, facts, tally, examples)
             except FalseClaim as error:
                 raise FalseClaim(f"{setup}, withheld {facts.withheld}: '{line}' at step {step}: {error}") from None

@@ -11,7 +11,9 @@ from cluster.sim.turn_recorder import TurnRecorder
 from cluster.telemetry.turns import Turn
 
 # The leader and a follower are cut off at one second: the others elect a leader of their own.
-CUT = Setup(seed=4, calm=True, clients=1, faults=(), steps=3_000, schedule=("at 1 cut leader,followers.1 | rest for 420ms",))
+CUT = Setup(
+    seed=4, calm=True, clients=1, faults=(), steps=3_000, schedule=("at 1 cut leader,followers.1 | rest for 420ms",)
+)
 
 
 @cache

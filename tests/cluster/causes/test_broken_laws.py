@@ -28,14 +28,19 @@ def _reader() -> tuple[Reader[RecordedRun], str, str]:
         for hit in hits(story, Pattern(text="request", what="request"), 0)
         for turn in story.at(hit.step)
         for request in requests_of(turn)
-        if isinstance(write := request.operation.write if isinstance(request.operation, InSession) else request.operation, Put)
+        if isinstance(
+            write := request.operation.write if isinstance(request.operation, InSession) else request.operation, Put
+        )
         and turn.at_us < SEEN_US
     ]
     old = leaders(story)[0].node
     run = RecordedRun(replace(opened(BEGAN, nodes=CUT.members), mistakes=("check_quorum",)), over=True)
     heard = LightChanged(BEGAN + SEEN_US, "leaders are heard", "violated", "any text", 1, ViolationDetail((old,)))
     fresh = replace(
-        heard, at_us=heard.at_us + 1, light="reads are fresh", detail=ViolationDetail((old,), writes[-1].key, (writes[-1].value,))
+        heard,
+        at_us=heard.at_us + 1,
+        light="reads are fresh",
+        detail=ViolationDetail((old,), writes[-1].key, (writes[-1].value,)),
     )
     for event in [
         *events(story),
@@ -64,7 +69,9 @@ def test_each_broken_law_is_a_place_and_asked_about_from_there() -> None:
     assert reader.answer("to violation").step == laws[1][0]
     violated, *others = (reason.claim for reason in reader.answer("why violation").reasons)
     assert violated.invariant == "reads are fresh"
-    assert claims.Operation("Put", key, value) in [claim.operation for claim in others if isinstance(claim, claims.ClientRequested)]
+    assert claims.Operation("Put", key, value) in [
+        claim.operation for claim in others if isinstance(claim, claims.ClientRequested)
+    ]
 
 
 def test_a_stale_leader_is_told_with_whom_it_no_longer_hears_and_the_mistake_that_lets_it_go_on() -> None:

@@ -91,7 +91,17 @@ def test_sample_contains_every_claim_type_and_hard_situation(sample):
 
 
 def test_sample_contains_every_question_form(sample):
-    assert set(sample.answers) == {"here", "step", "message id", "violation", "commit index", "lost", MESSAGE, BECOMES, *DEEDS}
+    assert set(sample.answers) == {
+        "here",
+        "step",
+        "message id",
+        "violation",
+        "commit index",
+        "lost",
+        MESSAGE,
+        BECOMES,
+        *DEEDS,
+    }
 
 
 def test_claims_survive_json(sample):
@@ -107,7 +117,9 @@ def test_no_false_claim_in_10_000_answers(capsys):
         check_run(Setup(seed=seed, steps=6_000 if seed % 10 else 25_000), 120, tally)  # snapshots need long runs
         tally.examples.clear()  # they keep their runs in memory
     with capsys.disabled():
-        print(f"\n{tally.answers.total():,} answers, {tally.claims.total():,} claims, none false; {dict(tally.situations)}")  # noqa: T201
+        print(  # noqa: T201
+            f"\n{tally.answers.total():,} answers, {tally.claims.total():,} claims, none false; {dict(tally.situations)}"
+        )
     assert tally.answers.total() >= 10_000
     assert set(tally.situations) == HARD_SITUATIONS - {"commit without a quorum"}
 
@@ -154,7 +166,9 @@ def test_false_value_in_each_field_is_caught(sample, kind):
     """An altered claim can be true by chance, for example of another node, so each field must be caught in at least one example."""
     unchecked = []
     for name in kind.__struct_fields__:
-        planted = ((false, facts) for claim, facts in sample.examples[kind] for false in with_altered_field(claim, name))
+        planted = (
+            (false, facts) for claim, facts in sample.examples[kind] for false in with_altered_field(claim, name)
+        )
         if (kind, name) not in QUOTED and not any(is_caught(claim, facts) for claim, facts in planted):
             unchecked.append(name)
     assert unchecked == []

@@ -5,7 +5,20 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from cluster.causes.diagram import FAN, FAULT, FOLD, GATHER, LOSS, MESSAGE, NOTE, Diagram, DiagramRow, counted, diagram, rows_between
+from cluster.causes.diagram import (
+    FAN,
+    FAULT,
+    FOLD,
+    GATHER,
+    LOSS,
+    MESSAGE,
+    NOTE,
+    Diagram,
+    DiagramRow,
+    counted,
+    diagram,
+    rows_between,
+)
 from cluster.causes.story import Story
 from cluster.sim.setup import Setup
 from cluster.telemetry.events import ProcessChanged
@@ -108,12 +121,21 @@ def test_a_story_that_goes_on_has_the_rows_of_the_whole(story: Story) -> None:
 
 
 def shown(row: DiagramRow) -> tuple[object, ...]:
-    return row.kind, row.step, row.last, row.messages, [turn.step for turn in row.turns], [shown(one) for one in row.inside]
+    return (
+        row.kind,
+        row.step,
+        row.last,
+        row.messages,
+        [turn.step for turn in row.turns],
+        [shown(one) for one in row.inside],
+    )
 
 
 def test_a_part_of_a_run_counts_what_is_in_it_alone(story: Story) -> None:
     first, last = 600, 1_100
     rows = rows_between(diagram(story), first, last)
     assert all(first <= one.last and one.step <= last for row in rows for one in (row, *row.inside))
-    inside = {number for row in fine(diagram(story)) if row.last >= first and row.step <= last for number in row.messages}
+    inside = {
+        number for row in fine(diagram(story)) if row.last >= first and row.step <= last for number in row.messages
+    }
     assert sum(row.count for row in rows) == len(inside)

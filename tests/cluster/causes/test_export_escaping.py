@@ -51,7 +51,9 @@ def test_mermaid_keeps_its_statements(text):
 @example('\rn9 {"n9": 1}\u2028')
 def test_shiviz_keeps_its_hosts_and_clocks(text):
     def clocks(export):
-        return [(host, json.loads(clock)) for _, host, clock in re.findall(PARSER.replace("?<", "?P<"), export.document)]
+        return [
+            (host, json.loads(clock)) for _, host, clock in re.findall(PARSER.replace("?<", "?P<"), export.document)
+        ]
 
     with patch("cluster.causes.shiviz.sentence_of_turn", return_value=text):
         export = export_shiviz(story_with("word"), 0, LAST)

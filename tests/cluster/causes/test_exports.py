@@ -31,7 +31,9 @@ EVENT = re.compile(PARSER.replace("?<", "?P<") + r"\n")
 
 
 def _chrome_events(first: int, last: int) -> list[Event]:
-    return [event for event in json.loads(export_chrome(STORY, first, last).document)["traceEvents"] if event["ph"] != "M"]
+    return [
+        event for event in json.loads(export_chrome(STORY, first, last).document)["traceEvents"] if event["ph"] != "M"
+    ]
 
 
 def _is_loss_now(opened: Event, event: Event) -> bool:
@@ -130,7 +132,11 @@ def test_faults_share_tracks_and_what_a_node_loses_at_once_is_one_mark() -> None
     assert sum(map(len, tracks.values())) > 4 * len(tracks)
     marks = [event for event in events if event["ph"] == "i"]
     assert max(Counter((event["tid"], event["ts"]) for event in marks).values()) <= 2, "of two reasons"
-    lost = [one.number for one in rough.losses if (message := rough.message(one.number)) is not None and message.sent.kind != GOSSIP]
+    lost = [
+        one.number
+        for one in rough.losses
+        if (message := rough.message(one.number)) is not None and message.sent.kind != GOSSIP
+    ]
     assert sum(len(event["args"]["messages"]) for event in marks) == len(lost) > 2 * len(marks)
 
 
@@ -185,17 +191,29 @@ def test_a_broken_law_is_marked_and_what_is_lost_together_is_told_once() -> None
         story.add(turn)
     at_us = story.turns[-1].at_us
     story.add(Happening(story.steps, LightChanged(at_us, "reads are fresh", "violated", "k: n1 answered 'old'", 1)))
-    (mark,) = (event for event in json.loads(export_chrome(story, 0, LAST).document)["traceEvents"] if event.get("cat") == "law")
+    (mark,) = (
+        event
+        for event in json.loads(export_chrome(story, 0, LAST).document)["traceEvents"]
+        if event.get("cat") == "law"
+    )
     assert (mark["name"], mark["ts"], mark["s"]) == ("'no stale reads' violated", at_us, "t")
-    asked = next(turn for turn in STORY.turns if turn.step > 850 and any(sent.kind == "RequestVote" for sent in turn.sent))
+    asked = next(
+        turn for turn in STORY.turns if turn.step > 850 and any(sent.kind == "RequestVote" for sent in turn.sent)
+    )
     document = export_shiviz(STORY, asked.step, asked.step).document
     assert re.search(r"; RequestVote to n1, n2 lost \(m\d+, m\d+\): network partition \(fault #1\)\n", document)
 
 
 def test_mermaid_counts_all_that_it_leaves_out_and_takes_no_text_for_a_tag() -> None:
     part = export_mermaid(STORY, 700, 760).document
-    counted = sum(int(count) for count in re.findall(r": (\d+) heartbeats? (?:and|or) gossip messages?$", part, re.MULTILINE))
-    left_out = [turn for turn in STORY.turns if 700 <= turn.step <= 760 and turn.took in ("Heartbeat", "HeartbeatResponse", "Gossip")]
+    counted = sum(
+        int(count) for count in re.findall(r": (\d+) heartbeats? (?:and|or) gossip messages?$", part, re.MULTILINE)
+    )
+    left_out = [
+        turn
+        for turn in STORY.turns
+        if 700 <= turn.step <= 760 and turn.took in ("Heartbeat", "HeartbeatResponse", "Gossip")
+    ]
     assert counted == len(left_out) > 0
     started = ProcessChanged(at_us=0, node="n1", state="down", pid=0, epoch=0, why="exited <early>; #3")
     story = Story()
@@ -205,7 +223,11 @@ def test_mermaid_counts_all_that_it_leaves_out_and_takes_no_text_for_a_tag() -> 
 
 
 def test_mermaid_breaks_what_stands_on_an_arrow_so_that_all_nodes_fit_on_a_page() -> None:
-    lines = [line.partition(": ")[2] for line in export_mermaid(STORY, 0, LAST).document.splitlines() if re.match(r" +n\d+-", line)]
+    lines = [
+        line.partition(": ")[2]
+        for line in export_mermaid(STORY, 0, LAST).document.splitlines()
+        if re.match(r" +n\d+-", line)
+    ]
     assert "RequestVote term 2<br/>log ends at 20 (term 1)<br/>network partition (fault #35;1)" in lines
     assert max(len(part) for line in lines for part in line.split("<br/>")) < 40
 

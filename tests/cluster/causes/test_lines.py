@@ -45,7 +45,10 @@ LEADS = Pattern(text="role leader of n4", what="role", value="leader", of=("n4",
         ("find MsgApp", Find(Pattern(text="MsgApp", what="message", kinds=("AppendEntries",)))),
         ("why n4", Why(pattern=Pattern(text="n4", what="becomes", of=("n4",)))),
         ("find n4 candidate", Find(Pattern(text="n4 candidate", what="role", value="candidate", of=("n4",)))),
-        ("to n4 commit 21", To(Place("pattern", pattern=Pattern(text="n4 commit 21", what="commit", value="21", of=("n4",))))),
+        (
+            "to n4 commit 21",
+            To(Place("pattern", pattern=Pattern(text="n4 commit 21", what="commit", value="21", of=("n4",)))),
+        ),
         ("to 1.188s", To(Place("time", 1_188_000))),
         ("to end", To(Place("end"))),
         ("to violation", To(Place("violation"))),
@@ -135,7 +138,9 @@ def test_what_means_nothing_is_told_with_its_column(line: str, said: str) -> Non
 def test_what_clients_ask_is_found_by_its_key_without_the_folders_of_a_lab() -> None:
     story = played(CUT)[0]
     every, of_key, of_node = (
-        list(hits(story, asked.pattern, 0)) for asked in map(read, ("find get", "find get k0", "find n1 get k0")) if isinstance(asked, Find)
+        list(hits(story, asked.pattern, 0))
+        for asked in map(read, ("find get", "find get k0", "find n1 get k0"))
+        if isinstance(asked, Find)
     )
     assert 0 < len(of_node) <= len(of_key) < len(every)
     assert all("(get " in hit.text and "/k0" in hit.text for hit in of_key if "requests" not in hit.text)

@@ -40,7 +40,10 @@ def _merged(story: Story) -> Story:
 
 def _causes(story: Story, turn: Turn) -> list[str]:
     """In words, without the numbers of steps and messages: a record that begins elsewhere counts otherwise."""
-    return [" ".join(word for word in render(claim).split() if not word.strip(",;:").startswith("m")) for claim in why_turn(story, turn)]
+    return [
+        " ".join(word for word in render(claim).split() if not word.strip(",;:").startswith("m"))
+        for claim in why_turn(story, turn)
+    ]
 
 
 def test_a_run_told_by_its_nodes_has_the_same_causes() -> None:
@@ -48,8 +51,14 @@ def test_a_run_told_by_its_nodes_has_the_same_causes() -> None:
     merged = _merged(story)
     # Turns of one microsecond have no order among them but within a node.
     for node in CUT.members:
-        told = [(turn.at_us, turn.took, turn.input, turn.changed, turn.reports) for turn in merged.turns_of(node, merged.steps)]
-        assert told == [(turn.at_us, turn.took, turn.input, turn.changed, turn.reports) for turn in story.turns_of(node, story.steps)]
+        told = [
+            (turn.at_us, turn.took, turn.input, turn.changed, turn.reports)
+            for turn in merged.turns_of(node, merged.steps)
+        ]
+        assert told == [
+            (turn.at_us, turn.took, turn.input, turn.changed, turn.reports)
+            for turn in story.turns_of(node, story.steps)
+        ]
     assert len(merged.losses) == len(story.losses)
     assert [_causes(merged, turn) for turn in leaders(merged)] == [_causes(story, turn) for turn in leaders(story)]
 
@@ -92,7 +101,9 @@ def test_while_the_lab_stands_still_no_time_passes_and_no_process_is_paused() ->
     told.report("n1", _says(1_020, "n2"))
     story = told.settle()
     assert [type(one.event) for one in story.happenings][:1] == [FaultBegan]
-    assert not [one for one in story.happenings if isinstance(one.event, ProcessChanged) and one.event.state == "paused"]
+    assert not [
+        one for one in story.happenings if isinstance(one.event, ProcessChanged) and one.event.state == "paused"
+    ]
     assert story.turns[0].at_us == 20
     assert story.happenings[0].event.at_us == 10
 
@@ -105,7 +116,9 @@ def test_a_message_from_before_the_record_is_told_as_such() -> None:
     assert why_turn(told.story, turn)[0] == TraceIncomplete(turn.step, "n1", GapCause.BEFORE_TRACE, 0, turn.step)
 
 
-@pytest.mark.parametrize("spoil", [lambda body: body[:-1], lambda body: body.replace(b"Tick", b"Tock"), lambda body: b"\x00"])
+@pytest.mark.parametrize(
+    "spoil", [lambda body: body[:-1], lambda body: body.replace(b"Tick", b"Tock"), lambda body: b"\x00"]
+)
 def test_nonsense_is_refused(spoil: Callable[[bytes], bytes]) -> None:
     body = encode_turn_reports([_says(1, "n2")])
     assert decode_turn_reports(body)

@@ -39,7 +39,10 @@ def test_every_message_has_one_end_and_all_are_counted(run: tuple[Story, Stepped
     messages = [story.message(sent.number) for turn in story.turns for sent in turn.sent]
     ends = Counter((message.taken is not None, message.lost is not None) for message in messages)
     assert ends[True, True] == 0
-    under_way = sum(getattr(act, "__name__", "") in ("_deliver", "_deliver_heartbeat", "_deliver_gossip") for _, _, act, _ in world.heap)
+    under_way = sum(
+        getattr(act, "__name__", "") in ("_deliver", "_deliver_heartbeat", "_deliver_gossip")
+        for _, _, act, _ in world.heap
+    )
     assert ends[False, False] == under_way
     delivered = world.messages - world.client_messages + world.heartbeats + world.gossip
     assert ends[True, False] + ends[False, True] == delivered + world.judge.dropped
@@ -61,7 +64,10 @@ def test_the_last_changes_are_what_the_nodes_are(run: tuple[Story, SteppedRun]) 
     story, course = run
     for host in course.world.hosts.values():
         raft = host.replica.raft
-        found = [story.value(host.node, field, course.world.steps) for field in ("term", "vote", "commit", "last_index", "durable_index")]
+        found = [
+            story.value(host.node, field, course.world.steps)
+            for field in ("term", "vote", "commit", "last_index", "durable_index")
+        ]
         assert found == [raft.term, raft.vote, raft.commit, raft.last_index, raft.durable_index]
 
 
@@ -98,7 +104,9 @@ def test_an_election_is_told_with_its_messages_and_the_fault_that_brought_it_abo
 def test_messages_have_the_names_of_the_field() -> None:
     story, course = played(PAUSED)
     kinds = Counter(sent.kind for turn in story.turns for sent in turn.sent)
-    assert min(kinds[kind] for kind in (PRE_VOTE, REQUEST_VOTE, VOTE_RESPONSE, APPEND, HEARTBEAT, HEARTBEAT_RESPONSE)) > 0
+    assert (
+        min(kinds[kind] for kind in (PRE_VOTE, REQUEST_VOTE, VOTE_RESPONSE, APPEND, HEARTBEAT, HEARTBEAT_RESPONSE)) > 0
+    )
     took = Counter(turn.took for turn in story.turns)
     assert took[START] == len(course.world.hosts)
     assert took[TIMER] > 0

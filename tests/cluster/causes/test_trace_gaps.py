@@ -47,7 +47,9 @@ class Recording:
     def start_tracing(self, step):
         for node in CALM.members:
             fields = tuple(self.real.value(node, field, step) for field in FIELDS)
-            self.run.reports(node, encode_turn_reports([turn_note(self.at_us(step), self.at_us(step) - BEGAN, RECORD, fields)]))
+            self.run.reports(
+                node, encode_turn_reports([turn_note(self.at_us(step), self.at_us(step) - BEGAN, RECORD, fields)])
+            )
 
     def report(self, after, until, missed=0):
         for turn in self.real.since(after):
@@ -99,7 +101,15 @@ def test_election_before_tracing_began_is_not_explained(mid_run):
 
 def test_start_from_an_earlier_data_directory_is_a_gap():
     recording = Recording()
-    state = {"role": "follower", "term": 3, "commit": 40, "last_index": 45, "last_term": 3, "durable_index": 45, "first_index": 41}
+    state = {
+        "role": "follower",
+        "term": 3,
+        "commit": 40,
+        "last_index": 45,
+        "last_term": 3,
+        "durable_index": 45,
+        "first_index": 41,
+    }
     recording.run.reports("n1", encode_turn_reports([turn_note(BEGAN + 5, 5, START, tuple(map(state.get, FIELDS)))]))
     learned, *_, gap = recording.ask("why commit 30 of n1")
     assert (learned.source, learned.term, gap.cause) == (claims.EntrySource.DISK, 0, GapCause.BEFORE_TRACE)
@@ -114,7 +124,9 @@ def test_dropped_reports_are_not_attributed_to_the_next_turn():
     for node in CALM.members:
         claim = recording.ask(f"why commit {recording.commit_at(1_000)} of {node}")[0]
         assert (type(claim), claim.cause) == (claims.CommitNotTraced, GapCause.DROPPED)
-        assert recording.run.story.number(node, "commit", recording.run.played) == recording.real.number(node, "commit", 2_000)
+        assert recording.run.story.number(node, "commit", recording.run.played) == recording.real.number(
+            node, "commit", 2_000
+        )
     assert recording.ask(f"why commit {recording.commit_at(500)}")[0].quorum.reached
 
 
@@ -127,7 +139,12 @@ def test_message_received_in_a_gap_is_neither_lost_nor_in_flight():
     recording.run.event(ProcessChanged(recording.at_us(1_500), receiver, "down", 7, 1, "SIGKILL"))
     recording.run.settle(1 << 60)
     outcome = recording.ask(f"why m{recording.run.story.turns[-1].sent[0].number}")[0]
-    assert (type(outcome), outcome.node, outcome.cause, outcome.until) == (claims.TraceIncomplete, receiver, GapCause.TRACING_OFF, None)
+    assert (type(outcome), outcome.node, outcome.cause, outcome.until) == (
+        claims.TraceIncomplete,
+        receiver,
+        GapCause.TRACING_OFF,
+        None,
+    )
 
 
 def test_tracing_turned_off_and_on_again_leaves_a_gap():

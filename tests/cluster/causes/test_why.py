@@ -21,7 +21,16 @@ from cluster.core.raft.reasons import VoteRule
 from cluster.core.raft.roles import RoleEvent
 from cluster.sim.setup import Setup
 from cluster.telemetry.events import FaultEnded
-from cluster.telemetry.turns import FIELDS, PRE_VOTE, PRE_VOTE_RESPONSE, REQUEST_VOTE, TIMER, VOTE_RESPONSE, GapCause, Turn
+from cluster.telemetry.turns import (
+    FIELDS,
+    PRE_VOTE,
+    PRE_VOTE_RESPONSE,
+    REQUEST_VOTE,
+    TIMER,
+    VOTE_RESPONSE,
+    GapCause,
+    Turn,
+)
 from tests.cluster.causes.runs import CUT, leaders, played
 
 
@@ -54,9 +63,15 @@ def test_election_is_explained_by_votes_timer_and_partition():
     first, second = leaders(story)
     answer = why_step(story, second.step)
     assert [type(claim) for claim in answer] == [
-        claims.Handled, claims.VoteReceived, claims.Handled, claims.VoteReceived, claims.Handled,
-        claims.TimerReset, claims.TrafficLost, claims.FaultStarted,
-    ]  # fmt: skip
+        claims.Handled,
+        claims.VoteReceived,
+        claims.Handled,
+        claims.VoteReceived,
+        claims.Handled,
+        claims.TimerReset,
+        claims.TrafficLost,
+        claims.FaultStarted,
+    ]
     won, _, _, _, expired, reset, lost, fault = answer
     assert (won.step, won.input.message.id, won.effects.role.after) == (second.step, second.trigger, "leader")
     assert (expired.input, expired.effects.role.after) == (claims.TimerInput(election=True), "precandidate")
@@ -67,10 +82,14 @@ def test_election_is_explained_by_votes_timer_and_partition():
 
 def test_duplicate_votes_are_marked():
     story, _ = played(Setup(seed=110, steps=6_000))
-    votes = [claim for claim in of_type(why_step(story, 4_981), claims.VoteReceived) if claim.message.kind == VOTE_RESPONSE]
+    votes = [
+        claim for claim in of_type(why_step(story, 4_981), claims.VoteReceived) if claim.message.kind == VOTE_RESPONSE
+    ]
     assert [(vote.message.sender, vote.message.id, vote.duplicate_of) for vote in votes] == [
-        ("n2", 4_995, 4_994), ("n2", 4_992, 4_994), ("n2", 4_994, None),
-    ]  # fmt: skip
+        ("n2", 4_995, 4_994),
+        ("n2", 4_992, 4_994),
+        ("n2", 4_994, None),
+    ]
     assert ["duplicate of m4994" in render(vote) for vote in votes] == [True, True, False]
 
 
@@ -82,8 +101,10 @@ def test_direct_cause_of_a_vote_is_its_request():
             steps.append(next(turn for turn in story.at(back.step) if claims.message_of(back) in (0, turn.trigger)))
         candidate = won.node
         assert [(turn.node, turn.took) for turn in steps[:3]] == [
-            (candidate, VOTE_RESPONSE), (won.sender, REQUEST_VOTE), (candidate, PRE_VOTE_RESPONSE),
-        ]  # fmt: skip
+            (candidate, VOTE_RESPONSE),
+            (won.sender, REQUEST_VOTE),
+            (candidate, PRE_VOTE_RESPONSE),
+        ]
         assert (steps[3].took, steps[4].node, steps[4].took) == (PRE_VOTE, candidate, TIMER)
 
 
@@ -101,7 +122,9 @@ def test_election_after_a_crash_names_the_crash():
     story, _ = with_schedule("at 1 crash leader for 2s")
     first, second = leaders(story)[:2]
     answer = why_step(story, second.step)
-    assert [(claim.node, claim.state) for claim in of_type(answer, claims.ProcessStateChanged)] == [(first.node, "down")]
+    assert [(claim.node, claim.state) for claim in of_type(answer, claims.ProcessStateChanged)] == [
+        (first.node, "down")
+    ]
     assert not of_type(answer, claims.TrafficLost)
 
 
@@ -119,7 +142,11 @@ def test_step_down_is_reported_although_the_last_heartbeat_arrived_later():
     answer = why_step(story, second.step)
     (reset,) = of_type(answer, claims.TimerReset)
     assert (reset.cause.input.message.kind, reset.cause.input.message.sender) == ("Heartbeat", first.node)
-    step_downs = [claim.step for claim in of_type(answer, claims.Handled) if claim.effects.role and claim.effects.role.before == "leader"]
+    step_downs = [
+        claim.step
+        for claim in of_type(answer, claims.Handled)
+        if claim.effects.role and claim.effects.role.before == "leader"
+    ]
     assert step_downs == [first_step_down(story).step]
     assert step_downs[0] < reset.step
 
@@ -140,7 +167,11 @@ def test_leadership_transfer_ends_with_the_command():
 
 def test_repeated_timeouts_are_counted():
     story, _ = with_schedule("at 1 isolate followers.1 for 1.5s")
-    asks = [turn for turn in story.turns if turn.took == TIMER and any(sent.kind == PRE_VOTE for sent in turn.sent) and turn.at_us > 10**6]
+    asks = [
+        turn
+        for turn in story.turns
+        if turn.took == TIMER and any(sent.kind == PRE_VOTE for sent in turn.sent) and turn.at_us > 10**6
+    ]
     answer = why_step(story, asks[3].step)
     assert answer[1] == claims.TimerExpiredBefore(asks[0].step, asks[3].node, 3, asks[3].step)
     assert (answer[2].node, answer[2].peer, answer[2].losses.fault) == (asks[3].node, None, 1)
@@ -158,7 +189,9 @@ def test_rejection_leads_to_the_change_that_its_rule_read(seed):
         if any(isinstance(report, VoteDecided) and not report.granted for report in turn.reports):
             rejected, changed = why_refused(story, (turn.node,), turn.step)
             assert rejected.step == turn.step
-            assert any(one.node == turn.node and one.change(RULES[rejected.cause.code]) for one in story.at(changed.step))
+            assert any(
+                one.node == turn.node and one.change(RULES[rejected.cause.code]) for one in story.at(changed.step)
+            )
 
 
 # ---- commits ----------------------------------------------------------------------------------------------------------
@@ -170,10 +203,17 @@ def test_entry_behind_a_partition_lists_each_follower():
     index = next(turn for turn in story.turns if turn.node == old and turn.cut is not None).cut[0]
     healed = next(one.step for one in story.happenings if isinstance(one.event, FaultEnded))
     answer = why_committed(story, old, index, healed)
-    assert render(answer[0]) == f"entry {index} (term 1) is not committed at n1: synced by 2 of 5 voters (n1, n2), quorum 3"
+    assert (
+        render(answer[0])
+        == f"entry {index} (term 1) is not committed at n1: synced by 2 of 5 voters (n1, n2), quorum 3"
+    )
     assert answer[1].source is claims.EntrySource.PROPOSAL
     assert [claim.node for claim in of_type(answer, claims.EntryReplicated) if claim.synced_step] == ["n2"]
-    assert [(claim.node, claim.losses.fault) for claim in of_type(answer, claims.EntryLost)] == [("n3", 1), ("n4", 1), ("n5", 1)]
+    assert [(claim.node, claim.losses.fault) for claim in of_type(answer, claims.EntryLost)] == [
+        ("n3", 1),
+        ("n4", 1),
+        ("n5", 1),
+    ]
     later = why_committed(story, old, index, course.world.steps)
     assert (type(later[0]), later[0].term) == (claims.CommitLearned, 2)
     (removed,) = of_type(later, claims.EntryRemoved)
@@ -201,9 +241,14 @@ def test_commit_lists_its_quorum_and_acknowledgements():
 def test_joint_configuration_counts_both_majorities():
     story, course = with_schedule("at 1 remove followers.3,followers.4")
     leader = leaders(story)[0].node
-    reports = [report for turn in story.reconfigurations for report in turn.reports if isinstance(report, MembershipChanged)]
+    reports = [
+        report for turn in story.reconfigurations for report in turn.reports if isinstance(report, MembershipChanged)
+    ]
     joint, final = [report.index for report in reports if report.index and not report.committed]
-    sizes = [[count[1:] for count in counts(why_committed(story, leader, index, course.world.steps)[0])] for index in (joint, final)]
+    sizes = [
+        [count[1:] for count in counts(why_committed(story, leader, index, course.world.steps)[0])]
+        for index in (joint, final)
+    ]
     assert sizes == [[(3, 2), (5, 3)], [(3, 2)]]
 
 
@@ -243,7 +288,10 @@ def test_entry_has_the_term_of_the_real_log(seed):
 def test_write_is_reported_as_completed_or_overtaken_by_a_crash():
     story, course = with_schedule("at 1 disk all hang for 2s", "at 1.5 crash all for 100ms")
     writes = [claim for step in range(course.world.steps) for claim in written(story, step)]
-    assert {(claim.synced_step is None, claim.crashed_step is None) for claim in writes} >= {(False, True), (True, False)}
+    assert {(claim.synced_step is None, claim.crashed_step is None) for claim in writes} >= {
+        (False, True),
+        (True, False),
+    }
 
 
 def test_status_of_an_isolated_leader_lists_the_silent_peers():

@@ -132,7 +132,9 @@ def check_received(number, sender, turn, facts):
 
 def check_loss(message, cause, fault):
     require_equal(cause, message.lost_cause, f"the cause of the loss of m{message.id}")
-    require(fault == 0 or fault in message.culprits, f"the loss was caused by one of the faults {set(message.culprits)}")
+    require(
+        fault == 0 or fault in message.culprits, f"the loss was caused by one of the faults {set(message.culprits)}"
+    )
     require(fault or cause not in ("cut", "loss"), "a fault caused the loss")
 
 
@@ -175,7 +177,10 @@ def verify_traffic_lost(claim, facts):
     require_equal(claim.step, min(message.lost_step for message in messages), "the step of the first loss")
     for message in messages:
         route = (message.sender, message.receiver)
-        require(claim.node in route if claim.peer is None else route == (claim.node, claim.peer), f"m{message.id} had the route {route}")
+        require(
+            claim.node in route if claim.peer is None else route == (claim.node, claim.peer),
+            f"m{message.id} had the route {route}",
+        )
 
 
 @verifies(claims.TrafficPending)
@@ -202,7 +207,11 @@ def verify_peer_silent(claim, facts):
     require_any(truth.turns_at(claim.node, claim.until), check)
     lost = [message for losses in claim.losses for message in check_losses(losses, facts)]
     pending = [real_message(facts, number) for number in claim.pending]
-    between = [one for one in truth.messages.values() if {one.sender, one.receiver} == {claim.node, claim.peer} and is_raft(one)]
+    between = [
+        one
+        for one in truth.messages.values()
+        if {one.sender, one.receiver} == {claim.node, claim.peer} and is_raft(one)
+    ]
     period = [one for one in between if claim.step <= one.turn.step <= claim.until]
     real_lost = {one.id for one in period if one.lost_step is not None and one.lost_step <= claim.until}
     real_pending = {one.id for one in period if one.is_pending_after(claim.until)}
@@ -215,13 +224,24 @@ def verify_peer_silent(claim, facts):
 
 
 def operations_of(turn):
-    requests = turn.input.requests if isinstance(turn.input, FromClients) else [turn.input] if isinstance(turn.input, FromClient) else []
-    return [request.operation.write if isinstance(request.operation, InSession) else request.operation for request in requests]
+    requests = (
+        turn.input.requests
+        if isinstance(turn.input, FromClients)
+        else [turn.input]
+        if isinstance(turn.input, FromClient)
+        else []
+    )
+    return [
+        request.operation.write if isinstance(request.operation, InSession) else request.operation
+        for request in requests
+    ]
 
 
 def is_operation(claimed, real):
     fields = {"key": claimed.key, "value": claimed.value}
-    return claimed.name == type(real).__name__ and all(value in (None, getattr(real, name, None)) for name, value in fields.items())
+    return claimed.name == type(real).__name__ and all(
+        value in (None, getattr(real, name, None)) for name, value in fields.items()
+    )
 
 
 def check_input(claimed, turn, facts):
@@ -235,11 +255,19 @@ def check_input(claimed, turn, facts):
             if claimed.duplicate_of:
                 original = real_message(facts, claimed.duplicate_of)
                 require(original is not message and original.turn is message.turn, "the copies were not sent together")
-                require((original.receiver, original.payload) == (message.receiver, message.payload), "the copies differ")
-                require(original.received is not None and original.received.step <= turn.step, "the original had not arrived")
+                require(
+                    (original.receiver, original.payload) == (message.receiver, message.payload), "the copies differ"
+                )
+                require(
+                    original.received is not None and original.received.step <= turn.step,
+                    "the original had not arrived",
+                )
         case claims.TimerInput():
             require(isinstance(turn.input, Tick), "no timer fired")
-            require(claimed.election == turn.timer_expired or (not claimed.election and facts.has_gap(turn.node)), "the wrong timer")
+            require(
+                claimed.election == turn.timer_expired or (not claimed.election and facts.has_gap(turn.node)),
+                "the wrong timer",
+            )
         case claims.DiskInput():
             require(isinstance(turn.input, Persisted), "no write completed")
         case claims.ResumeInput():
@@ -259,7 +287,9 @@ def truncation_of(turn):
     if not isinstance(turn.input, FromPeer) or not isinstance(turn.input.message, Append):
         return None
     old = turn.before
-    first = next((index for index in range(1, old.last_index + 1) if old.term_at(index) != turn.after.term_at(index)), None)
+    first = next(
+        (index for index in range(1, old.last_index + 1) if old.term_at(index) != turn.after.term_at(index)), None
+    )
     return None if first is None else (first, old.last_index)
 
 
@@ -268,12 +298,16 @@ def check_vote_cause(cause, turn):
     request = turn.input.message
     state = turn.after
     heard_ms = None if turn.before.leader_heard_us is None else (turn.local_us - turn.before.leader_heard_us) // 1_000
-    logs = (cause.candidate_log, cause.voter_log) == ((request.last_index, request.last_term), (state.last_index, state.last_term))
+    logs = (cause.candidate_log, cause.voter_log) == (
+        (request.last_index, request.last_term),
+        (state.last_index, state.last_term),
+    )
     is_behind = (request.last_term, request.last_index) < (state.last_term, state.last_index)
     applies = {
         VoteRule.LOG_UP_TO_DATE: logs and not is_behind,
         VoteRule.LOG_BEHIND: logs and is_behind,
-        VoteRule.ALREADY_VOTED: (cause.node, cause.term) == (state.vote, request.term) and state.vote not in (None, turn.input.sender),
+        VoteRule.ALREADY_VOTED: (cause.node, cause.term) == (state.vote, request.term)
+        and state.vote not in (None, turn.input.sender),
         VoteRule.LEADER_KNOWN: (cause.node, cause.term) == (state.leader, request.term) and state.leader is not None,
         VoteRule.TERM_STARTED: request.pre and cause.term == request.term == state.term,
         VoteRule.STALE_TERM: cause.term == state.term > request.term,
@@ -287,13 +321,18 @@ def check_vote_cause(cause, turn):
 def check_role_change(claimed, turn):
     before = turn.before
     after = turn.after
-    require_equal(claimed and (claimed.before, claimed.after), (before.role, after.role) if before.role != after.role else None, "the role")
+    require_equal(
+        claimed and (claimed.before, claimed.after),
+        (before.role, after.role) if before.role != after.role else None,
+        "the role",
+    )
     if claimed is None:
         return
     require(claimed.term == after.term or (claimed.cause is None and not claimed.term), "the term differs")
     if claimed.cause is not None and before.role == "leader":  # the only cause that the text shows
         applies = {
-            RoleEvent.HIGHER_TERM: after.term > before.term and claimed.cause.nodes == (getattr(turn.input, "sender", None),),
+            RoleEvent.HIGHER_TERM: after.term > before.term
+            and claimed.cause.nodes == (getattr(turn.input, "sender", None),),
             RoleEvent.QUORUM_LOST: isinstance(turn.input, Tick) and after.term == before.term,
             RoleEvent.STORAGE_STALLED: isinstance(turn.input, Tick) and after.term == before.term,
             RoleEvent.DEPARTED: turn.node not in after.config.voters,
@@ -308,11 +347,17 @@ def check_effects(claimed, turn):
     before = turn.before
     after = turn.after
     check_role_change(claimed.role, turn)
-    require_equal(claimed.follows, after.leader if after.leader not in (before.leader, turn.node) else None, "the new leader")
+    require_equal(
+        claimed.follows, after.leader if after.leader not in (before.leader, turn.node) else None, "the new leader"
+    )
     require_equal(claimed.commit, after.commit if after.commit != before.commit else None, "the new commit index")
     require_equal(claimed.truncated, truncation_of(turn), "the truncation")
     is_request = isinstance(turn.input, FromPeer) and isinstance(turn.input.message, RequestVote)
-    votes = [(turn.input.sender, reply.pre, reply.granted) for reply in turn.replies if is_request and isinstance(reply, Vote)]
+    votes = [
+        (turn.input.sender, reply.pre, reply.granted)
+        for reply in turn.replies
+        if is_request and isinstance(reply, Vote)
+    ]
     require_equal([(vote.candidate, vote.pre, vote.granted) for vote in claimed.votes], votes, "the votes")
     for vote in claimed.votes:
         check_vote_cause(vote.cause, turn)
@@ -346,7 +391,10 @@ def verify_write_submitted(claim, facts):
     def check(turn):
         require(claim.token in turn.writes, "the node submitted no such write")
         same_process = [one for one in truth.turns[claim.node] if one.epoch == turn.epoch]
-        synced = next((one.step for one in same_process if isinstance(one.input, Persisted) and one.input.token >= claim.token), None)
+        synced = next(
+            (one.step for one in same_process if isinstance(one.input, Persisted) and one.input.token >= claim.token),
+            None,
+        )
         crashes = [step for step, state in truth.process_changes[claim.node] if state == "down"]
         crashed = crashes[turn.epoch - 1] if synced is None and len(crashes) >= turn.epoch else None
         require_equal((claim.synced_step, claim.crashed_step), (synced, crashed), "the outcome")
@@ -356,7 +404,9 @@ def verify_write_submitted(claim, facts):
 
 @verifies(claims.ClientRequested)
 def verify_client_requested(claim, facts):
-    operations = [operation for turn in facts.truth.turns_at(claim.node, claim.step) for operation in operations_of(turn)]
+    operations = [
+        operation for turn in facts.truth.turns_at(claim.node, claim.step) for operation in operations_of(turn)
+    ]
     require(any(is_operation(claim.operation, operation) for operation in operations), "no client sent that")
 
 
@@ -374,8 +424,13 @@ def verify_vote_received(claim, facts):
         require_equal(claim.duplicate_of is not None, turn.before.votes.get(voter) is True, "a duplicate vote")
         if claim.duplicate_of:
             first = real_message(facts, claim.duplicate_of).received
-            require(first is not None and first is not turn and first.node == turn.node and first.step <= turn.step, "it came later")
-            require(first.after.votes.get(voter) and not first.before.votes.get(voter), "that message did not add the vote")
+            require(
+                first is not None and first is not turn and first.node == turn.node and first.step <= turn.step,
+                "it came later",
+            )
+            require(
+                first.after.votes.get(voter) and not first.before.votes.get(voter), "that message did not add the vote"
+            )
             require(first.after.election_due_us == turn.after.election_due_us, "that vote was for another election")
 
     require_any(facts.truth.turns_at(claim.message.receiver, claim.step), check)
@@ -387,7 +442,9 @@ def verify_vote_rejected(claim, facts):
         request = check_received(claim.message, claim.candidate, turn, facts).payload
         require(isinstance(request, RequestVote), "the message was no vote request")
         require_equal((claim.term, claim.pre), (request.term, request.pre), "the request")
-        require(any(isinstance(reply, Vote) and not reply.granted for reply in turn.replies), "the node did not reject it")
+        require(
+            any(isinstance(reply, Vote) and not reply.granted for reply in turn.replies), "the node did not reject it"
+        )
         check_vote_cause(claim.cause, turn)
 
     require_any(facts.truth.turns_at(claim.node, claim.step), check)
@@ -414,10 +471,14 @@ def verify_timer_reset(claim, facts):
 @verifies(claims.TimerExpiredBefore)
 def verify_timer_expired_before(claim, facts):
     changes = timer_changes(facts, claim.node)
-    first = next((position for position, turn in enumerate(changes) if turn.step == claim.step and turn.timer_expired), None)
+    first = next(
+        (position for position, turn in enumerate(changes) if turn.step == claim.step and turn.timer_expired), None
+    )
     require(first is not None, "the timer did not expire at that step")
     streak = changes[first : first + claim.count + 1]
-    require(len(streak) == claim.count + 1 and all(turn.timer_expired for turn in streak), "something else reset the timer")
+    require(
+        len(streak) == claim.count + 1 and all(turn.timer_expired for turn in streak), "something else reset the timer"
+    )
     require_equal(claim.until, streak[-1].step, "the last expiry")
     require(streak[0].after.leader_heard_us == streak[-1].after.leader_heard_us, "the node heard a leader")
 
@@ -468,7 +529,9 @@ def check_quorum(quorum, leader, config, index, term, step, facts, *, ever):
             now = step if truth.state(voter, step).has_synced(index, term) else None
             synced = first_synced(truth, voter, index, term, step) if ever else now
             require_equal(voter in each.synced, synced is not None, f"synced by {voter}")
-            require(synced is None or truth.is_on_disk(voter, index, term, synced), f"the disk of {voter} lacks the entry")
+            require(
+                synced is None or truth.is_on_disk(voter, index, term, synced), f"the disk of {voter} lacks the entry"
+            )
 
 
 def check_commit_rose(claim, turn, facts):
@@ -513,11 +576,15 @@ def verify_commit_learned(claim, facts):
 @verifies(claims.CommitNotTraced)
 def verify_commit_not_traced(claim, facts):
     truth = facts.truth
-    gap = next((gap for gap in facts.withheld if (gap[0], gap[1], gap[3]) == (claim.node, claim.cause, claim.step)), None)
+    gap = next(
+        (gap for gap in facts.withheld if (gap[0], gap[1], gap[3]) == (claim.node, claim.cause, claim.step)), None
+    )
     require(gap is not None, "no such gap ends there")
     state = truth.state(claim.node, claim.step)
     check_entry(claim, state, facts)
-    require(truth.state(claim.node, gap[2]).commit < claim.index <= state.commit, "the entry was not committed in the gap")
+    require(
+        truth.state(claim.node, gap[2]).commit < claim.index <= state.commit, "the entry was not committed in the gap"
+    )
 
 
 @verifies(claims.EntryNotCommitted)
@@ -543,7 +610,11 @@ def verify_entry_removed(claim, facts):
     def check(turn):
         term = check_entry(claim, turn.before, facts)
         require(turn.after.term_at(claim.index) != term, "the entry stayed")
-        removals = {EntrySource.DISK: Removal.RESTART, EntrySource.SNAPSHOT: Removal.SNAPSHOT, EntrySource.LEADER: Removal.TRUNCATED}
+        removals = {
+            EntrySource.DISK: Removal.RESTART,
+            EntrySource.SNAPSHOT: Removal.SNAPSHOT,
+            EntrySource.LEADER: Removal.TRUNCATED,
+        }
         require_equal(claim.removal, removals.get(source_of(turn)), "the removal")
         leader, config = newest_configuration(facts.truth, claim.node, claim.step - 1)
         check_quorum(claim.quorum, leader, config, claim.index, term, claim.step - 1, facts, ever=True)
@@ -554,7 +625,9 @@ def verify_entry_removed(claim, facts):
 @verifies(claims.EntryAppended)
 def verify_entry_appended(claim, facts):
     def check(turn):
-        require(check_entry(claim, turn.after, facts) != turn.before.term_at(claim.index), "the node already had the entry")
+        require(
+            check_entry(claim, turn.after, facts) != turn.before.term_at(claim.index), "the node already had the entry"
+        )
         require_equal(claim.source, source_of(turn), "the source")
 
     require_any(facts.truth.turns_at(claim.node, claim.step), check)
@@ -563,7 +636,10 @@ def verify_entry_appended(claim, facts):
 def check_carries_entry(claim, message):
     append = message.payload
     require_equal(claim.node, message.receiver, "the receiver")
-    require(isinstance(append, Append) and 0 < claim.index - append.prev_index <= len(append.entries), "the message lacks the entry")
+    require(
+        isinstance(append, Append) and 0 < claim.index - append.prev_index <= len(append.entries),
+        "the message lacks the entry",
+    )
     require_equal(claim.term, append.entries[claim.index - append.prev_index - 1].term, "the term of the entry")
 
 
@@ -582,8 +658,13 @@ def verify_entry_replicated(claim, facts):
     truth = facts.truth
     turn, reply = reception_of_entry(claim, facts)
     require(reply.accepted and turn.after.term_at(claim.index) == claim.term, "the node did not accept the entry")
-    require_equal(claim.synced_step, first_synced(truth, claim.node, claim.index, claim.term, claim.until), "the step of the sync")
-    require(claim.synced_step is None or truth.is_on_disk(claim.node, claim.index, claim.term, claim.synced_step), "it is not on disk")
+    require_equal(
+        claim.synced_step, first_synced(truth, claim.node, claim.index, claim.term, claim.until), "the step of the sync"
+    )
+    require(
+        claim.synced_step is None or truth.is_on_disk(claim.node, claim.index, claim.term, claim.synced_step),
+        "it is not on disk",
+    )
 
 
 @verifies(claims.EntryRejected)
@@ -595,7 +676,8 @@ def verify_entry_rejected(claim, facts):
     applies = {
         Rejection.STALE_TERM: append.term < turn.before.term,
         Rejection.MISSING_ENTRY: append.term >= turn.before.term and turn.before.term_at(append.prev_index) is None,
-        Rejection.CONFLICT: append.term >= turn.before.term and turn.before.term_at(append.prev_index) not in (None, append.prev_term),
+        Rejection.CONFLICT: append.term >= turn.before.term
+        and turn.before.term_at(append.prev_index) not in (None, append.prev_term),
     }
     require(applies[claim.rejection], "that was not the reason")
 
@@ -631,7 +713,11 @@ def verify_process_state_changed(claim, facts):
 def verify_invariant_violated(claim, facts):
     violation = facts.truth.violation
     require(violation is not None, "the run has no violation")
-    require_equal((claim.step, claim.invariant, claim.evidence), (facts.truth.steps, violation.light, violation.evidence), "the violation")
+    require_equal(
+        (claim.step, claim.invariant, claim.evidence),
+        (facts.truth.steps, violation.light, violation.evidence),
+        "the violation",
+    )
 
 
 @verifies(claims.Witnessed)
@@ -639,16 +725,26 @@ def verify_witnessed(claim, facts):
     truth = facts.truth
     require(truth.violation is not None, "the run has no violation")
     if not claim.node:
-        require(claim.step == truth.steps and claim.observation in truth.violation.witness, "the checker cited no such line")
+        require(
+            claim.step == truth.steps and claim.observation in truth.violation.witness, "the checker cited no such line"
+        )
         return
-    times = [one.at_us for one in truth.violation.observations if (one.node, one.text) == (claim.node, claim.observation)]
-    require(claim.step in [sum(at_us <= time for at_us in truth.times) - 1 for time in times], "the checker cited no such observation")
+    times = [
+        one.at_us for one in truth.violation.observations if (one.node, one.text) == (claim.node, claim.observation)
+    ]
+    require(
+        claim.step in [sum(at_us <= time for at_us in truth.times) - 1 for time in times],
+        "the checker cited no such observation",
+    )
 
 
 @verifies(claims.BugInjected)
 def verify_bug_injected(claim, facts):
     raft = facts.truth.policy.raft
-    require(claim.step == 0 and getattr(raft, claim.name, None) != getattr(type(raft)(), claim.name, None), "the nodes have no such bug")
+    require(
+        claim.step == 0 and getattr(raft, claim.name, None) != getattr(type(raft)(), claim.name, None),
+        "the nodes have no such bug",
+    )
 
 
 @verifies(claims.TraceIncomplete)

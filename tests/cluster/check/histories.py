@@ -20,7 +20,9 @@ def history(text: str, key: str = "x") -> list[HistoryLine]:
     for number, record in enumerate(line for line in text.splitlines() if line.strip()):
         process, kind, f, *values = record.split()
         value = tuple(None if word == "-" else word for word in values)
-        lines.append(HistoryLine(int(process), kind, SHAPES[f], key, value, (number + 1) * 1_000, f"n{int(process) % 3 + 1}"))
+        lines.append(
+            HistoryLine(int(process), kind, SHAPES[f], key, value, (number + 1) * 1_000, f"n{int(process) % 3 + 1}")
+        )
     return lines
 
 
@@ -198,7 +200,9 @@ class TrueRegisters:
         self.lines.append(HistoryLine(process, kind, f, key, value, self.now, f"n{process % 5 + 1}"))
 
 
-def all_at_once(dice: random.Random, operations: int, shares: tuple[float, float, float], values: list[str]) -> list[HistoryLine]:
+def all_at_once(
+    dice: random.Random, operations: int, shares: tuple[float, float, float], values: list[str]
+) -> list[HistoryLine]:
     """`operations` on one key, all open together, over a true register. `shares` of read, write, cas."""
     state: Value = None
     begun: list[HistoryLine] = []

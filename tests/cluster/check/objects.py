@@ -96,7 +96,9 @@ EVERYTHING = "get get put append append append cas delete"
 class Store:
     """Draws a history of one key from a store that behaves, except that a get now and then returns what it returned earlier."""
 
-    def __init__(self, dice: random.Random, empty: Any, lies: float, fs: str = EVERYTHING, repeats: float = 0.5) -> None:
+    def __init__(
+        self, dice: random.Random, empty: Any, lies: float, fs: str = EVERYTHING, repeats: float = 0.5
+    ) -> None:
         self.dice, self.empty, self.lies, self.fs, self.repeats = dice, empty, lies, fs.split(), repeats
         self.state = empty
         self.records: list[Record] = []

@@ -42,7 +42,9 @@ def test_it_agrees_with_the_definition() -> None:
     [("_can_be_ordered", lambda blocks: True), ("_joined_in_order", lambda spans: min(spans))],
     ids=["any order of blocks", "any order within a block"],
 )
-def test_a_look_that_overlooks_something_is_found(broken: str, planted: object, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_look_that_overlooks_something_is_found(
+    broken: str, planted: object, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(distinct_values, broken, planted)
     assert any(looked(lines) != histories.linearizable(lines) for lines in map(drawn, range(1_000)))
 

@@ -37,14 +37,22 @@ def unstated(lines: list[HistoryLine]) -> Judgement:
 
 def tried(lines: list[HistoryLine], value: str) -> bool:
     """Whether a write of `value` that failed in the end had begun before anybody saw it."""
-    ended = next((n for n, x in enumerate(lines) if x.kind == "ok" and x.f != "write" and x.value[0] == value), len(lines))
+    ended = next(
+        (n for n, x in enumerate(lines) if x.kind == "ok" and x.f != "write" and x.value[0] == value), len(lines)
+    )
     failed = {x.process for x in lines if x.kind == "fail" and x.f == "write" and x.value == (value,)}
     last: dict[int, HistoryLine] = {}
     for n, line in enumerate(lines):
         if line.kind == "invoke":
             last[line.process] = line
             outcome = next((x.kind for x in lines[n + 1 :] if x.process == line.process), "")
-            if line.process in failed and outcome == "fail" and line.f == "write" and line.value == (value,) and n < ended:
+            if (
+                line.process in failed
+                and outcome == "fail"
+                and line.f == "write"
+                and line.value == (value,)
+                and n < ended
+            ):
                 return True
     return False
 
@@ -56,7 +64,9 @@ def expected(lines: list[HistoryLine], values: list[str]) -> tuple[str, Any]:
     explaining = {value for value in possible if histories.linearizable(lines, value)}
     if explaining:
         return "unknown", explaining
-    return "not-linearizable", max(histories.first_inexplicable(lines, first) or 0 for first in (None, *possible)) // 1_000
+    return "not-linearizable", max(
+        histories.first_inexplicable(lines, first) or 0 for first in (None, *possible)
+    ) // 1_000
 
 
 def test_registers_agree_with_the_definition_whatever_they_began_with(who: str) -> None:
@@ -81,7 +91,9 @@ def beginnings(records: list[objects.Record], empty: Any) -> list[Any]:
     """Every beginning of every value that occurs."""
     whole = [r["value"] for r in records if r["f"] in ("get", "put") and r["value"]]
     whole += [value for r in records if r["f"] == "cas" for value in r["value"] if value]
-    found = {msgspec.json.encode(value[:length]): value[:length] for value in whole for length in range(1, len(value) + 1)}
+    found = {
+        msgspec.json.encode(value[:length]): value[:length] for value in whole for length in range(1, len(value) + 1)
+    }
     return [None, *found.values()]
 
 
@@ -99,11 +111,17 @@ def test_growing_objects_agree_with_the_definition_whatever_they_began_with() ->
         if objects.linearizable(records, empty):
             wanted = "linearizable" if any(r["type"] == "ok" for r in records) else "unknown"
         else:
-            wanted = "unknown" if any(objects.linearizable(records, empty, first) for first in firsts) else "not-linearizable"
+            wanted = (
+                "unknown"
+                if any(objects.linearizable(records, empty, first) for first in firsts)
+                else "not-linearizable"
+            )
             assert bool(judgement.first_values) == (wanted == "unknown"), seed
         assert judgement.verdict == wanted, seed
         if wanted == "not-linearizable":
-            assert places(judgement) == [max(objects.first_inexplicable(records, empty, first) or 0 for first in firsts)], seed
+            assert places(judgement) == [
+                max(objects.first_inexplicable(records, empty, first) or 0 for first in firsts)
+            ], seed
         verdicts[wanted] += 1
     assert min(verdicts.values()) > 30, verdicts
 

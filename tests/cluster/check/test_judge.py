@@ -28,7 +28,9 @@ def entries(lines: list[HistoryLine]) -> list[HistoryEntry]:
         return line.value if line.f == "cas" else line.value[0] if line.value else None
 
     return [
-        HistoryEntry(line=n, kind=line.kind, process=str(line.process), f=line.f, value=value(line), key=line.key, node=line.node)
+        HistoryEntry(
+            line=n, kind=line.kind, process=str(line.process), f=line.f, value=value(line), key=line.key, node=line.node
+        )
         for n, line in enumerate(lines, 1)
     ]
 
@@ -145,7 +147,9 @@ def kv(text: str) -> Judgement:
     records = []
     for line in text.strip().splitlines():
         process, kind, f, *value = line.split(None, 3)
-        records.append(f'{{"type": "{kind}", "process": {process}, "f": "{f}", "key": "k", "value": {value[0] if value else "null"}}}')
+        records.append(
+            f'{{"type": "{kind}", "process": {process}, "f": "{f}", "key": "k", "value": {value[0] if value else "null"}}}'
+        )
     return judge(operations_of_entries(read("\n".join(records))))
 
 
@@ -185,7 +189,10 @@ def test_inexplicable_objects(name: str) -> None:
 
 @pytest.mark.parametrize(
     "text",
-    ["1 invoke append 1\n1 ok append 1\n2 invoke put 5", '1 invoke append "a"\n2 invoke append 1\n3 invoke get\n3 ok get "a"'],
+    [
+        "1 invoke append 1\n1 ok append 1\n2 invoke put 5",
+        '1 invoke append "a"\n2 invoke append 1\n3 invoke get\n3 ok get "a"',
+    ],
 )
 def test_values_that_no_key_can_hold_are_malformed(text: str) -> None:
     with pytest.raises(Malformed, match="require a list"):
@@ -214,7 +221,10 @@ def test_the_steps_do_not_depend_on_what_values_are_called() -> None:
     lines = TrueRegisters(seed=3, clients=12, keys=1, unknown=0.05).run(600)
     steps = set()
     for prefix in "abcdefgh":
-        renamed = [msgspec.structs.replace(line, value=tuple(value and prefix + value for value in line.value)) for line in lines]
+        renamed = [
+            msgspec.structs.replace(line, value=tuple(value and prefix + value for value in line.value))
+            for line in lines
+        ]
         judgement = judged(renamed)
         assert judgement.verdict == "linearizable"
         steps.add(judgement.steps)
@@ -269,7 +279,9 @@ def test_unknown_writes_of_few_values_do_not_add_up_either() -> None:
 
 
 @pytest.mark.usefixtures("step_by_step")
-def test_a_long_history_of_few_values_and_unknown_outcomes_is_judged_by_excerpts(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_long_history_of_few_values_and_unknown_outcomes_is_judged_by_excerpts(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     """Every unknown write may explain any later read of its value, so that no search gets to the end of all orders."""
     monkeypatch.setattr(judging.RegisterJudge, "hear", lambda self, steps: setattr(self, "state", "unknown"))
     for seed in range(6):
@@ -359,7 +371,8 @@ def test_too_many_overlaps_are_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize(
-    "text", ["", '{"type": "invoke", "process": 1, "f": "read"}', '{"type": "info", "process": "nemesis", "f": "start"}']
+    "text",
+    ["", '{"type": "invoke", "process": 1, "f": "read"}', '{"type": "info", "process": "nemesis", "f": "start"}'],
 )
 def test_a_history_in_which_nothing_returned_proves_nothing(text: str) -> None:
     assert judge(operations_of_entries(read(text))).verdict == "unknown"

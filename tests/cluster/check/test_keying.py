@@ -24,12 +24,19 @@ def ok(process: int, f: str, value: str, more: str = "") -> str:
 
 
 def test_maelstrom_puts_pairs_into_pairs() -> None:
-    found = keys(asked(0, "write", "[7 1]"), asked(1, "cas", "[7 [1 2]]"), asked(2, "read", "[8 nil]"), ok(2, "read", "[8 nil]"))
+    found = keys(
+        asked(0, "write", "[7 1]"), asked(1, "cas", "[7 [1 2]]"), asked(2, "read", "[8 nil]"), ok(2, "read", "[8 nil]")
+    )
     assert found == {"7": [("write", None, "1"), ("cas", "1", "2")], "8": [("read", None, None)]}
 
 
 def test_a_compare_and_set_may_have_three_parts() -> None:
-    found = keys(asked(0, "write", '["x" 1]'), asked(1, "cas", '["x" nil 2]'), asked(2, "read", '["x" nil]'), ok(2, "read", '["x" 2]'))
+    found = keys(
+        asked(0, "write", '["x" 1]'),
+        asked(1, "cas", '["x" nil 2]'),
+        asked(2, "read", '["x" nil]'),
+        ok(2, "read", '["x" 2]'),
+    )
     assert found == {'"x"': [("write", None, "1"), ("cas", None, "2"), ("read", None, "2")]}
 
 
@@ -42,12 +49,14 @@ def test_a_history_that_fills_in_what_reads_saw_is_keyed_all_the_same() -> None:
 
 def test_an_answer_without_a_key_is_about_that_of_its_request() -> None:
     key = ", :key 7"
-    assert keys(asked(0, "write", "1", key), ok(0, "write", "nil"), asked(1, "read", "nil", key), ok(1, "read", "1")) == {
-        "7": [("write", None, "1"), ("read", None, "1")]
-    }
+    assert keys(
+        asked(0, "write", "1", key), ok(0, "write", "nil"), asked(1, "read", "nil", key), ok(1, "read", "1")
+    ) == {"7": [("write", None, "1"), ("read", None, "1")]}
     assert keys(asked(0, "read", "[7 nil]"), ok(0, "read", "3")) == {"7": [("read", None, "3")]}
     assert keys(asked(0, "cas", "[7 [1 2]]"), ok(0, "cas", "[1 2]")) == {"7": [("cas", "1", "2")]}
-    assert keys(asked(0, "write", "[7 1]"), ok(0, "write", "[8 2]")) == {"7": [("write", None, "1")]}, "a value of the answer's own"
+    assert keys(asked(0, "write", "[7 1]"), ok(0, "write", "[8 2]")) == {"7": [("write", None, "1")]}, (
+        "a value of the answer's own"
+    )
 
 
 @pytest.mark.parametrize(

@@ -269,8 +269,12 @@ def test_at_its_bounds_it_is_right_or_unknown(lines: list[HistoryLine], allowed:
     assert [violation.at_us for violation in checker.violations] == ([expected] if expected else [])
 
 
-@pytest.mark.parametrize(("clients", "keys", "unknown"), [(4, 6, 0.0), (4, 1, 0.05), (8, 1, 0.05), (16, 1, 0.0), (16, 3, 0.02)])
-def test_long_true_histories_stay_green_and_a_lie_in_the_middle_is_found(clients: int, keys: int, unknown: float) -> None:
+@pytest.mark.parametrize(
+    ("clients", "keys", "unknown"), [(4, 6, 0.0), (4, 1, 0.05), (8, 1, 0.05), (16, 1, 0.0), (16, 3, 0.02)]
+)
+def test_long_true_histories_stay_green_and_a_lie_in_the_middle_is_found(
+    clients: int, keys: int, unknown: float
+) -> None:
     lines = TrueRegisters(7, clients, keys, unknown).run(1_500)
     checker = check(lines)
     assert checker.state == "ok", checker.evidence

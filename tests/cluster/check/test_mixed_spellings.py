@@ -16,13 +16,24 @@ def judged(*operations: str) -> str:
     for operation in operations:
         f, value, *key = operation.split(" ")
         rest = f":f :{f}, :process 0" + (f", :key {key[0]}" if key else "")
-        lines += [f"{{:type :invoke, {rest}, :value {'nil' if f == 'read' else value}}}", f"{{:type :ok, {rest}, :value {value}}}"]
+        lines += [
+            f"{{:type :invoke, {rest}, :value {'nil' if f == 'read' else value}}}",
+            f"{{:type :ok, {rest}, :value {value}}}",
+        ]
     return judge(operations_of_entries(read("\n".join(lines)))).verdict
 
 
 @pytest.mark.parametrize(
     ("wrote", "returned"),
-    [("1", '"1"'), ('"1"', "1"), ('"red"', ":red"), (":red", "red"), ("1.5", '"1.5"'), ("true", '"true"'), ("[1,2]", '["1","2"]')],
+    [
+        ("1", '"1"'),
+        ('"1"', "1"),
+        ('"red"', ":red"),
+        (":red", "red"),
+        ("1.5", '"1.5"'),
+        ("true", '"true"'),
+        ("[1,2]", '["1","2"]'),
+    ],
 )
 def test_a_client_that_turns_numbers_into_text_accuses_nobody(wrote: str, returned: str) -> None:
     with pytest.raises(Malformed, match="use the same representation") as refused:
@@ -58,7 +69,13 @@ def test_a_client_that_spells_it_otherwise_accuses_nobody(wrote: str, returned: 
 
 @pytest.mark.parametrize(
     ("wrote", "returned"),
-    [('"red"', '"Red"'), ("1234567890123456789", "1234567890123456788"), ("1234", "123"), ('"1e5"', '"1e4"'), ("15", "1.5")],
+    [
+        ('"red"', '"Red"'),
+        ("1234567890123456789", "1234567890123456788"),
+        ("1234", "123"),
+        ('"1e5"', '"1e4"'),
+        ("15", "1.5"),
+    ],
 )
 def test_another_value_is_a_violation(wrote: str, returned: str) -> None:
     assert judged(f"write {wrote}", f"read {returned}") == NOT_LINEARIZABLE

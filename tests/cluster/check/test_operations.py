@@ -14,7 +14,9 @@ from cluster.check.formats.entry import HistoryEntry, Malformed, SkipReasons
 from cluster.check.operations import NEVER, Operations, operations_in_order
 
 
-def operations_of_entries(entries: Iterable[HistoryEntry], model: str = "", passed: SkipReasons | None = None) -> Operations:
+def operations_of_entries(
+    entries: Iterable[HistoryEntry], model: str = "", passed: SkipReasons | None = None
+) -> Operations:
     """Every history of these tests is read in both ways: who does not look at the whole says the same, or leaves it to who does."""
     entries = list(entries)
     once = operations_in_order(entries, model, SkipReasons(passed or ()))
@@ -55,27 +57,37 @@ def test_pairs_and_outcomes() -> None:
 
 
 def test_values_of_pairs_are_keys_when_all_are() -> None:
-    keyed = [entry(1, "invoke", "1", "write", ("x", 1)), entry(2, "invoke", "2", "read", (7, None)), entry(3, "ok", "2", "read", (7, 3))]
+    keyed = [
+        entry(1, "invoke", "1", "write", ("x", 1)),
+        entry(2, "invoke", "2", "read", (7, None)),
+        entry(3, "ok", "2", "read", (7, 3)),
+    ]
     assert keys(operations_of_entries(keyed)) == {'"x"': [("write", "1")], "7": [("read", "3")]}
     assert keys(operations_of_entries([entry(1, "invoke", "1", "cas", ("x", (1, 2)))])) == {'"x"': [("cas", "2")]}
     assert keys(operations_of_entries([entry(1, "invoke", "1", "cas", (1, 2))])) == {"": [("cas", "2")]}
-    bare = [entry(1, "invoke", "1", "write", (1, 2)), entry(2, "invoke", "2", "read"), entry(3, "ok", "2", "read", (1, 2))]
+    bare = [
+        entry(1, "invoke", "1", "write", (1, 2)),
+        entry(2, "invoke", "2", "read"),
+        entry(3, "ok", "2", "read", (1, 2)),
+    ]
     assert keys(operations_of_entries(bare)) == {"": [("write", "[1 2]"), ("read", "[1 2]")]}
 
 
 def test_the_smallest_model_that_knows_all_operations() -> None:
     assert operations_of_entries([entry(1, "invoke", "1", "get", key="x")]).model == "kv"
     assert operations_of_entries([entry(1, "invoke", "1", "cas", (1, 2))]).model == "register"
-    assert keys(operations_of_entries([entry(1, "invoke", "1", "delete", key="x"), entry(2, "invoke", "2", "put", 1, key="x")])) == {
-        '"x"': [("write", None), ("write", "1")]
-    }
+    assert keys(
+        operations_of_entries([entry(1, "invoke", "1", "delete", key="x"), entry(2, "invoke", "2", "put", 1, key="x")])
+    ) == {'"x"': [("write", None), ("write", "1")]}
 
 
 def test_the_index_orders_before_the_time_and_the_time_before_the_text() -> None:
     first, second = entry(1, "invoke", "1", "write", 1), entry(2, "invoke", "2", "write", 2)
 
     def order(**more: tuple[int, int]) -> list[str | None]:
-        both = [HistoryEntry(**{**_fields(e), **{k: v[n] for k, v in more.items()}}) for n, e in enumerate((first, second))]
+        both = [
+            HistoryEntry(**{**_fields(e), **{k: v[n] for k, v in more.items()}}) for n, e in enumerate((first, second))
+        ]
         return [o.value for o in operations_of_entries(both).by_key[""]]
 
     assert order() == ["1", "2"]
@@ -143,16 +155,25 @@ def test_a_reset_empties_every_key_and_loses_what_is_open() -> None:
 def test_what_an_answer_to_a_write_says_itself_is_counted() -> None:
     records = [entry(1, "invoke", "1", "write", 1), entry(2, "ok", "1", "write", "OK")]
     operations = operations_of_entries(records)
-    assert (keys(operations), operations.passed_over) == ({"": [("write", "1")]}, {"answers to writes with a value of their own": 1})
+    assert (keys(operations), operations.passed_over) == (
+        {"": [("write", "1")]},
+        {"answers to writes with a value of their own": 1},
+    )
 
 
 def test_a_value_under_another_name_is_asked_for() -> None:
     with pytest.raises(Malformed, match="read returned ok without a value: if `result` holds the value"):
-        operations_of_entries(read('{"type":"invoke","process":1,"f":"read"}\n{"type":"ok","process":1,"f":"read","result":5}'))
+        operations_of_entries(
+            read('{"type":"invoke","process":1,"f":"read"}\n{"type":"ok","process":1,"f":"read","result":5}')
+        )
 
 
 @pytest.mark.parametrize(
-    "text", ["{:type :invoke, :process 1, :f :read, :value [[:r 9 nil]]}", '{"type":"invoke","process":1,"f":"write","value":[["w",9,1]]}']
+    "text",
+    [
+        "{:type :invoke, :process 1, :f :read, :value [[:r 9 nil]]}",
+        '{"type":"invoke","process":1,"f":"write","value":[["w",9,1]]}',
+    ],
 )
 def test_a_transaction_is_no_value(text: str) -> None:
     with pytest.raises(Malformed, match="is a transaction"):
@@ -169,9 +190,15 @@ def test_a_history_is_let_go_while_it_is_gathered() -> None:
 
 
 MALFORMED = {
-    "process 1 invokes read while its write from line 1 is still pending": [("invoke", "1", "write", 1), ("invoke", "1", "read", None)],
+    "process 1 invokes read while its write from line 1 is still pending": [
+        ("invoke", "1", "write", 1),
+        ("invoke", "1", "read", None),
+    ],
     "ok by process 2, which has no pending operation": [("invoke", "1", "write", 1), ("ok", "2", "write", 1)],
-    "ok of read by process 1, whose pending operation is a write": [("invoke", "1", "write", 1), ("ok", "1", "read", 1)],
+    "ok of read by process 1, whose pending operation is a write": [
+        ("invoke", "1", "write", 1),
+        ("ok", "1", "read", 1),
+    ],
     "cas of 1: expected [expected new]": [("invoke", "9", "read", None), ("invoke", "1", "cas", 1)],
     "write without a value": [("invoke", "9", "read", None), ("invoke", "1", "write", None)],
     "model kv has no operation txn": [("invoke", "9", "read", None), ("invoke", "1", "txn", 1)],
@@ -210,7 +237,9 @@ def test_an_operation_outside_the_model_is_refused() -> None:
         (False, ({"value": ("a", 1)}, {"value": ("a", 1)}, {"value": ("b", 2)})),
     ],
 )
-def test_a_history_is_held_once_if_its_order_and_its_keys_are_plain(held_once: bool, more: tuple[dict[str, Any], ...]) -> None:
+def test_a_history_is_held_once_if_its_order_and_its_keys_are_plain(
+    held_once: bool, more: tuple[dict[str, Any], ...]
+) -> None:
     plain = {"process": "1", "f": "write", "value": 1}
     kinds = zip(("invoke", "ok", "invoke"), more, strict=True)
     entries = [HistoryEntry(line=line, kind=kind, **{**plain, **one}) for line, (kind, one) in enumerate(kinds, 1)]
@@ -218,5 +247,9 @@ def test_a_history_is_held_once_if_its_order_and_its_keys_are_plain(held_once: b
 
 
 def test_a_reset_before_the_first_operation_counts() -> None:
-    emptied = [entry(1, "info", None, "reset"), entry(2, "invoke", "1", "read", key="x"), entry(3, "ok", "1", "read", 1, key="x")]
+    emptied = [
+        entry(1, "info", None, "reset"),
+        entry(2, "invoke", "1", "read", key="x"),
+        entry(3, "ok", "1", "read", 1, key="x"),
+    ]
     assert operations_of_entries(emptied).emptied == {'"x" after reset 1'}

@@ -84,7 +84,10 @@ def test_it_begins_with_a_value_that_the_key_could_have() -> None:
         )
     )
     assert found is not None
-    assert (found.before, [words(shown.operation) for shown in found.shown]) == ('"b"', ['write "c" at n2', 'read "b" at n3'])
+    assert (found.before, [words(shown.operation) for shown in found.shown]) == (
+        '"b"',
+        ['write "c" at n2', 'read "b" at n3'],
+    )
     assert found.reason is not None
     assert (found.reason.kind, found.reason.operation) == ("overwritten", found.shown[0].operation)
 
@@ -123,7 +126,9 @@ def test_every_witness_proves_its_violation_by_itself() -> None:
             assert proves(found), seed
             culprit = next(entry for entry in found.shown if entry.culprit).operation
             could_see = next(entry.could_see for entry in found.shown if entry.culprit)
-            assert could_see is None or (culprit.value if culprit.f == "read" else culprit.expect) not in could_see, seed
+            assert could_see is None or (culprit.value if culprit.f == "read" else culprit.expect) not in could_see, (
+                seed
+            )
             sizes.append(len(found.shown))
     assert len(sizes) > 200
     assert sum(sizes) / len(sizes) < 4
@@ -134,7 +139,9 @@ def test_a_witness_from_the_middle_of_a_long_history_is_small(clients: int) -> N
     lines = TrueRegisters(3, clients, 1).run(2_000)
     middle = next(n for n, line in enumerate(lines) if n > 2_500 and line.kind == "ok" and line.f == "read")
     old = next(line.value for line in lines if line.kind == "ok" and line.f == "write")
-    lines[middle] = type(lines[middle])(lines[middle].process, "ok", "read", lines[middle].key, old, lines[middle].at_us, "n9")
+    lines[middle] = type(lines[middle])(
+        lines[middle].process, "ok", "read", lines[middle].key, old, lines[middle].at_us, "n9"
+    )
     found = first_witness(entries(lines))
     assert found is not None
     assert proves(found)
@@ -155,7 +162,9 @@ def test_a_witness_of_a_growing_key_is_small() -> None:
 def test_the_work_does_not_grow_with_the_history(monkeypatch: pytest.MonkeyPatch) -> None:
     looked: list[int] = []
     explained = BudgetedJudge.explained
-    monkeypatch.setattr(BudgetedJudge, "explained", lambda self, part: looked.append(len(part.operations)) or explained(self, part))
+    monkeypatch.setattr(
+        BudgetedJudge, "explained", lambda self, part: looked.append(len(part.operations)) or explained(self, part)
+    )
     work = []
     for operations in (1_000, 10_000):
         looked.clear()

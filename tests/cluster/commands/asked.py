@@ -23,7 +23,9 @@ atoms = st.one_of(
 )
 targets = st.lists(atoms, min_size=1, max_size=5, unique=True).map(tuple)
 for_us = st.one_of(st.just(0), st.integers(1, LEASE_MAX_US))
-new_nodes = st.lists(st.integers(1, 100).map(lambda number: f"n{number}"), min_size=1, max_size=3, unique=True).map(tuple)
+new_nodes = st.lists(st.integers(1, 100).map(lambda number: f"n{number}"), min_size=1, max_size=3, unique=True).map(
+    tuple
+)
 lengths_us = st.integers(1, LEASE_MAX_US)
 links = st.builds(model.Links, targets, st.one_of(st.just(()), targets))
 # What a person could type: no controls, no lone surrogates, no white space within a word, and nothing invisible at its ends.
@@ -35,7 +37,9 @@ texts = st.lists(words, min_size=1, max_size=4).map(" ".join)
 @st.composite
 def slows(draw: st.DrawFn) -> model.Slow:
     delay_us = draw(lengths_us)
-    return model.Slow(links=draw(links), delay_us=delay_us, jitter_us=draw(st.integers(0, delay_us)), for_us=draw(for_us))
+    return model.Slow(
+        links=draw(links), delay_us=delay_us, jitter_us=draw(st.integers(0, delay_us)), for_us=draw(for_us)
+    )
 
 
 @st.composite
@@ -61,8 +65,11 @@ COMMANDS: dict[type, st.SearchStrategy[model.Command]] = {
     model.Wipe: st.builds(model.Wipe, targets),
     model.Slow: slows(),
     model.Spoil: st.builds(
-        model.Spoil, verb=st.sampled_from(["loss", "dup", "reorder"]), links=links,
-        chance=st.floats(0, 1, exclude_min=True), for_us=for_us,
+        model.Spoil,
+        verb=st.sampled_from(["loss", "dup", "reorder"]),
+        links=links,
+        chance=st.floats(0, 1, exclude_min=True),
+        for_us=for_us,
     ),
     model.Throttle: st.builds(model.Throttle, links=links, bytes_per_s=st.integers(1, 10_000_000_000), for_us=for_us),
     model.Skew: st.builds(
@@ -74,7 +81,9 @@ COMMANDS: dict[type, st.SearchStrategy[model.Command]] = {
         st.builds(model.Disk, targets=targets, mode=st.sampled_from(["hang", "fail"]), for_us=for_us),
     ),
     model.Heal: st.builds(
-        model.Heal, st.lists(st.integers(0, 999_999_999), max_size=4, unique=True).map(tuple), st.one_of(st.just(()), targets)
+        model.Heal,
+        st.lists(st.integers(0, 999_999_999), max_size=4, unique=True).map(tuple),
+        st.one_of(st.just(()), targets),
     ),
     model.Undo: st.just(model.Undo()),
     model.Freeze: st.just(model.Freeze()),
@@ -95,21 +104,39 @@ COMMANDS: dict[type, st.SearchStrategy[model.Command]] = {
     model.Rumour: st.builds(model.Rumour, st.one_of(st.just(""), texts)),
     model.SetToggle: toggle_settings(),
     model.Every: st.tuples(
-        st.integers(100_000, LEASE_MAX_US), for_us,
-        st.one_of(st.builds(model.Pause, targets=targets, for_us=for_us), st.builds(model.Put, words, texts), st.just(model.Heal())),
+        st.integers(100_000, LEASE_MAX_US),
+        for_us,
+        st.one_of(
+            st.builds(model.Pause, targets=targets, for_us=for_us),
+            st.builds(model.Put, words, texts),
+            st.just(model.Heal()),
+        ),
     ).map(lambda drawn: model.Every(every_us=drawn[0], for_us=drawn[1], command=drawn[2])),
     model.Expect: st.one_of(
         st.builds(model.Expect, what=st.sampled_from(EXPECTED), absent=st.booleans(), within_us=lengths_us),
-        st.builds(model.Expect, what=st.sampled_from(EXPECTED_OF_NODES), targets=targets, absent=st.booleans(), for_us=lengths_us),
+        st.builds(
+            model.Expect,
+            what=st.sampled_from(EXPECTED_OF_NODES),
+            targets=targets,
+            absent=st.booleans(),
+            for_us=lengths_us,
+        ),
     ),
     model.DropResponse: st.builds(model.DropResponse, processes, processes, st.integers(1, 1_000)),
     model.HoldResponse: st.builds(
-        model.HoldResponse, processes, processes, lengths_us, st.integers(1, 1_000), st.just("order"),
+        model.HoldResponse,
+        processes,
+        processes,
+        lengths_us,
+        st.integers(1, 1_000),
+        st.just("order"),
         st.lists(st.sampled_from(["o-1", "o-2", "7"]), min_size=1, max_size=3).map(tuple),
     ),
     model.Type: st.builds(model.Type, st.just("w1"), texts.map(lambda text: " ".join(text.split()) or "a")),
     model.Arm: st.one_of(
         st.builds(model.Arm, st.just("pay.before"), st.just("w1"), st.sampled_from(["pause", "delay"]), lengths_us),
-        st.builds(model.Arm, st.just("pay.before"), st.just("w1"), st.sampled_from(["crash", "term"]), st.just(0) | lengths_us),
+        st.builds(
+            model.Arm, st.just("pay.before"), st.just("w1"), st.sampled_from(["crash", "term"]), st.just(0) | lengths_us
+        ),
     ),
-}  # fmt: skip
+}

@@ -77,7 +77,13 @@ def test_display_command_replaces_only_the_verb(stored: str, shown: str) -> None
 
 @pytest.mark.parametrize(
     ("typed", "offers"),
-    [("par", ["partition"]), ("c", ["crash"]), ("cu", ["cut"]), ("ki", ["kill"]), ("resume n", ["resume n1", "resume n2", "resume n3"])],
+    [
+        ("par", ["partition"]),
+        ("c", ["crash"]),
+        ("cu", ["cut"]),
+        ("ki", ["kill"]),
+        ("resume n", ["resume n1", "resume n2", "resume n3"]),
+    ],
 )
 def test_completion_offers_an_alias_only_when_no_standard_verb_matches(typed: str, offers: list[str]) -> None:
     assert complete(typed, ROSTER) == offers

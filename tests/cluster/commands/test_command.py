@@ -68,7 +68,9 @@ def test_what_means_nothing_now_is_refused(asked: str, answer: str) -> None:
 
 
 def _arrows(asked: str, roster: Roster = FIVE) -> str:
-    return " ".join(f"{source[1:]}>{target[1:]}" for source, target in parse(asked).resolved(roster).links_touched(roster))
+    return " ".join(
+        f"{source[1:]}>{target[1:]}" for source, target in parse(asked).resolved(roster).links_touched(roster)
+    )
 
 
 @pytest.mark.parametrize(
@@ -153,13 +155,33 @@ def test_what_is_resolved_depends_on_no_moment_any_more(kind: type, data: st.Dat
 
 
 def test_only_what_carries_nothing_any_more_cuts() -> None:
-    texts = ["cut n1 | n2", "cut ring", "isolate n1", "loss n1 100%", "loss n1 99%", "dup n1 100%", "slow n1 1h", "pause n1"]
+    texts = [
+        "cut n1 | n2",
+        "cut ring",
+        "isolate n1",
+        "loss n1 100%",
+        "loss n1 99%",
+        "dup n1 100%",
+        "slow n1 1h",
+        "pause n1",
+    ]
     assert [parse(text).cuts for text in texts] == [True, True, True, True, False, False, False, False]
 
 
 def test_every_fault_names_whom_it_concerns() -> None:
-    for text in ("cut n1 | n2", "cut ring", "isolate n1", "pause n1", "crash n1", "slow n1 1s", "loss n1>n2 1%", "throttle n1 1kB/s",
-                 "skew n1 1s", "drift n1 2", "disk n1 fail"):  # fmt: skip
+    for text in (
+        "cut n1 | n2",
+        "cut ring",
+        "isolate n1",
+        "pause n1",
+        "crash n1",
+        "slow n1 1s",
+        "loss n1>n2 1%",
+        "throttle n1 1kB/s",
+        "skew n1 1s",
+        "drift n1 2",
+        "disk n1 fail",
+    ):
         command = parse(text)
         assert isinstance(command, model.Fault)
         assert "n1" in command.touched(FIVE)

@@ -37,7 +37,11 @@ def _unstored(after: int, back: str = "the fault ends") -> str:
         (FIVE, "disk n1,n2,n4 hang", _unstored(2)),
         (FIVE, "disk n1,n2,n4 slow 1s", None),
         (FIVE, "disk all fail", _unstored(0)),
-        (FIVE, "pause all", "Quorum will be lost: no voter is left, and 3 are needed. No write can commit until the fault ends."),
+        (
+            FIVE,
+            "pause all",
+            "Quorum will be lost: no voter is left, and 3 are needed. No write can commit until the fault ends.",
+        ),
         (FIVE, "cut minority | rest", None),
         (FIVE, "cut n1 n2 | n3 n4 | n5", _lost(2)),
         (FIVE, "cut ring", None),  # each keeps its own majority
@@ -74,13 +78,17 @@ def test_what_is_down_and_cut_already_counts() -> None:
     assert consequence(parse("crash n4"), two_hang) == _unstored(2, back="enough nodes restart")
     assert consequence(parse("disk n1 fail"), two_hang) is None
     cut_off = tuple((a, b) for a in ("n1", "n2") for b in ("n3", "n4", "n5"))
-    assert consequence(parse("crash n3"), msgspec.structs.replace(FIVE, severed=cut_off)) == _lost(2, back="enough nodes restart")
+    assert consequence(parse("crash n3"), msgspec.structs.replace(FIVE, severed=cut_off)) == _lost(
+        2, back="enough nodes restart"
+    )
 
 
 def test_a_group_must_be_able_to_decide_without_those_who_leave() -> None:
     two_down = msgspec.structs.replace(FIVE, down=("n1",), paused=("n2",))
     assert consequence(parse("remove n1 n2"), two_down) is None
-    assert consequence(parse("remove n5"), two_down) == ("2 of the 4 remaining voters are running and 3 are needed: quorum will be lost.")
+    assert consequence(parse("remove n5"), two_down) == (
+        "2 of the 4 remaining voters are running and 3 are needed: quorum will be lost."
+    )
 
 
 def test_a_quorum_that_is_lost_already_cannot_be_lost_again() -> None:

@@ -28,7 +28,10 @@ RIGHT: list[tuple[str, m.Command]] = [
     ("slow leader 80ms for 3s", m.Slow(links=m.Links(("leader",)), delay_us=80_000, for_us=3_000_000)),
     ("loss minority 20%", m.Spoil(verb="loss", links=m.Links(("minority",)), chance=0.2)),
     ("dup all 5%", m.Spoil(verb="dup", links=m.Links(("all",)), chance=0.05)),
-    ("reorder n1 > n2,n3 10% 4s", m.Spoil(verb="reorder", links=m.Links(("n1",), ("n2", "n3")), chance=0.1, for_us=4_000_000)),
+    (
+        "reorder n1 > n2,n3 10% 4s",
+        m.Spoil(verb="reorder", links=m.Links(("n1",), ("n2", "n3")), chance=0.1, for_us=4_000_000),
+    ),
     ("throttle n1>n2 64kB/s", m.Throttle(links=m.Links(("n1",), ("n2",)), bytes_per_s=64_000)),
     ("skew majority +500ms", m.Skew(targets=("majority",), skew_us=500_000)),
     ("skew n1 -2s for 1min", m.Skew(targets=("n1",), skew_us=-2_000_000, for_us=60_000_000)),
@@ -74,7 +77,10 @@ RIGHT: list[tuple[str, m.Command]] = [
     ("set pre_vote off", m.SetToggle("pre_vote", "off")),
     ("every 5s pause any 1s", m.Every(every_us=5_000_000, command=m.Pause(targets=("any",), for_us=1_000_000))),
     ("every 500ms for 1min put a>b 1 | 2", m.Every(every_us=500_000, for_us=60_000_000, command=m.Put("a>b", "1 | 2"))),
-    ("every 5s expect writes within 1s", m.Every(every_us=5_000_000, command=m.Expect(what="writes", within_us=1_000_000))),
+    (
+        "every 5s expect writes within 1s",
+        m.Every(every_us=5_000_000, command=m.Expect(what="writes", within_us=1_000_000)),
+    ),
     ("expect leader within 2s", m.Expect(what="leader", within_us=2_000_000)),
     ("expect no leader for 5s", m.Expect(what="leader", absent=True, for_us=5_000_000)),
     ("expect no writes within 500ms", m.Expect(what="writes", absent=True, within_us=500_000)),
@@ -114,13 +120,25 @@ WRONG = [
     ("cut xyz", "column 5: 'xyz' is not a node, a role, ring or bridge"),
     ("cut rings", "column 5: 'rings' is not a node, a role, ring or bridge (did you mean 'ring'?)"),
     ("cut n1 n2 5", "column 11: '5' is not '|' (two sides) or '>' (one way)"),
-    ("isolate leadr", "column 9: 'leadr' is not a node (n1, n2 …) or a role (leader, followers, rest …) (did you mean 'leader'?)"),
+    (
+        "isolate leadr",
+        "column 9: 'leadr' is not a node (n1, n2 …) or a role (leader, followers, rest …) (did you mean 'leader'?)",
+    ),
     ("isolate n1, n2,", "column 16: expected a node or a role on both sides of the comma"),
     ("isolate n1,, n2", "column 12: expected a node or a role on both sides of the comma"),
-    ("crash primary", "column 7: 'primary' is not a node (n1, n2 …) or a role (leader, followers, rest …) (did you mean 'leader'?)"),
-    ("isolate others", "column 9: 'others' is not a node (n1, n2 …) or a role (leader, followers, rest …) (did you mean 'rest'?)"),
+    (
+        "crash primary",
+        "column 7: 'primary' is not a node (n1, n2 …) or a role (leader, followers, rest …) (did you mean 'leader'?)",
+    ),
+    (
+        "isolate others",
+        "column 9: 'others' is not a node (n1, n2 …) or a role (leader, followers, rest …) (did you mean 'rest'?)",
+    ),
     ("recover", "column 1: unknown command 'recover' (did you mean 'heal'?)"),
-    ("isolate n1, n02", "column 13: 'n02' is not a node (n1, n2 …) or a role (leader, followers, rest …) (did you mean 'n2'?)"),
+    (
+        "isolate n1, n02",
+        "column 13: 'n02' is not a node (n1, n2 …) or a role (leader, followers, rest …) (did you mean 'n2'?)",
+    ),
     ("isolate n0", "column 9: 'n0' is not a node (n1, n2 …) or a role (leader, followers, rest …)"),
     ("isolate +1", "column 9: '+1' is not a node (n1, n2 …) or a role (leader, followers, rest …)"),
     ("heal followers.0", "column 6: 'followers.0' is not a fault ID, a node or a role (did you mean 'followers'?)"),
@@ -149,7 +167,10 @@ WRONG = [
     ("reorder n1 0%", "column 12: '0%' is not a percentage between 0% and 100%, such as 20%"),
     ("throttle n1 fast", "column 13: 'fast' is not a rate such as 64kB/s"),
     ("throttle n1 64", "column 13: '64' is not a rate such as 64kB/s (write 64kB/s or 64kbit/s)"),
-    ("throttle n1 99999999999999999MB/s", "column 13: '99999999999999999MB/s' is not a rate such as 64kB/s (at most 10000MB/s)"),
+    (
+        "throttle n1 99999999999999999MB/s",
+        "column 13: '99999999999999999MB/s' is not a rate such as 64kB/s (at most 10000MB/s)",
+    ),
     ("skew n1", "column 8: incomplete command: expected a signed duration such as +500ms"),
     ("skew n1 0ms", "column 9: '0ms' is not a signed duration such as +500ms (at most 1h)"),
     ("skew n1 +61min", "column 9: '+61min' is not a signed duration such as +500ms (at most 1h)"),
@@ -184,7 +205,10 @@ WRONG = [
     ("put", "column 4: incomplete command: expected a key"),
     ("put colour", "column 11: incomplete command: expected a value"),
     ("get", "column 4: incomplete command: expected a key"),
-    ("get colour linear", "column 12: 'linear' is not linearizable, lease or serializable (did you mean 'linearizable'?)"),
+    (
+        "get colour linear",
+        "column 12: 'linear' is not linearizable, lease or serializable (did you mean 'linearizable'?)",
+    ),
     ("get colour serializable now", "column 25: unexpected argument 'now'"),
     ("workload", "column 9: incomplete command: expected on, off or a rate in operations per second"),
     ("workload -5", "column 10: '-5' is not on, off or a rate of at most 100000 operations per second"),
@@ -200,14 +224,23 @@ WRONG = [
     ("every 5s for 1min paws any", "column 19: unknown command 'paws' (did you mean 'pause'?)"),
     ("every 5s every 1s undo", "column 10: 'every' cannot be nested"),
     ("expect", "column 7: incomplete command: expected leader, writes, or a node and its state"),
-    ("expect leadr within 2s", "column 8: 'leadr' is not leader, writes, or a node and its state (did you mean 'leader'?)"),
+    (
+        "expect leadr within 2s",
+        "column 8: 'leadr' is not leader, writes, or a node and its state (did you mean 'leader'?)",
+    ),
     ("expect no n1 within 2s", "column 11: 'n1' is not leader or writes"),
     ("expect leader", "column 14: incomplete command: expected 'within 2s' or 'for 5s'"),
     ("expect leader within", "column 21: incomplete command: expected a duration such as 2s"),
     ("expect leader within 2s now", "column 25: unexpected argument 'now'"),
     ("expect n1 within 2s", "column 11: 'within' is not a state: up, paused, down, suspected, leader, voter"),
-    ("expect n1 dwn within 2s", "column 11: 'dwn' is not a state: up, paused, down, suspected, leader, voter (did you mean 'down'?)"),
-    ("expect n1 up soon", "column 14: 'soon' is not a state: up, paused, down, suspected, leader, voter (did you mean 'down'?)"),
+    (
+        "expect n1 dwn within 2s",
+        "column 11: 'dwn' is not a state: up, paused, down, suspected, leader, voter (did you mean 'down'?)",
+    ),
+    (
+        "expect n1 up soon",
+        "column 14: 'soon' is not a state: up, paused, down, suspected, leader, voter (did you mean 'down'?)",
+    ),
     ("expect 3 up within 2s", "column 8: '3' is not leader, writes, or a node and its state (did you mean 'n3'?)"),
     ("every 5s at 3 pause any", "column 10: the time goes first: 'at 3 every 5s pause any 1s'"),
     ("rumour " + "x" * 201, "rumor too long: 201 characters (maximum 200)"),
@@ -216,10 +249,12 @@ WRONG = [
     ("rumour \x1b[2J", "column 8: '\\x1b' is not a printable character"),
     ("put k \udcff", "column 7: '\\udcff' is not a printable character"),
     ("x" * 2_001, "line too long: 2001 characters (maximum 2000)"),
-]  # fmt: skip
+]
 
 
-@pytest.mark.parametrize(("text", "answer"), WRONG, ids=[text[:30].encode("unicode_escape").decode() for text, _ in WRONG])
+@pytest.mark.parametrize(
+    ("text", "answer"), WRONG, ids=[text[:30].encode("unicode_escape").decode() for text, _ in WRONG]
+)
 def test_a_wrong_line_gets_one_line_that_says_where_and_what_was_expected(text: str, answer: str) -> None:
     with pytest.raises(UsageError) as refused:
         parse(text)
@@ -240,7 +275,23 @@ _SOUP = st.lists(
     st.one_of(
         st.sampled_from([verb.verb for verb in VERBS]),
         st.sampled_from(
-            ["n1", "n99", "leader", "rest", "all", "leader+1", "followers.1", "|", ">", ",", "for", "3s", "80ms", "±20ms", "20%"]
+            [
+                "n1",
+                "n99",
+                "leader",
+                "rest",
+                "all",
+                "leader+1",
+                "followers.1",
+                "|",
+                ">",
+                ",",
+                "for",
+                "3s",
+                "80ms",
+                "±20ms",
+                "20%",
+            ]
         ),
         st.sampled_from(["64kB/s", "+500ms", "1.02", "slow", "hang", "#3", "ring", "on", "off", "pre_vote"]),
         st.text(max_size=6),

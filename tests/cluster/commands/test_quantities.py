@@ -34,18 +34,45 @@ def test_numbers(value: float) -> None:
 @pytest.mark.parametrize(
     ("text", "us"),
     [
-        ("2s", 2_000_000), ("80ms", 80_000), ("1.5s", 1_500_000), (".5s", 500_000), ("250us", 250), ("250µs", 250),
-        ("2min", 120_000_000), ("2m", 120_000_000), ("1h", 3_600_000_000), ("+1s", 1_000_000), ("-1s", -1_000_000),
-        ("0.4us", 0), ("999999999999999999h", 999_999_999_999_999_999 * 3_600_000_000),
+        ("2s", 2_000_000),
+        ("80ms", 80_000),
+        ("1.5s", 1_500_000),
+        (".5s", 500_000),
+        ("250us", 250),
+        ("250µs", 250),
+        ("2min", 120_000_000),
+        ("2m", 120_000_000),
+        ("1h", 3_600_000_000),
+        ("+1s", 1_000_000),
+        ("-1s", -1_000_000),
+        ("0.4us", 0),
+        ("999999999999999999h", 999_999_999_999_999_999 * 3_600_000_000),
     ],
-)  # fmt: skip
+)
 def test_a_duration_in_words(text: str, us: int) -> None:
     assert q.read_duration(text) == us
 
 
 @pytest.mark.parametrize(
     "text",
-    ["", "2", "s", "--2s", "1e3s", "2.s", "1_0s", "٣s", "2s 3", "9" * 19 + "s", "nan", "infs", "2 weeks", "30s 1min", "1,500s", "1 500s"],
+    [
+        "",
+        "2",
+        "s",
+        "--2s",
+        "1e3s",
+        "2.s",
+        "1_0s",
+        "٣s",
+        "2s 3",
+        "9" * 19 + "s",
+        "nan",
+        "infs",
+        "2 weeks",
+        "30s 1min",
+        "1,500s",
+        "1 500s",
+    ],
 )
 def test_what_is_no_duration(text: str) -> None:
     assert q.read_duration(text) is None
@@ -54,15 +81,32 @@ def test_what_is_no_duration(text: str) -> None:
 @pytest.mark.parametrize(
     ("text", "us"),
     [
-        ("2 s", 2_000_000), ("2S", 2_000_000), ("2sec", 2_000_000), ("2 seconds", 2_000_000), ("2\u00a0s", 2_000_000),
-        ("2\u202fs", 2_000_000), ("1,5s", 1_500_000), (",5 s", 500_000), ("0,500s", 500_000), ("1.500s", 1_500_000),
+        ("2 s", 2_000_000),
+        ("2S", 2_000_000),
+        ("2sec", 2_000_000),
+        ("2 seconds", 2_000_000),
+        ("2\u00a0s", 2_000_000),
+        ("2\u202fs", 2_000_000),
+        ("1,5s", 1_500_000),
+        (",5 s", 500_000),
+        ("0,500s", 500_000),
+        ("1.500s", 1_500_000),
         ("1,500.5ms", 1_500_500),
         ("1.500,5ms", 1_500_500),
-        ("1,500,000us", 1_500_000), ("80 msec", 80_000), ("80 milliseconds", 80_000), ("250 μs", 250), ("2 mins", 120_000_000),
-        ("1m30s", 90_000_000), ("1 h 30 min", 5_400_000_000), ("1 hour", 3_600_000_000), ("− 2 s", -2_000_000), ("–2s", -2_000_000),
-        ("２ｓ", 2_000_000), ("2 sec.", 2_000_000),
+        ("1,500,000us", 1_500_000),
+        ("80 msec", 80_000),
+        ("80 milliseconds", 80_000),
+        ("250 μs", 250),
+        ("2 mins", 120_000_000),
+        ("1m30s", 90_000_000),
+        ("1 h 30 min", 5_400_000_000),
+        ("1 hour", 3_600_000_000),
+        ("− 2 s", -2_000_000),
+        ("–2s", -2_000_000),
+        ("２ｓ", 2_000_000),
+        ("2 sec.", 2_000_000),
     ],
-)  # fmt: skip
+)
 def test_a_duration_as_people_type_it(text: str, us: int) -> None:
     assert q.read_duration(text) == us
 
@@ -70,13 +114,24 @@ def test_a_duration_as_people_type_it(text: str, us: int) -> None:
 @pytest.mark.parametrize(
     ("text", "bytes_per_s"),
     [
-        ("64kB/s", 64_000), ("64 KB/s", 64_000), ("1MB/s", 1_000_000), ("1MBps", 1_000_000), ("900B/s", 900),
+        ("64kB/s", 64_000),
+        ("64 KB/s", 64_000),
+        ("1MB/s", 1_000_000),
+        ("1MBps", 1_000_000),
+        ("900B/s", 900),
         ("64kB", 64_000),
-        ("8Mbps", 1_000_000), ("8 Mbit/s", 1_000_000), ("512kbps", 64_000), ("512 kbit/s", 64_000), ("8 megabit", None),
+        ("8Mbps", 1_000_000),
+        ("8 Mbit/s", 1_000_000),
+        ("512kbps", 64_000),
+        ("512 kbit/s", 64_000),
+        ("8 megabit", None),
         ("1Gbps", 125_000_000),
-        ("1 MiB/s", 1_048_576), ("2 kbytes/s", 2_000), ("1,5MB/s", 1_500_000), ("1 MB/sec", 1_000_000),
+        ("1 MiB/s", 1_048_576),
+        ("2 kbytes/s", 2_000),
+        ("1,5MB/s", 1_500_000),
+        ("1 MB/sec", 1_000_000),
     ],
-)  # fmt: skip
+)
 def test_a_rate_is_in_bytes_or_in_bits_as_it_says(text: str, bytes_per_s: int | None) -> None:
     assert q.read_rate(text) == bytes_per_s
 
@@ -85,10 +140,18 @@ def test_a_rate_is_in_bytes_or_in_bits_as_it_says(text: str, bytes_per_s: int | 
 @pytest.mark.parametrize(
     ("unit", "byte_rate", "bit_rate"),
     [
-        ("B", 64, None), ("kB", 64_000, None), ("KB", 64_000, None), ("mB", 64_000_000, None), ("MB", 64_000_000, None),
-        ("b", 64, 8), ("kb", 64_000, 8_000), ("Kb", 64_000, 8_000), ("mb", 64_000_000, 8_000_000), ("Mb", 64_000_000, 8_000_000),
+        ("B", 64, None),
+        ("kB", 64_000, None),
+        ("KB", 64_000, None),
+        ("mB", 64_000_000, None),
+        ("MB", 64_000_000, None),
+        ("b", 64, 8),
+        ("kb", 64_000, 8_000),
+        ("Kb", 64_000, 8_000),
+        ("mb", 64_000_000, 8_000_000),
+        ("Mb", 64_000_000, 8_000_000),
     ],
-)  # fmt: skip
+)
 def test_every_spelling_that_a_stored_script_may_hold_is_in_bytes_but_for_bps(
     unit: str, byte_rate: int, bit_rate: int | None, per_second: str
 ) -> None:
@@ -97,7 +160,9 @@ def test_every_spelling_that_a_stored_script_may_hold_is_in_bytes_but_for_bps(
     assert q.read_rate(f"64{unit}{per_second}") == (bit_rate if in_bits else byte_rate)
 
 
-@pytest.mark.parametrize(("text", "share"), [("20 %", 0.2), ("20\u00a0%", 0.2), ("0,5%", 0.005), ("20 percent", 0.2), ("20％", 0.2)])
+@pytest.mark.parametrize(
+    ("text", "share"), [("20 %", 0.2), ("20\u00a0%", 0.2), ("0,5%", 0.005), ("20 percent", 0.2), ("20％", 0.2)]
+)
 def test_a_share_as_people_type_it(text: str, share: float) -> None:
     assert q.read_percent(text) == share
 
@@ -105,18 +170,37 @@ def test_a_share_as_people_type_it(text: str, share: float) -> None:
 @pytest.mark.parametrize(
     ("text", "found"),
     [
-        ("0..99", (0, 99)), ("0-99", (0, 99)), ("0–99", (0, 99)), ("0—99", (0, 99)), ("0 .. 99", (0, 99)), ("0…99", (0, 99)),
+        ("0..99", (0, 99)),
+        ("0-99", (0, 99)),
+        ("0–99", (0, 99)),
+        ("0—99", (0, 99)),
+        ("0 .. 99", (0, 99)),
+        ("0…99", (0, 99)),
         ("0 to 99", (0, 99)),
-        ("7", (7, 7)), ("0,99", None), ("-1", None), ("1-", None), ("a..b", None), ("1..2..3", None),
+        ("7", (7, 7)),
+        ("0,99", None),
+        ("-1", None),
+        ("1-", None),
+        ("a..b", None),
+        ("1..2..3", None),
     ],
-)  # fmt: skip
+)
 def test_a_range_has_both_ends(text: str, found: tuple[int, int] | None) -> None:
     assert q.read_range(text) == found
 
 
 @pytest.mark.parametrize(
     ("text", "pace"),
-    [("40", 40), ("40/s", 40), ("40 ops/s", 40), ("2,5 /s", 2.5), ("40 per second", 40), ("40%", None), ("1,000", None), ("", None)],
+    [
+        ("40", 40),
+        ("40/s", 40),
+        ("40 ops/s", 40),
+        ("2,5 /s", 2.5),
+        ("40 per second", 40),
+        ("40%", None),
+        ("1,000", None),
+        ("", None),
+    ],
 )
 def test_operations_per_second(text: str, pace: float | None) -> None:
     assert q.read_pace(text) == pace
@@ -125,10 +209,18 @@ def test_operations_per_second(text: str, pace: float | None) -> None:
 @pytest.mark.parametrize(
     ("text", "ways"),
     [
-        ("1,500s", ("1.5s", "1500s")), ("±1,250 ms", ("±1.25 ms", "±1250 ms")), ("10,000", ("10", "10000")),
-        ("1,500kb/s", ("1.5kb/s", "1500kb/s")), ("64kb/s", ()), ("1.500s", ()), ("0,500s", ()), ("1,5s", ()), ("2s", ()), ("", ()),
+        ("1,500s", ("1.5s", "1500s")),
+        ("±1,250 ms", ("±1.25 ms", "±1250 ms")),
+        ("10,000", ("10", "10000")),
+        ("1,500kb/s", ("1.5kb/s", "1500kb/s")),
+        ("64kb/s", ()),
+        ("1.500s", ()),
+        ("0,500s", ()),
+        ("1,5s", ()),
+        ("2s", ()),
+        ("", ()),
     ],
-)  # fmt: skip
+)
 def test_what_could_mean_two_things_is_offered_both_ways(text: str, ways: tuple[str, ...]) -> None:
     assert q.both_readings(text) == ways
 
@@ -150,7 +242,15 @@ def test_what_is_no_number(text: str) -> None:
 
 @pytest.mark.parametrize(
     ("us", "text"),
-    [(0, "0us"), (1, "1us"), (1_000, "1ms"), (1_500, "1.5ms"), (999_999, "999.999ms"), (1_000_500, "1000.5ms"), (90_000_000, "90s")],
+    [
+        (0, "0us"),
+        (1, "1us"),
+        (1_000, "1ms"),
+        (1_500, "1.5ms"),
+        (999_999, "999.999ms"),
+        (1_000_500, "1000.5ms"),
+        (90_000_000, "90s"),
+    ],
 )
 def test_a_duration_is_written_shortly(us: int, text: str) -> None:
     assert q.write_duration(us) == text

@@ -13,9 +13,17 @@ from cluster.core.errors import UsageError
 FIVE = Roster(nodes=("n1", "n2", "n3", "n4", "n5"), voters=("n1", "n2", "n3", "n4", "n5"), leader="n3")
 # Seven nodes, of which n6 and n7 have no vote; n3 leads, n1 is down, n4 is stopped.
 SEVEN = Roster(
-    nodes=("n1", "n2", "n3", "n4", "n5", "n6", "n7"), voters=("n1", "n2", "n3", "n4", "n5"), leader="n3", down=("n1",), paused=("n4",)
+    nodes=("n1", "n2", "n3", "n4", "n5", "n6", "n7"),
+    voters=("n1", "n2", "n3", "n4", "n5"),
+    leader="n3",
+    down=("n1",),
+    paused=("n4",),
 )
-FIFTY = Roster(nodes=tuple(f"n{number}" for number in range(1, 51)), voters=tuple(f"n{number}" for number in range(1, 51)), leader="n37")
+FIFTY = Roster(
+    nodes=tuple(f"n{number}" for number in range(1, 51)),
+    voters=tuple(f"n{number}" for number in range(1, 51)),
+    leader="n37",
+)
 FIFTY_OF_FIVE = msgspec.structs.replace(FIFTY, voters=FIFTY.nodes[:5], leader="n4")
 
 
@@ -134,13 +142,19 @@ def rosters(draw: st.DrawFn) -> Roster:
     paused = tuple(node for node in draw(some) if node not in down)
     running = [node for node in voters if node not in down and node not in paused]
     leader = draw(st.sampled_from(running)) if running and draw(st.booleans()) else None
-    return Roster(nodes=nodes, voters=voters, down=down, paused=paused, leader=leader, draw=draw(st.integers(0, 1 << 30)))
+    return Roster(
+        nodes=nodes, voters=voters, down=down, paused=paused, leader=leader, draw=draw(st.integers(0, 1 << 30))
+    )
 
 
 _ANY_ATOMS = st.lists(
-    st.sampled_from(["leader", "followers", "any", "minority", "majority", "rest", "all", "leader+2", "followers.3", "n1", "n40"]),
-    min_size=1, max_size=4, unique=True,
-).map(tuple)  # fmt: skip
+    st.sampled_from(
+        ["leader", "followers", "any", "minority", "majority", "rest", "all", "leader+2", "followers.3", "n1", "n40"]
+    ),
+    min_size=1,
+    max_size=4,
+    unique=True,
+).map(tuple)
 
 
 @given(rosters(), _ANY_ATOMS)

@@ -30,11 +30,16 @@ def test_commands_come_in_the_order_of_their_times() -> None:
 @pytest.mark.parametrize(
     ("line", "at_us"),
     [
-        ("At 3 s pause n1", 3_000_000), ("at 3sec pause n1", 3_000_000), ("at 1,5 pause n1", 1_500_000), ("at 3: pause n1", 3_000_000),
-        ("at 2 min pause n1", 120_000_000), ("at\u00a03\u00a0pause\u00a0n1", 3_000_000), ("at 3 PAUSE N1", 3_000_000),
+        ("At 3 s pause n1", 3_000_000),
+        ("at 3sec pause n1", 3_000_000),
+        ("at 1,5 pause n1", 1_500_000),
+        ("at 3: pause n1", 3_000_000),
+        ("at 2 min pause n1", 120_000_000),
+        ("at\u00a03\u00a0pause\u00a0n1", 3_000_000),
+        ("at 3 PAUSE N1", 3_000_000),
         ("at 3 “pause n1”", 3_000_000),
     ],
-)  # fmt: skip
+)
 def test_a_time_as_people_type_it(line: str, at_us: int) -> None:
     assert parse_script(line) == [(at_us, m.Pause(targets=("n1",)))]
 
@@ -82,7 +87,10 @@ def test_where_a_comment_begins(line: str, command: m.Command | None) -> None:
         ("at 1,500 crash n1", "4: '1,500' is not a time in seconds, such as 3 or 3.5, up to a day (write 1.5 or 1500)"),
         ("at +1s crash n1", "4: '+1s' is not a time in seconds, such as 3 or 3.5, up to a day"),
         ("at 25h crash n1", "4: '25h' is not a time in seconds, such as 3 or 3.5, up to a day"),
-        ("at 3 pause ledaer", "12: 'ledaer' is not a node (n1, n2 …) or a role (leader, followers, rest …) (did you mean 'leader'?)"),
+        (
+            "at 3 pause ledaer",
+            "12: 'ledaer' is not a node (n1, n2 …) or a role (leader, followers, rest …) (did you mean 'leader'?)",
+        ),
         ("at 3.0   stop n1", "10: unknown command 'stop' (did you mean 'pause'?)"),
         ("at 3 loss n1", "13: incomplete command: expected a percentage such as 20%"),
         ("at 3 crash n1 #1 of two", "15: unexpected argument '#1' (only a duration such as 'for 3s' can follow)"),
@@ -119,7 +127,9 @@ def test_bad_lines_beyond_fifty_are_counted() -> None:
 
 
 def test_a_script_has_a_bounded_number_of_lines() -> None:
-    assert _refused("\n" * (SCRIPT_LINES_MAX + 5), "big") == [f"big: script too long: {SCRIPT_LINES_MAX + 5} lines (maximum 10000)"]
+    assert _refused("\n" * (SCRIPT_LINES_MAX + 5), "big") == [
+        f"big: script too long: {SCRIPT_LINES_MAX + 5} lines (maximum 10000)"
+    ]
 
 
 @given(st.text(max_size=200))
@@ -147,11 +157,21 @@ def test_a_node_that_the_lab_does_not_have_is_a_fault_of_the_script(line: str, r
 
 
 def test_what_a_script_adds_it_may_name() -> None:
-    assert len(parse_script("at 1 crash n4\nat 2 add n4\nat 3 replace n1 n5\nat 4 pause n5 1s", "s.txt", ("n1", "n2", "n3"))) == 4
+    assert (
+        len(
+            parse_script(
+                "at 1 crash n4\nat 2 add n4\nat 3 replace n1 n5\nat 4 pause n5 1s", "s.txt", ("n1", "n2", "n3")
+            )
+        )
+        == 4
+    )
 
 
 def test_roles_that_mean_nothing_yet_are_no_fault() -> None:
-    assert len(parse_script("at 1 crash leader\nat 2 restart all\nat 3 cut minority | rest", "s.txt", ("n1", "n2", "n3"))) == 3
+    assert (
+        len(parse_script("at 1 crash leader\nat 2 restart all\nat 3 cut minority | rest", "s.txt", ("n1", "n2", "n3")))
+        == 3
+    )
 
 
 def test_what_repeats_is_one_command_and_begins_with_the_run_or_at_its_time() -> None:

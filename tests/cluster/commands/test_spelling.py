@@ -11,7 +11,11 @@ from cluster.commands.grammar import parse
 from cluster.commands.spelling import chosen_of, named, with_keyboard_signs, without_outer_quotes
 from cluster.commands.verbs import verb_at
 
-RUN = of_run(("w1", "checkout", "payd"), {"fencing": ("off", "on"), "lock": ("set_nx", "SetNX+Expire")}, ("pay.before_charge@w1",))
+RUN = of_run(
+    ("w1", "checkout", "payd"),
+    {"fencing": ("off", "on"), "lock": ("set_nx", "SetNX+Expire")},
+    ("pay.before_charge@w1",),
+)
 
 
 @pytest.mark.parametrize(
@@ -95,8 +99,17 @@ def test_a_name_is_found_however_it_is_written_but_never_guessed() -> None:
     assert named("ON", known) == "ON"
     assert named("on", known) is None, "two names differ in letter case only"
     assert named("prevote", known) is None
-    assert (chosen_of("TRUE", ("off", "on")), chosen_of("no", ("off", "on")), chosen_of("yes", ("1", "2"))) == ("on", "off", None)
+    assert (chosen_of("TRUE", ("off", "on")), chosen_of("no", ("off", "on")), chosen_of("yes", ("1", "2"))) == (
+        "on",
+        "off",
+        None,
+    )
 
 
 def test_a_line_begins_with_its_verb_in_whatever_letters() -> None:
-    assert [getattr(verb_at(line), "verb", None) for line in ("PAUSE n1", " “cut n1 | n2”", "pauses", "  ")] == ["pause", "cut", None, None]
+    assert [getattr(verb_at(line), "verb", None) for line in ("PAUSE n1", " “cut n1 | n2”", "pauses", "  ")] == [
+        "pause",
+        "cut",
+        None,
+        None,
+    ]

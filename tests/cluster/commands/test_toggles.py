@@ -7,7 +7,16 @@ import random
 import msgspec
 import pytest
 
-from cluster.commands.toggles import DECIDERS, check_toggle, mistakes, mistakes_in, toggles, values, with_mistakes, with_toggle
+from cluster.commands.toggles import (
+    DECIDERS,
+    check_toggle,
+    mistakes,
+    mistakes_in,
+    toggles,
+    values,
+    with_mistakes,
+    with_toggle,
+)
 from cluster.commands.words import Word
 from cluster.core.errors import UsageError
 from cluster.core.gossip.machine import Gossip
@@ -72,7 +81,9 @@ def test_the_smallest_election_timeout_stays_below_the_largest() -> None:
     assert (slow.raft.election_min_us, slow.raft.election_max_us) == (2_000_000, 4_000_000)
 
 
-@pytest.mark.parametrize(("field", "value"), [("mtu_bytes", "8192"), ("mtu_bytes", "512"), ("fanout", "100"), ("interval_us", "1ms")])
+@pytest.mark.parametrize(
+    ("field", "value"), [("mtu_bytes", "8192"), ("mtu_bytes", "512"), ("fanout", "100"), ("interval_us", "1ms")]
+)
 def test_a_node_starts_with_the_limits_of_gossip(field: str, value: str) -> None:
     policy = with_toggle(Policy(), field, value)
     Gossip("n1", [f"n{number}" for number in range(1, 101)], 1, policy.gossip, random.Random(1))

@@ -16,10 +16,41 @@ from cluster.commands.verbs import BY_NAME, VERBS
 
 ROSTER = Roster(nodes=("n1", "n2", "n3"), voters=("n1", "n2", "n3"), leader="n1", faults=(4,))
 PROMISED = [
-    "cut", "isolate", "pause", "crash", "restart", "wipe", "slow", "loss", "dup", "reorder", "throttle", "skew", "drift", "disk",
-    "heal", "undo", "freeze", "thaw", "transfer", "add", "remove", "replace", "put", "get", "workload", "rumour", "set", "reset",
-    "every", "expect", "to", "pace", "keep", "messages",
-]  # fmt: skip
+    "cut",
+    "isolate",
+    "pause",
+    "crash",
+    "restart",
+    "wipe",
+    "slow",
+    "loss",
+    "dup",
+    "reorder",
+    "throttle",
+    "skew",
+    "drift",
+    "disk",
+    "heal",
+    "undo",
+    "freeze",
+    "thaw",
+    "transfer",
+    "add",
+    "remove",
+    "replace",
+    "put",
+    "get",
+    "workload",
+    "rumour",
+    "set",
+    "reset",
+    "every",
+    "expect",
+    "to",
+    "pace",
+    "keep",
+    "messages",
+]
 
 
 def test_the_verbs_are_those_that_operators_were_promised() -> None:

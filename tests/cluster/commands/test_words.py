@@ -40,7 +40,9 @@ def test_words_are_bounded() -> None:
 
 
 def test_errors_name_the_column_and_what_was_expected() -> None:
-    assert str(wrong(Word("ringg", 5), "a shape", ("ring",))) == "column 5: 'ringg' is not a shape (did you mean 'ring'?)"
+    assert (
+        str(wrong(Word("ringg", 5), "a shape", ("ring",))) == "column 5: 'ringg' is not a shape (did you mean 'ring'?)"
+    )
     assert str(missing("cut n1  ", "'|'")) == "column 7: incomplete command: expected '|'"
     assert isinstance(missing("", ""), LineEnds)
 

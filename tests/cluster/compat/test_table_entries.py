@@ -206,7 +206,9 @@ async def test_renamed_keywords(path, configure):
 
 
 def test_exception_with_renamed_keyword_is_caught_under_its_old_name(configure):
-    configure(names={"shop.storage.log:NoRoom": "Full"}, calls={"shop.storage.log:NoRoom": Call(keywords={"length": "size"})})
+    configure(
+        names={"shop.storage.log:NoRoom": "Full"}, calls={"shop.storage.log:NoRoom": Call(keywords={"length": "size"})}
+    )
     from shop.storage.log import Full, NoRoom
 
     assert NoRoom is Full
@@ -236,7 +238,10 @@ def test_struct_under_old_name_accepts_old_calls(configure):
 
 
 def test_subclass_of_old_class_calls_old_constructor(configure):
-    configure(names={"shop.storage.log:Book": "Log"}, calls={"shop.storage.log:Book": Call(positional="rng", defaults={"path": "main"})})
+    configure(
+        names={"shop.storage.log:Book": "Log"},
+        calls={"shop.storage.log:Book": Call(positional="rng", defaults={"path": "main"})},
+    )
     from shop.storage.log import Book, Log
 
     class Diary(Book):

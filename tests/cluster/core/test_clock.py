@@ -67,7 +67,9 @@ def test_a_nonsensical_drift_is_bounded() -> None:
 
 @given(
     st.lists(
-        st.tuples(st.integers(0, SECOND), st.integers(-2 * SECOND, 2 * SECOND), st.sampled_from([0.5, 0.98, 1.0, 1.02, 3.0])),
+        st.tuples(
+            st.integers(0, SECOND), st.integers(-2 * SECOND, 2 * SECOND), st.sampled_from([0.5, 0.98, 1.0, 1.02, 3.0])
+        ),
         max_size=20,
     )
 )

@@ -60,7 +60,9 @@ class Lab:
     def start(self, name: NodeId, generation: int = 1) -> None:
         hard = self.hard.get(name, HardState())
         dice = random.Random(f"{name}/{generation}")
-        self.replicas[name] = Replica(name, self.names, self.voters, self.policy, dice, generation, hard, tuple(self.entries[name]))
+        self.replicas[name] = Replica(
+            name, self.names, self.voters, self.policy, dice, generation, hard, tuple(self.entries[name])
+        )
 
     def handle(self, name: NodeId, input: ReplicaInput) -> None:
         for effect in self.replicas[name].handle(input, self.now):

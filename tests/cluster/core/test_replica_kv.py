@@ -181,7 +181,11 @@ def test_a_watch_sees_what_is_committed_and_nothing_else(lab: Lab, at: str) -> N
     lab.asked(lab.leader, Put("k", "1"))
     lab.asked(lab.leader, Txn((Compare("k", "value", "=", "1"),), (Put("k", "2"), Put("k2", "2"))))
     lab.run(200 * MS)
-    assert [(each.key, each.value, each.mod_revision) for each in seen(lab, watch)] == [("k", "1", 1), ("k", "2", 2), ("k2", "2", 2)]
+    assert [(each.key, each.value, each.mod_revision) for each in seen(lab, watch)] == [
+        ("k", "1", 1),
+        ("k", "2", 2),
+        ("k2", "2", 2),
+    ]
     leader = lab.leader
     lab.cut = {leader}
     lab.ask(leader, Put("k", "never committed"))
@@ -223,7 +227,12 @@ def test_what_is_unfit_is_refused_before_it_is_proposed(lab: Lab) -> None:
     raft = lab.replicas[lab.leader].raft
     assert raft is not None
     before = raft.last_index
-    for operation in (Txn((), (Put("k", ""), Put("k", ""))), Grant(1), Get("k", "eventually"), InSession(1, 1, 9, Put("k", "v"))):
+    for operation in (
+        Txn((), (Put("k", ""), Put("k", ""))),
+        Grant(1),
+        Get("k", "eventually"),
+        InSession(1, 1, 9, Put("k", "v")),
+    ):
         assert lab.asked(lab.leader, operation).outcome == "fail"
     assert raft.last_index == before
 

@@ -67,7 +67,14 @@ def test_a_restarted_node_begins_with_its_snapshot() -> None:
     name, before = lab.leader, lab.replicas[lab.leader].store
     snapshot = lab.snapshots[name]
     again = type(lab.replicas[name])(
-        name, lab.names, lab.voters, OFTEN, lab.replicas[name].gossip._dice, 2, snapshot=snapshot, base=(snapshot.index, snapshot.term)
+        name,
+        lab.names,
+        lab.voters,
+        OFTEN,
+        lab.replicas[name].gossip._dice,
+        2,
+        snapshot=snapshot,
+        base=(snapshot.index, snapshot.term),
     )
     assert (again.store.applied, again.raft and again.raft.commit) == (snapshot.index, snapshot.index)
     assert again.store.dump() == snapshot.data

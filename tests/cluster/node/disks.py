@@ -38,7 +38,9 @@ def write(directory: Path, *, snapshot_at: int = 0, count: int = COUNT) -> None:
     log = Segments(directory)
     for index, entry in enumerate(ENTRIES[:count], 1):
         news = index == 1 or entry.term > ENTRIES[index - 2].term
-        log.append([Persist(index, HardState(entry.term, "n1") if news else None, None, index, (entry,), commit=index - 1)])
+        log.append(
+            [Persist(index, HardState(entry.term, "n1") if news else None, None, index, (entry,), commit=index - 1)]
+        )
         if index == snapshot_at:
             snapshot = Snapshot(index, entry.term, GROUP, b"the state at %d" % index)
             log.append([Persist(index, None, None, index + 1, (), snapshot, keep_from=index - 10, commit=index)])
@@ -58,7 +60,11 @@ def is_prefix(held: Recovered) -> bool:
     """Of the one history, from its beginning or from a snapshot of it."""
     first, (last, _) = held.base[0], held.last
     covered = held.snapshot is None or held.snapshot.data == b"the state at %d" % held.snapshot.index
-    return covered and tuple(held.entries) == ENTRIES[first:last] and first <= (held.snapshot.index if held.snapshot else 0)
+    return (
+        covered
+        and tuple(held.entries) == ENTRIES[first:last]
+        and first <= (held.snapshot.index if held.snapshot else 0)
+    )
 
 
 def found(node: str, held: Recovered) -> NodeReady:
@@ -82,9 +88,17 @@ def records_of(path: Path) -> list[int]:
 
 
 KINDS: Final = (
-    "cut", "flip", "zero to the end", "zero a piece", "double a piece", "lose a piece", "end at a record", "remove", "swap",
+    "cut",
+    "flip",
+    "zero to the end",
+    "zero a piece",
+    "double a piece",
+    "lose a piece",
+    "end at a record",
+    "remove",
+    "swap",
     "swap with another node",
-)  # fmt: skip
+)
 
 
 def damage(folder: Path, kind: str, dice: random.Random) -> None:
@@ -114,7 +128,9 @@ def damage(folder: Path, kind: str, dice: random.Random) -> None:
         case "swap":
             _swap(path, dice.choice(sorted(folder.iterdir())))
         case "swap with another node":
-            _swap(path, dice.choice([each / path.name for each in folder.parent.iterdir() if (each / path.name).exists()]))
+            _swap(
+                path, dice.choice([each / path.name for each in folder.parent.iterdir() if (each / path.name).exists()])
+            )
 
 
 def _swap(one: Path, other: Path) -> None:

@@ -84,7 +84,10 @@ def test_a_snapshot_without_a_log_is_refused(data: Path) -> None:
     for path in segfiles.segments_in(data / "n2"):
         path.unlink()
     refused = refusal(data / "n2")
-    assert (Path(refused.path).name, refused.reason) == ("snap-0000000000000040.bin", "this snapshot has no log segments")
+    assert (Path(refused.path).name, refused.reason) == (
+        "snap-0000000000000040.bin",
+        "this snapshot has no log segments",
+    )
 
 
 def test_a_new_segment_that_nothing_was_written_to_may_be_the_last(data: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -95,7 +98,9 @@ def test_a_new_segment_that_nothing_was_written_to_may_be_the_last(data: Path, m
         last = segfiles.segments_in(data / "n1")[-1]
         header = wal.decode_header(last.read_bytes(), "")
         replay = segfiles.read(data / "n1")[0]
-        segfiles.create(data / "n1", log._directory_fd, wal.SegmentHeader(header.number + 1, replay.sequence + 1, header.salt), 0)
+        segfiles.create(
+            data / "n1", log._directory_fd, wal.SegmentHeader(header.number + 1, replay.sequence + 1, header.salt), 0
+        )
         if marked:
             segfiles.mark_followed(last, header)
         log.close()
@@ -106,10 +111,14 @@ def test_a_new_segment_that_nothing_was_written_to_may_be_the_last(data: Path, m
 
 
 @pytest.mark.parametrize("nodes", [NODES[:1], NODES[1:], NODES], ids=len)
-def test_what_cut_logs_no_longer_hold_is_named_by_whoever_goes_on_with_the_rest(data: Path, nodes: tuple[str, ...]) -> None:
+def test_what_cut_logs_no_longer_hold_is_named_by_whoever_goes_on_with_the_rest(
+    data: Path, nodes: tuple[str, ...]
+) -> None:
     """Cut at every hundredth. If all nodes are, only the lab that was here before knows what was committed."""
     before = msgspec.structs.replace(lab_opened(), committed=COUNT - 1, committed_term=ENTRIES[-1].term)
-    whole = {segfiles.segments_in(data / node)[-1]: segfiles.segments_in(data / node)[-1].read_bytes() for node in nodes}
+    whole = {
+        segfiles.segments_in(data / node)[-1]: segfiles.segments_in(data / node)[-1].read_bytes() for node in nodes
+    }
     lost = set()
     for hundredth in range(100):
         for path, written in whole.items():

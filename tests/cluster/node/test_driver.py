@@ -183,7 +183,9 @@ async def test_no_tick_before_its_time(bench: Bench) -> None:
     assert bench.replica.inputs == [Tick()]
 
 
-async def test_what_the_turn_made_durable_is_handled_in_the_same_turn_after_the_messages_left(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_what_the_turn_made_durable_is_handled_in_the_same_turn_after_the_messages_left(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     bench = Bench(monkeypatch)
     bench.around.quick_writes = 1
     bench.driver.inbox.peer("n2", [TimeoutNow(1)])
@@ -271,7 +273,9 @@ async def test_the_timer_brings_the_tick() -> None:
         (UsageError("nothing to change"), (5, "nothing to change", False)),
     ],
 )
-async def test_whoever_waits_for_an_order_is_answered(bench: Bench, refusal: UsageError | None, answer: tuple[int, str, bool]) -> None:
+async def test_whoever_waits_for_an_order_is_answered(
+    bench: Bench, refusal: UsageError | None, answer: tuple[int, str, bool]
+) -> None:
     bench.replica.refusal = refusal
     bench.driver.inbox.order("add", "n4", 5)
     bench.turn(after_us=1)

@@ -125,7 +125,9 @@ async def test_a_leader_with_a_hanging_disk_is_replaced(trio: Nodes, supervisor:
     await supervisor.state(lambda s: s.node == old.node and s.disk_busy_us == 0 and s.leader == new.node)
 
 
-async def test_a_follower_with_a_failing_disk_complains_and_catches_up_when_healed(trio: Nodes, supervisor: Supervisor) -> None:
+async def test_a_follower_with_a_failing_disk_complains_and_catches_up_when_healed(
+    trio: Nodes, supervisor: Supervisor
+) -> None:
     leader = await supervisor.leader(TRIO)
     ill = next(node for node in TRIO if node != leader.node)
     since = len(supervisor.events)
@@ -226,14 +228,18 @@ async def test_a_full_disk_ends_the_node_and_is_named(trio: Nodes, supervisor: S
     full = os.open("/dev/full", os.O_WRONLY)
     os.dup2(full, storage._segments._tail.fd)
     os.close(full)
-    supervisor.tell(old, NodeOrder("transfer", next(node for node in TRIO if node != old)))  # there is a new term to write down
+    supervisor.tell(
+        old, NodeOrder("transfer", next(node for node in TRIO if node != old))
+    )  # there is a new term to write down
     assert await trio.runs.pop(old) == EXIT_ENVIRONMENT
     complaint = await supervisor.heard("complaint", lambda e: e.node == old)
     assert complaint.what == f"{trio.specs[old].data_dir}: No space left on device"
 
 
 @interpreted
-async def test_a_broken_law_ends_the_node(trio: Nodes, supervisor: Supervisor, capfd: pytest.CaptureFixture[str]) -> None:
+async def test_a_broken_law_ends_the_node(
+    trio: Nodes, supervisor: Supervisor, capfd: pytest.CaptureFixture[str]
+) -> None:
     await supervisor.leader(TRIO)
     node = trio.nodes["n1"]
     assert node._driver is not None

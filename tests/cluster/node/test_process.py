@@ -29,7 +29,9 @@ def flip(directory: Path, offset: int) -> Path:
     return path
 
 
-async def test_the_end_of_the_control_line_is_the_end_of_the_process(run_dir: Path, supervisor: Supervisor, processes: Processes) -> None:
+async def test_the_end_of_the_control_line_is_the_end_of_the_process(
+    run_dir: Path, supervisor: Supervisor, processes: Processes
+) -> None:
     process = processes.start(specs(run_dir, 1)["n1"])
     await supervisor.leader(["n1"])
     supervisor.hang_up("n1")
@@ -38,7 +40,9 @@ async def test_the_end_of_the_control_line_is_the_end_of_the_process(run_dir: Pa
     assert asyncio.get_running_loop().time() - began < 0.5
 
 
-async def test_the_end_does_not_wait_for_a_hanging_disk(run_dir: Path, supervisor: Supervisor, processes: Processes) -> None:
+async def test_the_end_does_not_wait_for_a_hanging_disk(
+    run_dir: Path, supervisor: Supervisor, processes: Processes
+) -> None:
     process = processes.start(specs(run_dir, 1)["n1"])
     await supervisor.leader(["n1"])
     await supervisor.plan(FaultPlan(1, nodes=(NodeFault("n1", disk="hang"),)))
@@ -55,7 +59,9 @@ async def test_sigterm_ends_it_and_ctrl_c_does_not(run_dir: Path, supervisor: Su
     assert await exit_of(process) == (0, "")
 
 
-async def test_a_damaged_log_is_refused_with_one_line(run_dir: Path, supervisor: Supervisor, processes: Processes) -> None:
+async def test_a_damaged_log_is_refused_with_one_line(
+    run_dir: Path, supervisor: Supervisor, processes: Processes
+) -> None:
     spec = specs(run_dir, 1)["n1"]
     process = processes.start(spec)
     await supervisor.leader(["n1"])
@@ -88,7 +94,9 @@ async def test_a_malformed_spec_is_a_usage_error(processes: Processes, spec: byt
     assert line.count("\n") == 1
 
 
-async def test_a_frozen_follower_notices_and_disturbs_nobody(run_dir: Path, supervisor: Supervisor, processes: Processes) -> None:
+async def test_a_frozen_follower_notices_and_disturbs_nobody(
+    run_dir: Path, supervisor: Supervisor, processes: Processes
+) -> None:
     """Stopped for several election timeouts. What it must not do is campaign before it reads the heartbeats that queued."""
     for spec in specs(run_dir, 3).values():
         processes.start(spec)
@@ -110,7 +118,9 @@ async def test_a_frozen_follower_notices_and_disturbs_nobody(run_dir: Path, supe
     assert roles == []
 
 
-async def test_writes_acknowledged_before_sigkill_are_there_after_it(run_dir: Path, supervisor: Supervisor, processes: Processes) -> None:
+async def test_writes_acknowledged_before_sigkill_are_there_after_it(
+    run_dir: Path, supervisor: Supervisor, processes: Processes
+) -> None:
     """One voter: nobody else could help it to remember."""
     spec = specs(run_dir, 1)["n1"]
     acked: dict[str, str] = {}
@@ -147,7 +157,9 @@ sys.exit(max(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) for child in chi
 """
 
 
-async def test_forked_from_a_parent_that_has_imported_everything(run_dir: Path, supervisor: Supervisor, processes: Processes) -> None:
+async def test_forked_from_a_parent_that_has_imported_everything(
+    run_dir: Path, supervisor: Supervisor, processes: Processes
+) -> None:
     """As the zygote does it: no exec, one import, many nodes."""
     paths: list[str] = []
     for spec in specs(run_dir, 3).values():

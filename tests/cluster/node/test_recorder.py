@@ -23,7 +23,9 @@ BEAT, ANSWER = Append(1, 0, 0, (), 0, 1), Appended(1, True, 0, 0, 0, 1)
 async def test_what_a_link_doubles_was_sent_twice() -> None:
     told: list[bytes] = []
     effects = [SendPeer("n2", ANSWER), SendPeer("n3", ANSWER)]
-    replica = SimpleNamespace(node="n1", raft=None, role=SimpleNamespace(value="follower"), handle=lambda input, now: effects)
+    replica = SimpleNamespace(
+        node="n1", raft=None, role=SimpleNamespace(value="follower"), handle=lambda input, now: effects
+    )
     recorder = Recorder(cast(Replica, replica), cast(Transport, None), told.append, 0, RECORD)
     shim = FaultShim("n1", random.Random(1))
     shim.doubled = recorder.doubled

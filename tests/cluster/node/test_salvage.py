@@ -33,7 +33,9 @@ def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     disks.small_segments(monkeypatch)
     log = Segments(tmp_path / "n1")
     for index in range(1, COUNT + 1):
-        log.append([Persist(index, HardState(1) if index == 1 else None, None, index, (entry(index),), commit=index - 1)])
+        log.append(
+            [Persist(index, HardState(1) if index == 1 else None, None, index, (entry(index),), commit=index - 1)]
+        )
     log.close()
     assert len(segfiles.segments_in(tmp_path / "n1")) == 4
     return tmp_path / "n1"
@@ -151,7 +153,9 @@ def test_a_mended_log_takes_the_place_of_the_damaged_one(node: Path, snapshot_at
     assert sorted(each.name for each in node.parent.iterdir()) == ["n1", "n1.damaged-1"]
 
 
-def test_a_mending_that_was_broken_off_is_finished_by_the_next_start(node: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_mending_that_was_broken_off_is_finished_by_the_next_start(
+    node: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     flip(segfiles.segments_in(node)[1], 3)
     rename = Path.rename
 

@@ -183,7 +183,9 @@ def test_sigkill_loses_nothing_that_was_reported_durable(tmp_path: Path) -> None
     """Four lives of one log; each ends by SIGKILL at a moment of the writer's, not of our choosing."""
     promised = 0
     for life in range(4):
-        process = subprocess.Popen([sys.executable, "-c", WRITER, str(tmp_path)], stdout=subprocess.PIPE, bufsize=0, cwd=Path.cwd())
+        process = subprocess.Popen(
+            [sys.executable, "-c", WRITER, str(tmp_path)], stdout=subprocess.PIPE, bufsize=0, cwd=Path.cwd()
+        )
         assert process.stdout is not None
         for _ in range(40 + 7 * life):
             promised = int.from_bytes(process.stdout.read(8), "big")

@@ -31,7 +31,9 @@ class Disk:
         self.failures: list[str] = []
         self.said = asyncio.Event()
         self.at_once = False  # whether the last write was done when it was asked for
-        self.storage = Storage(self.segments, self._to(self.durable), self._to(self.complaints), self._to(self.failures), LabClock())
+        self.storage = Storage(
+            self.segments, self._to(self.durable), self._to(self.complaints), self._to(self.failures), LabClock()
+        )
 
     def write(self, *tokens: int) -> None:
         for token in tokens:

@@ -87,7 +87,9 @@ def test_a_file_system_that_refuses_the_way_around_the_cache_is_written_through_
 
 @pytest.mark.skipif(not hasattr(os, "O_DIRECT"), reason="everything goes through the page cache here")
 @pytest.mark.parametrize("number", [errno.EIO, errno.ENOSPC, errno.EROFS])
-def test_other_errors_are_the_disks_own_and_are_told(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, number: int) -> None:
+def test_other_errors_are_the_disks_own_and_are_told(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, number: int
+) -> None:
     open_before = len(os.listdir("/proc/self/fd")) if os.path.isdir("/proc/self/fd") else 0
     with pytest.raises(OSError, match=os.strerror(number)):
         _opened_when_direct_writes_fail(tmp_path, monkeypatch, number)

@@ -207,7 +207,9 @@ async def test_a_peer_that_was_answered_before_the_dialling_began_is_dialled_too
     await one.linked("n2")
 
 
-async def test_the_first_messages_wait_for_a_peer_that_was_never_reached_and_the_others_are_dropped_and_counted(ports: Ports) -> None:
+async def test_the_first_messages_wait_for_a_peer_that_was_never_reached_and_the_others_are_dropped_and_counted(
+    ports: Ports,
+) -> None:
     one = await ports.start("n1")
     for term in range(lane.FIRST_MESSAGES_MAX + 2):
         one.transport.send_peer("n2", TimeoutNow(term), 0)
@@ -327,7 +329,9 @@ async def test_an_older_process_of_a_peer_is_refused(ports: Ports) -> None:
     writer.close()
 
 
-async def test_a_connection_that_never_proves_itself_is_closed_in_time(ports: Ports, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_connection_that_never_proves_itself_is_closed_in_time(
+    ports: Ports, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(listener, "HANDSHAKE_TIMEOUT_S", 0.05)
     one = await ports.start("n1")
     await knock(one, b"\x00\x00")
@@ -377,7 +381,11 @@ async def test_a_datagram_for_another_node_or_of_a_stranger_is_stray(ports: Port
 async def test_gossip_near_the_datagram_limit_arrives(ports: Ports) -> None:
     one, two = [await ports.start(node) for node in ("n1", "n2")]
     message = Syn(tuple(Digest(f"n{number}", 1, 1, 1) for number in range(1_500)))
-    assert 0.9 * DATAGRAM_BYTES_MAX < len(wire.seal(SECRET, wire.GossipDatagram("n1", "n2", 1, message))) <= DATAGRAM_BYTES_MAX
+    assert (
+        0.9 * DATAGRAM_BYTES_MAX
+        < len(wire.seal(SECRET, wire.GossipDatagram("n1", "n2", 1, message)))
+        <= DATAGRAM_BYTES_MAX
+    )
     one.transport.send_gossip("n2", message, 0)
     await two.hears(FromGossip("n1", message))
 

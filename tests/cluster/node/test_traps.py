@@ -71,10 +71,17 @@ def test_what_it_stands_before_can_be_lost_and_nothing_else_is() -> None:
 @pytest.mark.parametrize(
     ("text", "stands"),
     [
-        ("Heartbeat", True), ("Heartbeat from leader", True), ("Heartbeat from followers", False), ("Heartbeat from n3", False),
-        ("AppendEntries", False), ("message to n1", True), ("message to n2", False), ("Heartbeat with term = 2", False), ("Gossip", False),
+        ("Heartbeat", True),
+        ("Heartbeat from leader", True),
+        ("Heartbeat from followers", False),
+        ("Heartbeat from n3", False),
+        ("AppendEntries", False),
+        ("message to n1", True),
+        ("message to n2", False),
+        ("Heartbeat with term = 2", False),
+        ("Gossip", False),
     ],
-)  # fmt: skip
+)
 def test_only_what_was_asked_for_stops_it(text: str, stands: bool) -> None:
     bench = Bench(text)
     bench.inbox.peer("n2", [BEAT])

@@ -64,7 +64,9 @@ def test_the_kernels_own_kill_is_told_from_anybodys(tmp_path: Path) -> None:
     assert not memory.ran_out()
     counters.write_text("oom_kill 4\noom_kill_other 9\n")
     assert [memory.ran_out(), memory.ran_out()] == [True, False]
-    assert exit_of(-signal.SIGKILL, out_of_memory=True).how == "SIGKILL from outside (killed by the kernel: out of memory)"
+    assert (
+        exit_of(-signal.SIGKILL, out_of_memory=True).how == "SIGKILL from outside (killed by the kernel: out of memory)"
+    )
     assert exit_of(-signal.SIGTERM, out_of_memory=True).how == "SIGTERM from outside"
 
 

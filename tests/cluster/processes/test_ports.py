@@ -98,7 +98,12 @@ def ephemeral(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 @pytest.mark.parametrize(
     ("content", "known"),
-    [("32768\t60999\n", (32_768, 60_999)), ("1024 65535", (1_024, 65_535)), ("nonsense", DEFAULT_RANGE), (None, DEFAULT_RANGE)],
+    [
+        ("32768\t60999\n", (32_768, 60_999)),
+        ("1024 65535", (1_024, 65_535)),
+        ("nonsense", DEFAULT_RANGE),
+        (None, DEFAULT_RANGE),
+    ],
 )
 def test_the_systems_own_ports(ephemeral: Path, content: str | None, known: tuple[int, int]) -> None:
     if content is not None:

@@ -24,5 +24,7 @@ def test_the_one_that_waits_is_taken_once() -> None:
 def test_one_that_nobody_took_ends_with_its_parent() -> None:
     """As after a command line that is refused."""
     code = "from cluster.processes import prestart as p; p.start('x'); print(p._waiting['x'].pid)"
-    done = subprocess.run([sys.executable, "-P", "-c", code], env={**os.environ, "PYTHONPATH": str(ROOT)}, capture_output=True, check=True)
+    done = subprocess.run(
+        [sys.executable, "-P", "-c", code], env={**os.environ, "PYTHONPATH": str(ROOT)}, capture_output=True, check=True
+    )
     assert not Path(f"/proc/{int(done.stdout)}").exists()

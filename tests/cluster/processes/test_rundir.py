@@ -131,20 +131,26 @@ def test_the_base_is_made_private(base: Path, elsewhere: Path, monkeypatch: pyte
     assert stat.S_IMODE(elsewhere.stat().st_mode) == 0o700
 
 
-def test_a_base_that_is_a_link_is_not_used(base: Path, elsewhere: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_base_that_is_a_link_is_not_used(
+    base: Path, elsewhere: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("XDG_RUNTIME_DIR", str(base))
     (base / "faultline").symlink_to(tmp_path)
     assert rundir.base_dir() == elsewhere
 
 
 @pytest.mark.parametrize("runtime", ["/proc", "/nowhere", "relative", "", f"/tmp/{'x' * 90}"])
-def test_a_runtime_directory_of_no_use_stops_nobody(elsewhere: Path, monkeypatch: pytest.MonkeyPatch, runtime: str) -> None:
+def test_a_runtime_directory_of_no_use_stops_nobody(
+    elsewhere: Path, monkeypatch: pytest.MonkeyPatch, runtime: str
+) -> None:
     monkeypatch.setenv("XDG_RUNTIME_DIR", runtime)
     assert rundir.base_dir() == elsewhere
 
 
 @pytest.mark.parametrize("of", ["", "incidents", "runs"])
-def test_somebody_elses_folder_where_ours_should_be_is_passed_over(elsewhere: Path, monkeypatch: pytest.MonkeyPatch, of: str) -> None:
+def test_somebody_elses_folder_where_ours_should_be_is_passed_over(
+    elsewhere: Path, monkeypatch: pytest.MonkeyPatch, of: str
+) -> None:
     """In /tmp anybody may make it, and only they can remove it."""
     monkeypatch.delenv("XDG_RUNTIME_DIR", raising=False)
     ours = elsewhere.with_name(f"{elsewhere.name}-{of}") if of else elsewhere
@@ -154,7 +160,9 @@ def test_somebody_elses_folder_where_ours_should_be_is_passed_over(elsewhere: Pa
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a folder away")
-def test_another_users_runtime_directory_is_left_alone(base: Path, elsewhere: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_another_users_runtime_directory_is_left_alone(
+    base: Path, elsewhere: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("XDG_RUNTIME_DIR", str(base / "theirs"))
     (base / "theirs").mkdir()
     os.chown(base / "theirs", 12_345, 12_345)
@@ -164,11 +172,15 @@ def test_another_users_runtime_directory_is_left_alone(base: Path, elsewhere: Pa
 
 def test_where_nothing_can_be_used_each_place_and_the_cure_are_named(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(rundir, "_places", lambda: [Path("/proc/faultline"), Path(f"/tmp/{'x' * 90}")])
-    with pytest.raises(EnvironmentFailed, match=r"cannot create /proc/faultline.*too long.*set XDG_RUNTIME_DIR to a short path"):
+    with pytest.raises(
+        EnvironmentFailed, match=r"cannot create /proc/faultline.*too long.*set XDG_RUNTIME_DIR to a short path"
+    ):
         rundir.base_dir()
 
 
-def test_a_lab_is_found_that_was_started_with_other_settings(base: Path, elsewhere: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_lab_is_found_that_was_started_with_other_settings(
+    base: Path, elsewhere: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("XDG_RUNTIME_DIR", "/nowhere")
     run = rundir.make(rundir.base_dir())
     monkeypatch.setenv("XDG_RUNTIME_DIR", str(base))

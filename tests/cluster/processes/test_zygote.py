@@ -57,7 +57,9 @@ for child in children:
 @pytest.mark.processes
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux ends a process with its parent")
 def test_children_that_are_stopped_at_birth_end_with_their_parent() -> None:
-    done = subprocess.run([sys.executable, "-P", "-c", _STOPPED_AT_BIRTH], env={"PYTHONPATH": str(ROOT)}, capture_output=True, check=False)
+    done = subprocess.run(
+        [sys.executable, "-P", "-c", _STOPPED_AT_BIRTH], env={"PYTHONPATH": str(ROOT)}, capture_output=True, check=False
+    )
     assert (done.stdout, done.stderr) == (b"", b"")
 
 
@@ -65,5 +67,10 @@ def test_children_that_are_stopped_at_birth_end_with_their_parent() -> None:
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="a disk that is always full is Linux's")
 @pytest.mark.parametrize("log", ["/dev/full", "/dev/null/no-room"])
 def test_last_words_that_find_no_room_end_nobody_else(log: str) -> None:
-    done = subprocess.run([sys.executable, "-P", "-c", _TWO_CHILDREN, log], env={"PYTHONPATH": str(ROOT)}, capture_output=True, check=False)
+    done = subprocess.run(
+        [sys.executable, "-P", "-c", _TWO_CHILDREN, log],
+        env={"PYTHONPATH": str(ROOT)},
+        capture_output=True,
+        check=False,
+    )
     assert (done.stdout, done.stderr) == (b"2\n-15\n", b"")

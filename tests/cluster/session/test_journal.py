@@ -184,7 +184,9 @@ def test_to_readers_that_know_no_turns_they_are_histories_without_lines(tmp_path
 def test_turns_in_frames_of_their_own_are_read_as_well(tmp_path: Path) -> None:
     """So they were written for a while."""
     told = Turns("n1", b"body")
-    (tmp_path / "a.flt").write_bytes(MAGIC + b"".join(with_checksum(frame) for frame in (*heard_frames((BEATS[0],)), CONTROL.encode(told))))
+    (tmp_path / "a.flt").write_bytes(
+        MAGIC + b"".join(with_checksum(frame) for frame in (*heard_frames((BEATS[0],)), CONTROL.encode(told)))
+    )
     recording = Recording(str(tmp_path / "a.flt"))
     assert (list(recording.turns()), recording.note) == ([told], "")
     recording.close()

@@ -105,14 +105,18 @@ def test_a_frame_whose_length_is_damaged_costs_itself_alone(tmp_path: Path) -> N
     first, second, third, fourth = _frames()
     for header in (b"\xff\xff\xff\xff", b"\x00\x00\x01\x00", b"\x00\x00\x00\x07"):
         recording = Recording(_file(tmp_path, first, header, second[HEADER_BYTES:], third, fourth))
-        assert recording.note.endswith(f"damaged frames skipped: 1, the first at offset {len(MAGIC + first)} (6 events readable)")
+        assert recording.note.endswith(
+            f"damaged frames skipped: 1, the first at offset {len(MAGIC + first)} (6 events readable)"
+        )
         assert _all(recording) == FRAMES[0] + FRAMES[2] + FRAMES[3]
 
 
 def test_a_length_that_cannot_be_believed_ends_the_recording_when_nothing_follows(tmp_path: Path) -> None:
     first, second, _, _ = _frames()
     recording = Recording(_file(tmp_path, first, second, b"\xff\xff\xff\xff and no frame after it"))
-    assert recording.note.endswith(f"damaged at offset {len(MAGIC + first + second)}: playback stops there (5 events readable)")
+    assert recording.note.endswith(
+        f"damaged at offset {len(MAGIC + first + second)}: playback stops there (5 events readable)"
+    )
     assert _all(recording) == EVENTS[:5]
 
 
@@ -120,7 +124,9 @@ def test_zeros_behind_what_was_written_are_one_damage(tmp_path: Path) -> None:
     """What a crash of the machine leaves of a file that had grown."""
     first, second, third, fourth = _frames()
     recording = Recording(_file(tmp_path, first, second, bytes(100_000)))
-    assert recording.note.endswith(f"a.flt: damaged at offset {len(MAGIC + first + second)}: playback stops there (5 events readable)")
+    assert recording.note.endswith(
+        f"a.flt: damaged at offset {len(MAGIC + first + second)}: playback stops there (5 events readable)"
+    )
     assert _all(recording) == EVENTS[:5]
     recording = Recording(_file(tmp_path, first, second, bytes(100_000), third, fourth))
     assert (recording.damaged, _all(recording)) == (1, EVENTS)
@@ -131,7 +137,9 @@ def test_small_frames_of_nothing_are_not_counted_to_their_end(tmp_path: Path) ->
     assert (recording.damaged, _all(recording)) == (1, EVENTS)
 
 
-def test_times_that_hide_behind_each_other_are_not_looked_for_without_end(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_times_that_hide_behind_each_other_are_not_looked_for_without_end(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     days: list[Event] = [Heartbeat(day * 100_000 * SECOND, day) for day in range(1, 60)]
     path, readings, scan = _file(tmp_path, *_frames([EVENTS, *([day] for day in days)])), [], Recording._scan
     monkeypatch.setattr(Recording, "_scan", lambda *given: readings.append(1) or scan(*given))
@@ -185,7 +193,17 @@ def test_any_bytes_are_a_recording_or_refused(tmp_path_factory: pytest.TempPathF
 
 @pytest.mark.parametrize(
     ("at_us", "number"),
-    [(0, 0), (999_999, 0), (1_000_000, 1), (1_199_999, 2), (1_450_000, 4), (1_500_000, 6), (1_999_999, 6), (2_000_000, 9), (9_000_000, 9)],
+    [
+        (0, 0),
+        (999_999, 0),
+        (1_000_000, 1),
+        (1_199_999, 2),
+        (1_450_000, 4),
+        (1_500_000, 6),
+        (1_999_999, 6),
+        (2_000_000, 9),
+        (9_000_000, 9),
+    ],
 )
 def test_how_many_events_had_been_told_by_a_time(tmp_path: Path, at_us: int, number: int) -> None:
     """What came late in the file had not been told before what stands above it."""
@@ -256,11 +274,25 @@ def test_a_line_step_may_ask_for_lines_of_one_sort(tape: Playback) -> None:
 
 def test_a_chapter_step_goes_to_where_one_begins_and_stands_still_there(tmp_path: Path) -> None:
     pauses = [fault(number, f"pause n{number}", number * 3 * SECOND, targets=(f"n{number}",)) for number in (1, 2)]
-    tape = Playback.open(_file(tmp_path, *_frames([EVENTS, [pauses[0], Heartbeat(4 * SECOND, 4)], [pauses[1], Heartbeat(9 * SECOND, 5)]])))
+    tape = Playback.open(
+        _file(
+            tmp_path, *_frames([EVENTS, [pauses[0], Heartbeat(4 * SECOND, 4)], [pauses[1], Heartbeat(9 * SECOND, 5)]])
+        )
+    )
     tape.resume()
-    found = [(len(tape.step_chapter(by).faults), tape.position.chapter, tape.playing) for by in (1, 1, 1, -1, -1, -1, -1)]
+    found = [
+        (len(tape.step_chapter(by).faults), tape.position.chapter, tape.playing) for by in (1, 1, 1, -1, -1, -1, -1)
+    ]
     tape.recording.close()
-    assert found == [(1, 2, False), (2, 3, False), (2, 3, False), (2, 3, False), (1, 2, False), (0, 1, False), (0, 1, False)]
+    assert found == [
+        (1, 2, False),
+        (2, 3, False),
+        (2, 3, False),
+        (2, 3, False),
+        (1, 2, False),
+        (0, 1, False),
+        (0, 1, False),
+    ]
     assert tape.at_end is False
 
 
@@ -272,7 +304,11 @@ def test_seeking_to_the_end_shows_everything(tape: Playback) -> None:
     assert tape.position_us == tape.length_us
 
 
-@given(st.lists(st.one_of(st.integers(-3, 3).map(lambda n: ("step", n)), st.integers(0, 1_100_000).map(lambda us: ("seek", us)))))
+@given(
+    st.lists(
+        st.one_of(st.integers(-3, 3).map(lambda n: ("step", n)), st.integers(0, 1_100_000).map(lambda us: ("seek", us)))
+    )
+)
 def test_wherever_the_tape_is_the_view_is_the_fold_of_what_came_before(
     tmp_path_factory: pytest.TempPathFactory, moves: list[tuple[str, int]]
 ) -> None:

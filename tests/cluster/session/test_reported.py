@@ -18,7 +18,12 @@ def recording(node, term):
     event = opened()
     body = msgspec.msgpack.encode([["t", event.at_us + 1, 1, RECORD, None, list(fields.values()), [], [], []]])
     return SimpleNamespace(
-        path="run.flt", has_turns=True, count=1, event=lambda _: event, events=lambda *_: (), turns=lambda: [Turns(node, body)]
+        path="run.flt",
+        has_turns=True,
+        count=1,
+        event=lambda _: event,
+        events=lambda *_: (),
+        turns=lambda: [Turns(node, body)],
     )
 
 
@@ -26,7 +31,9 @@ def test_valid_report_is_accepted():
     assert [turn.node for turn in run_of(recording("n1", 3)).story.turns] == ["n1"]
 
 
-@pytest.mark.parametrize(("node", "term", "cause"), [("", 3, "node name"), ("n1\n;x", 3, "node name"), ("n1", "three", "term of n1")])
+@pytest.mark.parametrize(
+    ("node", "term", "cause"), [("", 3, "node name"), ("n1\n;x", 3, "node name"), ("n1", "three", "term of n1")]
+)
 def test_invalid_report_is_a_usage_error(node, term, cause):
     with pytest.raises(UsageError, match=rf"run\.flt: .*{cause}"):
         run_of(recording(node, term))

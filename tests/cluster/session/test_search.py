@@ -34,7 +34,9 @@ def test_it_finds_what_one_comes_to_line_by_line() -> None:
 
 
 def test_it_goes_on_where_it_stopped_and_keeps_a_bounded_number_of_places(tmp_path: Path) -> None:
-    changes = [process("n1", "up" if number % 2 else "paused", SECOND + number * 1_000) for number in range(2 * PLACES + 100)]
+    changes = [
+        process("n1", "up" if number % 2 else "paused", SECOND + number * 1_000) for number in range(2 * PLACES + 100)
+    ]
     tape = Playback.open(_file(tmp_path, *_frames([[opened(SECOND), *changes]])))
     search, slices = tape.search(lambda line: line.node == "n1"), 0
     while not search.hits.whole:

@@ -31,12 +31,16 @@ def convicted_for_us(setup: Setup) -> dict[tuple[NodeId, NodeId], Micros]:
     return longest | {pair: end_us - at_us for pair, at_us in since.items()}
 
 
-@pytest.mark.parametrize("fault", ["skew n2 +1h for 2s", "skew n2 -1h for 2s", "skew leader +1h for 1s", "skew all +1h for 500ms"])
+@pytest.mark.parametrize(
+    "fault", ["skew n2 +1h for 2s", "skew n2 -1h for 2s", "skew leader +1h for 1s", "skew all +1h for 500ms"]
+)
 def test_nobody_is_convicted_for_longer_than_a_detection_takes(fault: str) -> None:
     setup = Setup(seed=4, schedule=(f"at 3 {fault}",), steps=12_000, calm=True, clients=1, think_us=50_000)
     policy = policy_of(setup, surroundings_of(setup)).detect
     estimate_us, spread_us = policy.first_estimate_us, policy.std_floor_us
-    detection_us = patience_us("akka", policy.threshold, estimate_us, spread_us, policy.acceptable_pause_us, policy.timeout_us)
+    detection_us = patience_us(
+        "akka", policy.threshold, estimate_us, spread_us, policy.acceptable_pause_us, policy.timeout_us
+    )
     convictions = convicted_for_us(setup)
     assert convictions, "a clock that is set forward is taken for silence, or this test shows nothing"
     assert max(convictions.values()) <= detection_us, convictions

@@ -42,7 +42,11 @@ def test_a_place_is_the_same_however_it_is_reached() -> None:
     assert there.step == second.step
     assert there.at_us == second.at_us
     shown = debugger.answer("show").text
-    for way in (["to 10", f"to {second.step}"], ["back 5", "step 5"], ["to end", "to begin", f"to m{second.trigger}", "step"]):
+    for way in (
+        ["to 10", f"to {second.step}"],
+        ["back 5", "step 5"],
+        ["to end", "to begin", f"to m{second.trigger}", "step"],
+    ):
         for line in way:
             debugger.answer(line)
         assert debugger.step == second.step
@@ -69,7 +73,9 @@ def test_a_dropped_vote_makes_another_future_and_leaves_the_first_as_it_was() ->
     assert f"first difference: step {won.step}\n" in compared
     assert re.search(r"\n  b elects its next leader [0-9]+ ms later\n", compared)
     assert f"  b  VoteResponse m{won.trigger} from {won.sender} to {won.node} is lost: dropped by the user" in compared
-    assert [turn for turn in story.turns if turn.step < won.step] == [turn for turn in played(CUT)[0].turns if turn.step < won.step]
+    assert [turn for turn in story.turns if turn.step < won.step] == [
+        turn for turn in played(CUT)[0].turns if turn.step < won.step
+    ]
     debugger.answer("undo")
     assert (debugger.run.name, debugger.step) == ("a", won.step - 1)
     assert debugger.run.outcome() == run(CUT)
@@ -106,7 +112,9 @@ def test_the_message_that_led_to_a_place_is_the_one_that_is_dropped_there() -> N
         debugger = sat(CUT, "to 1s", way, "drop")
         assert debugger.run.setup.overrides == (f"before {won.step} drop m{won.trigger}",)
         assert debugger.step == won.step - 1
-    assert sat(CUT, f"to role leader of {won.node}", "late 30ms").run.letter(won.trigger).taken.at_us == won.at_us + 30_000
+    assert (
+        sat(CUT, f"to role leader of {won.node}", "late 30ms").run.letter(won.trigger).taken.at_us == won.at_us + 30_000
+    )
 
 
 def test_who_went_on_from_a_place_no_longer_means_its_message() -> None:
@@ -128,7 +136,9 @@ def test_why_before_a_message_is_about_that_message() -> None:
     won = leaders(played(CUT)[0])[0]
     answer = sat(CUT, f"to m{won.trigger}").answer("why")
     assert (answer.step, answer.reasons[0].step) == (won.step - 1, won.step)
-    assert re.match(f"{won.sender} receives RequestVote m\\d+ from {won.node} .* and votes for {won.node}$", answer.reasons[2].text)
+    assert re.match(
+        f"{won.sender} receives RequestVote m\\d+ from {won.node} .* and votes for {won.node}$", answer.reasons[2].text
+    )
     assert "timer" in sat(CUT, "to timer").answer("why").reasons[0].text
 
 
@@ -137,7 +147,11 @@ def test_every_step_that_an_answer_names_can_be_asked_about() -> None:
     debugger = sat(CUT, f"to role leader of {won.node}")
     answer = debugger.answer("why")
     assert debugger.answer(f"why {won.step}").reasons == answer.reasons
-    request = next(reason for reason in debugger.answer(f"why {answer.reasons[1].step}").reasons if "receives RequestVote" in reason.text)
+    request = next(
+        reason
+        for reason in debugger.answer(f"why {answer.reasons[1].step}").reasons
+        if "receives RequestVote" in reason.text
+    )
     assert debugger.answer(f"why step {request.step}").reasons[0] == request
     assert debugger.step == won.step
     with pytest.raises(NotReached, match="the run ends at step"):
@@ -185,7 +199,8 @@ def test_a_late_message_is_taken_later() -> None:
 
 
 @pytest.mark.parametrize(
-    "line", ["crash leader for 300ms", "cut n1 | rest for 1s", "pause n2 for 200ms", "transfer followers.1", "put colour blue"]
+    "line",
+    ["crash leader for 300ms", "cut n1 | rest for 1s", "pause n2 for 200ms", "transfer followers.1", "put colour blue"],
 )
 def test_what_was_tried_is_saved_and_played_alike(line: str) -> None:
     files = Files()
@@ -275,7 +290,10 @@ def test_several_mistakes_are_blamed_together() -> None:
     ("setup", "why"),
     [
         (CUT, "no invariant is violated"),
-        (msgspec.structs.replace(FAILING, mistakes=("retry_without_session",), seed=1), "no invariant is violated|client-side"),
+        (
+            msgspec.structs.replace(FAILING, mistakes=("retry_without_session",), seed=1),
+            "no invariant is violated|client-side",
+        ),
     ],
 )
 def test_there_is_not_always_somebody_to_blame(setup: Setup, why: str) -> None:

@@ -39,7 +39,9 @@ def test_before_its_first_round_nothing_is() -> None:
         assert host.replica.store.history.compacted == 0
 
 
-def test_keys_left_behind_a_round_ago_are_removed_and_nothing_that_is_still_judged(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_keys_left_behind_a_round_ago_are_removed_and_nothing_that_is_still_judged(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     for module in (housekeeper, world_module):
         monkeypatch.setattr(module, "EVERY_US", 10 * SECOND)
     busy = Setup(seed=1, faults=(), steps=1_000_000, calm=True, clients=6, think_us=5_000)

@@ -37,7 +37,12 @@ BREAKS: dict[str, set[str]] = {
     "commit_old_terms_by_counting": {"leader completeness", "state-machine safety", "committed entries stay"},
     "serve_reads_locally": {"reads are fresh", "linearizable"},
     "append_without_prev_check": {"log matching", "state-machine safety", "leader completeness"},
-    "credit_acks_to_wrong_follower": {"leader completeness", "state-machine safety", "committed entries stay", "reads are fresh"},
+    "credit_acks_to_wrong_follower": {
+        "leader completeness",
+        "state-machine safety",
+        "committed entries stay",
+        "reads are fresh",
+    },
     "apply_before_commit": {"applied ≤ commit ≤ last"},
     "lease_outlives_election": {"reads are fresh", "linearizable"},
     "overlapping_changes": {"quorums overlap"},

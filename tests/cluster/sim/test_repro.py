@@ -105,7 +105,9 @@ def test_a_fault_that_means_nothing_when_its_time_comes_does_not_spoil_a_repro()
 @pytest.mark.parametrize("change", ["add n9", "add n9 learner", "replace n2 n9"])
 def test_a_node_that_is_not_there_does_not_join(change: str) -> None:
     crash = "at 1 crash n1 for 50ms"
-    changed, plain = (run(Setup(seed=0, nodes=3, schedule=schedule)) for schedule in ((f"at 0.9 {change}", crash), (crash,)))
+    changed, plain = (
+        run(Setup(seed=0, nodes=3, schedule=schedule)) for schedule in ((f"at 0.9 {change}", crash), (crash,))
+    )
     assert changed.violation is None
     assert changed.exercised == plain.exercised
     assert plain.exercised.crashes == 1
@@ -162,10 +164,29 @@ def test_an_interrupt_while_failures_are_shrunk_leaves_them_as_they_were(monkeyp
 def test_the_document_has_what_was_promised() -> None:
     totals = sweep(FAILING, 0, 3, stop_after=1)
     report = document(totals, {0: "repro-0.json"})
-    promised = {"seeds", "steps", "messages", "messages_per_s", "virtual_s", "wall_s", "violations", "exercised", "trace_hash"}
+    promised = {
+        "seeds",
+        "steps",
+        "messages",
+        "messages_per_s",
+        "virtual_s",
+        "wall_s",
+        "violations",
+        "exercised",
+        "trace_hash",
+    }
     assert promised <= set(report)
     exercised = msgspec.convert(report["exercised"], dict[str, int])
-    assert {"crashes", "cuts", "pauses", "disk_faults", "snapshots", "config_changes", "truncations", "leader_changes"} <= set(exercised)
+    assert {
+        "crashes",
+        "cuts",
+        "pauses",
+        "disk_faults",
+        "snapshots",
+        "config_changes",
+        "truncations",
+        "leader_changes",
+    } <= set(exercised)
     (violation,) = report["violations"]
     assert {"seed", "monitor", "at_step", "repro"} <= set(violation)
     assert violation["repro"] == "repro-0.json"

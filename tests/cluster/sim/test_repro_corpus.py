@@ -14,7 +14,9 @@ from cluster.sim.repro import read, replay
 from cluster.sim.run import run
 from cluster.sim.setup import Setup
 
-CORPUS = {path.stem: read(path.read_bytes(), path.name) for path in sorted(Path(__file__).with_name("repros").glob("*.json"))}
+CORPUS = {
+    path.stem: read(path.read_bytes(), path.name) for path in sorted(Path(__file__).with_name("repros").glob("*.json"))
+}
 
 
 @pytest.fixture
@@ -39,7 +41,9 @@ def test_repro_replays_exactly_even_with_reworded_messages(name):
 
 def test_rewording_changes_neither_verdict_nor_trace_under_transfers_and_throttling(request):
     setup = Setup(
-        seed=1, steps=4_000, schedule=("at 0.1 throttle all 20kB/s for 3s", "at 1 transfer followers.1", "at 2 isolate leader for 1s")
+        seed=1,
+        steps=4_000,
+        schedule=("at 0.1 throttle all 20kB/s for 3s", "at 1 transfer followers.1", "at 2 isolate leader for 1s"),
     )
     before = run(setup)
     request.getfixturevalue("reworded")

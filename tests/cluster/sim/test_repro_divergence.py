@@ -24,7 +24,9 @@ from tui.cli import run as faultline
 from tui.cli.replay import opened
 
 MONITOR = "leaders are heard"
-FAILING = Setup(seed=0, steps=3_000, calm=True, clients=1, mistakes=("check_quorum",), schedule=("at 1 isolate leader for 5s",))
+FAILING = Setup(
+    seed=0, steps=3_000, calm=True, clients=1, mistakes=("check_quorum",), schedule=("at 1 isolate leader for 5s",)
+)
 
 
 @functools.cache
@@ -126,7 +128,9 @@ def test_replay_opens_the_stored_recording_after_a_protocol_change():
 
 
 @pytest.mark.parametrize(
-    "damaged", [b"not zlib", zlib.compress(b"x" * 999)[:-6], zlib.compress(bytes(RECORDING_BYTES_MAX + 1))], ids=["garbage", "cut", "bomb"]
+    "damaged",
+    [b"not zlib", zlib.compress(b"x" * 999)[:-6], zlib.compress(bytes(RECORDING_BYTES_MAX + 1))],
+    ids=["garbage", "cut", "bomb"],
 )
 def test_damaged_recording_is_a_one_line_error_and_does_not_prevent_a_replay(damaged, capsys):
     recording = base64.b64encode(damaged).decode()
@@ -135,7 +139,9 @@ def test_damaged_recording_is_a_one_line_error_and_does_not_prevent_a_replay(dam
     assert replay(read(Path(save(recording=recording)).read_bytes(), "repro.json"))[1]
 
 
-@pytest.mark.parametrize("limits", [{}, {"items_max": 150}, {"bytes_max": 20_000}], ids=["whole", "item limit", "size limit"])
+@pytest.mark.parametrize(
+    "limits", [{}, {"items_max": 150}, {"bytes_max": 20_000}], ids=["whole", "item limit", "size limit"]
+)
 def test_recording_ends_in_the_state_of_the_simulation(limits):
     frames = decompress_recording(record_run(FAILING, **limits), "test")
     assert len(frames) <= limits.get("bytes_max", RECORDING_BYTES_MAX)

@@ -44,7 +44,17 @@ def test_another_seed_is_another_run() -> None:
 
 def test_faults_that_are_asked_for_happen() -> None:
     outcomes = [run(Setup(seed=seed, steps=12_000)).exercised for seed in range(12)]
-    for field in ("crashes", "cuts", "pauses", "disk_faults", "link_faults", "clock_faults", "transfers", "torn_writes", "truncations"):
+    for field in (
+        "crashes",
+        "cuts",
+        "pauses",
+        "disk_faults",
+        "link_faults",
+        "clock_faults",
+        "transfers",
+        "torn_writes",
+        "truncations",
+    ):
         assert sum(getattr(done, field) for done in outcomes) > 0, field
 
 
@@ -81,5 +91,7 @@ def test_the_same_seed_gives_the_same_trace_in_processes_with_other_hashes() -> 
     code = "from cluster.sim.run import run; from cluster.sim.setup import Setup; print(run(Setup(seed=3, steps=6_000)).trace_hash)"
     for hash_seed in ("0", "4711"):
         environ = {**os.environ, "PYTHONHASHSEED": hash_seed, "PYTHONPATH": str(CHECKOUT)}
-        there = subprocess.run([sys.executable, "-c", code], env=environ, cwd=CHECKOUT, capture_output=True, text=True, check=True)
+        there = subprocess.run(
+            [sys.executable, "-c", code], env=environ, cwd=CHECKOUT, capture_output=True, text=True, check=True
+        )
         assert there.stdout.strip() == here

@@ -49,14 +49,23 @@ def test_resume_ends_the_pause_of_one_node() -> None:
 
 
 def test_aliases_give_the_same_trace_as_released_verbs() -> None:
-    standard = played("at 1 partition leader | rest for 1s\nat 2 latency all 5ms for 1s\nat 2 kill n2\nat 3 start n2\nat 3 rumor x")
-    released = played("at 1 cut leader | rest for 1s\nat 2 slow all 5ms for 1s\nat 2 crash n2\nat 3 restart n2\nat 3 rumour x")
+    standard = played(
+        "at 1 partition leader | rest for 1s\nat 2 latency all 5ms for 1s\nat 2 kill n2\nat 3 start n2\nat 3 rumor x"
+    )
+    released = played(
+        "at 1 cut leader | rest for 1s\nat 2 slow all 5ms for 1s\nat 2 crash n2\nat 3 restart n2\nat 3 rumour x"
+    )
     assert standard.trace_hash == released.trace_hash
 
 
 def test_what_a_person_writes_is_written_however_long_it_takes() -> None:
     """A leader is gone, and the answer has to wait for the next; without a majority there is none."""
-    assert played("at 1 crash leader for 2s\nat 1 put colour dark blue\nat 2 get colour lease\nat 2 rumour the tea is ready").refused == ()
+    assert (
+        played(
+            "at 1 crash leader for 2s\nat 1 put colour dark blue\nat 2 get colour lease\nat 2 rumour the tea is ready"
+        ).refused
+        == ()
+    )
     lonely = played("at 1 crash n1,n2,n3 for 9s\nat 2 put colour blue")
     assert lonely.refused == ("at 2.000000 put colour blue: no response within 4 s",)
 
@@ -70,13 +79,19 @@ def test_a_repeated_command_computes_its_roles_each_time() -> None:
 @pytest.mark.parametrize(
     ("text", "evidence"),
     [
-        ("at 1 crash leader\nat 1 expect leader within 50ms", "expect leader within 50ms: after 50 ms there is no leader"),
+        (
+            "at 1 crash leader\nat 1 expect leader within 50ms",
+            "expect leader within 50ms: after 50 ms there is no leader",
+        ),
         ("at 1 expect leader for 3s\nat 2 pause leader 1s", "expect leader for 3s: after 1.0 s there is no leader"),
         (
             "at 1 cut ring\nat 1 crash n1,n2,n3\nat 2 expect writes within 1s",
             "expect writes within 1s: after 1.0 s no write was acknowledged",
         ),
-        ("at 1 expect n2 suspected within 1s", "expect n2 suspected within 1s: after 1.0 s n2 is suspected by 0 of 4 others"),
+        (
+            "at 1 expect n2 suspected within 1s",
+            "expect n2 suspected within 1s: after 1.0 s n2 is suspected by 0 of 4 others",
+        ),
         (  # alone behind a cut, n2 suspects all others, and nobody else does
             "at 1 isolate n2 for 5s\nat 3 expect n3 suspected within 1s",
             "expect n3 suspected within 1s: after 1.0 s n3 is suspected by 1 of 4 others",
@@ -92,7 +107,9 @@ def test_a_missed_expectation_is_a_violation_in_words(text: str, evidence: str) 
 
 
 def test_a_met_expectation_is_none() -> None:
-    outcome = played("at 1 crash leader for 2s\nat 1 expect no leader within 10ms\nat 1 expect leader within 2s\nat 4 expect writes for 3s")
+    outcome = played(
+        "at 1 crash leader for 2s\nat 1 expect no leader within 10ms\nat 1 expect leader within 2s\nat 4 expect writes for 3s"
+    )
     assert outcome.violation is None
 
 
@@ -118,10 +135,16 @@ def test_a_failing_seed_keeps_the_script_in_its_repro() -> None:
 
 
 def test_a_sweep_plays_it_on_several_processes_alike() -> None:
-    setup = msgspec.structs.replace(CALM, script=checked_script_lines("at 1 crash leader for 1s\nat 2 heal #9", "drill", CALM.members))
+    setup = msgspec.structs.replace(
+        CALM, script=checked_script_lines("at 1 crash leader for 1s\nat 2 heal #9", "drill", CALM.members)
+    )
     alone, together = sweep(setup, 0, 5), sweep(setup, 0, 5, processes(2))
     assert alone.trace_hash == together.trace_hash
-    assert alone.refused == together.refused == {"at 2.000000 heal 9: fault #9 is not active; active faults: #1": 3, **alone.refused}
+    assert (
+        alone.refused
+        == together.refused
+        == {"at 2.000000 heal 9: fault #9 is not active; active faults: #1": 3, **alone.refused}
+    )
 
 
 @pytest.mark.parametrize(

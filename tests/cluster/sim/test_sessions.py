@@ -26,7 +26,9 @@ def test_writes_are_asked_again_and_happen_once() -> None:
 
 @interpreted
 def test_a_store_that_performs_a_repeated_write_again_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
-    def every_time(self: Sessions, asked: InSession, now_us: Micros, index: int, perform: Callable[[Write], Reply]) -> Reply:
+    def every_time(
+        self: Sessions, asked: InSession, now_us: Micros, index: int, perform: Callable[[Write], Reply]
+    ) -> Reply:
         return perform(asked.write)
 
     monkeypatch.setattr(Sessions, "once", every_time)

@@ -24,7 +24,9 @@ def in_pieces(setup: Setup, piece: int, turn_recorder: TurnRecorder | None = Non
 
 
 @pytest.mark.parametrize(
-    "setup", SETUPS, ids=lambda setup: f"{setup.seed}{' with a script' * bool(setup.script)}{' by hand' * bool(setup.overrides)}"
+    "setup",
+    SETUPS,
+    ids=lambda setup: f"{setup.seed}{' with a script' * bool(setup.script)}{' by hand' * bool(setup.overrides)}",
 )
 def test_pieces_make_no_difference(setup: Setup) -> None:
     whole = run(setup)

@@ -59,7 +59,9 @@ class Listener:
                     await self._bell.wait()
         except TimeoutError as late:
             nodes = self.view.nodes.values()
-            late.add_note(f"{[(n.node, n.process, n.why, n.last_complaint) for n in nodes]}, leader {leader_of(self.view)}")
+            late.add_note(
+                f"{[(n.node, n.process, n.why, n.last_complaint) for n in nodes]}, leader {leader_of(self.view)}"
+            )
             raise
         return self.view
 

@@ -82,7 +82,9 @@ class PretendLab:
 
     def __init__(self, path: Path, nodes: int, tasks: asyncio.TaskGroup) -> None:
         spec = LabSpec(nodes=nodes, seed=1, clients=1, workload_rate=0)
-        place = LabLocation("run", str(path / "s"), str(path), str(path / "nodes"), tuple(range(2_001, 2_001 + nodes)), b"secret", 0)
+        place = LabLocation(
+            "run", str(path / "s"), str(path), str(path / "nodes"), tuple(range(2_001, 2_001 + nodes)), b"secret", 0
+        )
         self.event_hub = EventHub()
         self.told: list[Event] = []
         self.event_hub.listen(self.told.append)

@@ -60,10 +60,15 @@ async def test_what_cannot_be_is_left_out_and_told_of(tmp_path: Path) -> None:
         assert lab.lab.collector.refusals == len(impossible(0))
 
 
-async def test_who_was_stopped_before_it_could_say_that_it_was_caught_goes_on_only_after_it_has_said_so(tmp_path: Path) -> None:
+async def test_who_was_stopped_before_it_could_say_that_it_was_caught_goes_on_only_after_it_has_said_so(
+    tmp_path: Path,
+) -> None:
     async with pretended(tmp_path) as lab:
         collector, parties = lab.lab.collector, {name: PretendParty() for name in ("n1", "n2")}
-        nodes = {name: collector._greet(cast(ControlConnection, party), Hello("node", name, 1)) for name, party in parties.items()}
+        nodes = {
+            name: collector._greet(cast(ControlConnection, party), Hello("node", name, 1))
+            for name, party in parties.items()
+        }
         collector.stop_at(("RequestVote",))
         version = next(message.version for message in reversed(parties["n1"].sent) if isinstance(message, StopAt))
 

@@ -83,12 +83,22 @@ async def test_what_it_stands_before_can_be_lost(debugger: Remembers) -> None:
     assert letter.lost is not None
     assert letter.lost.why == "dropped"
     others = [debugger.run.letter(other) for other in held if other != number]
-    assert all(other is not None and other.taken is not None for other in others), "whoever else was caught has read its own"
+    assert all(other is not None and other.taken is not None for other in others), (
+        "whoever else was caught has read its own"
+    )
 
 
 async def test_standing_and_going_on_is_no_fault(debugger: Remembers) -> None:
     since = len(debugger.events)
-    for line in ("to Heartbeat", "to AppendResponse", "to commit", "go 200ms", "put colour blue", "to Heartbeat from leader", "go 1s"):
+    for line in (
+        "to Heartbeat",
+        "to AppendResponse",
+        "to commit",
+        "go 200ms",
+        "put colour blue",
+        "to Heartbeat from leader",
+        "go 1s",
+    ):
         await debugger.ask(line)
     assert not [event for event in debugger.events[since:] if isinstance(event, ClockGap)]
     elected = [event for event in debugger.events[since:] if isinstance(event, RoleTaken) and event.role != "follower"]

@@ -47,7 +47,9 @@ async def test_what_repeats_is_given_at_once_and_again_until_it_is_healed(lab: P
     assert len(lab.all_of(FaultBegan)) == count
 
 
-async def test_it_ends_by_itself_after_its_time_and_undo_ends_the_repetition_not_its_last_fault(lab: PretendLab) -> None:
+async def test_it_ends_by_itself_after_its_time_and_undo_ends_the_repetition_not_its_last_fault(
+    lab: PretendLab,
+) -> None:
     lab.order("every 100ms for 250ms loss all 5%")
     await _until(lab, lambda view: any(past.fault.kind == "every" for past in view.past_faults))
     assert [ended.why for ended in lab.all_of(FaultEnded)] == ["expired"]
@@ -65,7 +67,9 @@ async def test_it_rests_while_the_world_is_frozen(lab: PretendLab) -> None:
     await _until(lab, lambda view: len(view.faults) > 1)
 
 
-async def test_a_node_that_never_was_there_is_refused_at_once_and_a_role_that_is_missing_now_is_not(lab: PretendLab) -> None:
+async def test_a_node_that_never_was_there_is_refused_at_once_and_a_role_that_is_missing_now_is_not(
+    lab: PretendLab,
+) -> None:
     assert "unknown node n9" in lab.refused("every 1s pause n9")
     lab.order("crash n1")
     lab.order("every 100ms pause leader 1s")
@@ -118,7 +122,9 @@ async def test_a_leader_without_a_majority_is_none_and_what_is_missed_is_a_red_l
         ("undo", "expect no writes for 100ms", True, "after 100 ms no write was acknowledged"),
     ],
 )
-async def test_what_is_expected_is_judged_by_what_there_is(lab: PretendLab, before: str, text: str, ok: bool, answer: str) -> None:
+async def test_what_is_expected_is_judged_by_what_there_is(
+    lab: PretendLab, before: str, text: str, ok: bool, answer: str
+) -> None:
     lab.ask(before)
     lab.kernel()
     done = await _judged(lab, text)

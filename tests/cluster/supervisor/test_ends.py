@@ -99,7 +99,9 @@ async def test_a_stopped_zygote_is_killed_with_all_it_holds(labs: Labs) -> None:
     assert labs.run_dirs == []
 
 
-async def test_a_stopped_supervisor_is_killed_by_the_seat_that_leaves(labs: Labs, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_stopped_supervisor_is_killed_by_the_seat_that_leaves(
+    labs: Labs, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr("cluster.session.live._END_WITHIN_S", 0.5)
     lab, family = await _broken(labs)
     os.kill(_pid(lab), signal.SIGSTOP)
@@ -167,9 +169,12 @@ async def test_a_kept_lab_outlives_its_front_until_somebody_ends_it(labs: Labs) 
 async def test_a_front_that_dies_before_it_sat_down_leaves_nothing(labs: Labs) -> None:
     """Only the pipe ties them then."""
     front = subprocess.Popen(  # noqa: ASYNC220 - starting takes a moment, and the deadlines here are seconds
-        [sys.executable, "-m", "cluster.supervisor"], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-        env={**os.environ, "PYTHONPATH": str(ROOT)}, cwd=ROOT,
-    )  # fmt: skip
+        [sys.executable, "-m", "cluster.supervisor"],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        env={**os.environ, "PYTHONPATH": str(ROOT)},
+        cwd=ROOT,
+    )
     assert front.stdin is not None
     assert front.stdout is not None
     import msgspec
@@ -205,7 +210,9 @@ def _pid(lab: Listener) -> int:
     return lab.session.supervisor_pid
 
 
-async def test_a_lab_that_does_not_answer_is_told_with_the_way_to_end_it(labs: Labs, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_lab_that_does_not_answer_is_told_with_the_way_to_end_it(
+    labs: Labs, monkeypatch: pytest.MonkeyPatch
+) -> None:
     lab = await labs.open()
     family, supervisor = Watched(_family(lab)), _pid(lab)
     os.kill(supervisor, signal.SIGSTOP)

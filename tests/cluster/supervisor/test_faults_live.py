@@ -89,14 +89,20 @@ async def test_a_pause_holds_against_a_continue_from_outside(labs: Labs) -> None
     await lab.fault("pause n1 60s")
     view = await lab.until(lambda view: _process(view, "n1") == "paused")
     os.kill(view.nodes["n1"].pid, signal.SIGCONT)
-    await lab.until(lambda _: len([event for event in lab.all_of(ProcessChanged) if event.node == "n1" and event.state == "paused"]) == 2)
+    await lab.until(
+        lambda _: (
+            len([event for event in lab.all_of(ProcessChanged) if event.node == "n1" and event.state == "paused"]) == 2
+        )
+    )
     assert [e.why for e in lab.all_of(ProcessChanged) if e.node == "n1"][-2] == "SIGCONT from outside"
     assert state_of(view.nodes["n1"].pid) == "T"
 
 
 async def test_a_client_killed_from_outside_is_told(labs: Labs) -> None:
     lab = await labs.open()
-    await lab.until(lambda _: any(counted.invoked for counted in lab.all_of(OpsCounted)))  # clients start after those who vote
+    await lab.until(
+        lambda _: any(counted.invoked for counted in lab.all_of(OpsCounted))
+    )  # clients start after those who vote
     zygote = parent_of(lab.node_pids[0])
     client = next(pid for pid in children_of(zygote) if pid not in lab.node_pids)
     os.kill(client, signal.SIGKILL)
@@ -138,7 +144,9 @@ async def test_a_deposed_leader_loses_nothing_that_was_acknowledged(labs: Labs) 
     assert lab.view.lights["acked"].state == "ok"
     assert lab.view.lights["linearizable"].state == "ok"
     assert lab.view.lights["linearizable"].checked > 20
-    if len([event for event in lab.all_of(RoleTaken) if event.role == "leader"]) == 2:  # a busy machine may have deposed others
+    if (
+        len([event for event in lab.all_of(RoleTaken) if event.role == "leader"]) == 2
+    ):  # a busy machine may have deposed others
         assert all(cut_entries.node == old for cut_entries in lab.all_of(LogTruncated))
 
 
@@ -212,7 +220,9 @@ async def test_leadership_can_be_handed_over(labs: Labs) -> None:
 async def test_a_rumour_reaches_every_node(labs: Labs) -> None:
     lab = await labs.open()
     await lab.order("rumour the tea is ready")
-    await lab.until(lambda view: any(told.text == "the tea is ready" and len(told.learned) == 3 for told in view.rumours))
+    await lab.until(
+        lambda view: any(told.text == "the tea is ready" and len(told.learned) == 3 for told in view.rumours)
+    )
 
 
 async def test_an_observer_hears_everything_and_commands_nothing(labs: Labs) -> None:
@@ -246,7 +256,14 @@ async def test_undo_is_of_ones_own_faults_and_the_lab_lives_while_an_operator_st
 
 async def test_every_link_fault_is_in_the_plan_and_leaves_it(labs: Labs) -> None:
     lab = await labs.open()
-    for line in ("slow n1>n2 20ms ±5ms", "dup all 5%", "reorder n3 10%", "throttle n1 64kB/s", "skew n2 +500ms", "disk n3 slow 5ms"):
+    for line in (
+        "slow n1>n2 20ms ±5ms",
+        "dup all 5%",
+        "reorder n3 10%",
+        "throttle n1 64kB/s",
+        "skew n2 +500ms",
+        "disk n3 slow 5ms",
+    ):
         await lab.order(line)
     link = next(link for link in lab.view.plan.links if (link.source, link.target) == ("n1", "n2"))
     assert (link.delay_us, link.jitter_us, link.bytes_per_s) == (20_000, 5_000, 64_000)

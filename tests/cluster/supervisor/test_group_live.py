@@ -19,7 +19,9 @@ pytestmark = pytest.mark.processes
 def _group(view: ClusterView, *voters: str) -> bool:
     """These vote, and that is committed."""
     group = view.group
-    return group is not None and group.committed and group.membership.settled and set(group.membership.voters) == {*voters}
+    return (
+        group is not None and group.committed and group.membership.settled and set(group.membership.voters) == {*voters}
+    )
 
 
 async def serving(labs: Labs, spec: LabSpec) -> Listener:

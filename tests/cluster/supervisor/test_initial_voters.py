@@ -24,9 +24,25 @@ def disk(directory: Path, term: int, *changes: Membership, snapshot: Snapshot | 
     """A node's directory, whose log has these configurations behind an entry without one."""
     directory.mkdir()
     log = Segments(directory)
-    entries = (Entry(term, EntryKind.NOOP, b""), *(Entry(term, EntryKind.CONFIG, encode_membership(change)) for change in changes))
+    entries = (
+        Entry(term, EntryKind.NOOP, b""),
+        *(Entry(term, EntryKind.CONFIG, encode_membership(change)) for change in changes),
+    )
     if snapshot is not None:
-        log.append([Persist(1, HardState(term), None, snapshot.index + 1, (), snapshot, installed=True, keep_from=snapshot.index + 1)])
+        log.append(
+            [
+                Persist(
+                    1,
+                    HardState(term),
+                    None,
+                    snapshot.index + 1,
+                    (),
+                    snapshot,
+                    installed=True,
+                    keep_from=snapshot.index + 1,
+                )
+            ]
+        )
     elif term:
         log.append([Persist(1, HardState(term), None, 1, entries)])
     log.close()

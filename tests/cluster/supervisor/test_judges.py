@@ -36,7 +36,9 @@ class Bench:
         self.judges.history(History(lines, ()), now)
 
 
-def _line(process: int, kind: str, f: str, value: str | None, at_us: int, key: str = "k", error: str = "") -> HistoryLine:
+def _line(
+    process: int, kind: str, f: str, value: str | None, at_us: int, key: str = "k", error: str = ""
+) -> HistoryLine:
     values = () if f == "read" and kind == "invoke" else (value,)
     return HistoryLine(process, kind, f, key, values, at_us, "n1", error)
 
@@ -124,7 +126,10 @@ def test_more_than_can_be_held_is_unknown_and_never_a_false_alarm(monkeypatch: p
     bench = Bench()
     bench.tell(*READ_A, *WRITE)
     bench.judges.pulse(LATER)
-    assert bench.light("linearizable")[:2] == ("unknown", "operations arrived faster than the checker could process them")
+    assert bench.light("linearizable")[:2] == (
+        "unknown",
+        "operations arrived faster than the checker could process them",
+    )
     bench.tell(_line(3, "invoke", "write", "b", 70), now=LATER)
     bench.judges.pulse(2 * LATER)
     assert bench.light("linearizable")[0] == "unknown"  # for the life of this cluster
@@ -310,7 +315,9 @@ def test_an_operation_on_a_forgotten_key_is_unknown_and_no_violation() -> None:
     bench = Bench()
     _eras(bench, 3)
     late = 400_000_000
-    bench.tell(_line(9, "invoke", "read", None, late, "run/0/k0"), _line(9, "ok", "read", "a", late + 10, "run/0/k0"), now=late)
+    bench.tell(
+        _line(9, "invoke", "read", None, late, "run/0/k0"), _line(9, "ok", "read", "a", late + 10, "run/0/k0"), now=late
+    )
     bench.judges.pulse(late + 1_000_000)
     state, evidence, _ = bench.light("linearizable")
     assert (state, "no longer tracks" in evidence) == ("unknown", True)

@@ -50,7 +50,9 @@ def group(lab: PretendLab, membership: Membership, index: int, *, term: int = 1,
     return DONE
 
 
-def over(lab: PretendLab, *answers: Obeyed | Callable[[], Obeyed | None] | None) -> tuple[LeaderRequests, PretendCollector]:
+def over(
+    lab: PretendLab, *answers: Obeyed | Callable[[], Obeyed | None] | None
+) -> tuple[LeaderRequests, PretendCollector]:
     collector = PretendCollector(*answers)
     return LeaderRequests(lab.event_hub, lambda: collector), collector  # type: ignore[arg-type,return-value]
 
@@ -97,7 +99,9 @@ async def test_a_change_that_the_next_leader_knows_is_not_asked_for_again(lab: P
 
 async def test_changes_are_made_in_the_order_in_which_they_were_asked_for(lab: PretendLab) -> None:
     five = Membership(("n1", "n2", "n3", "n4", "n5"))
-    lead, nodes = over(lab, Obeyed(1, "a change is under way", True), lambda: group(lab, FOUR, 2), lambda: group(lab, five, 3))
+    lead, nodes = over(
+        lab, Obeyed(1, "a change is under way", True), lambda: group(lab, FOUR, 2), lambda: group(lab, five, 3)
+    )
     await asyncio.gather(outcome(lead, "add n4"), outcome(lead, "add n5"))
     assert [argument for _, _, argument in nodes.asked] == ["n4", "n4", "n5"]
 
@@ -111,7 +115,9 @@ async def test_timeout_fails_the_request(lab: PretendLab, monkeypatch: pytest.Mo
     assert await outcome(over(lab)[0], "transfer n2") == "failed"
 
 
-async def test_accepted_transfer_is_sent_once_and_fails_unless_its_target_leads(lab: PretendLab, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_accepted_transfer_is_sent_once_and_fails_unless_its_target_leads(
+    lab: PretendLab, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(leading, "COMMAND_TIMEOUT_US", SECOND // 5)
     lead, nodes = over(lab, DONE)
     assert await outcome(lead, "transfer n2") == "failed"

@@ -21,7 +21,9 @@ pytestmark = pytest.mark.processes
 def _all_follow(view: ClusterView) -> bool:
     """Whoever has never heard of a leader does not miss it."""
     leader = leader_of(view)
-    return leader is not None and all(node.state is not None and node.state.leader == leader for node in view.nodes.values())
+    return leader is not None and all(
+        node.state is not None and node.state.leader == leader for node in view.nodes.values()
+    )
 
 
 async def test_an_election_after_a_crash_has_its_votes_and_its_crash_for_causes(labs: Labs) -> None:
@@ -53,7 +55,9 @@ async def test_an_election_after_a_crash_has_its_votes_and_its_crash_for_causes(
     later = (turn for turn in story.turns if turn.at_us >= crashed_us)
     stood = next(turn for turn in later if (role := turn.change("role")) is not None and role.after == "precandidate")
     assert f"{old} is down: SIGKILL" in "\n".join(map(render, why_turn(story, stood)))
-    assert not [turn for turn in story.turns if turn.sender and turn.took != "Gossip" and story.message(turn.trigger) is None]
+    assert not [
+        turn for turn in story.turns if turn.sender and turn.took != "Gossip" and story.message(turn.trigger) is None
+    ]
 
     await lab.order("put colour red")
     assert len(heard) == count, "nobody reports any more"

@@ -179,7 +179,9 @@ async def test_freeze_holds_everything_and_thaw_lets_go_what_no_pause_holds(lab:
     lab.order("pause n4")
     assert lab.order("freeze") == "lab frozen; use resume to continue"
     assert lab.children.stopped == {*lab.lab.members, "c1"}
-    assert [node for node in lab.lab.members if lab.process(node) == "paused"] == ["n4"], "the others are what they were"
+    assert [node for node in lab.lab.members if lab.process(node) == "paused"] == ["n4"], (
+        "the others are what they were"
+    )
     assert lab.children.sent.count(("c1.1", "SIGSTOP")) == 1
     assert lab.refused("freeze") == "the lab is already frozen: use resume to continue"
     assert lab.refused("put a b") == "the lab is frozen: run resume first"
@@ -280,7 +282,9 @@ async def test_the_workload_is_paced(lab: PretendLab) -> None:
 
 
 async def test_a_field_of_the_policy_is_set_for_those_that_start_later(lab: PretendLab) -> None:
-    assert lab.order("set ack_before_fsync on") == "ack_before_fsync set to on; applies to each node when it next starts"
+    assert (
+        lab.order("set ack_before_fsync on") == "ack_before_fsync set to on; applies to each node when it next starts"
+    )
     assert lab.lab.policy.raft.ack_before_fsync
     assert lab.refused("set election_min_us 9s").startswith("election_min_us (9s) would exceed election_max_us")
     assert lab.lab.policy.raft.election_min_us == 150_000

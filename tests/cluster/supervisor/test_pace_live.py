@@ -41,7 +41,9 @@ async def after_a_cut(lab: Listener) -> tuple[Micros, Micros]:
 
     def happened() -> tuple[RoleTaken, Verdict] | None:
         news = lab.heard[since:]
-        leaders = [event for event in news if isinstance(event, RoleTaken) and event.role == "leader" and event.node != old]
+        leaders = [
+            event for event in news if isinstance(event, RoleTaken) and event.role == "leader" and event.node != old
+        ]
         verdicts = [event for event in news if isinstance(event, Verdict) and event.convicted]
         return (leaders[0], verdicts[0]) if leaders and verdicts else None
 
@@ -64,7 +66,9 @@ async def test_a_slow_cluster_is_the_same_cluster(labs: Labs) -> None:
     before = len(lab.heard)
     await lab.order("pace 1/10")
     assert await beats(lab, SECOND) == pytest.approx(usual, rel=0.1)
-    assert not [event for event in lab.heard[before:] if isinstance(event, RoleTaken | ClockGap | Verdict)], "a change of pace is no fault"
+    assert not [event for event in lab.heard[before:] if isinstance(event, RoleTaken | ClockGap | Verdict)], (
+        "a change of pace is no fault"
+    )
     elected_us, silence_us = await after_a_cut(lab)
     # A timeout of 150 to 300 ms since the last heartbeat, which came up to 50 ms before the cut; if the votes were split, another.
     assert 100 * MS <= elected_us <= 630 * MS

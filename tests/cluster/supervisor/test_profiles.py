@@ -11,7 +11,15 @@ from cluster.commands.toggles import mistakes, mistakes_in
 from cluster.core.errors import UsageError
 from cluster.core.policy import Policy, RaftPolicy
 from cluster.supervisor.process import seeded
-from cluster.supervisor.profiles import PROFILES, check_spec, nodes_of, policy_of, state_interval_us, voters_of, with_quick_first_election
+from cluster.supervisor.profiles import (
+    PROFILES,
+    check_spec,
+    nodes_of,
+    policy_of,
+    state_interval_us,
+    voters_of,
+    with_quick_first_election,
+)
 from cluster.telemetry.control import LabSpec
 
 
@@ -58,9 +66,11 @@ def _yes_or_no(policy: Policy) -> dict[tuple[str, str], bool]:
     parts = {name: getattr(policy, name) for name in policy.__struct_fields__}
     return {
         (name, field): getattr(part, field)
-        for name, part in parts.items() if isinstance(part, msgspec.Struct)
-        for field in part.__struct_fields__ if isinstance(getattr(part, field), bool)
-    }  # fmt: skip
+        for name, part in parts.items()
+        if isinstance(part, msgspec.Struct)
+        for field in part.__struct_fields__
+        if isinstance(getattr(part, field), bool)
+    }
 
 
 @pytest.mark.parametrize("mistake", mistakes())
@@ -82,7 +92,9 @@ def test_a_policy_given_whole_is_taken_as_it_is() -> None:
     assert policy_of(LabSpec(policy=own, nodes=50)) == own
 
 
-@pytest.mark.parametrize(("nodes", "voters", "named"), [(1, 0, 1), (4, 0, 4), (5, 0, 5), (50, 0, 5), (50, 7, 7), (3, 3, 3)])
+@pytest.mark.parametrize(
+    ("nodes", "voters", "named"), [(1, 0, 1), (4, 0, 4), (5, 0, 5), (50, 0, 5), (50, 7, 7), (3, 3, 3)]
+)
 def test_who_votes(nodes: int, voters: int, named: int) -> None:
     spec = LabSpec(nodes=nodes, voters=voters)
     assert len(nodes_of(spec)) == nodes

@@ -17,7 +17,18 @@ from cluster.framing import FrameSplitter
 from cluster.supervisor.control_connection import ControlConnection
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.seats import SEATS_MAX, PendingEvents, Seat, Seats
-from cluster.telemetry.control import Ask, Batch, ControlMessage, Goodbye, Heard, HearTurns, Hello, PauseEvents, Turns, Welcome
+from cluster.telemetry.control import (
+    Ask,
+    Batch,
+    ControlMessage,
+    Goodbye,
+    Heard,
+    HearTurns,
+    Hello,
+    PauseEvents,
+    Turns,
+    Welcome,
+)
 from cluster.telemetry.events import CommandDone, Event, Heartbeat, LabClosed, PlanChanged, SeatChanged
 from cluster.wire import CONTROL
 from tests.cluster.telemetry.happened import opened, ops, process, state
@@ -56,7 +67,9 @@ class Room:
         self.event_hub.tell(opened())
         self.asked: list[tuple[str, int, str]] = []
         self.deserted: list[bool] = []
-        self.seats = Seats(self.event_hub, lambda *asked: self.asked.append(asked), lambda end: bool(self.deserted.append(end)) or ends)
+        self.seats = Seats(
+            self.event_hub, lambda *asked: self.asked.append(asked), lambda end: bool(self.deserted.append(end)) or ends
+        )
 
     def sit(self, name: str = "", *, observer: bool = False) -> tuple[Seat, PretendParty]:
         party = PretendParty()
@@ -83,7 +96,16 @@ def test_facts_and_states_keep_their_order() -> None:
 
 def test_of_what_is_periodic_a_slow_seat_keeps_the_newest() -> None:
     pending = PendingEvents()
-    events: list[Event] = [state("n1", 1), state("n2", 2), Heartbeat(3, 0), _fact(4), state("n1", 5), ops(6), Heartbeat(7, 0), ops(8)]
+    events: list[Event] = [
+        state("n1", 1),
+        state("n2", 2),
+        Heartbeat(3, 0),
+        _fact(4),
+        state("n1", 5),
+        ops(6),
+        Heartbeat(7, 0),
+        ops(8),
+    ]
     for event in events:
         pending.add(event, coalesce=True)
     assert pending.take(99) == (events[1], events[3], events[4], events[6], events[7])
@@ -134,7 +156,9 @@ async def test_there_is_a_seat_however_much_was_refused() -> None:
     """All that is known goes out in one frame."""
     room = Room()
     line = "é" * LINE_CHARS_MAX
-    room.event_hub.tell(*(CommandDone(number, "ada", number, line, False, f"what is {line}?") for number in range(1_000)))
+    room.event_hub.tell(
+        *(CommandDone(number, "ada", number, line, False, f"what is {line}?") for number in range(1_000))
+    )
     _, party = room.sit("bob")
     assert isinstance(party.sent[0], Welcome)
 
@@ -205,7 +229,11 @@ async def test_an_observer_is_known_as_one() -> None:
     room = Room()
     room.sit("ada")
     room.sit("eve", observer=True)
-    assert (room.seats.observes("eve"), room.seats.observes("ada"), room.seats.observes("nobody")) == (True, False, False)
+    assert (room.seats.observes("eve"), room.seats.observes("ada"), room.seats.observes("nobody")) == (
+        True,
+        False,
+        False,
+    )
 
 
 # ---- reading slowly -----------------------------------------------------------------------------------------------

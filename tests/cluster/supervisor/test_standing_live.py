@@ -24,7 +24,9 @@ async def test_going_on_is_no_fault(labs: Labs, cut: str) -> None:
     lab = await labs.open(LabSpec(nodes=5, seed=11, workload_rate=200, policy=STEADY))
     if cut:
         await lab.order(cut)
-        await lab.until(lambda view: sum(verdict.convicted for verdict in view.verdicts) >= 12)  # each of both sides, of the other
+        await lab.until(
+            lambda view: sum(verdict.convicted for verdict in view.verdicts) >= 12
+        )  # each of both sides, of the other
     await lab.until(lambda view: view.ops and view.ops.ok > 100)
     before = len(lab.heard)
     await lab.order("freeze")
@@ -53,11 +55,16 @@ async def test_two_leaders_stand_for_as_long_as_one_likes(labs: Labs) -> None:
     leader = view.nodes[new].state
     assert leader is not None
     assert len(leader.progress) == 4, "it has told what it knows of the others, though it has led for a moment only"
-    assert {node: state for node, state in states_of(view).items() if state in ("leader", "stale")} == {new: "leader", old: "stale"}
+    assert {node: state for node, state in states_of(view).items() if state in ("leader", "stale")} == {
+        new: "leader",
+        old: "stale",
+    }
     before = len(lab.heard)
     await lab.order("thaw")
     await lab.until(lambda view: old not in [node for node, state in states_of(view).items() if state == "stale"])
-    assert [event.role for event in lab.heard[before:] if isinstance(event, RoleTaken) and event.node == old][:1] == ["follower"]
+    assert [event.role for event in lab.heard[before:] if isinstance(event, RoleTaken) and event.node == old][:1] == [
+        "follower"
+    ]
     assert not [event for event in lab.heard if isinstance(event, ClockGap)]
 
 

@@ -37,17 +37,21 @@ def test_the_first_leader_belongs_to_the_beginning_however_late_it_comes() -> No
 def test_a_cause_and_what_follows_are_one_chapter_and_its_end_is_another() -> None:
     cut = fault(1, "cut n1 | n2,n3 for 5s", 5 * SECOND)
     story = (
-        cut, role("n2", "leader", 2, 5 * SECOND + 150 * MS), role("n1", "follower", 1, 5 * SECOND + 300 * MS),
+        cut,
+        role("n2", "leader", 2, 5 * SECOND + 150 * MS),
+        role("n1", "follower", 1, 5 * SECOND + 300 * MS),
         healed(1, 10 * SECOND),
-    )  # fmt: skip
+    )
     assert texts(*story)[1:] == [
         "partition n1 | n2,n3; n2 wins term 2 after 150 ms; n1 and n2 both act as leader for 150 ms",
         "partition n1 | n2,n3 heals",
-    ]  # fmt: skip
+    ]
 
 
 def test_a_deed_that_follows_another_closely_is_told_with_it_and_a_later_one_is_not() -> None:
-    first, soon, later = (fault(n, f"pause n{n}", at, targets=(f"n{n}",)) for n, at in ((1, 5 * SECOND), (2, 5_400_000), (3, 6_000_000)))
+    first, soon, later = (
+        fault(n, f"pause n{n}", at, targets=(f"n{n}",)) for n, at in ((1, 5 * SECOND), (2, 5_400_000), (3, 6_000_000))
+    )
     assert texts(first, soon, later)[1:] == ["n1 is paused; n2 is paused", "n3 is paused"]
 
 
@@ -62,7 +66,9 @@ def test_a_leader_that_is_lost_and_not_followed_begins_a_chapter_with_its_reason
 
 
 def test_a_leader_that_is_killed_for_good_is_missed_in_its_own_chapter() -> None:
-    assert texts(fault(1, "crash n1", 5 * SECOND), process("n1", "down", 5 * SECOND + 4 * MS))[1:] == ["n1 is killed; no leader"]
+    assert texts(fault(1, "crash n1", 5 * SECOND), process("n1", "down", 5 * SECOND + 4 * MS))[1:] == [
+        "n1 is killed; no leader"
+    ]
 
 
 def test_one_lands_where_the_first_effect_can_be_seen() -> None:
@@ -86,16 +92,20 @@ def test_a_broken_law_always_begins_a_chapter() -> None:
 
 def test_lights_that_only_say_again_what_they_said_are_not_read() -> None:
     tells = ChapterEventFilter()
-    said = [tells(light("acked", state, 1)) for state in ("ok", "ok", "unknown", "unknown", "violated", "violated", "ok")]
+    said = [
+        tells(light("acked", state, 1)) for state in ("ok", "ok", "unknown", "unknown", "violated", "violated", "ok")
+    ]
     assert said == [False, False, True, False, True, False, True]
 
 
 def test_the_end_of_the_lab_heals_nothing_and_loses_no_leader() -> None:
     end = 9 * SECOND
     found = of(
-        fault(1, "cut n1 | n2,n3", 5 * SECOND), e.FaultEnded(end, 1, "the lab ended", ""), process("n1", "down", end + MS),
+        fault(1, "cut n1 | n2,n3", 5 * SECOND),
+        e.FaultEnded(end, 1, "the lab ended", ""),
+        process("n1", "down", end + MS),
         e.LabClosed(end + 2 * MS, True, "the last operator left"),
-    )  # fmt: skip
+    )
     assert [chapter.text for chapter in found.chapters[2:]] == ["the lab ends: the last operator left"]
     assert found.led[-1].term == 1
 

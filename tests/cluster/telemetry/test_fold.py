@@ -11,7 +11,16 @@ from cluster.faults import FaultPlan, LinkFault
 from cluster.telemetry import events as e
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.fold import RULES, fold, fold_all
-from cluster.telemetry.view import EMPTY, FAULTS_MAX, LEADER_TERMS_MAX, LIGHTS_MAX, LOG_LINES_MAX, SEATS_MAX, SERIES_MAX, ClusterView
+from cluster.telemetry.view import (
+    EMPTY,
+    FAULTS_MAX,
+    LEADER_TERMS_MAX,
+    LIGHTS_MAX,
+    LOG_LINES_MAX,
+    SEATS_MAX,
+    SERIES_MAX,
+    ClusterView,
+)
 from tests.tui import sample_raft_gossip
 
 NODES = ("n1", "n2", "n3")
@@ -51,7 +60,9 @@ def verdict(observer: str, subject: str, at_us: int) -> e.Verdict:
 
 
 def cut(at_us: int) -> list[e.Event]:
-    links = tuple(LinkFault(a, b, cut=True, lease=4) for a, b in (("n1", "n2"), ("n1", "n3"), ("n2", "n1"), ("n3", "n1")))
+    links = tuple(
+        LinkFault(a, b, cut=True, lease=4) for a, b in (("n1", "n2"), ("n1", "n3"), ("n2", "n1"), ("n3", "n1"))
+    )
     return [
         e.FaultBegan(at_us, 4, "cut", "cut n1 | n2,n3", "cut leader | rest", ("n1",), 0, "you"),
         e.PlanChanged(at_us, FaultPlan(1, links), (("n1",), ("n2", "n3"))),
@@ -158,11 +169,15 @@ def test_a_rumour_counts_every_node_once() -> None:
 
 def test_a_light_that_turns_red_is_told_and_one_that_stays_green_is_not() -> None:
     green, red = (e.LightChanged(at, "linearizable", s, "why", 3) for at, s in ((1, "ok"), (2, "violated")))
-    assert [line.text for line in folded(green, green, red).log if line.kind == "LIGHT"] == ["linearizability violated: why"]
+    assert [line.text for line in folded(green, green, red).log if line.kind == "LIGHT"] == [
+        "linearizability violated: why"
+    ]
 
 
 def test_a_missed_expectation_is_no_refusal() -> None:
-    missed = e.CommandDone(5, "ada", 1, "Expect leader within 2s", False, "after 2.0 s nobody leads", CommandOutcome.MISSED)
+    missed = e.CommandDone(
+        5, "ada", 1, "Expect leader within 2s", False, "after 2.0 s nobody leads", CommandOutcome.MISSED
+    )
     refused = e.CommandDone(6, "ada", 2, "crash n9", False, "there is no n9 here")
     assert [(line.kind, line.text) for line in folded(missed, refused).log[-2:]] == [
         ("MISSED", "Expect leader within 2s: after 2.0 s nobody leads"),
@@ -187,7 +202,10 @@ def test_what_only_its_own_end_takes_away_is_bounded_too() -> None:
     """More faults, lights and seats than there can be: what a file says that nobody wrote so."""
     flood: list[e.Event] = []
     for number in range(400):
-        flood += [e.FaultBegan(1, number, "pause", "pause n1", "pause n1", ("n1",), 0, "you"), e.SeatChanged(1, f"s{number}", True, False)]
+        flood += [
+            e.FaultBegan(1, number, "pause", "pause n1", "pause n1", ("n1",), 0, "you"),
+            e.SeatChanged(1, f"s{number}", True, False),
+        ]
         flood += [e.LightChanged(1, f"light {number}", "ok", "", 1)]
     view = folded(*flood)
     assert (len(view.faults), len(view.lights), len(view.seats)) == (FAULTS_MAX, LIGHTS_MAX, SEATS_MAX)

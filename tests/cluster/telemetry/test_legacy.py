@@ -26,11 +26,19 @@ ROLE_CHANGES = [
     ("follower", 6, "n2 is in term 6", RoleReason(RoleEvent.HIGHER_TERM, ("n2",), 6)),
     ("candidate", 6, "n2 hands over", RoleReason(RoleEvent.HANDED_OVER, ("n2",))),
     ("follower", 6, "no majority answered for 307 ms", RoleReason(RoleEvent.QUORUM_LOST, duration_ms=307)),
-    ("follower", 6, "own disk has not finished a write for 900 ms", RoleReason(RoleEvent.STORAGE_STALLED, duration_ms=900)),
+    (
+        "follower",
+        6,
+        "own disk has not finished a write for 900 ms",
+        RoleReason(RoleEvent.STORAGE_STALLED, duration_ms=900),
+    ),
     ("follower", 6, "it is no voter any more", RoleReason(RoleEvent.DEPARTED)),
 ]
 VOTES = [
-    ("its log ends at 9 (term 2), mine at 8", VoteReason(VoteRule.LOG_UP_TO_DATE, candidate_log=(9, 2), voter_log=(8, 0))),
+    (
+        "its log ends at 9 (term 2), mine at 8",
+        VoteReason(VoteRule.LOG_UP_TO_DATE, candidate_log=(9, 2), voter_log=(8, 0)),
+    ),
     (
         "my log is newer: it ends at 7 (term 3), its at 9 (term 2)",
         VoteReason(VoteRule.LOG_BEHIND, candidate_log=(9, 2), voter_log=(7, 3)),
@@ -71,7 +79,10 @@ def test_vote_gets_its_cause(text, expected):
             ViolationDetail(("n4",), "2ab5e1/3392/k2", ("c4.1.28",), "read", 10200000),
         ),
         ("k2: cas None → 'b' by process 3 at ? cannot be explained", ViolationDetail((), "k2", (None, "b"), "cas", 3)),
-        ("k1: n2 answered 'a', which 'b' had replaced before the read began", ViolationDetail(("n2",), "k1", ("a", "b"))),
+        (
+            "k1: n2 answered 'a', which 'b' had replaced before the read began",
+            ViolationDetail(("n2",), "k1", ("a", "b")),
+        ),
         (
             "2 acknowledged writes are gone: slot/r/c1.1/17: 18 was acknowledged, nothing is there, slot/r/c2.1/3: 9 was acknowledged",
             ViolationDetail(key="slot/r/c1.1/17", values=("18", None), lost=2),

@@ -25,7 +25,9 @@ def _ended(view: ClusterView, *nodes: str) -> ClusterView:
 def _leads(view: ClusterView, seconds: float, last: int, commit: int) -> ClusterView:
     """What n3 says of itself so long after `view`."""
     at_us = view.now_us + int(seconds * SECOND)
-    return fold_all(view, [sample.state("n3", at_us, 5, role="leader", last_index=last, commit=commit, quorum_age_us=20 * MS)])
+    return fold_all(
+        view, [sample.state("n3", at_us, 5, role="leader", last_index=last, commit=commit, quorum_age_us=20 * MS)]
+    )
 
 
 def test_a_majority_that_runs_answers_and_stores_has_a_quorum() -> None:
@@ -46,7 +48,9 @@ def test_without_a_leader_it_depends_on_whether_one_can_be_elected() -> None:
     view = sample.healthy()
     assert quorums(_ended(view, "n3")) == (Quorum(NO_LEADER, 4),)
     assert quorums(_ended(view, "n3", "n1", "n2")) == (Quorum(NO_QUORUM, 2),)
-    assert quorums(_disks(_ended(view, "n3"), "hang", "n1")) == (Quorum(NO_LEADER, 3),), "a vote that is not on disk does not count"
+    assert quorums(_disks(_ended(view, "n3"), "hang", "n1")) == (Quorum(NO_LEADER, 3),), (
+        "a vote that is not on disk does not count"
+    )
 
 
 def test_each_side_of_a_cut_has_its_own_word_whoever_believes_that_it_leads() -> None:

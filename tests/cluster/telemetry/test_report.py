@@ -32,15 +32,29 @@ def test_what_was_not_measured_is_none_and_never_zero() -> None:
 def test_the_document_holds_what_was_promised() -> None:
     document = _reporter().document()
     assert {
-        "nodes", "voters", "ready_ms", "leader_ms", "leaders", "faults", "ops", "acked_lost", "linearizable", "invariants", "verdicts",
-        "gossip", "unavailable_ms", "clean_exit",
-    } <= document.keys()  # fmt: skip
+        "nodes",
+        "voters",
+        "ready_ms",
+        "leader_ms",
+        "leaders",
+        "faults",
+        "ops",
+        "acked_lost",
+        "linearizable",
+        "invariants",
+        "verdicts",
+        "gossip",
+        "unavailable_ms",
+        "clean_exit",
+    } <= document.keys()
     assert document["ops"].keys() == {"invoked", "ok", "failed", "unknown"}
     assert json.loads(json.dumps(document)) == document
 
 
 def test_ready_is_the_last_nodes_first_time_and_the_leader_the_first() -> None:
-    reporter = _reporter(ready("n1", 100_000), ready("n2", 250_000), role("n1", "leader", 1, 300_000), ready("n1", 900_000, epoch=2))
+    reporter = _reporter(
+        ready("n1", 100_000), ready("n2", 250_000), role("n1", "leader", 1, 300_000), ready("n1", 900_000, epoch=2)
+    )
     assert not reporter.all_ready
     assert reporter.document()["ready_ms"] is None
     reporter.feed([ready("n3", 280_000), role("n2", "leader", 2, 950_000)])
@@ -52,7 +66,9 @@ def test_ready_is_the_last_nodes_first_time_and_the_leader_the_first() -> None:
 
 def test_a_seat_that_sat_down_late_knows_what_had_happened() -> None:
     """A lab may be up before its first seat has said hello."""
-    before = fold_all(EMPTY, [opened(), *up(at_us=70_000), role("n2", "leader", 1, 90_000), fault(1, "pause n3", 95_000)])
+    before = fold_all(
+        EMPTY, [opened(), *up(at_us=70_000), role("n2", "leader", 1, 90_000), fault(1, "pause n3", 95_000)]
+    )
     reporter = Reporter(before)
     assert reporter.all_ready
     assert reporter.has_leader
@@ -69,10 +85,26 @@ def test_a_leader_that_died_or_resigned_is_none() -> None:
 
 
 def test_faults_have_their_beginning_and_their_end() -> None:
-    document = _reporter(fault(1, "pause n1", 5_000), fault(2, "crash n2", 6_000), e.FaultEnded(8_000, 1, "healed", "")).document()
+    document = _reporter(
+        fault(1, "pause n1", 5_000), fault(2, "crash n2", 6_000), e.FaultEnded(8_000, 1, "healed", "")
+    ).document()
     assert document["faults"] == [
-        {"id": 1, "what": "pause n1", "asked": "pause n1", "at_ms": 5.0, "ended_ms": 8.0, "targets": [{"node": "n1", "ended_ms": 8.0}]},
-        {"id": 2, "what": "crash n2", "asked": "crash n2", "at_ms": 6.0, "ended_ms": None, "targets": [{"node": "n1", "ended_ms": None}]},
+        {
+            "id": 1,
+            "what": "pause n1",
+            "asked": "pause n1",
+            "at_ms": 5.0,
+            "ended_ms": 8.0,
+            "targets": [{"node": "n1", "ended_ms": 8.0}],
+        },
+        {
+            "id": 2,
+            "what": "crash n2",
+            "asked": "crash n2",
+            "at_ms": 6.0,
+            "ended_ms": None,
+            "targets": [{"node": "n1", "ended_ms": None}],
+        },
     ]
 
 
@@ -85,16 +117,29 @@ def test_what_was_refused_is_told() -> None:
 
 def test_what_was_expected_is_told_and_is_no_refusal() -> None:
     reporter = _reporter(
-        e.CommandDone(2_000_000, "ada", 1, "expect leader within 2s", True, "after 400 ms n2 leads", CommandOutcome.MET),
         e.CommandDone(
-            3_000_000, "ada", 2, "expect writes within 1s", False, "after 1.0 s no write was acknowledged", CommandOutcome.MISSED
+            2_000_000, "ada", 1, "expect leader within 2s", True, "after 400 ms n2 leads", CommandOutcome.MET
+        ),
+        e.CommandDone(
+            3_000_000,
+            "ada",
+            2,
+            "expect writes within 1s",
+            False,
+            "after 1.0 s no write was acknowledged",
+            CommandOutcome.MISSED,
         ),
         light("expectations", "violated", 3_000_000, "expect writes within 1s: after 1.0 s no write was acknowledged"),
     )
     document = reporter.document()
     assert document["expectations"] == [
         {"text": "expect leader within 2s", "at_ms": 2_000.0, "met": True, "seen": "after 400 ms n2 leads"},
-        {"text": "expect writes within 1s", "at_ms": 3_000.0, "met": False, "seen": "after 1.0 s no write was acknowledged"},
+        {
+            "text": "expect writes within 1s",
+            "at_ms": 3_000.0,
+            "met": False,
+            "seen": "after 1.0 s no write was acknowledged",
+        },
     ]
     assert (document["refused"], document["invariants"]["violations"]) == ([], [])
     assert reporter.violated
@@ -105,7 +150,9 @@ def test_a_repetition_is_refused_only_where_it_never_came_about() -> None:
         return e.CommandDone(5, f"#{number}", 0, "pause leader", ok, "" if ok else "no leader is known now")
 
     repetitions = [fault(number, "every 1s pause leader", 1) for number in (3, 4)]
-    document = _reporter(*repetitions, answered(3, False), answered(3, True), answered(4, False), answered(4, False)).document()
+    document = _reporter(
+        *repetitions, answered(3, False), answered(3, True), answered(4, False), answered(4, False)
+    ).document()
     assert document["refused"] == [{"text": "pause leader", "answer": "no leader is known now"}]
 
 
@@ -153,7 +200,10 @@ def test_the_greatest_loss_counts() -> None:
         ([ops(5, ok=0), COUNTED], "no client operation succeeded"),
         ([COUNTED], "no client operation succeeded"),
         ([ops(5, ok=3)], "the acknowledged writes were not verified in time"),
-        ([ops(5, ok=3), light("acked", "unknown", 6, "client c2 did not answer")], "write durability: client c2 did not answer"),
+        (
+            [ops(5, ok=3), light("acked", "unknown", 6, "client c2 did not answer")],
+            "write durability: client c2 did not answer",
+        ),
         ([ops(5, ok=3), COUNTED, light("linearizable", "unknown", 6)], "linearizability: could not be checked"),
         ([ops(5, ok=3), COUNTED, light("linearizable", "unknown", 6), light("linearizable", "ok", 7)], ""),
     ],
@@ -167,7 +217,9 @@ def test_a_run_that_was_not_judged_whole_says_why(events: list[e.Event], why: st
 # ---- ends that nobody ordered ---------------------------------------------------------------------------------------
 
 
-def _exit(process: str, how: str, *, signal: str = "", code: int | None = None, by_itself: bool = True) -> e.UnexpectedExit:
+def _exit(
+    process: str, how: str, *, signal: str = "", code: int | None = None, by_itself: bool = True
+) -> e.UnexpectedExit:
     return e.UnexpectedExit(4_200_000, process, 100, how, signal, code, ("it hurts",), by_itself)
 
 
@@ -176,11 +228,22 @@ def test_an_end_that_nobody_ordered_is_told_with_its_time_and_cause() -> None:
     reporter = Reporter(before)  # a seat that sat down late
     reporter.feed([_exit("n2", "exited with 4: it hurts", code=4)])
     client, node = reporter.document()["unexpected_exits"]
-    assert (client["process"], client["signal"], client["exit_code"], client["by_itself"]) == ("c1", "SIGTERM", None, False)
+    assert (client["process"], client["signal"], client["exit_code"], client["by_itself"]) == (
+        "c1",
+        "SIGTERM",
+        None,
+        False,
+    )
     assert node == {
-        "process": "n2", "pid": 100, "at_ms": 4_200.0, "how": "exited with 4: it hurts", "signal": None, "exit_code": 4,
-        "last_words": ["it hurts"], "by_itself": True,
-    }  # fmt: skip
+        "process": "n2",
+        "pid": 100,
+        "at_ms": 4_200.0,
+        "how": "exited with 4: it hurts",
+        "signal": None,
+        "exit_code": 4,
+        "last_words": ["it hurts"],
+        "by_itself": True,
+    }
 
 
 @pytest.mark.parametrize(
@@ -211,7 +274,9 @@ def test_invariants_are_the_lights_of_the_monitors() -> None:
 
 def test_suspicions_stand_beside_the_truth_within_bounds() -> None:
     suspected = e.Verdict("n1", 400_000, "n2", True, 81, "akka", 400_000)
-    reporter = _reporter(*up(), process("n2", "paused", 100_000), suspected, e.Verdict("n1", 500_000, "n2", False, 2, "akka", 0))
+    reporter = _reporter(
+        *up(), process("n2", "paused", 100_000), suspected, e.Verdict("n1", 500_000, "n2", False, 2, "akka", 0)
+    )
     assert reporter.document()["verdicts"] == [
         {"observer": "n1", "subject": "n2", "at_ms": 400.0, "phi": 8.1, "truth": "true", "late_ms": 300.0}
     ]

@@ -30,7 +30,15 @@ def _view(*events: e.Event) -> ClusterView:
         ([role("n1", "leader", 1, 10), process("n1", "down", 20)], None),
         ([role("n1", "leader", 1, 10), process("n1", "paused", 20)], None),
         ([role("n1", "leader", 1, 10), process("n1", "paused", 20), process("n1", "up", 30)], "n1"),
-        ([role("n1", "leader", 1, 10), process("n1", "paused", 20), role("n2", "leader", 2, 25), process("n1", "up", 30)], "n2"),
+        (
+            [
+                role("n1", "leader", 1, 10),
+                process("n1", "paused", 20),
+                role("n2", "leader", 2, 25),
+                process("n1", "up", 30),
+            ],
+            "n2",
+        ),
         # An announcement may be lost; a state says it, too.
         ([state("n3", 10, role="leader", term=4)], "n3"),
         ([state("n3", 10, role="leader", term=4), role("n1", "leader", 5, 20)], "n1"),
@@ -49,11 +57,21 @@ def test_who_leads(events: list[e.Event], leader: NodeId | None) -> None:
 def test_a_roster_is_the_truth_about_processes_faults_and_cuts() -> None:
     plan = FaultPlan(1, (LinkFault("n1", "n2", cut=True, lease=3), LinkFault("n2", "n1", loss=1.0, lease=4)))
     roster = roster_of(
-        _view(process("n2", "down", 5), process("n3", "paused", 6), role("n1", "leader", 1, 7), fault(3, "cut n1 > n2", 8),
-              e.PlanChanged(8, plan, (("n1", "n2", "n3"),))),
+        _view(
+            process("n2", "down", 5),
+            process("n3", "paused", 6),
+            role("n1", "leader", 1, 7),
+            fault(3, "cut n1 > n2", 8),
+            e.PlanChanged(8, plan, (("n1", "n2", "n3"),)),
+        ),
         draw=11,
-    )  # fmt: skip
-    assert (roster.nodes, roster.voters, roster.down, roster.paused) == (("n1", "n2", "n3"), ("n1", "n2", "n3"), ("n2",), ("n3",))
+    )
+    assert (roster.nodes, roster.voters, roster.down, roster.paused) == (
+        ("n1", "n2", "n3"),
+        ("n1", "n2", "n3"),
+        ("n2",),
+        ("n3",),
+    )
     assert (roster.leader, roster.faults, roster.severed, roster.draw) == ("n1", (3,), (("n1", "n2"),), 11)
     assert roster.running == ("n1",)
 

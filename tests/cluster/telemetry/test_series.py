@@ -18,7 +18,10 @@ def _series(*events: e.Event) -> tuple[Sample, ...]:
 
 def test_one_sample_per_half_second_and_none_before() -> None:
     assert _series(ops(HALF - 1)) == ()
-    assert [sample.at_us for sample in _series(ops(HALF), ops(HALF + 1), ops(2 * HALF - 1), ops(2 * HALF + 7))] == [HALF, 2 * HALF + 7]
+    assert [sample.at_us for sample in _series(ops(HALF), ops(HALF + 1), ops(2 * HALF - 1), ops(2 * HALF + 7))] == [
+        HALF,
+        2 * HALF + 7,
+    ]
 
 
 def test_rates_are_per_second_of_the_time_that_passed() -> None:
@@ -28,16 +31,22 @@ def test_rates_are_per_second_of_the_time_that_passed() -> None:
 
 def test_commits_are_the_furthest_and_gossip_the_sum() -> None:
     (sample,) = _series(
-        state("n1", 10, commit=5, gossip_rounds=3, dropped=(("n2", 4),)), state("n2", 20, commit=9, gossip_rounds=2), e.Heartbeat(HALF, 0)
+        state("n1", 10, commit=5, gossip_rounds=3, dropped=(("n2", 4),)),
+        state("n2", 20, commit=9, gossip_rounds=2),
+        e.Heartbeat(HALF, 0),
     )
     assert (sample.commit_per_s, sample.gossip_per_s, sample.dropped_per_s) == (18.0, 10.0, 8.0)
 
 
 def test_a_process_that_starts_from_zero_makes_no_negative_rate() -> None:
     series = _series(
-        state("n1", 10, commit=90, gossip_rounds=50), e.Heartbeat(HALF, 0), process("n1", "down", HALF + 5),
-        process("n1", "up", HALF + 6, epoch=2), state("n1", HALF + 10, epoch=2), e.Heartbeat(2 * HALF, 0),
-    )  # fmt: skip
+        state("n1", 10, commit=90, gossip_rounds=50),
+        e.Heartbeat(HALF, 0),
+        process("n1", "down", HALF + 5),
+        process("n1", "up", HALF + 6, epoch=2),
+        state("n1", HALF + 10, epoch=2),
+        e.Heartbeat(2 * HALF, 0),
+    )
     assert (series[-1].commit_per_s, series[-1].gossip_per_s) == (0.0, 0.0)
 
 

@@ -18,7 +18,12 @@ def _plan(at_us: int, sides: tuple[tuple[str, ...], ...], version: int = 0) -> e
 
 def _second_cut(*later: e.Event) -> ClusterView:
     """An earlier cut had taken 90 messages of n1 to n3 and 40 of n3 to n1."""
-    first = (_plan(10, CUT), state("n1", 20, dropped=(("n3", 90),)), state("n3", 20, dropped=(("n1", 40),)), _plan(30, WHOLE))
+    first = (
+        _plan(10, CUT),
+        state("n1", 20, dropped=(("n3", 90),)),
+        state("n3", 20, dropped=(("n1", 40),)),
+        _plan(30, WHOLE),
+    )
     return fold_all(EMPTY, [opened(), *up(), *first, _plan(40, CUT), *later])
 
 
@@ -33,5 +38,9 @@ def test_another_fault_under_the_same_cut_begins_no_new_count() -> None:
 
 
 def test_a_process_that_starts_anew_counts_from_zero() -> None:
-    again = (process("n1", "down", 50), process("n1", "up", 51, epoch=2), state("n1", 60, epoch=2, dropped=(("n3", 3),)))
+    again = (
+        process("n1", "down", 50),
+        process("n1", "up", 51, epoch=2),
+        state("n1", 60, epoch=2, dropped=(("n3", 3),)),
+    )
     assert dropped_between_sides(_second_cut(*again)) == {(0, 1): 3}

@@ -21,7 +21,9 @@ class Shop:
         self.inbox = Inbox(self.arrived.set)
         self.clients = ClientPort(self.inbox)
         self.complaints = Complaints(lambda text: None, lambda: 0)
-        self.door = ConnectionRegistry(Identity("n1", 1, {"n1": 0}, SECRET), {"client": self.clients.open}, self.complaints)
+        self.door = ConnectionRegistry(
+            Identity("n1", 1, {"n1": 0}, SECRET), {"client": self.clients.open}, self.complaints
+        )
         self.server: asyncio.Server | None = None
         self.port = 0
 

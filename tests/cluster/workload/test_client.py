@@ -79,7 +79,9 @@ class Bench:
     """A client between a pretended cluster and a pretended supervisor."""
 
     def __init__(self, *replies: Reply, incarnation: int = 0) -> None:
-        spec = WorkloadSpec("c3", {"n1": 1, "n2": 2}, ("n1", "n2"), b"secret", "/nowhere", 1, 0.0, incarnation=incarnation)
+        spec = WorkloadSpec(
+            "c3", {"n1": 1, "n2": 2}, ("n1", "n2"), b"secret", "/nowhere", 1, 0.0, incarnation=incarnation
+        )
         self.tasks: list[asyncio.Task[Any]] = []
         group = cast(asyncio.TaskGroup, self)
         self.client = Client(spec, group)
@@ -149,7 +151,9 @@ async def test_nothing_is_asked_before_its_invocation_has_left_the_process() -> 
 
 
 async def test_after_an_unknown_outcome_the_client_goes_on_as_another_process() -> None:
-    lines = await Bench(Reply("ok"), UNKNOWN, Reply("ok"), UNKNOWN).operate(Put("a", "1"), Put("b", "2"), Get("c"), Get("d"))
+    lines = await Bench(Reply("ok"), UNKNOWN, Reply("ok"), UNKNOWN).operate(
+        Put("a", "1"), Put("b", "2"), Get("c"), Get("d")
+    )
     first = lines[0].process
     assert [line.process - first for line in lines] == [0, 0, 0, 0, 1, 1, 1, 1]  # a read without an answer is no doubt
 
@@ -157,9 +161,12 @@ async def test_after_an_unknown_outcome_the_client_goes_on_as_another_process() 
 async def test_no_two_clients_and_no_two_lives_are_the_same_process() -> None:
     spec = WorkloadSpec("c1", {"n1": 1}, ("n1",), b"s", "/", 1, 0.0)
     clients = [
-        Client(WorkloadSpec(f"c{number}", spec.members, spec.voters, b"s", "/", 1, 0.0, incarnation=life), cast(Any, None))
-        for number in range(1, 33) for life in range(3)
-    ]  # fmt: skip
+        Client(
+            WorkloadSpec(f"c{number}", spec.members, spec.voters, b"s", "/", 1, 0.0, incarnation=life), cast(Any, None)
+        )
+        for number in range(1, 33)
+        for life in range(3)
+    ]
     assert len({client._process // 100_000 for client in clients}) == len(clients)
 
 
@@ -173,7 +180,9 @@ async def test_only_answered_operations_have_a_latency() -> None:
 async def test_a_promise_is_what_was_acknowledged_and_nothing_else() -> None:
     bench = Bench(Reply("ok"), REFUSED, UNKNOWN)
     for number in (1, 2, 3):
-        await bench.client._run_operation(ChosenOperation(Put(bench.client._chooser.slot_key(number), str(number)), number, number))
+        await bench.client._run_operation(
+            ChosenOperation(Put(bench.client._chooser.slot_key(number), str(number)), number, number)
+        )
     assert bench.client._promises.total == 1
 
 
@@ -211,8 +220,18 @@ async def test_the_count_tries_again_while_an_election_goes_on(monkeypatch: pyte
     ("order", "reply", "outcome", "text"),
     [
         (RunOnce(1, "put", "k", "v", ""), Reply("ok", revision=7), "ok", "written by n2, revision 7"),
-        (RunOnce(1, "get", "k", "", "linearizable"), Reply("ok", value="v", revision=7), "ok", "k = v (n2, revision 7)"),
-        (RunOnce(1, "get", "k", "", "serializable"), Reply("ok", revision=7), "ok", "k does not exist (n2, revision 7)"),
+        (
+            RunOnce(1, "get", "k", "", "linearizable"),
+            Reply("ok", value="v", revision=7),
+            "ok",
+            "k = v (n2, revision 7)",
+        ),
+        (
+            RunOnce(1, "get", "k", "", "serializable"),
+            Reply("ok", revision=7),
+            "ok",
+            "k does not exist (n2, revision 7)",
+        ),
         (RunOnce(1, "put", "k", "v", "", 1), REFUSED, "fail", "not leader (request sent to n2)"),
         (RunOnce(1, "put", "k", "v", "", 1), Reply("unknown"), "unknown", "no reason given (request sent to n2)"),
         (RunOnce(1, "get", "k", "", "linearizable", 1), UNKNOWN, "fail", "timeout (request sent to n2)"),
@@ -225,7 +244,9 @@ async def test_an_operators_own_operation(order: RunOnce, reply: Reply, outcome:
 
 
 @pytest.mark.parametrize("verb", ["put", "get"])
-async def test_an_operators_own_operation_is_asked_until_somebody_answers(verb: str, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_an_operators_own_operation_is_asked_until_somebody_answers(
+    verb: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Dead nodes, an election, an answer that was lost: more of them than any fixed number of tries. A write happens once all the same."""
     monkeypatch.setattr(kv_module, "_PAUSE_US", 0)
     bench = Bench(*[Reply("fail", error="no connection")] * 30, UNKNOWN, REFUSED, Reply("ok", value="v", revision=7))

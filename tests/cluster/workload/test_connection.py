@@ -108,7 +108,9 @@ async def test_a_cancelled_request_leaves_nothing_behind(shop: Shop, client: Con
 # ---- the node's side
 
 
-async def test_too_many_requests_in_flight_are_refused(shop: Shop, client: Connection, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_too_many_requests_in_flight_are_refused(
+    shop: Shop, client: Connection, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(client_port, "INFLIGHT_MAX", 3)
     asked = [asyncio.create_task(client.request(Get("k"), 10 * SECOND)) for _ in range(5)]
     taken = await shop.requests(3)

@@ -79,7 +79,9 @@ async def test_a_lost_answer_is_asked_for_again_under_the_same_number(shop: Shop
     assert (await asked)[0] == Reply("ok", revision=5)
 
 
-async def test_after_an_unknown_outcome_a_refusal_says_nothing_about_the_first_attempt(shop: Shop, route: Route) -> None:
+async def test_after_an_unknown_outcome_a_refusal_says_nothing_about_the_first_attempt(
+    shop: Shop, route: Route
+) -> None:
     asked = writing(route, SAFE)
     await play(shop, asked, OPENED, LOST, Reply("fail", error="overloaded"), Reply("fail", error="overloaded"))
     assert (await asked)[0].outcome == "unknown"

@@ -12,7 +12,14 @@ from hypothesis import strategies as st
 from cluster.core.kv.ops import Cas, Get, Put
 from cluster.core.types import SECOND
 from cluster.telemetry.control import SLOT_PREFIX
-from cluster.workload.operation_chooser import HOT_KEYS, OPERATIONS_PER_KEY, SLOTS, Chooser, ChosenOperation, key_generation
+from cluster.workload.operation_chooser import (
+    HOT_KEYS,
+    OPERATIONS_PER_KEY,
+    SLOTS,
+    Chooser,
+    ChosenOperation,
+    key_generation,
+)
 
 NOW = 1_000_000 * SECOND
 
@@ -42,7 +49,7 @@ def test_no_value_is_ever_written_twice_by_anybody() -> None:
         for incarnation in (0, 1)
         for one in _many(_chooser(client, incarnation))
         if one.slot < 0
-    ]  # fmt: skip
+    ]
     assert len(_values(hot)) == len(set(_values(hot)))
 
 
@@ -93,8 +100,10 @@ def test_slots_have_one_writer_and_their_numbers_rise() -> None:
 def test_nobody_shares_a_slot_with_another_client_an_earlier_life_or_another_lab() -> None:
     prefixes = {
         _chooser(client, incarnation, secret).slot_prefix
-        for client in ("c1", "c11") for incarnation in (0, 1) for secret in (b"run", b"other run")
-    }  # fmt: skip
+        for client in ("c1", "c11")
+        for incarnation in (0, 1)
+        for secret in (b"run", b"other run")
+    }
     assert len(prefixes) == 8
     assert all(prefix.startswith(SLOT_PREFIX) and prefix.endswith("/") for prefix in prefixes)
     assert not any(one != other and one.startswith(other) for one in prefixes for other in prefixes)
@@ -108,7 +117,10 @@ def test_the_memory_of_what_was_read_is_bounded() -> None:
 
 
 def test_clients_meet_on_the_same_few_keys() -> None:
-    keys = [{one.operation.key for one in _many(_chooser(client, seed=seed)) if one.slot < 0} for client, seed in (("c1", 1), ("c2", 2))]
+    keys = [
+        {one.operation.key for one in _many(_chooser(client, seed=seed)) if one.slot < 0}
+        for client, seed in (("c1", 1), ("c2", 2))
+    ]
     assert keys[0] == keys[1]
     assert len(keys[0]) == HOT_KEYS
 
@@ -116,7 +128,9 @@ def test_clients_meet_on_the_same_few_keys() -> None:
 # ---- eras ---------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize(("rate", "length_s"), [(0, 32), (10, 32), (40, 32), (63, 16), (100, 16), (500, 2), (1_000, 1), (100_000, 1)])
+@pytest.mark.parametrize(
+    ("rate", "length_s"), [(0, 32), (10, 32), (40, 32), (63, 16), (100, 16), (500, 2), (1_000, 1), (100_000, 1)]
+)
 def test_an_era_lasts_until_its_keys_have_been_used_enough(rate: float, length_s: int) -> None:
     begins = {key_generation(second * SECOND, rate) for second in range(1_024)}
     assert begins == set(range(0, 1_024, length_s))

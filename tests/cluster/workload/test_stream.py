@@ -36,7 +36,9 @@ async def ended(stream: WatchStream) -> Reply:
     return stream.end
 
 
-async def test_batches_come_in_order_and_are_acknowledged_when_the_next_is_wanted(shop: Shop, client: Connection) -> None:
+async def test_batches_come_in_order_and_are_acknowledged_when_the_next_is_wanted(
+    shop: Shop, client: Connection
+) -> None:
     stream, token = await watched(shop, client)
     shop.answer(token, batch("1", "2"), more=True)
     shop.answer(token, batch("3"), more=True)

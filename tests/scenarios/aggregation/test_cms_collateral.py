@@ -25,5 +25,7 @@ def test_pair_refuses_one_visitor_in_eight_and_then_only_abusers(real_runs: Real
 @pytest.mark.slow
 def test_each_measure_alone_refuses_fewer(real_runs: RealRuns) -> None:
     broken = real_runs.outcome(SLUG, "broken").metrics["visitors_refused"]
-    refused = {key: outcome["metrics"]["visitors_refused"] for key, outcome in outcomes_by_overrides(real_runs, SLUG).items()}
+    refused = {
+        key: outcome["metrics"]["visitors_refused"] for key, outcome in outcomes_by_overrides(real_runs, SLUG).items()
+    }
     assert broken > refused["allowlist=exact"] > refused["sketch=256x4"] > refused["sketch=256x4 update=conservative"]

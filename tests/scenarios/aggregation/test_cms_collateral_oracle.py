@@ -40,7 +40,9 @@ class Books:
             self.ledger.append({"kind": "served", "user": ip, "requests": passed})
 
 
-def books(*, ann: int = 0, bob: int = 0, partner: int = 0, abuser: int = 300, asked: int = 300, again_at: int = 30) -> Books:
+def books(
+    *, ann: int = 0, bob: int = 0, partner: int = 0, abuser: int = 300, asked: int = 300, again_at: int = 30
+) -> Books:
     """Of each so many requests refused; the partner `asked` for so many."""
     found = Books()
     found.send("visitors", 10, ANN, 6)
@@ -56,7 +58,9 @@ def books(*, ann: int = 0, bob: int = 0, partner: int = 0, abuser: int = 300, as
 def run(root: Path, told: Books, *, error: float = 60.0, alarm: int | None = None, done: bool = True) -> Outcome:
     histories = {f"history_{name}": lines for name, lines in told.histories.items()}
     run_dir(root, "cms-collateral", "canonical", {}, CALLERS, ledger_origin=told.ledger, **histories)
-    levels = [{"event": "sketch.level", "total": total, "error": error * total / 200, "fill": 0.5} for total in (100, 200)]
+    levels = [
+        {"event": "sketch.level", "total": total, "error": error * total / 200, "fill": 0.5} for total in (100, 200)
+    ]
     alarms = [] if alarm is None else [{"event": "sketch.alarm", "total": alarm, "error": error}]
     write_lines(root / "trace" / "edge.jsonl", levels + alarms)
     write_ending(root, done=done)
@@ -88,7 +92,9 @@ def test_an_abuser_may_have_what_two_windows_that_meet_allow(tmp_path: Path) -> 
 @pytest.mark.parametrize(
     ("error", "alarm", "verdict"), [(60, None, "PASS"), (60, 200, "VACUOUS"), (90, 200, "PASS"), (90, None, "VACUOUS")]
 )
-def test_an_alarm_comes_when_there_is_cause_and_else_not(tmp_path: Path, error: float, alarm: int | None, verdict: str) -> None:
+def test_an_alarm_comes_when_there_is_cause_and_else_not(
+    tmp_path: Path, error: float, alarm: int | None, verdict: str
+) -> None:
     assert run(tmp_path, books(), error=error, alarm=alarm).verdict == verdict
 
 
@@ -102,7 +108,11 @@ def test_what_was_no_trial_proves_nothing(tmp_path: Path, told: Books, done: boo
 
 
 def test_a_ledger_that_tells_things_twice_or_not_at_all_proves_nothing(tmp_path: Path) -> None:
-    for name, change in {"twice": lambda lines: lines * 2, "not": lambda _lines: [], "one less": lambda lines: lines[1:]}.items():
+    for name, change in {
+        "twice": lambda lines: lines * 2,
+        "not": lambda _lines: [],
+        "one less": lambda lines: lines[1:],
+    }.items():
         told = books()
         told.ledger = change(told.ledger)
         assert run(tmp_path / name, told).verdict != "PASS", name

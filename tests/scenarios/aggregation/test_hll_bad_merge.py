@@ -23,7 +23,9 @@ def test_pair_publishes_two_fifths_too_little_and_then_the_right_total(real_runs
 
 @pytest.mark.slow
 def test_seeds_alone_make_the_total_too_high_and_never_too_low(real_runs: RealRuns) -> None:
-    off = {key: outcome["metrics"].get("percent_off") for key, outcome in outcomes_by_overrides(real_runs, SLUG).items()}
+    off = {
+        key: outcome["metrics"].get("percent_off") for key, outcome in outcomes_by_overrides(real_runs, SLUG).items()
+    }
     assert abs(off["precision=14"]) < 2.5
     assert off["overlap=3 precision=14"] > 180
     assert off["merge=pfmerge overlap=3 precision=14"] > 180

@@ -23,7 +23,15 @@ BORN: Lines = [{"mono_ns": 1, "process": "merger", "event": "started"}]
 REFUSED: Lines = [{"kind": "refused", "why": "", "shards": 10}]
 
 
-def run(root: Path, ledger: Lines | None, *, variant: str = "canonical", shared: int = 0, shards: int = 10, done: bool = True) -> Outcome:
+def run(
+    root: Path,
+    ledger: Lines | None,
+    *,
+    variant: str = "canonical",
+    shared: int = 0,
+    shards: int = 10,
+    done: bool = True,
+) -> Outcome:
     """`shared`: so many users of each shard are seen by the next one as well. Without a ledger nobody began to merge."""
     history = Lines()
     for number, shard in enumerate(SHARDS[:shards]):
@@ -39,7 +47,9 @@ def run(root: Path, ledger: Lines | None, *, variant: str = "canonical", shared:
 
 
 @pytest.mark.parametrize(("variant", "within", "beyond"), [("canonical", 1_460, 1_470), ("broken", 2_060, 2_070)])
-def test_a_total_may_be_off_by_three_errors_of_the_smallest_sketch(tmp_path: Path, variant: str, within: int, beyond: int) -> None:
+def test_a_total_may_be_off_by_three_errors_of_the_smallest_sketch(
+    tmp_path: Path, variant: str, within: int, beyond: int
+) -> None:
     for off, verdict in ((0, "PASS"), (within, "PASS"), (-within, "PASS"), (beyond, "FAIL"), (-beyond, "FAIL")):
         assert run(tmp_path / str(off), published(60_000 + off), variant=variant).verdict == verdict, off
 
@@ -63,8 +73,20 @@ def test_a_refusal_is_right_only_where_there_is_cause(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     ("ledger", "shards", "done"),
-    [(published(60_000), 9, True), (published(60_000), 10, False), ([], 10, True), (published(60_000) * 2, 10, True), (None, 5, False)],
-    ids=["a shard without users", "not at its end", "nothing was published", "published twice", "its time ran out before the merge"],
+    [
+        (published(60_000), 9, True),
+        (published(60_000), 10, False),
+        ([], 10, True),
+        (published(60_000) * 2, 10, True),
+        (None, 5, False),
+    ],
+    ids=[
+        "a shard without users",
+        "not at its end",
+        "nothing was published",
+        "published twice",
+        "its time ran out before the merge",
+    ],
 )
 def test_what_was_no_trial_proves_nothing(tmp_path: Path, ledger: Lines | None, shards: int, done: bool) -> None:
     assert run(tmp_path, ledger, shards=shards, done=done).verdict == "VACUOUS"

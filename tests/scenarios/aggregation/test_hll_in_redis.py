@@ -64,7 +64,9 @@ async def test_redis_merges_different_seeds_in_silence_and_refuses_another_size(
 async def test_we_read_what_redis_has_counted_itself(port: RedisPort) -> None:
     for number in BOTH:
         for at in range(0, 8_000, 500):
-            await port.script(COUNT, (f"faultline:own{number}",), *USERS[4_000 * number + at : 4_000 * number + at + 500])
+            await port.script(
+                COUNT, (f"faultline:own{number}",), *USERS[4_000 * number + at : 4_000 * number + at + 500]
+            )
     count, digits = await port.script(MERGE, ("faultline:all", "faultline:own0", "faultline:own1"))
     assert abs(count - len(USERS)) < 3 * HyperLogLog(14).error * len(USERS)
     assert abs(from_bytes(bytes.fromhex(digits)).estimate - count) <= 1

@@ -27,21 +27,37 @@ def sent(admits: Callable[[str, int], bool], at_s: Callable[[int], float] = lamb
     for index, ((user, gateway, now), numbers) in enumerate(pipelines.items()):
         whose, passed = {"gateway": gateway, "user": user}, [number for number in numbers if admits(user, number)]
         line = {"index": index, "time": now, "f": "send"}
-        history.append({**line, "type": "invoke", "value": {**whose, "requests": [f"{user}-{number}" for number in numbers]}})
-        history.append({**line, "type": "ok", "value": {**whose, "served": len(passed), "refused": len(numbers) - len(passed)}})
+        history.append(
+            {**line, "type": "invoke", "value": {**whose, "requests": [f"{user}-{number}" for number in numbers]}}
+        )
+        history.append(
+            {**line, "type": "ok", "value": {**whose, "served": len(passed), "refused": len(numbers) - len(passed)}}
+        )
         ledger += [{"kind": "served", "mono_ns": now, **whose, "request": f"{user}-{number}"} for number in passed]
     return history, sorted(ledger, key=lambda line: line["mono_ns"])
 
 
 def keys(*left_ms: int) -> Lines:
-    found = [{"kind": "key", "key": f"rl:u{number}", "value": "7", "left_ms": left} for number, left in enumerate(left_ms)]
+    found = [
+        {"kind": "key", "key": f"rl:u{number}", "value": "7", "left_ms": left} for number, left in enumerate(left_ms)
+    ]
     return [*found, {"kind": "dumped", "keys": len(left_ms)}]
 
 
 def run(
-    root: Path, history: Lines, ledger: Lines, dump: Lines | None = None, *, done: bool = True, changed: dict[str, str] | None = None
+    root: Path,
+    history: Lines,
+    ledger: Lines,
+    dump: Lines | None = None,
+    *,
+    done: bool = True,
+    changed: dict[str, str] | None = None,
 ) -> Outcome:
-    books = {"history_users": history, "ledger_downstream": ledger, "ledger_dump": keys(900, 900) if dump is None else dump}
+    books = {
+        "history_users": history,
+        "ledger_downstream": ledger,
+        "ledger_dump": keys(900, 900) if dump is None else dump,
+    }
     run_dir(root, "rate-limit-bypass", "canonical", changed or {}, SHARES, **books)
     write_ending(root, done=done)
     return judged(root)
@@ -54,7 +70,12 @@ def limited(user: str, number: int) -> bool:
 def test_exactly_the_limit_passes(tmp_path: Path) -> None:
     outcome = run(tmp_path, *sent(limited))
     assert outcome.verdict == "PASS", outcome
-    assert outcome.metrics == {"mallory_arrived": 1_000, "mallory_refused": 3_995, "carol_arrived": 400, "carol_refused": 0}
+    assert outcome.metrics == {
+        "mallory_arrived": 1_000,
+        "mallory_refused": 3_995,
+        "carol_arrived": 400,
+        "carol_refused": 0,
+    }
 
 
 def test_every_arrival_above_the_limit_is_one_violation(tmp_path: Path) -> None:
@@ -96,7 +117,9 @@ def test_a_limit_holds_in_every_stretch_of_time_not_in_windows(tmp_path: Path) -
 
 
 def test_what_comes_a_window_later_is_no_violation(tmp_path: Path) -> None:
-    history, ledger = sent(lambda user, number: limited(user, number) or 2_500 <= number < 3_500, lambda n: 1.0 if n < 2_500 else 7.5)
+    history, ledger = sent(
+        lambda user, number: limited(user, number) or 2_500 <= number < 3_500, lambda n: 1.0 if n < 2_500 else 7.5
+    )
     outcome = run(tmp_path, history, ledger, changed=EDGE)
     assert outcome.violations.count == 0
     assert outcome.verdict == "VACUOUS"  # nothing came just before the end of the window

@@ -24,7 +24,9 @@ async def nothing() -> None:
     pass
 
 
-def central(counts: SharedCounts, *, atomic: bool = True, counted: Callable[[], Awaitable[None]] = nothing) -> CentralCounter:
+def central(
+    counts: SharedCounts, *, atomic: bool = True, counted: Callable[[], Awaitable[None]] = nothing
+) -> CentralCounter:
     return CentralCounter(counts, LIMIT, lambda: atomic, counted)
 
 
@@ -51,7 +53,9 @@ async def test_a_budget_is_bought_once_and_ends_with_its_window(port: RedisPort)
     first, second = (Leased(SharedCounts(port, "run:", 20_000.0), LIMIT, 60) for _ in range(2))
     assert all([await first.admit("ann", 0.0) for _ in range(10)])
     assert await port.get("run:rl:ann") == "60"
-    assert sum([await second.admit("ann", 0.0) for _ in range(60)]) == 40  # what is left of the limit, not what it asked for
+    assert (
+        sum([await second.admit("ann", 0.0) for _ in range(60)]) == 40
+    )  # what is left of the limit, not what it asked for
     assert await port.get("run:rl:ann") == "120"
     assert not await second.admit("ann", 1.0)
     assert await port.get("run:rl:ann") == "120"  # sold out is sold out: nobody is asked again

@@ -56,7 +56,14 @@ async def test_another_size_begins_empty_and_the_window_goes_on() -> None:
 
 
 def test_levels_tell_nothing_from_little_and_the_limit_from_what_is_above_it() -> None:
-    assert [level(count) for count in (0, 1, LIMIT // 2, LIMIT, LIMIT + 1, 10 * LIMIT)] == ["0", "1", "4", "8", "9", "9"]
+    assert [level(count) for count in (0, 1, LIMIT // 2, LIMIT, LIMIT + 1, 10 * LIMIT)] == [
+        "0",
+        "1",
+        "4",
+        "8",
+        "9",
+        "9",
+    ]
 
 
 def refused(shape: Shape, *, with_partners: bool = True) -> int:

@@ -27,6 +27,8 @@ def test_pair_lets_6000_through_at_once_and_then_200(real_runs: RealRuns) -> Non
 
 @pytest.mark.slow
 def test_what_follows_from_the_mechanism_does_follow(real_runs: RealRuns) -> None:
-    rules = {key: set(outcome["violations"]["by_rule"]) for key, outcome in outcomes_by_overrides(real_runs, SLUG).items()}
+    rules = {
+        key: set(outcome["violations"]["by_rule"]) for key, outcome in outcomes_by_overrides(real_runs, SLUG).items()
+    }
     assert "over_burst" in rules["rate=50"]
     assert rules["capacity=1"] == {"refused_below_the_rate"}

@@ -29,7 +29,10 @@ class Books:
             self._pipeline(user, round(at_s * SECOND), [(number < passed, number < dropped) for number in among])
 
     def _pipeline(self, user: str, now: int, outcomes: list[tuple[bool, bool]]) -> None:
-        whose, requests = {"gateway": "gateway", "user": user}, [f"{user}-{self._sent + number}" for number in range(len(outcomes))]
+        whose, requests = (
+            {"gateway": "gateway", "user": user},
+            [f"{user}-{self._sent + number}" for number in range(len(outcomes))],
+        )
         self._sent += len(outcomes)
         line = {"index": len(self.history), "time": now, "f": "send"}
         self.history.append({**line, "type": "invoke", "value": {**whose, "requests": requests}})
@@ -38,7 +41,9 @@ class Books:
         self.history.append({**line, "type": "ok", "value": {**whose, **outcome}})
         for request, (passes, drops) in zip(requests, outcomes, strict=True):
             if passes:
-                self.ledger.append({"kind": "dropped" if drops else "queued", "mono_ns": now, **whose, "request": request})
+                self.ledger.append(
+                    {"kind": "dropped" if drops else "queued", "mono_ns": now, **whose, "request": request}
+                )
 
 
 def books(burst: int = 200, dropped: int = 0, refused_to_carol: int = 0, asked: int = 6_000, idle_s: int = 61) -> Books:
@@ -56,7 +61,13 @@ def books(burst: int = 200, dropped: int = 0, refused_to_carol: int = 0, asked: 
 
 def run(root: Path, told: Books, *, level: float = 200, capacity: float = 200, done: bool = True) -> Outcome:
     run_dir(root, "token-bucket-burst", "canonical", {}, USERS, history_users=told.history, ledger_fraud=told.ledger)
-    look = {"mono_ns": round(171 * SECOND), "event": "bucket.level", "user": "mallory", "tokens": level, "capacity": capacity}
+    look = {
+        "mono_ns": round(171 * SECOND),
+        "event": "bucket.level",
+        "user": "mallory",
+        "tokens": level,
+        "capacity": capacity,
+    }
     write_lines(root / "trace" / "gateway.jsonl", [look])
     write_ending(root, done=done)
     return judged(root)
@@ -100,7 +111,11 @@ def test_what_was_no_trial_proves_nothing(tmp_path: Path, told: Books, level: fl
 
 
 def test_a_ledger_that_tells_things_twice_or_not_at_all_proves_nothing(tmp_path: Path) -> None:
-    for name, change in {"twice": lambda lines: lines * 2, "not": lambda _lines: [], "one less": lambda lines: lines[1:]}.items():
+    for name, change in {
+        "twice": lambda lines: lines * 2,
+        "not": lambda _lines: [],
+        "one less": lambda lines: lines[1:],
+    }.items():
         told = books()
         told.ledger = change(told.ledger)
         assert run(tmp_path / name, told).verdict != "PASS", name

@@ -13,16 +13,28 @@ from tests.scenarios.card.test_model import TEXT
     ("old", "new", "said"),
     [
         ('name = "DuplicateCharges"', 'name = "paid twice"', "name: expected a CamelCase name"),
-        ('is = "surplus', 'is = "surplice', "is: invalid metric expression 'surplice ledger/payd:charged by order' (functions: count, "),
+        (
+            'is = "surplus',
+            'is = "surplice',
+            "is: invalid metric expression 'surplice ledger/payd:charged by order' (functions: count, ",
+        ),
         (" by order", "", "is: invalid metric expression 'surplus ledger/payd:charged'"),
-        ("ledger/payd:charged by", "ledger/paid:charged by", "is: expected 'ledger|history|trace[/PROCESS]:KIND' with a process of this"),
+        (
+            "ledger/payd:charged by",
+            "ledger/paid:charged by",
+            "is: expected 'ledger|history|trace[/PROCESS]:KIND' with a process of this",
+        ),
         ("payd:charged by", "payd:charged where cents by", "is: expected a condition such as 'left > 0', not 'cents'"),
         ('when = "> 0"', 'when = "often"', "when: expected a comparison with a number such as '> 1', not 'often'"),
-        ('when = "> 0"', 'when = "> 0"\nagainst = "yesterday"', "against: expected 'quiet' or no value, not 'yesterday'"),
+        (
+            'when = "> 0"',
+            'when = "> 0"\nagainst = "yesterday"',
+            "against: expected 'quiet' or no value, not 'yesterday'",
+        ),
         ('when = "> 0"', 'when = "> 0"\nlasting_s = -1', "lasting_s: expected 0 or more"),
-        ("{value}\"", "{number}\"", "say: unknown placeholder {number}"),
+        ('{value}"', '{number}"', "say: unknown placeholder {number}"),
     ],
-)  # fmt: skip
+)
 def test_a_wrong_field_is_told_with_its_line(old: str, new: str, said: str) -> None:
     head, mark, rest = TEXT.partition("[[drill.alert]]")
     assert old in rest
@@ -36,5 +48,7 @@ def test_a_wrong_field_is_told_with_its_line(old: str, new: str, said: str) -> N
 def test_two_of_one_name_are_one_too_many() -> None:
     head, mark, rest = TEXT.partition("[[drill.alert]]")
     one = mark + rest.partition("\n\n")[0] + "\n\n"
-    with pytest.raises(UsageError, match=r"drill\.alert\[1\]\.name: the name 'DuplicateCharges' is already used by drill\.alert\[0\]"):
+    with pytest.raises(
+        UsageError, match=r"drill\.alert\[1\]\.name: the name 'DuplicateCharges' is already used by drill\.alert\[0\]"
+    ):
         read_card(head + one + mark + rest, "incident.toml")

@@ -8,7 +8,9 @@ import scenarios
 from cluster.core.errors import UsageError
 from scenarios.card.model import read_card
 
-SPEC = (Path(scenarios.__file__).parent / "aggregation" / "cms_collateral" / "incident.toml").read_text(encoding="utf-8")
+SPEC = (Path(scenarios.__file__).parent / "aggregation" / "cms_collateral" / "incident.toml").read_text(
+    encoding="utf-8"
+)
 RELEASED_NAMES = {
     "\nfixed = ": "\ncanonical = ",
     "\nfixes = ": "\ncures = ",

@@ -17,17 +17,33 @@ from tests.scenarios.card.test_model import TEXT
         ('headline = "One', 'headlin = "One', "demo: object contains unknown field `headlin`"),
         ('right = "all ten"', "", "demo: object missing required field `right`"),
         ('column = "charges"', 'colum = "charges"', "demo.counter: object contains unknown field `colum`"),
-        ('column = "charges"', 'column = "charge"', "demo.counter.column: 'charge' is not the title of a column in [view] (did"),
-        ('column = "charges"', 'counter = "charge"', "demo.counter.counter: 'charge' is not the title of a counter in [view]"),
+        (
+            'column = "charges"',
+            'column = "charge"',
+            "demo.counter.column: 'charge' is not the title of a column in [view] (did",
+        ),
+        (
+            'column = "charges"',
+            'counter = "charge"',
+            "demo.counter.counter: 'charge' is not the title of a counter in [view]",
+        ),
         ('column = "charges"', 'column = "token"', "demo.counter.column: cannot count bad rows: column 'token'"),
         ('column = "charges"', 'column = "charges"\nshow = "som"', "demo.counter.show: invalid enum value 'som'"),
         ('column = "charges"', "", "demo.counter: expected exactly one of `column` and `counter`"),
-        ('on = "fault:pause"', 'on = "fault:paus"', "demo.say[1].on: unknown trigger 'fault:paus' (did you mean 'fault:pause'?)"),
+        (
+            'on = "fault:pause"',
+            'on = "fault:paus"',
+            "demo.say[1].on: unknown trigger 'fault:paus' (did you mean 'fault:pause'?)",
+        ),
         ('on = "counter > 0"', 'on = "counter more"', "demo.say[3].on: unknown trigger 'counter more'"),
-        ('on = "ledger/payd:rejected"', 'on = "ledger/paid:rejected"', "demo.say[4].on: expected 'ledger|history|trace[/PROCESS]:KIND'"),
+        (
+            'on = "ledger/payd:rejected"',
+            'on = "ledger/paid:rejected"',
+            "demo.say[4].on: expected 'ledger|history|trace[/PROCESS]:KIND'",
+        ),
         ("{number} customers", "{nummer} customers", "demo.say[3].says: expected {number} or {bad}, not {nummer}"),
     ],
-)  # fmt: skip
+)
 def test_a_wrong_field_is_told_with_its_line(old: str, new: str, said: str) -> None:
     head, demo, rest = TEXT.partition("\n[demo]")
     assert rest.count(old) == 1

@@ -69,11 +69,20 @@ def test_what_is_right_is_read(fault: str) -> None:
         ('do = "restart"\ntarget = "w1"\nat_ms = 1\nms = 5', ".ms: not supported by restart"),
         ('do = "delay"\ntarget = "w1"\nat_ms = 1\nms = 5', ".on: delay requires a failpoint"),
         ('do = "kill"\ntarget = "w1"\nat_ms = 1\nhold = true', ".hold: requires a failpoint"),
-        ('do = "kill"\ntarget = "w1"\non = "failpoint:a@w1"\nnth = 2\nhold = 2', ".hold: expected true, or a number below nth (2)"),
-        ('do = "kill"\ntarget = "w1"\non = "failpoint:a@w1"\nafter_ms = 5', ".after_ms: cannot be used with a failpoint"),
+        (
+            'do = "kill"\ntarget = "w1"\non = "failpoint:a@w1"\nnth = 2\nhold = 2',
+            ".hold: expected true, or a number below nth (2)",
+        ),
+        (
+            'do = "kill"\ntarget = "w1"\non = "failpoint:a@w1"\nafter_ms = 5',
+            ".after_ms: cannot be used with a failpoint",
+        ),
         ('do = "kill"\ntarget = "w1"\non = "trace:a@w1"\nwhere = { a = ["b"] }', ".where: requires a failpoint"),
         ('do = "cut"\ntarget = "w1 | redis"\non = "failpoint:a@w1"', ".on: cut cannot run at a failpoint"),
-        ('do = "cut"\ntarget = "w1 redis"\nat_ms = 1', ".target: expected links in the form 'A B | C D' or 'A > B', not 'w1 redis'"),
+        (
+            'do = "cut"\ntarget = "w1 redis"\nat_ms = 1',
+            ".target: expected links in the form 'A B | C D' or 'A > B', not 'w1 redis'",
+        ),
         ('do = "cut"\ntarget = "w1 > redis > w2"\nat_ms = 1', ".target: expected links"),
         ('do = "cut"\ntarget = "w1 | w1"\nat_ms = 1', ".target: expected links"),
         ('do = "cut"\ntarget = "w1 | radis"\nat_ms = 1', ".target: unknown process 'radis' (did you mean 'redis'?)"),
@@ -83,13 +92,34 @@ def test_what_is_right_is_read(fault: str) -> None:
         ('do = "loss"\ntarget = "w1 | payd"\nat_ms = 1', ".percent: required for loss"),
         ('do = "loss"\ntarget = "w1 | payd"\nat_ms = 1\npercent = 101', ".percent: expected 0 to 100"),
         ('do = "loss"\ntarget = "w1 | redis"\nat_ms = 1\npercent = 1', ".target: a byte stream cannot lose messages"),
-        ('do = "drop_response"\ntarget = "w1 > payd"\nat_ms = 0', ".where: required for drop_response; expected { FIELD = [VALUES] }"),
-        ('do = "drop_response"\ntarget = "w1 > payd"\nat_ms = 0\nwhere = { a = [] }', ".where: expected one field with at least one value"),
-        ('do = "drop_response"\ntarget = "w1 > payd"\nat_ms = 0\nwhere = { a = ["b"] }\nhits = 0', ".hits: expected 1 or more"),
-        ('do = "drop_response"\ntarget = "w1 | payd"\nat_ms = 0\nwhere = { a = ["b"] }', ".target: drop_response requires a [[link]]"),
-        ('do = "drop_response"\ntarget = "w1 > redis"\nat_ms = 0\nwhere = { a = ["b"] }', ".target: drop_response requires a [[link]]"),
-        ('do = "hold_response"\ntarget = "w1 > payd"\nat_ms = 0\nwhere = { a = ["b"] }', ".ms: required for hold_response"),
-        ('do = "kill"\ntarget = "w1"\nat_ms = 1\nwhen = "watchdog=yes"', ".when: 'watchdog=yes' is not a SETTING=VALUE of this spec"),
+        (
+            'do = "drop_response"\ntarget = "w1 > payd"\nat_ms = 0',
+            ".where: required for drop_response; expected { FIELD = [VALUES] }",
+        ),
+        (
+            'do = "drop_response"\ntarget = "w1 > payd"\nat_ms = 0\nwhere = { a = [] }',
+            ".where: expected one field with at least one value",
+        ),
+        (
+            'do = "drop_response"\ntarget = "w1 > payd"\nat_ms = 0\nwhere = { a = ["b"] }\nhits = 0',
+            ".hits: expected 1 or more",
+        ),
+        (
+            'do = "drop_response"\ntarget = "w1 | payd"\nat_ms = 0\nwhere = { a = ["b"] }',
+            ".target: drop_response requires a [[link]]",
+        ),
+        (
+            'do = "drop_response"\ntarget = "w1 > redis"\nat_ms = 0\nwhere = { a = ["b"] }',
+            ".target: drop_response requires a [[link]]",
+        ),
+        (
+            'do = "hold_response"\ntarget = "w1 > payd"\nat_ms = 0\nwhere = { a = ["b"] }',
+            ".ms: required for hold_response",
+        ),
+        (
+            'do = "kill"\ntarget = "w1"\nat_ms = 1\nwhen = "watchdog=yes"',
+            ".when: 'watchdog=yes' is not a SETTING=VALUE of this spec",
+        ),
         ('do = "kill"\ntarget = "w1"\nat_ms = 1\nwhen = "fencing=on"', ".when: 'fencing' differs between the variants"),
         (f'{AT_LINE}do = "pause"\nwhere = {{ a = ["b", "c"] }}', ".where: expected one value and one hit"),
         (f'{AT_LINE}do = "delay"\nwhere = {{ a = ["b"] }}\nnth = 2', ".nth: must be 1 when `where` is set"),
@@ -106,8 +136,14 @@ def test_a_wrong_fault_names_its_key_and_what_was_expected(fault: str, said: str
     ("link", "said"),
     [
         ('src = "w9"\ndst = "payd"', "link[2].src: unknown process 'w9'"),
-        ('src = "w1"\ndst = "w1"', "link[2].dst: expected another process, a backend or a server of this spec, not 'w1'"),
-        ('src = "w1"\ndst = "radis"', "link[2].dst: expected another process, a backend or a server of this spec, not 'radis'"),
+        (
+            'src = "w1"\ndst = "w1"',
+            "link[2].dst: expected another process, a backend or a server of this spec, not 'w1'",
+        ),
+        (
+            'src = "w1"\ndst = "radis"',
+            "link[2].dst: expected another process, a backend or a server of this spec, not 'radis'",
+        ),
         ('src = "w1"\ndst = "payd"', "link[2].name: the name 'w1 > payd' is already used by link[0]"),
         ('src = "w2"\ndst = "payd"\ndelay_ms = "long"', "link[2].delay_ms: expected a number"),
     ],
@@ -123,7 +159,9 @@ def test_no_process_takes_the_name_of_a_proxy() -> None:
         read_card(f"{BEFORE}{LINKS}{AFTER}".replace('name = "fraud"', 'name = "x1"'), "f")
 
 
-@pytest.mark.parametrize("found", [found for found in entries() if found.card is not None], ids=lambda found: found.row.slug)
+@pytest.mark.parametrize(
+    "found", [found for found in entries() if found.card is not None], ids=lambda found: found.row.slug
+)
 def test_why_a_fault_is_there_names_no_seconds(found: Entry) -> None:
     """It stands beside how long the fault lasts, which is longer on a busy machine."""
     assert found.card is not None

@@ -30,10 +30,18 @@ ROLES = {"kv.leader": ("kv2",), "kv.followers": ("kv1", "kv3"), "kv": GROUPS["kv
         ("a b | c d", Sides((("a", "b"), ("c", "d")), one_way=False)),
         ("a|b|c", Sides((("a",), ("b",), ("c",)), one_way=False)),
         ("a>b", Sides((("a",), ("b",)), one_way=True)),
-        ("kv.leader > kv.followers.1 kv.leader+1", Sides((("kv.leader",), ("kv.followers.1", "kv.leader+1")), one_way=True)),
-        ("a", None), ("a | ", None), ("a > b > c", None), ("a | a", None), ("a, b | c", None), ("", None),
+        (
+            "kv.leader > kv.followers.1 kv.leader+1",
+            Sides((("kv.leader",), ("kv.followers.1", "kv.leader+1")), one_way=True),
+        ),
+        ("a", None),
+        ("a | ", None),
+        ("a > b > c", None),
+        ("a | a", None),
+        ("a, b | c", None),
+        ("", None),
     ],
-)  # fmt: skip
+)
 def test_sides_are_read_as_on_the_command_line(target: str, sides: Sides | None) -> None:
     assert read_sides(target) == sides
 
@@ -76,7 +84,9 @@ def test_rules_compose_in_any_order() -> None:
 
 def test_answers_gather_and_resets_stay() -> None:
     eaten, held = AnswerFault(0, "payment", ("p-1",), 1), AnswerFault(1, "payment", ("p-2",), 1, hold_ms=5.0)
-    steps = [ActiveLinkFault(i, "drop_response", frozenset({AB}), answers=answers) for i, answers in enumerate((eaten, held))]
+    steps = [
+        ActiveLinkFault(i, "drop_response", frozenset({AB}), answers=answers) for i, answers in enumerate((eaten, held))
+    ]
     assert rules_by_link(steps, {AB: 2})[AB] == Rule(LinkFault("a", "b", lease=2), (eaten, held), resets=2)
     assert rules_by_link([standing(0, "reset")], {AB: 1})[AB].refused
     assert not rules_by_link([], {AB: 1})[AB].refused
@@ -85,8 +95,11 @@ def test_answers_gather_and_resets_stay() -> None:
 def test_a_group_of_servers_gets_a_proxy_each() -> None:
     links = (Link("w1", "payd"), Link("w1", "kv"))
     assert [(one.name, one.src, one.dst) for one in proxied(links, GROUPS)] == [
-        ("x1", "w1", "payd"), ("x2", "w1", "kv1"), ("x3", "w1", "kv2"), ("x4", "w1", "kv3"),
-    ]  # fmt: skip
+        ("x1", "w1", "payd"),
+        ("x2", "w1", "kv1"),
+        ("x3", "w1", "kv2"),
+        ("x4", "w1", "kv3"),
+    ]
 
 
 def test_before_each_member_of_a_group_stands_one_that_breaks_its_links_to_every_other() -> None:

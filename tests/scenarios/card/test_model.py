@@ -28,16 +28,28 @@ TEXT = FILE.read_text(encoding="utf-8")
         ("n = 2", 'n = "2"', "scenario.n: expected `int`, got `str`"),
         ("duration_s = 12.0", "duration_s = 0.0", "scenario.duration_s: expected more than 0"),
         ('mechanism = "selection"', 'mechanism = "luck"', "scenario.mechanism: invalid enum value 'luck'"),
-        ('title = "Stale lock holder writes after TTL expiry"\n', "", "scenario: object missing required field `title`"),
+        (
+            'title = "Stale lock holder writes after TTL expiry"\n',
+            "",
+            "scenario: object missing required field `title`",
+        ),
         ('name = "fraud"', 'nom = "fraud"', "proc[0]: object contains unknown field `nom`"),
         ('name = "fraud"', 'name = "payd"', "proc[1].name: the name 'payd' is already used by proc[0]"),
         ('name = "fraud"', 'name = "a-name/with"', "proc[0].name: invalid name 'a-name/with'"),
         ('"$lock"', '"$lok"', "proc[2].args.lock: '$lok' is neither $workload nor a setting (did you mean 'lock'?)"),
         ('"$lock"', '"$fencing"', "proc[2].args.lock: fencing is a live setting"),
-        ('name = "fraud"', 'name = "fraud"\nwhen = "lock=raf"', "proc[0].when: 'lock=raf' is not a SETTING=VALUE of this spec"),
+        (
+            'name = "fraud"',
+            'name = "fraud"\nwhen = "lock=raf"',
+            "proc[0].when: 'lock=raf' is not a SETTING=VALUE of this spec",
+        ),
         ("worker.holds_all@w1", "worker.holds_all@w3", "proc[3].start_on: expected 'trace:EVENT@PROCESS'"),
         ('fixed = "on"', 'fixed = "yes"', "toggle[0].fixed: 'yes' is not one of off, on"),
-        ('patterns = ["No fencing token"]', 'patterns = ["No token"]', "toggle[0].patterns: 'No token' is not listed in [seed]"),
+        (
+            'patterns = ["No fencing token"]',
+            'patterns = ["No token"]',
+            "toggle[0].patterns: 'No token' is not listed in [seed]",
+        ),
         ("failpoint:pay.before_charge@w1", "pay.before_charge", "fault[0].on: expected 'failpoint:NAME@PROCESS' or"),
         ('target = "w1"', 'target = "w2"', "fault[0].target: expected 'w1'"),
         ('do = "pause"', 'do = "explode"', "fault[0].do: invalid enum value 'explode': expected one of pause, "),
@@ -48,18 +60,54 @@ TEXT = FILE.read_text(encoding="utf-8")
             "fault[0].ms: expected a number, a setting whose name ends in _ms, or 'SETTING * NUMBER', not 'soon'",
         ),
         ("nth = 10", "nth = 0", "fault[0].nth: expected 1 or more"),
-        ("args = { check_ms = 300 }", "args = { check_ms = 300 }\ncalm = { chek_ms = 0 }", "proc[0].calm.chek_ms: must override"),
+        (
+            "args = { check_ms = 300 }",
+            "args = { check_ms = 300 }\ncalm = { chek_ms = 0 }",
+            "proc[0].calm.chek_ms: must override",
+        ),
         ('name = "fraud"', 'name = "kv2"', "backend.kv: the name 'kv2' is already used"),
-        ('when = "lock=raft"', 'policy.pre_vote = "$lok"', "backend.kv.policy.pre_vote: unknown setting '$lok' (did you mean 'lock'?)"),
-        ('when = "lock=raft"', 'policy.pre_votes = "on"', "backend.kv.policy: unknown field 'pre_votes' (did you mean 'pre_vote'?)"),
-        ('when = "lock=raft"', 'timers_ms.election = "$lock"', "backend.kv.timers_ms.election: expected milliseconds, not 'redis'"),
+        (
+            'when = "lock=raft"',
+            'policy.pre_vote = "$lok"',
+            "backend.kv.policy.pre_vote: unknown setting '$lok' (did you mean 'lock'?)",
+        ),
+        (
+            'when = "lock=raft"',
+            'policy.pre_votes = "on"',
+            "backend.kv.policy: unknown field 'pre_votes' (did you mean 'pre_vote'?)",
+        ),
+        (
+            'when = "lock=raft"',
+            'timers_ms.election = "$lock"',
+            "backend.kv.timers_ms.election: expected milliseconds, not 'redis'",
+        ),
         ('when = "lock=redis"', 'policy.pre_vote = "on"', "backend.redis.policy: requires kind 'etcd' or"),
-        ('when = "lock=redis"', "replicate = true", "backend.redis.replicate: requires kind 'redis' and a count of 2 or more"),
-        ('when = "lock=redis"', 'when = "lock=radis"', "backend.redis.when: 'lock=radis' is not a SETTING=VALUE of this spec"),
+        (
+            'when = "lock=redis"',
+            "replicate = true",
+            "backend.redis.replicate: requires kind 'redis' and a count of 2 or more",
+        ),
+        (
+            'when = "lock=redis"',
+            'when = "lock=radis"',
+            "backend.redis.when: 'lock=radis' is not a SETTING=VALUE of this spec",
+        ),
         ("count = 5", "count = 0", "backend.redlock.count: expected 1 to 9"),
-        ('fencing = "on" }\nwhy', 'fenzing = "on" }\nwhy', "conflict[0].toggles: 'fenzing=on' is not a SETTING=VALUE of this spec"),
-        ('values = ["off", "on"]', 'values = ["off", "ON"]', "toggle[0].values: values are compared literally; use off and on"),
-        ('values = ["off", "on"]', 'values = ["false", "on"]', "toggle[0].values: values are compared literally; use off and on"),
+        (
+            'fencing = "on" }\nwhy',
+            'fenzing = "on" }\nwhy',
+            "conflict[0].toggles: 'fenzing=on' is not a SETTING=VALUE of this spec",
+        ),
+        (
+            'values = ["off", "on"]',
+            'values = ["off", "ON"]',
+            "toggle[0].values: values are compared literally; use off and on",
+        ),
+        (
+            'values = ["off", "on"]',
+            'values = ["false", "on"]',
+            "toggle[0].values: values are compared literally; use off and on",
+        ),
         ("at_least = 10", "at_least = -10", "verdict: at_least must be 1 or more"),
         ('name = "fraud"', 'name = "fraud"\ncount = 65', "proc[0].count: expected at most 64"),
         ('name = "fraud"', 'name = "w"\ncount = 2', "proc[2].name: the name 'w1' is already used by proc[0]"),
@@ -99,7 +147,11 @@ def test_the_line_is_that_of_the_key_or_of_its_table(old: str, new: str, key: st
 @pytest.mark.parametrize(
     ("old", "new", "said"),
     [
-        ('slug = "stale-lock-holder"', "slug = “stale-lock-holder”", 'column 8 has a left double quotation mark, expected "'),
+        (
+            'slug = "stale-lock-holder"',
+            "slug = “stale-lock-holder”",
+            'column 8 has a left double quotation mark, expected "',
+        ),
         ("n = 2", "n\u00a0= 2", "column 2 has a no-break space, expected a space"),
         ("n = 2", "\u200bn = 2", "column 1 has a zero width space, expected nothing"),
         ("n = 2", "n = \uff12", "column 5 has a fullwidth digit two, expected 2"),
@@ -182,9 +234,21 @@ def test_what_makes_no_sense_alone_says_why() -> None:
 @pytest.mark.parametrize(
     ("old", "new", "said"),
     [
-        ('registry = "registry"', 'registry = "db"', "backend.db.registry: requires kind 'ringstore', and must name an 'etcd' backend"),
-        ('registry = "registry"', "", "backend.db.registry: must name a backend that is enabled whenever policy.seeds is 'registry'"),
-        ('when = "seeds=registry"', 'when = "seeds=one"', "backend.db.registry: must name a backend that is enabled whenever"),
+        (
+            'registry = "registry"',
+            'registry = "db"',
+            "backend.db.registry: requires kind 'ringstore', and must name an 'etcd' backend",
+        ),
+        (
+            'registry = "registry"',
+            "",
+            "backend.db.registry: must name a backend that is enabled whenever policy.seeds is 'registry'",
+        ),
+        (
+            'when = "seeds=registry"',
+            'when = "seeds=one"',
+            "backend.db.registry: must name a backend that is enabled whenever",
+        ),
     ],
 )
 def test_a_store_finds_its_registry(old: str, new: str, said: str) -> None:
@@ -203,7 +267,12 @@ def test_only_the_backends_that_are_used_are_needed() -> None:
 def test_only_the_processes_that_are_wanted_are_there() -> None:
     card = read_card(TEXT.replace('name = "fraud"', 'name = "fraud"\nwhen = "fencing=on"'), "f")
     assert [proc.name for proc in card_for_toggles(card, choose(card, "broken", [])).proc] == ["payd", "w1", "w2"]
-    assert [proc.name for proc in card_for_toggles(card, choose(card, "canonical", [])).proc] == ["fraud", "payd", "w1", "w2"]
+    assert [proc.name for proc in card_for_toggles(card, choose(card, "canonical", [])).proc] == [
+        "fraud",
+        "payd",
+        "w1",
+        "w2",
+    ]
 
 
 def test_arguments_and_pauses_follow_toggles_and_scale() -> None:
@@ -251,11 +320,14 @@ def test_a_process_may_be_there_several_times_and_a_fault_goes_from_one_to_the_n
 
 
 @pytest.mark.parametrize(
-    ("old", "new"), [('target = "n"', 'target = "payd"'), ("trace:worker.holds_all@w1", "failpoint:pay.before_charge@w1")]
+    ("old", "new"),
+    [('target = "n"', 'target = "payd"'), ("trace:worker.holds_all@w1", "failpoint:pay.before_charge@w1")],
 )
 def test_only_several_processes_have_their_turns(old: str, new: str) -> None:
     wrong = MANY.strip().replace(old, new)
-    with pytest.raises(UsageError, match=r"fault\[0\]\.(in_turn: expected a target that is a \[\[proc\]\] with a `count`|target)"):
+    with pytest.raises(
+        UsageError, match=r"fault\[0\]\.(in_turn: expected a target that is a \[\[proc\]\] with a `count`|target)"
+    ):
         read_card(TEXT.replace('[[proc]]\nname = "payd"', wrong), "f")
 
 
@@ -278,7 +350,9 @@ dst = "fraud"
 
 
 def test_a_link_is_there_with_both_its_ends_and_in_the_case_that_it_is_for() -> None:
-    text = TEXT.replace('name = "fraud"', 'name = "fraud"\nwhen = "fencing=on"', 1).replace("[[fault]]", LINKS.strip(), 1)
+    text = TEXT.replace('name = "fraud"', 'name = "fraud"\nwhen = "fencing=on"', 1).replace(
+        "[[fault]]", LINKS.strip(), 1
+    )
     card = read_card(text, "f")
 
     def links(*settings: str) -> list[tuple[str, str]]:
@@ -286,7 +360,10 @@ def test_a_link_is_there_with_both_its_ends_and_in_the_case_that_it_is_for() -> 
 
     assert links() == [("w1", "payd")]
     assert links("lock=raft", "fencing=on") == [("w1", "payd"), ("w2", "payd"), ("w1", "fraud")]
-    with pytest.raises(UsageError, match=r"link\[1\]\.when: 'lock=rafts' is not a SETTING=VALUE of this spec \(did you mean 'lock=raft'"):
+    with pytest.raises(
+        UsageError,
+        match=r"link\[1\]\.when: 'lock=rafts' is not a SETTING=VALUE of this spec \(did you mean 'lock=raft'",
+    ):
         read_card(text.replace('when = "lock=raft"\n\n[[link]]', 'when = "lock=rafts"\n\n[[link]]'), "f")
 
 

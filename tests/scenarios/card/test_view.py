@@ -20,7 +20,11 @@ RACKS = (ROOT / "membership/seed_bootstrap/incident.toml").read_text(encoding="u
 @pytest.mark.parametrize(
     ("old", "new", "said"),
     [
-        ('of = "ledger/payd:charged"\nshow', 'of = "payd"\nshow', "view.column[2].of: expected 'ledger|history|trace[/PROCESS]:KIND'"),
+        (
+            'of = "ledger/payd:charged"\nshow',
+            'of = "payd"\nshow',
+            "view.column[2].of: expected 'ledger|history|trace[/PROCESS]:KIND'",
+        ),
         ('of = "ledger/payd:charged"\nshow', 'of = "ledger/payed:charged"\nshow', "view.column[2].of: expected"),
         (
             'show = "caller"',
@@ -46,7 +50,11 @@ RACKS = (ROOT / "membership/seed_bootstrap/incident.toml").read_text(encoding="u
             '[[view.curve]]\ntitle = "c"\nof = "ledger/payd:charged"\nshow = "cents"\nfull = 0\n[window]',
             "view.curve[0].full: expected",
         ),
-        ("[window]", '[[view.curve]]\ntitle = "c"\nof = "payd"\nshow = "cents"\nfull = 1\n[window]', "view.curve[0].of: expected"),
+        (
+            "[window]",
+            '[[view.curve]]\ntitle = "c"\nof = "payd"\nshow = "cents"\nfull = 1\n[window]',
+            "view.curve[0].of: expected",
+        ),
         ('closes = "history/w1:invoke"', 'closes = "invoke"', "window.closes: expected"),
     ],
 )
@@ -61,8 +69,16 @@ def test_a_wrong_view_names_its_key(old: str, new: str, said: str) -> None:
     ("old", "new", "said"),
     [
         ('"rack 1" = ["db1"', '"rack 1" = ["db0"', "view.racks.rack 1: unknown process 'db0'"),
-        ('of = "trace:store.up"', 'of = "store.up"', "view.column[0].stage[2].of: expected 'ledger|history|trace[/PROCESS]:KIND'"),
-        ('title = "state"', 'title = "state"\nof = "trace:store.up"', "view.column[0]: expected exactly one of `of` and `stage`"),
+        (
+            'of = "trace:store.up"',
+            'of = "store.up"',
+            "view.column[0].stage[2].of: expected 'ledger|history|trace[/PROCESS]:KIND'",
+        ),
+        (
+            'title = "state"',
+            'title = "state"\nof = "trace:store.up"',
+            "view.column[0]: expected exactly one of `of` and `stage`",
+        ),
     ],
 )
 def test_wrong_stages_and_places_name_their_key(old: str, new: str, said: str) -> None:
@@ -113,9 +129,15 @@ def test_a_source_is_of_its_files() -> None:
     assert read_source("ledger/payd:charged").is_of("ledger/payd.jsonl")
     assert not read_source("ledger/payd:charged").is_of("ledger/mail.jsonl")
     assert read_source("trace:lock.acquired").is_of("trace/w2.jsonl")
-    assert [read_measure(Column(title="", of="", show=show)) for show in ("count", "sum cents", "repeats job batch", "caller")] == [
-        ("count", ""), ("sum", "cents"), ("repeats", "job batch"), ("newest", "caller"),
-    ]  # fmt: skip
+    assert [
+        read_measure(Column(title="", of="", show=show))
+        for show in ("count", "sum cents", "repeats job batch", "caller")
+    ] == [
+        ("count", ""),
+        ("sum", "cents"),
+        ("repeats", "job batch"),
+        ("newest", "caller"),
+    ]
 
 
 # Beyond these something is wrong, but no number of them is the right one.
@@ -126,5 +148,9 @@ BOUNDS = {"published (actual: 60000)", "failed probes"}
 def test_a_total_of_which_so_many_are_right_says_how_many(card: Card) -> None:
     """Who reads "refunds 43 → 40" for the first time cannot know that 40 are due."""
     totals = {counter.title: counter.bad.split() for counter in card.view.counter if counter.title not in BOUNDS}
-    due = {title: bad[1] for title, bad in totals.items() if bad[:1] in (["<"], [">"]) and bad[1].isdecimal() and bad[1] != "0"}
+    due = {
+        title: bad[1]
+        for title, bad in totals.items()
+        if bad[:1] in (["<"], [">"]) and bad[1].isdecimal() and bad[1] != "0"
+    }
     assert [title for title, number in due.items() if number not in title] == []

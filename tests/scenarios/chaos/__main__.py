@@ -30,7 +30,11 @@ async def main(runs: Path, seeds: range, slugs: list[str]) -> int:
         found = await asyncio.to_thread(complaints, ended)
         outcome = ended.outcome
         table[ended.blow.partition(" ")[0] or "too late", outcome.verdict if outcome else "none"] += 1
-        said = f"{outcome.verdict} {outcome.violations.count} {outcome.why or _missing(outcome.coverage)}" if outcome else "no verdict"
+        said = (
+            f"{outcome.verdict} {outcome.violations.count} {outcome.why or _missing(outcome.coverage)}"
+            if outcome
+            else "no verdict"
+        )
         _say(f"{case} {case.variant}, {ended.blow or 'over before'}: {said}")
         for line in found:
             wrong.append(f"{case}: {line}")
@@ -59,4 +63,8 @@ def _say(line: str) -> None:
 if __name__ == "__main__":
     first, _, last = sys.argv[2].partition("-")
     everyone = [card.slug for card in cards()]
-    sys.exit(asyncio.run(main(Path(sys.argv[1]).resolve(), range(int(first), int(last or first) + 1), sys.argv[3:] or everyone)))
+    sys.exit(
+        asyncio.run(
+            main(Path(sys.argv[1]).resolve(), range(int(first), int(last or first) + 1), sys.argv[3:] or everyone)
+        )
+    )

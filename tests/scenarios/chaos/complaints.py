@@ -42,7 +42,12 @@ def _of_the_verdict(ended: Ended, outcome: Outcome) -> Iterator[str]:
     if _NO_REASON.search(outcome.why):
         yield f"that is no reason: {outcome.why}"
     again = verify(run_dir)
-    if (again.verdict, again.violations, again.coverage, again.why) != (outcome.verdict, outcome.violations, outcome.coverage, outcome.why):
+    if (again.verdict, again.violations, again.coverage, again.why) != (
+        outcome.verdict,
+        outcome.violations,
+        outcome.coverage,
+        outcome.why,
+    ):
         yield f"the verdict is {outcome.verdict} ({outcome.why}), and by the files {again.verdict} ({again.why})"
     named = outcome.verdict == "ERROR" and f"{ended.victim} was killed by SIGKILL" in outcome.why
     if ended.case.kind == "SIGKILL" and ended.victim and not named and _was_missed(run_dir, ended.victim):
@@ -71,7 +76,9 @@ def _was_missed(run_dir: Path, victim: str) -> bool:
     """Killed while the run went on. When all clients were done it may have been over before anybody heard of the death."""
     records = Records(run_dir)
     ends = [line for line in records.supervisor() if (line["process"], line["event"]) == (victim, "exited")]
-    return not records.all_done() and any(line["status"] == KILLED and line["mono_ns"] < records.ended_ns() for line in ends)
+    return not records.all_done() and any(
+        line["status"] == KILLED and line["mono_ns"] < records.ended_ns() for line in ends
+    )
 
 
 def _stopped_untold(run_dir: Path, victim: str) -> bool:

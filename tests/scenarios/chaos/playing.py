@@ -137,8 +137,12 @@ def _started(runner: str, base: Path, said: object) -> Iterator[subprocess.Popen
     environment.pop("XDG_RUNTIME_DIR", None)
     process = subprocess.Popen(
         [sys.executable, "-P", "-m", runner],
-        cwd=base / "home", env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=said,  # type: ignore[call-overload]
-    )  # fmt: skip
+        cwd=base / "home",
+        env=environment,
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        stderr=said,  # type: ignore[call-overload]
+    )
     try:
         yield process
     finally:
@@ -187,7 +191,9 @@ def _whom(run: RunView, run_dir: Path) -> dict[str, int]:
 def _is_time(case: Case, run: RunView) -> bool:
     if case.at < 0:
         return True
-    return run.opened is not None and run.went_ns > 0 and run.now_ns >= run.went_ns + case.at * run.opened.duration_s * 1e9
+    return (
+        run.opened is not None and run.went_ns > 0 and run.now_ns >= run.went_ns + case.at * run.opened.duration_s * 1e9
+    )
 
 
 # ---- what is left ----------------------------------------------------------------------------------------------------
@@ -209,7 +215,11 @@ def processes_left(base: Path) -> list[str]:
 
 def _is_from(process: Path, base: Path) -> bool:
     """By its environment; by its folder or its command, where a server has written its title over that."""
-    known = (process / "environ").read_bytes() + (process / "cmdline").read_bytes() + os.fsencode((process / "cwd").readlink())
+    known = (
+        (process / "environ").read_bytes()
+        + (process / "cmdline").read_bytes()
+        + os.fsencode((process / "cwd").readlink())
+    )
     return os.fsencode(base) in known
 
 

@@ -38,12 +38,17 @@ async def test_a_process_that_is_killed_from_outside_is_in_the_verdict(tmp_path:
     ended = await played(KILLED, tmp_path)
     assert complaints(ended) == []
     assert ended.outcome is not None
-    assert (ended.victim, ended.outcome.why) == ("fraud", "fraud was killed by SIGKILL, which was not an injected fault")
+    assert (ended.victim, ended.outcome.why) == (
+        "fraud",
+        "fraud was killed by SIGKILL, which was not an injected fault",
+    )
     # The same run, had it said something else.
     hidden = replace(ended, outcome=replace(ended.outcome, verdict="PASS", why=""))
     assert [line.partition(",")[0] for line in complaints(hidden)] == [
-        "it passes without {}", "the verdict is PASS ()", "fraud was killed",
-    ]  # fmt: skip
+        "it passes without {}",
+        "the verdict is PASS ()",
+        "fraud was killed",
+    ]
 
 
 async def test_what_a_run_leaves_and_what_it_shows_are_seen(tmp_path: Path) -> None:

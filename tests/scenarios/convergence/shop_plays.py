@@ -25,13 +25,17 @@ class Step(msgspec.Struct, frozen=True):
     count: int
 
 
-def _plays(replicas: tuple[str, ...], doings: tuple[str, ...], most: int, steps: tuple[int, int]) -> st.SearchStrategy[list[Step]]:
+def _plays(
+    replicas: tuple[str, ...], doings: tuple[str, ...], most: int, steps: tuple[int, int]
+) -> st.SearchStrategy[list[Step]]:
     one = st.tuples(st.sampled_from(list(permutations(replicas, 2))), st.sampled_from(doings), st.integers(1, most))
     return st.lists(one.map(lambda drawn: Step(*drawn[0], *drawn[1:])), min_size=steps[0], max_size=steps[1])
 
 
 PLAYS = _plays(REPLICAS, ("add", "take", "give", "hear"), 4, (0, 20))
-DUETS = _plays(REPLICAS[:2], ("take", "give", "hear"), 1, (8, 12))  # few things can happen, so that a mistake is met soon
+DUETS = _plays(
+    REPLICAS[:2], ("take", "give", "hear"), 1, (8, 12)
+)  # few things can happen, so that a mistake is met soon
 
 
 def states(first: Any, play: list[Step]) -> Iterator[Any]:

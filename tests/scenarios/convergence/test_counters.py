@@ -24,7 +24,9 @@ def test_the_order_in_which_states_arrive_and_how_often_makes_no_difference(kind
 
 @pytest.mark.parametrize("kind", [PnCounter, BoundedCounter])
 @hypothesis.given(play=PLAYS, dice=st.randoms(use_true_random=False))
-def test_replicas_that_have_heard_the_same_are_equal_and_nothing_is_lost(kind: Any, play: list[Step], dice: Any) -> None:
+def test_replicas_that_have_heard_the_same_are_equal_and_nothing_is_lost(
+    kind: Any, play: list[Step], dice: Any
+) -> None:
     found = list(states(kind(), play))
     again = [*found, *dice.choices(found, k=5)]
     dice.shuffle(again)
@@ -76,7 +78,10 @@ class Adds(PnCounter, frozen=True):
     """Takes what it hears for news, each time."""
 
     def merge(self, other: PnCounter) -> Any:
-        return replace(self, taken={name: self.taken.get(name, 0) + other.taken.get(name, 0) for name in {**self.taken, **other.taken}})
+        return replace(
+            self,
+            taken={name: self.taken.get(name, 0) + other.taken.get(name, 0) for name in {**self.taken, **other.taken}},
+        )
 
 
 class LastWins(PnCounter, frozen=True):
@@ -95,14 +100,20 @@ class TakesWhatIsLeft(BoundedCounter, frozen=True):
     """Looks at the value, and not at whose it is."""
 
     def take(self, replica: str, count: int = 1) -> Any:
-        return replace(self, taken={**self.taken, replica: self.taken.get(replica, 0) + count}) if self.value >= count else None
+        return (
+            replace(self, taken={**self.taken, replica: self.taken.get(replica, 0) + count})
+            if self.value >= count
+            else None
+        )
 
 
 class KeepsWhatItGives(BoundedCounter, frozen=True):
     """Lends its rights, and goes on spending them."""
 
     def rights_of(self, replica: str) -> int:
-        return super().rights_of(replica) + sum(count for to, count in self.rights.get(replica, {}).items() if to != replica)
+        return super().rights_of(replica) + sum(
+            count for to, count in self.rights.get(replica, {}).items() if to != replica
+        )
 
 
 class WritesForOthers(BoundedCounter, frozen=True):

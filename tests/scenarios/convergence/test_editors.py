@@ -122,7 +122,9 @@ def all_have_one_text(policy: Policy, data: st.DataObject) -> None:
     assert len({*played(data, policy).settle().values()}) == 1
 
 
-@pytest.mark.parametrize("policy", [Policy(transforms=False), Policy(breaks_ties=False)], ids=["pending ignored", "own first"])
+@pytest.mark.parametrize(
+    "policy", [Policy(transforms=False), Policy(breaks_ties=False)], ids=["pending ignored", "own first"]
+)
 def test_the_property_finds_each_known_mistake(policy: Policy) -> None:
     """It would be worth nothing if it held for everything."""
     with pytest.raises(AssertionError):

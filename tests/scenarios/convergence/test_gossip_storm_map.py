@@ -88,7 +88,8 @@ def rounds(seed: int, **changed: str) -> int:
 
 def test_what_a_message_carries_decides_and_not_to_how_many_it_goes() -> None:
     few, six, all_of_them, lacking = (
-        median(rounds(seed, **changed) for seed in range(3)) for changed in ({}, {"fanout": "6"}, {"payload": "50"}, {"payload": "delta"})
+        median(rounds(seed, **changed) for seed in range(3))
+        for changed in ({}, {"fanout": "6"}, {"payload": "50"}, {"payload": "delta"})
     )
     assert few > 100
     assert six > 20, "three times as many messages of old news"

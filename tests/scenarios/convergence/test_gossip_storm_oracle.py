@@ -12,16 +12,30 @@ from tests.scenarios.hand_made import judged, run_dir
 S = 1_000_000_000
 NODES = [f"n{number}" for number in range(1, 51)]
 CLIENTS = ("c1", "c2", "c3", "c4")
-TRUE = [NODES[-2], *NODES[:-1]]  # every range has moved to the node before; the first one's to the last, and from there on
+TRUE = [
+    NODES[-2],
+    *NODES[:-1],
+]  # every range has moved to the node before; the first one's to the last, and from there on
 LAST_S = 10.0
 REAL = {"true": TRUE, "old": [NODES[0], *TRUE[1:]]}
 
 
 def ledger(agree_s: float | None, until_s: float = 28.0, behind: str = "n7", moves: int = 51) -> list[dict]:
     """The maps of all nodes each quarter of a second; `behind` has an old one until `agree_s` after the last move."""
-    ranges = [(0, NODES[-1]), *((number, NODES[number - 1]) for number in range(1, 49)), (49, NODES[-2]), (0, NODES[-2])]
+    ranges = [
+        (0, NODES[-1]),
+        *((number, NODES[number - 1]) for number in range(1, 49)),
+        (49, NODES[-2]),
+        (0, NODES[-2]),
+    ]
     lines: list[dict] = [
-        {"kind": "moved", "range": range_, "owner": owner, "epoch": epoch, "mono_ns": round((LAST_S - (len(ranges) - epoch) / 10) * S)}
+        {
+            "kind": "moved",
+            "range": range_,
+            "owner": owner,
+            "epoch": epoch,
+            "mono_ns": round((LAST_S - (len(ranges) - epoch) / 10) * S),
+        }
         for epoch, (range_, owner) in enumerate(ranges[:moves], 1)
     ]
     for look in range(1, round(until_s * 4) + 1):
@@ -53,13 +67,20 @@ def history(answers: int = 100, lost_s: float = 0.0) -> list[dict]:
         at_ns = round((LAST_S + (lost_s if lost else 0)) * S)
         begun = {"process": "c1", "index": index, "f": "get", "time": at_ns, "value": {"slot": index}}
         value = {"slot": index, "hops": 5 if lost else 0}
-        lines += [{**begun, "type": "invoke"}, {**begun, "type": "fail" if lost else "ok", "time": at_ns + 1, "value": value}]
+        lines += [
+            {**begun, "type": "invoke"},
+            {**begun, "type": "fail" if lost else "ok", "time": at_ns + 1, "value": value},
+        ]
     return lines
 
 
 def run(root: Path, book: list[dict], parent: list[dict] | None = None, asked: list[dict] | None = None) -> Outcome:
     asks = {f"history_{client}": history() for client in CLIENTS}
-    records = {"supervisor": fates() if parent is None else parent, **asks, **({} if asked is None else {"history_c1": asked})}
+    records = {
+        "supervisor": fates() if parent is None else parent,
+        **asks,
+        **({} if asked is None else {"history_c1": asked}),
+    }
     return judged(run_dir(root, "gossip-storm", "broken", {}, [], ledger_rollout=book, **records))
 
 
@@ -99,9 +120,17 @@ def test_a_request_that_finds_nobody_counts_once_the_maps_should_be_right(tmp_pa
         (None, ledger(1), history(answers=99)),
         (None, [], None),
     ],
-    ids=["one was not restarted", "one was down when it mattered", "some ranges stayed", "a client had too few answers", "no records"],
+    ids=[
+        "one was not restarted",
+        "one was down when it mattered",
+        "some ranges stayed",
+        "a client had too few answers",
+        "no records",
+    ],
 )
-def test_another_course_proves_nothing(tmp_path: Path, parent: list[dict] | None, book: list[dict], asked: list[dict] | None) -> None:
+def test_another_course_proves_nothing(
+    tmp_path: Path, parent: list[dict] | None, book: list[dict], asked: list[dict] | None
+) -> None:
     assert run(tmp_path, book, parent, asked).verdict == "VACUOUS"
 
 

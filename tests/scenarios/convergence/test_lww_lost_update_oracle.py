@@ -16,7 +16,12 @@ FAULTS = [{"do": "skew", "target": "america", "mono_ns": 100}, {"do": "slow", "t
 def changes(region: str, field: str, at: int = 0) -> list[dict]:
     lines = []
     for index, (round_, user) in enumerate([(1, "ann"), (1, "bob"), (2, "ann"), (2, "bob")], 1):
-        what = {"user": user, "field": field if round_ == 1 else "email", "value": f"{region}-{round_}", "round": round_}
+        what = {
+            "user": user,
+            "field": field if round_ == 1 else "email",
+            "value": f"{region}-{round_}",
+            "round": round_,
+        }
         line = {"index": index, "time": at + index * 1_000, "f": "set", "value": what}
         lines += [{**line, "type": "invoke"}, {**line, "type": "ok"}]
     return lines
@@ -27,7 +32,9 @@ def disks(cells: list[list], nodes: int = 6, from_ns: int = 10**11) -> list[dict
 
 
 def columns(email: str) -> list[list]:
-    return [[user, column, 5, value] for user in ("ann", "bob") for column, value in (("email", email), ("phone", "us-1"))]
+    return [
+        [user, column, 5, value] for user in ("ann", "bob") for column, value in (("email", email), ("phone", "us-1"))
+    ]
 
 
 def run(root: Path, noon: list[dict], night: list[dict], late: int = 0, faults: list[dict] = FAULTS):

@@ -76,7 +76,12 @@ def test_an_operation_has_one_form(found) -> None:
 
 @pytest.mark.parametrize(
     ("parts", "form"),
-    [((3, 0, "", 2), ()), ((1, 2, "a", "b", -1, -2, 5), (3, "ab", -3)), ((-1, "a", -1, "b"), ("ab", -2)), ((-2, 1, "x"), (-2, 1, "x"))],
+    [
+        ((3, 0, "", 2), ()),
+        ((1, 2, "a", "b", -1, -2, 5), (3, "ab", -3)),
+        ((-1, "a", -1, "b"), ("ab", -2)),
+        ((-2, 1, "x"), (-2, 1, "x")),
+    ],
 )
 def test_forms(parts, form) -> None:
     assert normal(parts) == form

@@ -35,10 +35,16 @@ def save(text: str) -> dict[str, Any]:
 
 def book(server: str = RIGHT, saved: str = RIGHT, kind: str = "saved") -> list[dict[str, Any]]:
     edits = [{"kind": "edit", "by": by, "number": 1} for by in ("alice", "bob")]
-    return [*edits, {"kind": "settled", "text": server}, *({"kind": kind, "by": by, "text": saved} for by in ("bob", "alice"))]
+    return [
+        *edits,
+        {"kind": "settled", "text": server},
+        *({"kind": kind, "by": by, "text": saved} for by in ("bob", "alice")),
+    ]
 
 
-def run(root: Path, alice: str = RIGHT, bob: str = RIGHT, docs: list[dict[str, Any]] | None = None, **changed: Any) -> Outcome:
+def run(
+    root: Path, alice: str = RIGHT, bob: str = RIGHT, docs: list[dict[str, Any]] | None = None, **changed: Any
+) -> Outcome:
     """`changed`: other records than those of a run in which all went well."""
     records = {
         "faults": [{"do": "slow", "target": "alice | docs", "mono_ns": 500}],
@@ -71,7 +77,12 @@ def test_texts_that_part_after_the_end_of_one(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     ("saved", "rule"),
-    [("A on e b ", "lost_word"), ("A one ", "lost_word"), ("A one two b ", "undeleted_word"), ("A one b A ", "word_twice")],
+    [
+        ("A on e b ", "lost_word"),
+        ("A one ", "lost_word"),
+        ("A one two b ", "undeleted_word"),
+        ("A one b A ", "word_twice"),
+    ],
 )
 def test_words_of_what_was_saved(tmp_path: Path, saved: str, rule: str) -> None:
     assert run(tmp_path, docs=book(saved=saved)).violations.by_rule == {rule: 1}
@@ -93,10 +104,19 @@ def test_words_of_what_was_saved(tmp_path: Path, saved: str, rule: str) -> None:
         {"docs": book()[:-1]},
     ],
     ids=[
-        "never slow", "slow too late", "nothing heard", "nothing under way", "not typed", "not confirmed", "not saved", "not done",
-        "empty book", "book told twice", "a save is missing",
+        "never slow",
+        "slow too late",
+        "nothing heard",
+        "nothing under way",
+        "not typed",
+        "not confirmed",
+        "not saved",
+        "not done",
+        "empty book",
+        "book told twice",
+        "a save is missing",
     ],
-)  # fmt: skip
+)
 def test_what_was_no_trial_proves_nothing(tmp_path: Path, changed: dict[str, Any]) -> None:
     assert run(tmp_path, **changed).verdict == "VACUOUS"
 

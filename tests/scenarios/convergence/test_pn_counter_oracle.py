@@ -11,8 +11,15 @@ from scenarios.records.outcome import Outcome
 from tests.scenarios.hand_made import Lines, judged, run_dir
 
 SHOPS = ("europe", "america")
-WORKLOAD = [{"order": f"{shop}-{number}", "shop": shop} for shop, count in zip(SHOPS, (20, 15), strict=True) for number in range(count)]
-CUT = [{"do": "cut", "target": "europe | america", "mono_ns": 100}, {"do": "cut", "target": "", "phase": "ended", "mono_ns": 5_000}]
+WORKLOAD = [
+    {"order": f"{shop}-{number}", "shop": shop}
+    for shop, count in zip(SHOPS, (20, 15), strict=True)
+    for number in range(count)
+]
+CUT = [
+    {"do": "cut", "target": "europe | america", "mono_ns": 100},
+    {"do": "cut", "target": "", "phase": "ended", "mono_ns": 5_000},
+]
 SOLD_OUT = 410
 
 
@@ -33,7 +40,11 @@ def buys(at: int, orders: Lines, sold: set[str]) -> Lines:
 
 def packed(orders: list[str], units: int = 20) -> Lines:
     return [
-        {"order": order, "shop": order.split("-")[0], **({"kind": "packed", "unit": i} if i < units else {"kind": "missing"})}
+        {
+            "order": order,
+            "shop": order.split("-")[0],
+            **({"kind": "packed", "unit": i} if i < units else {"kind": "missing"}),
+        }
         for i, order in enumerate(orders)
     ]
 
@@ -45,7 +56,12 @@ def first(europe: int, america: int) -> list[str]:
 
 def run(root: Path, sold: list[str], shown: tuple[int, int], variant: str = "canonical", **changed: Any) -> Outcome:
     again = [order for order in WORKLOAD if order["order"] not in sold]
-    history = [*looks(50, (20, 20)), *buys(1_000, WORKLOAD, {*sold}), *buys(6_000, again, {*sold}), *looks(9_000, shown)]
+    history = [
+        *looks(50, (20, 20)),
+        *buys(1_000, WORKLOAD, {*sold}),
+        *buys(6_000, again, {*sold}),
+        *looks(9_000, shown),
+    ]
     records = {
         "faults": CUT,
         "history_customers": history,
@@ -84,7 +100,13 @@ def test_customers_who_were_sent_away_from_units_that_are_left(tmp_path: Path) -
         {"ledger_warehouse": packed([*first(10, 9), "europe-0"])},
         {"phases": []},
         {"history_customers": [*looks(50, (20, 19)), *buys(1_000, WORKLOAD, {*first(10, 10)}), *looks(9_000, (0, 0))]},
-        {"history_customers": [*looks(50, (20, 20)), *buys(1_000, WORKLOAD[1:], {*first(10, 10)}), *looks(9_000, (0, 0))]},
+        {
+            "history_customers": [
+                *looks(50, (20, 20)),
+                *buys(1_000, WORKLOAD[1:], {*first(10, 10)}),
+                *looks(9_000, (0, 0)),
+            ]
+        },
     ],
 )
 def test_what_was_no_trial_or_has_no_end_proves_nothing(tmp_path: Path, changed: dict[str, Lines]) -> None:
@@ -93,4 +115,7 @@ def test_what_was_no_trial_or_has_no_end_proves_nothing(tmp_path: Path, changed:
 
 def test_a_bound_that_nobody_met_proves_nothing(tmp_path: Path) -> None:
     whole = packed(first(20, 15), 35)
-    assert run(tmp_path, first(20, 15), (-15, -15), ledger_warehouse=whole).conditions()["at least one order was rejected"] is False
+    assert (
+        run(tmp_path, first(20, 15), (-15, -15), ledger_warehouse=whole).conditions()["at least one order was rejected"]
+        is False
+    )

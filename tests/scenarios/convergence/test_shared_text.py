@@ -39,7 +39,11 @@ class Member(Lived):
 
     def trace(self, event: str, **fields: Any) -> None:
         super().trace(event, **fields)
-        if self.learns and event == "text.shown" and any(said == "text.heard" and more["pending"] for said, more in self.traced):
+        if (
+            self.learns
+            and event == "text.shown"
+            and any(said == "text.heard" and more["pending"] for said, more in self.traced)
+        ):
             self.toggles["client_buffer"] = "on"  # for everybody
 
     async def go(self) -> None:
@@ -63,7 +67,10 @@ async def played(root: Path, variant: str = "canonical", **changed: str) -> Path
                     writing.create_task(editor.main(cast(Process, members[name])))
             raise Over
     for name, member in members.items():
-        write_lines(root / "trace" / f"{name}.jsonl", [{"mono_ns": 2**62, "event": event, **fields} for event, fields in member.traced])
+        write_lines(
+            root / "trace" / f"{name}.jsonl",
+            [{"mono_ns": 2**62, "event": event, **fields} for event, fields in member.traced],
+        )
     write_lines(root / "phases.jsonl", [{"mono_ns": 2**62, "phase": "ending", "done": True}])
     return root
 

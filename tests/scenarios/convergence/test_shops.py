@@ -117,7 +117,9 @@ async def test_a_shop_opens_again_with_the_units_that_it_had_left(tmp_path: Path
 
 
 @pytest.mark.parametrize(("reclaim", "sold"), [("never", [10, 10]), ("when_silent", [20, 15])])
-async def test_units_of_a_silent_shop_that_are_taken_over_are_sold_twice(tmp_path: Path, reclaim: str, sold: list[int]) -> None:
+async def test_units_of_a_silent_shop_that_are_taken_over_are_sold_twice(
+    tmp_path: Path, reclaim: str, sold: list[int]
+) -> None:
     async def then(callers: dict[str, Caller]) -> None:
         assert [await sells(callers[name], name, 20 - 5 * i) for i, name in enumerate(SHOPS)] == sold
         await talk(callers)
@@ -179,7 +181,12 @@ async def test_one_number_on_a_redis_is_sold_once_as_well(port: RedisPort) -> No
 
 async def three_of_four(left: Any, right: Any) -> None:
     """The first of them was sold already."""
-    assert [await left.sell("a"), await right.sell("b"), await left.sell("c"), await right.sell("d")] == [True, True, True, False]
+    assert [await left.sell("a"), await right.sell("b"), await left.sell("c"), await right.sell("d")] == [
+        True,
+        True,
+        True,
+        False,
+    ]
     assert (await left.look())["stock"] == 0
 
 

@@ -27,7 +27,8 @@ def test_a_family_is_meant_by_a_word_of_its_name() -> None:
 
 
 @pytest.mark.parametrize(
-    ("words", "why"), [("gossip", "unknown family 'gossip'"), ("&", r"'&' matches \d families"), (" ", "unknown family")]
+    ("words", "why"),
+    [("gossip", "unknown family 'gossip'"), ("&", r"'&' matches \d families"), (" ", "unknown family")],
 )
 def test_what_is_no_family_is_answered_with_all_of_them(words: str, why: str) -> None:
     with pytest.raises(UsageError, match=why) as refused:

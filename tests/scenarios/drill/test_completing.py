@@ -42,7 +42,11 @@ def test_a_whole_line_is_repeated_as_it_is_understood_and_a_wrong_one_says_why()
     assert explained("diagnose holder paused", CARD, PLAN) == (f"diagnose {PLAN.right}",)
     assert "off, on" in explained("set fencing maybe", CARD, PLAN)[1]
     assert explained("xyz", CARD, PLAN)[0].split(" · ") == [*offers("", CARD, PLAN, (), ())]
-    assert explained("set fencing on", CARD, PLAN) == explained("mitigate fencing on", CARD, PLAN) == ("mitigate fencing=on",)
+    assert (
+        explained("set fencing on", CARD, PLAN)
+        == explained("mitigate fencing on", CARD, PLAN)
+        == ("mitigate fencing=on",)
+    )
 
 
 def test_a_sentence_of_ones_own_is_kept_as_it_is() -> None:

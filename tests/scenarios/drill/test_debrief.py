@@ -18,12 +18,22 @@ CARD = load("stale-lock-holder").card
 def test_pages_batches_and_deeds_stand_in_their_order() -> None:
     told = events(log("..✖✖✓✓", *CURE))
     assert [at_s for at_s, _ in told] == sorted(at_s for at_s, _ in told)
-    assert [text for _, text in told][2:6] == ["PAGE PaidMoreThanOnce: ", "batch 2: 10 violations", "ack", "pin history/w1"]
+    assert [text for _, text in told][2:6] == [
+        "PAGE PaidMoreThanOnce: ",
+        "batch 2: 10 violations",
+        "ack",
+        "pin history/w1",
+    ]
 
 
 def test_the_release_with_which_the_trouble_began_is_told_beside_one_that_did_nothing() -> None:
     """Batches begin every 20 s. What the person set themselves is a deed, and no release."""
-    settings = ({"lock": "raft"}, {"lock": "raft", "ttl_ms": "900"}, {"lock": "redis", "ttl_ms": "900"}, {"lock": "raft", "ttl_ms": "900"})
+    settings = (
+        {"lock": "raft"},
+        {"lock": "raft", "ttl_ms": "900"},
+        {"lock": "redis", "ttl_ms": "900"},
+        {"lock": "raft", "ttl_ms": "900"},
+    )
     played = log("..✖✓", (4, "set", "lock=raft"))
     batches = tuple(replace(batch, toggles=toggles) for batch, toggles in zip(played.batches, settings, strict=True))
     plan = replace(played.plan, releases=(Release(1, "ttl_ms=900"),))
@@ -47,7 +57,9 @@ def test_a_post_mortem_has_the_figures_and_leaves_the_rest_to_people() -> None:
 def test_the_impact_is_that_of_the_batches_that_count() -> None:
     played = log("..✖✖✖")
     played = replace(played, batches=(*played.batches[:-1], replace(played.batches[-1], busy=True)))
-    assert "- 20 violations in 2 batches." in postmortem(Saved(FORMAT, 0.0, True, played, scored(played, CARD.drill)), CARD)
+    assert "- 20 violations in 2 batches." in postmortem(
+        Saved(FORMAT, 0.0, True, played, scored(played, CARD.drill)), CARD
+    )
 
 
 def test_a_wrong_answer_is_explained() -> None:
@@ -96,7 +108,9 @@ def test_what_takes_a_while_is_measured_once_it_is_in_force() -> None:
 
 def test_the_post_mortem_begins_with_ones_own_sentence() -> None:
     played = log("..✖✖✓✓", *CURE, (26, "note", "w1 slept with the lock"))
-    assert "## Summary\n\nw1 slept with the lock\n" in postmortem(Saved(FORMAT, 0.0, True, played, scored(played, CARD.drill)), CARD)
+    assert "## Summary\n\nw1 slept with the lock\n" in postmortem(
+        Saved(FORMAT, 0.0, True, played, scored(played, CARD.drill)), CARD
+    )
 
 
 def test_an_alert_that_fires_in_every_batch_is_told_once_until_one_was_clean() -> None:
@@ -113,7 +127,10 @@ def test_harm_is_told_with_what_counts_of_it() -> None:
         return harm_in_words(played, scored(played, CARD.drill), CARD.drill)
 
     assert told("..✖✖✓✓") == "20 violations, not counted: their batches started before the 20 s ack target"
-    assert told("..✖✖✖✓✓") == "30 violations; 33% of the unmitigated impact in batches that started after the 20 s ack target"
+    assert (
+        told("..✖✖✖✓✓")
+        == "30 violations; 33% of the unmitigated impact in batches that started after the 20 s ack target"
+    )
     assert told("..✖") == "10 violations; the drill ended too early to score the impact"
     assert told("....!!") == "no affected batch could be scored"
     assert told("..✓✓") == "0 violations"

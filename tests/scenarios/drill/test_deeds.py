@@ -10,7 +10,11 @@ from scenarios.drill.deeds import Deed, read_deed, read_deeds
 from scenarios.drill.plan import Choice
 
 CARD = load("stale-lock-holder").card
-ANSWERS = (Choice("paused", "a holder paused for too long"), Choice("retry", "the client retried"), Choice("twice", "a message came twice"))
+ANSWERS = (
+    Choice("paused", "a holder paused for too long"),
+    Choice("retry", "the client retried"),
+    Choice("twice", "a message came twice"),
+)
 
 
 @pytest.mark.parametrize(
@@ -57,7 +61,9 @@ def test_a_line_is_read_as_it_is_meant(line: str, deed: Deed) -> None:
     ],
 )
 def test_what_means_nothing_is_told(line: str, why: str) -> None:
-    answers = tuple(Choice(answer.id, f"{answer.text} and again") for answer in ANSWERS) if line == "diagnose a" else ANSWERS
+    answers = (
+        tuple(Choice(answer.id, f"{answer.text} and again") for answer in ANSWERS) if line == "diagnose a" else ANSWERS
+    )
     if line == "diagnose a":
         line = "diagnose and again"
         why = why.replace("'a'", "'and again'")
@@ -68,6 +74,8 @@ def test_what_means_nothing_is_told(line: str, why: str) -> None:
 
 def test_all_wrong_lines_are_told_together() -> None:
     with pytest.raises(UsageError) as refused:
-        read_deeds("at 6 take\nat x take\n\nbatch 0 over\nat 7 fly\nat 8 set fencin on\nnote", "cure.txt", CARD, ANSWERS)
+        read_deeds(
+            "at 6 take\nat x take\n\nbatch 0 over\nat 7 fly\nat 8 set fencin on\nnote", "cure.txt", CARD, ANSWERS
+        )
     places = ["cure.txt:2:4", "cure.txt:4:7", "cure.txt:5:6", "cure.txt:6:10", "cure.txt:7:5"]
     assert [line.split(": ")[0] for line in str(refused.value).splitlines()] == places

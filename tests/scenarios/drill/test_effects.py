@@ -9,7 +9,17 @@ from msgspec.structs import replace
 
 from cluster.core.errors import NewerFormat, UsageError
 from scenarios.catalog import cards, load
-from scenarios.drill.effects import FORMAT, Effects, Measured, canonical_settings, known, read, save, shipped, smallest_cure
+from scenarios.drill.effects import (
+    FORMAT,
+    Effects,
+    Measured,
+    canonical_settings,
+    known,
+    read,
+    save,
+    shipped,
+    smallest_cure,
+)
 from scenarios.drill.impact import Impact
 from scenarios.records import Records
 from scenarios.verdict.figures import measured
@@ -22,7 +32,13 @@ FOUND = Effects(FORMAT, "retry-double-charge", 7, UNTOUCHED, (), ("a=1", "b=1"))
 
 @pytest.mark.parametrize(
     ("violations", "served", "does"),
-    [(10, 1.0, Impact.NONE), (7, 1.0, Impact.MITIGATES), (13, 1.0, Impact.WORSENS), (0, 0.1, Impact.WORSENS), (0, 1.0, Impact.FIXES)],
+    [
+        (10, 1.0, Impact.NONE),
+        (7, 1.0, Impact.MITIGATES),
+        (13, 1.0, Impact.WORSENS),
+        (0, 0.1, Impact.WORSENS),
+        (0, 1.0, Impact.FIXES),
+    ],
 )
 def test_what_a_setting_does_is_told_by_its_figures(violations: int, served: float, does: Impact) -> None:
     assert FOUND.of(Measured(("c=1",), "FAIL" if violations else "PASS", violations, served)) == does
@@ -32,7 +48,12 @@ def test_what_violations_do_not_tell_is_told_beside_it() -> None:
     """A protocol that harms nobody may still serve only some."""
     in_doubt = replace(FOUND, untouched=Measured((), "FAIL", 7, 0.41))
     told = {served: in_doubt.why(Measured(("c=1",), "PASS", 0, served)) for served in (0.97, 0.71, 0.42, 0.0)}
-    assert told == {0.97: "97% served, 41% unmitigated", 0.71: "71% served, 41% unmitigated", 0.42: "", 0.0: "0% served, 41% unmitigated"}
+    assert told == {
+        0.97: "97% served, 41% unmitigated",
+        0.71: "71% served, 41% unmitigated",
+        0.42: "",
+        0.0: "0% served, 41% unmitigated",
+    }
     assert in_doubt.why(Measured(("c=1",), "FAIL", 7, 0.46)) == "", "nothing came of it"
 
 
@@ -42,9 +63,12 @@ def test_a_part_of_a_cure_looks_useless_alone_and_is_called_a_part() -> None:
 
 def test_what_is_not_noticed_changes_neither_harm_nor_service_nor_the_cure() -> None:
     alone = (
-        Measured(("a=1",), "FAIL", 10, 1.0), Measured(("c=1",), "FAIL", 10, 0.99), Measured(("d=1",), "FAIL", 9, 1.0),
-        Measured(("e=1",), "FAIL", 10, 0.9), Measured(("f=1",), "PASS", 0, 1.0),
-    )  # fmt: skip
+        Measured(("a=1",), "FAIL", 10, 1.0),
+        Measured(("c=1",), "FAIL", 10, 0.99),
+        Measured(("d=1",), "FAIL", 9, 1.0),
+        Measured(("e=1",), "FAIL", 10, 0.9),
+        Measured(("f=1",), "PASS", 0, 1.0),
+    )
     assert replace(FOUND, alone=(*alone, Measured(("b=2",), "FAIL", 10, 1.0))).unnoticed == ("c=1",)
 
 
@@ -88,8 +112,12 @@ def test_a_total_that_nobody_publishes_serves_nobody(tmp_path: Path) -> None:
     card = load("hll-bad-merge").card
     found = []
     for kind, users in (("published", 58_900), ("refused", 0)):
-        root = run_dir(tmp_path / kind, card.slug, "broken", {}, [], ledger_merger=[{"kind": kind, "users": users, "mono_ns": 5}])
-        found.append(measured(card.drill.served.measure, Records(root)) / card.drill.served.cured if card.drill.served else None)
+        root = run_dir(
+            tmp_path / kind, card.slug, "broken", {}, [], ledger_merger=[{"kind": kind, "users": users, "mono_ns": 5}]
+        )
+        found.append(
+            measured(card.drill.served.measure, Records(root)) / card.drill.served.cured if card.drill.served else None
+        )
     assert found == [pytest.approx(0.98, abs=0.01), 0]
 
 
@@ -102,7 +130,12 @@ def test_what_is_not_needed_is_left_out_of_the_cure() -> None:
 
 def test_only_what_somebody_on_call_can_set_is_looked_at() -> None:
     card = load("retry-double-charge").card
-    assert {one.partition("=")[0] for one in canonical_settings(card)} == {"client_key", "server_idem", "store", "concurrent"}
+    assert {one.partition("=")[0] for one in canonical_settings(card)} == {
+        "client_key",
+        "server_idem",
+        "store",
+        "concurrent",
+    }
 
 
 def test_saved_effects_are_read_back(tmp_path):
@@ -112,7 +145,9 @@ def test_saved_effects_are_read_back(tmp_path):
     assert read(None, FOUND.slug) is None
 
 
-@pytest.mark.parametrize(("content", "error"), [('{"format": 2, "new": []}', NewerFormat), ("{", UsageError), ("[" * 1_000, UsageError)])
+@pytest.mark.parametrize(
+    ("content", "error"), [('{"format": 2, "new": []}', NewerFormat), ("{", UsageError), ("[" * 1_000, UsageError)]
+)
 def test_unusable_effects_file_is_reported_and_the_shipped_one_is_used(tmp_path, content, error):
     path = save(tmp_path, FOUND)
     path.write_text(content)

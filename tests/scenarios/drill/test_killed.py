@@ -41,9 +41,26 @@ def test_a_front_that_is_killed_leaves_its_finished_batches_and_nothing_that_run
     script = tmp_path / "nothing.txt"
     script.write_text("")
     front = subprocess.Popen(
-        [sys.executable, "-P", "-m", "tui", "drill", *about, "--script", str(script), "--seed", "7", "--scale", "0.3", "--json"],
-        cwd=ROOT, env={**os.environ, "PYTHONPATH": str(ROOT)}, stderr=subprocess.PIPE, text=True,
-    )  # fmt: skip
+        [
+            sys.executable,
+            "-P",
+            "-m",
+            "tui",
+            "drill",
+            *about,
+            "--script",
+            str(script),
+            "--seed",
+            "7",
+            "--scale",
+            "0.3",
+            "--json",
+        ],
+        cwd=ROOT,
+        env={**os.environ, "PYTHONPATH": str(ROOT)},
+        stderr=subprocess.PIPE,
+        text=True,
+    )
     assert front.stderr is not None
     with front, closing(front.stderr) as said:
         next(line for line in said if "batch 1: " in line)

@@ -32,11 +32,19 @@ def batch(tmp_path: Path) -> SeenBatch:
         for event, at_s, pid in (("started", 0, 77), ("stopped", 2, None), ("continued", 5, None), ("exited", 8, 77))
     ]
     root = run_dir(
-        tmp_path / "run", "stale-lock-holder", "broken", {}, [], supervisor=supervisor,
+        tmp_path / "run",
+        "stale-lock-holder",
+        "broken",
+        {},
+        [],
+        supervisor=supervisor,
         history_w1=[{"type": "invoke", "f": "charge", "time": 5 * S, "value": {"order": "order-1", "cents": 5}}],
         ledger_payd=[{"kind": "charged", "order": "order-2", "mono_ns": 4 * S}],
-        trace_payd=[{"event": "raft.plan", "version": 1, "mono_ns": 4 * S}, {"event": "clock.skewed", "skew_ms": 9, "mono_ns": 4 * S}],
-    )  # fmt: skip
+        trace_payd=[
+            {"event": "raft.plan", "version": 1, "mono_ns": 4 * S},
+            {"event": "clock.skewed", "skew_ms": 9, "mono_ns": 4 * S},
+        ],
+    )
     write_lines(root / "phases.jsonl", [{"phase": "running", "mono_ns": S}, {"phase": "ending", "mono_ns": 7 * S}])
     return observed(root, CARD)
 
@@ -49,7 +57,14 @@ def look(text: str, batch: SeenBatch | None) -> list[str]:
 
 def test_lines_have_the_times_of_the_drill_also_before_the_work_has_begun(tmp_path: Path) -> None:
     """The clock of the records counts from when the machine was started."""
-    root = run_dir(tmp_path / "run", CARD.slug, "broken", {}, [], ledger_payd=[{"kind": "charged", "mono_ns": 29_539 * S, "decided_ns": 9}])
+    root = run_dir(
+        tmp_path / "run",
+        CARD.slug,
+        "broken",
+        {},
+        [],
+        ledger_payd=[{"kind": "charged", "mono_ns": 29_539 * S, "decided_ns": 9}],
+    )
     for phases in ([], [{"phase": "servers", "mono_ns": 29_538 * S}]):
         write_lines(root / "phases.jsonl", phases)
         seen = replace(observed(root, CARD), opened_s=60.0)
@@ -60,9 +75,13 @@ def test_lines_have_the_times_of_the_drill_also_before_the_work_has_begun(tmp_pa
 def test_what_two_texts_differ_by_is_there_however_late_it_comes(tmp_path: Path) -> None:
     texts = ["log of sunday evening, written by alice for " + name for name in ("bob", "eve", "bob " * 80)]
     root = run_dir(
-        tmp_path / "run", CARD.slug, "broken", {}, [],
+        tmp_path / "run",
+        CARD.slug,
+        "broken",
+        {},
+        [],
         ledger_payd=[{"kind": "charged", "text": text, "mono_ns": place * S} for place, text in enumerate(texts)],
-    )  # fmt: skip
+    )
     shown = [line.text for line in observed(root, CARD).lines]
     assert [shown[0][-7:], shown[1][-7:], shown[2][-1]] == ["for bob", "for eve", "…"]
 
@@ -72,7 +91,9 @@ def test_a_process_that_stands_still_is_there_and_says_nothing(batch: SeenBatch)
 
 
 def test_records_are_found_by_text_and_by_process(batch: SeenBatch) -> None:
-    assert [" ".join(line.split()) for line in look("find ORDER-1", batch)] == ["4.00 s w1 request sent f=charge cents=5 order=order-1"]
+    assert [" ".join(line.split()) for line in look("find ORDER-1", batch)] == [
+        "4.00 s w1 request sent f=charge cents=5 order=order-1"
+    ]
     assert len(look("find order", batch)) == 2
     assert len(look("log payd", batch)) == 1
     assert look("log w1 refund", batch) == ["  no lines match 'refund'"]
@@ -122,7 +143,9 @@ def test_help_lists_every_command_within_80_columns() -> None:
 
 
 # What is done to a service, in the words of the cards.
-_TROUBLE = re.compile(r"\b(pauses?|stands? still|stops the world|cut( off)?|partition(s|ed)?|hangs?|hung|skew(ed)?|jumps?|is off|2pc)\b")
+_TROUBLE = re.compile(
+    r"\b(pauses?|stands? still|stops the world|cut( off)?|partition(s|ed)?|hangs?|hung|skew(ed)?|jumps?|is off|2pc)\b"
+)
 
 
 @pytest.mark.parametrize("card", cards(), ids=lambda card: card.slug)

@@ -44,7 +44,9 @@ def test_the_answers_are_different_and_one_of_them_is_right(card: object) -> Non
         found = plan(slug, level=level)
         assert len({*found.answers}) == len(found.answers) == rules.answers
         assert {found.right, NOBODY} < {*found.answers}
-    assert len({plan(slug, seed=seed).answers.index(plan(slug).right) for seed in range(30)}) > 3, "its place gives it away"
+    assert len({plan(slug, seed=seed).answers.index(plan(slug).right) for seed in range(30)}) > 3, (
+        "its place gives it away"
+    )
 
 
 @pytest.mark.parametrize("slug", ["stale-lock-holder", "saga-no-compensation"])
@@ -57,7 +59,11 @@ def test_releases_change_what_does_no_harm_before_the_trouble_is_noticed(slug: s
         assert planned(card, CARDS, seed, level, harmless=[*reversed(harmless)]) == found
         quiet = sum(not batch.struck for batch in found.batches)
         assert {release.setting for release in found.releases} <= {*harmless}
-        assert len({release.setting.partition("=")[0] for release in found.releases}) == len(found.releases) == LEVELS[level].releases
+        assert (
+            len({release.setting.partition("=")[0] for release in found.releases})
+            == len(found.releases)
+            == LEVELS[level].releases
+        )
         first = quiet + 1 if card.drill.before == "cured" else 2
         assert all(first <= release.batch <= quiet + 1 for release in found.releases)
         assert planned(card, CARDS, seed, level).answers == found.answers

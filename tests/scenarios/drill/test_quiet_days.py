@@ -25,7 +25,9 @@ DOING_LESS = [card for card in cards() if card.fault and any(proc.calm for proc 
 
 @pytest.mark.parametrize("seed", [1, 2, 3])
 @pytest.mark.parametrize("card", [pytest.param(card, id=card.slug) for card in (*COMPARING, *DOING_LESS)])
-def test_a_struck_batch_pages_somebody_and_neither_a_quiet_nor_a_cured_one_does(card: Card, seed: int, real_runs: RealRuns) -> None:
+def test_a_struck_batch_pages_somebody_and_neither_a_quiet_nor_a_cured_one_does(
+    card: Card, seed: int, real_runs: RealRuns
+) -> None:
     seeds = [batch.seed for batch in planned(card, seed, 2).batches]
     before = "canonical" if card.drill.before == "cured" else "broken"
 
@@ -35,8 +37,15 @@ def test_a_struck_batch_pages_somebody_and_neither_a_quiet_nor_a_cured_one_does(
     first = records(0, before, left_out(card))
     plain = [replace(alert, against="") for alert in card.drill.alert]
     usual = {watch.alert.name: watch.value(first.ended_ns()) or 0 for watch in watched(plain, first)}
-    batches = {"quiet": records(1, before, left_out(card)), "struck": records(2, "broken"), "cured": records(3, "canonical")}
-    fired = {name: [watch.alert.name for watch in watched(card.drill.alert, of, usual) if watch.fired] for name, of in batches.items()}
+    batches = {
+        "quiet": records(1, before, left_out(card)),
+        "struck": records(2, "broken"),
+        "cured": records(3, "canonical"),
+    }
+    fired = {
+        name: [watch.alert.name for watch in watched(card.drill.alert, of, usual) if watch.fired]
+        for name, of in batches.items()
+    }
     assert fired == {"quiet": [], "struck": [alert.name for alert in card.drill.alert], "cured": []}
 
 
@@ -48,6 +57,8 @@ def test_a_drill_of_it_pages_somebody(card: Card, tmp_path: Path, monkeypatch: p
     _, drill = faultline("drill", card.slug, "--seed", "1", "--scale", "0.5", "--batches", "1", "--script", script)
     struck_s = [batch["began_s"] for batch in drill["log"]["batches"] if batch["struck"]]
     # A struck batch that the machine had no time for is played once more, and pages once more.
-    assert [alert["name"] for alert in drill["log"]["alerts"]] == len(struck_s) * [alert.name for alert in card.drill.alert]
+    assert [alert["name"] for alert in drill["log"]["alerts"]] == len(struck_s) * [
+        alert.name for alert in card.drill.alert
+    ]
     assert struck_s
     assert drill["log"]["alerts"][0]["at_s"] > struck_s[0]

@@ -34,7 +34,9 @@ def reworded_drill(slug, seed, level, monkeypatch):
     monkeypatch.setattr(plan, "FALSE_ALARM", false_alarm)
     monkeypatch.setattr(troubles, "FALSE_ALARM", false_alarm)
     if slug != troubles.LAB:
-        return reworded_card(slug), plan.planned(reworded_card(slug), [reworded_card(card.slug) for card in cards()], seed, level)
+        return reworded_card(slug), plan.planned(
+            reworded_card(slug), [reworded_card(card.slug) for card in cards()], seed, level
+        )
     for name, kind in list(troubles.KINDS.items()):
         monkeypatch.setitem(troubles.KINDS, name, replace(kind, one=scramble(kind.one), many=scramble(kind.many)))
     return troubles.card(seed), troubles.planned(seed, level)
@@ -60,10 +62,14 @@ def test_released_script_selects_the_same_answer_after_rewording(released, monke
     assert not set(drill.answers) & set(released["answers"])
     assert drill.choices[released["right"]].id == drill.right_id
     for letter, words, choice in zip("ABCDEFGH", released["answers"], drill.choices, strict=False):
-        unambiguous = [part for part in (words, words[1:-1]) if sum(part in answer for answer in released["answers"]) == 1]
+        unambiguous = [
+            part for part in (words, words[1:-1]) if sum(part in answer for answer in released["answers"]) == 1
+        ]
         lines = [f"diagnose {selection}" for selection in (letter, choice.id, *unambiguous)]
         assert words in choice.formerly
-        assert [deed.answer_id for deed in read_deeds("\n".join(lines), "script", card, drill.choices)] == [choice.id] * len(lines)
+        assert [deed.answer_id for deed in read_deeds("\n".join(lines), "script", card, drill.choices)] == [
+            choice.id
+        ] * len(lines)
 
 
 def test_script_prefers_former_wording_and_console_prefers_current_text():
@@ -98,7 +104,9 @@ def test_diagnosis_is_scored_by_id_even_if_all_answers_read_alike(answer, points
     saved = history.read(SAVED[0])
     deed = read_deed(f"diagnose {answer}", card, drill.choices)
     log = replace(
-        saved.log, plan=drill, deeds=tuple(replace(one, deed=deed) if one.deed.verb == "diagnose" else one for one in saved.log.deeds)
+        saved.log,
+        plan=drill,
+        deeds=tuple(replace(one, deed=deed) if one.deed.verb == "diagnose" else one for one in saved.log.deeds),
     )
     reworded = read_reworded(json.loads(msgspec.json.encode(replace(saved, log=log))), tmp_path, lambda text: "same")
     score = scored(reworded.log, reworded_card(SLUG).drill)
@@ -112,7 +120,9 @@ def test_wrong_answer_is_still_explained_after_rewording(stored):
     assert why_not(reworded_card(SLUG), stored) == scramble(reason) != ""
 
 
-@pytest.mark.parametrize(("slug", "released_name"), [("hll-bad-merge", "FewerUsersCounted"), ("bloom-skips-urls", "FewerPagesFetched")])
+@pytest.mark.parametrize(
+    ("slug", "released_name"), [("hll-bad-merge", "FewerUsersCounted"), ("bloom-skips-urls", "FewerPagesFetched")]
+)
 def test_resumed_drill_finds_the_baseline_of_a_renamed_alert(slug, released_name):
     (before,) = load(slug).card.drill.alert
     (renamed,) = reworded_card(slug).drill.alert
@@ -125,7 +135,10 @@ def test_resumed_drill_finds_the_baseline_of_a_renamed_alert(slug, released_name
 def test_spec_with_right_and_wrong_keys_is_playable():
     spec = spec_of(SLUG)
     del spec["drill"]["diagnosis"]
-    spec["drill"] |= {"right": "a paused holder", "wrong": ["a retry (one worker)", "a failover: no change of role", "bad luck"]}
+    spec["drill"] |= {
+        "right": "a paused holder",
+        "wrong": ["a retry (one worker)", "a failover: no change of role", "bad luck"],
+    }
     card = card_from(spec)
     drill = planned(card, 7, 1)
     assert read_deed("diagnose paused", card, drill.choices).answer_id == drill.right_id

@@ -23,14 +23,26 @@ def log(verdicts: str, *deeds: tuple[float, str, str], page_s: float = 42.0) -> 
     named = {"✖": "FAIL", "2": "FAIL", "!": "ERROR"}
     batches = tuple(
         Played(
-            k, sign != ".", k * BEAT_S, k * BEAT_S + 5, named.get(sign, "PASS"), counts.get(sign, 0), {}, "",
+            k,
+            sign != ".",
+            k * BEAT_S,
+            k * BEAT_S + 5,
+            named.get(sign, "PASS"),
+            counts.get(sign, 0),
+            {},
+            "",
             ("history/w1",) if sign in counts else (),
         )
         for k, sign in enumerate(verdicts)
-    )  # fmt: skip
+    )
     done = tuple(Done(page_s + at_s, Deed(verb, what)) for at_s, verb, what in deeds)
     plan = Plan(
-        "stale-lock-holder", 7, 2, tuple(Batch(k + 1, k, sign != ".") for k, sign in enumerate(verdicts)), ("right", "wrong"), "right"
+        "stale-lock-holder",
+        7,
+        2,
+        tuple(Batch(k + 1, k, sign != ".") for k, sign in enumerate(verdicts)),
+        ("right", "wrong"),
+        "right",
     )
     alerts = (AlertFired("PaidMoreThanOnce", page_s, 10, ""),) if set(verdicts) & set(counts) else ()
     return Log(plan, batches, done, alerts, untouched=10)
@@ -141,7 +153,9 @@ def test_a_little_less_than_a_cured_run_is_served_by_other_cures() -> None:
 
 def test_who_stops_the_work_before_the_trouble_is_never_paged_and_has_prevented_nothing() -> None:
     stopped = log("..✓✓✓")
-    stopped = replace(stopped, batches=(*stopped.batches[:2], *(replace(batch, served=0.3) for batch in stopped.batches[2:])))
+    stopped = replace(
+        stopped, batches=(*stopped.batches[:2], *(replace(batch, served=0.3) for batch in stopped.batches[2:]))
+    )
     found = scored(stopped, DRILL)
     assert (found.harm.share, found.recovered, found.total) == (0.7, False, 14)
 

@@ -67,7 +67,9 @@ async def test_only_an_instructor_is_told_what_it_is(shift: IncidentShift) -> No
             }
     assert PLAN.right in told["instructor"]
     assert CARD.scenario.title in told["instructor"]
-    assert not any(secret in told["observer"] for secret in (PLAN.right, CARD.slug, CARD.scenario.title, CARD.drill.telltale))
+    assert not any(
+        secret in told["observer"] for secret in (PLAN.right, CARD.slug, CARD.scenario.title, CARD.drill.telltale)
+    )
 
 
 async def test_an_instructor_hints_keeps_notes_and_lets_wait(shift: IncidentShift) -> None:
@@ -80,7 +82,10 @@ async def test_an_instructor_hints_keeps_notes_and_lets_wait(shift: IncidentShif
         assert not shift.held
         await asked(seat, "hint", "hint: missing TEXT")
         await asked(seat, "set fire", "unknown command 'set'")
-    assert [(remark.kind, remark.text) for remark in shift.remarks] == [("hint", "who is silent?"), ("note", "slow start")]
+    assert [(remark.kind, remark.text) for remark in shift.remarks] == [
+        ("hint", "who is silent?"),
+        ("note", "slow start"),
+    ]
     log = Log(PLAN, (), (), (), 0, 1.0, tuple(shift.remarks))
     assert [text for _, text in events(log)] == ["instructor hint: who is silent?", "instructor note: slow start"]
 

@@ -26,7 +26,9 @@ def _own_state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_the_right_setting_ends_it(tmp_path: Path) -> None:
     script = tmp_path / "cure.txt"
-    script.write_text("at 6 ack\nat 7 status\nat 8 pin history/w1\nat 10 diagnose expired_lock\nat 12 mitigate fencing on\nat 65 resolve\n")
+    script.write_text(
+        "at 6 ack\nat 7 status\nat 8 pin history/w1\nat 10 diagnose expired_lock\nat 12 mitigate fencing on\nat 65 resolve\n"
+    )
     code, found = faultline("drill", SLUG, "--script", str(script), "--runs", str(tmp_path / "runs"), *OPTIONS)
     score, log = found["score"], found["log"]
     assert code == 0, found
@@ -42,7 +44,9 @@ def test_the_right_setting_ends_it(tmp_path: Path) -> None:
 def test_a_setting_that_changes_nothing_does_not(tmp_path: Path) -> None:
     script = tmp_path / "longer.txt"
     script.write_text("at 5 take\nat 6 diagnose a holder paused\nat 7 set ttl_ms 2000\n")
-    code, found = faultline("drill", SLUG, "--script", str(script), "--batches", "6", "--runs", str(tmp_path / "runs"), *OPTIONS)
+    code, found = faultline(
+        "drill", SLUG, "--script", str(script), "--batches", "6", "--runs", str(tmp_path / "runs"), *OPTIONS
+    )
     assert code == 1, found
     assert (found["score"]["recovered"], found["score"]["right"], found["score"]["harm"]["share"]) == (False, True, 1.0)
 

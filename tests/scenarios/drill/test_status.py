@@ -41,6 +41,14 @@ async def test_script_reports_standard_commands_and_stores_released_verbs(tmp_pa
 def test_text_prompt_prints_the_status_and_asks_for_a_summary_on_resolve(tmp_path: Path) -> None:
     shift = IncidentShift(CARD, PLAN, (), tmp_path, 1.0, {}, lambda text: None)
     shift._page(ALERT)
-    assert _execute_command("status\n", shift, CARD, PLAN) == _execute_command("\n", shift, CARD, PLAN) == [f"  {shift.status}"]
+    assert (
+        _execute_command("status\n", shift, CARD, PLAN)
+        == _execute_command("\n", shift, CARD, PLAN)
+        == [f"  {shift.status}"]
+    )
     assert "note TEXT" in _execute_command("resolve\n", shift, CARD, PLAN)[0]
-    assert _execute_command("note w1 was paused\n", shift, CARD, PLAN) == _execute_command("resolve\n", shift, CARD, PLAN) == []
+    assert (
+        _execute_command("note w1 was paused\n", shift, CARD, PLAN)
+        == _execute_command("resolve\n", shift, CARD, PLAN)
+        == []
+    )

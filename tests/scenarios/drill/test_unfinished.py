@@ -42,7 +42,9 @@ class HandPlayed(IncidentShift):
         self.played.append(batch.number)
         harm = 10 if batch.struck and self.toggles["fencing"] != "on" else 0
         now_s = self._now_s()
-        return Played(batch.number, batch.struck, now_s, now_s, "FAIL" if harm else "PASS", harm, self.toggles, "/nowhere")
+        return Played(
+            batch.number, batch.struck, now_s, now_s, "FAIL" if harm else "PASS", harm, self.toggles, "/nowhere"
+        )
 
 
 @pytest.fixture(autouse=True)
@@ -55,7 +57,9 @@ def _other_processes(monkeypatch: pytest.MonkeyPatch, tmp_path_factory: pytest.T
 
 def lost(folder: Path, shift: HandPlayed) -> None:
     """The quiet batches and a struck one were over, and it was cured."""
-    shift.batches = [Played(k + 1, k >= QUIET, 20.0 * k, 20.0 * k + 15, "PASS", 0, {}, "/nowhere") for k in range(QUIET + 1)]
+    shift.batches = [
+        Played(k + 1, k >= QUIET, 20.0 * k, 20.0 * k + 15, "PASS", 0, {}, "/nowhere") for k in range(QUIET + 1)
+    ]
     shift.alerts = [AlertFired("PaidMoreThanOnce", 85.0, 10, "")]
     shift.deeds = [Done(99.0, Deed("set", "fencing=on"), "at once")]
     shift._quiet = {"SlowAnswers": 0.2}

@@ -15,13 +15,20 @@ from tests.scenarios.run_dirs import write_lines
 MS = 1_000_000
 BEGIN, END = 3_000, 13_000  # of the flap, ms
 TOGGLES = {
-    "election_ms": "100", "spread": "narrow", "heartbeat": "80", "prevote": "off", "check_quorum": "off", "flap": "30to50",
+    "election_ms": "100",
+    "spread": "narrow",
+    "heartbeat": "80",
+    "prevote": "off",
+    "check_quorum": "off",
+    "flap": "30to50",
     "kill_leader": "off",
-}  # fmt: skip
+}
 STEADY = [*range(1_000, 14_000, 100)]
 
 
-def call(writer: str, number: int, at_ms: float, f: str = "put", value: str | None = None, end: str = "ok") -> list[dict[str, Any]]:
+def call(
+    writer: str, number: int, at_ms: float, f: str = "put", value: str | None = None, end: str = "ok"
+) -> list[dict[str, Any]]:
     """One call and what came of it, 40 ms later."""
     asked = {"key": f"{writer}.k", **({"value": value or f"{writer}-{number}"} if f == "put" else {})}
     told = {**asked, "value": value or f"{writer}-{number}"} if end != "info" else {"error": "timeout"}
@@ -33,9 +40,16 @@ def call(writer: str, number: int, at_ms: float, f: str = "put", value: str | No
 
 
 def storm_run(
-    root: Path, answered: list[int] = STEADY, *, asked: list[int] = STEADY, end_ms: int = END, led: bool = True, sent: int = 1_000,
-    slow: bool = True, more: list[dict[str, Any]] | None = None,
-) -> Path:  # fmt: skip
+    root: Path,
+    answered: list[int] = STEADY,
+    *,
+    asked: list[int] = STEADY,
+    end_ms: int = END,
+    led: bool = True,
+    sent: int = 1_000,
+    slow: bool = True,
+    more: list[dict[str, Any]] | None = None,
+) -> Path:
     """Every writer asks at `asked`; what is also in `answered` is answered. `more`: lines of w1's history besides."""
     root.mkdir(parents=True, exist_ok=True)
     params = {"slug": "election-storm", "variant": "broken", "toggles": TOGGLES, "seed": 1, "scale": 1.0}
@@ -50,7 +64,11 @@ def storm_run(
     states = [{"mono_ns": (BEGIN + at) * MS, "event": "raft.state", "sent": count, "term": 2} for at, count in counts]
     write_lines(root / "trace" / "kv1.jsonl", [role, *states])
     for writer in ("w1", "w2", "w3"):
-        lines = [line for number, at in enumerate(asked) for line in call(writer, number, at, end="ok" if at in answered else "info")]
+        lines = [
+            line
+            for number, at in enumerate(asked)
+            for line in call(writer, number, at, end="ok" if at in answered else "info")
+        ]
         extra = more if more and writer == "w1" else []
         write_lines(root / "history" / f"{writer}.jsonl", sorted([*lines, *extra], key=lambda line: int(line["time"])))
     return root

@@ -49,16 +49,31 @@ OPERATIONS = [
 async def test_every_outcome_has_its_record(tmp_path: Path) -> None:
     store = Store(None, None, Undecided("no answer"), Refused("nobody serves"), Refused("nobody serves"))
     process: Any = SimpleNamespace(
-        name="w1", args={"operations": OPERATIONS, "every_ms": 0.0}, key_prefix="run:",
+        name="w1",
+        args={"operations": OPERATIONS, "every_ms": 0.0},
+        key_prefix="run:",
         history=History("w1", tmp_path / "history" / "w1.jsonl"),
-    )  # fmt: skip
+    )
     await Writer(process, store).work()  # type: ignore[arg-type]
-    assert store.asked == [("put", "run:a", "w1-1"), ("get", "run:a"), ("put", "run:b", "w1-3"), ("put", "run:b", "w1-4"), ("get", "run:b")]
-    told = [(line["index"], line["type"], line["f"], line["value"].get("value")) for line in Records(tmp_path).history("w1")]
+    assert store.asked == [
+        ("put", "run:a", "w1-1"),
+        ("get", "run:a"),
+        ("put", "run:b", "w1-3"),
+        ("put", "run:b", "w1-4"),
+        ("get", "run:b"),
+    ]
+    told = [
+        (line["index"], line["type"], line["f"], line["value"].get("value")) for line in Records(tmp_path).history("w1")
+    ]
     assert told == [
-        (1, "invoke", "put", "w1-1"), (1, "ok", "put", "w1-1"),
-        (2, "invoke", "get", None), (2, "ok", "get", "seen"),
-        (3, "invoke", "put", "w1-3"), (3, "info", "put", None),
-        (4, "invoke", "put", "w1-4"), (4, "fail", "put", "w1-4"),
-        (5, "invoke", "get", None), (5, "fail", "get", None),
-    ]  # fmt: skip
+        (1, "invoke", "put", "w1-1"),
+        (1, "ok", "put", "w1-1"),
+        (2, "invoke", "get", None),
+        (2, "ok", "get", "seen"),
+        (3, "invoke", "put", "w1-3"),
+        (3, "info", "put", None),
+        (4, "invoke", "put", "w1-4"),
+        (4, "fail", "put", "w1-4"),
+        (5, "invoke", "get", None),
+        (5, "fail", "get", None),
+    ]

@@ -14,7 +14,14 @@ from tests.scenarios.run_dirs import write_ledger, write_lines
 
 S = 1_000_000_000
 DEAD, LIVE = "w1/11", "w2/22"
-CANONICAL = {"ttl": "2s", "heartbeat": "on", "crash_cleanup": "off", "owner_token": "on", "atomic": "on", "crash": "kill"}
+CANONICAL = {
+    "ttl": "2s",
+    "heartbeat": "on",
+    "crash_cleanup": "off",
+    "owner_token": "on",
+    "atomic": "on",
+    "crash": "kill",
+}
 CRASH = 1 * S
 ASKED = [5 * S + i for i in range(10)]
 
@@ -36,11 +43,18 @@ LONG = [line(2 * S, "held", "sku5.u1", f"{LIVE}/1", "p-6"), line(7 * S, "sold", 
 
 
 def leak_run(
-    root: Path, more: list[dict[str, Any]] | None = None, *, held: list[dict[str, Any]] = HELD, long: list[dict[str, Any]] = LONG,
-    keys: list[dict[str, Any]] | None = None, told: tuple[str, ...] = ("p-6",), asked: list[int] = ASKED,
+    root: Path,
+    more: list[dict[str, Any]] | None = None,
+    *,
+    held: list[dict[str, Any]] = HELD,
+    long: list[dict[str, Any]] = LONG,
+    keys: list[dict[str, Any]] | None = None,
+    told: tuple[str, ...] = ("p-6",),
+    asked: list[int] = ASKED,
     heard: dict[str, str] | None = None,
-    hit: bool = True, dumped: bool = True,
-) -> Path:  # fmt: skip
+    hit: bool = True,
+    dumped: bool = True,
+) -> Path:
     """`heard`: purchase -> the type of its outcome, "" for none; of `told` it is "ok".
 
     w1 died at one second with five units, w2 had a checkout of five seconds; `more` lines of the stock besides.
@@ -50,19 +64,36 @@ def leak_run(
     root.mkdir(parents=True, exist_ok=True)
     (root / "params.json").write_bytes(msgspec.json.encode(params))
     (root / "truth.json").write_bytes(msgspec.json.encode({"workload": [{"id": purchase} for purchase in outcomes]}))
-    write_lines(root / "supervisor.jsonl", [{"mono_ns": CRASH, "event": "exited", "process": "w1", "pid": 11, "status": -9}])
+    write_lines(
+        root / "supervisor.jsonl", [{"mono_ns": CRASH, "event": "exited", "process": "w1", "pid": 11, "status": -9}]
+    )
     landed = {"mono_ns": CRASH, "do": "kill", "target": "w1", "on": "failpoint:inv.after_hold@w1", "phase": "landed"}
     write_lines(root / "faults.jsonl", [landed] if hit else [])
     write_lines(root / "trace" / "w1.jsonl", [{**taken, "event": "hold.taken"} for taken in held])
     invokes = [
-        {"index": i, "time": at, "type": "invoke", "f": "purchase", "value": {"sku": "sku3", "purchase": f"p-{i + 100}"}}
+        {
+            "index": i,
+            "time": at,
+            "type": "invoke",
+            "f": "purchase",
+            "value": {"sku": "sku3", "purchase": f"p-{i + 100}"},
+        }
         for i, at in enumerate(asked)
     ]
     for i, (purchase, kind) in enumerate(outcomes.items(), 200):
-        of = {"index": i, "time": 2 * S, "type": "invoke", "f": "purchase", "value": {"sku": "sku5", "purchase": purchase}}
+        of = {
+            "index": i,
+            "time": 2 * S,
+            "type": "invoke",
+            "f": "purchase",
+            "value": {"sku": "sku5", "purchase": purchase},
+        }
         invokes += [of, {**of, "time": 8 * S, "type": kind}] if kind else [of]
     write_lines(root / "history" / "shopper.jsonl", invokes)
-    write_ledger(root / "ledger" / "inventory.jsonl", sorted([*held, *long, *(more or [])], key=lambda entry: int(entry["mono_ns"])))
+    write_ledger(
+        root / "ledger" / "inventory.jsonl",
+        sorted([*held, *long, *(more or [])], key=lambda entry: int(entry["mono_ns"])),
+    )
     ends = [{"mono_ns": 12 * S, "kind": "dumped", "keys": 0}] if dumped else []
     write_ledger(root / "ledger" / "dump.jsonl", [*(keys or []), *ends])
     return root

@@ -19,7 +19,15 @@ class Over(Exception):
 
 
 def batch(number: int, token: int) -> dict[str, Any]:
-    return {"job": "letter", "slot": 11, "batch": number, "first": 1, "last": 100, "token": token, "caller": f"s{token}"}
+    return {
+        "job": "letter",
+        "slot": 11,
+        "batch": number,
+        "first": 1,
+        "last": 100,
+        "token": token,
+        "caller": f"s{token}",
+    }
 
 
 async def test_a_shown_token_shuts_out_the_past_and_the_same_one_passes_again(tmp_path: Path) -> None:
@@ -38,7 +46,14 @@ async def test_a_shown_token_shuts_out_the_past_and_the_same_one_passes_again(tm
             assert (await mailer.execute(batch(0, token=1)))[0] == OK
             raise Over
     kinds = [(line["kind"], line["token"]) for line in Records(tmp_path).ledger("mailer")]
-    assert kinds == [("delivered", 1), ("fenced", 2), ("rejected", 1), ("delivered", 2), ("delivered", 2), ("delivered", 1)]
+    assert kinds == [
+        ("delivered", 1),
+        ("fenced", 2),
+        ("rejected", 1),
+        ("delivered", 2),
+        ("delivered", 2),
+        ("delivered", 1),
+    ]
 
 
 async def test_what_is_not_durable_is_not_said_to_be_sent(tmp_path: Path) -> None:

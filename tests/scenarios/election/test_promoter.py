@@ -62,7 +62,9 @@ async def _is_primary(url: str) -> bool:
 
 
 @pytest.mark.parametrize("detector", ["fixed", "phi"])
-async def test_silence_is_enough_for_two_and_who_comes_back_must_follow(tmp_path: Path, pair: Pair, detector: str) -> None:
+async def test_silence_is_enough_for_two_and_who_comes_back_must_follow(
+    tmp_path: Path, pair: Pair, detector: str
+) -> None:
     primary, replica = pair.group.urls
     process = SomeProcess(tmp_path, pair.group.urls, detector)
     others_say = asyncio.Event()

@@ -68,7 +68,9 @@ async def test_two_primaries_hand_out_the_same_token(urls: tuple[str, ...], duty
     assert (await here.holder(), await there.holder()) == ("s2", "s3")
 
 
-async def test_what_must_be_replicated_and_is_not_is_given_back(urls: tuple[str, ...], duty: Callable[..., RedisDuty]) -> None:
+async def test_what_must_be_replicated_and_is_not_is_given_back(
+    urls: tuple[str, ...], duty: Callable[..., RedisDuty]
+) -> None:
     replica = RedisPort(urls[1])
     await replica.promote()
     await replica.close()

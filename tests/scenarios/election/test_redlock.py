@@ -35,7 +35,9 @@ def servers(tmp_path: Path, processes: list[subprocess.Popen[bytes]]) -> Iterato
     for folder in folders:
         folder.mkdir()
     servers = [embedded.prepare_one(folder, port) for folder, port in zip(folders, allocated.ports, strict=True)]
-    processes += [subprocess.Popen(server.argv, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) for server in servers]
+    processes += [
+        subprocess.Popen(server.argv, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) for server in servers
+    ]
     yield servers
     for process in processes:
         process.kill()
@@ -83,7 +85,10 @@ async def test_a_life_that_is_used_up_by_the_asking_is_none(locks: list[RedisLoc
 
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGSTOP])
 async def test_it_goes_on_without_a_minority(
-    how: signal.Signals, locks: list[RedisLock], servers: list[embedded.Server], processes: list[subprocess.Popen[bytes]]
+    how: signal.Signals,
+    locks: list[RedisLock],
+    servers: list[embedded.Server],
+    processes: list[subprocess.Popen[bytes]],
 ) -> None:
     early = Redlock(locks)
     assert await early.acquire("order-1", "w1", LONG_MS) == NO_TOKEN

@@ -121,7 +121,10 @@ async def test_the_book_knows_jobs_and_the_mailer_knows_batches(tmp_path: Path) 
         await it.others("letter", 0)
         it.duty.book.add("tick@0")
         await it.scheduler.lead("me", token=2)
-        assert it.sent == [("s1", "letter", 0), *ALL[:3]]  # the first batch again: in the book there is only what is whole
+        assert it.sent == [
+            ("s1", "letter", 0),
+            *ALL[:3],
+        ]  # the first batch again: in the book there is only what is whole
     async with scene(tmp_path / "mailer") as it:
         await it.others("letter", 0)
         await it.others("tick", 0)

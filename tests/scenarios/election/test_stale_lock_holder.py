@@ -41,10 +41,13 @@ def test_pair_shows_ten_double_charges_and_then_none(real_runs: RealRuns) -> Non
         (("w1", None), ("w2", None), "o1: charged by w1, and again by w2"),
     ],
 )
-def test_a_double_charge_says_whether_a_fence_would_have_helped(first: tuple[str, int], again: tuple[str, int], said: str) -> None:
+def test_a_double_charge_says_whether_a_fence_would_have_helped(
+    first: tuple[str, int], again: tuple[str, int], said: str
+) -> None:
     """A pause that is over before the next holder charges is no matter of stale tokens."""
     charged = [
-        Line(f"ledger/payd.jsonl:{at}", {"order": "o1", "caller": who, "token": token}) for at, (who, token) in enumerate((first, again), 1)
+        Line(f"ledger/payd.jsonl:{at}", {"order": "o1", "caller": who, "token": token})
+        for at, (who, token) in enumerate((first, again), 1)
     ]
     assert [found.text for found in oracle._violations(["o1"], charged, certain={"o1"})] == [said]
 
@@ -85,20 +88,29 @@ ON_ETCD = ("--set", "lock=raft", "--backend", "kv=etcd")
     ("signum", "options", "least"),
     [
         # fraud, payd, w1, the Redis server, and perhaps already w2
-        (signal.SIGKILL, (), 4), (signal.SIGTERM, (), 4), (signal.SIGINT, (), 4),
+        (signal.SIGKILL, (), 4),
+        (signal.SIGTERM, (), 4),
+        (signal.SIGINT, (), 4),
         # three members of an etcd, and the proxies between them, in the place of the Redis server
         pytest.param(signal.SIGKILL, ON_ETCD, 9, marks=needs_etcd),
     ],
-)  # fmt: skip
-def test_a_runner_that_is_ended_leaves_nothing_behind(tmp_path: Path, signum: signal.Signals, options: tuple[str, ...], least: int) -> None:
+)
+def test_a_runner_that_is_ended_leaves_nothing_behind(
+    tmp_path: Path, signum: signal.Signals, options: tuple[str, ...], least: int
+) -> None:
     environment = {name: value for name, value in os.environ.items() if name != "XDG_RUNTIME_DIR"}
     with ExitStack() as stack:
-        base = stack.enter_context(tempfile.TemporaryDirectory(prefix="fl-", dir="/tmp"))  # a short path: there are sockets in it
+        base = stack.enter_context(
+            tempfile.TemporaryDirectory(prefix="fl-", dir="/tmp")
+        )  # a short path: there are sockets in it
         runner = subprocess.Popen(
             [sys.executable, "-P", "-m", "tests.scenarios.until_stopped", str(tmp_path / "runs"), *options],
-            cwd=ROOT, env={**environment, "PYTHONPATH": str(ROOT), "TMPDIR": base}, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL,
+            cwd=ROOT,
+            env={**environment, "PYTHONPATH": str(ROOT), "TMPDIR": base},
+            stdout=subprocess.PIPE,
+            stderr=subprocess.DEVNULL,
             text=True,
-        )  # fmt: skip
+        )
         assert runner.stdout is not None
         said = stack.enter_context(closing(stack.enter_context(runner).stdout))
         assert said.readline() == "w1\n"

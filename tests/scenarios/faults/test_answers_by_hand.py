@@ -41,9 +41,13 @@ class Run:
         self.root = root
         self.proxy = Proxy()
         self.signals: list[tuple[str, signal.Signals]] = []
-        actuators = Actuators(lambda name, signum: self.signals.append((name, signum)), lambda _name: True, (self.proxy,))
+        actuators = Actuators(
+            lambda name, signum: self.signals.append((name, signum)), lambda _name: True, (self.proxy,)
+        )
         self.timeline = Timeline(faults, {}, 1.0, LineFile(root / "faults.jsonl"), actuators)
-        self.hand = LinksByHand(self.timeline.links, self.timeline.adopt, lambda word: (word,), frozenset(), frozenset({WAY}))
+        self.hand = LinksByHand(
+            self.timeline.links, self.timeline.adopt, lambda word: (word,), frozenset(), frozenset({WAY})
+        )
         self.answer_faults = AnswerFaults()
 
     def obey(self, text: str) -> str:
@@ -74,7 +78,11 @@ async def test_so_many_answers_are_lost_and_then_it_is_over(tmp_path: Path) -> N
     assert run.obey("drop-response checkout > payd 2") == "drop-response checkout > payd"
     assert [run.call(number, payment=f"p-{number}") for number in (1, 2, 3)] == [0.0, 0.0, None]
     assert run.proxy.rules == {}
-    assert run.told == [("landed", "drop_response", -1), *[("hit", "drop_response", -1)] * 2, ("ended", "drop_response", -1)]
+    assert run.told == [
+        ("landed", "drop_response", -1),
+        *[("hit", "drop_response", -1)] * 2,
+        ("ended", "drop_response", -1),
+    ]
     assert Records(tmp_path).by_hand() == ("drop_response checkout > payd",)
 
 

@@ -39,7 +39,9 @@ async def test_whoever_would_die_at_a_line_stops_there_and_dies_if_that_is_wante
 
 def test_what_would_happen_in_the_same_moment_is_asked_once(tmp_path: Path) -> None:
     both = [Fault(on="trace:filled@w1", do="pause", target=target, ms=5) for target in ("w1", "w2")]
-    timeline, asked, steps = asking(Kernel(), tmp_path, *both, Fault(on="trace:emptied@w1", do="pause", target="w1", ms=5))
+    timeline, asked, steps = asking(
+        Kernel(), tmp_path, *both, Fault(on="trace:emptied@w1", do="pause", target="w1", ms=5)
+    )
     timeline.heard("filled", "w1")
     assert asked == [(["pause w1", "pause w2"], "")]
     assert timeline.coming

@@ -84,7 +84,11 @@ async def test_a_crash_is_nobodys_failure_and_a_restart_follows(tmp_path: Path) 
     run.obey("restart w1")
     run.kernel.started("w1", 8)
     assert run.asked == [("w1", signal.SIGKILL), ("w1", "start")]
-    assert [line[:3] for line in run.told] == [("landed", "kill", "w1"), ("ended", "kill", "w1"), ("landed", "restart", "w1")]
+    assert [line[:3] for line in run.told] == [
+        ("landed", "kill", "w1"),
+        ("ended", "kill", "w1"),
+        ("landed", "restart", "w1"),
+    ]
 
 
 async def test_a_crash_that_nobody_undid_has_no_end(tmp_path: Path) -> None:
@@ -157,7 +161,11 @@ async def test_healing_what_the_card_has_stopped_is_told_as_done_by_hand(tmp_pat
     run.kernel.stopped("w1", 5)
     assert run.obey("heal") == "heal w1"
     run.kernel.continued("w1", 7)
-    assert run.told == [("landed", "pause", "w1", 5_000), ("landed", "heal", "w1", 7_000), ("ended", "pause", "w1", 7_000)]
+    assert run.told == [
+        ("landed", "pause", "w1", 5_000),
+        ("landed", "heal", "w1", 7_000),
+        ("ended", "pause", "w1", 7_000),
+    ]
     assert Records(tmp_path).by_hand() == ("heal w1",)
     run.timeline.close()
 

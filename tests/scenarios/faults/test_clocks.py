@@ -44,7 +44,11 @@ def test_by_hand_it_is_one_step_and_heal_ends_it(tmp_path: Path) -> None:
     clocks = ClockFaults(log, lambda name, ms: told.append((name, ms)), lambda ms, do: None)
 
     def adopt(fault: Fault, **numbers) -> Step:
-        return Step(-2, fault, **{"on": None, "at_ms": None, "after_ms": 0, "ms": None, "delay_ms": 0, "jitter_ms": 0, **numbers})
+        return Step(
+            -2,
+            fault,
+            **{"on": None, "at_ms": None, "after_ms": 0, "ms": None, "delay_ms": 0, "jitter_ms": 0, **numbers},
+        )
 
     assert clocks.obey(Skew(targets=("w1",), skew_us=-500_000), adopt, {"w1"}) == "skew w1 -500ms"
     clocks.skewed("w1", -500)

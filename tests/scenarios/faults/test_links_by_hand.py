@@ -39,7 +39,9 @@ class Run:
         self.root = root
         self.calls, self.bytes = Edge("x1", "w1", "payd"), Edge("x2", "w1", "redis")
         self.edges = LinkFaults(FaultLog(LineFile(root / "faults.jsonl")), (self.calls, self.bytes), self._later)
-        self.hand = LinksByHand(self.edges, self._adopt, lambda word: (word,), self.bytes.pairs, frozenset({("w1", "payd")}))
+        self.hand = LinksByHand(
+            self.edges, self._adopt, lambda word: (word,), self.bytes.pairs, frozenset({("w1", "payd")})
+        )
         self.later: list[Callable[[], None]] = []
 
     def _adopt(self, fault: Fault, ms: float | None, delay_ms: float, jitter_ms: float) -> Step:
@@ -87,7 +89,10 @@ def test_several_compose_and_end_each_by_itself(tmp_path: Path) -> None:
     run = Run(tmp_path)
     run.obey("slow w1>redis 80ms ±20ms")
     run.obey("slow redis 5ms")
-    assert {pair: rule.fault.delay_us for pair, rule in run.bytes.rules.items()} == {("w1", "redis"): 85_000, ("redis", "w1"): 5_000}
+    assert {pair: rule.fault.delay_us for pair, rule in run.bytes.rules.items()} == {
+        ("w1", "redis"): 85_000,
+        ("redis", "w1"): 5_000,
+    }
     run.obey("loss w1>payd 20%")
     run.obey("isolate payd")
     fault = run.calls.rules["w1", "payd"].fault
@@ -115,10 +120,16 @@ def test_an_edge_that_comes_back_is_told_what_is_in_force(tmp_path: Path) -> Non
 @pytest.mark.parametrize(
     ("text", "said"),
     [
-        ("cut w2 | payd", "partition w2 | payd: none of these links supports faults; supported links: payd | w1, redis | w1"),
+        (
+            "cut w2 | payd",
+            "partition w2 | payd: none of these links supports faults; supported links: payd | w1, redis | w1",
+        ),
         ("slow w2 5ms", "latency w2: none of these links supports faults; supported links: payd | w1, redis | w1"),
         ("drop-response w2 > payd", "drop-response w2 > payd: this link has no RPC proxy; supported links: w1 > payd"),
-        ("hold-response w1 > redis 1s", "hold-response w1 > redis: this link has no RPC proxy; supported links: w1 > payd"),
+        (
+            "hold-response w1 > redis 1s",
+            "hold-response w1 > redis: this link has no RPC proxy; supported links: w1 > payd",
+        ),
         ("loss redis 20%", "loss redis: a byte stream cannot lose messages; use partition or latency"),
     ],
 )

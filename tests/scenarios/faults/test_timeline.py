@@ -22,7 +22,9 @@ from scenarios.records import Records
 AT_LINE = Fault(on="failpoint:pay.before@w1", do="pause", target="w1", ms="ttl_ms * 2", nth=3, hold=True)
 ON_HEARING = Fault(on="trace:lock.acquired@w2", do="pause", target="w1", ms="ttl_ms", nth=2)
 KILLS = tuple(Fault(on="failpoint:refund.committed@r", do="kill", target="r", ms="1", nth=nth) for nth in (2, 4))
-TWO_PAUSES = tuple(Fault(on=f"trace:{event}@w2", do="pause", target="w1", ms=ms) for event, ms in (("first", 1), ("second", 60_000)))
+TWO_PAUSES = tuple(
+    Fault(on=f"trace:{event}@w2", do="pause", target="w1", ms=ms) for event, ms in (("first", 1), ("second", 60_000))
+)
 CUT = Fault(on="trace:lock.acquired@w2", do="cut", target="w1 | redis", ms="ttl_ms")
 
 
@@ -89,10 +91,18 @@ async def test_a_step_at_a_failpoint_is_armed_and_undone(tmp_path: Path) -> None
     await kernel.undoing.wait()
     timeline.processes.continued("w1", 9)
     assert kernel.signals == [("w1", signal.SIGCONT)]
-    assert [(line["phase"], line["mono_ns"]) for line in Records(tmp_path).faults()] == [("landed", 7_000), ("ended", 9_000)]
+    assert [(line["phase"], line["mono_ns"]) for line in Records(tmp_path).faults()] == [
+        ("landed", 7_000),
+        ("ended", 9_000),
+    ]
     assert comparable_log(Records(tmp_path))[0] == {
-        "step": 0, "phase": "landed", "do": "pause", "target": "w1", "on": "failpoint:pay.before@w1", "ms": 10.0,
-    }  # fmt: skip
+        "step": 0,
+        "phase": "landed",
+        "do": "pause",
+        "target": "w1",
+        "on": "failpoint:pay.before@w1",
+        "ms": 10.0,
+    }
 
 
 async def test_kills_count_their_hits_over_the_lives_of_the_process(tmp_path: Path) -> None:
@@ -233,7 +243,9 @@ async def test_nothing_begins_after_the_end(tmp_path: Path) -> None:
 
 async def test_a_step_of_other_toggles_does_not_happen_and_the_others_keep_their_numbers(tmp_path: Path) -> None:
     kernel = Kernel()
-    timeline = timeline_of(kernel, tmp_path, Fault(on="trace:a@w2", do="kill", target="w1", when="crash=on"), TWO_PAUSES[0])
+    timeline = timeline_of(
+        kernel, tmp_path, Fault(on="trace:a@w2", do="kill", target="w1", when="crash=on"), TWO_PAUSES[0]
+    )
     timeline.heard("a", "w2")
     assert kernel.signals == []
     timeline.heard("first", "w2")
@@ -260,7 +272,9 @@ async def test_a_cut_lands_and_ends_when_its_edge_says_so(tmp_path: Path) -> Non
 
 async def test_of_two_cuts_the_link_stays_cut_until_the_last_is_over(tmp_path: Path) -> None:
     edge = Edge()
-    timeline = timeline_of(Kernel(), tmp_path, CUT, Fault(on="trace:lock.acquired@w2", do="cut", target="w1 > redis"), edge=edge)
+    timeline = timeline_of(
+        Kernel(), tmp_path, CUT, Fault(on="trace:lock.acquired@w2", do="cut", target="w1 > redis"), edge=edge
+    )
     timeline.heard("lock.acquired", "w2")
     timeline.applied("x1", edge.told[-1][0])  # the last version counts for both
     assert phases(tmp_path) == [(0, "landed"), (1, "landed")]
@@ -271,7 +285,9 @@ async def test_of_two_cuts_the_link_stays_cut_until_the_last_is_over(tmp_path: P
     assert phases(tmp_path) == [(0, "landed"), (1, "landed"), (0, "ended"), (1, "ended")]
 
 
-async def test_a_cut_between_those_who_do_not_talk_in_this_variant_is_a_fault_of_it_all_the_same(tmp_path: Path) -> None:
+async def test_a_cut_between_those_who_do_not_talk_in_this_variant_is_a_fault_of_it_all_the_same(
+    tmp_path: Path,
+) -> None:
     timeline = timeline_of(Kernel(), tmp_path, CUT)  # no edge at all
     timeline.heard("lock.acquired", "w2")
     assert phases(tmp_path) == [(0, "landed")]
@@ -295,7 +311,9 @@ def test_roles_are_computed_when_the_step_begins(tmp_path: Path) -> None:
     leader = ["kv1"]
     members: Any = lambda word: tuple(leader) if word == "kv.leader" else (word,)  # noqa: E731
     faults = (Fault(on="trace:a@w2", do="pause", target="kv.leader", ms=60_000),)
-    timeline = Timeline(faults, {}, 1.0, LineFile(tmp_path / "faults.jsonl"), Actuators(kernel.signal, kernel.restart, (), members))
+    timeline = Timeline(
+        faults, {}, 1.0, LineFile(tmp_path / "faults.jsonl"), Actuators(kernel.signal, kernel.restart, (), members)
+    )
     leader[0] = "kv3"
     timeline.heard("a", "w2")
     assert kernel.signals == [("kv3", signal.SIGSTOP)]
@@ -345,7 +363,9 @@ async def test_a_step_at_a_role_that_nobody_has_waits_for_somebody(tmp_path: Pat
         return found
 
     kill = Fault(at_ms=1, do="kill", target="kv.leader")
-    timeline = Timeline((kill,), {}, 1.0, LineFile(tmp_path / "faults.jsonl"), Actuators(kernel.signal, kernel.restart, (), members))
+    timeline = Timeline(
+        (kill,), {}, 1.0, LineFile(tmp_path / "faults.jsonl"), Actuators(kernel.signal, kernel.restart, (), members)
+    )
     timeline.go()
     assert kernel.signals == []
     await kernel.undoing.wait()
@@ -361,7 +381,9 @@ async def test_a_step_at_a_role_that_nobody_ever_has_never_begins(tmp_path: Path
 
     kernel = Kernel()
     kill = Fault(at_ms=1, do="kill", target="kv.leader")
-    timeline = Timeline((kill,), {}, 1.0, LineFile(tmp_path / "faults.jsonl"), Actuators(kernel.signal, kernel.restart, (), nobody))
+    timeline = Timeline(
+        (kill,), {}, 1.0, LineFile(tmp_path / "faults.jsonl"), Actuators(kernel.signal, kernel.restart, (), nobody)
+    )
     timeline.go()
     await passed(30)
     timeline.close()

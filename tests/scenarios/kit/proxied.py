@@ -85,7 +85,9 @@ async def running(args: dict[str, Any]) -> AsyncIterator[tuple[Between, asyncio.
 
 
 @asynccontextmanager
-async def between(root: Path, *, calls: bool, delay_ms: float = 0.0) -> AsyncIterator[tuple[Between, asyncio.TaskGroup]]:
+async def between(
+    root: Path, *, calls: bool, delay_ms: float = 0.0
+) -> AsyncIterator[tuple[Between, asyncio.TaskGroup]]:
     """It listens at `root/x1`, and leads to `root/s`."""
     ends = {"src": "a", "dst": "b", "listen": str(root / "x1"), "target": str(root / "s")}
     async with running({**ends, "calls": calls, "delay_ms": delay_ms, "jitter_ms": 0.0}) as made:

@@ -37,9 +37,21 @@ def server(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFact
 
 
 @contextmanager
-def taker(server: tuple[str, str], *, qos: int = 1, acks_itself: bool = False, take: int, ack: int) -> Iterator[subprocess.Popen[str]]:
+def taker(
+    server: tuple[str, str], *, qos: int = 1, acks_itself: bool = False, take: int, ack: int
+) -> Iterator[subprocess.Popen[str]]:
     """A subscriber in a process of its own, subscribed; killed at the end."""
-    argv = [sys.executable, "-P", "-m", "tests.scenarios.kit.bus_taker", *server, str(qos), str(acks_itself), str(take), str(ack)]
+    argv = [
+        sys.executable,
+        "-P",
+        "-m",
+        "tests.scenarios.kit.bus_taker",
+        *server,
+        str(qos),
+        str(acks_itself),
+        str(take),
+        str(ack),
+    ]
     process = subprocess.Popen(
         argv, cwd=servers.ROOT, env={**os.environ, "PYTHONPATH": str(servers.ROOT)}, stdout=subprocess.PIPE, text=True
     )
@@ -125,7 +137,9 @@ async def test_a_message_that_is_published_twice_has_two_ids(server: tuple[str, 
         await bus.ack(second)
 
 
-async def test_qos_2_owes_nothing_to_a_second_life_that_the_first_ones_library_had_taken(server: tuple[str, str]) -> None:
+async def test_qos_2_owes_nothing_to_a_second_life_that_the_first_ones_library_had_taken(
+    server: tuple[str, str],
+) -> None:
     kind, _ = server
     if kind == "redis":
         with pytest.raises(UsageError, match=r"'redis' with QoS 2"):

@@ -12,7 +12,9 @@ async def test_call_during_shutdown_closes_the_connection():
     near, far = socket.socketpair()
     loop = asyncio.get_running_loop()
     with far:
-        transport, connection = await loop.create_unix_connection(lambda: _ServerConnection({"ping": None}, finished, set()), sock=near)
+        transport, connection = await loop.create_unix_connection(
+            lambda: _ServerConnection({"ping": None}, finished, set()), sock=near
+        )
         connection.data_received(CALLS.encode(Call(id=1, method="ping", args={})))
         assert transport.is_closing()
         far.setblocking(False)

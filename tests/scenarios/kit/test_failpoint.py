@@ -12,7 +12,9 @@ from scenarios.process_messages import Arm
 async def _hits(order: Arm | None, count: int) -> list[str]:
     """What happens when `count` tasks pass one failpoint, in order."""
     happened: list[str] = []
-    points = Failpoints(happened.append, lambda step, _: happened.append(f"step {step}"), lambda signum: happened.append(signum.name))
+    points = Failpoints(
+        happened.append, lambda step, _: happened.append(f"step {step}"), lambda signum: happened.append(signum.name)
+    )
     if order is not None:
         points.arm(order)
 
@@ -32,7 +34,13 @@ async def test_unarmed_it_is_nothing() -> None:
 
 
 async def test_it_acts_at_its_hit_and_once() -> None:
-    assert await _hits(Arm("pay.before", "pause", nth=2), 3) == ["passed 0", "step 0", signal.SIGSTOP.name, "passed 1", "passed 2"]
+    assert await _hits(Arm("pay.before", "pause", nth=2), 3) == [
+        "passed 0",
+        "step 0",
+        signal.SIGSTOP.name,
+        "passed 1",
+        "passed 2",
+    ]
 
 
 async def test_with_hold_nobody_passes_before_it_has_acted() -> None:

@@ -56,8 +56,11 @@ async def test_what_the_limiter_refuses_never_arrives_and_the_rest_does_in_its_o
         await traffic.send("gw", "ann", ["a5"])
     arrived = lines(tmp_path, "ledger/payd.jsonl")
     assert [(line["user"], line["request"], line["gateway"]) for line in arrived] == [
-        ("ann", "a1", "gw"), ("ann", "a2", "gw"), ("ann", "a3", "gw"), ("bob", "b1", "gw"),
-    ]  # fmt: skip
+        ("ann", "a1", "gw"),
+        ("ann", "a2", "gw"),
+        ("ann", "a3", "gw"),
+        ("bob", "b1", "gw"),
+    ]
     outcomes = [line["value"] for line in lines(tmp_path, "history/client.jsonl") if line["type"] == "ok"]
     assert [(one["refused"], one.get("served", 0)) for one in outcomes] == [(0, 2), (1, 1), (0, 1), (1, 0)]
 

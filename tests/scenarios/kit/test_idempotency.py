@@ -64,9 +64,13 @@ class Effects:
         return found
 
 
-def once_of(store: Store, *, within: bool = False, locks: bool = False, compares: bool = False, ttl_ms: float = DAY_MS) -> IdempotencyGuard:
+def once_of(
+    store: Store, *, within: bool = False, locks: bool = False, compares: bool = False, ttl_ms: float = DAY_MS
+) -> IdempotencyGuard:
     keep = store.keep_within if within and isinstance(store, SqlStore) else None
-    return IdempotencyGuard(store, within=keep, locks=locks, compares=lambda: compares, ttl_ms=ttl_ms, retry_after_ms=300.0)
+    return IdempotencyGuard(
+        store, within=keep, locks=locks, compares=lambda: compares, ttl_ms=ttl_ms, retry_after_ms=300.0
+    )
 
 
 @pytest.mark.parametrize("kind", ["memory", "separate", "same_txn"])
@@ -143,7 +147,9 @@ async def test_who_looks_and_then_writes_does_it_twice() -> None:
 
 
 @pytest.mark.parametrize(("within", "count", "how"), [(True, 1, "replayed"), (False, 2, "replayed")])
-async def test_under_a_unique_key_the_second_to_write_fails_and_takes_back_what_is_one_with_it(within: bool, count: int, how: str) -> None:
+async def test_under_a_unique_key_the_second_to_write_fails_and_takes_back_what_is_one_with_it(
+    within: bool, count: int, how: str
+) -> None:
     db = database()
     effects = Effects(db)
     outcomes = await two_at_once(once_of(SqlStore(db, unique=True), within=within), effects)
@@ -174,9 +180,11 @@ async def test_a_lock_is_given_back_whatever_happens() -> None:
 
 @pytest.mark.parametrize(
     ("compares", "how", "answered"),
-    [(True, "mismatch", (MISMATCH, {"why": "this idempotency key was already used for a different request"})),
-     (False, "replayed", (OK, {"receipt": 1, "replayed": True}))],
-)  # fmt: skip
+    [
+        (True, "mismatch", (MISMATCH, {"why": "this idempotency key was already used for a different request"})),
+        (False, "replayed", (OK, {"receipt": 1, "replayed": True})),
+    ],
+)
 async def test_one_key_for_two_requests_is_told_or_swallowed(compares: bool, how: str, answered: StatusAndBody) -> None:
     effects = Effects(database())
     once = once_of(MemoryStore(), compares=compares)
@@ -202,7 +210,8 @@ async def test_what_was_refused_is_not_remembered(within: bool) -> None:
 
 
 @pytest.mark.parametrize(
-    ("other", "same"), [({"recipient": "landlord", "cents": 90_000}, True), (UTILITIES, False), ({**RENT, "x": 1}, False)]
+    ("other", "same"),
+    [({"recipient": "landlord", "cents": 90_000}, True), (UTILITIES, False), ({**RENT, "x": 1}, False)],
 )
 def test_a_fingerprint_is_the_requests_and_not_its_spelling(other: dict[str, Any], same: bool) -> None:
     assert (fingerprint(RENT) == fingerprint(other)) is same

@@ -18,7 +18,9 @@ from tests.scenarios.lived import Lived, Over
 pytestmark = pytest.mark.processes
 
 
-async def test_texts_by_their_value_and_others_by_their_kind(port: RedisPort, server: embedded.Server, tmp_path: Path) -> None:
+async def test_texts_by_their_value_and_others_by_their_kind(
+    port: RedisPort, server: embedded.Server, tmp_path: Path
+) -> None:
     await port.script("redis.call('SET', KEYS[1], '7') redis.call('ZADD', KEYS[2], 1, 'a')", ("run:text", "run:set"))
     await port.script("redis.call('SET', KEYS[1], '8', 'PX', 600000)", ("another:text",))
     with pytest.RaisesGroup(Over):
@@ -28,6 +30,9 @@ async def test_texts_by_their_value_and_others_by_their_kind(port: RedisPort, se
             await keydump.main(cast(Process, lived))
             raise Over
     lines = [json.loads(line) for line in (tmp_path / "ledger" / "payd.jsonl").read_text().splitlines()]
-    assert [(line.get("key"), line.get("value"), line.get("left_ms")) for line in lines[:-1]] == [("set", "zset", -1), ("text", "7", -1)]
+    assert [(line.get("key"), line.get("value"), line.get("left_ms")) for line in lines[:-1]] == [
+        ("set", "zset", -1),
+        ("text", "7", -1),
+    ]
     assert lines[-1]["keys"] == 2
     assert await port.keys("") == ["another:text"]

@@ -24,7 +24,9 @@ async def test_lines_are_chained_and_there_when_append_returns(tmp_path: Path) -
             await asyncio.gather(*(ledger.append("charged", order=name) for name in "bcd"))
             raise Over
     lines = Records(tmp_path).ledger("payd")
-    assert [(line["seq"], line["kind"], line["order"]) for line in lines] == [(i, "charged", name) for i, name in enumerate("abcd")]
+    assert [(line["seq"], line["kind"], line["order"]) for line in lines] == [
+        (i, "charged", name) for i, name in enumerate("abcd")
+    ]
 
 
 async def test_a_second_life_goes_on_where_the_book_ends(tmp_path: Path) -> None:

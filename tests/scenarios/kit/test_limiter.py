@@ -32,7 +32,9 @@ async def test_users_are_counted_apart(kind: type[FixedWindows | SlidingWindows]
 
 
 @hypothesis.given(PAUSES)
-async def test_no_stretch_of_a_sliding_window_has_more_than_the_limit_and_nothing_is_refused_without_need(pauses: list[int]) -> None:
+async def test_no_stretch_of_a_sliding_window_has_more_than_the_limit_and_nothing_is_refused_without_need(
+    pauses: list[int],
+) -> None:
     times = [float(sum(pauses[:count])) for count in range(1, len(pauses) + 1)]
     counting, before = SlidingWindows(LIMIT), list[float]()
     for at in times:

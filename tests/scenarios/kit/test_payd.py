@@ -23,7 +23,9 @@ ON = {"server_idem": "on", "fingerprint": "on"}
 
 
 @asynccontextmanager
-async def payd(root: Path, args: dict[str, Any] | None = None, toggles: dict[str, str] | None = None) -> AsyncIterator[tuple[Payd, Lived]]:
+async def payd(
+    root: Path, args: dict[str, Any] | None = None, toggles: dict[str, str] | None = None
+) -> AsyncIterator[tuple[Payd, Lived]]:
     """One life of it. Whatever the body raises ends it, as a crash would."""
     try:
         async with asyncio.TaskGroup() as tasks:
@@ -78,7 +80,9 @@ async def test_without_a_key_or_while_it_is_turned_off_it_remembers_nothing(tmp_
 
 
 @pytest.mark.parametrize(("store", "charges"), [("memory", 2), ("separate", 2), ("same_txn", 1)])
-async def test_a_crash_behind_the_effect_is_survived_in_one_transaction_alone(tmp_path: Path, store: str, charges: int) -> None:
+async def test_a_crash_behind_the_effect_is_survived_in_one_transaction_alone(
+    tmp_path: Path, store: str, charges: int
+) -> None:
     args = {**REMEMBERS, "store": store}
     async with payd(tmp_path, args, ON) as (service, lived):
         lived.dies_at = "payd.committed"

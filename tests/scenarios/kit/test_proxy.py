@@ -272,7 +272,15 @@ async def test_connections_are_bounded(tmp_path: Path) -> None:
 async def test_over_tcp_a_reset_is_the_kernels(tmp_path: Path) -> None:
     allocated = ports.allocate(2)
     listen, target = allocated.ports
-    args = {"src": "a", "dst": "b", "listen": listen, "target": f"127.0.0.1:{target}", "calls": False, "delay_ms": 0.0, "jitter_ms": 0.0}
+    args = {
+        "src": "a",
+        "dst": "b",
+        "listen": listen,
+        "target": f"127.0.0.1:{target}",
+        "calls": False,
+        "delay_ms": 0.0,
+        "jitter_ms": 0.0,
+    }
     async with running(args) as (proxy, _), shouting_on(target):
         reader, writer = await asyncio.open_connection("127.0.0.1", listen)
         writer.write(b"a")
@@ -287,10 +295,21 @@ async def test_over_tcp_a_reset_is_the_kernels(tmp_path: Path) -> None:
 async def test_reset_reaches_the_server_when_the_client_has_already_reset() -> None:
     allocated = ports.allocate(2)
     listen, target = allocated.ports
-    args = {"src": "a", "dst": "b", "listen": listen, "target": f"127.0.0.1:{target}", "calls": False, "delay_ms": 0.0, "jitter_ms": 0.0}
+    args = {
+        "src": "a",
+        "dst": "b",
+        "listen": listen,
+        "target": f"127.0.0.1:{target}",
+        "calls": False,
+        "delay_ms": 0.0,
+        "jitter_ms": 0.0,
+    }
     loop = asyncio.get_running_loop()
     async with running(args) as (proxy, _):
-        with socket.create_server(("127.0.0.1", target)) as server, socket.create_connection(("127.0.0.1", listen)) as client:
+        with (
+            socket.create_server(("127.0.0.1", target)) as server,
+            socket.create_connection(("127.0.0.1", listen)) as client,
+        ):
             server.setblocking(False)
             with (await loop.sock_accept(server))[0] as upstream:
                 client.sendall(b"a")
@@ -321,12 +340,19 @@ async def test_connection_without_a_peer_address_is_aborted() -> None:
 
 
 @pytest.mark.processes
-async def test_a_real_server_behind_it_is_silent_while_cut_and_answers_afterwards(port: RedisPort, server: embedded.Server) -> None:
+async def test_a_real_server_behind_it_is_silent_while_cut_and_answers_afterwards(
+    port: RedisPort, server: embedded.Server
+) -> None:
     allocated = ports.allocate(1)
     args = {
-        "src": "a", "dst": "b", "listen": allocated.ports[0], "target": f"127.0.0.1:{server.port}", "calls": False, "delay_ms": 0.0,
+        "src": "a",
+        "dst": "b",
+        "listen": allocated.ports[0],
+        "target": f"127.0.0.1:{server.port}",
+        "calls": False,
+        "delay_ms": 0.0,
         "jitter_ms": 0.0,
-    }  # fmt: skip
+    }
     await port.script("return redis.call('set', KEYS[1], 'v')", ("k",))
     async with running(args) as (proxy, _):
         through = RedisPort(server.url.replace(f":{server.port}", f":{allocated.ports[0]}"))

@@ -27,7 +27,12 @@ def caught(answer_faults: AnswerFaults, *calls: tuple[str, str]) -> list[int | N
 def test_hits_count_for_each_value_over_all_connections() -> None:
     answer_faults = AnswerFaults()
     answer_faults.obey((EATS,))
-    assert caught(answer_faults, ("charge", "p-1"), ("charge", "p-1"), ("charge", "p-2"), ("charge", "p-3")) == [0, None, 0, None]
+    assert caught(answer_faults, ("charge", "p-1"), ("charge", "p-1"), ("charge", "p-2"), ("charge", "p-3")) == [
+        0,
+        None,
+        0,
+        None,
+    ]
 
 
 def test_steps_come_in_their_order_and_a_method_is_another_condition() -> None:

@@ -44,7 +44,9 @@ class Caller:
 
     @classmethod
     async def of(cls, port: int, pid_file: str) -> Caller:
-        process = await asyncio.create_subprocess_exec(sys.executable, "-c", _CALLER, str(port), stdin=PIPE, stdout=PIPE)
+        process = await asyncio.create_subprocess_exec(
+            sys.executable, "-c", _CALLER, str(port), stdin=PIPE, stdout=PIPE
+        )
         leave(pid_file, str(process.pid))
         return cls(process)
 
@@ -69,9 +71,15 @@ async def between_members(root: Path) -> AsyncIterator[tuple[Between, Caller, Ca
     listen, target = allocated.ports
     files = {name: str(root / f"{name}.pid") for name in ("kv1", "kv3")}
     args = {
-        "src": "kv", "dst": "kv2", "listen": listen, "target": f"127.0.0.1:{target}", "calls": False, "delay_ms": 0.0, "jitter_ms": 0.0,
+        "src": "kv",
+        "dst": "kv2",
+        "listen": listen,
+        "target": f"127.0.0.1:{target}",
+        "calls": False,
+        "delay_ms": 0.0,
+        "jitter_ms": 0.0,
         "callers": files,
-    }  # fmt: skip
+    }
     async with running(args) as (proxy, _), shouting_on(target):
         callers = [await Caller.of(listen, file) for file in files.values()]
         for caller in callers:

@@ -13,9 +13,16 @@ from scenarios.records import Records
 from tests.scenarios.lived import Lived, Over
 
 ARGS: dict[str, Any] = {
-    "server": "payd", "method": "charge", "sends": {"payment": "id"}, "key": "per_payment", "in_turn": "id", "at_once": 1,
-    "retries": "2", "backoff_ms": 1.0, "intents": [{"id": "p-1"}],
-}  # fmt: skip
+    "server": "payd",
+    "method": "charge",
+    "sends": {"payment": "id"},
+    "key": "per_payment",
+    "in_turn": "id",
+    "at_once": 1,
+    "retries": "2",
+    "backoff_ms": 1.0,
+    "intents": [{"id": "p-1"}],
+}
 SILENCE = 0
 SHORT_MS, LONG_MS = 250.0, 10_000.0  # an answer that is meant to come must not be late because the machine is busy
 

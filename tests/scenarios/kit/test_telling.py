@@ -33,7 +33,9 @@ def stock(root: Path) -> tuple[Service, list[Callable[[], Entry]]]:
 
 def orders(root: Path) -> tuple[Service, list[Callable[[], Entry]]]:
     service = Outbox(root / "orders.sqlite")
-    return service, [lambda number=number: service.place(f"o{number}", {"units": 1}, f"e{number}") for number in range(4)]
+    return service, [
+        lambda number=number: service.place(f"o{number}", {"units": 1}, f"e{number}") for number in range(4)
+    ]
 
 
 async def live(root: Path, opened: tuple[Service, list[Callable[[], Entry]]], told: int, done: int) -> list[Entry]:

@@ -33,13 +33,23 @@ def writes(count: int = 20) -> list[dict]:
 
 
 def run(
-    root: Path, lost: tuple[str, ...] = (), removed: tuple[tuple[str, float], ...] = (), pause_s: float = 1.4, changed=MARK,
-    read_s: float = 24, **more,
-):  # fmt: skip
+    root: Path,
+    lost: tuple[str, ...] = (),
+    removed: tuple[tuple[str, float], ...] = (),
+    pause_s: float = 1.4,
+    changed=MARK,
+    read_s: float = 24,
+    **more,
+):
     history = writes(**more)
     keys = [line["value"]["key"] for line in history if line["type"] == "ok" and line["value"]["key"] not in lost]
-    audit = [{"kind": "held", "node": node, "from_ns": round(read_s * S), "cells": [[key, "v", 1, key] for key in keys]} for node in NODES]
-    audit += [{"kind": "removal", "by": "db1", "of": node, "epoch": 1, "decided_ns": round(at * S)} for node, at in removed]
+    audit = [
+        {"kind": "held", "node": node, "from_ns": round(read_s * S), "cells": [[key, "v", 1, key] for key in keys]}
+        for node in NODES
+    ]
+    audit += [
+        {"kind": "removal", "by": "db1", "of": node, "epoch": 1, "decided_ns": round(at * S)} for node, at in removed
+    ]
     noticed = [{"event": "store.verdict", "of": "db6", "dead": True, "mono_ns": 19 * S}]
     traces = {f"trace_{node}": noticed for node in NODES[:5]}
     records = {"supervisor": supervisor(pause_s), "history_w1": history, "ledger_auditor": audit, **traces}

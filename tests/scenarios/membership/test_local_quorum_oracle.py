@@ -23,7 +23,9 @@ def puts(keys: list[str]) -> list[dict]:
     ]
 
 
-def disks(eu: dict[str, tuple[int, str]], us: dict[str, tuple[int, str]], nodes: int = 6, from_ns: int = 10**11) -> list[dict]:
+def disks(
+    eu: dict[str, tuple[int, str]], us: dict[str, tuple[int, str]], nodes: int = 6, from_ns: int = 10**11
+) -> list[dict]:
     sides = [[[key, "v", *cell] for key, cell in side.items()] for side in (eu, us)]
     return [{"kind": "held", "node": f"db{i + 1}", "from_ns": from_ns, "cells": sides[i // 3]} for i in range(nodes)]
 

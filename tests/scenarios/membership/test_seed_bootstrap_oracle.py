@@ -21,7 +21,10 @@ def supervisor(dark_s: float = 24, gave_up: int = 8, together: int = 8) -> list[
         lines.append({"process": node, "event": "started", "mono_ns": 0})
         lines.append({"process": node, "event": "exited", "status": -15, "mono_ns": round((POWER_S - 1) * S)})
         lines.append({"process": node, "event": "started", "mono_ns": round(back_s * S)})
-    ends = [{"process": node, "event": "exited", "status": 1, "mono_ns": round((POWER_S + 3) * S)} for node in NODES[1 : gave_up + 1]]
+    ends = [
+        {"process": node, "event": "exited", "status": 1, "mono_ns": round((POWER_S + 3) * S)}
+        for node in NODES[1 : gave_up + 1]
+    ]
     return lines + ends
 
 
@@ -42,7 +45,9 @@ def history(outage_s: float, served: int = RANGES, rows: int = 500, lost: int = 
             up = after_s >= outage_s and one < served
             value = None if lost and one < lost else key
             answer = {"key": key, "value": value} if up else {"error": "no node available"}
-            call("probe", POWER_S + after_s, {"round": number, "range": one, "key": key}, "ok" if up else "fail", answer)
+            call(
+                "probe", POWER_S + after_s, {"round": number, "range": one, "key": key}, "ok" if up else "fail", answer
+            )
     return lines
 
 
@@ -53,7 +58,11 @@ def run(root: Path, asked: list[dict], parent: list[dict] | None = None, **chang
 
 def test_each_second_of_an_outage_that_is_too_long_counts(tmp_path: Path) -> None:
     outcome = run(tmp_path, history(27.5))
-    assert (outcome.verdict, outcome.violations.by_rule, outcome.metrics["outage_s"]) == ("FAIL", {"not_served": 27}, 27.5)
+    assert (outcome.verdict, outcome.violations.by_rule, outcome.metrics["outage_s"]) == (
+        "FAIL",
+        {"not_served": 27},
+        27.5,
+    )
 
 
 @pytest.mark.parametrize(("outage_s", "verdict"), [(3.5, "PASS"), (10, "PASS"), (10.25, "FAIL")])
@@ -73,7 +82,12 @@ def test_a_row_that_is_gone_is_no_recovery(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     "parent",
-    [supervisor(dark_s=20), supervisor(gave_up=5), supervisor(together=5), [{"process": "db1", "event": "started", "mono_ns": 0}]],
+    [
+        supervisor(dark_s=20),
+        supervisor(gave_up=5),
+        supervisor(together=5),
+        [{"process": "db1", "event": "started", "mono_ns": 0}],
+    ],
     ids=["the first came too early", "few gave up", "few were there", "nobody was stopped"],
 )
 def test_another_course_proves_nothing(tmp_path: Path, parent: list[dict]) -> None:

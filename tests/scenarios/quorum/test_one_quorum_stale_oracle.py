@@ -13,8 +13,13 @@ FAULTS = [
     {"step": 1, "do": "cut", "target": "db1 > db2", "mono_ns": 500},
     {"step": 1, "do": "cut", "target": "db1 > db2", "mono_ns": 5_000, "phase": "ended"},
 ]
-STOOD_STILL = [{"process": "db1", "event": "stopped", "mono_ns": 10_000}, {"process": "db1", "event": "continued", "mono_ns": 20_000}]
-BACK = [{"process": "db3", "event": "started", "mono_ns": 800}]  # its first life is not in these records: it was dead before
+STOOD_STILL = [
+    {"process": "db1", "event": "stopped", "mono_ns": 10_000},
+    {"process": "db1", "event": "continued", "mono_ns": 20_000},
+]
+BACK = [
+    {"process": "db3", "event": "started", "mono_ns": 800}
+]  # its first life is not in these records: it was dead before
 
 
 def saved(index: int, at: int, cart: str, version: int, acks: list[str]) -> list[dict]:
@@ -38,7 +43,9 @@ def opened(index: int, at: int, cart: str, version: int) -> list[dict]:
     ]
 
 
-def run(root: Path, version_seen, second_save_at: int = 1_000, carts_opened: int = 60, supervisor: list[dict] = STOOD_STILL):
+def run(
+    root: Path, version_seen, second_save_at: int = 1_000, carts_opened: int = 60, supervisor: list[dict] = STOOD_STILL
+):
     shop, visitors = [], []
     for number, cart in enumerate(CARTS):
         shop += saved(2 * number + 1, number, cart["cart"], 1, ["db1", "db2", "db3"])

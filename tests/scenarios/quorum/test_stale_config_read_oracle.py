@@ -18,16 +18,28 @@ FAULTS = [
 
 
 def run(root: Path, version_of, confirmed: int = 4_000, asked: int = 10_000, services: int = 20):
-    admin = [{"index": v, "time": at, "type": "ok", "f": "put", "value": {"version": v}} for v, at in ((1, 10), (2, confirmed))]
+    admin = [
+        {"index": v, "time": at, "type": "ok", "f": "put", "value": {"version": v}}
+        for v, at in ((1, 10), (2, confirmed))
+    ]
     fleet = []
     for number in range(services):
         what = {"service": f"svc-{number}", "rack": 5, "asks": "kv5"}
         line = {"index": number + 1, "f": "get"}
         fleet.append({**line, "time": asked + number, "type": "invoke", "value": what})
         fleet.append(
-            {**line, "time": asked + number + 5, "type": "ok", "value": {"service": f"svc-{number}", "version": version_of(number)}}
+            {
+                **line,
+                "time": asked + number + 5,
+                "type": "ok",
+                "value": {"service": f"svc-{number}", "version": version_of(number)},
+            }
         )
-    return judged(run_dir(root, "stale-config-read", "broken", {}, SERVICES, faults=FAULTS, history_admin=admin, history_fleet=fleet))
+    return judged(
+        run_dir(
+            root, "stale-config-read", "broken", {}, SERVICES, faults=FAULTS, history_admin=admin, history_fleet=fleet
+        )
+    )
 
 
 def test_a_start_with_less_than_was_confirmed_before_is_stale(tmp_path: Path) -> None:

@@ -32,7 +32,9 @@ def _swap(lines: list[bytes]) -> list[bytes]:
     ],
     ids=["changed", "removed", "first-removed", "reordered", "doubled", "torn", "nonsense"],
 )
-def test_a_ledger_that_was_touched_does_not_read(tmp_path: Path, mutate: Callable[[list[bytes]], list[bytes]], where: str) -> None:
+def test_a_ledger_that_was_touched_does_not_read(
+    tmp_path: Path, mutate: Callable[[list[bytes]], list[bytes]], where: str
+) -> None:
     run_dir = stale_lock_run(tmp_path, LEDGER)
     path = run_dir / "ledger" / "payd.jsonl"
     assert len(Records(run_dir).ledger("payd")) == 4
@@ -60,7 +62,9 @@ def test_who_was_never_started_has_written_nothing(tmp_path: Path) -> None:
 
 def test_a_pause_that_did_not_end_has_no_end(tmp_path: Path) -> None:
     events = [("stopped", 1), ("continued", 5), ("stopped", 9)]
-    write_lines(tmp_path / "supervisor.jsonl", [{"mono_ns": at, "event": event, "process": "w1"} for event, at in events])
+    write_lines(
+        tmp_path / "supervisor.jsonl", [{"mono_ns": at, "event": event, "process": "w1"} for event, at in events]
+    )
     assert Records(tmp_path).pauses("w1") == [Pause(1, 5), Pause(9, None)]
     assert Records(tmp_path).pauses("w2") == []
 

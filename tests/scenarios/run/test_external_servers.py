@@ -11,7 +11,12 @@ from scenarios.card.backends import Backend
 from scenarios.card.faults import Fault
 from scenarios.card.model import Card
 from scenarios.catalog import load
-from scenarios.run.external_servers import check_external_servers, check_they_can_stand, probe_external_servers, why_unusable
+from scenarios.run.external_servers import (
+    check_external_servers,
+    check_they_can_stand,
+    probe_external_servers,
+    why_unusable,
+)
 
 URLS = {"kv": ("etcd://127.0.0.1:2379",)}
 STALE = load("stale-lock-holder").card
@@ -19,7 +24,9 @@ RAFT = {**STALE.toggles("canonical"), "lock": "raft"}
 
 
 def card_with(fault: Fault) -> Card:
-    return msgspec.structs.replace(STALE, backend={"kv": Backend(use="x", kind="etcd", count=3)}, fault=(*STALE.fault, fault))
+    return msgspec.structs.replace(
+        STALE, backend={"kv": Backend(use="x", kind="etcd", count=3)}, fault=(*STALE.fault, fault)
+    )
 
 
 @pytest.mark.parametrize(
@@ -66,7 +73,9 @@ def test_what_only_our_own_group_can_do_is_asked_of_no_other() -> None:
     said = "--backend kv: read=lease requires the built-in Raft cluster"
     assert why_unusable(card, leased, {"kv": ("etcd",)}) == said
     storm = load("election-storm").card
-    with pytest.raises(UsageError, match="election-storm configures pre_vote, check_quorum, election, spread, heartbeat, which"):
+    with pytest.raises(
+        UsageError, match="election-storm configures pre_vote, check_quorum, election, spread, heartbeat, which"
+    ):
         check_external_servers(storm, storm.toggles("canonical"), {"kv": ("etcd",)})
 
 
@@ -89,7 +98,9 @@ def asked(monkeypatch: pytest.MonkeyPatch) -> dict[str, ProbeRequest]:
 
     def answer(questions: dict[str, ProbeRequest]) -> dict[str, ProbeResult]:
         heard.update(questions)
-        return {name: ProbeResult(least_ms=2_000 if question.kind == "etcd" else 0) for name, question in questions.items()}
+        return {
+            name: ProbeResult(least_ms=2_000 if question.kind == "etcd" else 0) for name, question in questions.items()
+        }
 
     monkeypatch.setattr("scenarios.run.external_servers.ask", answer)
     return heard
@@ -107,7 +118,9 @@ def asked(monkeypatch: pytest.MonkeyPatch) -> dict[str, ProbeRequest]:
         ("2000", 4.0, 4.0),
     ],
 )
-def test_a_run_is_as_slow_as_the_leases_of_an_etcd(ttl_ms: str, scale: float, possible: float, asked: dict[str, ProbeRequest]) -> None:
+def test_a_run_is_as_slow_as_the_leases_of_an_etcd(
+    ttl_ms: str, scale: float, possible: float, asked: dict[str, ProbeRequest]
+) -> None:
     assert probe_external_servers(STALE, URLS, [{**RAFT, "ttl_ms": ttl_ms}], scale) == pytest.approx(possible)
     assert asked == {"kv": ProbeRequest("etcd", URLS["kv"], 1)}
 
@@ -127,6 +140,8 @@ def test_all_runs_have_the_scale_of_the_slowest_and_what_none_uses_is_not_asked(
 
 
 def test_a_server_that_cannot_be_used_is_told_with_its_reason(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("scenarios.run.external_servers.ask", lambda questions: {"kv": ProbeResult("h:1: connection refused")})
+    monkeypatch.setattr(
+        "scenarios.run.external_servers.ask", lambda questions: {"kv": ProbeResult("h:1: connection refused")}
+    )
     with pytest.raises(EnvironmentFailed, match=r"^--backend kv: h:1: connection refused$"):
         probe_external_servers(STALE, URLS, [RAFT], 1.0)

@@ -41,7 +41,9 @@ async def _nothing() -> None:
     """Servers that keep no time."""
 
 
-async def test_a_question_that_nobody_answers_is_answered_with_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_question_that_nobody_answers_is_answered_with_nothing(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(standstill, "ANSWER_WITHIN_S", 0.0)
     monkeypatch.setattr(run_clock._ProcessClock, "clock", None)
     lab_clock.make(str(tmp_path / "clock"))

@@ -19,11 +19,17 @@ from tests.scenarios.faultline_runs import ROOT
 def test_a_killed_worker_comes_back_and_finishes(tmp_path: Path) -> None:
     done = subprocess.run(
         [sys.executable, "-P", "-m", "tests.scenarios.killed_worker", str(tmp_path)],
-        cwd=ROOT, env={**os.environ, "PYTHONPATH": str(ROOT)}, capture_output=True, text=True, check=False,
-    )  # fmt: skip
+        cwd=ROOT,
+        env={**os.environ, "PYTHONPATH": str(ROOT)},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
     assert done.returncode == 0, done.stderr
     records = Records(Path(done.stdout))
-    lives = [line for line in records.supervisor() if line["process"] == "w1" and line["event"] in ("started", "exited")]
+    lives = [
+        line for line in records.supervisor() if line["process"] == "w1" and line["event"] in ("started", "exited")
+    ]
     assert [line["event"] for line in lives[:3]] == ["started", "exited", "started"]
     assert lives[1]["status"] == -signal.SIGKILL
     assert lives[0]["pid"] != lives[2]["pid"]

@@ -17,7 +17,10 @@ from scenarios.run.proxies import Proxies, prepare
 
 PARAMS = Params("slug", "broken", {"far_ms": "40"}, seed=1, scale=2.0)
 GROUPS = {"redis": ("redis",), "kv": ("kv1", "kv2"), "mqtt": ("mqtt",)}
-URLS = {"redis": ("redis://:secret@127.0.0.1:6379/0",), "kv": ("raft://:ab@127.0.0.1:7001/n1", "raft://:ab@127.0.0.1:7002/n2")}
+URLS = {
+    "redis": ("redis://:secret@127.0.0.1:6379/0",),
+    "kv": ("raft://:ab@127.0.0.1:7001/n1", "raft://:ab@127.0.0.1:7002/n2"),
+}
 LINKS = (Link("w1", "payd"), Link("w1", "redis", delay_ms="far_ms", jitter_ms=1), Link("w2", "kv"), Link("w2", "mqtt"))
 
 
@@ -32,12 +35,23 @@ def test_a_call_goes_to_the_proxys_socket_and_bytes_to_its_port() -> None:
         assert found.routes("w1") == {"payd": "/work-dir/x1.sock"}
         assert found.routes("w2") == {}
         assert found.args("x1") == {
-            "src": "w1", "dst": "payd", "delay_ms": 0.0, "jitter_ms": 0.0, "calls": True, "listen": "/work-dir/x1.sock",
+            "src": "w1",
+            "dst": "payd",
+            "delay_ms": 0.0,
+            "jitter_ms": 0.0,
+            "calls": True,
+            "listen": "/work-dir/x1.sock",
             "target": "/work-dir/payd.sock",
-        }  # fmt: skip
+        }
         assert found.args("x2") | {"listen": 0} == {
-            "src": "w1", "dst": "redis", "delay_ms": 80.0, "jitter_ms": 2.0, "calls": False, "listen": 0, "target": "127.0.0.1:6379",
-        }  # fmt: skip
+            "src": "w1",
+            "dst": "redis",
+            "delay_ms": 80.0,
+            "jitter_ms": 2.0,
+            "calls": False,
+            "listen": 0,
+            "target": "127.0.0.1:6379",
+        }
 
 
 def test_only_the_address_changes_and_only_for_who_is_behind_the_link() -> None:
@@ -46,7 +60,10 @@ def test_only_the_address_changes_and_only_for_who_is_behind_the_link() -> None:
         port = found.args("x2")["listen"]
         assert found.urls("w1", URLS) == {**URLS, "redis": (f"redis://:secret@127.0.0.1:{port}/0",)}
         through = [urlsplit(url) for url in found.urls("w2", URLS)["kv"]]
-        assert [(url.scheme, url.password, url.path) for url in through] == [("raft", "ab", "/n1"), ("raft", "ab", "/n2")]
+        assert [(url.scheme, url.password, url.path) for url in through] == [
+            ("raft", "ab", "/n1"),
+            ("raft", "ab", "/n2"),
+        ]
         assert [url.port for url in through] == [found.args(name)["listen"] for name in ("x3", "x4")]
         assert found.urls("payd", URLS) == URLS
 
@@ -85,7 +102,10 @@ def test_an_edge_sends_what_is_not_healthy() -> None:
 
 
 def test_members_that_cannot_break_their_links_find_each_other_behind_proxies_and_clients_do_not() -> None:
-    urls, peers = {"kv": ("etcd://127.0.0.1:7001", "etcd://127.0.0.1:7002")}, {"kv": ("http://127.0.0.1:8001", "http://127.0.0.1:8002")}
+    urls, peers = (
+        {"kv": ("etcd://127.0.0.1:7001", "etcd://127.0.0.1:7002")},
+        {"kv": ("http://127.0.0.1:8001", "http://127.0.0.1:8002")},
+    )
     with ExitStack() as stack:
         found = prepare([], PARAMS, GROUPS, urls, Path("/work-dir"), stack, peers)
     assert found.names == ("x-kv1", "x-kv2")

@@ -39,7 +39,11 @@ def etcd(folder: Path) -> Iterator[str]:
         yield url
 
 
-REAL: dict[str, Callable[[Path], AbstractContextManager[str]]] = {"redis": redis_server, "mqtt": mosquitto, "etcd": etcd}
+REAL: dict[str, Callable[[Path], AbstractContextManager[str]]] = {
+    "redis": redis_server,
+    "mqtt": mosquitto,
+    "etcd": etcd,
+}
 
 
 def _reachable(card: Card, variant: str) -> bool:
@@ -68,14 +72,21 @@ def test_the_verdict_is_the_same_on_somebody_elses_server(card: Card, variant: s
             folders = [tmp_path / f"{name}{i}" for i in range(count)]
             for folder in folders:
                 folder.mkdir()
-            options += ["--backend", f"{name}={','.join(stack.enter_context(REAL[backend.kind](folder)) for folder in folders)}"]
-        _, outcome = faultline("run", card.slug, "--variant", variant, "--seed", "5", *options, "--runs", tmp_path / "runs")
+            options += [
+                "--backend",
+                f"{name}={','.join(stack.enter_context(REAL[backend.kind](folder)) for folder in folders)}",
+            ]
+        _, outcome = faultline(
+            "run", card.slug, "--variant", variant, "--seed", "5", *options, "--runs", tmp_path / "runs"
+        )
     assert outcome["verdict"] == VERDICTS[variant], outcome
     assert outcome["violations"]["count"] >= (card.verdict.at_least if variant == "broken" else 0)
     assert all(outcome["coverage"].values())
 
 
-def test_an_etcd_as_it_comes_by_name_with_a_password_and_beside_a_proxy(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_etcd_as_it_comes_by_name_with_a_password_and_beside_a_proxy(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Its least lease is two seconds: the run is as slow as that wants. Nothing goes to the proxy, and no password into the records."""
     if ETCD is None:
         pytest.skip("etcd is not installed")
@@ -105,20 +116,30 @@ def test_an_etcd_as_it_comes_by_name_with_a_password_and_beside_a_proxy(tmp_path
         ("lock-leak-crash", "redis=redis-server", {"redis"}),
     ],
 )
-def test_a_program_stands_in_for_the_runs_own_server(slug: str, backend: str, servers: set[str], tmp_path: Path) -> None:
+def test_a_program_stands_in_for_the_runs_own_server(
+    slug: str, backend: str, servers: set[str], tmp_path: Path
+) -> None:
     if PROGRAMS[backend.partition("=")[2]] is None:
         pytest.skip(f"{backend.partition('=')[2]} is not installed")
     code, outcome = faultline("run", slug, "--variant", "canonical", "--backend", backend, "--runs", tmp_path)
     assert (code, outcome["verdict"]) == (0, "PASS"), outcome
-    assert servers <= {line["process"] for line in Records(Path(outcome["run_dir"])).supervisor() if line["event"] == "started"}
+    assert servers <= {
+        line["process"] for line in Records(Path(outcome["run_dir"])).supervisor() if line["event"] == "started"
+    }
 
 
 @pytest.mark.skipif(ETCD is None, reason="etcd is not installed")
 @pytest.mark.parametrize(
     ("slug", "variant", "code"),
-    [("stale-config-read", "broken", 1), ("stale-config-read", "canonical", 0), ("split-brain-scheduler", "canonical", 0)],
+    [
+        ("stale-config-read", "broken", 1),
+        ("stale-config-read", "canonical", 0),
+        ("split-brain-scheduler", "canonical", 0),
+    ],
 )
-def test_members_of_an_etcd_are_cut_off_as_those_of_our_own_group_are(slug: str, variant: str, code: int, tmp_path: Path) -> None:
+def test_members_of_an_etcd_are_cut_off_as_those_of_our_own_group_are(
+    slug: str, variant: str, code: int, tmp_path: Path
+) -> None:
     got, outcome = faultline("run", slug, "--variant", variant, "--backend", "kv=etcd", "--runs", tmp_path)
     assert (got, outcome["verdict"]) == (code, VERDICTS[variant]), outcome
     assert outcome["violations"]["count"] >= (load(slug).card.verdict.at_least if variant == "broken" else 0)

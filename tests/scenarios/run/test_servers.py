@@ -21,7 +21,12 @@ from tests.cluster.backends.etcd.real import ETCD
 
 PARAMS = Params("slug", "broken", {"election_ms": "50", "lock": "raft"}, seed=3, scale=2.0)
 KV = Backend(use="x", kind="etcd", count=3, timers_ms={"election": "$election_ms", "heartbeat": 20})
-BACKENDS = {"kv": KV, "locks": Backend(use="x", count=3), "redis": Backend(use="x"), "db": Backend(use="x", kind="ringstore", count=3)}
+BACKENDS = {
+    "kv": KV,
+    "locks": Backend(use="x", count=3),
+    "redis": Backend(use="x"),
+    "db": Backend(use="x", kind="ringstore", count=3),
+}
 
 
 def prepared(tmp_path: Path, stack: ExitStack, **backends: Backend) -> Servers:
@@ -97,7 +102,9 @@ def test_what_was_given_is_told_as_processes_take_it() -> None:
 @pytest.mark.parametrize("kind", sorted(KINDS))
 def test_every_kind_is_a_module_of_its_form(kind: str) -> None:
     module = kind_of(kind)
-    assert (module.URLS is None) is (not module.CHECK) is (not module.PACKAGES)  # clients of somebody else's servers are packages
+    assert (
+        (module.URLS is None) is (not module.CHECK) is (not module.PACKAGES)
+    )  # clients of somebody else's servers are packages
     assert module.PRELOADS
     assert callable(module.prepare)
 
@@ -149,9 +156,13 @@ async def test_an_edge_says_when_its_servers_act_by_a_rule_or_that_they_do_not(r
     ("kind", "missing", "instead"),
     [("mqtt", "amqtt", "; or install mosquitto and pass --backend bus=mosquitto"), ("redis", "redis", "")],
 )
-def test_a_missing_package_comes_with_its_command(monkeypatch: pytest.MonkeyPatch, kind: str, missing: str, instead: str) -> None:
+def test_a_missing_package_comes_with_its_command(
+    monkeypatch: pytest.MonkeyPatch, kind: str, missing: str, instead: str
+) -> None:
     monkeypatch.setattr("importlib.util.find_spec", lambda name: None if name == missing else object())
     monkeypatch.setattr("cluster.extras.remedy", lambda extra: f"pipx inject {extra}")
     with pytest.raises(EnvironmentFailed) as caught:
         check_packages({"bus": Backend(use="x", kind=kind)}, {})
-    assert str(caught.value) == f"this incident needs {missing} from the 'incidents' extra: pipx inject incidents{instead}"
+    assert (
+        str(caught.value) == f"this incident needs {missing} from the 'incidents' extra: pipx inject incidents{instead}"
+    )

@@ -22,21 +22,34 @@ def served(url: str, *, hub: bool = False) -> dict[str, Any]:
 
 
 def bloom_run(
-    root: Path, skipped: list[str], *, log: list[dict[str, Any]] | None = None, said_fresh: tuple[str, ...] = (), loaded: int = 5_800,
-    offered: list[str] = NEW, errors: tuple[float, ...] = (0.001,), alarms: tuple[int, ...] = (), toggles: dict[str, str] = CANONICAL,
-) -> Path:  # fmt: skip
+    root: Path,
+    skipped: list[str],
+    *,
+    log: list[dict[str, Any]] | None = None,
+    said_fresh: tuple[str, ...] = (),
+    loaded: int = 5_800,
+    offered: list[str] = NEW,
+    errors: tuple[float, ...] = (0.001,),
+    alarms: tuple[int, ...] = (),
+    toggles: dict[str, str] = CANONICAL,
+) -> Path:
     """One crawler was given all addresses; the filter took `skipped` for seen."""
     params = {"slug": "bloom-skips-urls", "variant": "canonical", "toggles": toggles, "seed": 1, "scale": 1.0}
     root.mkdir(parents=True, exist_ok=True)
     (root / "params.json").write_bytes(msgspec.json.encode(params))
-    (root / "truth.json").write_bytes(msgspec.json.encode({"workload": [{"url": url, "high_value": url == DEAR} for url in NEW]}))
+    (root / "truth.json").write_bytes(
+        msgspec.json.encode({"workload": [{"url": url, "high_value": url == DEAR} for url in NEW]})
+    )
     fresh = [url for url in offered if url not in skipped or url in said_fresh]
     answer = {"fresh": fresh, "seen": [OLD, *(url for url in skipped if url not in said_fresh)]}
     asked = {"index": 1, "time": 10, "type": "invoke", "f": "offer", "value": {"urls": [*offered, OLD]}}
-    write_lines(root / "history" / "c1.jsonl", [asked, {"index": 1, "time": 11, "type": "ok", "f": "offer", "value": answer}])
+    write_lines(
+        root / "history" / "c1.jsonl", [asked, {"index": 1, "time": 11, "type": "ok", "f": "offer", "value": answer}]
+    )
     trace = [{"mono_ns": 5, "event": "filter.loaded", "entries": loaded, "offered": loaded, "bits": 1, "error": 0.0}]
     trace += [
-        {"mono_ns": 6 + i, "event": "filter.level", "entries": 50 * i, "error": e, "fill": 0.1, "bits": 1} for i, e in enumerate(errors)
+        {"mono_ns": 6 + i, "event": "filter.level", "entries": 50 * i, "error": e, "fill": 0.1, "bits": 1}
+        for i, e in enumerate(errors)
     ]
     trace += [{"mono_ns": 20, "event": "filter.alarm", "entries": entries, "error": 0.021} for entries in alarms]
     write_lines(root / "trace" / "filter.jsonl", trace)
@@ -75,7 +88,9 @@ def test_what_was_known_must_be_left_alone(tmp_path: Path, again: str) -> None:
 
 def test_a_page_that_was_not_taken_for_seen_is_not_skipped_for_certain(tmp_path: Path) -> None:
     outcome = judged(bloom_run(tmp_path, [], log=[served(url) for url in NEW if url != DEAR]))
-    assert outcome.verdict == "VACUOUS"  # nobody took it for seen: it may still come, or something else than the filter is at work
+    assert (
+        outcome.verdict == "VACUOUS"
+    )  # nobody took it for seen: it may still come, or something else than the filter is at work
     assert outcome.violations.by_rule == {}
 
 

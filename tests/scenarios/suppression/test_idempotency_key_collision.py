@@ -16,7 +16,11 @@ def test_pair_loses_twenty_five_payments_and_then_none(real_runs: RealRuns) -> N
     pair = real_runs.pair(SLUG)
     broken, canonical = pair["broken"], pair["canonical"]
     assert broken["violations"]["by_rule"] == {"silently_lost": 25}
-    assert (broken["metrics"]["told_ok"], broken["metrics"]["missing_cents"], broken["metrics"]["replays"]) == (45, 5_700_00, 31)
+    assert (broken["metrics"]["told_ok"], broken["metrics"]["missing_cents"], broken["metrics"]["replays"]) == (
+        45,
+        5_700_00,
+        31,
+    )
     assert (canonical["verdict"], canonical["metrics"]["charges"], canonical["metrics"]["replays"]) == ("PASS", 45, 6)
 
 

@@ -43,7 +43,9 @@ def test_a_batch_is_the_oldest_that_are_not_marked_and_the_next_life_sees_the_sa
         (True, {"in_memory": True}, [9, None, 8]),
     ],
 )
-def test_what_the_stock_takes_for_the_same_event(tmp_path: Path, dedup: bool, options: dict[str, bool], left: list[int | None]) -> None:
+def test_what_the_stock_takes_for_the_same_event(
+    tmp_path: Path, dedup: bool, options: dict[str, bool], left: list[int | None]
+) -> None:
     """One event, the same once more, and another order with the same content."""
     with closing(Stock(tmp_path / "db", 10, **options)) as stock:
         assert [_left(stock, event, dedup=dedup) for event in ("e1", "e1", "e2")] == left

@@ -28,7 +28,9 @@ def test_mosquitto_shows_the_same(tmp_path: Path) -> None:
     with servers.mosquitto(tmp_path) as url:
         code, pair = faultline("pair", SLUG, "--backend", f"mqtt={url}", "--runs", tmp_path / "runs")
         assert (code, pair["broken"]["violations"]["by_rule"]) == (0, {"counted_twice": 6}), pair
-        code, outcome = faultline("run", SLUG, "--set", "qos=2", "--backend", f"mqtt={url}", "--runs", tmp_path / "runs")
+        code, outcome = faultline(
+            "run", SLUG, "--set", "qos=2", "--backend", f"mqtt={url}", "--runs", tmp_path / "runs"
+        )
         rules = outcome["violations"]["by_rule"]
         assert (code, rules["counted_twice"]) == (1, 5)
         assert rules["never_counted"] >= 1  # what the dead client library held

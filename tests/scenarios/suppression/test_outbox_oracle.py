@@ -12,36 +12,71 @@ from scenarios.catalog import load
 from scenarios.verdict.judging import Outcome, judge
 from tests.scenarios.run_dirs import write_ending, write_ledger, write_lines
 
-TOGGLES = {"consumer_dedup": "off", "dedup_store": "same_txn", "dedup_by": "event_id", "mark": "after", "qos": "1", "bus": "mqtt"}
+TOGGLES = {
+    "consumer_dedup": "off",
+    "dedup_store": "same_txn",
+    "dedup_by": "event_id",
+    "mark": "after",
+    "qos": "1",
+    "bus": "mqtt",
+}
 EVENTS = [f"e{i}" for i in range(7)]
 BATCH = EVENTS[:5]
 FIRST = [("decremented", event) for event in BATCH]
 TWICE = [*FIRST, *FIRST, ("decremented", "e5"), ("decremented", "e5"), ("decremented", "e6")]
-CURED = [*FIRST, *(("dropped", event) for event in BATCH), ("decremented", "e5"), ("dropped", "e5"), ("decremented", "e6")]
+CURED = [
+    *FIRST,
+    *(("dropped", event) for event in BATCH),
+    ("decremented", "e5"),
+    ("dropped", "e5"),
+    ("decremented", "e6"),
+]
 RELAY, INVENTORY = "outbox.between_publish_and_mark", "inv.after_apply_before_ack"
 
 
 def outbox_run(
-    root: Path, ledger: list[tuple[str, str]], *, toggles: dict[str, str] | None = None, last: tuple[str, str] = (RELAY, INVENTORY),
-    batch: list[str] = BATCH, status: int = -9, placed: list[str] = EVENTS, wanted: int = 7, done: bool = True,
-) -> Path:  # fmt: skip
+    root: Path,
+    ledger: list[tuple[str, str]],
+    *,
+    toggles: dict[str, str] | None = None,
+    last: tuple[str, str] = (RELAY, INVENTORY),
+    batch: list[str] = BATCH,
+    status: int = -9,
+    placed: list[str] = EVENTS,
+    wanted: int = 7,
+    done: bool = True,
+) -> Path:
     """The relay dies at 100 and the inventory at 200, each after its last word."""
-    params = {"slug": "outbox-double-publish", "variant": "broken", "toggles": TOGGLES | (toggles or {}), "seed": 1, "scale": 1.0}
+    params = {
+        "slug": "outbox-double-publish",
+        "variant": "broken",
+        "toggles": TOGGLES | (toggles or {}),
+        "seed": 1,
+        "scale": 1.0,
+    }
     root.mkdir(parents=True, exist_ok=True)
     (root / "params.json").write_bytes(msgspec.json.encode(params))
     (root / "truth.json").write_bytes(msgspec.json.encode({"workload": [{"id": f"order-{i}"} for i in range(wanted)]}))
     deaths = (("relay", 100, status), ("inventory", 200, status))
-    write_lines(root / "supervisor.jsonl", [{"mono_ns": at, "event": "exited", "process": who, "status": how} for who, at, how in deaths])
     write_lines(
-        root / "trace" / "relay.jsonl", [{"mono_ns": 90, "event": last[0], "events": batch}, {"mono_ns": 150, "event": "outbox.passed_on"}]
+        root / "supervisor.jsonl",
+        [{"mono_ns": at, "event": "exited", "process": who, "status": how} for who, at, how in deaths],
     )
     write_lines(
-        root / "trace" / "inventory.jsonl", [{"mono_ns": 190, "event": last[1], "of": "e5"}, {"mono_ns": 250, "event": "inv.delivered"}]
+        root / "trace" / "relay.jsonl",
+        [{"mono_ns": 90, "event": last[0], "events": batch}, {"mono_ns": 150, "event": "outbox.passed_on"}],
+    )
+    write_lines(
+        root / "trace" / "inventory.jsonl",
+        [{"mono_ns": 190, "event": last[1], "of": "e5"}, {"mono_ns": 250, "event": "inv.delivered"}],
     )
     write_ledger(
-        root / "ledger" / "orders.jsonl", [{"kind": "placed", "order": f"order-{i}", "event": event} for i, event in enumerate(placed)]
+        root / "ledger" / "orders.jsonl",
+        [{"kind": "placed", "order": f"order-{i}", "event": event} for i, event in enumerate(placed)],
     )
-    lines: list[dict[str, Any]] = [{"kind": kind, "event": event, "message": str(i)} for i, (kind, event) in enumerate(ledger)]
+    lines: list[dict[str, Any]] = [
+        {"kind": kind, "event": event, "message": str(i)} for i, (kind, event) in enumerate(ledger)
+    ]
     write_ledger(root / "ledger" / "inventory.jsonl", lines)
     write_ending(root, done=done)
     return root
@@ -72,7 +107,9 @@ def test_duplicates_that_are_dropped_pass(tmp_path: Path) -> None:
         (list(reversed(CURED)), {}),  # the order of lines alone is no violation here
     ],
 )
-def test_a_changed_ledger_is_a_changed_verdict(tmp_path: Path, ledger: list[tuple[str, str]], rules: dict[str, int]) -> None:
+def test_a_changed_ledger_is_a_changed_verdict(
+    tmp_path: Path, ledger: list[tuple[str, str]], rules: dict[str, int]
+) -> None:
     outcome = judged(outbox_run(tmp_path, ledger, toggles={"consumer_dedup": "on"}))
     assert (outcome.verdict, outcome.violations.by_rule) == ("FAIL" if rules else "PASS", rules)
 
@@ -94,7 +131,14 @@ def test_what_is_not_counted_yet_is_not_lost_and_proves_nothing(tmp_path: Path) 
         {"placed": EVENTS[:6]},
         {"wanted": 0},
     ],
-    ids=["marked already", "nothing counted", "half a batch", "nobody was killed", "an order is missing", "nothing to do"],
+    ids=[
+        "marked already",
+        "nothing counted",
+        "half a batch",
+        "nobody was killed",
+        "an order is missing",
+        "nothing to do",
+    ],
 )
 def test_what_was_no_trial_is_vacuous(tmp_path: Path, changed: dict[str, Any]) -> None:
     assert judged(outbox_run(tmp_path, TWICE, **changed)).verdict == "VACUOUS"
@@ -106,4 +150,7 @@ def test_what_did_not_come_again_tried_nobody(tmp_path: Path) -> None:
     assert judged(outbox_run(tmp_path / "canonical", once, toggles={"consumer_dedup": "on"})).verdict == "VACUOUS"
     # Of QoS 2 nothing is due but the batch; marked first, nothing but what the consumer had not acknowledged.
     assert judged(outbox_run(tmp_path / "qos2", [*TWICE[:11], TWICE[12]], toggles={"qos": "2"})).verdict == "FAIL"
-    assert judged(outbox_run(tmp_path / "before", [*once, ("decremented", "e6")], toggles={"mark": "before"})).verdict == "FAIL"
+    assert (
+        judged(outbox_run(tmp_path / "before", [*once, ("decremented", "e6")], toggles={"mark": "before"})).verdict
+        == "FAIL"
+    )

@@ -17,7 +17,11 @@ def test_pair_charges_fifteen_twice_and_then_none(real_runs: RealRuns) -> None:
     broken, canonical = pair["broken"], pair["canonical"]
     assert broken["violations"]["by_rule"] == {"double_charge": 15}
     assert (broken["metrics"]["charges"], canonical["metrics"]["charges"]) == (55, 40)
-    assert (canonical["verdict"], canonical["metrics"]["replayed"], canonical["metrics"]["told_busy"]) == ("PASS", 15, 5)
+    assert (canonical["verdict"], canonical["metrics"]["replayed"], canonical["metrics"]["told_busy"]) == (
+        "PASS",
+        15,
+        5,
+    )
 
 
 @pytest.mark.slow

@@ -21,12 +21,22 @@ def charge(payment: str, request: int, at: int) -> dict[str, Any]:
 
 
 def asked(index: int, at: int, kind: str, payment: str, **value: Any) -> dict[str, Any]:
-    return {"index": index, "time": at, "type": kind, "process": "checkout", "f": "charge", "value": {"intent": payment, **value}}
+    return {
+        "index": index,
+        "time": at,
+        "type": kind,
+        "process": "checkout",
+        "f": "charge",
+        "value": {"intent": payment, **value},
+    }
 
 
 def hits() -> Lines:
     """Answers are eaten a little after the charge; slow ones are delayed at once."""
-    eaten = [{"step": 0, "do": "drop_response", "phase": "hit", "value": payment, "mono_ns": FIRST + 500} for payment in EATEN]
+    eaten = [
+        {"step": 0, "do": "drop_response", "phase": "hit", "value": payment, "mono_ns": FIRST + 500}
+        for payment in EATEN
+    ]
     return eaten + [{"step": 1, "do": "delay", "phase": "hit", "value": payment, "mono_ns": FIRST} for payment in SLOW]
 
 
@@ -72,7 +82,10 @@ def test_replays_pass(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("mutate", "by_rule"),
     [
-        (lambda ledger, history: ([line for line in ledger if line["payment"] != "p-05"], history), {"told_and_not_charged": 1}),
+        (
+            lambda ledger, history: ([line for line in ledger if line["payment"] != "p-05"], history),
+            {"told_and_not_charged": 1},
+        ),
         (lambda ledger, history: ([*ledger, ledger[0]], history), {"double_charge": 1}),
         (lambda ledger, history: ([*ledger, charge("p-99", 200, 1)], history), {"strange_charge": 1}),
         (lambda ledger, history: (list(reversed(ledger)), history), {}),  # in another order it is the same money
@@ -103,20 +116,30 @@ def test_a_payment_that_is_still_asked_for_is_not_wrong_and_proves_nothing(tmp_p
     assert (found.verdict, found.violations.count, found.conditions()[UNFINISHED]) == ("VACUOUS", 0, False)
     ledger, history = story(cured=False)
     found = outcome(tmp_path / "broken", ledger, _unanswered(history) + _silences(silences), retries="3")
-    assert (found.verdict, found.violations.by_rule) == ("FAIL", {"double_charge": 15})  # that it ended too soon excuses nothing
+    assert (found.verdict, found.violations.by_rule) == (
+        "FAIL",
+        {"double_charge": 15},
+    )  # that it ended too soon excuses nothing
 
 
 def test_who_gave_up_will_never_know(tmp_path: Path) -> None:
     ledger, history = story(cured=True)
     found = outcome(tmp_path, ledger, _unanswered(history) + _silences(4), variant="canonical")
-    assert (found.verdict, found.violations.by_rule, found.conditions()[UNFINISHED]) == ("FAIL", {"outcome_unknown": 1}, True)
+    assert (found.verdict, found.violations.by_rule, found.conditions()[UNFINISHED]) == (
+        "FAIL",
+        {"outcome_unknown": 1},
+        True,
+    )
 
 
 def test_to_be_told_to_wait_is_no_answer_and_to_be_told_no_is_one(tmp_path: Path) -> None:
     ledger, history = story(cured=True)
     for status, verdict in ((409, "VACUOUS"), (422, "FAIL")):
         told = asked(5, AGAIN, "fail", "p-05", status=status)
-        assert outcome(tmp_path / str(status), ledger, [*_unanswered(history), told], variant="canonical").verdict == verdict
+        assert (
+            outcome(tmp_path / str(status), ledger, [*_unanswered(history), told], variant="canonical").verdict
+            == verdict
+        )
 
 
 def _without(do: str) -> Lines:
@@ -155,7 +178,14 @@ def test_a_crash_counts_if_nobody_had_heard(tmp_path: Path, silent: bool, verdic
     # The ledger's own stamps are its sequence here: see `run_dirs.write_ledger`.
     ledger = [{**line, "mono_ns": number} for number, line in enumerate(ledger)]
     root = run_dir(
-        tmp_path, "retry-double-charge", "canonical", {"crash": "after_effect"}, workload,
-        ledger_payd=ledger, history_checkout=history, faults=[], supervisor=dead,
-    )  # fmt: skip
+        tmp_path,
+        "retry-double-charge",
+        "canonical",
+        {"crash": "after_effect"},
+        workload,
+        ledger_payd=ledger,
+        history_checkout=history,
+        faults=[],
+        supervisor=dead,
+    )
     assert judged(root).verdict == verdict

@@ -34,7 +34,13 @@ def refused(txn: str, at_ms: float, sign: int) -> dict[str, Any]:
 
 
 def _line(kind: str, txn: str, at_ms: float, sign: int) -> dict[str, Any]:
-    return {"kind": kind, "txn": txn, "account": "A1" if sign < 0 else "B1", "cents": sign * CENTS, "at_ns": round(at_ms * 1e6)}
+    return {
+        "kind": kind,
+        "txn": txn,
+        "account": "A1" if sign < 0 else "B1",
+        "cents": sign * CENTS,
+        "at_ns": round(at_ms * 1e6),
+    }
 
 
 def both(line: Any, *args: Any, **more: Any) -> dict[str, list[dict[str, Any]]]:
@@ -55,9 +61,13 @@ def resolved(at_ms: float, kind: str = "aborted") -> dict[str, list[dict[str, An
 
 
 def judged(
-    root: Path, lines: dict[str, list[dict[str, Any]]], told: Told | None = None, scale: float = 1.0, kill_point: str = "all_votes_yes",
+    root: Path,
+    lines: dict[str, list[dict[str, Any]]],
+    told: Told | None = None,
+    scale: float = 1.0,
+    kill_point: str = "all_votes_yes",
     end_ms: float = 20_000,
-) -> Judgement:  # fmt: skip
+) -> Judgement:
     """`told`: transfer -> what its customer heard. `end_ms`: when the runner ended the run."""
     params = Params("2pc-in-doubt", "broken", {"protocol": "two-phase", "kill_point": kill_point}, 1, scale)
     root.mkdir(parents=True, exist_ok=True)
@@ -68,7 +78,10 @@ def judged(
     supervisor = [{"mono_ns": round(at * 1e6), "event": event, "process": "c1", **more} for event, at, more in lives]
     write_lines(root / "supervisor.jsonl", supervisor)
     write_lines(root / "phases.jsonl", [{"mono_ns": round(end_ms * 1e6), "phase": "ending", "done": True}])
-    heard = [{"type": kind, "f": "transfer", "value": {"id": txn, "cents": CENTS, "status": 200}} for txn, kind in (told or {}).items()]
+    heard = [
+        {"type": kind, "f": "transfer", "value": {"id": txn, "cents": CENTS, "status": 200}}
+        for txn, kind in (told or {}).items()
+    ]
     write_lines(root / "history" / "payer.jsonl", heard)
     for bank, ledger in lines.items():
         opened = {"kind": "opened", "accounts": {f"{bank[-1].upper()}1": 10_000}, "at_ns": 0}

@@ -7,7 +7,19 @@ from typing import Any
 
 import pytest
 
-from tests.scenarios.transactions.in_doubt_runs import BACK, CENTS, OPEN, both, ended, judged, prepared, refused, resolved, rules, stepped
+from tests.scenarios.transactions.in_doubt_runs import (
+    BACK,
+    CENTS,
+    OPEN,
+    both,
+    ended,
+    judged,
+    prepared,
+    refused,
+    resolved,
+    rules,
+    stepped,
+)
 
 
 def test_five_in_doubt_for_eight_seconds_are_five_violations(tmp_path: Path) -> None:
@@ -34,7 +46,9 @@ CUT_SHORT = "no transfer was interrupted by the end of the run"
 
 
 @pytest.mark.parametrize(("end_ms", "found"), [(11_701, {"in_doubt": 1}), (11_700, {"in_doubt": 1}), (11_699, {})])
-def test_a_promise_without_an_outcome_is_one_once_it_is_too_late(tmp_path: Path, end_ms: float, found: dict[str, int]) -> None:
+def test_a_promise_without_an_outcome_is_one_once_it_is_too_late(
+    tmp_path: Path, end_ms: float, found: dict[str, int]
+) -> None:
     lines = resolved(1_500)
     lines["banka"].append(prepared("t9", 9_700, -1))
     judgement = judged(tmp_path, lines, end_ms=end_ms)
@@ -42,7 +56,9 @@ def test_a_promise_without_an_outcome_is_one_once_it_is_too_late(tmp_path: Path,
 
 
 @pytest.mark.parametrize(("end_ms", "found"), [(9_800, {}), (12_000, {"in_doubt": 1, "sum": 1, "word": 1})])
-def test_a_commit_that_is_on_its_way_when_the_run_ends_is_not_missing(tmp_path: Path, end_ms: float, found: dict[str, int]) -> None:
+def test_a_commit_that_is_on_its_way_when_the_run_ends_is_not_missing(
+    tmp_path: Path, end_ms: float, found: dict[str, int]
+) -> None:
     """Decided, told to the customer and to one bank: the other one hears of it a moment later, if it may."""
     lines = resolved(1_500)
     lines["banka"] += [prepared("t9", 9_700, -1), ended("t9", 9_750, -1, "committed")]
@@ -77,7 +93,8 @@ def test_between_two_commits_nothing_is_missing_yet(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("told", "broken"), [({"t1": "ok"}, 1), ({"t1": "fail"}, 0), ({"t1": "info"}, 0), ({"t6": "fail"}, 1), ({"t6": "ok"}, 0)]
+    ("told", "broken"),
+    [({"t1": "ok"}, 1), ({"t1": "fail"}, 0), ({"t1": "info"}, 0), ({"t6": "fail"}, 1), ({"t6": "ok"}, 0)],
 )
 def test_a_customer_is_told_what_happened(tmp_path: Path, told: dict[str, str], broken: int) -> None:
     assert rules(judged(tmp_path, resolved(1_500), told)).get("word", 0) == broken
@@ -104,7 +121,10 @@ def test_without_transfers_before_it_is_no_trial(tmp_path: Path) -> None:
 
 
 def test_a_saga_may_be_half_done_for_a_while_and_no_longer(tmp_path: Path) -> None:
-    taken = {"banka": [stepped(txn, 900, -1, "take") for txn in OPEN], "bankb": [stepped(txn, 9_100, 1, "give") for txn in OPEN]}
+    taken = {
+        "banka": [stepped(txn, 900, -1, "take") for txn in OPEN],
+        "bankb": [stepped(txn, 9_100, 1, "give") for txn in OPEN],
+    }
     taken["bankb"].append(refused("t7", 9_600, 1))
     whole = judged(tmp_path / "whole", taken)
     assert rules(whole) == {}
@@ -127,7 +147,9 @@ def test_four_in_doubt_are_no_trial(tmp_path: Path) -> None:
     for bank in lines:
         lines[bank] = [line for line in lines[bank] if line["txn"] != "t1"]
     assert not judged(tmp_path / "five", lines).coverage["5 or more transfers were open at the coordinator crash"]
-    assert judged(tmp_path / "one", lines, kill_point="one_in_doubt").coverage["1 or more transfers were open at the coordinator crash"]
+    assert judged(tmp_path / "one", lines, kill_point="one_in_doubt").coverage[
+        "1 or more transfers were open at the coordinator crash"
+    ]
 
 
 def test_without_transfers_after_it_was_back_it_is_no_trial(tmp_path: Path) -> None:

@@ -53,8 +53,13 @@ async def test_who_waits_for_an_account_gets_it_when_it_is_free(tmp_path: Path) 
         assert (await move)[0] == OK
         assert (book.balance("A1"), book.balance("A2")) == (75, 95)
     assert kinds(tmp_path) == [
-        ("opened", None), ("prepared", "t1"), ("committed", "t1"), ("prepared", "t2"), ("aborted", "t2"), ("moved", "m1"),
-    ]  # fmt: skip
+        ("opened", None),
+        ("prepared", "t1"),
+        ("committed", "t1"),
+        ("prepared", "t2"),
+        ("aborted", "t2"),
+        ("moved", "m1"),
+    ]
 
 
 async def test_who_waits_too_long_goes(tmp_path: Path) -> None:

@@ -47,7 +47,9 @@ def test_the_database_itself_gives_a_lock_to_one_transfer(book: Bankbook) -> Non
     assert [entry.kind for entry in book.entries(0)] == ["opened", "prepared"]
 
 
-@pytest.mark.parametrize(("first", "second", "stands"), [("abort", "commit", "aborted"), ("commit", "abort", "committed")])
+@pytest.mark.parametrize(
+    ("first", "second", "stands"), [("abort", "commit", "aborted"), ("commit", "abort", "committed")]
+)
 def test_the_first_outcome_stands(book: Bankbook, first: str, second: str, stands: str) -> None:
     book.prepare(Prepared("t1", "A1", -30))
     assert book.resolve("t1", first, "c1") is not None  # type: ignore[arg-type]

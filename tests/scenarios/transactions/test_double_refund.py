@@ -26,4 +26,6 @@ def test_what_follows_from_the_mechanism_does_follow(real_runs: RealRuns) -> Non
     rules = {name: case["outcome"]["violations"]["by_rule"] for name, case in cases.items()}
     assert rules["order ID as the key"] == {"missing_refund": 20}
     assert rules["no retries"] == {"outcome_unknown": 3}
-    assert rules["results stored in memory"] == rules["results stored in a separate transaction"] == {"double_refund": 3}
+    assert (
+        rules["results stored in memory"] == rules["results stored in a separate transaction"] == {"double_refund": 3}
+    )

@@ -19,7 +19,9 @@ class Scene:
         self.told: list[str] = []
 
     def contender(self, name: str) -> LeaseLeadership:
-        return LeaseLeadership(self.kv, "leader", LEASE_MS, lambda: self.told.append(name), lambda: self.now_ms * 1_000_000)
+        return LeaseLeadership(
+            self.kv, "leader", LEASE_MS, lambda: self.told.append(name), lambda: self.now_ms * 1_000_000
+        )
 
 
 async def test_the_first_leads_while_it_renews() -> None:

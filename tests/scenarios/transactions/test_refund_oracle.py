@@ -39,7 +39,9 @@ def story(*, cured: bool) -> tuple[Lines, Lines, Lines]:
     return ledger, history, deaths
 
 
-def outcome(root: Path, ledger: Lines, history: Lines, deaths: Lines, variant: str = "broken", **changed: str) -> Outcome:
+def outcome(
+    root: Path, ledger: Lines, history: Lines, deaths: Lines, variant: str = "broken", **changed: str
+) -> Outcome:
     records = {"ledger_refundd": ledger, "history_sagad": history, "supervisor": deaths}
     return judged(run_dir(root, "double-refund", variant, changed, STEPS, **records))
 
@@ -58,12 +60,21 @@ def test_replays_in_the_same_places_pass(tmp_path: Path) -> None:
     ("mutate", "by_rule"),
     [
         (lambda ledger, history, deaths: (ledger[1:], history, deaths), {"missing_refund": 1}),
-        (lambda ledger, history, deaths: ([*ledger, {**ledger[0], "mono_ns": 10**6}], history, deaths), {"double_refund": 1}),
-        (lambda ledger, history, deaths: ([*ledger, {**ledger[0], "order": "order-9", "mono_ns": 10**6}], history, deaths),
-         {"strange_refund": 1}),
+        (
+            lambda ledger, history, deaths: ([*ledger, {**ledger[0], "mono_ns": 10**6}], history, deaths),
+            {"double_refund": 1},
+        ),
+        (
+            lambda ledger, history, deaths: (
+                [*ledger, {**ledger[0], "order": "order-9", "mono_ns": 10**6}],
+                history,
+                deaths,
+            ),
+            {"strange_refund": 1},
+        ),
     ],
     ids=["deleted", "doubled", "strange"],
-)  # fmt: skip
+)
 def test_every_change_of_a_cured_run_is_noticed(tmp_path: Path, mutate: Any, by_rule: dict[str, int]) -> None:
     found = outcome(tmp_path, *mutate(*story(cured=True)), variant="canonical")
     assert (found.verdict, found.violations.by_rule) == ("FAIL", by_rule)
@@ -94,7 +105,11 @@ def test_who_asks_once_and_hears_nothing_does_not_know(tmp_path: Path) -> None:
         lambda ledger, history, deaths: (ledger, history, []),
         lambda ledger, history, deaths: (ledger, history, deaths[1:]),
         lambda ledger, history, deaths: (ledger, [line for line in history if line["type"] != "info"], deaths),
-        lambda ledger, history, deaths: (ledger, history, [{**death, "mono_ns": death["mono_ns"] + 1} for death in deaths]),
+        lambda ledger, history, deaths: (
+            ledger,
+            history,
+            [{**death, "mono_ns": death["mono_ns"] + 1} for death in deaths],
+        ),
     ],
     ids=["no deaths", "two deaths", "the client had heard", "died elsewhere"],
 )
@@ -106,4 +121,7 @@ def test_what_was_no_trial_is_vacuous(tmp_path: Path, mutate: Any, cured: bool) 
 
 def test_a_cure_whose_replays_are_missing_was_not_tried(tmp_path: Path) -> None:
     ledger, history, deaths = story(cured=True)
-    assert outcome(tmp_path, [line for line in ledger if line["kind"] == "refunded"], history, deaths, "canonical").verdict == "VACUOUS"
+    assert (
+        outcome(tmp_path, [line for line in ledger if line["kind"] == "refunded"], history, deaths, "canonical").verdict
+        == "VACUOUS"
+    )

@@ -14,7 +14,16 @@ from hypothesis import strategies as st
 from cluster.backends.etcd.port import Kv
 from cluster.backends.etcd.raft_client import RaftKv
 from scenarios.transactions.saga_no_compensation.bookings import Bookings
-from scenarios.transactions.saga_no_compensation.saga import OVER, Plan, Saga, Step, given_up, next_action, was_refused, went_well
+from scenarios.transactions.saga_no_compensation.saga import (
+    OVER,
+    Plan,
+    Saga,
+    Step,
+    given_up,
+    next_action,
+    was_refused,
+    went_well,
+)
 from scenarios.transactions.saga_no_compensation.saga_log import Overtaken, SagaLog
 from tests.cluster.backends.etcd.group import Running
 
@@ -52,7 +61,10 @@ def test_what_was_done_is_undone_last_one_first(refused: str, actions: list[str]
 
 
 def test_a_plan_without_undoing_has_nothing_to_go_back_over() -> None:
-    assert played((Step("flight"), Step("room")), "room") == (["flight", "room"], Saga("s", {}, at=0, phase="undone", version=2))
+    assert played((Step("flight"), Step("room")), "room") == (
+        ["flight", "room"],
+        Saga("s", {}, at=0, phase="undone", version=2),
+    )
 
 
 def test_who_gives_up_shows_it() -> None:

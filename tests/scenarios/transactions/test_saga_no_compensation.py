@@ -36,7 +36,9 @@ def test_mosquitto_shows_the_same(tmp_path: Path) -> None:
 @needs_etcd
 def test_a_log_in_etcd_does_as_well(tmp_path: Path) -> None:
     with etcd_running(tmp_path) as url:
-        code, outcome = faultline("run", SLUG, "--variant", "canonical", "--backend", f"kv={url}", "--runs", tmp_path / "runs")
+        code, outcome = faultline(
+            "run", SLUG, "--variant", "canonical", "--backend", f"kv={url}", "--runs", tmp_path / "runs"
+        )
         assert (code, outcome["verdict"], outcome["metrics"]["refunds"]) == (0, "PASS", 12), outcome
 
 
@@ -55,6 +57,8 @@ def test_redis_shows_the_same(tmp_path: Path) -> None:
 def test_what_follows_from_the_mechanism_does_follow(real_runs: RealRuns) -> None:
     found = {name: case["outcome"]["violations"]["by_rule"] for name, case in real_runs.cases(SLUG).items()}
     assert found["compensation with QoS 0"] == {"charged_without_room": 12}
-    assert found["acknowledge before handling"]["refunded_with_ticket"] == 1  # the one in hand, beside those in its library's
+    assert (
+        found["acknowledge before handling"]["refunded_with_ticket"] == 1
+    )  # the one in hand, beside those in its library's
     assert found["acknowledge after handling, not idempotent"] == {"refunded_twice": 1}
     assert found["orchestrator without retries"] == {"charged_without_room": 12}

@@ -30,29 +30,56 @@ CURED: Lines = [
 
 
 def saga_run(
-    root: Path, lines: Lines, *, asked: list[str] = BOOKINGS, comp: tuple[int, int] = (100, 900), coord: int = 500, end_s: float = 6.0,
-    known: str = UNLUCKY[0], settled: bool = False, toggles: dict[str, str] | None = None, refunds_at: int = 1_000,
+    root: Path,
+    lines: Lines,
+    *,
+    asked: list[str] = BOOKINGS,
+    comp: tuple[int, int] = (100, 900),
+    coord: int = 500,
+    end_s: float = 6.0,
+    known: str = UNLUCKY[0],
+    settled: bool = False,
+    toggles: dict[str, str] | None = None,
+    refunds_at: int = 1_000,
     places: dict[str, int] | None = None,
-) -> Path:  # fmt: skip
+) -> Path:
     """Rooms are refused at 400; comp is dead from `comp[0]` to `comp[1]`, coord at `coord`; the run ends `end_s` after that."""
     root.mkdir(parents=True, exist_ok=True)
     chosen = {"handler_crash": "none", "compensation": "off"} | (toggles or {})
     params = {"slug": "saga-no-compensation", "variant": "broken", "toggles": chosen, "seed": 1, "scale": 1.0}
     (root / "params.json").write_bytes(msgspec.json.encode(params))
-    (root / "truth.json").write_bytes(msgspec.json.encode({"workload": [{"id": booking, "cents": 1} for booking in BOOKINGS]}))
-    write_lines(root / "history" / "agent.jsonl", [{"type": "ok", "f": "request", "value": {"id": booking}} for booking in asked])
+    (root / "truth.json").write_bytes(
+        msgspec.json.encode({"workload": [{"id": booking, "cents": 1} for booking in BOOKINGS]})
+    )
+    write_lines(
+        root / "history" / "agent.jsonl",
+        [{"type": "ok", "f": "request", "value": {"id": booking}} for booking in asked],
+    )
     end = comp[1] + round(end_s * 1e9)
     events = [
-        ("comp", 0, "started", None), ("comp", comp[0], "exited", -9), ("coord", coord, "exited", -9), ("comp", comp[1], "started", None),
+        ("comp", 0, "started", None),
+        ("comp", comp[0], "exited", -9),
+        ("coord", coord, "exited", -9),
+        ("comp", comp[1], "started", None),
         ("agent", end, "exited", 0),
-    ]  # fmt: skip
-    write_lines(root / "supervisor.jsonl", [{"process": p, "mono_ns": at, "event": event, "status": how} for p, at, event, how in events])
+    ]
+    write_lines(
+        root / "supervisor.jsonl",
+        [{"process": p, "mono_ns": at, "event": event, "status": how} for p, at, event, how in events],
+    )
     write_lines(root / "faults.jsonl", [{"phase": "ended", "mono_ns": comp[1], "on": "trace:agent.requested@agent"}])
-    write_lines(root / "trace" / "coord.jsonl", [{"event": "saga.after_fail_before_compensate", "mono_ns": 450, "booking": known}])
+    write_lines(
+        root / "trace" / "coord.jsonl",
+        [{"event": "saga.after_fail_before_compensate", "mono_ns": 450, "booking": known}],
+    )
     write_lines(root / "trace" / "agent.jsonl", [{"event": "agent.settled", "mono_ns": 2_000}] if settled else [])
     for ledger, name in (("payd", "order"), ("flight", "booking"), ("hotel", "booking")):
         at = {"refunded": refunds_at, "cancelled": refunds_at}
-        mine = [{"kind": kind, name: booking, "mono_ns": at.get(kind, 400)} for where, kind, booking in lines if where == ledger]
+        mine = [
+            {"kind": kind, name: booking, "mono_ns": at.get(kind, 400)}
+            for where, kind, booking in lines
+            if where == ledger
+        ]
         for line in mine:  # everybody's own place, unless the test says otherwise
             place = (places or {}).get(line[name], BOOKINGS.index(line[name]) + 1) if line[name] in BOOKINGS else 99
             line |= {"place": place, "places": [place]}
@@ -67,7 +94,11 @@ def judged(run_dir: Path) -> Outcome:
 def test_a_refusal_without_a_refund_is_a_violation_with_its_lane(tmp_path: Path) -> None:
     outcome = judged(saga_run(tmp_path, BROKEN))
     assert (outcome.verdict, outcome.violations.by_rule) == ("FAIL", {"charged_without_room": 2})
-    assert outcome.violations.evidence[0].records == ("ledger/payd.jsonl:19", "ledger/flight.jsonl:19", "ledger/hotel.jsonl:19")
+    assert outcome.violations.evidence[0].records == (
+        "ledger/payd.jsonl:19",
+        "ledger/flight.jsonl:19",
+        "ledger/hotel.jsonl:19",
+    )
 
 
 def test_lanes_that_are_closed_pass(tmp_path: Path) -> None:
@@ -86,7 +117,10 @@ def test_lanes_that_are_closed_pass(tmp_path: Path) -> None:
         ([*CURED, ("payd", "refunded", LUCKY[0])], {"refunded_with_ticket": 1, "room_without_flight": 1}),
         ([line for line in CURED if line != ("flight", "booked", LUCKY[0])], {"room_without_flight": 1}),
         ([*CURED, ("payd", "charged", "booking-99")], {"strange_booking": 1}),
-        ([*CURED, ("payd", "replayed", UNLUCKY[0]), ("flight", "repeated", UNLUCKY[0])], {}),  # asked twice and done once
+        (
+            [*CURED, ("payd", "replayed", UNLUCKY[0]), ("flight", "repeated", UNLUCKY[0])],
+            {},
+        ),  # asked twice and done once
         ([*CURED, ("hotel", "booked", LUCKY[0])], {"two_rooms": 1, "room_shared": 1}),
         ([*CURED, ("flight", "booked", LUCKY[0])], {"two_tickets": 1, "seat_shared": 1}),
         (list(reversed(CURED)), {}),
@@ -102,7 +136,12 @@ def test_a_changed_ledger_is_a_changed_verdict(tmp_path: Path, lines: Lines, rul
     [
         {"asked": BOOKINGS[:-1]},
         {"lines": [line for line in BROKEN if line != ("hotel", "booked", LUCKY[0])]},
-        {"lines": [*(line for line in BROKEN if line != ("hotel", "booked", LUCKY[0])), ("hotel", "refused", LUCKY[0])]},
+        {
+            "lines": [
+                *(line for line in BROKEN if line != ("hotel", "booked", LUCKY[0])),
+                ("hotel", "refused", LUCKY[0]),
+            ]
+        },
         {"comp": (410, 900)},  # it lived when rooms were refused
         {"comp": (100, 390)},
         {"known": LUCKY[0]},  # coord knew of no failure
@@ -118,7 +157,10 @@ def test_what_was_no_trial_is_vacuous(tmp_path: Path, changed: dict[str, Any]) -
 
 
 def test_a_booking_that_the_hotel_has_not_heard_of_is_not_wrong_and_proves_nothing(tmp_path: Path) -> None:
-    for name, unheard in (("asked", []), ("charged", [("payd", "charged", UNLUCKY[1]), ("flight", "booked", UNLUCKY[1])])):
+    for name, unheard in (
+        ("asked", []),
+        ("charged", [("payd", "charged", UNLUCKY[1]), ("flight", "booked", UNLUCKY[1])]),
+    ):
         outcome = judged(saga_run(tmp_path / name, [*(line for line in CURED if line[2] != UNLUCKY[1]), *unheard]))
         assert (outcome.verdict, outcome.violations.count) == ("VACUOUS", 0)
         assert outcome.conditions()["the hotel responded to every booking"] is False

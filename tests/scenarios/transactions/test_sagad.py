@@ -47,7 +47,9 @@ class Log:
 class World:
     """Services that note what they are asked; `rooms` is what the hotel says, `comp_comes_at` the try at which the compensator listens."""
 
-    def __init__(self, folder: Path, tasks: asyncio.TaskGroup, *, rooms: int = OK, comp_comes_at: int = 1, **toggles: str) -> None:
+    def __init__(
+        self, folder: Path, tasks: asyncio.TaskGroup, *, rooms: int = OK, comp_comes_at: int = 1, **toggles: str
+    ) -> None:
         self.asked: list[str] = []
         self.traced: list[str] = []
         self._folder = folder
@@ -55,9 +57,13 @@ class World:
         self._comp_comes_at = comp_comes_at
         self._rooms = rooms
         process: Any = SimpleNamespace(
-            tasks=tasks, socket_of=lambda name: str(folder / f"{name}.sock"), toggle=(TOGGLES | toggles).__getitem__,
-            trace=self._trace, failpoint=self._failpoint, args={"patience_ms": 20_000, "retry_ms": 1},
-        )  # fmt: skip
+            tasks=tasks,
+            socket_of=lambda name: str(folder / f"{name}.sock"),
+            toggle=(TOGGLES | toggles).__getitem__,
+            trace=self._trace,
+            failpoint=self._failpoint,
+            args={"patience_ms": 20_000, "retry_ms": 1},
+        )
         self.process = cast(Process, process)
 
     async def open(self) -> None:

@@ -16,7 +16,8 @@ TOO_MUCH = {"banka": {"account": "A1", "cents": -300}, "bankb": {"account": "B1"
 
 
 @pytest.mark.parametrize(
-    ("parts", "done", "balances"), [(PARTS, True, (70, 130)), (NOBODY, False, (100, 100)), (TOO_MUCH, False, (100, 100))]
+    ("parts", "done", "balances"),
+    [(PARTS, True, (70, 130)), (NOBODY, False, (100, 100)), (TOO_MUCH, False, (100, 100))],
 )
 async def test_the_money_arrives_or_is_back(tmp_path: Path, parts: Any, done: bool, balances: tuple[int, int]) -> None:
     async with two_banks(tmp_path) as scene:

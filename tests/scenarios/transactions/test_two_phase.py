@@ -62,7 +62,8 @@ class _After:
 
 
 @pytest.mark.parametrize(
-    ("at", "stands", "balances"), [("txn.all_votes_yes", "aborted", (100, 100)), ("txn.first_bank_told", "committed", (70, 130))]
+    ("at", "stands", "balances"),
+    [("txn.all_votes_yes", "aborted", (100, 100)), ("txn.first_bank_told", "committed", (70, 130))],
 )
 @pytest.mark.parametrize("replicated", [True, False])
 async def test_who_comes_after_a_dead_coordinator_finds_what_stands(
@@ -87,7 +88,9 @@ async def test_a_stand_in_without_the_log_tears_what_was_decided(tmp_path: Path)
     """The planted mistake: presumed abort by somebody who cannot know."""
     async with two_banks(tmp_path) as scene:
         with pytest.raises(Killed):
-            await coordinator(scene, LocalDecisions(tmp_path / "c1"), SomeProcess({"txn.first_bank_told": die})).transfer("t1", PARTS)
+            await coordinator(
+                scene, LocalDecisions(tmp_path / "c1"), SomeProcess({"txn.first_bank_told": die})
+            ).transfer("t1", PARTS)
         await coordinator(scene, LocalDecisions(tmp_path / "c2")).sweep()
         assert scene.states("t1") == ("committed", "aborted")
         assert sum(balance or 0 for balance in scene.balances()) == 170

@@ -65,7 +65,10 @@ class _Over(Exception):
 
 class Scene:
     def __init__(self, root: Path, tasks: asyncio.TaskGroup) -> None:
-        self.books = {bank: Bankbook(str(root / f"{bank}.sqlite"), {f"{bank[-1].upper()}{n}": 100 for n in (1, 2)}) for bank in PARTS}
+        self.books = {
+            bank: Bankbook(str(root / f"{bank}.sqlite"), {f"{bank[-1].upper()}{n}": 100 for n in (1, 2)})
+            for bank in PARTS
+        }
         ledgers = {bank: Ledger.open(root / "ledger" / f"{bank}.jsonl", tasks) for bank in PARTS}
         self.peers = {bank: DirectCaller(Bank(book, ledgers[bank], 30.0)) for bank, book in self.books.items()}
 

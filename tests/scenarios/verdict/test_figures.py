@@ -27,7 +27,10 @@ def alert(measure: str, when: str = "> 0", **fields: Any) -> Alert:
     return made
 
 
-CHARGED = [said(at, "ledger/payd:charged", order=order, cents=cents) for at, order, cents in ((1, "o1", 5), (2, "o2", 7), (3, "o1", 5))]
+CHARGED = [
+    said(at, "ledger/payd:charged", order=order, cents=cents)
+    for at, order, cents in ((1, "o1", 5), (2, "o2", 7), (3, "o1", 5))
+]
 ASKED = [
     said(1, "history/shop:ok", cart="c", version=2),
     said(2, "history/w1:invoke", index=1, cart="c"),
@@ -101,7 +104,9 @@ def test_it_fires_when_it_has_lasted() -> None:
 
 
 def test_alerts_are_read_from_a_run_directory(tmp_path: Path) -> None:
-    charges = [{"kind": "charged", "order": order, "mono_ns": at_s * NS} for order, at_s in (("o1", 2), ("o2", 3), ("o1", 4))]
+    charges = [
+        {"kind": "charged", "order": order, "mono_ns": at_s * NS} for order, at_s in (("o1", 2), ("o2", 3), ("o1", 4))
+    ]
     root = run_dir(tmp_path / "run", "stale-lock-holder", "broken", {}, [], ledger_payd=charges)
     paged = alert("surplus ledger/payd:charged by order")
     assert fired([paged], Records(root)) == (), "nobody says when the run began"

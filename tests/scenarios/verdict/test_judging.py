@@ -38,7 +38,11 @@ def test_late_charges_that_are_turned_away_pass(tmp_path: Path) -> None:
 
 
 def test_an_order_without_a_charge_is_a_violation_too(tmp_path: Path) -> None:
-    outcome = judged(stale_lock_run(tmp_path, [line for line in CURED if (line["order"], line["kind"]) != (ORDERS[0], "charged")], "on"))
+    outcome = judged(
+        stale_lock_run(
+            tmp_path, [line for line in CURED if (line["order"], line["kind"]) != (ORDERS[0], "charged")], "on"
+        )
+    )
     assert outcome.verdict == "FAIL"
     assert outcome.violations.by_rule == {"missed_charge": 1}
 
@@ -47,12 +51,17 @@ def test_an_order_without_a_charge_is_late_and_not_missed_while_somebody_is_at_i
     ledger = [line for line in CURED if (line["order"], line["kind"]) != (ORDERS[0], "charged")]
     run_dir = stale_lock_run(tmp_path, ledger, "on", done=False)
     assert (judged(run_dir).verdict, judged(run_dir).violations.count) == ("VACUOUS", 0)
-    write_lines(run_dir / "history" / "w2.jsonl", [{"time": 160, "type": "ok", "f": "charge", "value": {"order": ORDERS[0]}}])
+    write_lines(
+        run_dir / "history" / "w2.jsonl", [{"time": 160, "type": "ok", "f": "charge", "value": {"order": ORDERS[0]}}]
+    )
     assert judged(run_dir).violations.by_rule == {"missed_charge": 1}  # somebody was told that it is charged
 
 
 def test_a_run_whose_time_ran_out_passes_nothing_and_excuses_nothing(tmp_path: Path) -> None:
-    late, twice = stale_lock_run(tmp_path / "late", CURED, "on", done=False), stale_lock_run(tmp_path / "twice", TWICE, done=False)
+    late, twice = (
+        stale_lock_run(tmp_path / "late", CURED, "on", done=False),
+        stale_lock_run(tmp_path / "twice", TWICE, done=False),
+    )
     assert (judged(late).verdict, judged(twice).verdict) == ("VACUOUS", "FAIL")
     assert judged(late).conditions()["both workers finished all orders"] is False
 
@@ -70,7 +79,9 @@ def test_a_charge_that_nobody_ordered_is_a_violation_too(tmp_path: Path) -> None
         (TWICE, "off", False),  # and even violations prove nothing then
     ],
 )
-def test_what_was_no_trial_is_vacuous(tmp_path: Path, ledger: list[dict[str, object]], fencing: str, late: bool) -> None:
+def test_what_was_no_trial_is_vacuous(
+    tmp_path: Path, ledger: list[dict[str, object]], fencing: str, late: bool
+) -> None:
     assert judged(stale_lock_run(tmp_path, ledger, fencing, late=late)).verdict == "VACUOUS"
 
 
@@ -112,15 +123,27 @@ def _rewrite(name: str, change: Callable[[bytes], bytes]) -> Callable[[Path], ob
 @pytest.mark.parametrize(
     ("touch", "said"),
     [
-        (_rewrite("ledger/payd.jsonl", lambda text: text.replace(b'"w1"', b'"w2"', 1)), "ledger/payd.jsonl:4: hash chain mismatch"),
+        (
+            _rewrite("ledger/payd.jsonl", lambda text: text.replace(b'"w1"', b'"w2"', 1)),
+            "ledger/payd.jsonl:4: hash chain mismatch",
+        ),
         # The last line's absence breaks no chain, and a chain made anew breaks none either: the digests tell.
-        (_rewrite("ledger/payd.jsonl", lambda text: b"".join(text.splitlines(keepends=True)[:-1])), "ledger/payd.jsonl: was modified"),
+        (
+            _rewrite("ledger/payd.jsonl", lambda text: b"".join(text.splitlines(keepends=True)[:-1])),
+            "ledger/payd.jsonl: was modified",
+        ),
         (lambda run_dir: write_ledger(run_dir / "ledger" / "payd.jsonl", TWICE[:3]), "ledger/payd.jsonl: was modified"),
         (_rewrite("history/w1.jsonl", lambda text: text + b'{"type":"ok"}\n'), "history/w1.jsonl: was modified"),
         (_rewrite("supervisor.jsonl", lambda text: text.replace(b"100", b"101")), "supervisor.jsonl: was modified"),
         (_rewrite("params.json", lambda text: text.replace(b'"seed":1', b'"seed":2')), "params.json: was modified"),
-        (_rewrite("params.json", lambda text: text.replace(b'"seed"', b'"seeds"')), "params.json: Object contains unknown field"),
-        (_rewrite("verdict.json", lambda text: text.replace(b'"FAIL"', b'"PASS"')), "PASS (violations: 2), but the records give FAIL"),
+        (
+            _rewrite("params.json", lambda text: text.replace(b'"seed"', b'"seeds"')),
+            "params.json: Object contains unknown field",
+        ),
+        (
+            _rewrite("verdict.json", lambda text: text.replace(b'"FAIL"', b'"PASS"')),
+            "PASS (violations: 2), but the records give FAIL",
+        ),
         (lambda run_dir: (run_dir / "ledger" / "payd.jsonl").unlink(), "ledger/payd.jsonl: is missing"),
         (lambda run_dir: (run_dir / "trace" / "w3.jsonl").write_bytes(b""), "trace/w3.jsonl: was added"),
     ],
@@ -173,7 +196,9 @@ def test_a_lost_record_is_told_whoever_catches_the_error(monkeypatch: pytest.Mon
 
 def test_a_good_pair_has_one_seed_and_is_the_newest_that_failed_and_passed(tmp_path: Path) -> None:
     def made(time: str, variant: str, seed: int, ledger: list[dict[str, object]], count: int = 10) -> Path:
-        run_dir = stale_lock_run(tmp_path / f"20260101-{time}.000-stale-lock-holder-{variant}", ledger, "on" if ledger is CURED else "off")
+        run_dir = stale_lock_run(
+            tmp_path / f"20260101-{time}.000-stale-lock-holder-{variant}", ledger, "on" if ledger is CURED else "off"
+        )
         outcome = judged(run_dir)
         told = replace(outcome.violations, count=count) if outcome.violations.count else outcome.violations
         seal(run_dir, replace(outcome, seed=seed, violations=told))
@@ -199,7 +224,13 @@ def test_a_run_is_compared_with_the_other_side_of_its_pair(tmp_path: Path) -> No
     first, cured = made("100000", "broken", 1), made("100001", "canonical", 1)
     again, cured_again = made("110000", "broken", 1), made("110001", "canonical", 1)
     alone = made("120000", "broken", 2)
-    assert [other_side(run_dir) for run_dir in (first, cured, again, cured_again, alone)] == [cured, first, cured_again, again, None]
+    assert [other_side(run_dir) for run_dir in (first, cured, again, cured_again, alone)] == [
+        cured,
+        first,
+        cured_again,
+        again,
+        None,
+    ]
     assert other_side(tmp_path) is None
 
 

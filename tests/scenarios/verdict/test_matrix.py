@@ -17,14 +17,25 @@ TEXT = (Path(scenarios.__file__).parent / "election/stale_lock_holder/incident.t
 
 
 def with_matrix(rows: str, columns: str, more: str = "") -> Card:
-    return read_card(TEXT.replace("[verdict]", f'[matrix]\nrows = "{rows}"\ncolumns = "{columns}"\n{more}\n[verdict]', 1), "f")
+    return read_card(
+        TEXT.replace("[verdict]", f'[matrix]\nrows = "{rows}"\ncolumns = "{columns}"\n{more}\n[verdict]', 1), "f"
+    )
 
 
 def row(changed: str, verdict: str, count: int = 0, coverage: dict[str, bool] | None = None, **metrics: int) -> Row:
     outcome = Outcome(
-        slug="s", variant="broken", seed=1, scale=1.0, toggles={}, verdict=verdict, coverage=coverage or {}, metrics=metrics,
-        duration_s=1.0, run_dir="", violations=Violations(count, {"stale": count} if count else {}, ()),
-    )  # fmt: skip
+        slug="s",
+        variant="broken",
+        seed=1,
+        scale=1.0,
+        toggles={},
+        verdict=verdict,
+        coverage=coverage or {},
+        metrics=metrics,
+        duration_s=1.0,
+        run_dir="",
+        violations=Violations(count, {"stale": count} if count else {}, ()),
+    )
     return row_of(changed, outcome)
 
 
@@ -67,7 +78,12 @@ def test_a_card_without_a_matrix_crosses_nothing() -> None:
     [
         ("lock", "lock", "", "matrix: expected two different settings of this spec, not 'lock' and 'lock'"),
         ("lock", "lok", "", "matrix: expected two different settings of this spec, not 'lock' and 'lok'"),
-        ("lock", "fencing", 'starred = { raft = ["of"] }', "matrix.starred: 'of' is not a value of fencing (did you mean 'off'?"),
+        (
+            "lock",
+            "fencing",
+            'starred = { raft = ["of"] }',
+            "matrix.starred: 'of' is not a value of fencing (did you mean 'off'?",
+        ),
     ],
 )
 def test_a_matrix_is_of_two_toggles_and_their_values(rows: str, columns: str, more: str, said: str) -> None:
@@ -77,7 +93,9 @@ def test_a_matrix_is_of_two_toggles_and_their_values(rows: str, columns: str, mo
 
 
 def test_the_table_has_a_verdict_in_each_cell_and_the_figures_below() -> None:
-    card = with_matrix("lock", "fencing", 'says = "Who."\nfigures = ["late", "none"]\nstarred = { raft = ["on"] }\nstar = "no harm"')
+    card = with_matrix(
+        "lock", "fencing", 'says = "Who."\nfigures = ["late", "none"]\nstarred = { raft = ["on"] }\nstar = "no harm"'
+    )
     rows = [row("broken", "FAIL", 9, late=0), row("fencing=on", "PASS", late=9), row("lock=raft", "FAIL", 10)]
     rows += [row("lock=raft fencing=on", "PASS", late=12), row("canonical", "PASS")]
     assert words_of_matrix(rows, {"lock=redlock5 fencing=on": "no numbers"}, table_of(card, rows)).splitlines() == [
@@ -104,7 +122,10 @@ def test_the_table_has_a_verdict_in_each_cell_and_the_figures_below() -> None:
 
 def test_a_combination_that_gave_no_answer_says_why() -> None:
     card = with_matrix("lock", "fencing")
-    rows = [row("broken", "FAIL", 9), row("lock=raft fencing=on", "VACUOUS", coverage={"somebody paused": False, "all ran": True})]
+    rows = [
+        row("broken", "FAIL", 9),
+        row("lock=raft fencing=on", "VACUOUS", coverage={"somebody paused": False, "all ran": True}),
+    ]
     lines = words_of_matrix(rows, {}, table_of(card, rows)).splitlines()
     assert lines[3] == "lock=raft fencing=on VACUOUS          0  conditions not met: somebody paused"
 

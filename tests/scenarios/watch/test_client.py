@@ -35,7 +35,9 @@ async def opened(runs: Path, *settings: str, without: tuple[str, ...] = ()) -> R
     return await RunSession.open(RunRequest(SLUG, RunOptions("broken", settings, seed=5, without=without), str(runs)))
 
 
-async def watch(session: RunSession, until: Callable[[RunView], object] = lambda run: run.outcome, run: RunView | None = None) -> RunView:
+async def watch(
+    session: RunSession, until: Callable[[RunView], object] = lambda run: run.outcome, run: RunView | None = None
+) -> RunView:
     """The run at the first moment at which `until` holds."""
     run = run or RunView()
     async for batch in session.news():
@@ -122,7 +124,9 @@ async def test_answers_dropped_by_hand_are_asked_for_again(tmp_path: Path) -> No
     await session.close()
     assert run.outcome is not None
     assert (run.outcome.verdict, run.outcome.by_hand) == ("FAIL", ("drop_response checkout > payd",))
-    assert [(fault.do, fault.hits, bool(fault.ended_ns)) for fault in run.faults if fault.step < 0] == [("drop_response", 2, True)]
+    assert [(fault.do, fault.hits, bool(fault.ended_ns)) for fault in run.faults if fault.step < 0] == [
+        ("drop_response", 2, True)
+    ]
 
 
 async def test_a_toggle_flipped_in_time_cures_and_the_run_says_so(tmp_path: Path) -> None:
@@ -147,7 +151,9 @@ async def test_a_pause_by_hand_inside_the_window_does_what_the_cards_fault_does(
     run = await watch(session, run=run)
     await session.close()
     assert run.outcome is not None
-    assert [(fault.do, fault.target, position_to_window(run, fault)) for fault in run.faults] == [("pause", "w1", "inside the window")]
+    assert [(fault.do, fault.target, position_to_window(run, fault)) for fault in run.faults] == [
+        ("pause", "w1", "inside the window")
+    ]
     assert (run.outcome.verdict, run.outcome.violations.count) == ("FAIL", 10)
 
 
@@ -244,8 +250,11 @@ async def test_a_runner_that_is_killed_is_told(tmp_path: Path) -> None:
 def test_a_front_that_is_killed_leaves_nothing(tmp_path: Path) -> None:
     front = subprocess.Popen(
         [sys.executable, "-P", "-m", "tests.scenarios.watch.front", str(tmp_path)],
-        cwd=ROOT, env={**os.environ, "PYTHONPATH": str(ROOT)}, stdout=subprocess.PIPE, text=True,
-    )  # fmt: skip
+        cwd=ROOT,
+        env={**os.environ, "PYTHONPATH": str(ROOT)},
+        stdout=subprocess.PIPE,
+        text=True,
+    )
     assert front.stdout is not None
     with front, closing(front.stdout) as said:
         runner = int(said.readline())

@@ -21,7 +21,10 @@ def _demo() -> Demo:
 
 def test_the_story_goes_on_with_the_records_and_ends_as_they_do() -> None:
     moments = [0.05, 1.0, 1.6, 0.0]
-    said = {side: [sentence_of(incidents_at(at, (side,)).runs[side], _demo(), "") for at in moments] for side in ("broken", "canonical")}
+    said = {
+        side: [sentence_of(incidents_at(at, (side,)).runs[side], _demo(), "") for at in moments]
+        for side in ("broken", "canonical")
+    }
     assert said["broken"][:2] == said["canonical"][:2]
     by_trigger = {sentence.on: sentence.says for sentence in _demo().say}
     assert said["broken"][-1] == by_trigger["counter > 0"].format(number=10)
@@ -56,9 +59,13 @@ def test_a_length_of_time_is_told_without_the_scale() -> None:
 
 def test_numbers_are_written_as_in_the_cards() -> None:
     demo = Demo(
-        headline="", question="", right="", wrong=(), counter=LargeNumber(title="", counter="charged"),
+        headline="",
+        question="",
+        right="",
+        wrong=(),
+        counter=LargeNumber(title="", counter="charged"),
         say=(Sentence(on="counter > 4", says="{number} and {bad}"),),
-    )  # fmt: skip
+    )
     many = replace(BROKEN, went_ns=1, counters=(BROKEN.counters[0], replace(BROKEN.counters[1], value=4_995)))
     assert sentence_of(many, demo, "") == "4 995 and 0"
     assert sentence_of(CANONICAL, demo, "") == ""
@@ -66,14 +73,25 @@ def test_numbers_are_written_as_in_the_cards() -> None:
 
 def test_each_sentence_can_be_read_before_the_next_one() -> None:
     s = 1_000_000_000
-    moments = {"begin": "calm", "fault:pause": "it stands still", "after:pause": "it is back", "trace:removing": "it is removed"}
+    moments = {
+        "begin": "calm",
+        "fault:pause": "it stands still",
+        "after:pause": "it is back",
+        "trace:removing": "it is removed",
+    }
     demo = Demo(
-        headline="", question="", right="", wrong=(), counter=LargeNumber(title="", counter=""),
+        headline="",
+        question="",
+        right="",
+        wrong=(),
+        counter=LargeNumber(title="", counter=""),
         say=(*(Sentence(on=on, says=says) for on, says in moments.items()), Sentence(on="verdict:FAIL", says="gone")),
-    )  # fmt: skip
+    )
     pause = FaultSeen(0, "pause", "db3", "", None, 15 * s, 17 * s)
     run = RunView(went_ns=10 * s, faults=(pause,), firsts={"trace/db1.jsonl:removing": 16 * s})
     told = [sentence_of(replace(run, now_ns=now_s * s), demo, "") for now_s in (17, 18, 30)]
-    assert told == ["it stands still", "it is removed", "it is removed"], "a later line of the card is not taken back by an earlier one"
+    assert told == ["it stands still", "it is removed", "it is removed"], (
+        "a later line of the card is not taken back by an earlier one"
+    )
     judged = replace(run, now_ns=17 * s, outcome=incidents_at().runs["broken"].outcome)
     assert sentence_of(judged, demo, "") == "gone", "nobody waits for a verdict"

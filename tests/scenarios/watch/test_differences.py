@@ -15,19 +15,45 @@ from tests.tui.golden.kept_runs import incidents_at
 
 VIEW = View(
     title="orders",
-    column=(Column(title="charges", of="ledger:charged", bad="> 1"), Column(title="refused", of="ledger:refused", good="> 0")),
+    column=(
+        Column(title="charges", of="ledger:charged", bad="> 1"),
+        Column(title="refused", of="ledger:refused", good="> 0"),
+    ),
     counter=(Column(title="sent", of="ledger:sent"), Column(title="charged", of="ledger:charged", bad="> 2")),
 )
 
 
-def _scene(rows: dict[str, tuple[object, ...]], counters: tuple[object, ...], verdict: str, violations: int, **toggles: str) -> RunView:
+def _scene(
+    rows: dict[str, tuple[object, ...]], counters: tuple[object, ...], verdict: str, violations: int, **toggles: str
+) -> RunView:
     opened = Opened(
-        slug="x", variant="", toggles=toggles, seed=1, scale=1.0, run_dir="", duration_s=1.0, processes=(), plan=(), hot={}, view=VIEW,
-        window=None, rows=(), failpoints=(),
-    )  # fmt: skip
+        slug="x",
+        variant="",
+        toggles=toggles,
+        seed=1,
+        scale=1.0,
+        run_dir="",
+        duration_s=1.0,
+        processes=(),
+        plan=(),
+        hot={},
+        view=VIEW,
+        window=None,
+        rows=(),
+        failpoints=(),
+    )
     outcome = Outcome("x", "", toggles, 1, 1.0, verdict, Violations(violations, {}, ()), {}, {}, 1.0, "")
-    cells = {name: {i: Cell(value, 0) for i, value in enumerate(values) if value is not None} for name, values in rows.items()}
-    return RunView(opened=opened, toggles=toggles, rows=cells, counters=tuple(Cell(value, 0) for value in counters), outcome=outcome)
+    cells = {
+        name: {i: Cell(value, 0) for i, value in enumerate(values) if value is not None}
+        for name, values in rows.items()
+    }
+    return RunView(
+        opened=opened,
+        toggles=toggles,
+        rows=cells,
+        counters=tuple(Cell(value, 0) for value in counters),
+        outcome=outcome,
+    )
 
 
 BROKEN = _scene({"a": (2, None), "b": (2, None), "c": (1, None)}, (3, 5), "FAIL", 2, lock="redis", ttl="1")
@@ -60,10 +86,15 @@ def test_a_row_that_came_to_no_harm_is_left_out_beside_those_that_did() -> None:
 
 
 def test_what_has_to_be_the_same_stands_beside_what_it_is_held_against() -> None:
-    reads = (Column(title="Europe reads", of="ledger:eu"), Column(title="America reads", of="ledger:us", same_as="Europe reads"))
+    reads = (
+        Column(title="Europe reads", of="ledger:eu"),
+        Column(title="America reads", of="ledger:us", same_as="Europe reads"),
+    )
     sides = (
         replace(
-            run, opened=replace(run.opened, view=replace(VIEW, column=reads, counter=())), rows={"k": {0: Cell(europe, 0), 1: Cell("u", 0)}}
+            run,
+            opened=replace(run.opened, view=replace(VIEW, column=reads, counter=())),
+            rows={"k": {0: Cell(europe, 0), 1: Cell("u", 0)}},
         )
         for run, europe in ((BROKEN, "e"), (CANONICAL, "u"))
     )
@@ -76,7 +107,10 @@ def test_of_broad_keys_it_is_told_how_many_payments_were_confirmed_and_how_many_
     view = load("idempotency-key-collision").card.view
     sides = (
         replace(
-            run, opened=replace(run.opened, view=view), counters=(), rows={"u-01": {i: Cell(value, 0) for i, value in enumerate(values)}}
+            run,
+            opened=replace(run.opened, view=view),
+            counters=(),
+            rows={"u-01": {i: Cell(value, 0) for i, value in enumerate(values)}},
         )
         for run, values in ((BROKEN, (3, 1, 2)), (CANONICAL, (3, 3)))
     )
@@ -88,10 +122,14 @@ def test_of_broad_keys_it_is_told_how_many_payments_were_confirmed_and_how_many_
 def test_many_rows_that_differ_in_their_numbers_alone_are_one_with_the_range_of_these() -> None:
     def told(numbers: range) -> tuple[Row, ...]:
         rows = {f"a{number}": {0: Cell(number, 0)} for number in numbers}
-        return differences(replace(BROKEN, rows=rows), replace(CANONICAL, rows={name: {0: Cell(1, 0)} for name in rows})).rows
+        return differences(
+            replace(BROKEN, rows=rows), replace(CANONICAL, rows={name: {0: Cell(1, 0)} for name in rows})
+        ).rows
 
     assert [row.changes[0].broken.text for row in told(range(4, 9))] == ["8", "7", "6", "5", "4"]
-    assert told(range(4, 13)) == (Row(tuple(f"a{number}" for number in range(12, 3, -1)), (Change(Value("4 to 12", -1), Value("1")),)),)
+    assert told(range(4, 13)) == (
+        Row(tuple(f"a{number}" for number in range(12, 3, -1)), (Change(Value("4 to 12", -1), Value("1")),)),
+    )
 
 
 def test_counters_that_decide_come_before_those_that_merely_differ() -> None:
@@ -111,7 +149,9 @@ def test_no_red_stands_on_a_side_that_passed() -> None:
 
 
 def test_what_is_bad_on_both_sides_is_what_the_fault_did() -> None:
-    handled = replace(CANONICAL, rows={**CANONICAL.rows, "a": {0: Cell(2, 0), 1: Cell(1, 0)}}, counters=(Cell(4, 0), Cell(3, 0)))
+    handled = replace(
+        CANONICAL, rows={**CANONICAL.rows, "a": {0: Cell(2, 0), 1: Cell(1, 0)}}, counters=(Cell(4, 0), Cell(3, 0))
+    )
     assert struck(BROKEN, handled) == {("a", 0), ("", 1)}
     assert struck(BROKEN, CANONICAL) == frozenset()
 
@@ -124,12 +164,20 @@ def test_a_real_pair_is_told_in_one_row() -> None:
 
 
 def test_editors_that_ended_with_several_texts_have_them_told_with_what_was_typed() -> None:
-    columns = (Column(title="text", of="trace:shown", show="text"), Column(title="typed", of="history:invoke", show="words word"))
+    columns = (
+        Column(title="text", of="trace:shown", show="text"),
+        Column(title="typed", of="history:invoke", show="words word"),
+    )
     view = View(title="text of", rows="process", texts="text", column=columns)
-    torn, whole = {"alice": "GO the OD night ", "bob": "GOOD the night "}, dict.fromkeys(("alice", "bob"), "GOOD the night ")
+    torn, whole = (
+        {"alice": "GO the OD night ", "bob": "GOOD the night "},
+        dict.fromkeys(("alice", "bob"), "GOOD the night "),
+    )
 
     def ended(run: RunView, texts: dict[str, str], alice: str) -> RunView:
-        rows = {name: {0: Cell(text, 0), 1: Cell(alice if name == "alice" else "night", 0)} for name, text in texts.items()}
+        rows = {
+            name: {0: Cell(text, 0), 1: Cell(alice if name == "alice" else "night", 0)} for name, text in texts.items()
+        }
         return replace(run, opened=replace(run.opened, view=view), rows=rows, counters=())
 
     assert differences(ended(BROKEN, torn, "GOOD"), ended(CANONICAL, whole, "GOOD")).texts == Texts(
@@ -143,11 +191,15 @@ def test_editors_that_ended_with_several_texts_have_them_told_with_what_was_type
 
 
 def test_what_was_violated_has_its_name() -> None:
-    broken = replace(BROKEN, outcome=replace(BROKEN.outcome, violations=Violations(5, {"lost_write": 2, "paid_twice": 3}, ())))
+    broken = replace(
+        BROKEN, outcome=replace(BROKEN.outcome, violations=Violations(5, {"lost_write": 2, "paid_twice": 3}, ()))
+    )
     rules = differences(broken, CANONICAL).rules
     assert list(rules) == ["paid twice", "lost write"]
     assert rules["paid twice"] == Change(Value("3", -1), Value("0"))
-    named = replace(broken, opened=replace(broken.opened, view=replace(VIEW, rules={"lost_write": "writes that are gone"})))
+    named = replace(
+        broken, opened=replace(broken.opened, view=replace(VIEW, rules={"lost_write": "writes that are gone"}))
+    )
     assert differences(named, CANONICAL).rule_words == {"lost write": "writes that are gone"}
 
 
@@ -158,7 +210,8 @@ def test_what_the_card_calls_bad_is_no_harm_on_a_side_that_passed() -> None:
 
 
 @pytest.mark.parametrize(
-    ("before", "after", "told"), [("0 %", "8 %", []), ("", "0 %", []), ("8 %", "0 %", ["sent on"]), ("8 %", "9 %", ["sent on"])]
+    ("before", "after", "told"),
+    [("0 %", "8 %", []), ("", "0 %", []), ("8 %", "0 %", ["sent on"]), ("8 %", "9 %", ["sent on"])],
 )
 def test_a_state_that_stood_worse_when_the_canonical_run_ended_or_that_one_side_lacks_is_no_total(
     before: str, after: str, told: list[str]

@@ -40,9 +40,9 @@ def run_of(*news: News) -> RunView:
 
 def test_a_finished_run_is_opened_from_its_files(tmp_path: Path) -> None:
     run = fold_all(RunView(), told_of(CARD, stale_lock_run(tmp_path, TWICE)))
-    assert {row: {CARD.view.column[i].title: cell.value for i, cell in cells.items()} for row, cells in run.rows.items()} == {
-        order: {"lock": "w2", "token": None, "charged by": "w1", "charges": 2} for order in ORDERS
-    }
+    assert {
+        row: {CARD.view.column[i].title: cell.value for i, cell in cells.items()} for row, cells in run.rows.items()
+    } == {order: {"lock": "w2", "token": None, "charged by": "w1", "charges": 2} for order in ORDERS}
     assert [cell.value for cell in run.counters] == [4, 0]
     assert run.counts["ledger/payd.jsonl:charged"] == 4
     assert [span.state for span in run.processes["w1"].spans] == ["paused", "up"]
@@ -50,7 +50,10 @@ def test_a_finished_run_is_opened_from_its_files(tmp_path: Path) -> None:
 
 
 def test_a_finished_run_has_no_process_that_its_toggles_leave_out(tmp_path: Path) -> None:
-    more = [msgspec.structs.replace(CARD.proc[0], name=name, when=when) for name, when in (("m1", "lock=redis"), ("m2", "lock=raft"))]
+    more = [
+        msgspec.structs.replace(CARD.proc[0], name=name, when=when)
+        for name, when in (("m1", "lock=redis"), ("m2", "lock=raft"))
+    ]
     card = msgspec.structs.replace(CARD, proc=(*CARD.proc, *more))
     run = fold_all(RunView(), told_of(card, stale_lock_run(tmp_path, TWICE)))
     assert {"m1", "m2"} & {*run.processes} == {"m1"}
@@ -66,7 +69,10 @@ LINES: list[tuple[str, dict[str, Any]]] = [
     ("trace/w1.jsonl", {"mono_ns": 20, "event": "lock.acquired", "process": "w1", "order": "order-1", "token": 1}),
     ("trace/w1.jsonl", {"mono_ns": 30, "event": "worker.holds_all", "process": "w1"}),
     ("trace/w2.jsonl", {"mono_ns": 150, "event": "lock.acquired", "process": "w2", "order": "order-1", "token": 2}),
-    ("faults.jsonl", {"mono_ns": 100, "phase": "landed", "step": 0, "do": "pause", "target": "w1", "on": "hand", "ms": None}),
+    (
+        "faults.jsonl",
+        {"mono_ns": 100, "phase": "landed", "step": 0, "do": "pause", "target": "w1", "on": "hand", "ms": None},
+    ),
     ("history/w1.jsonl", {"time": 210, "type": "invoke", "f": "charge", "value": {"order": "order-1"}}),
     ("ledger/payd.jsonl", {"mono_ns": 211, "kind": "charged", "order": "order-1", "caller": "w1"}),
     ("ledger/payd.jsonl", {"mono_ns": 212, "kind": "charged", "order": "order-1", "caller": "w2"}),
@@ -95,7 +101,12 @@ def test_a_scene_stays_what_it_was_when_the_next_is_made() -> None:
 
 @pytest.mark.parametrize(
     ("landed_ns", "said"),
-    [(5, "0 ms before the window"), (100, "inside the window"), (40_000_000, "39 ms after the window"), (3e9, "3.0 s after the window")],
+    [
+        (5, "0 ms before the window"),
+        (100, "inside the window"),
+        (40_000_000, "39 ms after the window"),
+        (3e9, "3.0 s after the window"),
+    ],
 )
 def test_where_a_fault_fell(landed_ns: int, said: str) -> None:
     run = run_of(*(RecordLines(file, 1, (line,)) for file, line in LINES))
@@ -122,7 +133,9 @@ def test_faults_of_one_step_end_one_after_the_other() -> None:
     assert [(fault.landed_ns, fault.ended_ns) for fault in run.faults] == [(1, 2), (3, 0)]
 
 
-@pytest.mark.parametrize(("do", "lasts"), [("heal", False), ("restart", False), ("reset", False), ("kill", True), ("cut", True)])
+@pytest.mark.parametrize(
+    ("do", "lasts"), [("heal", False), ("restart", False), ("reset", False), ("kill", True), ("cut", True)]
+)
 def test_what_is_done_in_a_moment_does_not_last(do: str, lasts: bool) -> None:
     line = {"step": -1, "do": do, "target": "w1", "on": "hand", "ms": None, "phase": "landed", "mono_ns": 7}
     (fault,) = run_of(RecordLines("faults.jsonl", 1, (line,))).faults
@@ -132,7 +145,9 @@ def test_what_is_done_in_a_moment_does_not_last(do: str, lasts: bool) -> None:
 def test_what_a_waiting_fault_does_is_counted_and_is_no_fault_of_its_own() -> None:
     base = {"step": 0, "do": "drop_response", "target": "a > b", "on": "time", "ms": None}
     phases = [("landed", 1), ("hit", 2), ("hit", 3), ("ended", 4)]
-    (fault,) = run_of(RecordLines("faults.jsonl", 1, tuple({**base, "phase": phase, "mono_ns": at} for phase, at in phases))).faults
+    (fault,) = run_of(
+        RecordLines("faults.jsonl", 1, tuple({**base, "phase": phase, "mono_ns": at} for phase, at in phases))
+    ).faults
     assert (fault.landed_ns, fault.ended_ns, fault.hits) == (1, 4, 2)
 
 
@@ -145,12 +160,17 @@ def test_an_outcome_without_a_row_is_of_the_row_that_was_asked_for() -> None:
         {"index": 9, "time": 3, "type": "info", "value": {"error": "of nobody"}},
     )
     run = fold_all(RunView(), (msgspec.structs.replace(OPENED, view=view), RecordLines("history/w1.jsonl", 1, lines)))
-    assert {row: {i: cell.value for i, cell in cells.items()} for row, cells in run.rows.items()} == {"order-1": {}, "order-2": {0: 1}}
+    assert {row: {i: cell.value for i, cell in cells.items()} for row, cells in run.rows.items()} == {
+        "order-1": {},
+        "order-2": {0: 1},
+    }
     assert not any(run.asked.values())
 
 
 def test_what_is_too_much_is_counted() -> None:
-    lines = tuple({"mono_ns": i * BEAT_NS, "kind": "charged", "order": f"o{i}", "caller": "w1"} for i in range(ROWS_MAX + 5))
+    lines = tuple(
+        {"mono_ns": i * BEAT_NS, "kind": "charged", "order": f"o{i}", "caller": "w1"} for i in range(ROWS_MAX + 5)
+    )
     run = run_of(RecordLines("ledger/payd.jsonl", 1, lines))
     assert len(run.rows) == ROWS_MAX
     assert run.rows_left_out >= 5
@@ -158,16 +178,23 @@ def test_what_is_too_much_is_counted() -> None:
 
 
 def test_a_lane_keeps_its_newest_beats() -> None:
-    lines = tuple({"mono_ns": i * BEAT_NS, "kind": "charged", "order": "o", "caller": "w1"} for i in range(BEATS_MAX + 5))
+    lines = tuple(
+        {"mono_ns": i * BEAT_NS, "kind": "charged", "order": "o", "caller": "w1"} for i in range(BEATS_MAX + 5)
+    )
     (beats,) = run_of(RecordLines("ledger/payd.jsonl", 1, lines)).beats.values()
     assert (beats[0], beats[-1], len(beats)) == (5, BEATS_MAX + 4, BEATS_MAX)
 
 
 @pytest.mark.parametrize("openings_first", [True, False])
 def test_a_window_may_open_again_and_again(openings_first: bool) -> None:
-    acquired = tuple({"mono_ns": 30 + 100 * i, "process": "w1", "event": "worker.holds_all"} for i in range(MARKS_MAX + 5))
+    acquired = tuple(
+        {"mono_ns": 30 + 100 * i, "process": "w1", "event": "worker.holds_all"} for i in range(MARKS_MAX + 5)
+    )
     sent = tuple({"index": i, "time": 60 + 100 * i, "type": "invoke", "value": {}} for i in range(MARKS_MAX + 5))
-    news = [RecordLines("trace/w1.jsonl", 1, acquired), *(RecordLines("history/w1.jsonl", 1 + i, (line,)) for i, line in enumerate(sent))]
+    news = [
+        RecordLines("trace/w1.jsonl", 1, acquired),
+        *(RecordLines("history/w1.jsonl", 1 + i, (line,)) for i, line in enumerate(sent)),
+    ]
     run = run_of(*(news if openings_first else [*news[1:], news[0]]))
     assert windows_of(run) == [(30 + 100 * i, 60 + 100 * i) for i in range(MARKS_MAX)]
     third = FaultSeen(-1, "pause", "w1", "hand", None, 240)
@@ -212,10 +239,18 @@ def test_what_is_taken_back_is_gone_and_what_is_not_stands_since_then() -> None:
     told = [RecordLines("ledger/banka.jsonl", i + 1, ({"mono_ns": i, **line},)) for i, line in enumerate(lines)]
     run = fold_all(RunView(), (first, *told))
     assert {name: (cells[place].value, cells[place].at_ns) for name, cells in run.rows.items()} == {
-        "A1": ("t3", 4), "A2": ("t2", 1), "A4": (None, 6),
-    }  # fmt: skip
+        "A1": ("t3", 4),
+        "A2": ("t2", 1),
+        "A4": (None, 6),
+    }
     assert (
-        fold_all(RunView(), (first, RecordLines("ledger/banka.jsonl", 1, tuple({"mono_ns": i, **line} for i, line in enumerate(lines)))))
+        fold_all(
+            RunView(),
+            (
+                first,
+                RecordLines("ledger/banka.jsonl", 1, tuple({"mono_ns": i, **line} for i, line in enumerate(lines))),
+            ),
+        )
         == run
     )
 
@@ -257,7 +292,11 @@ def test_words_stand_one_behind_the_other_and_the_first_are_kept() -> None:
     typed = Column(title="typed", of="history:invoke", show="words word")
     first = msgspec.structs.replace(OPENED, view=msgspec.structs.replace(OPENED.view, rows="process", column=(typed,)))
     lines = [{"time": i, "type": "invoke", "process": "w1", "value": {"word": f"word{i}"}} for i in range(100)]
-    shown = fold_all(RunView(), (first, *(RecordLines("history/w1.jsonl", 1, (line,)) for line in lines))).rows["w1"][0].value
+    shown = (
+        fold_all(RunView(), (first, *(RecordLines("history/w1.jsonl", 1, (line,)) for line in lines)))
+        .rows["w1"][0]
+        .value
+    )
     assert shown.startswith("word0 word1 word2 ")
     assert len(shown) == WORDS_CHARS_MAX
 
@@ -266,6 +305,8 @@ def test_only_what_was_there_before_is_a_repeat() -> None:
     column = Column(title="again", of="ledger/payd:charged", show="repeats order caller")
     view = msgspec.structs.replace(OPENED.view, column=(column,), counter=())
     callers = ("w1", "w2", "w1", "w1")
-    lines = tuple({"mono_ns": n, "kind": "charged", "order": ORDERS[0], "caller": caller} for n, caller in enumerate(callers))
+    lines = tuple(
+        {"mono_ns": n, "kind": "charged", "order": ORDERS[0], "caller": caller} for n, caller in enumerate(callers)
+    )
     run = fold_all(RunView(), [msgspec.structs.replace(OPENED, view=view), RecordLines("ledger/payd.jsonl", 1, lines)])
     assert run.rows[ORDERS[0]][0].value == 2

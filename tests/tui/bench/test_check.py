@@ -11,7 +11,10 @@ from cluster.check.operations import operations_of_entries
 from tui.bench.histories import GROWING, REGISTER, Load, concurrent_history, drawn
 from tui.bench.suites import check
 
-SMALL = (Load("small register", 200, 4, 5, REGISTER, unknown=0.05), Load("small growing", 200, 4, 2, GROWING, unknown=0.05))
+SMALL = (
+    Load("small register", 200, 4, 5, REGISTER, unknown=0.05),
+    Load("small growing", 200, 4, 2, GROWING, unknown=0.05),
+)
 
 
 @pytest.mark.parametrize("load", SMALL)

@@ -15,16 +15,30 @@ def role(node: str, at_us: int, name: str, term: int) -> RoleTaken:
 
 def test_the_stopwatch_runs_from_the_fault_to_the_first_leader_of_a_higher_term() -> None:
     watch = failover._Stopwatch(term=3)
-    for event in (role("n9", 5, "leader", 4), began(1_000), role("n2", 1_100, "candidate", 5), role("n1", 1_150, "leader", 4)):
+    for event in (
+        role("n9", 5, "leader", 4),
+        began(1_000),
+        role("n2", 1_100, "candidate", 5),
+        role("n1", 1_150, "leader", 4),
+    ):
         watch.hears(event)
-    assert watch.took_us is None, "a leader before the fault, a candidate, and a leader of a term known already do not count"
+    assert watch.took_us is None, (
+        "a leader before the fault, a candidate, and a leader of a term known already do not count"
+    )
     watch.hears(role("n3", 1_200, "leader", 5))
     watch.hears(role("n4", 9_000, "leader", 6))
     assert watch.took_us == 200
 
 
 def test_quantiles_are_values_that_were_measured() -> None:
-    assert [failover.at([1.0, 2.0, 3.0, 4.0], share) for share in (0.0, 0.25, 0.5, 0.75, 0.99, 1.0)] == [1.0, 1.0, 2.0, 3.0, 4.0, 4.0]
+    assert [failover.at([1.0, 2.0, 3.0, 4.0], share) for share in (0.0, 0.25, 0.5, 0.75, 0.99, 1.0)] == [
+        1.0,
+        1.0,
+        2.0,
+        3.0,
+        4.0,
+        4.0,
+    ]
 
 
 def test_the_chart_ends_with_everybody() -> None:

@@ -15,10 +15,14 @@ from tui.bench.suites import raft
 
 
 def loaded(per_s: int, cpu_s: float) -> LoadResult:
-    return LoadResult(done=per_s, failed=0, took_s=1.0, latencies_us=[1_000] * per_s, server_cpu_s=cpu_s, load_cpu_s=0.1)
+    return LoadResult(
+        done=per_s, failed=0, took_s=1.0, latencies_us=[1_000] * per_s, server_cpu_s=cpu_s, load_cpu_s=0.1
+    )
 
 
-@pytest.mark.parametrize(("inflight", "expected"), [(1, [1]), (8, [1] * 8), (16, [2] * 8), (11, [2, 2, 2, 1, 1, 1, 1, 1])])
+@pytest.mark.parametrize(
+    ("inflight", "expected"), [(1, [1]), (8, [1] * 8), (16, [2] * 8), (11, [2, 2, 2, 1, 1, 1, 1, 1])]
+)
 def test_all_that_is_in_flight_is_shared_out(inflight: int, expected: list[int]) -> None:
     assert shares(inflight) == expected
     assert sum(shares(inflight)) == inflight

@@ -31,14 +31,26 @@ def test_an_unknown_kind_is_usage(capsys: pytest.CaptureFixture[str]) -> None:
     assert "did you mean" in capsys.readouterr().err
 
 
-@pytest.mark.parametrize("wrong", [["--size", "big"], ["--for", "soon"], ["--nodes", "3", "--voters", "5"], ["--presses", "-1"]])
+@pytest.mark.parametrize(
+    "wrong", [["--size", "big"], ["--for", "soon"], ["--nodes", "3", "--voters", "5"], ["--presses", "-1"]]
+)
 def test_wrong_options_are_usage(wrong: list[str], capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["bench", "dashboard", *wrong]) == 2
     assert len(capsys.readouterr().err.splitlines()) == 1
 
 
 def report() -> Report:
-    cpu = {"1 live": {"front": 30.0, "supervisor": 4.0, "zygote": 0.0, "cluster": 50.0, "bench": 1.0, "others": 9.0, "kB_per_s": 80.0}}
+    cpu = {
+        "1 live": {
+            "front": 30.0,
+            "supervisor": 4.0,
+            "zygote": 0.0,
+            "cluster": 50.0,
+            "bench": 1.0,
+            "others": 9.0,
+            "kB_per_s": 80.0,
+        }
+    }
     keys = {"screen: cursor": [10.0, 20.0, None], "cluster: pause": [40.0, 50.0, 55.0]}
     return dashboard._report(50, 5, (200, 50), [Start(900.0, 1_200.0, 1_300.0)], cpu, keys)
 

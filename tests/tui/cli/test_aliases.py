@@ -17,7 +17,8 @@ def parse(command: str, *arguments: str) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize(
-    ("given", "stored"), [("fixed", "canonical"), ("FIXED", "canonical"), ("canonical", "canonical"), ("broken", "broken")]
+    ("given", "stored"),
+    [("fixed", "canonical"), ("FIXED", "canonical"), ("canonical", "canonical"), ("broken", "broken")],
 )
 def test_variant_is_converted_to_its_stored_name(given: str, stored: str) -> None:
     assert parse("run", "stale-lock-holder", "--variant", given)["variant"] == stored

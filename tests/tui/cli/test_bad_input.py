@@ -75,7 +75,9 @@ def error_line(capsys):
     return line
 
 
-@pytest.mark.parametrize("name", ["huge", "huge-recording", "fifo", "directory", "device", "bomb", "nested", "digits", "missing"])
+@pytest.mark.parametrize(
+    "name", ["huge", "huge-recording", "fifo", "directory", "device", "bomb", "nested", "digits", "missing"]
+)
 @pytest.mark.parametrize("command", READERS)
 def test_bad_file_exits_2_with_one_line(bad_files, capsys, command, name):
     assert run([*command.split(), str(bad_files / name)]) == USAGE
@@ -126,7 +128,9 @@ def test_empty_drill_script_gives_a_warning(tmp_path, capsys, monkeypatch, scrip
     assert ("script.txt: the drill script has no commands" in capsys.readouterr().err) is warned
 
 
-@pytest.mark.parametrize(("path", "value"), [("at_s", 1e30), ("at_s", -1e30), ("score.parts", {}), ("log.pars", 0), ("log.plan.level", 9)])
+@pytest.mark.parametrize(
+    ("path", "value"), [("at_s", 1e30), ("at_s", -1e30), ("score.parts", {}), ("log.pars", 0), ("log.plan.level", 9)]
+)
 def test_saved_drill_with_an_impossible_value_exits_2(tmp_path, capsys, path, value):
     document = json.loads(msgspec.json.encode(drill(20_000)))
     *parents, field = path.split(".")
@@ -185,7 +189,9 @@ def markdown_structure(document):
 @given(HOSTILE_TEXT.filter(str.strip))
 def test_text_cannot_change_the_structure_of_a_postmortem(text):
     document = postmortem(drill_with_text(text), spec_with_text(text))
-    assert markdown_structure(document) == markdown_structure(postmortem(drill_with_text("word"), spec_with_text("word")))
+    assert markdown_structure(document) == markdown_structure(
+        postmortem(drill_with_text("word"), spec_with_text("word"))
+    )
     assert controls_in(document) == {"\n"}
 
 

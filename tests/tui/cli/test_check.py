@@ -63,10 +63,10 @@ def test_not_linearizable_with_a_picture(tmp_path: Path, capsys: pytest.CaptureF
     assert max(map(len, out.splitlines()[1:])) <= 80
 
 
-def test_a_time_out_that_was_recorded_as_a_failure_is_asked_about(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    history = (
-        "0\t:invoke\t:write\t1\n0\t:ok\t:write\t1\n1\t:invoke\t:write\t2\n1\t:{kind}\t:write\t2\n0\t:invoke\t:read\tnil\n0\t:ok\t:read\t2\n"
-    )
+def test_a_time_out_that_was_recorded_as_a_failure_is_asked_about(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    history = "0\t:invoke\t:write\t1\n0\t:ok\t:write\t1\n1\t:invoke\t:write\t2\n1\t:{kind}\t:write\t2\n0\t:invoke\t:read\tnil\n0\t:ok\t:read\t2\n"
     assert check(tmp_path, history.format(kind="fail")) == 1
     out = " ".join(capsys.readouterr().out.split())
     assert "that write was reported as failed (line 3) (`fail` means" in out
@@ -87,7 +87,9 @@ def test_the_document(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Non
     }
     assert document["ms"] > 0
     culprit = [operation for operation in document["witness"]["operations"] if operation["culprit"]]
-    assert [(c["process"], c["f"], c["value"], c["could_see"], c["line"]) for c in culprit] == [("1", "read", "4", ["0", "1", "3"], 16)]
+    assert [(c["process"], c["f"], c["value"], c["could_see"], c["line"]) for c in culprit] == [
+        ("1", "read", "4", ["0", "1", "3"], 16)
+    ]
     assert check(tmp_path, GOOD, "--json") == 0
     assert json.loads(capsys.readouterr().out)["witness"] is None
 
@@ -124,11 +126,21 @@ def test_the_same_verdict_in_three_formats(tmp_path: Path) -> None:
         ("nothing\nknown", [], "history:1: unrecognized format in 'nothing': expected one of jsonl, edn, jepsen-log"),
         (GOOD, ["--format", "edn"], "history:1: INFO is not an operation map"),
         (GOOD.replace(":cas\t[4 1]", ":cas\t[4"), [], "history:11: [ is never closed"),
-        ('{"type": "invoke", "process": 1, "f": "get", "key": "x"}', ["--model", "register"], "model register has no operation get"),
-        ('{"type": "ok", "process": 1, "f": "read", "value": 1}', [], "history:1: ok by process 1, which has no pending operation"),
+        (
+            '{"type": "invoke", "process": 1, "f": "get", "key": "x"}',
+            ["--model", "register"],
+            "model register has no operation get",
+        ),
+        (
+            '{"type": "ok", "process": 1, "f": "read", "value": 1}',
+            [],
+            "history:1: ok by process 1, which has no pending operation",
+        ),
     ],
 )
-def test_malformed(tmp_path: Path, capsys: pytest.CaptureFixture[str], history: str, options: list[str], said: str) -> None:
+def test_malformed(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], history: str, options: list[str], said: str
+) -> None:
     assert check(tmp_path, history, *options) == 2
     captured = capsys.readouterr()
     assert said in captured.err
@@ -151,7 +163,9 @@ LOG = """\
 """
 
 
-def test_a_byte_that_is_no_text_does_harm_in_an_operation_only(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_byte_that_is_no_text_does_harm_in_an_operation_only(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     """Other programs' words stand in a log as they were said."""
     path = tmp_path / "jepsen.log"
     for history, code, said in (
@@ -159,7 +173,11 @@ def test_a_byte_that_is_no_text_does_harm_in_an_operation_only(tmp_path: Path, c
         (LOG.replace('read\t"b"', 'read\t"\u00e9"'), 2, "jepsen.log:5: not UTF-8 text (byte 0xe9)"),
         (LOG.replace(":ok", ":\u00e9k"), 2, "jepsen.log:5: "),
         (LOG.replace("1\t:ok", "\u00e91\t:ok"), 2, "jepsen.log:5: not UTF-8 text (byte 0xe9)"),
-        (LOG.replace("jepsen.util: 1\t:ok", "jeps\u00e9n.util: 1\t:ok"), 2, "jepsen.log:5: this line looks like an operation"),
+        (
+            LOG.replace("jepsen.util: 1\t:ok", "jeps\u00e9n.util: 1\t:ok"),
+            2,
+            "jepsen.log:5: this line looks like an operation",
+        ),
     ):
         path.write_bytes(history.encode("cp1252"))
         assert run(["check", str(path)]) == code
@@ -171,7 +189,12 @@ def test_as_people_save_it(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -
     import gzip
 
     path = tmp_path / "history"
-    for data in (BAD.encode("utf-8-sig"), BAD.encode("utf-16"), BAD.replace("\n", "\r\n").encode("utf-16-le"), gzip.compress(BAD.encode())):
+    for data in (
+        BAD.encode("utf-8-sig"),
+        BAD.encode("utf-16"),
+        BAD.replace("\n", "\r\n").encode("utf-16-le"),
+        gzip.compress(BAD.encode()),
+    ):
         path.write_bytes(data)
         assert run(["check", str(path)]) == 1
         assert "line 16" in capsys.readouterr().out
@@ -181,7 +204,10 @@ def test_what_was_passed_over_is_said(tmp_path: Path, capsys: pytest.CaptureFixt
     assert check(tmp_path, GOOD) == 0
     assert "skipped: nemesis records (1), lines without an operation (1)" in capsys.readouterr().out.replace("\n", " ")
     assert check(tmp_path, GOOD, "--json") == 0
-    assert json.loads(capsys.readouterr().out)["passed_over"] == {"records of the nemesis": 1, "lines without an operation": 1}
+    assert json.loads(capsys.readouterr().out)["passed_over"] == {
+        "records of the nemesis": 1,
+        "lines without an operation": 1,
+    }
 
 
 def test_several_histories_and_the_worst_code(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -197,7 +223,12 @@ def test_several_histories_and_the_worst_code(tmp_path: Path, capsys: pytest.Cap
     assert run(["check", "--json", *paths.values()]) == 1
     document = json.loads(capsys.readouterr().out)
     assert document["verdict"] == "not-linearizable"
-    assert [one["verdict"] for one in document["histories"]] == ["linearizable", "unknown", "malformed", "not-linearizable"]
+    assert [one["verdict"] for one in document["histories"]] == [
+        "linearizable",
+        "unknown",
+        "malformed",
+        "not-linearizable",
+    ]
     assert [one["history"] for one in document["histories"]] == list(paths.values())
 
 
@@ -225,7 +256,9 @@ def test_a_missing_file(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> N
 def test_the_picture_of_a_wide_history_fits(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     import random
 
-    records = Store(random.Random(2), "", 0, repeats=0).run(200, 9, key="a key with a rather long name" * 4, unknown=0.0)
+    records = Store(random.Random(2), "", 0, repeats=0).run(
+        200, 9, key="a key with a rather long name" * 4, unknown=0.0
+    )
     gets = [n for n, r in enumerate(records) if r["type"] == "ok" and r["f"] == "get"]
     records[gets[-1]] = {**records[gets[-1]], "value": "<nowhere>" * 30}
     assert check(tmp_path, text(records)) == 1
@@ -254,7 +287,9 @@ def register(*steps: str) -> str:
     for step in steps:
         f, value = step.split(maxsplit=1)
         asked = "null" if f == "read" else value
-        records += [f'{{"type":"{kind}","process":1,"f":"{f}","value":{v}}}' for kind, v in (("invoke", asked), ("ok", value))]
+        records += [
+            f'{{"type":"{kind}","process":1,"f":"{f}","value":{v}}}' for kind, v in (("invoke", asked), ("ok", value))
+        ]
     return "\n".join(records)
 
 
@@ -365,7 +400,10 @@ def test_a_compressed_recording_is_named(tmp_path: Path, capsys: pytest.CaptureF
 
 def test_a_lab_begins_empty_and_so_does_every_key_after_a_reset(tmp_path: Path) -> None:
     """What nobody wrote is no first value there."""
-    from_nowhere = [HistoryLine(1, "invoke", "read", "x", (), 10, "n1"), HistoryLine(1, "ok", "read", "x", ("a",), 20, "n1")]
+    from_nowhere = [
+        HistoryLine(1, "invoke", "read", "x", (), 10, "n1"),
+        HistoryLine(1, "ok", "read", "x", ("a",), 20, "n1"),
+    ]
     recording, history = tmp_path / "drill.flt", tmp_path / "history.jsonl"
     journal, file = Journal(str(recording), [].append), HistoryFile(str(history), [].append)
     journal.write(opened())

@@ -15,11 +15,23 @@ def record(process: str, kind: str, f: str, value: int | None, time: int) -> str
 
 
 def test_files_of_one_runs_clients_belong_together(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    writer = record("a", "invoke", "write", 1, 10) + record("a", "ok", "write", 1, 20) + record("a", "invoke", "write", 2, 50)
-    reader = "".join(record("b", kind, "read", seen, at) for kind, seen, at in (("invoke", None, 30), ("ok", 1, 40), ("invoke", None, 60)))
+    writer = (
+        record("a", "invoke", "write", 1, 10)
+        + record("a", "ok", "write", 1, 20)
+        + record("a", "invoke", "write", 2, 50)
+    )
+    reader = "".join(
+        record("b", kind, "read", seen, at)
+        for kind, seen, at in (("invoke", None, 30), ("ok", 1, 40), ("invoke", None, 60))
+    )
     reader += record("b", "ok", "read", 2, 70)
     paths = {name: str(tmp_path / name) for name in ("writer", "reader", "both", "turned")}
-    for name, history in (("writer", writer), ("reader", reader), ("both", writer + reader), ("turned", reader + writer)):
+    for name, history in (
+        ("writer", writer),
+        ("reader", reader),
+        ("both", writer + reader),
+        ("turned", reader + writer),
+    ):
         Path(paths[name]).write_text(history)
     assert run(["check", paths["both"], paths["turned"]]) == 0
     capsys.readouterr()

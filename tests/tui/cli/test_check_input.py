@@ -21,7 +21,10 @@ def as_jsonl(records):
 
 
 def as_edn(records):
-    fields = (" ".join(f":{name} {json.dumps(value).replace('null', 'nil')}" for name, value in record.items()) for record in records)
+    fields = (
+        " ".join(f":{name} {json.dumps(value).replace('null', 'nil')}" for name, value in record.items())
+        for record in records
+    )
     return "".join(f"{{{line}}}\n" for line in fields)
 
 
@@ -79,7 +82,9 @@ def test_conflicting_initial_values_are_named(tmp_path, capsys, failed_first):
 
 def test_witness_does_not_start_from_the_value_that_it_cannot_explain(tmp_path, capsys):
     """The cas that needs a different initial value never returns."""
-    witness = witness_of(tmp_path, capsys, read_around(4, [record("invoke", 3, "cas", [3, 5]), *operation(2, "cas", [5, 6])]))
+    witness = witness_of(
+        tmp_path, capsys, read_around(4, [record("invoke", 3, "cas", [3, 5]), *operation(2, "cas", [5, 6])])
+    )
     assert witness["before"] == "3"
 
 
@@ -110,7 +115,14 @@ def test_records_are_read_across_the_decoder_window(monkeypatch):
 @pytest.mark.parametrize("time", [10**400, "9" * 5_000, 1e300], ids=["integer", "text", "float"])
 def test_huge_time_is_malformed(form, time):
     with pytest.raises(Malformed, match="digits"):
-        read(form([*({**one, "time": 1} for one in operation(1, "write", 1)), {**record("invoke", 1, "write", 2), "time": time}]))
+        read(
+            form(
+                [
+                    *({**one, "time": 1} for one in operation(1, "write", 1)),
+                    {**record("invoke", 1, "write", 2), "time": time},
+                ]
+            )
+        )
 
 
 @pytest.mark.parametrize("filler", [b"\n", b"\r", b" ", b"["])

@@ -9,7 +9,10 @@ from tui.cli import Commands, faultline, run
 
 
 def _offers(*words: str, begun: str = "") -> list[str]:
-    return [item.value for item in ShellComplete(faultline, {}, "faultline", "_FAULTLINE_COMPLETE").get_completions(list(words), begun)]
+    return [
+        item.value
+        for item in ShellComplete(faultline, {}, "faultline", "_FAULTLINE_COMPLETE").get_completions(list(words), begun)
+    ]
 
 
 @pytest.mark.parametrize(

@@ -22,7 +22,9 @@ def test_exception_in_a_handler_is_reported_without_a_traceback(monkeypatch, cap
     monkeypatch.setattr("gc.disable", lambda: None)
     monkeypatch.setattr("sys.setswitchinterval", lambda _: None)
     monkeypatch.setattr("tui.cli.dashboard.collect_while_quiet", lambda *_: None)
-    monkeypatch.setattr(FaultlineApp, "run_async", partialmethod(FaultlineApp.run_async, headless=True, auto_pilot=crash))
+    monkeypatch.setattr(
+        FaultlineApp, "run_async", partialmethod(FaultlineApp.run_async, headless=True, auto_pilot=crash)
+    )
     session = FakeSession()
     with pytest.raises(EnvironmentFailed, match="internal error"):
         asyncio.run(run_app(FaultlineApp(session, healthy(), UiState()), session))

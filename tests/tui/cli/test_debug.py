@@ -58,7 +58,9 @@ def test_all_answers_are_one_document(capsys: pytest.CaptureFixture[str]) -> Non
     assert err.startswith("faultline: to 1000000: the run ends at step ")
 
 
-def test_lines_come_from_standard_input_as_well(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+def test_lines_come_from_standard_input_as_well(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
     monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(b"# who leads?\n\nto role leader\nshow leader\n")))
     assert run([*CALM, "--do", "-"]) == 0
     assert " leader, term 1" in capsys.readouterr().out
@@ -89,7 +91,9 @@ def test_each_line_of_a_pipe_is_answered_when_it_comes(monkeypatch: pytest.Monke
     assert asked == ["> to role leader", "> show leader", "> to 5", "> show n1"]
 
 
-@pytest.mark.parametrize("encode", [lambda text: gzip.compress(text.encode()), lambda text: text.encode("utf-16")], ids=["gzip", "utf-16"])
+@pytest.mark.parametrize(
+    "encode", [lambda text: gzip.compress(text.encode()), lambda text: text.encode("utf-16")], ids=["gzip", "utf-16"]
+)
 def test_what_is_not_written_by_lines_comes_through_a_pipe_as_well(
     encode: Callable[[str], bytes], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -133,7 +137,9 @@ def test_answers_and_help_fit_a_terminal_and_stay_whole_in_a_file(
     assert max(map(len, capsys.readouterr().out.splitlines())) <= 80
 
 
-def test_a_file_that_cannot_be_written_is_the_environments_fault(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
+def test_a_file_that_cannot_be_written_is_the_environments_fault(
+    capsys: pytest.CaptureFixture[str], tmp_path: Path
+) -> None:
     assert run([*CALM, "--do", f"save {tmp_path}/missing/file", "--json"]) == 4
     out, err = capsys.readouterr()
     assert json.loads(out)["answers"][0]["text"] == f"{tmp_path}/missing/file: No such file or directory"
@@ -164,7 +170,9 @@ def test_a_repro_of_another_run_is_shown_and_told(repro: Path, capsys: pytest.Ca
     assert "showing the stored recording" in err
 
 
-def test_a_future_without_a_violation_is_played_again_and_compared(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_future_without_a_violation_is_played_again_and_compared(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     file = tmp_path / "future.json"
     assert run([*CALM, "--do", "to 0.5s", "--do", "crash leader for 1s", "--do", f"save {file}"]) == 0
     assert run(["sim", "--repro", str(file)]) == 0
@@ -215,7 +223,9 @@ def recording(tmp_path: Path) -> str:
     return file
 
 
-def test_a_recording_with_messages_is_asked_as_a_simulated_run_is(recording: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_recording_with_messages_is_asked_as_a_simulated_run_is(
+    recording: str, capsys: pytest.CaptureFixture[str]
+) -> None:
     won = leaders(played(CUT)[0])[1]
     assert run(["debug", recording, "--do", "to 1.1s", "--do", "to role leader", "--do", "why"]) == 0
     out = capsys.readouterr().out
@@ -232,7 +242,9 @@ def test_a_recording_with_messages_is_asked_as_a_simulated_run_is(recording: str
         ("show n1 store", "'store' is available only in a simulated run"),
     ],
 )
-def test_what_a_recording_cannot_do_is_one_line(line: str, said: str, recording: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_what_a_recording_cannot_do_is_one_line(
+    line: str, said: str, recording: str, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert run(["debug", recording, "--do", line]) == 2
     (told,) = capsys.readouterr().err.splitlines()
     assert said in told
@@ -242,11 +254,15 @@ def test_the_picture_of_a_run_is_a_file_with_a_line_for_each_row(tmp_path: Path)
     file = tmp_path / "run.svg"
     assert run([*CALM, "--do", f"export svg {file}"]) == 0
     root = ET.parse(file).getroot()
-    assert root.get("viewBox") == f"0 0 {root.get('width')} {root.get('height')}", "a browser shrinks what has no size of its own"
+    assert root.get("viewBox") == f"0 0 {root.get('width')} {root.get('height')}", (
+        "a browser shrinks what has no size of its own"
+    )
     lines = root.findall("{http://www.w3.org/2000/svg}g")
     story = played(Setup(seed=4, calm=True, faults=(), steps=1_500))[0]
     rows = diagram(story)
-    assert len(lines) == len(rows) + -(-len(rows) // NAMED_EVERY), "the names of the nodes stand above, and again now and then"
+    assert len(lines) == len(rows) + -(-len(rows) // NAMED_EVERY), (
+        "the names of the nodes stand above, and again now and then"
+    )
     texts = ["".join(text.text or "" for text in line) for line in lines]
     assert any("RequestVote term 1" in text for text in texts)
 

@@ -82,7 +82,10 @@ class Acted:
         await self._told_to_go.wait()
         verdict = self.ends.get(slug, "PASS" if variant == "canonical" else "FAIL")
         violations = Violations(card.verdict.at_least if verdict == "FAIL" else 0, {}, ())
-        yield _phase("running"), Judged(Outcome(slug, variant, card.toggles(variant), 1, 1.0, verdict, violations, {}, {}, 1.0, ""))
+        yield (
+            _phase("running"),
+            Judged(Outcome(slug, variant, card.toggles(variant), 1, 1.0, verdict, violations, {}, {}, 1.0, "")),
+        )
 
     async def close(self) -> None:
         """Nothing is behind it."""
@@ -124,9 +127,13 @@ def test_a_pair_that_lets_a_room_wait_says_what_to_do_meanwhile() -> None:
     assert "15 s after the broken run" in said
 
 
-def test_only_what_is_kept_can_be_played(tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_only_what_is_kept_can_be_played(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
     assert run(["demo", "--recorded", "--only", "2,4", "--runs", str(tmp_path)]) == USAGE
     said = capsys.readouterr().err
     assert "no recorded pair of stale-lock-holder, election-storm: run faultline demo --rehearse --only" in said
     monkeypatch.setattr("scenarios.verdict.judging.last_good_pair", lambda _runs, _slug: (tmp_path, tmp_path))
-    assert run(["demo", "--recorded", "--only", "2,4", "--runs", str(tmp_path)]) == ENVIRONMENT  # it is a terminal that is missing
+    assert (
+        run(["demo", "--recorded", "--only", "2,4", "--runs", str(tmp_path)]) == ENVIRONMENT
+    )  # it is a terminal that is missing

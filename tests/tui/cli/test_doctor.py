@@ -22,7 +22,9 @@ def test_a_checkout_is_named() -> None:
 
 
 @pytest.mark.parametrize("was_left_out", [False, True])
-def test_a_missing_package_comes_with_its_command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, was_left_out: bool) -> None:
+def test_a_missing_package_comes_with_its_command(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, was_left_out: bool
+) -> None:
     monkeypatch.setattr(sys, "prefix", str(tmp_path))
     if was_left_out:
         (tmp_path / "faultline-left-out.txt").write_text("nosuch\n")
@@ -55,11 +57,15 @@ def test_an_installed_compiler_names_its_extra(monkeypatch: pytest.MonkeyPatch) 
 
 def test_the_tests_are_in_a_checkout(capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["test"]) == USAGE
-    assert capsys.readouterr().err == "faultline: the tests are available only in a checkout: run ./faultline test there\n"
+    assert (
+        capsys.readouterr().err == "faultline: the tests are available only in a checkout: run ./faultline test there\n"
+    )
 
 
 @pytest.mark.parametrize("state", ["/proc/nobody/state", "~/.local/state"])
-def test_without_a_home_runs_are_kept_beside_the_labs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, state: str) -> None:
+def test_without_a_home_runs_are_kept_beside_the_labs(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, state: str
+) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("platformdirs.user_state_path", lambda name: Path(state))
     kept = incident.runs_dir("")
@@ -68,7 +74,11 @@ def test_without_a_home_runs_are_kept_beside_the_labs(tmp_path: Path, monkeypatc
     assert list(tmp_path.iterdir()) == []
 
 
-@pytest.mark.parametrize(("limits", "remedy"), [((256, 4_096), ""), ((256, resource.RLIM_INFINITY), ""), ((256, 512), "ulimit -n 1024")])
-def test_only_a_limit_that_labs_cannot_raise_is_noted(monkeypatch: pytest.MonkeyPatch, limits: tuple[int, int], remedy: str) -> None:
+@pytest.mark.parametrize(
+    ("limits", "remedy"), [((256, 4_096), ""), ((256, resource.RLIM_INFINITY), ""), ((256, 512), "ulimit -n 1024")]
+)
+def test_only_a_limit_that_labs_cannot_raise_is_noted(
+    monkeypatch: pytest.MonkeyPatch, limits: tuple[int, int], remedy: str
+) -> None:
     monkeypatch.setattr(resource, "getrlimit", lambda _: limits)
     assert doctor._files().remedy == remedy

@@ -49,7 +49,9 @@ class Untouched(shift.Shift):
         """The next one comes at once."""
 
 
-@pytest.mark.parametrize(("late_ms", "code"), [(1.0, VIOLATION), (150.0, VIOLATION), (1_000.0, UNKNOWN)], ids=["idle", "busy", "too busy"])
+@pytest.mark.parametrize(
+    ("late_ms", "code"), [(1.0, VIOLATION), (150.0, VIOLATION), (1_000.0, UNKNOWN)], ids=["idle", "busy", "too busy"]
+)
 def test_a_drill_with_longer_times_counts_unless_the_machine_has_no_time_even_for_those(
     late_ms: float, code: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -58,11 +60,24 @@ def test_a_drill_with_longer_times_counts_unless_the_machine_has_no_time_even_fo
     monkeypatch.setattr(pace, "core_share", lambda: 1.0)
     monkeypatch.setattr(shift, "PACE_EVERY_S", 0.0)
     monkeypatch.setattr(
-        "scenarios.drill.kinds.new_shift", lambda card, plan, script, _runs, scale, _urls, tell: Untouched(card, plan, script, scale, tell)
+        "scenarios.drill.kinds.new_shift",
+        lambda card, plan, script, _runs, scale, _urls, tell: Untouched(card, plan, script, scale, tell),
     )
     script = tmp_path / "nothing.txt"
     script.write_text("")
-    drill = ["drill", "stale-lock-holder", "--seed", "7", "--batches", "6", "--script", str(script), "--runs", str(tmp_path), "--json"]
+    drill = [
+        "drill",
+        "stale-lock-holder",
+        "--seed",
+        "7",
+        "--batches",
+        "6",
+        "--script",
+        str(script),
+        "--runs",
+        str(tmp_path),
+        "--json",
+    ]
     assert run(drill) == code
     said = capsys.readouterr()
     found = json.loads(said.out)

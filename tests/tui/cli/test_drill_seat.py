@@ -41,9 +41,21 @@ def test_who_waits_for_a_trainee_is_found_by_the_seed_alone_and_leaves_nothing()
 
 async def test_an_instructor_who_has_named_an_incident_sits_down_at_the_drill_of_its_seed(tmp_path: Path) -> None:
     instructor = await asyncio.create_subprocess_exec(
-        sys.executable, "-P", "-m", "tui", "drill", "2pc-in-doubt", "--seat", "instructor", "--seed", "70000",
-        cwd=ROOT, env={**os.environ, "PYTHONPATH": str(ROOT)}, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-    )  # fmt: skip
+        sys.executable,
+        "-P",
+        "-m",
+        "tui",
+        "drill",
+        "2pc-in-doubt",
+        "--seat",
+        "instructor",
+        "--seed",
+        "70000",
+        cwd=ROOT,
+        env={**os.environ, "PYTHONPATH": str(ROOT)},
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+    )
     assert instructor.stdout is not None
     async with asyncio.timeout(30):
         told = [(await instructor.stdout.readline()).decode().strip() for _ in range(5)]
@@ -53,7 +65,9 @@ async def test_an_instructor_who_has_named_an_incident_sits_down_at_the_drill_of
         assert card.slug == "2pc-in-doubt"
         for drawn in (seed + 1, seed):  # another drill that begins meanwhile is not meant
             plan = planned(card, drawn, 2)
-            async with seats_at(IncidentShift(card, plan, (), tmp_path, 1.0, {}, lambda text: None), card, plan) as seats:
+            async with seats_at(
+                IncidentShift(card, plan, (), tmp_path, 1.0, {}, lambda text: None), card, plan
+            ) as seats:
                 if drawn == seed:
                     assert b"2pc-in-doubt" in await instructor.stdout.readline()
                     seats.end("it is over")
@@ -103,7 +117,9 @@ def test_what_cannot_be_is_refused_in_one_line(
     assert said.count("\n") == 1
 
 
-def test_a_second_trainee_is_told_that_the_seat_is_taken(going_on: list[OpenDrill], capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_second_trainee_is_told_that_the_seat_is_taken(
+    going_on: list[OpenDrill], capsys: pytest.CaptureFixture[str]
+) -> None:
     going_on.append(OpenDrill(1, 7))
     assert run(["drill", "--join"]) == USAGE
     assert "already on call (seed 7); use --join observer" in capsys.readouterr().err

@@ -39,7 +39,9 @@ def test_a_score_that_is_worked_out_again_is_the_saved_one(home: Path, capsys: p
     saved = [ago(2), ago(1, "stale-config-read", well=False)]
     paths = [save(home, one) for one in saved]
     assert run(["drills", "--score", "--json"]) == GOOD
-    assert [one["score"]["total"] for one in json.loads(capsys.readouterr().out)["drills"]] == [one.score.total for one in saved]
+    assert [one["score"]["total"] for one in json.loads(capsys.readouterr().out)["drills"]] == [
+        one.score.total for one in saved
+    ]
     assert run(["drills", "--score", str(home)]) == GOOD
     folder = capsys.readouterr().out
     assert run(["drills", "--score", *map(str, paths)]) == GOOD
@@ -69,8 +71,10 @@ def test_at_most_three_are_due_and_no_two_of_a_family(home: Path, capsys: pytest
         save(home, ago(days, slug))
     assert run(["drills", "--due", "--json"]) == GOOD
     assert [one["log"]["plan"]["slug"] for one in json.loads(capsys.readouterr().out)["drills"]] == [
-        "double-refund", "ot-divergence", "stale-config-read",
-    ]  # fmt: skip
+        "double-refund",
+        "ot-divergence",
+        "stale-config-read",
+    ]
 
 
 def test_who_has_nothing_to_do_is_told_what_comes_next(home: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -81,7 +85,9 @@ def test_who_has_nothing_to_do_is_told_what_comes_next(home: Path, capsys: pytes
     assert "Next: stale-lock-holder on " in capsys.readouterr().out
 
 
-def test_a_row_a_drill_also_in_a_narrow_terminal(home: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_row_a_drill_also_in_a_narrow_terminal(
+    home: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
     for days, slug in enumerate(("stale-lock-holder", "split-brain-scheduler")):
         save(home, ago(days, slug))
     for width, when in ((80, r"\d{4}-\d\d-\d\d  s"), (120, r"\d{4}-\d\d-\d\d \d\d:\d\d  s")):
@@ -92,7 +98,9 @@ def test_a_row_a_drill_also_in_a_narrow_terminal(home: Path, monkeypatch: pytest
         assert all(re.match(when, row) and len(row) <= width for row in rows)
 
 
-def test_only_drills_with_the_same_seed_are_laid_beside_each_other(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_only_drills_with_the_same_seed_are_laid_beside_each_other(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     for name, one in (("ann", ago(1)), ("ben", ago(1, well=False)), ("cyd", ago(1, "stale-config-read"))):
         write(tmp_path / f"{name}.json", one)
     assert run(["drills", *(str(tmp_path / f"{name}.json") for name in ("ann", "cyd", "ben"))]) == GOOD
@@ -101,7 +109,9 @@ def test_only_drills_with_the_same_seed_are_laid_beside_each_other(tmp_path: Pat
     assert second.startswith("stale-config-read, seed 7, level 2\n")
 
 
-def test_a_drill_that_was_broken_off_is_listed_and_one_that_goes_on_is_not(home: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_drill_that_was_broken_off_is_listed_and_one_that_goes_on_is_not(
+    home: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     unfinished = replace(ago(0, well=False), ended=False)
     gone = next(pid for pid in range(99_999, 1, -1) if not Path(f"/proc/{pid}").exists())
     write(home / OPEN_NAME.format(stamp="20261223-120000", pid=gone), unfinished)
@@ -161,9 +171,14 @@ def test_what_one_changed_is_told_with_what_it_does_alone() -> None:
     document = document_of_drill(one)
     assert document["changed"] == [
         {
-            "settings": ("ttl_ms=2000",), "before": 10, "after": 10, "served_before": 1.0, "served_after": 1.0,
-            "does": "changes nothing", "why": "",
+            "settings": ("ttl_ms=2000",),
+            "before": 10,
+            "after": 10,
+            "served_before": 1.0,
+            "served_after": 1.0,
+            "does": "changes nothing",
+            "why": "",
         }
-    ]  # fmt: skip
+    ]
     assert document["cure"] == ("fencing=on",)
     assert msgspec.json.decode(msgspec.json.encode(document), type=Saved) == one

@@ -109,14 +109,18 @@ def test_broken_dependency_exits_4():
 def test_without_a_lab_attach_says_how_to_start_one(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], tmp_path: Path, named: list[str]
 ) -> None:
-    monkeypatch.setattr("cluster.processes.rundir._places", lambda: [tmp_path / "labs"])  # somebody may have one on this machine
+    monkeypatch.setattr(
+        "cluster.processes.rundir._places", lambda: [tmp_path / "labs"]
+    )  # somebody may have one on this machine
     monkeypatch.setattr("cluster.processes.rundir.SOCKET_PATH_BYTES_MAX", 1_000)
     assert run(["attach", *named]) == USAGE
     assert capsys.readouterr().err == "faultline: no lab is running: start one with faultline live --keep\n"
 
 
 @pytest.mark.parametrize("columns", [80, 0], ids=["terminal", "of unknown size"])
-def test_a_terminal_gets_whole_words(capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, columns: int) -> None:
+def test_a_terminal_gets_whole_words(
+    capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, columns: int
+) -> None:
     monkeypatch.setattr(os, "get_terminal_size", lambda _: os.terminal_size((columns, 24)))
     text = "several labs are running, `faultline attach 1` sits down at the first, and each of them has a name:\n  1   5 nodes"
     complain(text, USAGE)

@@ -44,7 +44,9 @@ def test_every_event_is_one_line_with_names(recording: Path, capfdbinary: pytest
     assert err == b""
 
 
-def test_a_recording_that_was_cut_is_exported_up_to_there_and_said_so(recording: Path, capfdbinary: pytest.CaptureFixture[bytes]) -> None:
+def test_a_recording_that_was_cut_is_exported_up_to_there_and_said_so(
+    recording: Path, capfdbinary: pytest.CaptureFixture[bytes]
+) -> None:
     recording.write_bytes(recording.read_bytes()[:-1])
     assert run(["export", str(recording)]) == 0
     out, err = capfdbinary.readouterr()
@@ -54,7 +56,9 @@ def test_a_recording_that_was_cut_is_exported_up_to_there_and_said_so(recording:
 
 
 @pytest.mark.parametrize("arguments", [["export", "/nowhere/at.all"], ["export", "x", "--to", "xml"], ["export"]])
-def test_what_cannot_be_exported_is_one_line_and_usage(arguments: list[str], capsys: pytest.CaptureFixture[str]) -> None:
+def test_what_cannot_be_exported_is_one_line_and_usage(
+    arguments: list[str], capsys: pytest.CaptureFixture[str]
+) -> None:
     assert run(arguments) == USAGE
     out, err = capsys.readouterr()
     assert out == ""

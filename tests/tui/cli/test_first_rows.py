@@ -21,7 +21,10 @@ from tui.state import UiState
 def terminal(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
     """What was written since one last asked, to a terminal of 80×24."""
     monkeypatch.setattr(os, "get_terminal_size", lambda _: os.terminal_size((80, 24)))
-    with (tmp_path / "terminal").open("w", encoding="utf-8") as file, (tmp_path / "terminal").open(encoding="utf-8") as written:
+    with (
+        (tmp_path / "terminal").open("w", encoding="utf-8") as file,
+        (tmp_path / "terminal").open(encoding="utf-8") as written,
+    ):
         monkeypatch.setattr(sys, "__stdout__", file)
         yield written.read
 

@@ -37,7 +37,9 @@ def test_the_list_has_the_last_verdicts(tmp_path: Path, capsys: pytest.CaptureFi
     assert "broken FAIL  fixed –" in capsys.readouterr().out
 
 
-def test_a_run_that_came_to_nothing_does_not_hide_the_last_verdict(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_run_that_came_to_nothing_does_not_hide_the_last_verdict(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     sealed(tmp_path / "20250101-000000.000-stale-lock-holder-broken")
     spoilt = stale_lock_run(tmp_path / "20260101-000000.000-stale-lock-holder-broken", TWICE)
     seal(spoilt, judge(load("stale-lock-holder"), spoilt, 1.0, "kv1 is not ready after 30 s"))
@@ -68,7 +70,9 @@ def test_the_list_has_all_that_were_reported(tmp_path: Path, capsys: pytest.Capt
     assert run(["incidents", "--json", "--runs", str(tmp_path)]) == GOOD
     found = json.loads(capsys.readouterr().out)
     assert [entry["n"] for entry in found] == list(range(1, 25))
-    assert {entry["slug"]: entry["last"] for entry in found} == {row.slug: {"broken": None, "canonical": None} for row in rows()}
+    assert {entry["slug"]: entry["last"] for entry in found} == {
+        row.slug: {"broken": None, "canonical": None} for row in rows()
+    }
 
 
 def test_what_is_not_built_shows_its_row_and_does_not_run(
@@ -91,7 +95,13 @@ def test_show_has_the_report_word_for_word(capsys: pytest.CaptureFixture[str]) -
     assert run(["show", "stale-lock-holder"]) == GOOD
     out = " ".join(capsys.readouterr().out.split())
     card = load("stale-lock-holder").card
-    for text in (card.seed.situation, card.seed.action, *card.seed.patterns, *card.seed.canonical, *card.seed.real_world):
+    for text in (
+        card.seed.situation,
+        card.seed.action,
+        *card.seed.patterns,
+        *card.seed.canonical,
+        *card.seed.real_world,
+    ):
         assert text in out
     assert "(live: " in out
     assert run(["show", "stale-lock-holder", "--json"]) == GOOD
@@ -144,16 +154,28 @@ def test_verdicts_are_exit_codes(tmp_path: Path, capsys: pytest.CaptureFixture[s
             "write_level=ONE: expected one of LOCAL_QUORUM, EACH_QUORUM, QUORUM",
         ),
         (["run", "seed-bootstrap", "--set", "seeds=two"], "seeds=two: expected one of one, each_rack, registry"),
-        (["run", "gc-false-positive", "--set", "factor=9"], "'factor' (did you mean 'detector'?); settings: detector, "),
+        (
+            ["run", "gc-false-positive", "--set", "factor=9"],
+            "'factor' (did you mean 'detector'?); settings: detector, ",
+        ),
         (["run", "lww-lost-update", "--set", "clock=gps"], "clock=gps: expected one of wall, ntp, hlc"),
         (["run", "stale-lock-holder", "--variant", "cured"], "'cured' is not one of"),
         (
             ["run", "stale-lock-holder", "--backend", "redis=127.0.0.1"],
             "--backend redis: expected a URL such as redis://HOST:6379 (did you mean",
         ),
-        (["pair", "stale-lock-holder", "--backend", "etcd=redis://x"], "has no backend 'etcd'; backends: redis, kv, redlock"),
-        (["run", "stale-lock-holder", "--backend", "redis"], "--backend: expected NAME=URL, where NAME is one of redis, kv, redlock"),
-        (["run", "stale-lock-holder", "--backend", "redis=redis://a,redis://b"], "--backend redis: expected one URL, not 2"),
+        (
+            ["pair", "stale-lock-holder", "--backend", "etcd=redis://x"],
+            "has no backend 'etcd'; backends: redis, kv, redlock",
+        ),
+        (
+            ["run", "stale-lock-holder", "--backend", "redis"],
+            "--backend: expected NAME=URL, where NAME is one of redis, kv, redlock",
+        ),
+        (
+            ["run", "stale-lock-holder", "--backend", "redis=redis://a,redis://b"],
+            "--backend redis: expected one URL, not 2",
+        ),
         (["matrix", "stale-lock-holder", "--scale", "0"], "0"),
         (["run", "stale-lock-holder", "--watch", "--set", "ttl_ms=1"], "ttl_ms=1: expected one of"),
         (["run", "stale-lock-holder", "--watch", "--json"], "--json cannot be combined with --watch"),
@@ -161,7 +183,9 @@ def test_verdicts_are_exit_codes(tmp_path: Path, capsys: pytest.CaptureFixture[s
         (["verify", "/nowhere"], "/nowhere is not the directory of a finished run"),
     ],
 )
-def test_what_is_wrong_is_one_line(arguments: list[str], reason: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_what_is_wrong_is_one_line(
+    arguments: list[str], reason: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     runs = [] if arguments[0] in ("verify", "replay") else ["--runs", str(tmp_path)]
     assert run([*arguments, *runs]) == USAGE
     out, err = capsys.readouterr()

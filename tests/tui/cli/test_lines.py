@@ -40,7 +40,9 @@ async def test_a_command_is_given_as_it_was_written() -> None:
     assert session.asked == ["pause n1 2s", "put colour blue"]
 
 
-async def test_what_costs_the_majority_is_asked_about_and_any_other_line_drops_it(capsys: pytest.CaptureFixture[str]) -> None:
+async def test_what_costs_the_majority_is_asked_about_and_any_other_line_drops_it(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
     seat, session = seated()
     await given(seat, "disk all hang", "nodes", "yes")
     assert session.asked == []
@@ -66,7 +68,9 @@ async def test_what_comes_from_a_pipe_is_done_as_it_stands() -> None:
     assert session.asked == ["disk n1,n2,n3,n4,n5 hang", "heal"]
 
 
-@pytest.mark.parametrize(("line", "ok", "code"), [("heal", True, GOOD), ("heal 7", False, UNKNOWN), ("hael everything", False, USAGE)])
+@pytest.mark.parametrize(
+    ("line", "ok", "code"), [("heal", True, GOOD), ("heal 7", False, UNKNOWN), ("hael everything", False, USAGE)]
+)
 async def test_a_script_ends_with_its_last_answer_and_says_whether_all_was_done(line: str, ok: bool, code: int) -> None:
     seat, session = seated(asks=False)
     await given(seat, line)

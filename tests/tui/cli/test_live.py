@@ -54,7 +54,9 @@ def test_how_long_a_run_lasts(text: str, us: int) -> None:
         (["--nonsense"], "No such option"),
     ],
 )
-def test_a_wrong_flag_is_one_line_and_usage(arguments: list[str], reason: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_wrong_flag_is_one_line_and_usage(
+    arguments: list[str], reason: str, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert run(arguments) == USAGE
     out, err = capsys.readouterr()
     assert out == ""
@@ -63,7 +65,9 @@ def test_a_wrong_flag_is_one_line_and_usage(arguments: list[str], reason: str, c
     assert reason in err
 
 
-def test_every_bad_line_of_a_script_is_told_before_anything_starts(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_every_bad_line_of_a_script_is_told_before_anything_starts(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     script = tmp_path / "drill.txt"
     script.write_text("at 1 explode n1\n# fine\nat two heal\n")
     assert run(["live", "--headless", "--script", str(script)]) == USAGE
@@ -77,7 +81,9 @@ def test_an_error_of_several_lines_is_told_in_several(capsys: pytest.CaptureFixt
 
 
 @pytest.mark.parametrize("command", ["live", "sim"])
-def test_a_question_mark_lists_the_mistakes_with_what_each_does(command: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_question_mark_lists_the_mistakes_with_what_each_does(
+    command: str, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert run([command, "--break", "?"]) == GOOD
     lines = capsys.readouterr().out.splitlines()
     assert [line.split()[0] for line in lines if line[0] != " "] == sorted(mistakes())
@@ -91,7 +97,9 @@ def test_what_shows_a_mistake_is_a_command(line: str) -> None:
 
 
 @pytest.mark.parametrize("command", ["live", "sim"])
-def test_help_writes_the_question_mark_as_every_shell_takes_it(command: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_help_writes_the_question_mark_as_every_shell_takes_it(
+    command: str, capsys: pytest.CaptureFixture[str]
+) -> None:
     """Bare, zsh looks for a file of that name, and starts nothing."""
     assert run([command, "--help"]) == GOOD
     assert "--break '?'" in " ".join(capsys.readouterr().out.split())

@@ -65,7 +65,14 @@ def test_a_script_that_is_no_text_is_named_with_its_line(tmp_path: Path, capsys:
 @pytest.mark.parametrize("command", [["live", "--headless"], ["live"], ["sim"]], ids=" ".join)
 @pytest.mark.parametrize(
     "text",
-    ["", "\n\n", "# at 1 crash leader\n", "at 1 heal\n" * (SCRIPT_LINES_MAX + 1), "#" * (SCRIPT_BYTES_MAX + 1), "at 1 " + "x" * 500_000],
+    [
+        "",
+        "\n\n",
+        "# at 1 crash leader\n",
+        "at 1 heal\n" * (SCRIPT_LINES_MAX + 1),
+        "#" * (SCRIPT_BYTES_MAX + 1),
+        "at 1 " + "x" * 500_000,
+    ],
     ids=["empty", "blank", "comment", "too many lines", "too many bytes", "long word"],
 )
 def test_empty_or_oversized_script_is_a_one_line_error(command, text, tmp_path, capsys) -> None:

@@ -33,7 +33,9 @@ def judged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def instead(incident: Incident, asked: RunOptions, _runs: Path) -> Outcome:
         records = tmp_path / ("-".join((asked.variant, *asked.settings)))
         if asked.settings == ("lock=raft",):
-            return judge(incident, stale_lock_run(records, TWICE), 1.0, "kv1 was ended by SIGKILL, and no fault asked for it")
+            return judge(
+                incident, stale_lock_run(records, TWICE), 1.0, "kv1 was ended by SIGKILL, and no fault asked for it"
+            )
         if asked.settings == ("watchdog=on",):
             return judge(incident, stale_lock_run(records, TWICE, late=False), 1.0)
         return judge(incident, stale_lock_run(records, WORSE if asked.settings else TWICE), 1.0)
@@ -70,9 +72,18 @@ def test_the_document_has_the_table_that_is_shown(
         toggles = choose(incident.card, asked.variant, asked.settings)
         stale = 0 if toggles["write_level"] == "QUORUM" else 7
         return Outcome(
-            slug="", variant=asked.variant, seed=asked.seed, scale=1.0, toggles=toggles, verdict="FAIL" if stale else "PASS",
-            violations=Violations(stale, {}, ()), coverage={}, metrics={"saved": 90, "opened": 80}, duration_s=1.0, run_dir="",
-        )  # fmt: skip
+            slug="",
+            variant=asked.variant,
+            seed=asked.seed,
+            scale=1.0,
+            toggles=toggles,
+            verdict="FAIL" if stale else "PASS",
+            violations=Violations(stale, {}, ()),
+            coverage={},
+            metrics={"saved": 90, "opened": 80},
+            duration_s=1.0,
+            run_dir="",
+        )
 
     monkeypatch.setattr("scenarios.run.runner.run", instead)
     assert run(["matrix", "one-quorum-stale", "--seed", "7", "--runs", str(tmp_path)]) == GOOD
@@ -84,9 +95,14 @@ def test_the_document_has_the_table_that_is_shown(
     assert (table["rows"], table["columns"], len(table["cells"])) == ("write_level", "read_level", 9)
     assert table["says"] in words
     assert table["cells"][4] == {
-        "row": "QUORUM", "column": "QUORUM", "changed": "write_level=QUORUM", "starred": True, "verdict": "PASS", "violations": 0,
+        "row": "QUORUM",
+        "column": "QUORUM",
+        "changed": "write_level=QUORUM",
+        "starred": True,
+        "verdict": "PASS",
+        "violations": 0,
         "figures": {"saved": 90, "opened": 80},
-    }  # fmt: skip
+    }
 
 
 @pytest.mark.parametrize(("command", "told"), [("matrix", "fencing=on "), ("pair", "✗ broken FAIL, fixed ERROR")])

@@ -19,18 +19,27 @@ from tui.cli import run
 @pytest.fixture
 def survivor(tmp_path: Path) -> Path:
     log = Segments(tmp_path / "n3")
-    log.append([Persist(1, HardState(2, None), None, 1, (Entry(2, EntryKind.COMMAND, encode_write(Put("colour", "blue"))),))])
+    log.append(
+        [Persist(1, HardState(2, None), None, 1, (Entry(2, EntryKind.COMMAND, encode_write(Put("colour", "blue"))),))]
+    )
     log.close()
     return tmp_path / "n3"
 
 
-def test_the_new_cluster_lies_beside_the_survivor_unless_told_otherwise(survivor: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_new_cluster_lies_beside_the_survivor_unless_told_otherwise(
+    survivor: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert run(["recover", str(survivor), "-n", "3"]) == 0
     told = capsys.readouterr()
     assert told.out.startswith("Recovered up to entry 1 of term 2 (keys: 1, log entries replayed: 1)\n")
     assert f"faultline live --data {survivor}-recovered\n" in told.out
     assert "only on the lost nodes are gone" in told.err
-    assert sorted(path.name for path in survivor.with_name("n3-recovered").iterdir()) == ["group.json", "n1", "n2", "n3"]
+    assert sorted(path.name for path in survivor.with_name("n3-recovered").iterdir()) == [
+        "group.json",
+        "n1",
+        "n2",
+        "n3",
+    ]
     spec = settled(LabSpec(nodes=0, data_dir=f"{survivor}-recovered"))
     assert spec.founders == ("n1", "n2", "n3")
 
@@ -41,7 +50,9 @@ def test_json_is_one_document(survivor: Path, tmp_path: Path, capfdbinary: pytes
     assert document == {"index": 1, "term": 2, "entries": 1, "keys": 1, "cut_bytes": 0, "nodes": ["n1"]}
 
 
-def test_what_is_no_node_or_damaged_is_refused_in_one_line(survivor: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_what_is_no_node_or_damaged_is_refused_in_one_line(
+    survivor: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert run(["recover", str(tmp_path / "nowhere")]) == 2
     assert run(["recover", str(survivor), "-n", "0"]) == 2
     (path,) = survivor.glob("wal-*")

@@ -43,7 +43,9 @@ async def test_a_run_that_is_not_the_recorded_one_is_shown_and_said(tmp_path: Pa
     assert "showing the stored recording" in playback.note
 
 
-@pytest.mark.parametrize(("data", "words"), [(b"", "not a recording"), (b"{}", "not a faultline repro"), (b"[1]", "not a recording")])
+@pytest.mark.parametrize(
+    ("data", "words"), [(b"", "not a recording"), (b"{}", "not a faultline repro"), (b"[1]", "not a recording")]
+)
 def test_a_file_that_is_neither_is_refused(tmp_path: Path, data: bytes, words: str) -> None:
     file = tmp_path / "file"
     file.write_bytes(data)

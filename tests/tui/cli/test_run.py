@@ -34,14 +34,18 @@ def asked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> list[RunOptions]:
     return heard
 
 
-@pytest.mark.parametrize(("slug", "scale"), [("election-storm", 0.5), ("2pc-in-doubt", 60.0), ("stale-lock-holder", 1.0)])
+@pytest.mark.parametrize(
+    ("slug", "scale"), [("election-storm", 0.5), ("2pc-in-doubt", 60.0), ("stale-lock-holder", 1.0)]
+)
 def test_exact_is_the_report_s_own_times(slug: str, scale: float, asked: list[RunOptions], tmp_path: Path) -> None:
     run(["run", slug, "--exact", "--runs", str(tmp_path)])
     run(["run", slug, "--runs", str(tmp_path)])
     assert [each.scale for each in asked] == [scale, 1.0]
 
 
-def test_exact_and_a_scale_do_not_go_together(asked: list[RunOptions], tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_exact_and_a_scale_do_not_go_together(
+    asked: list[RunOptions], tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert run(["run", "election-storm", "--exact", "--scale", "2", "--runs", str(tmp_path)]) == USAGE
     assert "--exact cannot be combined with --scale" in capsys.readouterr().err
     assert asked == []
@@ -64,8 +68,12 @@ def test_a_machine_that_wakes_late_wants_longer_incidents(late_ms: float, scale:
     assert incident_scale(late_ms) == scale
 
 
-@pytest.mark.parametrize(("late_ms", "share", "scale"), [(0.1, 1.0, 1), (4.0, 0.3, 1), (30.0, 0.3, 2), (12.0, 0.1, 4), (5_000.0, 0.1, 8)])
-def test_what_a_machine_wants_goes_by_who_wakes_late_and_who_gets_no_core(late_ms: float, share: float, scale: int) -> None:
+@pytest.mark.parametrize(
+    ("late_ms", "share", "scale"), [(0.1, 1.0, 1), (4.0, 0.3, 1), (30.0, 0.3, 2), (12.0, 0.1, 4), (5_000.0, 0.1, 8)]
+)
+def test_what_a_machine_wants_goes_by_who_wakes_late_and_who_gets_no_core(
+    late_ms: float, share: float, scale: int
+) -> None:
     assert scale_for(late_ms, share) == scale
 
 

@@ -30,7 +30,15 @@ def test_a_picture_is_made_from_the_recording_that_is_there(tmp_path: Path) -> N
 
 
 def test_a_run_that_never_shows_it_makes_no_picture(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    arguments = ["screenshots", "--only", "faults", "--recordings", recordings(tmp_path, "faults"), "--out", str(tmp_path / "out")]
+    arguments = [
+        "screenshots",
+        "--only",
+        "faults",
+        "--recordings",
+        recordings(tmp_path, "faults"),
+        "--out",
+        str(tmp_path / "out"),
+    ]
     assert run(arguments) == ENVIRONMENT
     assert "run faults never reached the state needed for faults (" in capsys.readouterr().err
     assert list((tmp_path / "out").iterdir()) == []
@@ -38,7 +46,15 @@ def test_a_run_that_never_shows_it_makes_no_picture(tmp_path: Path, capsys: pyte
 
 @pytest.mark.processes
 def test_a_picture_of_an_incident_is_made_from_a_pair_that_is_run(tmp_path: Path) -> None:
-    arguments = ["screenshots", "--only", "incident", "--recordings", str(tmp_path / "kept"), "--out", str(tmp_path / "out")]
+    arguments = [
+        "screenshots",
+        "--only",
+        "incident",
+        "--recordings",
+        str(tmp_path / "kept"),
+        "--out",
+        str(tmp_path / "out"),
+    ]
     for _ in range(2):  # the second time from what was kept
         assert run(arguments) == GOOD
     assert sorted(path.name for path in (tmp_path / "out").iterdir()) == ["incident.png", "incident.svg"]

@@ -58,7 +58,9 @@ def test_time_zero_needs_every_node_up_and_heard_and_one_that_leads() -> None:
     assert is_cluster_ready(sample_views.healthy())
 
 
-@pytest.mark.parametrize(("outcome", "code"), [("done", 0), ("needless", 0), ("missed", 1), ("rejected", 3), ("failed", 3)])
+@pytest.mark.parametrize(
+    ("outcome", "code"), [("done", 0), ("needless", 0), ("missed", 1), ("rejected", 3), ("failed", 3)]
+)
 def test_interactive_verdict_counts_only_finished_lines(outcome: str, code: int) -> None:
     script = ScriptTracker(SCRIPT)
     script.results.add(0, CommandResult(CommandOutcome(outcome)))

@@ -10,7 +10,8 @@ from tui.cli import sim
 
 
 @pytest.mark.parametrize(
-    ("state", "seeds", "told"), [(native.NONE, 100_000, 1), (native.NONE, 150, 0), (native.USED, 100_000, 0), (native.OFF, 100_000, 0)]
+    ("state", "seeds", "told"),
+    [(native.NONE, 100_000, 1), (native.NONE, 150, 0), (native.USED, 100_000, 0), (native.OFF, 100_000, 0)],
 )
 def test_a_long_sweep_is_worth_compiling_for(
     state: str, seeds: int, told: int, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]

@@ -24,7 +24,9 @@ def test_report_labels_counters_and_minimized_repros(tmp_path, capsys):
     assert "--do blame" not in text
 
     violation.update(repro_steps=40, repro_faults=1)
-    assert f"minimized repro: {violation['repro']} (the script and 1 sampled fault, fails at step 40)" in summary(report)
+    assert f"minimized repro: {violation['repro']} (the script and 1 sampled fault, fails at step 40)" in summary(
+        report
+    )
 
     run([*arguments, "--break", "ack_before_fsync"])
     assert "--do 'why violation' --do blame" in capsys.readouterr().out

@@ -40,14 +40,18 @@ def outcomes(report):
 @pytest.mark.parametrize(("condition", "window", "timing"), list(product(CONDITIONS, WINDOWS, TIMINGS)))
 def test_every_expectation_has_its_known_outcome(sim, condition, window, timing):
     """Expectations do not affect each other, so all those of one condition share a run."""
-    scripts = [known for known in KNOWN_SCRIPTS if (known.condition, known.window, known.timing) == (condition, window, timing)]
+    scripts = [
+        known for known in KNOWN_SCRIPTS if (known.condition, known.window, known.timing) == (condition, window, timing)
+    ]
     _, report = sim(scripts[0].setup_lines + "".join(known.expect_line for known in scripts), "--calm")
     for known, entry in zip(scripts, report["script"][2:], strict=True):
         known.check_entry(entry)
 
 
 @pytest.mark.parametrize(
-    "known", [pytest.param(known, marks=() if known in SAMPLE else pytest.mark.slow) for known in KNOWN_SCRIPTS], ids=str
+    "known",
+    [pytest.param(known, marks=() if known in SAMPLE else pytest.mark.slow) for known in KNOWN_SCRIPTS],
+    ids=str,
 )
 def test_known_script_has_its_exit_code(sim, known):
     code, report = sim(known.text, "--calm", seeds=str(KNOWN_SCRIPTS.index(known)))
@@ -71,9 +75,16 @@ def test_miss_in_some_seeds_is_a_violation(sim):
 
 
 def test_lines_after_a_miss_have_outcomes_and_the_repro_ends_at_the_miss(sim):
-    code, report = sim("# a comment\nat 3 get pet\nat 1 workload off\nat 2 expect no writes for 2s\nat 2.5 put pet zebra", "--calm")
+    code, report = sim(
+        "# a comment\nat 3 get pet\nat 1 workload off\nat 2 expect no writes for 2s\nat 2.5 put pet zebra", "--calm"
+    )
     assert code == 1
-    assert [(entry["line"], entry["outcome"]) for entry in report["script"]] == [(3, "done"), (4, "missed"), (5, "done"), (2, "done")]
+    assert [(entry["line"], entry["outcome"]) for entry in report["script"]] == [
+        (3, "done"),
+        (4, "missed"),
+        (5, "done"),
+        (2, "done"),
+    ]
     assert report["script"][-1]["value"] == "zebra"
     assert report["virtual_s"] < 3
     assert run(["sim", "--repro", report["violations"][0]["repro"]]) == 1
@@ -130,7 +141,9 @@ def test_workload_sets_the_rate(sim, rate):
 
 
 def test_workload_stops_and_resumes(sim):
-    code, report = sim("at 1 workload off\nat 1.5 expect no writes for 2s\nat 4 workload on\nat 4 expect writes for 3s", "--calm")
+    code, report = sim(
+        "at 1 workload off\nat 1.5 expect no writes for 2s\nat 4 workload on\nat 4 expect writes for 3s", "--calm"
+    )
     assert (code, outcomes(report)) == (0, ["done", "met", "done", "met"])
 
 

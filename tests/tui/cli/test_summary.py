@@ -35,12 +35,17 @@ def test_a_lab_that_goes_on_has_not_ended_badly() -> None:
 
 def test_a_good_run() -> None:
     words = _words(
-        *(ready(node, 80_000) for node in ("n1", "n2", "n3")), role("n1", "leader", 1, 310_000), fault(1, "pause n2", 1_000_000),
-        fault(2, "crash n3", 2_000_000), e.FaultEnded(3_000_000, 1, "expired", ""),
+        *(ready(node, 80_000) for node in ("n1", "n2", "n3")),
+        role("n1", "leader", 1, 310_000),
+        fault(1, "pause n2", 1_000_000),
+        fault(2, "crash n3", 2_000_000),
+        e.FaultEnded(3_000_000, 1, "expired", ""),
         ops(4_000_000, ok=7, invoked=9, unavailable_us=320_000, longest_gap_us=120_000),
-        light("linearizable", "ok", 5_000_000), light("vote once", "ok", 5_000_000, checked=12), e.AckedCounted(5_000_000, 4, 0, ()),
+        light("linearizable", "ok", 5_000_000),
+        light("vote once", "ok", 5_000_000, checked=12),
+        e.AckedCounted(5_000_000, 4, 0, ()),
         e.LabClosed(6_000_000, True, "the operator ended the lab"),
-    )  # fmt: skip
+    )
     assert words[1:] == [
         "ready      80 ms, first leader 310 ms",
         "leaders    n1 (term 1)",
@@ -60,13 +65,13 @@ def test_a_bad_run_says_what_was_found() -> None:
     words = _words(
         e.CommandDone(5, "ada", 1, "crash n9", False, "there is no n9"),
         e.CommandDone(5, "ada", 4, "restart all", True, "no node is down", CommandOutcome.NEEDLESS),
-
         light("linearizable", "violated", 5, "k1 went back"),
-        light("vote once", "violated", 6, "n1 voted twice in term 3"), light("log order", "unknown", 7),
+        light("vote once", "violated", 6, "n1 voted twice in term 3"),
+        light("log order", "unknown", 7),
         e.AckedCounted(8, 40, 2, ("slot 3",)),
         e.CommandDone(9_000_000, "ada", 2, "expect leader within 2s", False, "no leader", CommandOutcome.MISSED),
         e.CommandDone(9_100_000, "ada", 3, "expect n3 up within 1s", True, "n3 is up", CommandOutcome.MET),
-    )  # fmt: skip
+    )
     assert "MISSED     expect leader within 2s (by ada at 9.0 s): no leader" in words
     assert "met        expect n3 up within 1s (by ada at 9.1 s): n3 is up" in words
     assert "rejected   crash n9 (by ada at 0.0 s): there is no n9" in words
@@ -83,7 +88,9 @@ def test_the_farewell_is_one_line_on_what_happened() -> None:
     assert farewell(fold_all(EMPTY, begun)) == "ran 1:35 · 1 fault · 1 leader term · 7 of 9 operations ok"
     assert farewell(fold_all(EMPTY, [*begun, light("acked", "ok", 5)])).endswith("all checks passed")
     assert farewell(fold_all(EMPTY, [*begun, light("acked", "unknown", 5)])).endswith("some checks inconclusive")
-    assert farewell(fold_all(EMPTY, [*begun, light("acked", "violated", 5, "x")])).endswith("VIOLATED: write durability")
+    assert farewell(fold_all(EMPTY, [*begun, light("acked", "violated", 5, "x")])).endswith(
+        "VIOLATED: write durability"
+    )
 
 
 def test_a_lab_among_others_is_known_by_its_size_age_leader_and_faults() -> None:
@@ -112,7 +119,11 @@ def test_partial_restart_shows_the_times_of_each_node() -> None:
 def test_farewell_counts_faults_and_terms_that_the_view_has_dropped() -> None:
     events = [opened()]
     for number in range(1, 151):
-        events += [fault(number, "pause n2", number), e.FaultEnded(number, number, "expired", ""), role("n1", "leader", number, number)]
+        events += [
+            fault(number, "pause n2", number),
+            e.FaultEnded(number, number, "expired", ""),
+            role("n1", "leader", number, number),
+        ]
     assert "150 faults · 150 leader terms" in farewell(fold_all(EMPTY, events))
 
 

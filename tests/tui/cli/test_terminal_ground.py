@@ -39,7 +39,12 @@ def test_what_only_begins_like_one_is_keys_again() -> None:
 
 @pytest.mark.parametrize(
     ("parts", "light"),
-    [(("ff", "ff", "ff"), True), (("0", "0", "0"), False), (("fdf6", "e3e3", "d5d5"), True), (("2828", "2a2a", "3636"), False)],
+    [
+        (("ff", "ff", "ff"), True),
+        (("0", "0", "0"), False),
+        (("fdf6", "e3e3", "d5d5"), True),
+        (("2828", "2a2a", "3636"), False),
+    ],
 )
 def test_light_is_what_black_is_read_on(parts: tuple[str, str, str], light: bool) -> None:
     assert is_light(*parts) is light

@@ -9,14 +9,14 @@ import pytest
 from tui.cli import typed_commands as module
 from tui.cli.typed_commands import STARTED_AS, as_typed
 
-SAID = (
-    "faultline attach 12 sits down again; `faultline drill` begins one (faultline --help lists them). Use faultline within faultline.toml"
-)
+SAID = "faultline attach 12 sits down again; `faultline drill` begins one (faultline --help lists them). Use faultline within faultline.toml"
 
 
 @pytest.mark.parametrize("installed", [False, True])
 @pytest.mark.parametrize("called", ["", "./faultline", "../my lab/faultline"])
-def test_the_start_script_is_named_as_it_was_called(called: str, installed: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_start_script_is_named_as_it_was_called(
+    called: str, installed: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv(STARTED_AS, called)
     monkeypatch.setattr(module.shutil, "which", lambda name: "/usr/bin/faultline" if installed else None)
     name = shlex.quote(called) if called and not installed else "faultline"

@@ -111,7 +111,9 @@ def test_verdicts_that_lay_there_before_are_nobodys_answer(
     """The dashboard is left in the middle of its run, an older one of the other side beside it."""
 
     async def quit_early(app: FaultlineApp, session: object) -> list[object]:
-        app.incident_runs.view = replace(app.incident_runs.view, runs={"broken": CUT_SHORT, "canonical": OVER["canonical"]})
+        app.incident_runs.view = replace(
+            app.incident_runs.view, runs={"broken": CUT_SHORT, "canonical": OVER["canonical"]}
+        )
         app.incident_runs.newest[SLUG, "broken"] = CUT_SHORT
         return []
 

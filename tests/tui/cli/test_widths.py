@@ -28,23 +28,38 @@ def test_what_is_short_enough_stays_as_it_is_and_what_is_not_goes_on_below(monke
 
 
 @pytest.mark.parametrize("command", ["", *Commands.HELP])
-def test_help_fits_a_small_terminal(command: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+def test_help_fits_a_small_terminal(
+    command: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
     monkeypatch.setenv("COLUMNS", "80")
     assert run([*command.split(), "--help"]) == 0
     # A command that is copied must still be one line.
-    assert [line for line in capsys.readouterr().out.splitlines() if len(line) > 80 and not line.lstrip().startswith("faultline ")] == []
+    assert [
+        line
+        for line in capsys.readouterr().out.splitlines()
+        if len(line) > 80 and not line.lstrip().startswith("faultline ")
+    ] == []
 
 
 @pytest.mark.parametrize(
     ("text", "shown"),
     [
         ("  a --b  what it does", "  a --b  what it does"),
-        ("  a --b  what it does, and all that comes of it", "  a --b  what it does, and all\n         that comes of it"),
+        (
+            "  a --b  what it does, and all that comes of it",
+            "  a --b  what it does, and all\n         that comes of it",
+        ),
         ("  a --b --c --d --e  what it does with it", "  a --b --c --d --e\n      what it does with it"),
         ("  at 6   a --b  what it is for there", "  at 6   a --b\n      what it is for there"),
-        ("  one  goes on where it began to be\n       explained\n  two", "  one  goes on where it began to\n       be explained\n  two"),
+        (
+            "  one  goes on where it began to be\n       explained\n  two",
+            "  one  goes on where it began to\n       be explained\n  two",
+        ),
         ("  faultline a --b --c --d --e --f --g", "  faultline a --b --c --d --e --f --g"),
-        ("  Sentences that take more than a line\n  are one.\n\nEnd", "  Sentences that take more than a\n  line are one.\n\nEnd"),
+        (
+            "  Sentences that take more than a line\n  are one.\n\nEnd",
+            "  Sentences that take more than a\n  line are one.\n\nEnd",
+        ),
     ],
     ids=["short", "beside", "below", "three columns", "two lines beside", "a command", "sentences"],
 )

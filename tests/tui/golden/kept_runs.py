@@ -46,7 +46,8 @@ def kept_view() -> IncidentView:
     last = {side: told.outcome.verdict for side, news in pair.news.items() for told in news if isinstance(told, Judged)}
     listed = (listed_of(one, NO_RUNS) for one in entries())
     return IncidentView(
-        listed=tuple(replace(one, last=last) if one.slug == pair.slug else one for one in listed), card=card_of(entry(pair.slug))
+        listed=tuple(replace(one, last=last) if one.slug == pair.slug else one for one in listed),
+        card=card_of(entry(pair.slug)),
     )
 
 
@@ -62,12 +63,18 @@ def incidents_at(at_s: float = 0.0, sides: tuple[str, ...] = SIDES) -> IncidentV
 def _until(news: list[News], at_s: float) -> list[News]:
     went_ns = fold_all(RunView(), news).went_ns
     last_ns = went_ns + round(at_s * 1e9)
-    told = [_cut(one, last_ns) if isinstance(one, RecordLines) else one for one in news if not isinstance(one, Judged | Clock)]
+    told = [
+        _cut(one, last_ns) if isinstance(one, RecordLines) else one
+        for one in news
+        if not isinstance(one, Judged | Clock)
+    ]
     return [*told, Clock(last_ns, 0)]
 
 
 def _cut(told: RecordLines, last_ns: int) -> RecordLines:
-    return RecordLines(told.file, told.first, tuple(line for line in told.lines if line.get("mono_ns", line.get("time", 0)) <= last_ns))
+    return RecordLines(
+        told.file, told.first, tuple(line for line in told.lines if line.get("mono_ns", line.get("time", 0)) <= last_ns)
+    )
 
 
 def _keep(runs: Path, slug: str) -> None:

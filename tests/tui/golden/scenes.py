@@ -129,7 +129,9 @@ async def shown(scene: Scene, size: tuple[int, int]) -> Picture:
     if scene.debug:
         run = opened()
         await run.play()
-        return await picture_of_dashboard(EMPTY, size, scene.keys, UiState(screen="time", lab=False, ascii=scene.ascii), debugged=run)
+        return await picture_of_dashboard(
+            EMPTY, size, scene.keys, UiState(screen="time", lab=False, ascii=scene.ascii), debugged=run
+        )
     if scene.screen:
         demo = Demo(STOPS, step=scene.step, headlines=_headlines()) if scene.screen == "demo" else None
         ui = UiState(screen=scene.screen, slug="stale-lock-holder", ascii=scene.ascii, demo=demo)

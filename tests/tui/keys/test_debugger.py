@@ -249,7 +249,9 @@ def test_the_causes_of_another_place_are_read_from_their_beginning(sitting: Sitt
     assert chosen.moment(sitting.store.ui).reason == 0
 
 
-@pytest.mark.parametrize("action", [action for action in ACTIONS if action.place == "time"], ids=lambda action: action.name)
+@pytest.mark.parametrize(
+    "action", [action for action in ACTIONS if action.place == "time"], ids=lambda action: action.name
+)
 def test_every_key_does_something_or_says_why_not(sitting: Sitting, action: Action) -> None:
     sitting.press("n")
     before = sitting.store.ui, sitting.store.debug, len(sitting.said)
@@ -334,7 +336,12 @@ def test_the_time_is_that_of_the_step_also_where_nothing_is_drawn_of_it(sitting:
     sitting.type("to 0.5s")
     at_us = chosen.at_us(sitting.store.debug, sitting.store.ui)
     assert at_us > sitting.row.at_us
-    assert sitting.run.view.future.at_us(sitting.step) == at_us <= 500_000 < sitting.run.view.future.at_us(sitting.step + 1)
+    assert (
+        sitting.run.view.future.at_us(sitting.step)
+        == at_us
+        <= 500_000
+        < sitting.run.view.future.at_us(sitting.step + 1)
+    )
 
 
 def test_why_is_asked_in_vain_where_nothing_led_to_it_and_says_where_to_ask(sitting: Sitting) -> None:

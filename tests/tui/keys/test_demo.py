@@ -321,8 +321,11 @@ async def test_a_recorded_talk_runs_nothing() -> None:
     await stage.settled()
     await stage.press("n", "N")
     assert [asked for asked in stage.asked if not asked.startswith("go")] == [
-        "stale-lock-holder", "show broken canonical", "election-storm", "show broken canonical",
-    ]  # fmt: skip
+        "stale-lock-holder",
+        "show broken canonical",
+        "election-storm",
+        "show broken canonical",
+    ]
     stage.close()
 
 
@@ -341,7 +344,10 @@ async def test_what_stands_goes_on_with_the_same_key_or_with_the_next_step() -> 
 async def test_a_run_that_would_take_too_long_gives_way_before_it_begins() -> None:
     stage = await entered()
     stage.kept = (Path("broken"), Path("canonical"))
-    for about_s, said in ((LONG_S, []), (98.0, ["the run would take 98 s on this busy machine: showing a recording instead"])):
+    for about_s, said in (
+        (LONG_S, []),
+        (98.0, ["the run would take 98 s on this busy machine: showing a recording instead"]),
+    ):
         stage.store.incidents = replace(incidents_at(0.5), runs={}, expected_s={"broken": about_s})
         stage.keys.replace_failing_run()
         await stage.settled()

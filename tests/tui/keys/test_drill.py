@@ -187,7 +187,15 @@ def test_a_hint_asks_first_and_stands_above_the_page() -> None:
 
 def test_a_key_that_means_nothing_in_a_question_is_the_desks_and_buys_nothing() -> None:
     sitting = Sitting(TAKEN)
-    for key, opens in (("d", "diagnose"), ("m", "act"), ("h", "hint"), ("down", ""), ("tab", ""), ("x", ""), ("D", "over")):
+    for key, opens in (
+        ("d", "diagnose"),
+        ("m", "act"),
+        ("h", "hint"),
+        ("down", ""),
+        ("tab", ""),
+        ("x", ""),
+        ("D", "over"),
+    ):
         sitting.press("h", key)
         assert sitting.desk.asks == opens, key
         sitting.press("escape", "escape", "escape")
@@ -318,7 +326,9 @@ def test_keys_of_the_desk_are_not_promised_while_a_question_is_open() -> None:
 
 
 def test_older_changes_and_pages_are_gone_to() -> None:
-    sitting = Sitting(replace(ACTED, pages=ACTED.pages * 4, changes=tuple(Change(float(k), "you", f"ttl_ms={k}") for k in range(3))))
+    sitting = Sitting(
+        replace(ACTED, pages=ACTED.pages * 4, changes=tuple(Change(float(k), "you", f"ttl_ms={k}") for k in range(3)))
+    )
     sitting.press("down")
     assert sitting.ui.scroll == 1
     sitting.store.note(pane=CHANGES_PANE, scroll=0)
@@ -330,7 +340,13 @@ def test_older_changes_and_pages_are_gone_to() -> None:
 
 @pytest.mark.parametrize(
     ("line", "given", "dialog"),
-    [("ack", ["ack"], ""), ("resolve", ["resolve"], ""), ("status", ["status"], ""), ("mitigate", [], "act"), ("causes", [], "diagnose")],
+    [
+        ("ack", ["ack"], ""),
+        ("resolve", ["resolve"], ""),
+        ("status", ["status"], ""),
+        ("mitigate", [], "act"),
+        ("causes", [], "diagnose"),
+    ],
 )
 def test_command_line_accepts_standard_commands(line: str, given: list[str], dialog: str) -> None:
     sitting = Sitting(TAKEN)

@@ -52,12 +52,26 @@ def test_keys_of_the_current_screen_come_first(ui: UiState, first_group: str, ab
 @pytest.mark.parametrize(
     ("query", "action"),
     [
-        ("partition", "cut"), ("LATENCY", "degrade"), ("gc", "pause"), ("kill", "crash"), ("packet loss", "degrade"), ("sigstop", "pause"),
-        ("why commit", "raft"), ("real", "incidents"), ("copy", "copy-row"), ("heal all", "heal-all"), ("clock", "clock"),
-        ("wipe", ":wipe"), ("replace", ":replace"), ("learner", ":add"), ("disk", "disk"), ("timeline", "time"), ("H", "heal-all"),
+        ("partition", "cut"),
+        ("LATENCY", "degrade"),
+        ("gc", "pause"),
+        ("kill", "crash"),
+        ("packet loss", "degrade"),
+        ("sigstop", "pause"),
+        ("why commit", "raft"),
+        ("real", "incidents"),
+        ("copy", "copy-row"),
+        ("heal all", "heal-all"),
+        ("clock", "clock"),
+        ("wipe", ":wipe"),
+        ("replace", ":replace"),
+        ("learner", ":add"),
+        ("disk", "disk"),
+        ("timeline", "time"),
+        ("H", "heal-all"),
         ("h", "heal"),
     ],
-)  # fmt: skip
+)
 def test_search_puts_the_best_match_first(query: str, action: str) -> None:
     assert actions(UiState(), query)[0] == action
 

@@ -21,7 +21,10 @@ def test_a_toggle_is_turned_at_once_where_it_can_be_else_for_the_next_run() -> N
     judged.store.learn(replace(view, runs={side: replace(run, phase="ending") for side, run in view.runs.items()}))
     assert judged.press("t").incident_runs.asked == [("choose", "broken", "fencing", "on")]
     cold = Bench(toggle="ttl_ms")
-    assert (cold.ui.toggle, cold.ui.turn[0]) == ("fencing", "fencing → on")  # a run that begins leads to what can be turned in it
+    assert (cold.ui.toggle, cold.ui.turn[0]) == (
+        "fencing",
+        "fencing → on",
+    )  # a run that begins leads to what can be turned in it
     cold.store.act(r.IncidentItemChosen("toggle", "ttl_ms"))
     assert (cold.ui.turn, cold.press("t").incident_runs.asked) == ((), [])
     assert cold.said == ["ttl_ms is not a live setting: change it after the run ends"]
@@ -41,11 +44,16 @@ def test_behind_a_value_that_was_tried_in_vain_comes_the_one_that_cures_and_then
     view = incidents_at()
     card, broken = view.card, view.runs["broken"]
     assert card is not None
-    toggles = tuple(replace(toggle, values=("off", "maybe", "on")) for toggle in card.toggles if toggle.name == "fencing")
+    toggles = tuple(
+        replace(toggle, values=("off", "maybe", "on")) for toggle in card.toggles if toggle.name == "fencing"
+    )
     ran = replace(broken, toggles={**broken.toggles, "fencing": "maybe"})
     view = replace(view, card=replace(card, toggles=toggles), runs={**view.runs, "broken": ran})
     for now, then in (("maybe", "on"), ("on", "off"), ("off", "maybe")):
-        assert Bench(replace(view, chosen={"broken": {"fencing": now}}), toggle="fencing").ui.turn[0] == f"fencing → {then}"
+        assert (
+            Bench(replace(view, chosen={"broken": {"fencing": now}}), toggle="fencing").ui.turn[0]
+            == f"fencing → {then}"
+        )
     tried = Bench(replace(view, chosen={"broken": {"fencing": "maybe"}}), toggle="fencing")
     assert tried.press("t").incident_runs.asked == [("choose", "broken", "fencing", "on")]
 

@@ -54,7 +54,9 @@ class FakeRuns:
     async def open(self, run_dir: Path) -> None:
         self.asked.append(("open", run_dir.name))
 
-    async def run(self, slug: str, sides: tuple[str, ...], *, by_hand: bool = False, without: tuple[str, ...] = ()) -> None:
+    async def run(
+        self, slug: str, sides: tuple[str, ...], *, by_hand: bool = False, without: tuple[str, ...] = ()
+    ) -> None:
         self.asked.append(("run", slug, *sides, *(["by hand"] if by_hand else [])))
 
     async def end(self) -> None:
@@ -199,7 +201,11 @@ def with_a_proxy() -> IncidentView:
     view = incidents_at(1.6)
     run = view.runs["broken"]
     assert run.opened is not None
-    processes = {**run.processes, "x1": ProcessSeen("x1", between=("w1", "payd")), "x2": ProcessSeen("x2", between=("w1", "redis"))}
+    processes = {
+        **run.processes,
+        "x1": ProcessSeen("x1", between=("w1", "payd")),
+        "x2": ProcessSeen("x2", between=("w1", "redis")),
+    }
     opened = replace(run.opened, failpoints=("pay.before_charge@w1",))
     return replace(view, runs={**view.runs, "broken": replace(run, opened=opened, processes=processes)})
 
@@ -225,7 +231,9 @@ def test_the_command_line_says_what_will_come_of_it() -> None:
     assert typed("arm pay.before_charge@w1 crash")[0].startswith("When w1 next reaches pay.before_charge, it crashes")
     assert all(part in typed("arm pay@w1 crash")[-1] for part in ("column 5: 'pay@w1'", "pay.before_charge@w1"))
     assert typed("arm")[-1].startswith("arm FAILPOINT@P pause 2s")
-    bench = Bench(with_a_proxy()).press("colon", *("space" if key == " " else key for key in "hold-response w1 > payd 800ms 2"), "enter")
+    bench = Bench(with_a_proxy()).press(
+        "colon", *("space" if key == " " else key for key in "hold-response w1 > payd 800ms 2"), "enter"
+    )
     assert bench.incident_runs.asked == [("broken", "hold-response w1 > payd 800ms 2")]
 
 
@@ -236,7 +244,9 @@ def test_the_command_line_speaks_of_the_runs_processes() -> None:
     bench.press("colon", *"pause n1")
     prompt = bench.ui.prompt
     assert prompt is not None
-    assert prompt.preview == (("column 7: 'n1' is not a process of this run (w1, w2, fraud, payd, redis) (did you mean 'w1'?)", "warning"),)
+    assert prompt.preview == (
+        ("column 7: 'n1' is not a process of this run (w1, w2, fraud, payd, redis) (did you mean 'w1'?)", "warning"),
+    )
     assert bench.press("enter").said == [prompt.preview[0].text]
 
 
@@ -287,7 +297,9 @@ def test_what_is_run_is_the_incident_under_the_cursor() -> None:
 
 
 def test_what_runs_elsewhere_is_not_ended_from_here() -> None:
-    other = replace(incidents_at(), card=card_of(entry("lock-leak-crash")), runs={}, going=(), elsewhere=incidents_at(1.6))
+    other = replace(
+        incidents_at(), card=card_of(entry("lock-leak-crash")), runs={}, going=(), elsewhere=incidents_at(1.6)
+    )
     bench = Bench(other, slug="lock-leak-crash").press("s")
     assert bench.incident_runs.asked == []
     assert bench.said == ["stale-lock-holder is the running incident: select it and press s to stop it"]
@@ -355,7 +367,10 @@ def test_whoever_writes_in_an_editor_sends_each_word_when_it_is_whole() -> None:
     assert bench.incident_runs.asked == [("broken", "type bob hi")]
     assert bench.ui.prompt is not None
     assert (bench.ui.prompt.label, bench.ui.prompt.value) == ("bob writes:", "u")
-    assert bench.press("enter", "enter", "escape").incident_runs.asked == [("broken", "type bob hi"), ("broken", "type bob u")]
+    assert bench.press("enter", "enter", "escape").incident_runs.asked == [
+        ("broken", "type bob hi"),
+        ("broken", "type bob u"),
+    ]
     assert bench.ui.prompt is None
 
 

@@ -12,7 +12,11 @@ def test_each_digit_opens_its_screen() -> None:
     for digit in SCREENS:
         bench.press(digit)
         seen[digit] = bench.store.ui.screen
-    assert seen == {**SCREENS, "4": "gossip", "5": "gossip"}  # the app opens the timeline, and this bench has no incidents
+    assert seen == {
+        **SCREENS,
+        "4": "gossip",
+        "5": "gossip",
+    }  # the app opens the timeline, and this bench has no incidents
     assert bench.dashboard.opened == ["timeline"]
     assert bench.dashboard.said == ["incidents are not available in this session"]
 

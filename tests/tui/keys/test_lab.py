@@ -146,7 +146,17 @@ def test_the_same_key_starts_and_stops_the_workload(rate: int, text: str) -> Non
 
 
 # What goes back or on needs somewhere to go; each is tested where it goes.
-NOWHERE_TO_GO = {"up", "scroll-down", "newest", "older-rumour", "newer-rumour", "back", "step-back", "second-back", "begin"}
+NOWHERE_TO_GO = {
+    "up",
+    "scroll-down",
+    "newest",
+    "older-rumour",
+    "newer-rumour",
+    "back",
+    "step-back",
+    "second-back",
+    "begin",
+}
 
 
 # What is done before an incident's run is in `test_incidents.py`, what is done on a stage in `test_demo.py`, in a drill in
@@ -154,7 +164,9 @@ NOWHERE_TO_GO = {"up", "scroll-down", "newest", "older-rumour", "newer-rumour", 
 ELSEWHERE = ("list", "run", "incidents", "asked", "untried", "demo", *PLACES_WITHOUT_LAB)
 
 
-@pytest.mark.parametrize("action", [a for a in ACTIONS if a.name not in NOWHERE_TO_GO and a.place not in ELSEWHERE], ids=lambda a: a.name)
+@pytest.mark.parametrize(
+    "action", [a for a in ACTIONS if a.name not in NOWHERE_TO_GO and a.place not in ELSEWHERE], ids=lambda a: a.name
+)
 def test_every_action_of_the_table_is_done_by_something(action: Action) -> None:
     recording = action.who == "replay"
     bench = Bench(mode="REPLAY" if recording else "LIVE", paused=True)
@@ -163,9 +175,14 @@ def test_every_action_of_the_table_is_done_by_something(action: Action) -> None:
     bench.keyboard.do(action.name)
     dashboard = bench.dashboard
     assert (
-        dashboard.sent or dashboard.said or dashboard.confirmed or dashboard.opened or dashboard.left
-        or bench.store.ui != ui or bench.store.view is not view
-    )  # fmt: skip
+        dashboard.sent
+        or dashboard.said
+        or dashboard.confirmed
+        or dashboard.opened
+        or dashboard.left
+        or bench.store.ui != ui
+        or bench.store.view is not view
+    )
 
 
 # ---- previews -------------------------------------------------------------------------------------------------------
@@ -287,7 +304,9 @@ def test_an_observer_asks_nothing() -> None:
 
 def test_on_the_list_of_faults_the_arrows_choose_one_and_h_heals_it() -> None:
     bench = Bench(screen="faults")
-    bench.store.feed((*cut(ZERO, 1, ("n1",), ("n2", "n3", "n4", "n5")), *cut(ZERO, 2, ("n2",), ("n1", "n3", "n4", "n5"))))
+    bench.store.feed(
+        (*cut(ZERO, 1, ("n1",), ("n2", "n3", "n4", "n5")), *cut(ZERO, 2, ("n2",), ("n1", "n3", "n4", "n5")))
+    )
     bench.dashboard.faults = (2, 1)
     assert bench.press("h", "down", "h", "down", "h").sent == ["heal 2", "heal 1", "heal 1"]
 

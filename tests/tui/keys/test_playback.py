@@ -34,7 +34,12 @@ def test_a_recording_is_stepped_and_sought() -> None:
 
 
 def test_n_and_capital_n_go_from_chapter_to_chapter_and_to_the_ends() -> None:
-    story = [lab(5, 5), *up(5), *cut(ZERO + 9 * SECOND, 1, ("n1",), ("n2", "n3", "n4", "n5")), Heartbeat(ZERO + 12 * SECOND, 1)]
+    story = [
+        lab(5, 5),
+        *up(5),
+        *cut(ZERO + 9 * SECOND, 1, ("n1",), ("n2", "n3", "n4", "n5")),
+        Heartbeat(ZERO + 12 * SECOND, 1),
+    ]
     playback = FakePlayback(story)
     bench = Bench(playback.initial, mode="REPLAY", observer=True, paused=True)
     bench.keyboard = Keyboard(bench.store, bench.dashboard, playback)

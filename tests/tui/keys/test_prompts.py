@@ -51,7 +51,9 @@ def test_the_arrows_recall_earlier_lines() -> None:
     assert bench.prompt == ""
 
 
-@pytest.mark.parametrize("keys", [("p",), ("g",), *((menu_key,) for menu_key in "dck"), ("colon",), ("slash",)], ids="".join)
+@pytest.mark.parametrize(
+    "keys", [("p",), ("g",), *((menu_key,) for menu_key in "dck"), ("colon",), ("slash",)], ids="".join
+)
 def test_escape_leaves_every_prompt_without_a_trace(keys: tuple[str, ...]) -> None:
     bench = Bench()
     before = bench.store.ui

@@ -46,5 +46,7 @@ def test_cells_of_a_png_are_whole_dots(tmp_path: Path) -> None:
 
 
 def test_a_missing_package_is_one_line() -> None:
-    with pytest.raises(EnvironmentFailed, match=r"pictures need the development packages \(no_such_thing: .*\): \./faultline test"):
+    with pytest.raises(
+        EnvironmentFailed, match=r"pictures need the development packages \(no_such_thing: .*\): \./faultline test"
+    ):
         drawing.needed("no_such_thing")

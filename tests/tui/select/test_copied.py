@@ -44,7 +44,9 @@ def test_a_run_is_the_command_that_repeats_it_changed_toggles_included(side: str
     assert run.opened is not None
     opened = replace(run.opened, toggles={**run.opened.toggles, "fencing": "on"})
     words = shlex.split(
-        copied.text_of_incident_row("course", replace(view, runs={side: replace(run, opened=opened)}), replace(RUN, side=side))
+        copied.text_of_incident_row(
+            "course", replace(view, runs={side: replace(run, opened=opened)}), replace(RUN, side=side)
+        )
     )
     assert words[:4] == ["faultline", "run", "stale-lock-holder", "--variant"]
     assert ("--set=fencing=on" in words) == (side == "broken")

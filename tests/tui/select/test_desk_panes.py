@@ -77,20 +77,28 @@ def test_before_the_debrief_nothing_tells_which_incident_it_is() -> None:
 
 
 def test_the_last_hint_stands_above_the_page_and_says_whose_it_is() -> None:
-    told = whole(selector("page")(replace(TAKEN, hints=(Hint("who slept?"), Hint("look at w1", "instructor"))), AT_DESK, 78, 9))
+    told = whole(
+        selector("page")(replace(TAKEN, hints=(Hint("who slept?"), Hint("look at w1", "instructor"))), AT_DESK, 78, 9)
+    )
     assert told.index("Instructor: look at w1") < told.index(TAKEN.pages[0].name) < told.index("Hint: who slept?")
 
 
 def test_a_page_is_resolved_by_a_clean_batch_and_comes_back_with_another_page() -> None:
     assert "▲ DuplicateCharges" in whole(selector("page")(ACTED, AT_DESK, 78, 5))
-    assert "✓ DuplicateCharges 1:20 ago, batch 3 cleared in batch 6" in whole(selector("page")(RECOVERED, AT_DESK, 78, 5))
+    assert "✓ DuplicateCharges 1:20 ago, batch 3 cleared in batch 6" in whole(
+        selector("page")(RECOVERED, AT_DESK, 78, 5)
+    )
     again = replace(RECOVERED, pages=(*RECOVERED.pages, replace(RECOVERED.pages[0], at_s=122.0, batch=7)))
-    assert "▲ DuplicateCharges 0:02 ago, batch 7 first page acked after 0:06" in whole(selector("page")(again, AT_DESK, 78, 5))
+    assert "▲ DuplicateCharges 0:02 ago, batch 7 first page acked after 0:06" in whole(
+        selector("page")(again, AT_DESK, 78, 5)
+    )
 
 
 def test_settings_beyond_the_edge_are_counted() -> None:
     def told(chosen: int, height: int) -> str:
-        return whole(selector("desk_question")(TAKEN, replace(AT_DESK, desk=Desk(asks="act", chosen=chosen)), 78, height))
+        return whole(
+            selector("desk_question")(TAKEN, replace(AT_DESK, desk=Desk(asks="act", chosen=chosen)), 78, height)
+        )
 
     last = len(TAKEN.levers) - 1
     assert "↑↓" not in told(0, 30)
@@ -112,7 +120,9 @@ def test_a_batch_that_could_not_be_judged_is_no_calm_one() -> None:
     struck = next(place for place, batch in enumerate(TAKEN.batches) if batch.state == "harmed")
     empty = replace(TAKEN.batches[0], state="strained", seen=replace(TAKEN.batches[0].seen, counts={}))
     view = replace(TAKEN, batches=(*TAKEN.batches[:struck], empty, *TAKEN.batches[struck:]))
-    assert {figure.name: figure.off for figure in figures.figures(view)} == {figure.name: figure.off for figure in figures.figures(TAKEN)}
+    assert {figure.name: figure.off for figure in figures.figures(view)} == {
+        figure.name: figure.off for figure in figures.figures(TAKEN)
+    }
 
 
 def test_what_only_a_struck_batch_has_comes_first_among_the_figures() -> None:
@@ -125,7 +135,9 @@ def test_what_only_a_struck_batch_has_comes_first_among_the_figures() -> None:
 def test_what_came_of_several_settings_is_told_in_a_narrow_pane_too() -> None:
     told = debriefed().debrief
     assert told is not None
-    both = replace(told, mitigations=(Mitigation("coordinator=raft, coord_log=replicated", "", "7 → 0 violations", True),))
+    both = replace(
+        told, mitigations=(Mitigation("coordinator=raft, coord_log=replicated", "", "7 → 0 violations", True),)
+    )
     for width in (30, 46, 100):
         assert "7 → 0 violations" in whole(mitigations.rows(replace(RECOVERED, debrief=both), UiState(), width, 12))
 
@@ -203,9 +215,13 @@ def test_what_has_no_room_in_a_pane_is_counted_and_can_be_reached(pane: str) -> 
     assert len(cut) == 4
     assert re.search(r"\d+ more|\d of \d+, ↑↓ for more", whole(cut))
     assert "tab" in whole(selector(pane)(view, elsewhere, 70, 4))
-    last = {"page": "0 charges", "changes": "ttl_ms=0", "processes": "w2", "figures": figures.figures(view)[-1].name}[pane]
+    last = {"page": "0 charges", "changes": "ttl_ms=0", "processes": "w2", "figures": figures.figures(view)[-1].name}[
+        pane
+    ]
     assert last not in whole(cut)
-    assert last in whole(selector(pane)(view, replace(ui, scroll=20, desk=Desk(name={"changes": "0.0 ttl_ms=0"}.get(pane, last))), 70, 4))
+    assert last in whole(
+        selector(pane)(view, replace(ui, scroll=20, desk=Desk(name={"changes": "0.0 ttl_ms=0"}.get(pane, last))), 70, 4)
+    )
 
 
 def test_a_batch_that_does_not_count_says_so_and_shows_no_violations() -> None:
@@ -234,7 +250,10 @@ def test_an_order_is_followed_through_all_processes() -> None:
 def test_whoever_follows_on_is_led_to_the_next_name_of_the_line() -> None:
     """From an account that is blocked to the transfer that holds it."""
     blocked = [SeenLine(k, "ledger/bankb", f"blocked account=B9 holder=t31 txn=m{k}") for k in range(4)]
-    asked = [SeenLine(9, "history/payer", "asks id=t31 target=B9"), SeenLine(10, "history/payer", "asks id=m3 target=B9")]
+    asked = [
+        SeenLine(9, "history/payer", "asks id=t31 target=B9"),
+        SeenLine(10, "history/payer", "asks id=m3 target=B9"),
+    ]
     others = [SeenLine(20 + k, "history/payer", f"asks id=other-{k}") for k in range(40)]
     view = replace(TAKEN, batches=(Batch(1, "harmed", 5, seen=SeenBatch(lines=(*blocked, *asked, *others))),))
     ui = replace(AT_DESK, desk=Desk(row=3))
@@ -247,7 +266,9 @@ ONE_CLEAN = replace(ACTED, batches=batches("✓✓✖✖✓▸"))
 
 
 def test_a_key_is_followed_and_not_the_process_that_it_was_for() -> None:
-    hints = [SeenLine(k, f"trace/db{1 + k % 2}", f"hint dropped key=shared-{k // 2} target=db5 why=window") for k in range(8)]
+    hints = [
+        SeenLine(k, f"trace/db{1 + k % 2}", f"hint dropped key=shared-{k // 2} target=db5 why=window") for k in range(8)
+    ]
     others = [SeenLine(k, "history/weu", f"asks f=get key=other-{k}") for k in range(8, 40)]
     said = SeenLine(40, "trace/db2", "store verdict dead=True of=db5 phi=8.0")
     seen = SeenBatch(lines=(*hints, *others, said), processes=(SeenProcess("db5", True, 1, 1, None),))
@@ -280,8 +301,14 @@ def test_the_sentence_says_what_to_do_next(view: DrillView, says: str) -> None:
 def test_a_chosen_answer_says_that_enter_gives_it() -> None:
     given = ACTED.answers.index(ACTED.diagnosis)
     other = (given + 1) % len(ACTED.answers)
-    assert f"{LETTERS[other]} is selected. Press enter" in desk_sentence.sentence(ACTED, Desk(asks="diagnose", chosen=other))[0]
-    assert f"{LETTERS[given]} is your current diagnosis" in desk_sentence.sentence(ACTED, Desk(asks="diagnose", chosen=given))[0]
+    assert (
+        f"{LETTERS[other]} is selected. Press enter"
+        in desk_sentence.sentence(ACTED, Desk(asks="diagnose", chosen=other))[0]
+    )
+    assert (
+        f"{LETTERS[given]} is your current diagnosis"
+        in desk_sentence.sentence(ACTED, Desk(asks="diagnose", chosen=given))[0]
+    )
 
 
 @pytest.mark.parametrize("alone", [(), (SettingEffect("fencing=on", Impact.FIXES, 0, yours=True),)])

@@ -30,12 +30,27 @@ VIEWS = {
     "frozen": replace(sample.mock_up(), frozen=True),
     "mended": sample.mended(),
 }
-PANES = ("lanes", "ribbon", "progress", "why", "wave", "spread", "lag", "beliefs", "bands", "faultlist", "journal", "inspector")
+PANES = (
+    "lanes",
+    "ribbon",
+    "progress",
+    "why",
+    "wave",
+    "spread",
+    "lag",
+    "beliefs",
+    "bands",
+    "faultlist",
+    "journal",
+    "inspector",
+)
 SIZES = ((200, 50), (120, 36), (80, 24), (60, 18), (40, 6), (20, 3), (7, 2), (1, 1), (80, 0))
 UIS = {
     "plain": UiState(),
     "ascii": UiState(ascii=True),
-    "scrolled": UiState(cursor="n4", order="commit", scroll=9, follow=False, filter="n", rumour=3, fault=17, marked=("n1",)),
+    "scrolled": UiState(
+        cursor="n4", order="commit", scroll=9, follow=False, filter="n", rumour=3, fault=17, marked=("n1",)
+    ),
     "lost": UiState(cursor="n99", order="id", scroll=100_000, follow=False, filter="no such line", fault=99),
 }
 Pane = Callable[[ClusterView, UiState, int, int], list[Row]]

@@ -21,7 +21,10 @@ def read(found: list[Folded]) -> list[str]:
 
 
 def test_two_voters_that_ask_each_other_for_nine_seconds_are_two_lines() -> None:
-    log = [line(at, "n1" if at % 300 else "n3", "VOTE", f"grants n{3 if at % 300 else 1} its pre-vote") for at in range(0, 9_001, 150)]
+    log = [
+        line(at, "n1" if at % 300 else "n3", "VOTE", f"grants n{3 if at % 300 else 1} its pre-vote")
+        for at in range(0, 9_001, 150)
+    ]
     assert read(folded(log)) == [
         "n3 VOTE grants n1 its pre-vote ×31, for 9.0 s",
         "n1 VOTE grants n3 its pre-vote ×30, for 8.7 s",
@@ -46,7 +49,9 @@ def test_of_a_measure_the_least_and_the_greatest_stay() -> None:
 def test_numbers_that_are_no_measures_keep_lines_apart() -> None:
     log = [line(0, "n1", "VOTE", GRANT), line(1, "n2", "VOTE", GRANT.replace("mine at 83", "mine at 82"))]
     assert len(folded(log)) == 2
-    truths = [line(at, "n1", "SUSPECT", f"n2, silent for 4 ms, φ 8.0 ({truth})") for at, truth in enumerate(("true", "false"))]
+    truths = [
+        line(at, "n1", "SUSPECT", f"n2, silent for 4 ms, φ 8.0 ({truth})") for at, truth in enumerate(("true", "false"))
+    ]
     assert len(folded(truths)) == 2
 
 
@@ -73,7 +78,11 @@ def test_a_contrary_ends_the_fold_of_the_node_that_says_it() -> None:
 
 
 def test_a_quiet_ends_a_fold() -> None:
-    log = [line(0, "n1", "VOTE", GRANT), line(QUIET_US // MS, "n1", "VOTE", GRANT), line(2 * QUIET_US // MS + 1, "n1", "VOTE", GRANT)]
+    log = [
+        line(0, "n1", "VOTE", GRANT),
+        line(QUIET_US // MS, "n1", "VOTE", GRANT),
+        line(2 * QUIET_US // MS + 1, "n1", "VOTE", GRANT),
+    ]
     assert [fold.times for fold in folded(log)] == [2, 1]
 
 
@@ -82,7 +91,10 @@ def test_the_lab_itself_has_no_name() -> None:
 
 
 def test_in_a_crowd_those_spoken_of_are_one_line_too() -> None:
-    log = [line(at, f"n{at % 3}", "SUSPECT", f"n{at}, silent for {400 + at} ms, φ 8.0 (true)", subject=f"n{at}") for at in range(40, 50)]
+    log = [
+        line(at, f"n{at % 3}", "SUSPECT", f"n{at}, silent for {400 + at} ms, φ 8.0 (true)", subject=f"n{at}")
+        for at in range(40, 50)
+    ]
     assert read(folded(log, crowd=True)) == ["n1+2 SUSPECT n40 and 9 more, silent for 440–449 ms, φ 8.0 (true) ×10"]
     assert len(folded(log)) == 10
     heard = [line(at, "n1", "CLEAR", f"n{at} no longer suspected", subject=f"n{at}") for at in (2, 3)]
@@ -90,14 +102,24 @@ def test_in_a_crowd_those_spoken_of_are_one_line_too() -> None:
 
 
 def test_folding_does_not_depend_on_the_words_around_subjects_and_measurements():
-    suspicions = [line(at, "n1", "SUSPECT", f"phi={at}.5 for node n{at} after {at}00 ms", subject=f"n{at}") for at in (2, 3)]
-    assert [fold.text for fold in folded(suspicions, crowd=True)] == ["phi=2.5–3.5 for node n2 and 1 more after 200–300 ms"]
-    starts = [line(at, f"n{at}", "READY", f"process {70 + at}, term {term}", pid=70 + at) for at, term in ((1, 4), (2, 4), (3, 5))]
+    suspicions = [
+        line(at, "n1", "SUSPECT", f"phi={at}.5 for node n{at} after {at}00 ms", subject=f"n{at}") for at in (2, 3)
+    ]
+    assert [fold.text for fold in folded(suspicions, crowd=True)] == [
+        "phi=2.5–3.5 for node n2 and 1 more after 200–300 ms"
+    ]
+    starts = [
+        line(at, f"n{at}", "READY", f"process {70 + at}, term {term}", pid=70 + at)
+        for at, term in ((1, 4), (2, 4), (3, 5))
+    ]
     assert [fold.text for fold in folded(starts)] == ["process 71–72, term 4", "process 73, term 5"]
 
 
 def test_in_a_crowd_a_false_verdict_is_not_hidden_among_true_ones() -> None:
-    log = [line(0, "n1", "SUSPECT", "n2, silent for 4 ms (true)"), line(1, "n1", "SUSPECT", "n3, silent for 4 ms (false)")]
+    log = [
+        line(0, "n1", "SUSPECT", "n2, silent for 4 ms (true)"),
+        line(1, "n1", "SUSPECT", "n3, silent for 4 ms (false)"),
+    ]
     assert len(folded(log, crowd=True)) == 2
 
 
@@ -114,7 +136,9 @@ LINES = st.lists(
 
 
 @given(LINES, st.booleans())
-def test_no_line_is_lost_and_order_of_first_words_stays(drawn: list[tuple[int, str, str, str, int]], crowd: bool) -> None:
+def test_no_line_is_lost_and_order_of_first_words_stays(
+    drawn: list[tuple[int, str, str, str, int]], crowd: bool
+) -> None:
     at_ms, log = 0, []
     for wait_ms, node, kind, text, fault in drawn:
         at_ms += wait_ms
@@ -122,7 +146,9 @@ def test_no_line_is_lost_and_order_of_first_words_stays(drawn: list[tuple[int, s
     found = folded(log, crowd=crowd)
     assert sum(fold.times for fold in found) == len(log)
     assert [fold.first_us for fold in found] == sorted(fold.first_us for fold in found)
-    assert {(node, fold.kind, fold.fault) for fold in found for node in fold.nodes} == {(x.node, x.kind, x.fault) for x in log}
+    assert {(node, fold.kind, fold.fault) for fold in found for node in fold.nodes} == {
+        (x.node, x.kind, x.fault) for x in log
+    }
     assert all(fold.first_us <= fold.last_us for fold in found)
 
 

@@ -47,10 +47,14 @@ def test_every_key_is_listed_with_its_full_description_under_its_topic() -> None
         assert text.index(entry.topic.upper()) < text.index(f"{entry.keys} {entry.label} {entry.text}")
 
 
-@pytest.mark.parametrize(("screen", "table"), [("gossip", CELLS), ("faults", KINDS), ("live", SHAPES), ("raft", SHAPES)])
+@pytest.mark.parametrize(
+    ("screen", "table"), [("gossip", CELLS), ("faults", KINDS), ("live", SHAPES), ("raft", SHAPES)]
+)
 def test_legend_has_every_glyph_of_the_pane_tables(screen: str, table: dict[str, tuple[str, str, str]]) -> None:
     for ascii in (False, True):
-        symbols = {line.split()[0] for line in lines(help_pane.legend_rows(UiState(screen=screen, ascii=ascii), "", 72))}
+        symbols = {
+            line.split()[0] for line in lines(help_pane.legend_rows(UiState(screen=screen, ascii=ascii), "", 72))
+        }
         assert {glyphs[ascii] for glyphs in table.values()} <= symbols
 
 
@@ -66,7 +70,9 @@ def test_legend_explains_every_symbol_on_the_golden_screens(scenes: str, ui: UiS
     files = [file for file in GOLDEN.glob(f"{scenes}.txt") if "help" not in file.name]
     assert files
     shown = {character for file in files for character in file.read_text(encoding="utf-8") if not character.isascii()}
-    explained = {character for symbols in help_pane.legend(ui).values() for symbol in symbols for character in symbol.glyph}
+    explained = {
+        character for symbols in help_pane.legend(ui).values() for symbol in symbols for character in symbol.glyph
+    }
     assert shown - explained - SELF_EXPLANATORY == set()
 
 

@@ -30,7 +30,9 @@ def touched() -> dict[str, IncidentView]:
     alone = {"broken": run}
     return {
         "untouched": incidents_at(1.6, ("broken",)),
-        "a toggle": replace(incidents_at(1.6), runs={"broken": replace(run, toggles={**run.toggles, "watchdog": "on"})}),
+        "a toggle": replace(
+            incidents_at(1.6), runs={"broken": replace(run, toggles={**run.toggles, "watchdog": "on"})}
+        ),
         "by hand": replace(incidents_at(1.6), runs={**alone, "broken": replace(run, faults=(hand,))}),
         "by the card": replace(incidents_at(1.6), runs={**alone, "broken": replace(run, faults=(card,))}),
     }

@@ -54,7 +54,9 @@ def test_the_one_that_runs_is_marked_wherever_the_cursor_is() -> None:
     lines = ["".join(text for text, _ in row).rstrip() for row in rows(other, elsewhere, 70, 40)]
     assert [line for line in lines if "▶" in line] == ["▶02 stale-lock-holder         running        queued"]
     asking = replace(running, runs={"broken": replace(running.runs["broken"], asks=(AskedFault("pause", "w1"),))})
-    assert any("needs input" in text for row in rows(replace(other, elsewhere=asking), elsewhere, 70, 40) for text, _ in row)
+    assert any(
+        "needs input" in text for row in rows(replace(other, elsewhere=asking), elsewhere, 70, 40) for text, _ in row
+    )
     assert ": running." not in sentence(other, elsewhere)[0]
     assert ": running." in sentence(running, UIS["list"])[0]
 

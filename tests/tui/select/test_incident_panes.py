@@ -64,11 +64,13 @@ VIEWS = {
 }
 NO_RUN = "kv1 is not ready after 30 s"
 LISTED = tuple(
-    replace(line, built=False, wrong="scenarios/a/b/incident.toml: toggle[0].name: expected `str`, got `int`") if line.n == 1
-    else replace(line, last={"broken": "VACUOUS", "canonical": "PASS"}, errors=dict.fromkeys(SIDES, NO_RUN)) if line.n == 2
+    replace(line, built=False, wrong="scenarios/a/b/incident.toml: toggle[0].name: expected `str`, got `int`")
+    if line.n == 1
+    else replace(line, last={"broken": "VACUOUS", "canonical": "PASS"}, errors=dict.fromkeys(SIDES, NO_RUN))
+    if line.n == 2
     else line
     for line in kept_view().listed
-)  # fmt: skip
+)
 VIEWS["hard list"] = IncidentView(listed=LISTED)
 BARS = ("incident_title", "incident_pulse", "incident_narrator")
 PANES = ("incidents", "incident_card", "broken", "canonical", "course", "toggles", "findings", *BARS)
@@ -77,7 +79,9 @@ UIS = {
     "list": UiState(screen="incidents", slug="stale-lock-holder"),
     "run": UiState(screen="run", slug="stale-lock-holder", process="w1", toggle="fencing"),
     "ascii": UiState(screen="run", ascii=True, side="canonical", finding=3),
-    "lost": UiState(screen="run", slug="no-such", process="nobody", toggle="none", finding=10_000, scroll=10_000, side="canonical"),
+    "lost": UiState(
+        screen="run", slug="no-such", process="nobody", toggle="none", finding=10_000, scroll=10_000, side="canonical"
+    ),
 }
 
 
@@ -114,7 +118,9 @@ SEED_SIGNS = str.maketrans(dict.fromkeys("—“”’≤≥…−×", "."))
 
 def test_before_a_run_one_reads_what_will_happen_and_what_prevents_it() -> None:
     """As a whole, or not at all; of the settings each by itself, and those that cure first."""
-    broken, canonical = (" ".join(" ".join(text_of(name, VIEWS["not run"])).split()) for name in ("broken", "canonical"))
+    broken, canonical = (
+        " ".join(" ".join(text_of(name, VIEWS["not run"])).split()) for name in ("broken", "canonical")
+    )
     card = VIEWS["not run"].card
     assert card is not None
     assert next(texts[0] for key, _, texts in card.parts if key == "summary") in broken
@@ -124,7 +130,10 @@ def test_before_a_run_one_reads_what_will_happen_and_what_prevents_it() -> None:
     lines = text_of("broken", VIEWS["not run"], width=60, height=5)
     assert [line for line in lines if line.strip()] == lines[:2]
     cured_by_lock = replace(VIEWS["not run"], card=replace(card, cure=("lock=raft",)))
-    for view, first, other in ((VIEWS["not run"], "fencing=on: ", "lock=raft: "), (cured_by_lock, "lock=raft: ", "fencing=on: ")):
+    for view, first, other in (
+        (VIEWS["not run"], "fencing=on: ", "lock=raft: "),
+        (cured_by_lock, "lock=raft: ", "fencing=on: "),
+    ):
         shown = [" ".join(text_of("canonical", view, width=60, height=height)) for height in range(4, 12)]
         assert any(first in told and other not in told for told in shown)
         assert not any(other in told and first not in told for told in shown)
@@ -134,7 +143,9 @@ def test_before_a_run_one_reads_what_will_happen_and_what_prevents_it() -> None:
 def test_toggles_that_have_no_room_are_counted_and_what_one_does_is_told_as_far_as_there_is() -> None:
     assert OVER.card is not None
     toggles = OVER.card.toggles
-    many = replace(OVER, card=replace(OVER.card, toggles=tuple(replace(toggle, help="word " * 40) for toggle in toggles)))
+    many = replace(
+        OVER, card=replace(OVER.card, toggles=tuple(replace(toggle, help="word " * 40) for toggle in toggles))
+    )
     short = text_of("toggles", many, width=60, height=5)
     assert f"setting 1 of {len(toggles)}" in short[0]
     assert short[-1].rstrip().endswith("…")
@@ -172,7 +183,9 @@ def test_a_row_stands_at_the_same_height_on_both_sides(width: int, height: int) 
     view = replace(OVER, runs={**OVER.runs, "canonical": replace(canonical, rows=dict(reversed(rows.items())))})
     for moment in (OVER, incidents_at(1.6), view):
         broken, canonical_ = (text_of(side, moment, width=width, height=height) for side in SIDES)
-        assert [re.findall("order-[0-9]+", line) for line in broken] == [re.findall("order-[0-9]+", line) for line in canonical_]
+        assert [re.findall("order-[0-9]+", line) for line in broken] == [
+            re.findall("order-[0-9]+", line) for line in canonical_
+        ]
 
 
 def test_answers_that_are_held_or_dropped_are_told_in_words() -> None:
@@ -180,7 +193,10 @@ def test_answers_that_are_held_or_dropped_are_told_in_words() -> None:
     held = FaultSeen(-1, "hold_response", "checkout > payd", "hand", 1_500.0, run.now_ns - 900_000_000, hits=3)
     for fault, words in (
         (held, "broken: responses from payd to checkout are delayed by 1.5 s each (manual), 3 so far."),
-        (replace(held, do="drop_response", ms=None), "checkout are dropped after the requests execute (manual), 3 so far."),
+        (
+            replace(held, do="drop_response", ms=None),
+            "checkout are dropped after the requests execute (manual), 3 so far.",
+        ),
     ):
         said, _ = sentence(replace(incidents_at(1.6), runs={"broken": replace(run, faults=(fault,))}), UIS["run"])
         assert words in said
@@ -188,7 +204,9 @@ def test_answers_that_are_held_or_dropped_are_told_in_words() -> None:
 
 def test_a_proxy_says_between_whom_it_stands() -> None:
     run = incidents_at(1.6).runs["broken"]
-    fate = RecordLines("supervisor.jsonl", 1, ({"mono_ns": run.went_ns, "event": "started", "process": "x1", "pid": 4711},))
+    fate = RecordLines(
+        "supervisor.jsonl", 1, ({"mono_ns": run.went_ns, "event": "started", "process": "x1", "pid": 4711},)
+    )
     stands = {"mono_ns": run.went_ns, "process": "x1", "event": "proxy.stands", "src": "checkout", "dst": "payd"}
     word = RecordLines("trace/x1.jsonl", 1, (stands,))
     for order in ((fate, word), (word, fate)):
@@ -207,12 +225,17 @@ def test_what_is_locked_now_says_by_whom_and_for_how_long_and_stays_when_there_i
     promised = [{"mono_ns": i, "kind": "prepared", "account": name, "txn": f"t{i}"} for i, name in enumerate(names)]
     ends = [i for i, name in enumerate(names) if name not in ("A2", "A7")]
     ended = [{"mono_ns": second_ns, "kind": "committed", "account": names[i], "txn": f"t{i}"} for i in ends]
-    run = fold_all(RunView(), (first, RecordLines("ledger/banka.jsonl", 1, (*promised, *ended)), Clock(4 * second_ns, 0)))
+    run = fold_all(
+        RunView(), (first, RecordLines("ledger/banka.jsonl", 1, (*promised, *ended)), Clock(4 * second_ns, 0))
+    )
     view = replace(OVER, runs={"broken": run}, going=("broken",))
     lines = text_of("broken", view, width=78)
     assert next(line.split()[1:4] for line in lines if line.startswith(" A7 ")) == ["t6", "3.9", "s"]
     assert next(line.split()[1] for line in lines if line.startswith(" A1 ")) == "–"
-    assert {line.split()[0] for line in text_of("broken", view, width=78, height=6) if line.startswith(" A")} >= {"A2", "A7"}
+    assert {line.split()[0] for line in text_of("broken", view, width=78, height=6) if line.startswith(" A")} >= {
+        "A2",
+        "A7",
+    }
 
 
 def test_where_there_is_no_room_the_red_rows_stay() -> None:
@@ -314,7 +337,9 @@ TOGGLED = OVER.runs["canonical"].toggles | {"ttl_ms": "500"}
 def test_what_is_no_pair_is_not_compared(view: IncidentView) -> None:
     said = sentence(view, UIS["run"])[0]
     assert "the fixed run passed" not in said
-    assert said.startswith(("broken: FAIL with 10 violations: duplicate charge.", "FAIL with 10 violations after manual actions"))
+    assert said.startswith(
+        ("broken: FAIL with 10 violations: duplicate charge.", "FAIL with 10 violations after manual actions")
+    )
 
 
 def test_a_pair_from_before_is_one_still() -> None:
@@ -330,7 +355,9 @@ def test_a_run_from_before_is_marked_as_that() -> None:
     view = beside("canonical", earlier=True)
     assert ("  earlier run", "warn") in screen.beside("canonical", view, 100)
     assert ("  earlier run", "warn") not in screen.beside("broken", view, 100)
-    turned = replace(OVER, runs={"broken": replace(OVER.runs["broken"], toggles=OVER.runs["broken"].toggles | {"ttl_ms": "500"})})
+    turned = replace(
+        OVER, runs={"broken": replace(OVER.runs["broken"], toggles=OVER.runs["broken"].toggles | {"ttl_ms": "500"})}
+    )
     assert screen.beside("broken", turned, 100)[0] == ("  ttl_ms=500*", "warn"), "what was turned stands first"
 
 
@@ -368,14 +395,19 @@ def test_a_list_is_shown_as_words_and_what_should_be_the_same_is_compared() -> N
     view = incidents_at(1.6)
     run = view.runs["broken"]
     assert run.opened is not None
-    here, there = Column(title="here", of="history:ok", show="value"), Column(title="there", of="history:ok", show="value", same_as="here")
+    here, there = (
+        Column(title="here", of="history:ok", show="value"),
+        Column(title="there", of="history:ok", show="value", same_as="here"),
+    )
     declared = View(title="keys", rows="key", column=(here, there))
     rows = {
         "alike": {0: Cell(["db1", "db2"], 1), 1: Cell(["db1", "db2"], 1)},
         "apart": {0: Cell("v1", 1), 1: Cell("v2", 1)},
         "alone": {1: Cell("v3", 1)},
     }
-    view = replace(view, runs={"broken": replace(run, opened=replace(run.opened, view=declared), rows=rows, counters=())})
+    view = replace(
+        view, runs={"broken": replace(run, opened=replace(run.opened, view=declared), rows=rows, counters=())}
+    )
     lines = ["".join(part for part, _ in line).split() for line in picture.rows_of(view, "broken", UIS["run"], 100, 20)]
     assert ["alike", "db1", "db2", "db1", "db2", "✓"] in lines
     assert ["apart", "v1", "v2", "✖"] in lines

@@ -18,10 +18,13 @@ def later(view: ClusterView, by_us: int, *events: e.Event) -> ClusterView:
 def deposed(view: ClusterView, after_us: int = 160 * MS) -> ClusterView:
     """n2 is elected, and n3, who led, gives up so much later."""
     at_us = view.now_us
-    return fold_all(view, [
-        e.RoleTaken("n2", at_us, "leader", 9, "n2", "votes of n1 n2 n5"),
-        e.RoleTaken("n3", at_us + after_us, "follower", 8, None, "no majority answered for 300 ms"),
-    ])  # fmt: skip
+    return fold_all(
+        view,
+        [
+            e.RoleTaken("n2", at_us, "leader", 9, "n2", "votes of n1 n2 n5"),
+            e.RoleTaken("n3", at_us + after_us, "follower", 8, None, "no majority answered for 300 ms"),
+        ],
+    )
 
 
 def test_two_leaders_are_told_of_once_one_has_given_up() -> None:
@@ -51,12 +54,17 @@ def test_nothing_is_told_of_a_cluster_that_is_well_or_has_just_begun() -> None:
 def test_who_was_paused_did_not_lead_meanwhile() -> None:
     paused = fold_all(views.healthy(), [e.ProcessChanged(views.NOW, "n3", "paused", 103, 1, "SIGSTOP")])
     awake = fold_all(deposed(paused), [])
-    assert just_now(awake) == "n3 was paused while n2 took over; n3 resumed and stepped down: no majority answered for 300 ms"
+    assert (
+        just_now(awake)
+        == "n3 was paused while n2 took over; n3 resumed and stepped down: no majority answered for 300 ms"
+    )
 
 
 def test_a_vote_that_waits_for_a_disk_says_so() -> None:
     """Law of Raft: it leaves when it is durable. Told as given at once, it would look like a rule broken."""
     vote = e.VoteGiven("n4", views.NOW, "n2", 9, False, True, "")
-    hung = fold_all(views.healthy(), [e.FaultBegan(views.NOW, 7, "disk", "disk n4 hang", "disk n4 hang", ("n4",), 0, "you"), vote])
+    hung = fold_all(
+        views.healthy(), [e.FaultBegan(views.NOW, 7, "disk", "disk n4 hang", "disk n4 hang", ("n4",), 0, "you"), vote]
+    )
     assert "fsync" in hung.log[-1].text
     assert "fsync" not in fold_all(views.healthy(), [vote]).log[-1].text

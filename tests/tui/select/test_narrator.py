@@ -29,13 +29,28 @@ from tui.state import UiState
         (views.one_way(), "n3 (term 8) reaches only 1 of 5 voters", "warn"),
         (views.build(views.Stage(one_way=(("n1", "n2"),))), "messages from n1 to n2 are dropped", "warn"),
         (views.healed(), "n3 is the leader in term 8", "good"),
-        (views.healthy(), "Healthy: n3 is the leader in term 8. Every acknowledged write is on at least 3 disks.", "good"),
+        (
+            views.healthy(),
+            "Healthy: n3 is the leader in term 8. Every acknowledged write is on at least 3 disks.",
+            "good",
+        ),
     ],
     ids=[
-        "red", "frozen", "fresh", "quorum lost", "no leader", "stale leader", "paused leader", "crashed follower", "gray disk",
-        "mute leader", "one way", "healed", "healthy",
+        "red",
+        "frozen",
+        "fresh",
+        "quorum lost",
+        "no leader",
+        "stale leader",
+        "paused leader",
+        "crashed follower",
+        "gray disk",
+        "mute leader",
+        "one way",
+        "healed",
+        "healthy",
     ],
-)  # fmt: skip
+)
 def test_the_most_important_truth_is_said(view: ClusterView, said: str, style: str) -> None:
     text, loud = narrator.sentence(view)
     assert said in text
@@ -44,7 +59,9 @@ def test_the_most_important_truth_is_said(view: ClusterView, said: str, style: s
 
 def test_a_cut_names_the_side_that_can_commit_and_the_one_that_cannot() -> None:
     text, _ = narrator.sentence(views.build(views.Stage(sides=(("n1", "n2", "n3"), ("n4", "n5")))))
-    assert text == ("Network partition. Leader n3 (term 8) reaches 3 voters and can commit. n4 and n5 cannot elect a leader or commit.")
+    assert text == (
+        "Network partition. Leader n3 (term 8) reaches 3 voters and can commit. n4 and n5 cannot elect a leader or commit."
+    )
 
 
 def test_a_leader_on_the_small_side_is_told_that_it_cannot_commit() -> None:
@@ -72,7 +89,14 @@ def test_lost_writes_are_told_before_any_other_violated_law() -> None:
 
 @pytest.mark.parametrize("width", [60, 80, 120, 200])
 def test_it_takes_at_most_two_rows(width: int) -> None:
-    for view in (views.mock_up(), views.fifty(), views.three_sides(), views.ring_cut(), views.isolated_leader(), views.crashed_leader()):
+    for view in (
+        views.mock_up(),
+        views.fifty(),
+        views.three_sides(),
+        views.ring_cut(),
+        views.isolated_leader(),
+        views.crashed_leader(),
+    ):
         said = lines(narrator.rows(view, UiState(), width, 2))
         assert 1 <= len(said) <= 2
         assert all(len(line) <= width for line in said)
@@ -87,7 +111,9 @@ def test_the_key_that_helps_is_named_to_whoever_may_press_it() -> None:
 
 
 def test_voters_whose_disks_hang_elect_nobody() -> None:
-    view = views.build(views.Stage(leader=None, lost_at_us=views.NOW - 900_000, disks={"n1": "hang", "n2": "hang", "n4": "hang"}))
+    view = views.build(
+        views.Stage(leader=None, lost_at_us=views.NOW - 900_000, disks={"n1": "hang", "n2": "hang", "n4": "hang"})
+    )
     text, style = narrator.sentence(view)
     assert "only 2 of 5 voters can write their vote to disk" in text
     assert style == "bad"

@@ -46,7 +46,10 @@ def test_no_user_process_or_seed_is_shown_to_a_room() -> None:
 @pytest.mark.parametrize(
     ("said", "heard"),
     [
-        ("copied 3 lines, also into /home/ada/.local/state/faultline/copied.txt", "copied 3 lines, also into copied.txt"),
+        (
+            "copied 3 lines, also into /home/ada/.local/state/faultline/copied.txt",
+            "copied 3 lines, also into copied.txt",
+        ),
         (
             "theme nord, for this time only: ~/.config/faultline/config.toml:1 says gruvbox",
             "theme nord, for this time only: config.toml:1 says gruvbox",

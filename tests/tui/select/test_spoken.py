@@ -9,10 +9,26 @@ from tests.tui import sample_views as views
 from tui.select import spoken
 
 EVERY = (
-    EMPTY, views.healthy(), views.fifty(), views.mock_up(), views.no_leader(), views.fresh(), views.one_way(), views.three_sides(),
-    views.paused_leader(), views.crashed_leader(), views.crashed_follower(), views.quorum_lost(), views.gray_disk(),
-    views.false_suspicion(), views.red_light(), views.healed(), views.isolated_leader(), views.frozen_world(), views.ring_cut(),
-)  # fmt: skip
+    EMPTY,
+    views.healthy(),
+    views.fifty(),
+    views.mock_up(),
+    views.no_leader(),
+    views.fresh(),
+    views.one_way(),
+    views.three_sides(),
+    views.paused_leader(),
+    views.crashed_leader(),
+    views.crashed_follower(),
+    views.quorum_lost(),
+    views.gray_disk(),
+    views.false_suspicion(),
+    views.red_light(),
+    views.healed(),
+    views.isolated_leader(),
+    views.frozen_world(),
+    views.ring_cut(),
+)
 
 
 @pytest.mark.parametrize(

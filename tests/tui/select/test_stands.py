@@ -38,7 +38,9 @@ def test_when_it_goes_on_nobody_looks_silent_or_paused(view: ClusterView) -> Non
     on = views.released(views.stopped(view))
     assert (states_of(on), on.frozen, on.stood_us) == (states_of(view), False, 0)
     ages = {name: view.now_us - node.state.at_us for name, node in view.nodes.items() if node.state is not None}
-    assert {name: on.now_us - node.state.at_us for name, node in on.nodes.items() if node.state is not None} == pytest.approx(ages, abs=MS)
+    assert {
+        name: on.now_us - node.state.at_us for name, node in on.nodes.items() if node.state is not None
+    } == pytest.approx(ages, abs=MS)
     (added,) = on.log[len(view.log) :]
     assert "14.0 s" in added.text
 
@@ -48,12 +50,17 @@ def test_the_title_tells_how_long_it_has_stood_and_when() -> None:
 
 
 def test_whom_a_fault_pauses_while_all_stand_is_paused_and_whom_it_lets_go_is_not() -> None:
-    view = views.stopped(views.build(views.Stage(paused=("n2",), faults=(views.fault(18, "pause", "pause n2", ("n2",)),))))
+    view = views.stopped(
+        views.build(views.Stage(paused=("n2",), faults=(views.fault(18, "pause", "pause n2", ("n2",)),)))
+    )
     assert states_of(view)["n2"] == "paused"
     at_us = view.heard_us
     more = e.FaultBegan(at_us, 19, "pause", "pause n1", "pause n1", ("n1",), 0, "you")
     view = fold_all(view, [more, e.FaultEnded(at_us, 18, "healed", "")])
-    assert {node: state for node, state in states_of(view).items() if node in ("n1", "n2")} == {"n1": "paused", "n2": "follower"}
+    assert {node: state for node, state in states_of(view).items() if node in ("n1", "n2")} == {
+        "n1": "paused",
+        "n2": "follower",
+    }
     assert states_of(views.released(view))["n1"] == "paused"
 
 
@@ -77,15 +84,19 @@ def test_curves_have_no_dip_where_it_stood() -> None:
 @pytest.mark.parametrize(
     ("view", "said"),
     [
-        (views.build(views.Stage(sides=(("n1", "n2", "n3"), ("n4", "n5")), stale=("n4",))),
-         "n3 and n4 both act as leader: n4 has not seen term 8 and cannot commit."),
+        (
+            views.build(views.Stage(sides=(("n1", "n2", "n3"), ("n4", "n5")), stale=("n4",))),
+            "n3 and n4 both act as leader: n4 has not seen term 8 and cannot commit.",
+        ),
         (views.healthy(), "Leader n3 (term 8) reaches 5 of 5 voters."),
         (views.no_leader(), "No leader: n2 is requesting votes."),
-        (views.build(views.Stage(paused=("n3",), faults=(views.fault(18, "pause", "pause n3", ("n3",)),))),
-         "Leader n3 (term 8) is paused."),
+        (
+            views.build(views.Stage(paused=("n3",), faults=(views.fault(18, "pause", "pause n3", ("n3",)),))),
+            "Leader n3 (term 8) is paused.",
+        ),
     ],
     ids=["two leaders", "one", "none", "paused"],
-)  # fmt: skip
+)
 def test_the_sentence_says_who_leads_and_how_it_goes_on(view: ClusterView, said: str) -> None:
     rows = lines(narrator.rows(views.stopped(view), UiState(), 80, 2))
     assert " ".join(row.strip() for row in rows) == f"The lab is frozen. {said} Press f to resume."

@@ -28,5 +28,7 @@ def test_both_shops_sell_until_the_merge_is_below_zero(width: int, height: int) 
 
 def test_members_that_this_run_does_not_have_are_not_named() -> None:
     view = view_of(SLUG, oversold(5_000))
-    assert "broken: europe is partitioned for 3.5 s" in whole(incident_narrator.rows(view, UiState(screen="run", slug=SLUG), 120, 3))
+    assert "broken: europe is partitioned for 3.5 s" in whole(
+        incident_narrator.rows(view, UiState(screen="run", slug=SLUG), 120, 3)
+    )
     assert not [line for line in lines(course.rows(view, UiState(), 120, 12)) if "kv1" in line]

@@ -86,8 +86,14 @@ def test_an_election_is_told_in_sentences() -> None:
 
 def test_votes_that_came_before_are_counted_with_the_one_that_decides() -> None:
     future = played(Setup(seed=4, steps=1_000)).view.future
-    decides = next(row for row in future.rows if any((role := turn.change("role")) and role.after == "leader" for turn in row.turns))
-    assert told(future.story, decides) == ("n4 votes for n3: with n5 earlier and n3's own vote, that is a majority, so n3 leads term 1.")
+    decides = next(
+        row
+        for row in future.rows
+        if any((role := turn.change("role")) and role.after == "leader" for turn in row.turns)
+    )
+    assert told(future.story, decides) == (
+        "n4 votes for n3: with n5 earlier and n3's own vote, that is a majority, so n3 leads term 1."
+    )
 
 
 def _lease(leader: str, age_ms: int) -> str:
@@ -100,7 +106,10 @@ QUORUM_LOST = describe_role_change(RoleReason(RoleEvent.QUORUM_LOST, duration_ms
 @pytest.mark.parametrize(
     ("setup", "said"),
     [
-        (Setup(seed=0, calm=True, steps=2_000), f"n1, n4 and n5 would not vote for n2: “{_lease('n4', 9)}” (n1 and n5), “"),
+        (
+            Setup(seed=0, calm=True, steps=2_000),
+            f"n1, n4 and n5 would not vote for n2: “{_lease('n4', 9)}” (n1 and n5), “",
+        ),
         (Setup(seed=19, steps=2_000), f"n1 would not vote for n3: “{_lease('n2', 4)}”."),
     ],
 )
@@ -167,7 +176,9 @@ def test_a_lost_vote_is_told_with_what_it_leaves(nodes: int) -> None:
 def test_a_search_makes_room_for_what_made_this_future() -> None:
     run = played()
     asyncio.run(run.ask("drop m906", 876))
-    ui = UiState(screen="time", moment=chosen.moment_at_step(run.view.future, Moment(), 877, 906), filter="RequestVote from n4")
+    ui = UiState(
+        screen="time", moment=chosen.moment_at_step(run.view.future, Moment(), 877, 906), filter="RequestVote from n4"
+    )
     wide, narrow = (lines(selector("time_status")(run.view, ui, width, 1))[0] for width in (120, 70))
     assert "search RequestVote from n4" in wide
     assert "search" not in narrow
@@ -263,8 +274,12 @@ def test_status_row_claims_nothing_before_tracing_began() -> None:
 def test_message_pane_quotes_the_structured_vote_reason() -> None:
     view = played(Setup(seed=19, steps=2_000)).view
     responses = [row for row in view.future.rows if row.took == "PreVoteResponse"]
-    moments = [chosen.moment_at_step(view.future, Moment(), row.step, number) for row in responses for number in row.messages]
-    shown = [line for at in moments for line in lines(selector("message")(view, UiState(screen="time", moment=at), 118, 20))]
+    moments = [
+        chosen.moment_at_step(view.future, Moment(), row.step, number) for row in responses for number in row.messages
+    ]
+    shown = [
+        line for at in moments for line in lines(selector("message")(view, UiState(screen="time", moment=at), 118, 20))
+    ]
     assert any(line.startswith("rejected") and line.endswith(f"“{_lease('n2', 4)}”") for line in shown)
 
 
@@ -278,7 +293,10 @@ def test_who_loses_its_vote_and_who_gets_one_is_told() -> None:
 
 @pytest.mark.parametrize(("previous_state", "said"), [("", "starts"), ("down", "starts"), ("paused", "resumes")])
 def test_a_process_that_starts_again_is_told_from_one_that_goes_on(previous_state: str, said: str) -> None:
-    assert faults_and_changes([Happening(9, ProcessChanged(9_000, "n4", "up", 7, 2, "any text"), previous_state)]) == f"n4 {said}"
+    assert (
+        faults_and_changes([Happening(9, ProcessChanged(9_000, "n4", "up", 7, 2, "any text"), previous_state)])
+        == f"n4 {said}"
+    )
 
 
 def test_what_a_fold_hides_is_found_in_it() -> None:

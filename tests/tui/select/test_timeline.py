@@ -21,7 +21,9 @@ CHAPTERS = (
 LED = (LeaderSpan(0, 0), LeaderSpan(2 * SECOND, 1), LeaderSpan(20 * SECOND, 0), LeaderSpan(22 * SECOND, 2))
 
 
-def at(seconds: float, chapter: int = 1, *, chapters: tuple[Chapter, ...] = CHAPTERS, led: tuple[LeaderSpan, ...] = LED) -> Position:
+def at(
+    seconds: float, chapter: int = 1, *, chapters: tuple[Chapter, ...] = CHAPTERS, led: tuple[LeaderSpan, ...] = LED
+) -> Position:
     return Position(round(seconds * SECOND), 50 * SECOND, chapter, Outline(chapters, led))
 
 
@@ -77,7 +79,9 @@ def test_what_was_stepped_to_takes_the_place_of_the_chapter() -> None:
 
 def test_a_recording_in_which_nothing_was_done_says_so() -> None:
     calm = Position(0, 50 * SECOND, 1, Outline(CHAPTERS[:1], LED, calm=True))
-    assert lines(chapter_rows(calm, PAUSED, 80)) == [" 1 of 1  5 nodes start; n1 leads term 1   no faults were injected"]
+    assert lines(chapter_rows(calm, PAUSED, 80)) == [
+        " 1 of 1  5 nodes start; n1 leads term 1   no faults were injected"
+    ]
 
 
 def test_during_a_search_the_line_shows_where_something_is_found() -> None:
@@ -88,9 +92,14 @@ def test_during_a_search_the_line_shows_where_something_is_found() -> None:
 
 @pytest.mark.parametrize(
     ("hits", "said"),
-    [(None, "vote  "), (Hits(), "vote  "), (Hits((1,), 3), "vote, 3 matches so far  "), (Hits((1,), 1, whole=True), "vote, 1 match  "),
-     (Hits(whole=True), "vote, no matches  ")],
-)  # fmt: skip
+    [
+        (None, "vote  "),
+        (Hits(), "vote  "),
+        (Hits((1,), 3), "vote, 3 matches so far  "),
+        (Hits((1,), 1, whole=True), "vote, 1 match  "),
+        (Hits(whole=True), "vote, no matches  "),
+    ],
+)
 def test_it_is_said_how_often_the_filter_finds_something(hits: Hits | None, said: str) -> None:
     ui = UiState(mode="REPLAY", paused=True, filter="vote")
     assert f"filter {said}n1 is killed" in lines(chapter_rows(replace(at(25, 2), hits=hits), ui, 120))[0]

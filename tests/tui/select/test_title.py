@@ -63,17 +63,30 @@ def test_no_long_form_costs_another_part_its_place() -> None:
 @pytest.mark.parametrize("width", [80, 119, 120, 200])
 @pytest.mark.parametrize(
     ("screen", "tab"),
-    [("live", "1 live"), ("raft", "2 raft"), ("gossip", "3 gossip"), ("time", "4 timeline"), ("incidents", "5 incidents"),
-     ("run", "5 incidents"), ("faults", "6 faults")],
-)  # fmt: skip
+    [
+        ("live", "1 live"),
+        ("raft", "2 raft"),
+        ("gossip", "3 gossip"),
+        ("time", "4 timeline"),
+        ("incidents", "5 incidents"),
+        ("run", "5 incidents"),
+        ("faults", "6 faults"),
+    ],
+)
 def test_all_tabs_are_labelled_from_120_columns(screen: str, tab: str, width: int) -> None:
     ui = UiState(screen=screen, debugged="lab")
     if screen == "time":
         rows = time_title.rows(NO_RUN, ui, width, 1)
     else:
-        rows = title.rows(sample.healthy(), ui, width, 1) if ui.place == "lab" else incident_title.rows(NOTHING_KNOWN, ui, width, 1)
+        rows = (
+            title.rows(sample.healthy(), ui, width, 1)
+            if ui.place == "lab"
+            else incident_title.rows(NOTHING_KNOWN, ui, width, 1)
+        )
     (row,) = lines(rows)
-    labelled = [label for label in ("1 live", "2 raft", "3 gossip", "4 timeline", "5 incidents", "6 faults") if label in row]
+    labelled = [
+        label for label in ("1 live", "2 raft", "3 gossip", "4 timeline", "5 incidents", "6 faults") if label in row
+    ]
     assert f"[{tab}]" in row
     assert len(labelled) == (6 if width >= 120 else 1)
     assert row.endswith("?")

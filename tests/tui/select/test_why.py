@@ -102,7 +102,9 @@ def test_a_stale_leaders_entry_lacks_the_other_side() -> None:
     assert "Why has n4 (term 7) not committed entry 1162 (and 4 more after it)?" in text
     assert "It needs 5 of 9 voters; only n4 and n9 have it." in text
     assert "n1, n2, n3, n5, n6 and 2 more: partitioned (#17)." in text
-    assert "n4 reaches 2 voters, and n3 is now the leader in term 8. n4's uncommitted entries will be overwritten." in text
+    assert (
+        "n4 reaches 2 voters, and n3 is now the leader in term 8. n4's uncommitted entries will be overwritten." in text
+    )
 
 
 def test_a_slow_disk_is_named_and_so_is_the_leaders_own() -> None:
@@ -143,10 +145,24 @@ def test_refusals_are_told_once_each_newest_first_with_the_reason() -> None:
     now = view.now_us
     events: list[sample.e.Event] = [
         sample.e.VoteGiven(
-            "n2", now - 2 * SECOND, "n1", 9, True, False, "n3 leads: heard 20 ms ago", VoteReason(VoteRule.LEADER_LEASE, "n3", age_ms=20)
+            "n2",
+            now - 2 * SECOND,
+            "n1",
+            9,
+            True,
+            False,
+            "n3 leads: heard 20 ms ago",
+            VoteReason(VoteRule.LEADER_LEASE, "n3", age_ms=20),
         ),
         sample.e.VoteGiven(
-            "n2", now - SECOND, "n1", 9, True, False, "n3 leads: heard 30 ms ago", VoteReason(VoteRule.LEADER_LEASE, "n3", age_ms=30)
+            "n2",
+            now - SECOND,
+            "n1",
+            9,
+            True,
+            False,
+            "n3 leads: heard 30 ms ago",
+            VoteReason(VoteRule.LEADER_LEASE, "n3", age_ms=30),
         ),
         sample.e.VoteGiven("n4", now - 500 * MS, "n1", 9, False, False, "I voted for n5 in term 9"),
         sample.e.VoteGiven("n5", now - 400 * MS, "n1", 9, False, True, "fine"),
@@ -168,8 +184,13 @@ def test_old_refusals_explain_nothing_any_more() -> None:
 
 def test_voters_that_refuse_for_one_reason_are_one_line() -> None:
     view = sample.healthy()
-    refused = [sample.e.VoteGiven(node, view.now_us, "n4", 9, False, False, "I voted for n1 in term 9") for node in ("n2", "n5", "n1")]
-    assert "0 ms ago: n2, n5 and n1 rejected n4's vote request for term 9: “I voted for n1 in term 9”" in told(fold_all(view, refused))
+    refused = [
+        sample.e.VoteGiven(node, view.now_us, "n4", 9, False, False, "I voted for n1 in term 9")
+        for node in ("n2", "n5", "n1")
+    ]
+    assert "0 ms ago: n2, n5 and n1 rejected n4's vote request for term 9: “I voted for n1 in term 9”" in told(
+        fold_all(view, refused)
+    )
 
 
 # ---- left behind --------------------------------------------------------------------------------------------------

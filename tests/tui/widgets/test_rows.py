@@ -18,7 +18,9 @@ class CountingPane(RowPane):
         super().__init__("pane", SHEET, framed=framed)
         self.refreshed: list[tuple[Region, ...]] = []
 
-    def refresh(self, *regions: Region, repaint: bool = True, layout: bool = False, recompose: bool = False) -> CountingPane:
+    def refresh(
+        self, *regions: Region, repaint: bool = True, layout: bool = False, recompose: bool = False
+    ) -> CountingPane:
         if regions:
             self.refreshed.append(regions)
         return super().refresh(*regions, repaint=repaint, layout=layout, recompose=recompose)
@@ -71,12 +73,20 @@ async def test_a_row_that_moves_is_not_painted_again(monkeypatch: pytest.MonkeyP
 
 @pytest.mark.parametrize("no_color", ["", "1"])
 @pytest.mark.parametrize("framed", [False, True])
-async def test_lines_are_what_textual_would_make_of_them(framed: bool, no_color: str, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_lines_are_what_textual_would_make_of_them(
+    framed: bool, no_color: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
     if no_color:
         monkeypatch.setenv("NO_COLOR", no_color)
     pane = RowPane("pane", SHEET, framed=framed)
     async with OnePane(pane).run_test(size=(20, 6)):
-        pane.show([(("leads", "leader"), (" ", ""), ("φ 9", "phi.9/2")), ((("wide 漢字 and so on, beyond the edge"), "warn"),)], lit=True)
+        pane.show(
+            [
+                (("leads", "leader"), (" ", ""), ("φ 9", "phi.9/2")),
+                ((("wide 漢字 and so on, beyond the edge"), "warn"),),
+            ],
+            lit=True,
+        )
         for crop in (Region(0, 0, 20, 6), Region(3, 1, 9, 2)):
             ours, theirs = pane.render_lines(crop), super(RowPane, pane).render_lines(crop)
             assert [list(strip.simplify()) for strip in ours] == [list(strip.simplify()) for strip in theirs]
@@ -94,7 +104,9 @@ async def test_rows_that_go_are_painted_over() -> None:
 async def test_a_frame_holds_rows_of_every_width() -> None:
     pane = CountingPane(framed=True)
     async with OnePane(pane).run_test(size=(20, 6)):
-        pane.show([(("x" * 40, ""),), (("漢字" * 20, ""),), (("short", "dim"),)], (("TITLE", "title"),), (("foot", "dim"),))
+        pane.show(
+            [(("x" * 40, ""),), (("漢字" * 20, ""),), (("short", "dim"),)], (("TITLE", "title"),), (("foot", "dim"),)
+        )
         lines = [pane.render_line(y).text for y in range(6)]
         assert lines[0] == "╭─ TITLE ──────────╮"
         assert lines[5] == "╰─────────── foot ─╯"

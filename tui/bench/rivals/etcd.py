@@ -38,11 +38,29 @@ class Etcd:
         cluster = ",".join(f"{name}={url}" for name, url in zip(names, urls, strict=True))
         for name, port, url in zip(names, clients, urls, strict=True):
             client = f"http://127.0.0.1:{port}"
-            house.spawn(name, [
-                program, "--name", name, "--data-dir", str(house.path / name), "--initial-cluster", cluster, "--log-level", "error",
-                "--listen-client-urls", client, "--advertise-client-urls", client,
-                "--listen-peer-urls", url, "--initial-advertise-peer-urls", url,
-            ], isolated=True)  # fmt: skip
+            house.spawn(
+                name,
+                [
+                    program,
+                    "--name",
+                    name,
+                    "--data-dir",
+                    str(house.path / name),
+                    "--initial-cluster",
+                    cluster,
+                    "--log-level",
+                    "error",
+                    "--listen-client-urls",
+                    client,
+                    "--advertise-client-urls",
+                    client,
+                    "--listen-peer-urls",
+                    url,
+                    "--initial-advertise-peer-urls",
+                    url,
+                ],
+                isolated=True,
+            )
         self._leader_port = await self._wait_for_leader(clients)
 
     async def _wait_for_leader(self, ports: tuple[int, ...]) -> int:
@@ -55,7 +73,9 @@ class Etcd:
                     await asyncio.sleep(LOOK_EVERY_S)
         except TimeoutError:
             assert self._servers is not None, "it was started"
-            raise EnvironmentFailed(f"etcd elected no leader within {LEADER_WITHIN_S:g} s: {self._servers.last_words('n1')}") from None
+            raise EnvironmentFailed(
+                f"etcd elected no leader within {LEADER_WITHIN_S:g} s: {self._servers.last_words('n1')}"
+            ) from None
 
     async def load(self, inflight: int, for_s: float) -> LoadResult:
         assert self._servers is not None, "it was started"
@@ -77,7 +97,9 @@ class Etcd:
 
 def _leads(port: int) -> bool:
     """Return whether the member's own metrics say that it is the leader."""
-    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))  # urlopen would send this request to http_proxy
+    direct = urllib.request.build_opener(
+        urllib.request.ProxyHandler({})
+    )  # urlopen would send this request to http_proxy
     try:
         with direct.open(f"http://127.0.0.1:{port}/metrics", timeout=2) as answer:
             return b"\netcd_server_is_leader 1\n" in answer.read()

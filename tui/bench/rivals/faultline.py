@@ -50,17 +50,27 @@ class Faultline:
         self._members = {f"n{number}": port for number, port in enumerate(house.ports, 1)}
         for number, node in enumerate(self._members, 1):
             spec = NodeSpec(
-                node=node, epoch=1, members=self._members, voters=tuple(self._members), policy=PROFILES[PROFILE],
-                secret=self._secret, data_dir=str(house.path / node), control_path=control, seed=number,
-                state_interval_us=STATE_INTERVAL_US, niceness=0,  # as the peers' servers
-            )  # fmt: skip
+                node=node,
+                epoch=1,
+                members=self._members,
+                voters=tuple(self._members),
+                policy=PROFILES[PROFILE],
+                secret=self._secret,
+                data_dir=str(house.path / node),
+                control_path=control,
+                seed=number,
+                state_interval_us=STATE_INTERVAL_US,
+                niceness=0,  # as the peers' servers
+            )
             path = house.path / f"{node}.spec"
             path.write_bytes(msgspec.msgpack.encode(spec))
             house.spawn(node, [sys.executable, "-P", "-m", "cluster.node", str(path)])
         try:
             await asyncio.wait_for(asyncio.shield(led), LEADER_WITHIN_S)
         except TimeoutError:
-            raise EnvironmentFailed(f"faultline elected no leader within {LEADER_WITHIN_S:g} s: {house.last_words('n1')}") from None
+            raise EnvironmentFailed(
+                f"faultline elected no leader within {LEADER_WITHIN_S:g} s: {house.last_words('n1')}"
+            ) from None
 
     async def load(self, inflight: int, for_s: float) -> LoadResult:
         assert self._servers is not None, "it was started"
@@ -109,7 +119,9 @@ class _Load(asyncio.Protocol):
 
     def __init__(self, secret: bytes, slots: int, count: Slots) -> None:
         self._secret, self._count = secret, count
-        self._frames = requests(slots, lambda slot, key, value: wire.CLIENT.encode(wire.ClientRequest(slot, Put(key, value))))
+        self._frames = requests(
+            slots, lambda slot, key, value: wire.CLIENT.encode(wire.ClientRequest(slot, Put(key, value)))
+        )
         self._turn = [0] * slots
         self._sent_ns = [0] * slots
         self._splitter = FrameSplitter()

@@ -33,7 +33,9 @@ class GrpcLoad(asyncio.Protocol):
     def __init__(self, path: bytes, slots: int, count: Slots) -> None:
         self._headers = _header_block(path)
         self._count = count
-        self._messages = requests(slots, lambda slot, key, value: _grpc_message(put_request(key.encode(), value.encode())))
+        self._messages = requests(
+            slots, lambda slot, key, value: _grpc_message(put_request(key.encode(), value.encode()))
+        )
         self._turn = [0] * slots
         self._calls: dict[int, _Call] = {}
         self._waiting: deque[int] = deque()  # slots, for want of window

@@ -34,7 +34,9 @@ class ServerProcesses:
     def pids(self) -> list[int]:
         return [process.pid for process in self.processes]
 
-    def spawn(self, name: str, command: Sequence[str], *, talks: bool = False, isolated: bool = False) -> subprocess.Popen[str]:
+    def spawn(
+        self, name: str, command: Sequence[str], *, talks: bool = False, isolated: bool = False
+    ) -> subprocess.Popen[str]:
         """Start one server, with its standard error in a file of its own.
 
         `talks`: connect its standard input and output to pipes. `isolated`: withhold the user's environment variables.
@@ -43,7 +45,9 @@ class ServerProcesses:
         pipe = subprocess.PIPE if talks else subprocess.DEVNULL
         with (self.path / f"{name}.err").open("wb") as errors:
             tether = [sys.executable, "-P", "-m", "tui.bench.rivals.tether", str(os.getpid())]
-            process = subprocess.Popen([*tether, *command], stdin=pipe, stdout=pipe, stderr=errors, text=True, env=environment)
+            process = subprocess.Popen(
+                [*tether, *command], stdin=pipe, stdout=pipe, stderr=errors, text=True, env=environment
+            )
         self.processes.append(process)
         return process
 

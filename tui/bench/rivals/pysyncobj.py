@@ -37,7 +37,9 @@ class PySyncObj:
 
     async def start(self, nodes: int) -> None:
         if importlib.util.find_spec("pysyncobj") is None:
-            raise EnvironmentFailed(f"this benchmark needs pysyncobj from the 'bench' extra: {extras.remedy('bench', 'pysyncobj')}")
+            raise EnvironmentFailed(
+                f"this benchmark needs pysyncobj from the 'bench' extra: {extras.remedy('bench', 'pysyncobj')}"
+            )
         self._servers = house = ServerProcesses(self.name, nodes)
         addresses = [f"127.0.0.1:{port}" for port in house.ports]
         for place, address in enumerate(addresses):
@@ -55,7 +57,9 @@ class PySyncObj:
                             return process
                     await asyncio.sleep(LOOK_EVERY_S)
         except TimeoutError:
-            raise EnvironmentFailed(f"pysyncobj elected no leader within {LEADER_WITHIN_S:g} s: {house.last_words('n1')}") from None
+            raise EnvironmentFailed(
+                f"pysyncobj elected no leader within {LEADER_WITHIN_S:g} s: {house.last_words('n1')}"
+            ) from None
 
     async def load(self, inflight: int, for_s: float) -> LoadResult:
         assert self._servers is not None, "it was started"

@@ -82,7 +82,10 @@ def requests(slots: int, encode: Callable[[int, str, str], bytes]) -> list[list[
     """Encoded puts by slot: `encode(slot, key, value)`. Repeatable, and nothing is encoded while the clock runs."""
     dice = random.Random(slots)
     value = "v" * VALUE_BYTES
-    return [[encode(slot, f"key-{dice.randrange(KEYS):012}", value) for _ in range(REQUESTS_PER_SLOT)] for slot in range(slots)]
+    return [
+        [encode(slot, f"key-{dice.randrange(KEYS):012}", value) for _ in range(REQUESTS_PER_SLOT)]
+        for slot in range(slots)
+    ]
 
 
 def cpu_s(pids: Sequence[int]) -> float:

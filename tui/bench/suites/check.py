@@ -28,7 +28,13 @@ from tui.bench.histories import GROWING, REGISTER, Load, concurrent_history, dra
 from tui.bench.report import Report, Target, Tell, table
 
 PARAMETERS: list[click.Parameter] = [
-    click.Option(["--rounds"], type=click.IntRange(1, 100), default=5, show_default=True, help="Number of histories of each type."),
+    click.Option(
+        ["--rounds"],
+        type=click.IntRange(1, 100),
+        default=5,
+        show_default=True,
+        help="Number of histories of each type.",
+    ),
     click.Option(
         ["--long"],
         type=click.IntRange(0, 10_000_000),
@@ -70,18 +76,22 @@ def measure(tell: Tell, *, rounds: int, long: int = 0) -> Report:
         tell(what)
         rows[what] = _row([_judge_twice(text) for text in texts], _memory_mb(texts[0]))
     lines = table(
-        ["history", "parse ms", "check ms", "max ms", "corrupted ms", "steps", "MB"], [_cells(what, row) for what, row in rows.items()]
+        ["history", "parse ms", "check ms", "max ms", "corrupted ms", "steps", "MB"],
+        [_cells(what, row) for what, row in rows.items()],
     )
     verdicts = sorted({str(row["verdicts"]) for row in rows.values()})
     lines += ["", f"verdicts (original, corrupted): {'; '.join(verdicts)}", ""]
     first = next(iter(rows.values()))
-    target = Target(f"{AT_ONCE} concurrent register operations, median", AT_ONCE_MS, float(str(first["judge_ms"])), "ms")
+    target = Target(
+        f"{AT_ONCE} concurrent register operations, median", AT_ONCE_MS, float(str(first["judge_ms"])), "ms"
+    )
     document: dict[str, Any] = {"rounds": rounds, "histories": rows}
     if long:
         document["long"] = found = _long(tell, long)
         lines += [f"{long} operations on one key, {LONG_CLIENTS} clients, with `faultline check`:"]
         lines += [
-            f"  {one['verdict']}: {one['verdict_s']} s to the verdict, {one['whole_s']} s total, {one['memory_mb']} MB" for one in found
+            f"  {one['verdict']}: {one['verdict_s']} s to the verdict, {one['whole_s']} s total, {one['memory_mb']} MB"
+            for one in found
         ]
     return Report(document, tuple(lines), (target,))
 
@@ -106,12 +116,19 @@ def _check_in_process(path: Path) -> dict[str, Any]:
     command = [sys.executable, "-P", "-m", "tui", "check", "--json", str(path)]
     to_file = (os.POSIX_SPAWN_OPEN, 1, str(answer), os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
     began = time.perf_counter()
-    pid = os.posix_spawn(sys.executable, command, {**os.environ, "PYTHONPATH": str(native.ROOT)}, file_actions=[to_file])
+    pid = os.posix_spawn(
+        sys.executable, command, {**os.environ, "PYTHONPATH": str(native.ROOT)}, file_actions=[to_file]
+    )
     _, _, used = os.wait4(pid, 0)
     whole_s = round(time.perf_counter() - began, 3)
     said = msgspec.json.decode(answer.read_bytes())
     memory_mb = round(max_rss_bytes(used.ru_maxrss) / 1e6)
-    return {"verdict": said["verdict"], "verdict_s": round(said["ms"] / 1e3, 3), "whole_s": whole_s, "memory_mb": memory_mb}
+    return {
+        "verdict": said["verdict"],
+        "verdict_s": round(said["ms"] / 1e3, 3),
+        "whole_s": whole_s,
+        "memory_mb": memory_mb,
+    }
 
 
 def _judge_twice(text: str) -> JudgeTimes:
@@ -122,7 +139,9 @@ def _judge_twice(text: str) -> JudgeTimes:
     ended = time.process_time()
     falsified = judge(operations_of_entries(_with_false_read(entries)))
     last = time.process_time()
-    times = [round((after - before) * 1_000, 1) for before, after in ((began, was_read), (was_read, ended), (ended, last))]
+    times = [
+        round((after - before) * 1_000, 1) for before, after in ((began, was_read), (was_read, ended), (ended, last))
+    ]
     return JudgeTimes(times[0], times[1], judgement.steps, judgement.verdict, times[2], falsified.verdict)
 
 

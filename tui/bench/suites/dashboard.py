@@ -26,12 +26,26 @@ from tui.bench.screen import Screen
 from tui.bench.terminal import Sight
 
 PARAMETERS: list[click.Parameter] = [
-    click.Option(["-n", "--nodes"], type=click.IntRange(1, NODES_MAX), default=50, show_default=True, help="Number of nodes."),
-    click.Option(["--voters"], type=click.IntRange(1, NODES_MAX), default=5, show_default=True, help="Number of voting nodes."),
+    click.Option(
+        ["-n", "--nodes"], type=click.IntRange(1, NODES_MAX), default=50, show_default=True, help="Number of nodes."
+    ),
+    click.Option(
+        ["--voters"], type=click.IntRange(1, NODES_MAX), default=5, show_default=True, help="Number of voting nodes."
+    ),
     click.Option(["--size"], type=Size(), default="200x50", show_default=True, help="Terminal size, as COLUMNSxROWS."),
-    click.Option(["--for", "for_us"], type=Duration(), default="20s", show_default=True, help="CPU measurement time per screen."),
-    click.Option(["--starts"], type=click.IntRange(1, 100), default=5, show_default=True, help="Number of startups to time."),
-    click.Option(["--presses"], type=click.IntRange(0, 1_000), default=50, show_default=True, help="Number of presses of each key."),
+    click.Option(
+        ["--for", "for_us"], type=Duration(), default="20s", show_default=True, help="CPU measurement time per screen."
+    ),
+    click.Option(
+        ["--starts"], type=click.IntRange(1, 100), default=5, show_default=True, help="Number of startups to time."
+    ),
+    click.Option(
+        ["--presses"],
+        type=click.IntRange(0, 1_000),
+        default=50,
+        show_default=True,
+        help="Number of presses of each key.",
+    ),
 ]
 
 SCREENS = {"1": "live", "2": "raft", "3": "gossip", "6": "faults"}
@@ -48,7 +62,9 @@ KEY_P50_MS, KEY_P99_MS = 60.0, 150.0
 FEW_NODES = 5
 
 
-def measure(tell: Tell, *, nodes: int, voters: int, size: tuple[int, int], for_us: Micros, starts: int, presses: int) -> Report:
+def measure(
+    tell: Tell, *, nodes: int, voters: int, size: tuple[int, int], for_us: Micros, starts: int, presses: int
+) -> Report:
     """Start it `starts` times; the last one stays for everything else."""
     if voters > nodes:
         raise UsageError(f"--voters {voters} exceeds --nodes {nodes}")
@@ -147,7 +163,12 @@ def _last_rows(screen: Screen) -> str:
 
 
 def _report(
-    nodes: int, voters: int, size: tuple[int, int], begun: list[Start], cpu: dict[str, dict[str, float]], keys: Latencies
+    nodes: int,
+    voters: int,
+    size: tuple[int, int],
+    begun: list[Start],
+    cpu: dict[str, dict[str, float]],
+    keys: Latencies,
 ) -> Report:
     start = {name: summarise([getattr(each, name) for each in begun]) for name in Start.__struct_fields__}
     latencies = {name: _summary(values) for name, values in keys.items()}
@@ -191,10 +212,20 @@ def _shown(value: float | None) -> str:
 
 
 def _cells(name: str, each: Summary) -> tuple[str, ...]:
-    return (name, str(each.count), f"{each.p50:.1f}", f"{each.p90:.1f}", f"{each.p99:.1f}", f"{each.max:.1f}", str(each.late))
+    return (
+        name,
+        str(each.count),
+        f"{each.p50:.1f}",
+        f"{each.p90:.1f}",
+        f"{each.p99:.1f}",
+        f"{each.max:.1f}",
+        str(each.late),
+    )
 
 
-def _targets(nodes: int, start: dict[str, Summary], cpu: dict[str, dict[str, float]], latencies: dict[str, Summary]) -> Iterator[Target]:
+def _targets(
+    nodes: int, start: dict[str, Summary], cpu: dict[str, dict[str, float]], latencies: dict[str, Summary]
+) -> Iterator[Target]:
     few = nodes <= FEW_NODES
     if few:
         yield Target("first leader on screen, median", LEADER_MS, start["leader_ms"].p50, "ms")
@@ -202,7 +233,12 @@ def _targets(nodes: int, start: dict[str, Summary], cpu: dict[str, dict[str, flo
     limit = FRONT_PERCENT_FEW if few else FRONT_PERCENT_MANY
     for screen, of in cpu.items():
         if screen != "keys":
-            yield Target(f"dashboard process on screen {screen}", FRONT_PERCENT_KEY_HELD if screen == KEY_HELD else limit, of["front"], "%")
+            yield Target(
+                f"dashboard process on screen {screen}",
+                FRONT_PERCENT_KEY_HELD if screen == KEY_HELD else limit,
+                of["front"],
+                "%",
+            )
     for name in (name for name in latencies if name.startswith("all ")):
         yield Target(f"key to visible effect, {name}, median", KEY_P50_MS, latencies[name].p50, "ms")
         yield Target(f"key to visible effect, {name}, p99", KEY_P99_MS, latencies[name].p99, "ms")

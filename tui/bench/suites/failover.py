@@ -28,8 +28,16 @@ from tui.bench.simulated_failover import WIDTHS_MS, failover_us
 
 PARAMETERS: list[click.Parameter] = [
     click.Option(["-n", "--nodes"], type=click.IntRange(2, 9), default=5, show_default=True, help="Number of voters."),
-    click.Option(["--trials"], type=click.IntRange(1, 1_000), default=100, show_default=True, help="Trials per fault (crash, pause)."),
-    click.Option(["--profile"], type=click.Choice(sorted(PROFILES)), default="demo", show_default=True, help="Timing profile."),
+    click.Option(
+        ["--trials"],
+        type=click.IntRange(1, 1_000),
+        default=100,
+        show_default=True,
+        help="Trials per fault (crash, pause).",
+    ),
+    click.Option(
+        ["--profile"], type=click.Choice(sorted(PROFILES)), default="demo", show_default=True, help="Timing profile."
+    ),
     click.Option(
         ["--where"],
         type=click.Choice(["both", "live", "simulated"]),
@@ -59,7 +67,11 @@ def measure(tell: Tell, *, nodes: int, trials: int, profile: str, seed: int, whe
     if where != "live":
         parts.append(_simulated_report(_simulated(tell, nodes, trials, seed)))
     document = {name: value for part in parts for name, value in part.document.items()}
-    return Report(document, tuple(line for part in parts for line in part.lines), tuple(aim for part in parts for aim in part.targets))
+    return Report(
+        document,
+        tuple(line for part in parts for line in part.lines),
+        tuple(aim for part in parts for aim in part.targets),
+    )
 
 
 def _simulated(tell: Tell, nodes: int, trials: int, seed: int) -> dict[str, list[Micros]]:
@@ -69,7 +81,9 @@ def _simulated(tell: Tell, nodes: int, trials: int, seed: int) -> dict[str, list
         tell(f"simulated: election timeouts of {width[0]} to {width[1]} ms")
         for place, loss in enumerate(LOSSES):
             first = 10_000 * (2 * seed + place)
-            found[f"{width[0]}-{width[1]} {loss}"] = [failover_us(loss, width, first + trial, nodes) for trial in range(trials)]
+            found[f"{width[0]}-{width[1]} {loss}"] = [
+                failover_us(loss, width, first + trial, nodes) for trial in range(trials)
+            ]
     return found
 
 
@@ -102,7 +116,8 @@ def _is_settled(view: ClusterView) -> bool:
         return False
     leads = view.nodes[leader].state
     return leads is not None and all(
-        state is not None and state.term == leads.term and leads.last_index - state.last_index <= BEHIND_MAX for state in states
+        state is not None and state.term == leads.term and leads.last_index - state.last_index <= BEHIND_MAX
+        for state in states
     )
 
 
@@ -147,27 +162,47 @@ def _report(nodes: int, profile: str, found: dict[str, list[Micros]]) -> Report:
         "failover_ms": msgspec.to_builtins(summaries),
         "trials_ms": {loss: [round(each, 1) for each in took] for loss, took in trials.items()},
     }
-    target = Target("median crash failover / minimum election timeout", TIMES_MAX, summaries["crash"].p50 / smallest_ms, "×")
+    target = Target(
+        "median crash failover / minimum election timeout", TIMES_MAX, summaries["crash"].p50 / smallest_ms, "×"
+    )
     return Report(document, tuple(_lines(trials, summaries, smallest_ms)), (target,))
 
 
 def _simulated_report(found: dict[str, list[Micros]]) -> Report:
     trials = {name: sorted(took_us / MS for took_us in took) for name, took in found.items()}
     lines = ["Simulated failover time by election timeout range, ms"]
-    lines += table(("timeout, fault", "n", *(f"{point:.0%}" for point in POINTS), "median / min timeout"), [
-        (name, str(len(took)), *(f"{at(took, point):.0f}" for point in POINTS), f"{at(took, 0.5) / float(name.split('-')[0]):.2f}×")
-        for name, took in trials.items()
-    ])  # fmt: skip
-    return Report({"simulated_ms": {name: [round(each, 2) for each in took] for name, took in trials.items()}}, tuple(lines))
+    lines += table(
+        ("timeout, fault", "n", *(f"{point:.0%}" for point in POINTS), "median / min timeout"),
+        [
+            (
+                name,
+                str(len(took)),
+                *(f"{at(took, point):.0f}" for point in POINTS),
+                f"{at(took, 0.5) / float(name.split('-')[0]):.2f}×",
+            )
+            for name, took in trials.items()
+        ],
+    )
+    return Report(
+        {"simulated_ms": {name: [round(each, 2) for each in took] for name, took in trials.items()}}, tuple(lines)
+    )
 
 
 def _lines(trials: dict[str, list[float]], summaries: dict[str, Summary], smallest_ms: float) -> Iterator[str]:
     yield f"Failover time, ms (minimum election timeout {smallest_ms:g} ms)"
     heading = ("fault", "n", *(f"{point:.0%}" for point in POINTS), "median / min timeout")
-    yield from table(heading, [
-        (loss, str(summaries[loss].count), *(f"{at(took, point):.0f}" for point in POINTS), f"{summaries[loss].p50 / smallest_ms:.2f}×")
-        for loss, took in trials.items()
-    ])  # fmt: skip
+    yield from table(
+        heading,
+        [
+            (
+                loss,
+                str(summaries[loss].count),
+                *(f"{at(took, point):.0f}" for point in POINTS),
+                f"{summaries[loss].p50 / smallest_ms:.2f}×",
+            )
+            for loss, took in trials.items()
+        ],
+    )
     for loss, took in trials.items():
         yield f"Cumulative distribution of {loss} trials"
         yield from _chart(took)

@@ -31,15 +31,27 @@ OURS = Faultline.name
 PARAMETERS: list[click.Parameter] = [
     click.Option(["-n", "--nodes"], type=click.IntRange(1, 9), default=3, show_default=True, help="Nodes per store."),
     click.Option(["--against"], default="", help="Systems to compare with: etcd, pysyncobj, or etcd,pysyncobj."),
-    click.Option(["--inflight"], type=Numbers(), default="1,16,64,256", show_default=True, help="Concurrency levels (puts in flight)."),
-    click.Option(["--for", "for_us"], type=Duration(), default="4s", show_default=True, help="Duration of each measurement."),
+    click.Option(
+        ["--inflight"],
+        type=Numbers(),
+        default="1,16,64,256",
+        show_default=True,
+        help="Concurrency levels (puts in flight).",
+    ),
+    click.Option(
+        ["--for", "for_us"], type=Duration(), default="4s", show_default=True, help="Duration of each measurement."
+    ),
     click.Option(["--rounds"], type=click.IntRange(1, 100), default=3, show_default=True, help="Number of rounds."),
 ]
 
 # At least so many times a peer's commits, at most such a part of its CPU per operation: (peer, in flight, times, part).
 AIMS = (
-    ("etcd", 1, 1.5, 1 / 3), ("etcd", 64, 3.0, 1 / 3), ("etcd", 256, 3.0, 1 / 3), ("pysyncobj", 64, 2.0, 0.0), ("pysyncobj", 256, 2.0, 0.0),
-)  # fmt: skip
+    ("etcd", 1, 1.5, 1 / 3),
+    ("etcd", 64, 3.0, 1 / 3),
+    ("etcd", 256, 3.0, 1 / 3),
+    ("pysyncobj", 64, 2.0, 0.0),
+    ("pysyncobj", 256, 2.0, 0.0),
+)
 
 # (store, in flight) -> one `LoadResult` per round
 Figures = dict[tuple[str, int], list[LoadResult]]
@@ -56,7 +68,9 @@ def measure(tell: Tell, *, nodes: int, against: str, inflight: tuple[int, ...], 
     return _report(nodes, peers, inflight, figures)
 
 
-async def _rounds(tell: Tell, nodes: int, peers: tuple[str, ...], inflight: tuple[int, ...], for_s: float, rounds: int) -> Figures:
+async def _rounds(
+    tell: Tell, nodes: int, peers: tuple[str, ...], inflight: tuple[int, ...], for_s: float, rounds: int
+) -> Figures:
     figures: Figures = {}
     for number in range(1, rounds + 1):
         for rival in _rivals(peers):
@@ -112,7 +126,9 @@ def _ratios(figures: Figures, peer: str, many: int) -> tuple[float, float]:
 
 
 def _report(nodes: int, peers: tuple[str, ...], inflight: tuple[int, ...], figures: Figures) -> Report:
-    rows = {f"{name} {many}": {"store": name, "inflight": many, **_row(found)} for (name, many), found in figures.items()}
+    rows = {
+        f"{name} {many}": {"store": name, "inflight": many, **_row(found)} for (name, many), found in figures.items()
+    }
     ratios = {(peer, many): _ratios(figures, peer, many) for peer in peers for many in inflight}
     document: dict[str, Any] = {
         "nodes": nodes,
@@ -129,10 +145,18 @@ def _lines(rows: dict[str, dict[str, Any]], ratios: dict[tuple[str, int], tuple[
     yield "100-byte puts, medians"
     heading = ("store", "in flight", "puts/s", "p50 ms", "p99 ms", "CPU s per 1000", "client cores", "failed")
     cells = [
-        (row["store"], str(row["inflight"]), f"{row['per_s']:.0f}", f"{row['p50_ms']:.2f}", f"{row['p99_ms']:.2f}",
-         f"{row['cpu_s_per_1000']:.4f}", f"{row['load_cores']:.2f}" if row["load_cores"] >= 0 else "in leader", f"{row['failed']:.0f}")
+        (
+            row["store"],
+            str(row["inflight"]),
+            f"{row['per_s']:.0f}",
+            f"{row['p50_ms']:.2f}",
+            f"{row['p99_ms']:.2f}",
+            f"{row['cpu_s_per_1000']:.4f}",
+            f"{row['load_cores']:.2f}" if row["load_cores"] >= 0 else "in leader",
+            f"{row['failed']:.0f}",
+        )
         for row in sorted(rows.values(), key=lambda row: (row["inflight"], row["store"] != OURS, row["store"]))
-    ]  # fmt: skip
+    ]
     yield from table(heading, cells)
     if ratios:
         yield "faultline relative to each baseline's best configuration, median ratio"

@@ -23,10 +23,20 @@ from cluster.sim.world import World
 from tui.bench.report import Report, Target, Tell, table
 
 PARAMETERS: list[click.Parameter] = [
-    click.Option(["--seeds"], type=click.IntRange(1, 10_000), default=40, show_default=True, help="Seeds per workload, 20,000 steps each."),
+    click.Option(
+        ["--seeds"],
+        type=click.IntRange(1, 10_000),
+        default=40,
+        show_default=True,
+        help="Seeds per workload, 20,000 steps each.",
+    ),
     click.Option(["--rounds"], type=click.IntRange(1, 100), default=5, show_default=True, help="Number of rounds."),
     click.Option(
-        ["--millions"], type=click.IntRange(0, 1_000), default=0, show_default=True, help="Length of the memory test, in millions of steps."
+        ["--millions"],
+        type=click.IntRange(0, 1_000),
+        default=0,
+        show_default=True,
+        help="Length of the memory test, in millions of steps.",
     ),
 ]
 
@@ -61,12 +71,20 @@ def measure(tell: Tell, *, seeds: int, rounds: int, millions: int) -> Report:
     targets = [
         Target("messages per second, busy workload", 60_000, rows["busy"]["messages_per_s"], "", at_least=True),
         Target("messages per second, default workload", 60_000, rows["as drawn"]["messages_per_s"], "", at_least=True),
-        Target("simulated seconds per second, default workload", 200, rows["as drawn"]["virtual_s_per_s"], "", at_least=True),
+        Target(
+            "simulated seconds per second, default workload",
+            200,
+            rows["as drawn"]["virtual_s_per_s"],
+            "",
+            at_least=True,
+        ),
     ]
     memory_mb = _memory_mb(tell, millions)
     if memory_mb:
         lines += ["", "memory (MB) after each million steps: " + " ".join(f"{mb:.1f}" for mb in memory_mb)]
-    return Report({"seeds": seeds, "rounds": rounds, "loads": rows, "memory_mb": memory_mb}, (*lines, ""), tuple(targets))
+    return Report(
+        {"seeds": seeds, "rounds": rounds, "loads": rows, "memory_mb": memory_mb}, (*lines, ""), tuple(targets)
+    )
 
 
 def _play(setup: Setup, seeds: int) -> LoadRun:
@@ -81,7 +99,9 @@ def _play(setup: Setup, seeds: int) -> LoadRun:
 def _expect_good(outcome: Outcome) -> None:
     """A run that was cut short, or in part not judged, would flatter the figures."""
     if outcome.violation is not None or outcome.unjudged:
-        raise EnvironmentFailed(f"seed {outcome.setup.seed} did not pass its checks: {outcome.violation or outcome.unjudged}")
+        raise EnvironmentFailed(
+            f"seed {outcome.setup.seed} did not pass its checks: {outcome.violation or outcome.unjudged}"
+        )
 
 
 def _row(what: str, found: list[LoadRun]) -> dict[str, float]:

@@ -54,7 +54,9 @@ def _harm_in_counters(run: RunView) -> Harm | None:
         found = _WHOLE_NUMBER.match(text_of(cell.compared))
         if counter.bad and found is not None:
             style = "warn" if rank_of(counter, cell.compared) < 0 else "text"
-            return Harm(int(found["number"]), f"{found['unit'] and '% '}{counter.title} ({right_values(counter.bad)})", style)
+            return Harm(
+                int(found["number"]), f"{found['unit'] and '% '}{counter.title} ({right_values(counter.bad)})", style
+            )
     return None
 
 

@@ -36,12 +36,20 @@ def _lines_of_run(run: RunView, width: int, height: int, horizon: int) -> Lines:
     for fault in merge_typed_words(run.faults):
         alike.setdefault(fault_as_order(run, fault), []).append(fault)
     lines = [_faults(said, faults, scale) for said, faults in [*alike.items()][-FAULTS_MAX:]]
-    readers = {member.name for member in run.opened.processes if member.app.endswith("dump")} if run.opened is not None else set()
+    readers = (
+        {member.name for member in run.opened.processes if member.app.endswith("dump")}
+        if run.opened is not None
+        else set()
+    )
     # A proxy is only a place for faults, and who writes down what is left in the end does nothing to it.
     ordered = [process for process in ordered_processes(run) if not process.between and process.name not in readers]
     room = min(LANES_MAX + 1, height - len(lines))
-    chosen = sorted(ordered, key=lambda process: _rank(run, process))[: room if len(ordered) <= room else max(0, room - 1)]
-    lines += [[*_label(process.name, "title"), *course_cells(run, process, scale)] for process in ordered if process in chosen]
+    chosen = sorted(ordered, key=lambda process: _rank(run, process))[
+        : room if len(ordered) <= room else max(0, room - 1)
+    ]
+    lines += [
+        [*_label(process.name, "title"), *course_cells(run, process, scale)] for process in ordered if process in chosen
+    ]
     if len(chosen) < len(ordered):
         lines.append([(f"and {count(len(ordered) - len(chosen), 'more process', 'more processes')}", "dim")])
     return lines[: max(0, height)]
@@ -49,7 +57,9 @@ def _lines_of_run(run: RunView, width: int, height: int, horizon: int) -> Lines:
 
 def _rank(run: RunView, process: ProcessSeen) -> int:
     """Law 1. The end of the run itself is nobody's fate."""
-    struck = [span for span in process.spans if span.state != "up" and (not run.ended_ns or span.from_ns < run.ended_ns)]
+    struck = [
+        span for span in process.spans if span.state != "up" and (not run.ended_ns or span.from_ns < run.ended_ns)
+    ]
     if struck or process.lives > 1:
         return 0
     return 1 if any(key.startswith(f"ledger/{process.name}.jsonl:") for key in run.counts) else 2
@@ -69,6 +79,8 @@ def _faults(said: str, alike: Sequence[FaultSeen], scale: Scale) -> list[Span]:
         begin, end = scale.place(fault.landed_ns), scale.place(fault.ended_ns or scale.now_ns)
         cells[begin : end + 1] = "▒" * (end - begin + 1)
     spans.append(("".join(cells).rstrip(), "warn"))
-    longest_ns = max(fault.ended_ns - fault.landed_ns for fault in alike) if all(fault.ended_ns for fault in alike) else 0
+    longest_ns = (
+        max(fault.ended_ns - fault.landed_ns for fault in alike) if all(fault.ended_ns for fault in alike) else 0
+    )
     lasted = f" {duration(longest_ns // 1_000)}" if longest_ns > 0 else ""
     return [*spans, (lasted, "dim")] if lasted and width_of(spans) + len(lasted) <= LABEL_CELLS + scale.cells else spans

@@ -21,4 +21,7 @@ _DIGITS = {
 def large(number: int) -> list[str]:
     """`HEIGHT` lines, all as long as each other."""
     shapes = [_DIGITS[digit] for digit in str(number)]
-    return ["  ".join("".join("██" if place == "#" else "  " for place in shape[line]) for shape in shapes) for line in range(HEIGHT)]
+    return [
+        "  ".join("".join("██" if place == "#" else "  " for place in shape[line]) for shape in shapes)
+        for line in range(HEIGHT)
+    ]

@@ -44,12 +44,16 @@ def _question(view: IncidentView, card: IncidentCard, ui: UiState, width: int, h
         return _with_blank_lines([*_question_texts(card, width), *_answers(asked.guesses, width)], height - 1)
     promise = _text(asked.promise, "title", width, lead="Requirement: ")
     alerts = [row for alert in asked.alerts for row in _text(alert, "warn", width, lead="▲ ")]
-    return _with_blank_lines([promise, alerts, [_line("What is the root cause?", "title")], *_answers(asked.causes, width)], height)
+    return _with_blank_lines(
+        [promise, alerts, [_line("What is the root cause?", "title")], *_answers(asked.causes, width)], height
+    )
 
 
 def _broken(view: IncidentView, card: IncidentCard, ui: UiState, width: int, height: int) -> Lines:
     told = _question_texts(card, width)
-    asked = [(), *chain(*told)] if height > SMALL else [*chain(*told[1:])]  # there a drawing needs the room more than the headline
+    asked = (
+        [(), *chain(*told)] if height > SMALL else [*chain(*told[1:])]
+    )  # there a drawing needs the room more than the headline
     above = [*asked, (), *(_indented(line) for line in side_lines(view, "broken")), ()]
     drawn, is_timeline = _drawing_by_side(view, ("broken",), ui, width - 2 * MARGIN, height - len(above))
     lines = [*above, *map(_indented, drawn["broken"])]
@@ -59,7 +63,11 @@ def _broken(view: IncidentView, card: IncidentCard, ui: UiState, width: int, hei
 def _remedies(view: IncidentView, card: IncidentCard, ui: UiState, width: int, height: int) -> Lines:
     found = [_line("Root cause:", "dim"), *_correct_answers(card.questions.causes, width)]
     if card.questions.guess:
-        found = [*_text(card.questions.guess, "dim", width), *_correct_answers(card.questions.guesses, width), *_correct_cause(card, width)]
+        found = [
+            *_text(card.questions.guess, "dim", width),
+            *_correct_answers(card.questions.guesses, width),
+            *_correct_cause(card, width),
+        ]
     asked = [_line("Which change is the fix?", "title")]
     return _with_blank_lines([found, asked, *_answers(card.questions.remedies, width)], height)
 
@@ -82,20 +90,35 @@ def _lesson(view: IncidentView, card: IncidentCard, ui: UiState, width: int, hei
 
 
 _STEPS: dict[str, Callable[[IncidentView, IncidentCard, UiState, int, int], Lines]] = {
-    "question": _question, "broken": _broken, "remedies": _remedies, "canonical": _canonical, "lesson": _lesson,
-}  # fmt: skip
+    "question": _question,
+    "broken": _broken,
+    "remedies": _remedies,
+    "canonical": _canonical,
+    "lesson": _lesson,
+}
 assert tuple(_STEPS) == Demo.STEPS, "each step has its picture"
 
 
 def _question_texts(card: IncidentCard, width: int) -> list[Lines]:
     """What is about to happen, and what the room is asked about it."""
-    return [_text(card.questions.headline, "title", width), _text(card.questions.guess, "warn", width)] if card.questions.headline else []
+    return (
+        [_text(card.questions.headline, "title", width), _text(card.questions.guess, "warn", width)]
+        if card.questions.headline
+        else []
+    )
 
 
 def _changed_settings(view: IncidentView, width: int, label: str) -> Lines:
     """List every setting that differs between the two runs: the fixed run may change more than the quiz answer names."""
-    changes = [f"{name} {before} → {after}".replace(" ", KEPT_TOGETHER) for name, (before, after) in view.changed_settings().items()]
-    lines = _text(f"{KEPT_TOGETHER}· ".join(changes), "text", width, lead=label, lines_max=len(changes) + 1) if changes else []
+    changes = [
+        f"{name} {before} → {after}".replace(" ", KEPT_TOGETHER)
+        for name, (before, after) in view.changed_settings().items()
+    ]
+    lines = (
+        _text(f"{KEPT_TOGETHER}· ".join(changes), "text", width, lead=label, lines_max=len(changes) + 1)
+        if changes
+        else []
+    )
     return [tuple((text.replace(KEPT_TOGETHER, " "), style) for text, style in row) for row in lines]
 
 
@@ -125,7 +148,12 @@ def _answers(answers: Sequence[Answer], width: int) -> list[Lines]:
 
 
 def _correct_answers(answers: Sequence[Answer], width: int) -> Lines:
-    return [row for i, one in enumerate(answers) if one.right for row in _text(one.text, "title", width, f"{letter_of(i)}  ", "good")]
+    return [
+        row
+        for i, one in enumerate(answers)
+        if one.right
+        for row in _text(one.text, "title", width, f"{letter_of(i)}  ", "good")
+    ]
 
 
 def _with_blank_lines(parts: Sequence[Lines], height: int) -> Lines:

@@ -20,7 +20,9 @@ _LINES_MAX = 2
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """At most two rows."""
     text, style = _sentence(on_stage(view, ui), ui)
-    return fit(wrapped(text, width - 4, style, "   ", lines_max=max(1, min(_LINES_MAX, height))), width, height, ascii=ui.ascii)
+    return fit(
+        wrapped(text, width - 4, style, "   ", lines_max=max(1, min(_LINES_MAX, height))), width, height, ascii=ui.ascii
+    )
 
 
 def _sentence(view: IncidentView, ui: UiState) -> Sentence:
@@ -30,7 +32,11 @@ def _sentence(view: IncidentView, ui: UiState) -> Sentence:
     match demo.step:
         case "question":
             run = view.runs.get("broken")
-            return _sentence_of_side(view, "broken") if run is not None and run.lost else ("Ask the audience, then press n.", "dim")
+            return (
+                _sentence_of_side(view, "broken")
+                if run is not None and run.lost
+                else ("Ask the audience, then press n.", "dim")
+            )
         case "remedies":
             return "Ask the audience, then press n.", "dim"
         case "lesson":
@@ -42,10 +48,15 @@ def _sentence(view: IncidentView, ui: UiState) -> Sentence:
 def _sentence_of_side(view: IncidentView, side: str) -> Sentence:
     run = view.runs.get(side)
     if side in view.waiting:
-        return f"The run starts {after_broken(view)}: this incident is too timing-sensitive to run both variants at once.", "dim"
+        return (
+            f"The run starts {after_broken(view)}: this incident is too timing-sensitive to run both variants at once.",
+            "dim",
+        )
     if run is None:
         return "The run is starting.", "dim"
-    told = sentence_of(run, view.card.demo, view.card.rule) if view.card is not None and view.card.demo is not None else ""
+    told = (
+        sentence_of(run, view.card.demo, view.card.rule) if view.card is not None and view.card.demo is not None else ""
+    )
     if told and (run.outcome is None or run.outcome.verdict == EXPECTED[side]) and not run.lost:
         return told, "title"
     if not run.over:
@@ -64,7 +75,10 @@ def _sentence_of_side(view: IncidentView, side: str) -> Sentence:
 def _sentence_of_lesson(view: IncidentView) -> Sentence:
     if view.pair is not None and [outcome.verdict for outcome in view.pair] == ["FAIL", "PASS"]:
         same = "faults" if view.runs["broken"].faults else "load"
-        return f"Same {same}: {count(view.pair[0].violations.count, 'violation')} in the broken run, none in the fixed run.", "good"
+        return (
+            f"Same {same}: {count(view.pair[0].violations.count, 'violation')} in the broken run, none in the fixed run.",
+            "good",
+        )
     for side in SIDES:
         run = view.runs.get(side)
         if run is None or not run.over:

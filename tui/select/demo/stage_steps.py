@@ -9,7 +9,13 @@ from tui.select.demo.harm import recorded
 from tui.select.drawing.spans import fit, width_of
 from tui.state import Demo, Row, Span, UiState
 
-NAMES = {"question": "question", "broken": "broken run", "remedies": "fixes", "canonical": "fixed run", "lesson": "lesson"}
+NAMES = {
+    "question": "question",
+    "broken": "broken run",
+    "remedies": "fixes",
+    "canonical": "fixed run",
+    "lesson": "lesson",
+}
 MARGIN = 3
 _NEXT_STEP_TEXTS = {
     "question": "the broken run",
@@ -39,7 +45,14 @@ def on_stage(view: IncidentView, ui: UiState) -> IncidentView:
 
 def _date_if_recorded(view: IncidentView) -> str:
     """When, where a run is shown that is not of this talk."""
-    return next((recorded(run.opened.run_dir) for side, run in view.runs.items() if run.opened is not None and view.earlier(side)), "")
+    return next(
+        (
+            recorded(run.opened.run_dir)
+            for side, run in view.runs.items()
+            if run.opened is not None and view.earlier(side)
+        ),
+        "",
+    )
 
 
 def next_row(view: IncidentView, ui: UiState) -> Row:

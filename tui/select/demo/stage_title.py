@@ -17,10 +17,17 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     demo = ui.demo
     if demo is None:
         return []
-    left: list[Span] = [(" ╱╱ ", "accent"), ("faultline", "title"), (" │ ", "faint"), (f"{demo.at + 1} of {len(demo.stops)}", "title")]
+    left: list[Span] = [
+        (" ╱╱ ", "accent"),
+        ("faultline", "title"),
+        (" │ ", "faint"),
+        (f"{demo.at + 1} of {len(demo.stops)}", "title"),
+    ]
     minutes, seconds = divmod(abs(demo.left_s), 60)
     over = demo.left_s < 0
-    right: list[Span] = [(f"{minutes}:{seconds:02} {'over' if over else 'left'} ", "warn" if demo.left_s <= SOON_S else "dim")]
+    right: list[Span] = [
+        (f"{minutes}:{seconds:02} {'over' if over else 'left'} ", "warn" if demo.left_s <= SOON_S else "dim")
+    ]
     known = Demo.STEPS.index(demo.step) >= Demo.STEPS.index("remedies")
     if known and view.card is not None and view.card.slug == demo.slug:
         name: list[Span] = [(" │ ", "faint"), (view.card.title, "text")]

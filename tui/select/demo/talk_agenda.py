@@ -31,4 +31,8 @@ def _line(demo: Demo, place: int) -> Row:
     here = place == demo.chosen
     now = "now" if place == demo.at else clock(place * demo.each_s)
     style = "title" if here else "text" if place >= demo.at else "dim"
-    return ((" ▸ " if here else LEAD, "accent"), (f"{now:>5}   ", "good" if place == demo.at else "dim"), (first + dot.strip(), style))
+    return (
+        (" ▸ " if here else LEAD, "accent"),
+        (f"{now:>5}   ", "good" if place == demo.at else "dim"),
+        (first + dot.strip(), style),
+    )

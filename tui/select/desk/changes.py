@@ -33,4 +33,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
 def _lines(one: Change, width: int, *, marked: bool) -> list[Row]:
     when, who = f"{'▸' if marked else ' '}{minutes(one.at_s):>5}  ", f"{one.who}  "
     first, *more = wrapped(one.text, width - 1, "text+cursor" if marked else "text", when + who)
-    return [((when, "cursor" if marked else "dim"), (who, "accent" if one.author == "trainee" else "warn"), first[1]), *more]
+    return [
+        ((when, "cursor" if marked else "dim"), (who, "accent" if one.author == "trainee" else "warn"), first[1]),
+        *more,
+    ]

@@ -12,7 +12,9 @@ NEXT_DRILL_HINT = "Press A to start again or q to quit."
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """At most two rows."""
-    text, style = _sentence(view.debrief) if view.debrief is not None else (f"The drill ended early: {view.lost}.", "warn")
+    text, style = (
+        _sentence(view.debrief) if view.debrief is not None else (f"The drill ended early: {view.lost}.", "warn")
+    )
     return fit(
         wrapped(
             f"{text} {NEXT_KEYS_HINT if view.debrief is not None else NEXT_DRILL_HINT}",
@@ -36,4 +38,8 @@ def _sentence(debrief: Debrief) -> tuple[str, str]:
         return "Service recovered, but you submitted no diagnosis.", "warn"
     if debrief.recovered:
         return "Service recovered, but your diagnosis was incorrect.", "warn"
-    return ("Correct diagnosis, but the service did not recover." if debrief.is_diagnosis_right else "The service did not recover."), "warn"
+    return (
+        "Correct diagnosis, but the service did not recover."
+        if debrief.is_diagnosis_right
+        else "The service did not recover."
+    ), "warn"

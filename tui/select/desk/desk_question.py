@@ -29,7 +29,9 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
             shown = [*blocks_around(answers, desk.chosen, height - len(below)), *below]
         case "act":
             shown = blocks_around(
-                [_setting_rows(lever, desk, width, marked=i == desk.chosen) for i, lever in enumerate(view.levers)], desk.chosen, height
+                [_setting_rows(lever, desk, width, marked=i == desk.chosen) for i, lever in enumerate(view.levers)],
+                desk.chosen,
+                height,
             )
         case "hint":
             shown = [(), *wrapped(HINT.format(view.hint_costs), width - 2, "text", " ")]
@@ -44,7 +46,9 @@ def _answer(view: DrillView, place: int, width: int, *, marked: bool) -> list[Ro
     answer = view.answers[place]
     kept = place == view.diagnosed
     lead = f"{'▸' if marked else ' '}{LETTERS[place]} {'●' if kept else ' '} "
-    return wrapped(answer, width - 2, "title+cursor" if marked else "accent" if kept else "text", lead, "key", lines_max=3)
+    return wrapped(
+        answer, width - 2, "title+cursor" if marked else "accent" if kept else "text", lead, "key", lines_max=3
+    )
 
 
 def _own_words_and_pins(view: DrillView, width: int) -> list[Row]:
@@ -80,5 +84,10 @@ def _is_it_over_rows(view: DrillView, width: int) -> list[Row]:
     for batch in last:
         batches += [(f"{batch.number} ", "dim"), sign_of(batch), ("   ", "")]
     told = "Press enter to resolve. The drill ends after two consecutive clean batches. A premature attempt is rejected and recorded."
-    diagnosis = wrapped(view.diagnosis or "none (press esc, then d)", width - 2, "text" if view.diagnosis else "warn", " Diagnosis       ")
+    diagnosis = wrapped(
+        view.diagnosis or "none (press esc, then d)",
+        width - 2,
+        "text" if view.diagnosis else "warn",
+        " Diagnosis       ",
+    )
     return [(), tuple(batches), *diagnosis, (), *wrapped(told, width - 2, "text", " ")]

@@ -29,7 +29,10 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
 def sentence(view: DrillView, desk: Desk) -> tuple[str, str]:
     """The sentence and its style."""
     if view.measuring:
-        return "Drill finished. Running one batch without your mitigations for comparison, then the debrief opens.", "text"
+        return (
+            "Drill finished. Running one batch without your mitigations for comparison, then the debrief opens.",
+            "text",
+        )
     if desk.asks == "diagnose" and view.answers:
         return _sentence_of_answers(view, desk), "text"
     if desk.asks:
@@ -46,9 +49,7 @@ def _sentence_of_answers(view: DrillView, desk: Desk) -> str:
     place = min(desk.chosen, len(view.answers) - 1)
     if place == view.diagnosed:
         return f"{LETTERS[place]} is your current diagnosis. Press another letter to change it; the last submission counts."
-    return (
-        f"{LETTERS[place]} is selected. Press enter to submit it. The last submission counts, and the debrief shows whether it was correct."
-    )
+    return f"{LETTERS[place]} is selected. Press enter to submit it. The last submission counts, and the debrief shows whether it was correct."
 
 
 def _sentence_before_page(view: DrillView) -> tuple[str, str]:
@@ -56,7 +57,10 @@ def _sentence_before_page(view: DrillView) -> tuple[str, str]:
         return "You are on call. The first batch is starting: study the baseline before you are paged.", "text"
     if view.over[-1].state == "strained":
         return NOT_COUNTED, "text"
-    return "No alerts. Study the baseline: press tab for metrics, log, changes and processes, or ← → for another batch.", "text"
+    return (
+        "No alerts. Study the baseline: press tab for metrics, log, changes and processes, or ← → for another batch.",
+        "text",
+    )
 
 
 def _sentence_after_page(view: DrillView) -> tuple[str, str]:
@@ -76,7 +80,10 @@ def _sentence_after_page(view: DrillView) -> tuple[str, str]:
     if last is not None and last.state == "clean" and mine:
         return "One batch is clean. Wait for a second one to confirm recovery.", "good"
     if last is not None and last.state == "harmed" and not last.violations:
-        return f"No violations, but only {last.served:.0%} of requests were served. The service must also stay available.", "warn"
+        return (
+            f"No violations, but only {last.served:.0%} of requests were served. The service must also stay available.",
+            "warn",
+        )
     if mine and (last is None or mine[-1].in_force_s > last.began_s):
         return "Mitigation submitted. Wait for the next batch to see its effect.", "text"
     if mine:

@@ -32,7 +32,10 @@ def figures(view: DrillView) -> list[Figure]:
     names = dict.fromkeys(name for batch in batches for name in batch.seen.counts)
     calm, last = _calm_batches(view), next(reversed(view.over), None)
     now = batches[-1] if batches and batches[-1].state == "work" else None  # what it has too few of may still come
-    off = {name: max(0.0, _deviation_from_calm(name, calm, now)) or _deviation_from_calm(name, calm, last) for name in names}
+    off = {
+        name: max(0.0, _deviation_from_calm(name, calm, now)) or _deviation_from_calm(name, calm, last)
+        for name in names
+    }
     found = [Figure(name, tuple(batch.seen.counts.get(name, 0) for batch in batches), off[name]) for name in names]
     return sorted(found, key=lambda figure: (-abs(figure.off), _by_number(figure.name)))
 

@@ -9,8 +9,16 @@ from tui.state import Row, Span, UiState
 
 NAME_CELLS, COLUMN_CELLS = 22, 5
 LETTERS = {
-    "P": "page", "a": "ack", "e": "pin", "d": "diagnose", "w": "summary", "m": "mitigate", "r": "restart", "h": "hint", "D": "resolve",
-}  # fmt: skip
+    "P": "page",
+    "a": "ack",
+    "e": "pin",
+    "d": "diagnose",
+    "w": "summary",
+    "m": "mitigate",
+    "r": "restart",
+    "h": "hint",
+    "D": "resolve",
+}
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -19,8 +27,14 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     if told is None:
         return fit([((" No debrief available.", "dim"),)], width, height, ascii=ui.ascii)
     above = _batch_columns(told, width)
-    events = [row for at_s, text in told.events for row in wrapped(text, width - 2, "text", f" {minutes(at_s):>5}  ", lines_max=4)]
-    return fit([*above, (), *scrolled(ui, "happened", events, max(0, height - len(above) - 1))], width, height, ascii=ui.ascii)
+    events = [
+        row
+        for at_s, text in told.events
+        for row in wrapped(text, width - 2, "text", f" {minutes(at_s):>5}  ", lines_max=4)
+    ]
+    return fit(
+        [*above, (), *scrolled(ui, "happened", events, max(0, height - len(above) - 1))], width, height, ascii=ui.ascii
+    )
 
 
 def _batch_columns(told: Debrief, width: int) -> list[Row]:

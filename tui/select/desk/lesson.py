@@ -23,8 +23,14 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         ),
     ]
     parts += [("Ruled out     ", told.why_not, "text")] if told.why_not and not told.is_diagnosis_right else []
-    parts += [("Key signal    ", told.told_by, "text"), ("Evidence      ", told.evidence, "text"), ("Lesson        ", told.lesson, "title")]
+    parts += [
+        ("Key signal    ", told.told_by, "text"),
+        ("Evidence      ", told.evidence, "text"),
+        ("Lesson        ", told.lesson, "title"),
+    ]
     parts += [("Remediation   ", told.to_repair, "warn")] if told.to_repair else []
-    parts += [("Action items  " if not i else "              ", action, "text") for i, action in enumerate(told.actions)]
+    parts += [
+        ("Action items  " if not i else "              ", action, "text") for i, action in enumerate(told.actions)
+    ]
     lines = [row for lead, text, style in parts for row in wrapped(text, width - 2, style, f" {lead}", lines_max=12)]
     return fit(scrolled(ui, "lesson", lines, height), width, height, ascii=ui.ascii)

@@ -56,7 +56,12 @@ def thread(view: DrillView, ui: UiState) -> str:
     for value in dict.fromkeys(part for found in _VALUE.findall(picked.text) for part in (found, *found.split("/"))):
         others = seen.matching(value)
         told_by = {one.process for one in others}
-        if len(value) > 1 and value != ui.filter and len(told_by) > 1 and len(others) <= len(seen.lines) * THREAD_SHARE_MAX:
+        if (
+            len(value) > 1
+            and value != ui.filter
+            and len(told_by) > 1
+            and len(others) <= len(seen.lines) * THREAD_SHARE_MAX
+        ):
             names.append((bool(re.search("[a-z]", value, re.IGNORECASE)), value not in processes, len(others), value))
     return max(names)[-1] if names else ""
 
@@ -69,7 +74,12 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     at = place(view, ui)
     picked = _chosen_rows(seen, found[at], width) if is_chosen(ui, "log") else [_row(seen, found[at], marked=False)]
     shown = window_around(len(found), at, max(1, height + 1 - len(picked)))
-    return fit([*chain(*(picked if i == at else [_row(seen, found[i], marked=False)] for i in shown))], width, height, ascii=ui.ascii)
+    return fit(
+        [*chain(*(picked if i == at else [_row(seen, found[i], marked=False)] for i in shown))],
+        width,
+        height,
+        ascii=ui.ascii,
+    )
 
 
 def _chosen_rows(seen: SeenBatch, one: SeenLine, width: int) -> list[Row]:
@@ -88,9 +98,12 @@ def _row(seen: SeenBatch, one: SeenLine, *, marked: bool) -> Row:
     verb, _, name = verb.rpartition(" ") if rest else (one.text, "", "")
     fields = f" {name}={rest}" if rest else ""
     return (
-        ("▸" if marked else " ", "cursor" if marked else ""), (f"{_clock(seen.at_s(one)):>9}  ", "dim"),
-        (f"{one.process:<{NAME_CELLS}}", f"accent{over}"), (verb, f"title{over}"), (fields, f"text{over}"),
-    )  # fmt: skip
+        ("▸" if marked else " ", "cursor" if marked else ""),
+        (f"{_clock(seen.at_s(one)):>9}  ", "dim"),
+        (f"{one.process:<{NAME_CELLS}}", f"accent{over}"),
+        (verb, f"title{over}"),
+        (fields, f"text{over}"),
+    )
 
 
 def _clock(at_s: float) -> str:

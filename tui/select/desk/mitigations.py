@@ -11,7 +11,13 @@ from tui.select.desk.marks import scrolled
 from tui.select.drawing.spans import count, fit, listed, pad, width_of, wrapped
 from tui.state import Row, Span, UiState
 
-IMPACT_STYLES = {Impact.FIXES: "good", Impact.PART_OF_FIX: "good", Impact.MITIGATES: "text", Impact.NONE: "dim", Impact.WORSENS: "bad"}
+IMPACT_STYLES = {
+    Impact.FIXES: "good",
+    Impact.PART_OF_FIX: "good",
+    Impact.MITIGATES: "text",
+    Impact.NONE: "dim",
+    Impact.WORSENS: "bad",
+}
 MEASURE_HINT = "Run `faultline matrix {} --save` to measure each mitigation for the next debrief."
 
 
@@ -44,11 +50,16 @@ def _measured_alone(told: Debrief, width: int) -> list[Row]:
         return [*warnings, *wrapped(MEASURE_HINT.format(told.slug), width - 2, "dim", " ")]
     names = 3 + max(len(one.setting) for one in told.alone)
     where = "measured on this host" if told.here else "reference measurement"
-    lines: list[Row] = [*warnings, ((" EACH SETTING", "heading"), (f"  unmitigated: {count(told.untouched, 'violation')}", "dim"))]
+    lines: list[Row] = [
+        *warnings,
+        ((" EACH SETTING", "heading"), (f"  unmitigated: {count(told.untouched, 'violation')}", "dim")),
+    ]
     for one in told.alone:
         spans: list[Span] = [("●" if one.yours else " ", "accent"), (one.setting, "text")]
         pad(spans, names)
         does: Row = (*spans, (f"{one.violations:>5}  ", "text"), (one.impact.text, IMPACT_STYLES[one.impact]))
         why: Row = ((f": {one.why}", "dim"),) if one.why else ()
-        lines += [(*does, *why)] if width_of([*does, *why]) <= width else [does, *wrapped(one.why, width - 2, "dim", "   ")]
+        lines += (
+            [(*does, *why)] if width_of([*does, *why]) <= width else [does, *wrapped(one.why, width - 2, "dim", "   ")]
+        )
     return [*lines, *wrapped(f"Minimal fix ({where}): {listed(told.cure) or 'none found'}", width - 2, "good", " ")]

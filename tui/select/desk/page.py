@@ -16,12 +16,23 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     hint = [*chain(*hints[:1])]
     if not view.pages:
         told = wrapped(
-            f"{view.task}." if view.task else "Starting the drill.", width - 2, "text", " Service objective: " if view.task else " "
+            f"{view.task}." if view.task else "Starting the drill.",
+            width - 2,
+            "text",
+            " Service objective: " if view.task else " ",
         )
-        return fit(scrolled(ui, "page", [*hint, *told, ((" No alerts.", "dim"),)], height), width, height, ascii=ui.ascii)
+        return fit(
+            scrolled(ui, "page", [*hint, *told, ((" No alerts.", "dim"),)], height), width, height, ascii=ui.ascii
+        )
     newest, *older = reversed(view.pages)
     told = wrapped(newest.says, width - 4, "text", "   ")
-    lines = [*hint, _newest_page(view, newest), *told, *chain(*(_older_page(page, width) for page in older)), *chain(*hints[1:])]
+    lines = [
+        *hint,
+        _newest_page(view, newest),
+        *told,
+        *chain(*(_older_page(page, width) for page in older)),
+        *chain(*hints[1:]),
+    ]
     return fit(scrolled(ui, "page", lines, height), width, height, ascii=ui.ascii)
 
 
@@ -34,7 +45,12 @@ def _newest_page(view: DrillView, newest: Page) -> Row:
     if judged is not None and judged.state == "clean" and judged.number > newest.batch:
         return (" ✓ ", "good"), (newest.name, "text"), (ago, "dim"), (f"   cleared in batch {judged.number}", "good")
     which = "acked" if len(view.pages) == 1 else "first page acked"
-    return (" ▲ ", "bad"), (newest.name, "bad"), (ago, "dim"), (f"   {which} after {minutes(view.taken_s - view.pages[0].at_s)}", "good")
+    return (
+        (" ▲ ", "bad"),
+        (newest.name, "bad"),
+        (ago, "dim"),
+        (f"   {which} after {minutes(view.taken_s - view.pages[0].at_s)}", "good"),
+    )
 
 
 def _hint(one: Hint, width: int) -> list[Row]:

@@ -33,11 +33,19 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         pad(head, cell)
         head.append((text, "axis"))
     each = [[tuple(_row(view, one, at_work=at_work, marked=lit and i == at))] for i, one in enumerate(found)]
-    return fit([head, *blocks_around(each, at if lit else 0, height - 1, key_to_more(ui, "processes"))], width, height, ascii=ui.ascii)
+    return fit(
+        [head, *blocks_around(each, at if lit else 0, height - 1, key_to_more(ui, "processes"))],
+        width,
+        height,
+        ascii=ui.ascii,
+    )
 
 
 def _row(view: DrillView, one: SeenProcess, *, at_work: bool, marked: bool) -> list[Span]:
-    spans: list[Span] = [("▸" if marked else " ", "cursor" if marked else ""), (one.name, "title+cursor" if marked else "title")]
+    spans: list[Span] = [
+        ("▸" if marked else " ", "cursor" if marked else ""),
+        (one.name, "title+cursor" if marked else "title"),
+    ]
     pad(spans, STATE_CELL)
     spans.append(("up", "good") if one.up else ("down", "bad"))
     if one.starts > 1:
@@ -58,4 +66,6 @@ def _row(view: DrillView, one: SeenProcess, *, at_work: bool, marked: bool) -> l
 def _usual_silence_s(view: DrillView, name: str) -> float | None:
     """The longest silence of the first batch, which was quiet."""
     first = next((batch for batch in view.over if batch.state == "clean"), None)
-    return next((one.silence_s for one in first.seen.processes if one.name == name), None) if first is not None else None
+    return (
+        next((one.silence_s for one in first.seen.processes if one.name == name), None) if first is not None else None
+    )

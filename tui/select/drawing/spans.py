@@ -54,7 +54,11 @@ def whole_clauses(text: str, room: int) -> str:
     """As much of a sentence as fits, up to the end of a clause: half a number misleads. One long clause is left to `clip`."""
     if len(text) <= room:
         return text
-    ends = [found.start() for found in _CLAUSE_END.finditer(text, 0, max(0, room)) if 2 * room // 3 <= found.start() <= room - 2]
+    ends = [
+        found.start()
+        for found in _CLAUSE_END.finditer(text, 0, max(0, room))
+        if 2 * room // 3 <= found.start() <= room - 2
+    ]
     return f"{text[: ends[-1]]} {ELLIPSIS}" if ends else text
 
 
@@ -72,7 +76,9 @@ def pad(spans: list[Span], column: int) -> None:
     spans.append((" " * max(1, missing), ""))
 
 
-def wrapped(text: str, width: int, style: str, lead: str = "", lead_style: str = "dim", lines_max: int = 3) -> list[Row]:
+def wrapped(
+    text: str, width: int, style: str, lead: str = "", lead_style: str = "dim", lines_max: int = 3
+) -> list[Row]:
     """`lead` and then the text, folded under itself; the last line allowed ends in an ellipsis if there was more."""
     room = max(8, width - len(lead))
     lines = _folded(text, room, lines_max)

@@ -81,10 +81,16 @@ def _row(view: ClusterView, ui: UiState, fault: FaultBegan, picked: bool, width:
         right.append((bar(left / whole, BAR_CELLS, ascii=ui.ascii) + " ", style))
     elif width >= 100:
         right.append((" " * (BAR_CELLS + 1), ""))
-    right.append(((f"{duration(left)} left" if fault.until_us else "until healed").ljust(13), "" if fault.until_us else "warn"))
+    right.append(
+        ((f"{duration(left)} left" if fault.until_us else "until healed").ljust(13), "" if fault.until_us else "warn")
+    )
     right.append((f"{duration(lab_us(view, view.now_us) - lab_us(view, fault.at_us))} old".ljust(12), "dim"))
     right.append((fault.by[:10], "dim"))
-    spans: list[Span] = [("▸" if picked else " ", "cursor"), (f"#{fault.id:<4}", "key"), ((plain if ui.ascii else shape) + " ", style)]
+    spans: list[Span] = [
+        ("▸" if picked else " ", "cursor"),
+        (f"#{fault.id:<4}", "key"),
+        ((plain if ui.ascii else shape) + " ", style),
+    ]
     room = max(8, width - 8 - sum(len(text) for text, _ in right))
     text = _command_text(fault, room)
     spans.append((text.ljust(room), "title" if picked else ""))

@@ -34,7 +34,9 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     return fit([*head, *body, *answer], width, height, ascii=ui.ascii)
 
 
-def _rows_around(folds: Sequence[Folded], here: int, view: ClusterView, ui: UiState, width: int, room: int) -> tuple[int, list[Row]]:
+def _rows_around(
+    folds: Sequence[Folded], here: int, view: ClusterView, ui: UiState, width: int, room: int
+) -> tuple[int, list[Row]]:
     """How many entries are left below, and the rows around entry `here`, which keeps to the middle where it can."""
     zero = view.lab.at_us if view.lab is not None else 0
     entry = _entry(folds[here], zero, width)
@@ -115,5 +117,10 @@ def _answer(view: ClusterView, width: int) -> list[Row]:
         return []
     style = "good" if view.last_ok else "bad"
     return wrapped(
-        f"{display_command(view.last_command)} → {view.last_answer or 'done'}", width, style, lead=" : ", lead_style="key", lines_max=2
+        f"{display_command(view.last_command)} → {view.last_answer or 'done'}",
+        width,
+        style,
+        lead=" : ",
+        lead_style="key",
+        lines_max=2,
     )

@@ -55,7 +55,9 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     letter = {name: LETTERS[min(place, 25)] for place, band in enumerate(found) for name in band.members}
     verdict = "good" if len(found) == 1 else "warn"
     text = "the same live set" if len(found) == 1 else f"{len(found)} different live sets"
-    drawn: list[Iterable[Span]] = [*wrapped(f"{count(len(letter), 'node reports', 'nodes report')} {text}", width, verdict, lines_max=2)]
+    drawn: list[Iterable[Span]] = [
+        *wrapped(f"{count(len(letter), 'node reports', 'nodes report')} {text}", width, verdict, lines_max=2)
+    ]
     if height >= 5:
         drawn += _strip(view, ui, letter, width)
     everyone = set(view.nodes)

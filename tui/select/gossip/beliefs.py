@@ -104,7 +104,9 @@ def _heading(view: ClusterView, found: list[Opinions], width: int) -> list[Row]:
     disputed = sum(o.disputed for o in found)
     nodes = count(len(observers(view)), "running node")
     if different <= 1 and any(o.unknown for o in found):
-        return wrapped(f"No suspicions, but the {nodes} have not all discovered each other yet", width, "dim", lines_max=2)
+        return wrapped(
+            f"No suspicions, but the {nodes} have not all discovered each other yet", width, "dim", lines_max=2
+        )
     if different <= 1:
         return wrapped(f"Converged: one membership view across {nodes}", width, "good", lines_max=2)
     about = f", {count(disputed, 'node')} disputed" if disputed else ""

@@ -103,7 +103,9 @@ def _newest_reports(view: ClusterView) -> dict[NodeId, Newest]:
     # Within one life the newest heartbeat and the newest keys need not be in the same report.
     versions = zip(*(_versions(state, nodes) for state in reports), strict=True)
     found = zip(nodes, map(max, heartbeats), map(max, versions), strict=False)
-    return {node: (generation, heartbeat, version, -at_us) for node, (generation, heartbeat, at_us), (_, version) in found}
+    return {
+        node: (generation, heartbeat, version, -at_us) for node, (generation, heartbeat, at_us), (_, version) in found
+    }
 
 
 @keeps_last_answer_per_node
@@ -142,7 +144,9 @@ def _line(
     return spans + merge_spans(cells)
 
 
-def _lags(table: dict[NodeId, dict[NodeId, int]], group: Sequence[NodeId], side: Sequence[Sequence[NodeId]]) -> list[int]:
+def _lags(
+    table: dict[NodeId, dict[NodeId, int]], group: Sequence[NodeId], side: Sequence[Sequence[NodeId]]
+) -> list[int]:
     """One value per column: the worst of all its pairs."""
     known = [table[node] for node in group if node in table]
     if not known:
@@ -164,7 +168,12 @@ def _cell(lag: int, cells: int) -> Span:
 
 
 def _footer(
-    view: ClusterView, table: dict[NodeId, dict[NodeId, int]], found: Columns, pooled_by: tuple[int, int], width: int, feet: int
+    view: ClusterView,
+    table: dict[NodeId, dict[NodeId, int]],
+    found: Columns,
+    pooled_by: tuple[int, int],
+    width: int,
+    feet: int,
 ) -> list[Row]:
     """`feet` rows: whether cells are pooled, the largest lag in words, and what the signs mean, as far as there is room."""
     rows: list[Row] = []
@@ -215,7 +224,14 @@ def _describe_largest_lag(view: ClusterView, table: dict[NodeId, dict[NodeId, in
 
 def _legend(found: Columns, width: int) -> list[str]:
     """Return the legend as lines that break only between entries."""
-    signs = ["· up to date", "numbers: heartbeat lag", "v stale keys", "G old generation", "? never seen", "╱ no report"]
+    signs = [
+        "· up to date",
+        "numbers: heartbeat lag",
+        "v stale keys",
+        "G old generation",
+        "? never seen",
+        "╱ no report",
+    ]
     if found.cells <= 2:
         signs.insert(2, "+ 10 or more")
     axes = "rows: observers, columns: peers"

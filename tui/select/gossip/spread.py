@@ -71,4 +71,6 @@ def _round(view: ClusterView, ui: UiState, wave: Wave, number: int, cells: int, 
     progress, names = f" {reached}/{total} ", " ".join(new)
     if LABEL_CELLS + cells + len(progress) + len(names) > width:
         names = f"+{len(new)}"
-    return _labelled(f" round {number}", (bar(reached / total, cells, ascii=ui.ascii), "accent"), (progress, ""), (names, "dim"))
+    return _labelled(
+        f" round {number}", (bar(reached / total, cells, ascii=ui.ascii), "accent"), (progress, ""), (names, "dim")
+    )

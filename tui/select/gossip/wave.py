@@ -113,7 +113,11 @@ def _title(view: ClusterView, ui: UiState, wave: Wave, width: int) -> list[Span]
     spans.append((f" from {rumour.origin}, {duration(view.now_us - rumour.began_us)} old", "dim"))
     if len(view.rumours) > 1:
         place = min(max(0, ui.rumour), len(view.rumours) - 1) + 1
-        spans += [(f" · {place} of {len(view.rumours)}  ", "dim"), ("{ }" if ui.mode == "REPLAY" else "[ ]", "key"), (" select", "dim")]
+        spans += [
+            (f" · {place} of {len(view.rumours)}  ", "dim"),
+            ("{ }" if ui.mode == "REPLAY" else "[ ]", "key"),
+            (" select", "dim"),
+        ]
     return spans
 
 
@@ -167,7 +171,9 @@ def _bar_with_expectation(view: ClusterView, ui: UiState, wave: Wave, number: in
     mark = min(cells - 1, round(wanted / nodes * cells))
     style = "good" if know >= int(wanted) else "warn"
     spans: list[Span] = [("  ", ""), (text[:mark], style)]
-    spans.append(("|" if ui.ascii else "┆", "axis"))  # also over the bar: who is ahead of the curve wants to see by how much
+    spans.append(
+        ("|" if ui.ascii else "┆", "axis")
+    )  # also over the bar: who is ahead of the curve wants to see by how much
     spans.append((text[mark + 1 :], style))
     if room - cells >= 12:
         spans.append(("  " + _who_told_whom(wave, number), "dim"))
@@ -197,7 +203,14 @@ def _summary(view: ClusterView, wave: Wave, width: int) -> list[list[Span]]:
     if know >= nodes:
         took = max(news.at_us for news in wave.rumour.learned) - wave.rumour.began_us
         late = newest > rounds * 1.5
-        return [[(f"Reached all {nodes} nodes in {count(newest, 'round')} ({duration(took)}); {model}.", "warn" if late else "good")]]
+        return [
+            [
+                (
+                    f"Reached all {nodes} nodes in {count(newest, 'round')} ({duration(took)}); {model}.",
+                    "warn" if late else "good",
+                )
+            ]
+        ]
     missing = [node for node in by_side(view, view.nodes) if node not in wave.learned]
     return [
         [(f"Reached {know} of {nodes} nodes in {count(wave.last_round, 'round')}; {model}.", "")],

@@ -58,7 +58,9 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     horizon, places = horizon_ns(runs), _places(runs)
     if len(sides) == 1 or width < BOTH_SIDES_CELLS_MIN:
         side = ui.side if ui.side in sides else sides[0]
-        return fit(_lines_of_side(view.runs[side], side, ui, width, height, horizon, places), width, height, ascii=ui.ascii)
+        return fit(
+            _lines_of_side(view.runs[side], side, ui, width, height, horizon, places), width, height, ascii=ui.ascii
+        )
     half = (width - 1) // 2
     left, right = (_lines_of_side(view.runs[side], side, ui, half, height, horizon, places) for side in SIDES)
     lines: list[list[Span]] = []
@@ -83,7 +85,9 @@ def legend(width: int, entries: int = len(LEGEND), *, ascii: bool = False) -> Ro
 def _places(runs: list[RunView]) -> dict[str, int]:
     """Whose lanes stay: 0 for whom the picture says something bad, 1 for whose lane has anything to tell. The others are not in it."""
     found = {process.name: 1 for run in runs for process in run.processes.values() if has_events(run, process)}
-    bad = (name for run in runs for name, cells in run.rows.items() if any(rank_of_cell(run, name, i) < 0 for i in cells))
+    bad = (
+        name for run in runs for name, cells in run.rows.items() if any(rank_of_cell(run, name, i) < 0 for i in cells)
+    )
     return found | dict.fromkeys(bad, 0)
 
 
@@ -96,7 +100,9 @@ class Scale:
     """Cells of a lane and the time they stand for."""
 
     def __init__(self, run: RunView, cells: int, horizon_ns: int) -> None:
-        self.zero_ns = run.went_ns or min((span.from_ns for process in run.processes.values() for span in process.spans), default=0)
+        self.zero_ns = run.went_ns or min(
+            (span.from_ns for process in run.processes.values() for span in process.spans), default=0
+        )
         self.cells = max(1, cells)
         self.cell_ns = max(1, horizon_ns // self.cells)
         self.now_ns = max(run.ended_ns or run.now_ns, self.zero_ns)
@@ -108,12 +114,16 @@ class Scale:
 def has_events(run: RunView, process: ProcessSeen) -> bool:
     """Whether its lane has anything to tell: marks, or that it was struck. The end of the run itself is nobody's fate."""
     struck = any(span.state != "up" and (not run.ended_ns or span.from_ns < run.ended_ns) for span in process.spans)
-    return struck or process.lives > 1 or any(key.partition("/")[2].startswith(f"{process.name}.jsonl:") for key in run.beats)
+    return (
+        struck
+        or process.lives > 1
+        or any(key.partition("/")[2].startswith(f"{process.name}.jsonl:") for key in run.beats)
+    )
 
 
 def _lines_of_side(
     run: RunView, side: str, ui: UiState, width: int, height: int, horizon_ns: int, places: dict[str, int]
-) -> list[list[Span]]:  # fmt: skip
+) -> list[list[Span]]:
     scale = Scale(run, width - LABEL_CELLS - 1, horizon_ns)
     processes = ordered_processes(run)
     lines = [_axis(side, scale, horizon_ns), *_fault_lanes(run, scale)]
@@ -121,10 +131,14 @@ def _lines_of_side(
     if height - len(lines) - len(window) >= min(LANES_LEAST, len(processes)):
         lines += window
     room = height - len(lines)
-    first = sorted((process.name for process in processes), key=lambda name: -1 if name == ui.process else places.get(name, 2))
+    first = sorted(
+        (process.name for process in processes), key=lambda name: -1 if name == ui.process else places.get(name, 2)
+    )
     kept = frozenset(first if len(first) <= room else first[: max(0, room - 1)])
     chosen = ui.process if side == ui.side else ""
-    lines += [_lane(run, process, scale, ui, chosen=process.name == chosen) for process in processes if process.name in kept]
+    lines += [
+        _lane(run, process, scale, ui, chosen=process.name == chosen) for process in processes if process.name in kept
+    ]
     if rest := first[len(kept) :]:
         kind = "more" if places.keys() & set(rest) else "quiet"
         way = "↑ ↓ to scroll" if ui.zoom else "z to show"
@@ -233,7 +247,9 @@ def _fault_lane(run: RunView, faults: list[FaultSeen], scale: Scale) -> list[Spa
 def _hits_and_duration(run: RunView, fault: FaultSeen) -> str:
     """How often it struck, for how long, and where it fell."""
     lasted = (
-        duration(((fault.ended_ns or run.ended_ns or run.now_ns) - fault.landed_ns) // 1_000) if fault.ended_ns != fault.landed_ns else ""
+        duration(((fault.ended_ns or run.ended_ns or run.now_ns) - fault.landed_ns) // 1_000)
+        if fault.ended_ns != fault.landed_ns
+        else ""
     )
     return " · ".join(filter(None, (f"×{fault.hits}" if fault.hits else "", lasted, position_to_window(run, fault))))
 

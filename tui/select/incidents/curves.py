@@ -49,7 +49,9 @@ def _range_of_values(curve: Curve, cells: Sequence[Cell]) -> Span:
 
 
 def _running_totals(cells: Sequence[Cell]) -> tuple[Cell, ...]:
-    return tuple(Cell(total, cell.at_ns) for total, cell in zip(accumulate(cell.value for cell in cells), cells, strict=True))
+    return tuple(
+        Cell(total, cell.at_ns) for total, cell in zip(accumulate(cell.value for cell in cells), cells, strict=True)
+    )
 
 
 def _sign(curve: Curve, value: float) -> str:
@@ -82,13 +84,24 @@ def _curve_rows(curve: Curve, values: Sequence[float], height: int, *, ascii: bo
     above = height - below
     eighths = [min(8 * above, max(1 if value > 0 else 0, round(8 * above * value / curve.full))) for value in values]
     lines = [
-        _row([(bars[min(8, max(0, high - 8 * row))], _style(curve, value)) for high, value in zip(eighths, values, strict=True)])
+        _row(
+            [
+                (bars[min(8, max(0, high - 8 * row))], _style(curve, value))
+                for high, value in zip(eighths, values, strict=True)
+            ]
+        )
         for row in range(above - 1, -1, -1)
     ]
-    halves = [min(2 * below, max(1, round(2 * below * -value / curve.depth))) if value < 0 else 0 for value in values] if below else []
+    halves = (
+        [min(2 * below, max(1, round(2 * below * -value / curve.depth))) if value < 0 else 0 for value in values]
+        if below
+        else []
+    )
     for row in range(below):
         signs = [hanging[min(2, max(0, deep - 2 * row))] if deep > 2 * row or not row else " " for deep in halves]
-        cells = [(sign, _style(curve, value) if value < 0 else "dim") for sign, value in zip(signs, values, strict=True)]
+        cells = [
+            (sign, _style(curve, value) if value < 0 else "dim") for sign, value in zip(signs, values, strict=True)
+        ]
         lines.append(_row(_with_error_signs(cells)))
     return lines
 
@@ -96,9 +109,15 @@ def _curve_rows(curve: Curve, values: Sequence[float], height: int, *, ascii: bo
 def _with_error_signs(cells: Sequence[Span]) -> list[Span]:
     """Where something goes wrong, a sign says so: not its colour alone."""
     before = ["", *(style for _, style in cells)]
-    return [("✖" if style == "bad" != last and sign != " " else sign, style) for (sign, style), last in zip(cells, before, strict=False)]
+    return [
+        ("✖" if style == "bad" != last and sign != " " else sign, style)
+        for (sign, style), last in zip(cells, before, strict=False)
+    ]
 
 
 def _row(cells: Sequence[Span]) -> list[Span]:
     """Neighbours of one style are one span."""
-    return [(" ", ""), *(("".join(sign for sign, _ in group), style) for style, group in groupby(cells, key=lambda cell: cell[1]))]
+    return [
+        (" ", ""),
+        *(("".join(sign for sign, _ in group), style) for style, group in groupby(cells, key=lambda cell: cell[1])),
+    ]

@@ -70,13 +70,22 @@ def _parts(
     helps = {toggle.name: toggle.help for toggle in card.toggles} if explained else {}
     lesson = _labelled("lesson", card.lesson, sentences)
     above = [*wrong, *([[]] if wrong and table else [])]
-    below = [*([[]] if table or wrong else []), *_totals(found, width, helps, sentences), *([[]] if lesson else []), *lesson]
+    below = [
+        *([[]] if table or wrong else []),
+        *_totals(found, width, helps, sentences),
+        *([[]] if lesson else []),
+        *lesson,
+    ]
     return above, table, below
 
 
 def _is_as_reported(view: IncidentView) -> bool:
     """Whether the card's own faults did what the card tells: another hand may have broken something else."""
-    return view.pair is not None and [outcome.verdict for outcome in view.pair] == ["FAIL", "PASS"] and not view.pair[0].by_hand
+    return (
+        view.pair is not None
+        and [outcome.verdict for outcome in view.pair] == ["FAIL", "PASS"]
+        and not view.pair[0].by_hand
+    )
 
 
 def lines_of(found: Differences, width: int) -> list[str]:
@@ -120,12 +129,16 @@ def _joined_names(names: tuple[str, ...]) -> str:
     return f"{first} and {len(names) - 1} more" if len(names) > 1 else first
 
 
-def _totals(found: Differences, width: int, helps: Mapping[str, str] | None = None, sentences: int = 0) -> list[list[Span]]:
+def _totals(
+    found: Differences, width: int, helps: Mapping[str, str] | None = None, sentences: int = 0
+) -> list[list[Span]]:
     """Lists, each wrapped where it has to be. `helps`: what each toggle does, said of those that cure."""
     counters = {name: change for name, change in found.totals.items() if name != "violations" or not found.rules}
     counted = {found.rule_words.get(name, name): change for name, change in found.rules.items()} | counters
     totals = [[(f"{name} ", "dim"), *_value_before_after(_as_figures(change))] for name, change in counted.items()]
-    settings: dict[str, list[Span]] = {name: [(f"{name} ", "dim"), (f"{a} → {b}", "")] for name, (a, b) in found.settings.items()}
+    settings: dict[str, list[Span]] = {
+        name: [(f"{name} ", "dim"), (f"{a} → {b}", "")] for name, (a, b) in found.settings.items()
+    }
     differ = found.rows or any(change.broken != change.canonical for change in found.totals.values())
     cure = tuple(name for name in settings if differ and name in found.cure)
     return [
@@ -135,19 +148,29 @@ def _totals(found: Differences, width: int, helps: Mapping[str, str] | None = No
             if helps
             else _wrapped_list("fixed by", [settings[name] for name in cure], width)
         ),
-        *_wrapped_list("also set" if cure else "settings", [settings[name] for name in settings if name not in cure], width),
+        *_wrapped_list(
+            "also set" if cure else "settings", [settings[name] for name in settings if name not in cure], width
+        ),
     ]
 
 
-def _explained(cure: tuple[str, ...], settings: Mapping[str, tuple[str, str]], helps: Mapping[str, str], width: int) -> list[list[Span]]:
+def _explained(
+    cure: tuple[str, ...], settings: Mapping[str, tuple[str, str]], helps: Mapping[str, str], width: int
+) -> list[list[Span]]:
     """Each setting with what it does."""
     told = (f"{name} {settings[name][0]} → {settings[name][1]}: {' '.join(helps[name].split())}" for name in cure)
     return [line for number, text in enumerate(told) for line in _labelled("" if number else "fixed by", text, width)]
 
 
 def _labelled(label: str, text: str, width: int, style: str = "text") -> list[list[Span]]:
-    lines = ["".join(part for part, _ in row) for row in wrapped(text, width - _LABEL - 1, style, "", lines_max=8)] if text else []
-    return [[(f"  {'' if number else label:<{_LABEL - 2}}", "heading"), (line, style)] for number, line in enumerate(lines)]
+    lines = (
+        ["".join(part for part, _ in row) for row in wrapped(text, width - _LABEL - 1, style, "", lines_max=8)]
+        if text
+        else []
+    )
+    return [
+        [(f"  {'' if number else label:<{_LABEL - 2}}", "heading"), (line, style)] for number, line in enumerate(lines)
+    ]
 
 
 def _wrapped_list(title: str, parts: list[list[Span]], width: int) -> list[list[Span]]:
@@ -167,7 +190,11 @@ def _as_figures(change: Change) -> Change:
 
 def _value_before_after(change: Change) -> list[Span]:
     struck = change.broken.rank == change.canonical.rank == -1  # it is what the fault did
-    return [*_value_with_sign(change.broken, struck=struck), (" → ", "faint"), *_value_with_sign(change.canonical, struck=struck)]
+    return [
+        *_value_with_sign(change.broken, struck=struck),
+        (" → ", "faint"),
+        *_value_with_sign(change.canonical, struck=struck),
+    ]
 
 
 def _value_with_sign(value: Value, *, struck: bool) -> list[Span]:

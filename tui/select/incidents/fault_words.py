@@ -18,18 +18,31 @@ from tui.select.drawing.spans import listed
 from tui.select.incidents.run_status import whom
 
 PAST_TENSE = {
-    "pause": "paused", "kill": "killed", "term": "terminated", "restart": "restarted", "delay": "delayed", "skew": "skewed the clock of",
-    "cut": "partitioned", "slow": "added latency to", "loss": "dropped messages on", "reset": "reset connections on",
-    "drop_response": "dropped", "hold_response": "delayed",
-}  # fmt: skip
+    "pause": "paused",
+    "kill": "killed",
+    "term": "terminated",
+    "restart": "restarted",
+    "delay": "delayed",
+    "skew": "skewed the clock of",
+    "cut": "partitioned",
+    "slow": "added latency to",
+    "loss": "dropped messages on",
+    "reset": "reset connections on",
+    "drop_response": "dropped",
+    "hold_response": "delayed",
+}
 # The same while it lasts, of one and of several.
 NOW = {
-    "pause": ("is paused", "are paused"), "kill": ("is down", "are down"), "term": ("is down", "are down"),
-    "delay": ("delays requests", "delay requests"), "skew": ("has a skewed clock", "have skewed clocks"),
-    "cut": ("is partitioned", "are partitioned"), "slow": ("has added latency", "have added latency"),
+    "pause": ("is paused", "are paused"),
+    "kill": ("is down", "are down"),
+    "term": ("is down", "are down"),
+    "delay": ("delays requests", "delay requests"),
+    "skew": ("has a skewed clock", "have skewed clocks"),
+    "cut": ("is partitioned", "are partitioned"),
+    "slow": ("has added latency", "have added latency"),
     "loss": ("drops messages", "drop messages"),
     "reset": ("has its connections reset", "have their connections reset"),
-}  # fmt: skip
+}
 ENDS = ("kill", "term")  # whoever comes back is another process
 SHORT = {"drop_response": "drop", "hold_response": "hold"}
 NAMES_MAX = 3

@@ -24,7 +24,12 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     run = view.runs.get(ui.side)
     if run is None or run.outcome is None:
         why = run.lost if run is not None and run.lost else "the verdict is computed from the records after the run"
-        return fit([head, *wrapped(why, width - 1, "bad" if run is not None and run.lost else "dim", " ")], width, height, ascii=ui.ascii)
+        return fit(
+            [head, *wrapped(why, width - 1, "bad" if run is not None and run.lost else "dim", " ")],
+            width,
+            height,
+            ascii=ui.ascii,
+        )
     outcome = run.outcome
     told = [*head, *_rules(run.view, outcome, width - width_of(head))]
     figures: list[Span] = [(f"   {name} {figure(f'{value:g}')}", "dim") for name, value in outcome.metrics.items()]
@@ -43,7 +48,9 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 def _conditions_that_fit(outcome: Outcome, width: int, room: int) -> list[list[Row]]:
     """What made it a trial, each whole; where there is no room for all, what was not met stands first, and the rest is counted."""
     told = [(trouble, " ! ", "bad", "bad") for trouble in outcome.troubles()]
-    told += [(name, *((" ✓ ", "good", "dim") if met else (" ✗ ", "bad", ""))) for name, met in outcome.conditions().items()]
+    told += [
+        (name, *((" ✓ ", "good", "dim") if met else (" ✗ ", "bad", ""))) for name, met in outcome.conditions().items()
+    ]
     most = max(1, min(LINES_MAX, room))
     parts = [wrapped(text, width, style, sign, sign_style, lines_max=most) for text, sign, sign_style, style in told]
     if sum(map(len, parts)) <= room:
@@ -81,7 +88,9 @@ def _violations(outcome: Outcome, ui: UiState, width: int) -> list[list[Row]]:
     found: list[list[Row]] = []
     for i, evidence in enumerate(outcome.violations.evidence):
         chosen = i == min(ui.finding, len(outcome.violations.evidence) - 1)
-        first, *more = wrapped(evidence.text, width, "text+cursor" if chosen else "text", "   ", lines_max=LINES_MAX if chosen else 3)
+        first, *more = wrapped(
+            evidence.text, width, "text+cursor" if chosen else "text", "   ", lines_max=LINES_MAX if chosen else 3
+        )
         head: list[Span] = [("▸" if chosen else " ", "cursor" if chosen else ""), ("✖ ", "bad"), *first[1:]]
         beside = [] if more else [(f"  {record}", "dim") for record in evidence.records]
         found.append([tuple(_with_room([*head, *beside], width, kept=len(head))), *more])

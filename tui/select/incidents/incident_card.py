@@ -40,7 +40,9 @@ def _lines(view: IncidentView, width: int) -> list[Row]:
 
 def _toggle(toggle: Toggle, width: int) -> list[Row]:
     differs = toggle.broken != toggle.canonical
-    values = f"{toggle.broken} → {toggle.canonical}" if differs else f"{toggle.broken} (values: {', '.join(toggle.values)})"
+    values = (
+        f"{toggle.broken} → {toggle.canonical}" if differs else f"{toggle.broken} (values: {', '.join(toggle.values)})"
+    )
     hot = "  live" if toggle.hot else ""
     head: Row = ((f"  {toggle.name}", "title"), (f"  {values}", "accent" if differs else "dim"), (hot, "warn"))
     return [head, *wrapped(toggle.help, width - 2, "dim", "    ")]

@@ -31,7 +31,9 @@ TOO_SHORT_MS = 300.0  # a fault that is over before its sentence is read: fifty 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """At most two rows."""
-    asking = next((view.runs[side] for side in (ui.side, *view.going) if side in view.runs and view.runs[side].asks), None)
+    asking = next(
+        (view.runs[side] for side in (ui.side, *view.going) if side in view.runs and view.runs[side].asks), None
+    )
     if asking is not None and ui.screen == "run":
         return fit(question.rows(view, asking, width), width, height, ascii=ui.ascii)
     return fit(wrapped_sentence(*sentence(view, ui), ui, width, height), width, height, ascii=ui.ascii)
@@ -64,11 +66,17 @@ def _is_turned(view: IncidentView, side: str) -> bool:
 def _next(view: IncidentView, card: IncidentCard, side: str) -> str:
     """What the next run of a side will be, and the key that begins it."""
     settings = view.settings(side)
-    turned = [f"{toggle.name}={settings[toggle.name]}" for toggle in card.toggles if settings[toggle.name] != getattr(toggle, side)]
+    turned = [
+        f"{toggle.name}={settings[toggle.name]}"
+        for toggle in card.toggles
+        if settings[toggle.name] != getattr(toggle, side)
+    ]
     what = f"uses {listed(turned)}" if turned else "uses the default settings again"
     if len(turned) == 1:
         what += ", with no other change"
-    said = f"The next {variant_name(side)} run {what}: press {'b' if side == 'broken' else 'c'} to run it, or v for both."
+    said = (
+        f"The next {variant_name(side)} run {what}: press {'b' if side == 'broken' else 'c'} to run it, or v for both."
+    )
     if len(turned) != 1:
         return said
     name = turned[0].partition("=")[0]
@@ -131,7 +139,11 @@ def _telling(lasting: Sequence[FaultSeen]) -> FaultSeen:
 
 def _what_to_watch(view: IncidentView, side: str) -> str:
     """What the card says of its broken run, as long as that is what runs."""
-    if side != "broken" or view.card is None or any(changed == "warn" for _, _, changed in differing_toggles(view, side)):
+    if (
+        side != "broken"
+        or view.card is None
+        or any(changed == "warn" for _, _, changed in differing_toggles(view, side))
+    ):
         return ""
     return f"Watch: {'; '.join(text.removesuffix('.') for text in view.card.watch)}." if view.card.watch else ""
 
@@ -158,14 +170,22 @@ def _sentence_of_fault(side: str, run: RunView, fault: FaultSeen, *, at_onset: b
 def _what_happens_to_answers(fault: FaultSeen) -> str:
     """Describe a response fault: "responses from payd to checkout are delayed by 1.5 s each"."""
     caller, _, called = fault.target.partition(" > ")
-    deed = f"delayed by {fault.ms / 1_000:g} s each" if fault.do == "hold_response" and fault.ms else "dropped after the requests execute"
+    deed = (
+        f"delayed by {fault.ms / 1_000:g} s each"
+        if fault.do == "hold_response" and fault.ms
+        else "dropped after the requests execute"
+    )
     return f"responses from {called} to {caller} are {deed}"
 
 
 def _sentence_after_runs(view: IncidentView, card: IncidentCard, ui: UiState) -> Sentence:
     outcomes = {side: run.outcome for side, run in view.runs.items() if run.outcome is not None}
     broken, canonical = outcomes.get("broken"), outcomes.get("canonical")
-    lost = {side: f"The {variant_name(side)} run ended without a verdict: {run.lost}." for side, run in view.runs.items() if run.lost}
+    lost = {
+        side: f"The {variant_name(side)} run ended without a verdict: {run.lost}."
+        for side, run in view.runs.items()
+        if run.lost
+    }
     if lost and (ui.side in lost or not outcomes):
         return lost.get(ui.side, next(iter(lost.values()))), "bad"
     if broken is None and canonical is None:
@@ -178,12 +198,19 @@ def _sentence_after_runs(view: IncidentView, card: IncidentCard, ui: UiState) ->
         each = {outcome.variant: _came_to(outcome) for outcome in view.pair}
         is_same = len({*each.values()}) == 1
         came_to = (
-            f"both {each['broken']}" if is_same else " and ".join(f"the {variant_name(side)} run {came}" for side, came in each.items())
+            f"both {each['broken']}"
+            if is_same
+            else " and ".join(f"the {variant_name(side)} run {came}" for side, came in each.items())
         )
-        return f"Applied to both runs: {listed(view.pair[0].deeds())}. Result: {came_to}. Press b or c to use the original faults.", "warn"
+        return (
+            f"Applied to both runs: {listed(view.pair[0].deeds())}. Result: {came_to}. Press b or c to use the original faults.",
+            "warn",
+        )
     if view.pair is not None and (not_cured := _why_not_cured(view, *view.pair)) is not None:
         return not_cured
-    canonical_only = canonical is not None and (broken is None or (view.earlier("broken") and not view.earlier("canonical")))
+    canonical_only = canonical is not None and (
+        broken is None or (view.earlier("broken") and not view.earlier("canonical"))
+    )
     shown = canonical if canonical_only else broken
     assert shown is not None
     if shown.verdict == "VACUOUS":
@@ -193,8 +220,14 @@ def _sentence_after_runs(view: IncidentView, card: IncidentCard, ui: UiState) ->
     if shown.by_hand:
         return _sentence_by_hand(card, view.runs[shown.variant], shown), "warn"
     if turned := _changed_settings(card, shown):
-        cures = shown.variant == "broken" and ui.toggle in {setting.partition("=")[0] for setting in card.missing_cure(shown)}
-        next_keys = f"Press t to set {ui.toggle}, then b to run." if cures else "Press tab, ↓ for another setting. Press v to run both."
+        cures = shown.variant == "broken" and ui.toggle in {
+            setting.partition("=")[0] for setting in card.missing_cure(shown)
+        }
+        next_keys = (
+            f"Press t to set {ui.toggle}, then b to run."
+            if cures
+            else "Press tab, ↓ for another setting. Press v to run both."
+        )
         return f"{_sentence_of_settings(view, card, shown, turned)} {next_keys}", "text"
     rules = listed(_rules(view.runs[shown.variant], shown), 3)
     came_to = f"{shown.verdict} with {_violations(shown.violations.count)}{f': {rules}' if rules else ''}"
@@ -260,8 +293,16 @@ def _rules(run: RunView, shown: Outcome) -> list[str]:
 def _still_needed(card: IncidentCard, shown: Outcome) -> str:
     """The rest of what is known to cure it; where that was not measured, what the canonical side has besides."""
     if lacking := card.missing_cure(shown):
-        return f" The fix also needs {listed(lacking, 3)}." if len(lacking) < len(card.cure) else f" The fix is {listed(lacking, 3)}."
-    besides = [f"{toggle.name}={toggle.canonical}" for toggle in card.toggles if shown.toggles.get(toggle.name) != toggle.canonical]
+        return (
+            f" The fix also needs {listed(lacking, 3)}."
+            if len(lacking) < len(card.cure)
+            else f" The fix is {listed(lacking, 3)}."
+        )
+    besides = [
+        f"{toggle.name}={toggle.canonical}"
+        for toggle in card.toggles
+        if shown.toggles.get(toggle.name) != toggle.canonical
+    ]
     return f" The fixed variant also sets {listed(besides, 3)}." if besides else ""
 
 
@@ -283,8 +324,12 @@ def _no_trial(run: RunView, shown: Outcome) -> Sentence:
         )
     missed = listed([name for name, met in shown.conditions().items() if not met], MISSED_MAX)
     if shown.by_hand and (done := question.done(run)):
-        is_undone = replace(run, faults=()).ran_out and not shown.violations.count  # whoever would have done it was left dead
-        came_to = "the workload never finished, so the run is inconclusive" if is_undone else f"the run {_came_to(shown)}"
+        is_undone = (
+            replace(run, faults=()).ran_out and not shown.violations.count
+        )  # whoever would have done it was left dead
+        came_to = (
+            "the workload never finished, so the run is inconclusive" if is_undone else f"the run {_came_to(shown)}"
+        )
         return f"{done}. Result: {came_to}. Press m to retry.", "text"
     again = "" if shown.by_hand else " Press v to retry."
     return f"The run is inconclusive. Conditions not met: {missed}.{again}", "warn"

@@ -25,29 +25,52 @@ MANY = 20  # processes: fewer are always shown one by one
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """One row."""
     if ui.screen == "incidents":
-        return fit([[(" ↑ ↓ select · enter open · b run broken · c run fixed · v run both", "dim")]], width, height, ascii=ui.ascii)
+        return fit(
+            [[(" ↑ ↓ select · enter open · b run broken · c run fixed · v run both", "dim")]],
+            width,
+            height,
+            ascii=ui.ascii,
+        )
     if view.pair is not None:
         broken = view.runs["broken"]
-        alike = _faults_that_fit(broken, width - len(ALIKE) - 1) if broken.faults else "no fault, only the settings differ"
+        alike = (
+            _faults_that_fit(broken, width - len(ALIKE) - 1) if broken.faults else "no fault, only the settings differ"
+        )
         return fit([[(f" {ALIKE}", "warn"), (alike, "text")]], width, height, ascii=ui.ascii)
-    if not view.busy and (told := _changed_and_judged(view, ui, width) or _set_late(view, ui) or _not_met(view, ui, width)):
+    if not view.busy and (
+        told := _changed_and_judged(view, ui, width) or _set_late(view, ui) or _not_met(view, ui, width)
+    ):
         return fit([told], width, height, ascii=ui.ascii)
     spans: list[Span] = []
     shown = {side: view.runs[side] for side in SIDES if side in view.runs and view.runs[side].opened is not None}
     for side, run in shown.items():
         chosen = side == ui.side
-        spans += [("▸" if chosen else " ", "cursor" if chosen else ""), (f"{NAMES[side]} ", "title" if chosen else "dim"), ("[", "faint")]
+        spans += [
+            ("▸" if chosen else " ", "cursor" if chosen else ""),
+            (f"{NAMES[side]} ", "title" if chosen else "dim"),
+            ("[", "faint"),
+        ]
         spans += _signs(run, ui, width // len(shown) - ROOM_FOR_WORDS)
         spans += [("]", "faint"), (f" {count(sum(run.counts.values()), 'record')} ", "dim")]
         if run.behind >= BEHIND_BYTES:
             spans.append((f"{run.behind // 1024} kB behind ", "warn"))
-    nothing = " starting a run" if view.busy else " the run stopped before it wrote any records" if view.runs else " no runs yet"
+    nothing = (
+        " starting a run"
+        if view.busy
+        else " the run stopped before it wrote any records"
+        if view.runs
+        else " no runs yet"
+    )
     return fit([spans or [(nothing, "dim")]], width, height, ascii=ui.ascii)
 
 
 def _faults_that_fit(run: RunView, room: int) -> str:
     """That there was another fault matters more than where one fell and how long it lasted, which the lanes show."""
-    forms = [faults_in_words(run), faults_in_words(run, position=False), faults_in_words(run, position=False, length=False)]
+    forms = [
+        faults_in_words(run),
+        faults_in_words(run, position=False),
+        faults_in_words(run, position=False, length=False),
+    ]
     return texts_that_fit(next((form for form in forms if len("; ".join(form)) <= room), forms[-1]), room)
 
 

@@ -32,11 +32,17 @@ def _width_needed(parts: list[list[Span]]) -> int:
     return 1 + sum(3 + width_of(part) for part in parts)
 
 
-def _parts(view: IncidentView, ui: UiState, *, brief: bool, compact: bool = False, verb: str = "running") -> list[list[Span]]:
+def _parts(
+    view: IncidentView, ui: UiState, *, brief: bool, compact: bool = False, verb: str = "running"
+) -> list[list[Span]]:
     asks = [asking(ui)] if ui.asking and (ui.screen == "incidents" or not view.asks) else []
     if ui.screen == "incidents" or view.card is None:
         built, known = sum(1 for listed in view.listed if listed.built), len(view.listed)
-        return [[("INCIDENTS", "badge")], *asks, [(f"{known} available" if built == known else f"{built} of {known} available", "dim")]]
+        return [
+            [("INCIDENTS", "badge")],
+            *asks,
+            [(f"{known} available" if built == known else f"{built} of {known} available", "dim")],
+        ]
     named = (f"{view.card.n:02} {view.card.slug}", "title")
     parts: list[list[Span]] = [[named] if brief else [("INCIDENT", "badge"), (" ", ""), named], *asks]
     side_asking = next((side for side, run in view.runs.items() if run.asks), "")
@@ -48,7 +54,9 @@ def _parts(view: IncidentView, ui: UiState, *, brief: bool, compact: bool = Fals
     # Where there is little room, what still runs comes first: how long it takes stands nowhere else. Two verdicts keep their places, which
     # alone say whose they are, also while the processes of one side still leave.
     for side in sorted(SIDES, key=lambda side: brief and view.pair is None and side not in view.going):
-        if side == side_asking or (brief and side not in view.runs and side not in (*view.going, *view.waiting) and view.runs):
+        if side == side_asking or (
+            brief and side not in view.runs and side not in (*view.going, *view.waiting) and view.runs
+        ):
             continue
         if together and not view.mixed:
             if side == max(SIDES, key=view.left_s):
@@ -56,7 +64,11 @@ def _parts(view: IncidentView, ui: UiState, *, brief: bool, compact: bool = Fals
             continue
         parts.append(
             [
-                *([] if brief and view.pair is not None else [(f"{NAMES[side].lower()}{_sign_of_change(view, side)} ", "dim")]),
+                *(
+                    []
+                    if brief and view.pair is not None
+                    else [(f"{NAMES[side].lower()}{_sign_of_change(view, side)} ", "dim")]
+                ),
                 short_run_state(view, side, verb, compact=compact),
             ]
         )

@@ -51,7 +51,10 @@ def _lines(view: IncidentView, ui: UiState, width: int) -> tuple[list[list[Span]
 
 def _state_by_side(now: IncidentView) -> dict[str, str]:
     asking = {side for side, run in now.runs.items() if run.asks}
-    return {side: "needs input" if side in asking else "running" if side in now.going else "queued" for side in (*now.going, *now.waiting)}
+    return {
+        side: "needs input" if side in asking else "running" if side in now.going else "queued"
+        for side in (*now.going, *now.waiting)
+    }
 
 
 def _line(listed: Listed, width: int, running: dict[str, str], *, chosen: bool) -> list[Span]:

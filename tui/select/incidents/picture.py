@@ -33,14 +33,18 @@ def rows_of(view: IncidentView, side: str, ui: UiState, width: int, height: int)
         key = {"broken": "b", "canonical": "c"}[side]
         if view.card is not None and view.card.built and side not in (*view.going, *view.waiting):
             lines.append([(" ", ""), (key, "key"), (" run this variant  ", "dim"), ("v", "key"), (" run both", "dim")])
-        return fit([*lines, *_what_will_happen(view, side, width, height - len(lines) - 1)], width, height, ascii=ui.ascii)
+        return fit(
+            [*lines, *_what_will_happen(view, side, width, height - len(lines) - 1)], width, height, ascii=ui.ascii
+        )
     both = [view.runs[one] for one in SIDES if one in view.runs and _has_same_rows(view.runs[one], run)]
     if run.view.counter:
         counters = _counters(run)
         if _do_counters_fit(view, width):
             lines[0] += counters
         else:
-            lines.append([(" ", ""), *_counters(run, width - 1)[1:-1]])  # a blank at the end would cost the last one its sign
+            lines.append(
+                [(" ", ""), *_counters(run, width - 1)[1:-1]]
+            )  # a blank at the end would cost the last one its sign
     lines += _drawing_or_table(run, both, ui, width, height - len(lines))
     lines += [[(f" {run.view.note}", "dim")]] if run.view.note else []
     lines += curves.rows_of(run, both, width, height - len(lines), ascii=ui.ascii)
@@ -105,7 +109,9 @@ def _has_same_rows(other: RunView, run: RunView) -> bool:
 def _do_counters_fit(view: IncidentView, width: int) -> bool:
     """Whether on both sides the counters fit behind how the run stands (law 3). The two panes may differ by a cell."""
     runs = {side: view.runs[side] for side in SIDES if side in view.runs and view.runs[side].opened is not None}
-    return all(width_of(_state_line(view, side)) + width_of(_counters(run)) <= width - width % 2 for side, run in runs.items())
+    return all(
+        width_of(_state_line(view, side)) + width_of(_counters(run)) <= width - width % 2 for side, run in runs.items()
+    )
 
 
 def _state_line(view: IncidentView, side: str) -> list[Span]:
@@ -142,14 +148,17 @@ def _table(run: RunView, both: list[RunView], ui: UiState, width: int, room: int
     wide = [_texts(one, names) for one in both]
     begin = 1 + GAP + min(NAME_CELLS_MAX, max([len(run.view.title), *map(len, names)], default=0))
     cells = [
-        max([len(column.title), *(len(found[name][i][0]) for found in wide for name in names)]) for i, column in enumerate(run.view.column)
+        max([len(column.title), *(len(found[name][i][0]) for found in wide for name in names)])
+        for i, column in enumerate(run.view.column)
     ]
     columns = _columns_that_fit(run.view.column, cells, width - begin)
     at = {i: begin + sum(cells[other] + GAP for other in columns if other < i) for i in columns}
     lines = [_heading(run, at)]
     for name in names:
         worst = {style for _, style in texts[name]}
-        sign = sign_of(run.processes[name], run, ascii=ui.ascii) if of_processes and name in run.processes else (" ", "")
+        sign = (
+            sign_of(run.processes[name], run, ascii=ui.ascii) if of_processes and name in run.processes else (" ", "")
+        )
         if name in named and not {"bad", "warn"} & worst and not of_processes:
             sign, worst = ("✖", "bad"), {"bad"}  # what is missing has no cell that could be red
         spans: list[Span] = [sign, (_short(name), "bad" if "bad" in worst else "")]
@@ -174,7 +183,9 @@ def _texts(run: RunView, names: list[str]) -> dict[str, list[Span]]:
 def _columns_that_fit(columns: tuple[Column, ...], cells: list[int], room: int) -> list[int]:
     """Law 4. One cell is kept for the sign that some are missing."""
     kept = list(range(len(columns)))
-    while len(kept) > 1 and sum(cells[i] + GAP for i in kept) - GAP > room - (LEFT_OUT_CELLS if len(kept) < len(columns) else 0):
+    while len(kept) > 1 and sum(cells[i] + GAP for i in kept) - GAP > room - (
+        LEFT_OUT_CELLS if len(kept) < len(columns) else 0
+    ):
         kept.remove(max(kept, key=lambda i: (not _is_judged_column(columns[i]), i)))
     return kept
 
@@ -202,7 +213,11 @@ def _text(run: RunView, name: str, i: int, now_ns: int) -> Span:
     if cell is None:
         return "·", "faint"
     if column.until:  # what stands now, and for how long
-        return ("–", "faint") if cell.value is None else (f"{text_of(cell.value)} {duration((now_ns - cell.at_ns) // 1_000)}", "warn")
+        return (
+            ("–", "faint")
+            if cell.value is None
+            else (f"{text_of(cell.value)} {duration((now_ns - cell.at_ns) // 1_000)}", "warn")
+        )
     sign, style = sign_and_style(run, name, i)
     sign += " handled" if is_fault_handled(run, name, i) else ""
     return f"{value_with_gauge(column, cell.value)}{f' {sign}' if sign else ''}", style
@@ -234,14 +249,19 @@ def _named_by_verdict(run: RunView) -> frozenset[str]:
     """Return the rows that the run's violations concern."""
     if run.outcome is None or run.outcome.verdict != "FAIL":
         return frozenset()
-    rows = (next((name for name in one.subjects or () if name in run.rows), "") for one in run.outcome.violations.evidence)
+    rows = (
+        next((name for name in one.subjects or () if name in run.rows), "") for one in run.outcome.violations.evidence
+    )
     return frozenset(filter(None, rows))
 
 
 def _has_open_value(run: RunView, name: str) -> bool:
     """Whether something that will be taken back has not been yet."""
     cells = run.rows.get(name, {})
-    return any(column.until and (cell := cells.get(i)) is not None and cell.value is not None for i, column in enumerate(run.view.column))
+    return any(
+        column.until and (cell := cells.get(i)) is not None and cell.value is not None
+        for i, column in enumerate(run.view.column)
+    )
 
 
 def _is_unlike(both: list[RunView], name: str) -> bool:

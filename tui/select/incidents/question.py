@@ -46,7 +46,9 @@ def rows(view: IncidentView, run: RunView, width: int) -> list[Row]:
     window = _window_description(view, run, first.target)
     where = window or f"The original fault hit {whom} here"
     why = first.why.removesuffix(".")
-    reasons = [said for said in (why.replace(": ", "; "), re.split("[:;.] ", why)[0]) if said]  # a colon stands before it
+    reasons = [
+        said for said in (why.replace(": ", "; "), re.split("[:;.] ", why)[0]) if said
+    ]  # a colon stands before it
     moment = (f"{where}. The run and its clocks are frozen. {asked}", f"{where}. {asked}")
     in_short = tuple(f"Original fault: {said}. Inject it?" for said in reasons)
     if not window:
@@ -55,7 +57,11 @@ def rows(view: IncidentView, run: RunView, width: int) -> list[Row]:
         questions = (*moment, *in_short)
     setting, late = view.set_late(run)
     if late:
-        questions = (f"{setting} is set, but {late}. {asked}", f"{setting} is set, but {late}. Inject a fault?", *questions)
+        questions = (
+            f"{setting} is set, but {late}. {asked}",
+            f"{setting} is set, but {late}. Inject a fault?",
+            *questions,
+        )
     questions = (*questions, f"{where}. Inject a fault?", f"The run is frozen. {asked}")
     happened, each = offered_fault(run), _each(run)
     by_hand = " · g: pause 1–9 s · x: kill" if first.do in ON_PROCESSES else ""

@@ -76,7 +76,9 @@ def _draw_server(run: RunView, ui: UiState, canvas: Canvas, name: str, place: tu
     gained = f" +{sent.value} " if sent is not None else ""
     left = x < canvas.width // 2 - 1
     canvas.put(x, y, sign, style)
-    canvas.put(x - len(name) - 1 if left else x + len(name) + 1, y, " ", "")  # else a figure of the ring reads as one of its name
+    canvas.put(
+        x - len(name) - 1 if left else x + len(name) + 1, y, " ", ""
+    )  # else a figure of the ring reads as one of its name
     canvas.put(x - len(name) if left else x + 1, y, name, "title+cursor" if name == ui.process else "title")
     canvas.put(x - len(name) - len(gained) if left else x + len(name) + 1, y, gained, "warn")
 

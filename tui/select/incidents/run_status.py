@@ -15,8 +15,12 @@ from tui.state import Span
 
 VERDICT_STYLES = {"FAIL": "bad", "PASS": "good", "VACUOUS": "warn", "ERROR": "bad"}
 PHASES = {
-    "": "starting", "servers": "starting servers", "processes": "starting processes", "waiting": "ready", "ending": "checking records",
-}  # fmt: skip
+    "": "starting",
+    "servers": "starting servers",
+    "processes": "starting processes",
+    "waiting": "ready",
+    "ending": "checking records",
+}
 CHANGED = "*"  # behind the value of a toggle that is not the card's
 # How the sides are called on the screen.
 NAMES = {"broken": "BROKEN", "canonical": "FIXED"}
@@ -38,7 +42,9 @@ def run_state_text(view: IncidentView, side: str, verb: str = "running", *, comp
         return "ended without a verdict", "bad"
     if run.asks:
         return f"FROZEN {run.stood_ns // 1_000_000_000} s", "warn"
-    return (_progress_text(view, side, verb, compact=compact) if run.phase == "running" else PHASES[run.phase]), "accent"
+    return (
+        _progress_text(view, side, verb, compact=compact) if run.phase == "running" else PHASES[run.phase]
+    ), "accent"
 
 
 def _progress_text(view: IncidentView, side: str, verb: str = "running", *, compact: bool = False) -> str:
@@ -70,7 +76,9 @@ def differing_toggles(view: IncidentView, side: str) -> list[tuple[str, str, str
     for toggle in view.toggles:
         changed = now.get(toggle.name) != getattr(toggle, side)
         if changed or toggle.broken != toggle.canonical:
-            found.append((toggle.name, f"{now.get(toggle.name, '')}{CHANGED if changed else ''}", "warn" if changed else "dim"))
+            found.append(
+                (toggle.name, f"{now.get(toggle.name, '')}{CHANGED if changed else ''}", "warn" if changed else "dim")
+            )
     return found
 
 

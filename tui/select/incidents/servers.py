@@ -42,7 +42,11 @@ def server_label(run: RunView, name: str, ui: UiState) -> list[Span]:
     process = run.processes.get(name, ProcessSeen(name))
     chosen = name == ui.process
     said = current_activity(run, name)
-    return [sign_of(process, run, ascii=ui.ascii), (name, "title+cursor" if chosen else "title"), *([(" ", ""), said] if said[0] else [])]
+    return [
+        sign_of(process, run, ascii=ui.ascii),
+        (name, "title+cursor" if chosen else "title"),
+        *([(" ", ""), said] if said[0] else []),
+    ]
 
 
 def current_activity(run: RunView, name: str) -> Span:
@@ -65,7 +69,14 @@ def current_activity(run: RunView, name: str) -> Span:
 def _last_start_ns(process: ProcessSeen) -> int:
     """When it was started last."""
     before = ("gone", *(span.state for span in process.spans))
-    return max((span.from_ns for span, was in zip(process.spans, before, strict=False) if was == "gone" and span.state == "up"), default=0)
+    return max(
+        (
+            span.from_ns
+            for span, was in zip(process.spans, before, strict=False)
+            if was == "gone" and span.state == "up"
+        ),
+        default=0,
+    )
 
 
 def values_of_server(run: RunView, name: str, first: int = 1) -> list[list[Span]]:

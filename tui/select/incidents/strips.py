@@ -37,7 +37,9 @@ def rows(run: RunView, width: int, room: int) -> list[list[Span]]:
     texts = {name: [_text(run, name, i) for i in range(last)] for name in names}
     starts = [1 + GAP + max(len(run.view.title), *map(len, names))]
     for i in range(last):
-        starts.append(starts[-1] + GAP + max(len(run.view.column[i].title), *(len(texts[name][i][0]) for name in names)))
+        starts.append(
+            starts[-1] + GAP + max(len(run.view.column[i].title), *(len(texts[name][i][0]) for name in names))
+        )
     places = max(PLACES_LEAST, width - starts[-1] - 1)
     longest = max([1, *(len(strip.levels) for strip in found.values())])
     folds = min((room - 1 - (hidden > 0)) // len(names), -(-longest // places))
@@ -50,7 +52,10 @@ def rows(run: RunView, width: int, room: int) -> list[list[Span]]:
     for name in names:
         cells = _strip_cells(column, found[name], pooled)
         lines.append([*_in_columns(starts, [(name, ""), *texts[name], ("", "")]), *_merge_spans(cells[:places])])
-        lines += [[(" " * starts[-1], ""), *_merge_spans(cells[at : at + places])] for at in range(places, places * folds, places)]
+        lines += [
+            [(" " * starts[-1], ""), *_merge_spans(cells[at : at + places])]
+            for at in range(places, places * folds, places)
+        ]
     return [*lines, [(f" … {hidden} more", "dim")]] if hidden else lines
 
 

@@ -62,7 +62,9 @@ def _parting_line(texts: dict[str, str], folded: dict[str, list[Range]], high: i
 
 def _lines_of_text(text: str, different: list[bool], folded: list[Range], high: int) -> list[list[Span]]:
     """Always so many lines: what is below must not jump."""
-    lines: list[list[Span]] = [[(" ", ""), *spans_with_differences(text, different, begin, end)] for begin, end in folded[:high]]
+    lines: list[list[Span]] = [
+        [(" ", ""), *spans_with_differences(text, different, begin, end)] for begin, end in folded[:high]
+    ]
     if lines and high < len(folded):
         lines[-1].append(("…", "dim"))
     return [*lines, *([] for _ in range(high - len(lines)))]

@@ -26,7 +26,9 @@ def rows(run: RunView, both: Sequence[RunView], ui: UiState, width: int, room: i
     known = list(dict.fromkeys(name for one in both for name in one.rows))
     count = len(run.view.column)
     high = room - 1
-    gap = next((gap for gap in (GAP, 1) if len(known) <= _cells(width, count, gap) * high), GAP)  # nearer where each row has a place then
+    gap = next(
+        (gap for gap in (GAP, 1) if len(known) <= _cells(width, count, gap) * high), GAP
+    )  # nearer where each row has a place then
     cells = _cells(width, count, gap)
     wide = 2 if -(-len(known) // (cells // 2)) <= high else 1  # signs with a blank between them are told apart sooner
     across = cells // wide
@@ -36,7 +38,9 @@ def rows(run: RunView, both: Sequence[RunView], ui: UiState, width: int, room: i
     lines: list[list[Span]] = [[] for _ in range(1 + -(-len(places) // across))]
     for i in range(count):
         tile = [titles[i]]
-        tile += [[_sign(run, names, i, wide) for names in places[at : at + across]] for at in range(0, len(places), across)]
+        tile += [
+            [_sign(run, names, i, wide) for names in places[at : at + across]] for at in range(0, len(places), across)
+        ]
         for line, spans in zip(lines, tile, strict=True):
             pad(line, 1 + i * (cells + gap))
             line += clip(spans, cells)
@@ -51,7 +55,9 @@ def _cells(width: int, count: int, gap: int) -> int:
 def _titles(run: RunView, known: Sequence[str], ui: UiState, pooled: int, cells: int) -> list[list[Span]]:
     """Law 2 in the same words for all of them; in a sign, where there is room for it, if these do not fit everywhere."""
     titles = [_title(run, known, i, ui) for i in range(len(run.view.column))]
-    titles = [title if width_of(title) <= cells else title[:-1] for title in titles]  # omit a count that would be truncated
+    titles = [
+        title if width_of(title) <= cells else title[:-1] for title in titles
+    ]  # omit a count that would be truncated
     if pooled == 1:
         return titles
     long, short = f" worst of {pooled}", f" 1:{pooled}"
@@ -77,5 +83,7 @@ def _value(run: RunView, name: str, i: int) -> object:
 def _sign(run: RunView, names: Sequence[str], i: int, wide: int) -> Span:
     """Law 2: what is wrong comes first, then what is missing."""
     told = [(*sign_and_style(run, name, i), _value(run, name, i)) for name in names]
-    sign, style, value = next((one for one in told if one[1] == "bad"), None) or min(told, key=lambda one: one[2] is not None)
+    sign, style, value = next((one for one in told if one[1] == "bad"), None) or min(
+        told, key=lambda one: one[2] is not None
+    )
     return ("·".ljust(wide), "faint") if value is None else ((sign or text_of(value)[:1]).ljust(wide), style)

@@ -23,11 +23,16 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
         return fit([[(" no settings", "dim")]], width, height)
     chosen = next((i for i, toggle in enumerate(view.toggles) if toggle.name == ui.toggle), 0)
     said = " ".join(view.toggles[chosen].help.split())
-    about = wrapped(said, width - 1, "dim", "  ", lines_max=height - 2) if height >= ABOUT_FROM else []  # whole, before other toggles
+    about = (
+        wrapped(said, width - 1, "dim", "  ", lines_max=height - 2) if height >= ABOUT_FROM else []
+    )  # whole, before other toggles
     shown = window_around(len(view.toggles), chosen, height - 1 - len(about))
     place = f" {chosen + 1} of {len(view.toggles)}" if len(shown) < len(view.toggles) else ""
     at = _columns(view, [view.toggles[i] for i in shown], place)
-    lines: list[Row | list[Span]] = [_heading(view, place, at), *(_line(view, view.toggles[i], ui, at, chosen=i == chosen) for i in shown)]
+    lines: list[Row | list[Span]] = [
+        _heading(view, place, at),
+        *(_line(view, view.toggles[i], ui, at, chosen=i == chosen) for i in shown),
+    ]
     return fit([*lines, *about], width, height, ascii=ui.ascii)
 
 
@@ -41,7 +46,9 @@ def _columns(view: IncidentView, shown: list[Toggle], place: str) -> list[int]:
     """Where the values of each side begin, and what stands behind them."""
     at = [GAP + max([len(f"setting{place}"), *(len(toggle.name) for toggle in shown)]) + GAP]
     for side in SIDES:
-        at.append(at[-1] + max([len(NAMES[side]), *(len(_value(view, side, toggle.name)[0]) for toggle in shown)]) + GAP)
+        at.append(
+            at[-1] + max([len(NAMES[side]), *(len(_value(view, side, toggle.name)[0]) for toggle in shown)]) + GAP
+        )
     return at
 
 

@@ -57,7 +57,14 @@ def _curves(view: ClusterView, ui: UiState, width: int) -> list[Row]:
 
 
 def _curve(
-    ui: UiState, label: str, series: Sequence[Sample], of: Callable[[Sample], float], value: str, room: int, style: str, top: float = 0.0
+    ui: UiState,
+    label: str,
+    series: Sequence[Sample],
+    of: Callable[[Sample], float],
+    value: str,
+    room: int,
+    style: str,
+    top: float = 0.0,
 ) -> Row:
     bars = BARS_ASCII if ui.ascii else BARS
     values = [of(sample) for sample in series]
@@ -105,7 +112,11 @@ def _fault(view: ClusterView, fault: FaultView, width: int) -> Row:
         ends = duration(left)
     room = max(8, width - len(number) - len(ends) - 1)
     text = text if len(text) <= room else text[: room - 1] + "…"
-    return ((number, "dim"), (text.ljust(room), "warn"), (f" {ends}", "bad" if its.until_us and left < SOON_US else "dim"))
+    return (
+        (number, "dim"),
+        (text.ljust(room), "warn"),
+        (f" {ends}", "bad" if its.until_us and left < SOON_US else "dim"),
+    )
 
 
 def _lights(view: ClusterView, ui: UiState, width: int, room: int) -> list[Row]:
@@ -132,7 +143,9 @@ def _lights(view: ClusterView, ui: UiState, width: int, room: int) -> list[Row]:
 
 def _by_weight(lights: Iterable[LightChanged]) -> list[LightChanged]:
     """What clients notice first, then the rules of Raft as they were told."""
-    return sorted(lights, key=lambda light: _NOTICED_BY_CLIENTS.index(light.light) if light.light in _NOTICED_BY_CLIENTS else 9)
+    return sorted(
+        lights, key=lambda light: _NOTICED_BY_CLIENTS.index(light.light) if light.light in _NOTICED_BY_CLIENTS else 9
+    )
 
 
 def _passing_checks(view: ClusterView, ui: UiState, width: int, room: int) -> list[Row]:
@@ -150,4 +163,6 @@ def _passing_checks(view: ClusterView, ui: UiState, width: int, room: int) -> li
     lines = packed([f"{total}:", *(f"{part}," for part in parts[:-1]), parts[-1]], width - len(mark) - 2, " ")
     if len(lines) > room:
         lines = [total]
-    return [((f" {mark if not place else ' ' * len(mark)} ", "good"), (text, "good")) for place, text in enumerate(lines)]
+    return [
+        ((f" {mark if not place else ' ' * len(mark)} ", "good"), (text, "good")) for place, text in enumerate(lines)
+    ]

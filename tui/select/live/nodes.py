@@ -22,8 +22,14 @@ from tui.state import Row, Span, UiState
 
 # name, width, importance (1 stays longest)
 COLUMNS = (
-    ("term", 5, 1), ("commit", 8, 2), ("lag", 5, 4), ("φ", 6, 3), ("rtt", 7, 6), ("cpu", 5, 7), ("side", 5, 8),
-)  # fmt: skip
+    ("term", 5, 1),
+    ("commit", 8, 2),
+    ("lag", 5, 4),
+    ("φ", 6, 3),
+    ("rtt", 7, 6),
+    ("cpu", 5, 7),
+    ("side", 5, 8),
+)
 NAME_CELLS = 7
 ROLE_CELLS, ROLE_CELLS_SPELLED = 4, 12
 FAULT_CELLS, FAULT_CELLS_SPELLED = 14, 16
@@ -32,7 +38,14 @@ SPELLED_WIDTH_MIN, SPELLED_NODES_MAX = 48, 16
 # Names that do not fit the role column. The fault column says "stale leader" in full.
 SHORT_ROLES = {"stale leader": "leader?", "pre-candidate": "pre-cand."}
 # Kinds that act on links or clocks, as they read in the fault column.
-SHORT = {"pause": "‖ pause", "crash": "✖ crash", "isolate": "╳ isolated", "cut": "╳ partition", "slow": "~ latency", "loss": "~ loss"}
+SHORT = {
+    "pause": "‖ pause",
+    "crash": "✖ crash",
+    "isolate": "╳ isolated",
+    "cut": "╳ partition",
+    "slow": "~ latency",
+    "loss": "~ loss",
+}
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -59,7 +72,9 @@ def order(view: ClusterView, ui: UiState) -> list[NodeId]:
     A filter that means none of them is about the lines of the log.
     """
     every = sorted_by_number(view.nodes)
-    wanted = [node for node in every if ui.filter in node or any(ui.filter in word for word in _filter_words(view, node))] or every
+    wanted = [
+        node for node in every if ui.filter in node or any(ui.filter in word for word in _filter_words(view, node))
+    ] or every
     if ui.order == "commit":
         return sorted(wanted, key=lambda node: -_commit(view.nodes[node]))
     return by_side(view, wanted) if ui.order == "side" else wanted
@@ -109,7 +124,13 @@ class _Looks(NamedTuple):
 
 
 def _body(
-    view: ClusterView, ui: UiState, shown: list[NodeId], columns: Sequence[tuple[str, int]], width: int, *, spelled: bool
+    view: ClusterView,
+    ui: UiState,
+    shown: list[NodeId],
+    columns: Sequence[tuple[str, int]],
+    width: int,
+    *,
+    spelled: bool,
 ) -> list[tuple[NodeId, Row]]:
     states = states_of(view)
     suspicion = suspicions(view)
@@ -129,7 +150,9 @@ def _body(
         style = "cursor" if here else "marked" if marked else side_style(node.side) if split(view) else ""
         lag = None if leader is not None and leader.node == name else top - _commit(node)
         note = tuple(_trouble_of_node(view, ui, node, states[name], faults.get(name, ())))
-        looks = _Looks(states[name], suspicion.get(name, NO_EVIDENCE), threshold, lag, here, marked, style, ui.ascii, spelled, note)
+        looks = _Looks(
+            states[name], suspicion.get(name, NO_EVIDENCE), threshold, lag, here, marked, style, ui.ascii, spelled, note
+        )
         body.append((name, _row(node, looks, tuple(columns), width)))
     return body
 
@@ -138,7 +161,12 @@ def _side_heading(view: ClusterView, ui: UiState, states: dict[NodeId, str], sid
     quorum = quorums(view)[side]
     line = "─" if not ui.ascii else "-"
     letter, count = side_letter(side), f" {quorum.count}/{len(voters_of(view))} "
-    head = [(f" {line} ", "line"), (letter, f"{side_style(side)}+bold"), (count, "dim"), (quorum.word, VERDICTS[quorum.word])]
+    head = [
+        (f" {line} ", "line"),
+        (letter, f"{side_style(side)}+bold"),
+        (count, "dim"),
+        (quorum.word, VERDICTS[quorum.word]),
+    ]
     used = sum(len(text) for text, _ in head)
     return clip([*head, (" " + line * max(0, width - used - 2), "line")], width)
 
@@ -166,7 +194,9 @@ def _cells(node: NodeView, looks: _Looks) -> dict[str, Span]:
         | {
             "term": (str(state.term), ""),
             "commit": (str(state.commit), ""),
-            "lag": ("-", "faint") if looks.lag is None else (str(looks.lag), "warn" if looks.lag > 8 else "dim" if not looks.lag else ""),
+            "lag": ("-", "faint")
+            if looks.lag is None
+            else (str(looks.lag), "warn" if looks.lag > 8 else "dim" if not looks.lag else ""),
         }
         | _rtt_and_cpu(node)
     )
@@ -177,7 +207,10 @@ def _rtt_and_cpu(node: NodeView) -> dict[str, Span]:
     times = sorted(rtt for _, rtt in node.state.rtt)
     median = times[len(times) // 2] / 1000 if times else None
     rtt = "-" if median is None else f"{median:.1f}ms" if median < 10 else f"{median:.0f}ms"
-    return {"rtt": (rtt, "dim" if median is None or median < 20 else "warn"), "cpu": (f"{node.cpu_percent:.0f}%", "dim")}
+    return {
+        "rtt": (rtt, "dim" if median is None or median < 20 else "warn"),
+        "cpu": (f"{node.cpu_percent:.0f}%", "dim"),
+    }
 
 
 @keeps_last_answer_per_node
@@ -210,7 +243,9 @@ def _fitting(note: Sequence[Span], room: int) -> Row:
     return (*kept[:-1], *((text.rstrip(), style) for text, style in kept[-1:]))
 
 
-def _trouble_of_node(view: ClusterView, ui: UiState, node: NodeView, state: str, faults: Sequence[FaultView]) -> list[Span]:
+def _trouble_of_node(
+    view: ClusterView, ui: UiState, node: NodeView, state: str, faults: Sequence[FaultView]
+) -> list[Span]:
     """What is wrong with it, worst first: the fault and how long it still lasts, or what it believes wrongly."""
     spans: list[Span] = []
     if state == "stale":

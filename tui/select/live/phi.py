@@ -48,7 +48,9 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         body = _two_cell_matrix(view, ui, order)
     else:
         body = _half_block_matrix(view, ui, order, width, room)
-    return fit([*body, _legend(view, ui, width, numeric=numeric), *_suspicions_and_verdicts(view, ui, width)], width, height)
+    return fit(
+        [*body, _legend(view, ui, width, numeric=numeric), *_suspicions_and_verdicts(view, ui, width)], width, height
+    )
 
 
 def level(phi_tenths: int, threshold: float) -> int:
@@ -106,13 +108,25 @@ def _numbers(view: ClusterView, ui: UiState, observer: NodeId, subjects: tuple[N
     """Return the observer's φ for each subject as text and style."""
     threshold = view.lab.threshold if view.lab else 8.0
     node = view.nodes[observer]
-    values = phi_tenths(node.state, subjects) if node.process == "up" and node.state is not None else (NO_DATA,) * len(subjects)
+    values = (
+        phi_tenths(node.state, subjects)
+        if node.process == "up" and node.state is not None
+        else (NO_DATA,) * len(subjects)
+    )
     spans: list[Span] = []
     for subject, tenths in zip(subjects, values, strict=True):
         if subject == observer or tenths < 0:
             spans.append(_cell(SELF if subject == observer else NO_DATA, ui))
         else:
-            style = "badge.bad" if tenths >= 10 * threshold else "warn" if tenths >= 5 * threshold else "" if tenths >= 10 else "dim"
+            style = (
+                "badge.bad"
+                if tenths >= 10 * threshold
+                else "warn"
+                if tenths >= 5 * threshold
+                else ""
+                if tenths >= 10
+                else "dim"
+            )
             spans.append((phi_text(tenths).rjust(3), style))
     return spans
 
@@ -166,7 +180,11 @@ def _half_block_matrix(view: ClusterView, ui: UiState, order: list[NodeId], widt
 
 def _down(grid: list[tuple[int, ...]], pool: int) -> list[tuple[int, ...]]:
     """The maximum of every `pool` observers."""
-    return grid if pool == 1 else [tuple(map(max, zip(*grid[y : y + pool], strict=True))) for y in range(0, len(grid), pool)]
+    return (
+        grid
+        if pool == 1
+        else [tuple(map(max, zip(*grid[y : y + pool], strict=True))) for y in range(0, len(grid), pool)]
+    )
 
 
 def _half_row(upper: Sequence[int], lower: Sequence[int], ui: UiState) -> list[Span]:
@@ -211,7 +229,9 @@ def _legend(view: ClusterView, ui: UiState, width: int, *, numeric: bool) -> Row
     threshold = view.lab.threshold if view.lab else 8.0
     detector = view.lab.detector if view.lab else ""
     marks = WIDE_ASCII if ui.ascii else WIDE
-    spans: list[Span] = [] if numeric else [(" 0", "dim"), *((marks[value], f"phi.{value}") for value in (1, 3, 5, 7, 9))]
+    spans: list[Span] = (
+        [] if numeric else [(" 0", "dim"), *((marks[value], f"phi.{value}") for value in (1, 3, 5, 7, 9))]
+    )
     above, hatch = (">=", "//") if ui.ascii else ("≥", "╱╱")
     words: tuple[Row, ...] = (
         ((f" threshold {threshold:g}" if numeric else f" {above}{threshold:g} suspected", "dim"),),
@@ -235,7 +255,9 @@ def _convicted(view: ClusterView, width: int) -> Row:
     most = max(map(len, by.values()))
     subjects = [node for node in sorted_by_number(by) if len(by[node]) == most]
     alike = [node for node in subjects if by[node] == by[subjects[0]]]
-    forms = [f" {_names_or_count(alike, most)} suspected by {_names_or_count(by[subjects[0]], most)}" for most in (4, 2, 1)]
+    forms = [
+        f" {_names_or_count(alike, most)} suspected by {_names_or_count(by[subjects[0]], most)}" for most in (4, 2, 1)
+    ]
     return ((next((form for form in forms if len(form) <= width), forms[-1]), "warn"),)
 
 
@@ -282,7 +304,10 @@ def _verdict(view: ClusterView, verdict: VerdictView) -> list[Span]:
         return [(f" {verdict.observer} cleared {verdict.subject} {ago}", "dim")]
     accuracy = "correct" if verdict.truth == "true" else "false"
     if not _still_holds(view, verdict):
-        return [(f" {verdict.observer} suspected {verdict.subject} {ago}", "dim"), (": false" if accuracy == "false" else "", "dim")]
+        return [
+            (f" {verdict.observer} suspected {verdict.subject} {ago}", "dim"),
+            (": false" if accuracy == "false" else "", "dim"),
+        ]
     late = f" ({duration(verdict.late_us)})" if verdict.truth == "true" and verdict.late_us else ""
     style = "bad" if verdict.truth == "false" else "good"
     return [

@@ -79,11 +79,14 @@ def _grid(side: tuple[NodeId, ...], left: int, width: int, height: int) -> dict[
     gap = max(1, min(3, height // max(1, down)))
     top = max(0, (height - gap * (down - 1) - 1) // 2)
     return {
-        node: (left + 2 + cell * (number % across), min(height - 1, top + gap * (number // across))) for number, node in enumerate(side)
+        node: (left + 2 + cell * (number % across), min(height - 1, top + gap * (number // across)))
+        for number, node in enumerate(side)
     }
 
 
-def _links(view: ClusterView, ui: UiState, canvas: Canvas, places: dict[NodeId, Place], states: dict[NodeId, str]) -> None:
+def _links(
+    view: ClusterView, ui: UiState, canvas: Canvas, places: dict[NodeId, Place], states: dict[NodeId, str]
+) -> None:
     """From every leader to whom it can reach: solid dots while both ends live, broken ones where messages are spoilt."""
     if len(view.nodes) > LINKS_MAX:
         return
@@ -95,7 +98,12 @@ def _links(view: ClusterView, ui: UiState, canvas: Canvas, places: dict[NodeId, 
             continue
         for other, place in places.items():
             apart = (leader, other) in cuts or (other, leader) in cuts
-            if other == leader or apart or states[other] in ("dead", "paused") or view.nodes[other].side != view.nodes[leader].side:
+            if (
+                other == leader
+                or apart
+                or states[other] in ("dead", "paused")
+                or view.nodes[other].side != view.nodes[leader].side
+            ):
                 continue
             bad = (leader, other) in spoilt or (other, leader) in spoilt
             canvas.line(places[leader], place, rough if bad else dot, "warn" if bad else "line")
@@ -107,7 +115,9 @@ def _draw_cut(ui: UiState, canvas: Canvas, x: int) -> None:
         canvas.put(x, y, ("X" if cross else "|") if ui.ascii else ("╳" if cross else "╎"), "bad" if cross else "line")
 
 
-def _node(view: ClusterView, ui: UiState, canvas: Canvas, node: NodeId, state: str, place: Place, *, small: bool) -> None:
+def _node(
+    view: ClusterView, ui: UiState, canvas: Canvas, node: NodeId, state: str, place: Place, *, small: bool
+) -> None:
     """Its shape stands exactly at its place, its name behind it."""
     x = min(place[0], canvas.width - (1 if small else 1 + len(node)))
     canvas.put(x, place[1], shape(state, ui.ascii), state)

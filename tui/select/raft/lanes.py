@@ -147,7 +147,9 @@ def _lane(view: ClusterView, ui: UiState, name: NodeId, frame: _Layout) -> list[
     state = node.state
     if state is None:
         spans.append(("no report yet"[: frame.cells], "dim"))
-    elif state.last_index < frame.first or (state.commit < frame.first and state.last_index < frame.first + LEAST_CELLS):
+    elif state.last_index < frame.first or (
+        state.commit < frame.first and state.last_index < frame.first + LEAST_CELLS
+    ):
         spans += _far_behind(state, frame, ascii=ui.ascii)
     else:
         doomed = first_overwritten_index(state, frame.leader)

@@ -45,7 +45,9 @@ def _table(view: ClusterView, ui: UiState, leader: NodeState, width: int, height
     if height >= 4:
         bar_head = f" {'lag'.ljust(cells)}" if cells >= 6 else ""
         next_head, state_head = (f"{'next':>8}", f"{'state':<10}") if width >= NARROW else ("", "")
-        lines.append([(f"     {'':3}{'match':>8}{next_head}{'lag':>6}  {'last ack':<10}{state_head}{bar_head} cause", "axis")])
+        lines.append(
+            [(f"     {'':3}{'match':>8}{next_head}{'lag':>6}  {'last ack':<10}{state_head}{bar_head} cause", "axis")]
+        )
     room = height - len(lines)
     focus = next((place for place, peer in enumerate(peers) if peer.node == ui.cursor), 0)
     shown = window_around(len(peers), focus, room)
@@ -75,7 +77,11 @@ def _title(view: ClusterView, leader: NodeState, width: int) -> list[Span]:
     warning = " · no quorum contact, cannot commit" if not heard else ""
     if len(leader.node + group + held + warning) > width:
         group = f" term {leader.term} · quorum {quorum} of {voters}"
-    spans: list[Span] = [(leader.node, "leader" if heard else "stale"), (group, ""), (held, "" if holding >= quorum else "warn")]
+    spans: list[Span] = [
+        (leader.node, "leader" if heard else "stale"),
+        (group, ""),
+        (held, "" if holding >= quorum else "warn"),
+    ]
     if not heard:
         if len(leader.node + group + held + warning) > width:
             spans.pop()

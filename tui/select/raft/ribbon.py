@@ -56,7 +56,11 @@ def gaps_of(view: ClusterView) -> list[Gap]:
     # Reigns are bounded: before the oldest one kept, nobody knows, unless it is the first.
     oldest_known = len(reigns) < LEADER_TERMS_MAX and zero < reigns[0].began_us
     gaps = [Gap(zero, reigns[0].began_us, reigns[0].term)] if oldest_known else []
-    gaps += [Gap(one.ended_us, other.began_us, other.term) for one, other in pairwise(reigns) if one.ended_us < other.began_us]
+    gaps += [
+        Gap(one.ended_us, other.began_us, other.term)
+        for one, other in pairwise(reigns)
+        if one.ended_us < other.began_us
+    ]
     if reigns[-1].ended_us and not view.closed:
         gaps.append(Gap(reigns[-1].ended_us, 0, 0))
     return gaps
@@ -87,7 +91,9 @@ def _ribbon(view: ClusterView, gaps: list[Gap], width: int, *, ascii: bool) -> l
     for reign in view.reigns:
         end = reign.ended_us or view.now_us
         if end > first:
-            _paint_reign(view, reign, paint, column(reign.began_us), column(end) if reign.ended_us else cells, ascii=ascii)
+            _paint_reign(
+                view, reign, paint, column(reign.began_us), column(end) if reign.ended_us else cells, ascii=ascii
+            )
     for gap in gaps:
         end = gap.ended_us or view.now_us
         if end > first:
@@ -99,14 +105,18 @@ def _ribbon(view: ClusterView, gaps: list[Gap], width: int, *, ascii: bool) -> l
     return [(head, "axis"), *_merge_spans(paint), (tail, "axis")]
 
 
-def _paint_reign(view: ClusterView, reign: LeaderTerm, paint: list[Span], start: int, stop: int, *, ascii: bool) -> None:
+def _paint_reign(
+    view: ClusterView, reign: LeaderTerm, paint: list[Span], start: int, stop: int, *, ascii: bool
+) -> None:
     style = term_style(reign.term)
     node = view.nodes.get(reign.node)
     for cell in range(start, stop):
         paint[cell] = ("=" if ascii else "━", style)
     if not reign.ended_us and node is not None and not running(node):
         # It still reigns in its own mind; nobody hears it.
-        share = max(1, min(stop - start, (stop - start) * (view.now_us - node.since_us) // max(1, view.now_us - reign.began_us)))
+        share = max(
+            1, min(stop - start, (stop - start) * (view.now_us - node.since_us) // max(1, view.now_us - reign.began_us))
+        )
         for cell in range(stop - share, stop):
             paint[cell] = ("-" if ascii else "╍", "paused")
 
@@ -159,7 +169,9 @@ def _summary(view: ClusterView, gaps: list[Gap]) -> list[Span]:
         return [(f"No leader yet, {duration(sum(lost))} after start", "warn")]
     if not lost:
         return [(f"{leaders}, never without a leader", "good")]
-    bill = f"{leaders}, {count(len(lost), 'gap')}: {duration(sum(lost))} without a leader, longest {duration(max(lost))}"
+    bill = (
+        f"{leaders}, {count(len(lost), 'gap')}: {duration(sum(lost))} without a leader, longest {duration(max(lost))}"
+    )
     if gaps[-1].ended_us == 0:
         return [(f"No leader for {duration(lost[-1])}", "bad"), (f" · {bill}", "dim")]
     return [(bill, "dim")]

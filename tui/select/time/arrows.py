@@ -26,8 +26,16 @@ class Line:
         self._styles[first : first + len(shown)] = [style] * len(shown)
 
     def arrow(
-        self, start: int, end: int, names: Sequence[str], style: str, *, passed: Sequence[int], crossed: Sequence[int], stroke: str
-    ) -> None:  # fmt: skip
+        self,
+        start: int,
+        end: int,
+        names: Sequence[str],
+        style: str,
+        *,
+        passed: Sequence[int],
+        crossed: Sequence[int],
+        stroke: str,
+    ) -> None:
         """From lifeline to lifeline. The name stands beside the sender, in the first gap. `passed`: lifelines in between; those of them
         that have no part in the row are `crossed`."""
         step = 1 if end > start else -1
@@ -39,7 +47,11 @@ class Line:
         gap = min([abs(x - start) for x in (*passed, end)]) - 1
         room = gap - (not passed)  # the head is in this gap
         *long, short = names
-        name = fitting((f" {one} " for one in long), room - 1) or fitting((*long, f" {short} "), room - 1) or fitting((short,), room)
+        name = (
+            fitting((f" {one} " for one in long), room - 1)
+            or fitting((*long, f" {short} "), room - 1)
+            or fitting((short,), room)
+        )
         if name:
             first = start + step * (2 if name[0] == " " else 1)
             self.put(first if step > 0 else first - len(name) + 1, name, style)

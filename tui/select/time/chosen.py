@@ -34,7 +34,9 @@ class Places(msgspec.Struct, frozen=True, eq=False):
 @lru_cache(maxsize=8)
 def shown(future: Future, opened: Opened) -> tuple[DiagramRow, ...]:
     """The rows, with those of open folds in the place of these. A fold is known by its first step."""
-    return tuple([one for row in future.rows for one in (row.inside if row.kind == FOLD and row.step in opened else (row,))])
+    return tuple(
+        [one for row in future.rows for one in (row.inside if row.kind == FOLD and row.step in opened else (row,))]
+    )
 
 
 @lru_cache(maxsize=8)

@@ -37,11 +37,18 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
         return fit([(("starting the run …", "dim"),)], width, height, ascii=ui.ascii)
     at = chosen.place(view, ui)
     placed = shown_nodes.columns(view, ui, future, _GUTTER, width, _nodes_involved(future, found[at]))
-    marks = {at: "here", **dict.fromkeys(related.effects(view, ui), "effect"), **dict.fromkeys(related.causes(view, ui), "cause")}
+    marks = {
+        at: "here",
+        **dict.fromkeys(related.effects(view, ui), "effect"),
+        **dict.fromkeys(related.causes(view, ui), "cause"),
+    }
     marks[at] = "here"
     shown, message = window_around(len(found), at, height - 1), chosen.message(view, ui)
     lines = [_heading(future, placed, chosen.step(view, ui), width, ascii=ui.ascii)]
-    lines += [_draw_row(future, found[place], placed, width, marks.get(place, ""), message if place == at else 0) for place in shown]
+    lines += [
+        _draw_row(future, found[place], placed, width, marks.get(place, ""), message if place == at else 0)
+        for place in shown
+    ]
     return fit(lines, width, height, ascii=ui.ascii)
 
 
@@ -106,7 +113,9 @@ def _heading(future: Future, placed: Columns, step: int, width: int, *, ascii: b
 
 
 def _nodes_involved(future: Future, row: DiagramRow) -> frozenset[NodeId]:
-    sent = [message_record.sent for number in row.messages if (message_record := future.story.message(number)) is not None]
+    sent = [
+        message_record.sent for number in row.messages if (message_record := future.story.message(number)) is not None
+    ]
     return frozenset([node for one in sent for node in (one.sender, one.receiver)] + [turn.node for turn in row.turns])
 
 
@@ -125,7 +134,9 @@ def _draw_events(story: Story, row: DiagramRow, placed: Columns, width: int, mes
         line.put(x, "╎", "cut")
     own = dict(row.ahead) | {turn.node: turn.step for turn in row.turns}
     for node, x in placed.at.items():
-        line.put(x, *lifelines.node_at_step(story, node, own.get(node, row.step if row.kind != FOLD else row.last)).line)
+        line.put(
+            x, *lifelines.node_at_step(story, node, own.get(node, row.step if row.kind != FOLD else row.last)).line
+        )
     if row.kind == FAULT:
         _draw_fault(line, row, width)
     elif row.kind == FOLD:
@@ -138,7 +149,9 @@ def _draw_events(story: Story, row: DiagramRow, placed: Columns, width: int, mes
 
 
 def _draw_fault(line: Line, row: DiagramRow, width: int) -> None:
-    begins = any(isinstance(one.event, FaultBegan) or getattr(one.event, "state", "up") != "up" for one in row.happenings)
+    begins = any(
+        isinstance(one.event, FaultBegan) or getattr(one.event, "state", "up") != "up" for one in row.happenings
+    )
     line.put(_GUTTER, "━" * (width - _GUTTER), "cut" if begins else "line")
     style = "bad" if is_broken_law(row) else "warn" if begins else "text"
     line.put(_GUTTER + 2, f" {words.faults_and_changes(row.happenings)} "[: width - _GUTTER - 3], style)
@@ -185,15 +198,27 @@ def sign_of(turn: Turn) -> tuple[str, str]:
 
 def _draw_messages(line: Line, story: Story, row: DiagramRow, placed: Columns, message: int, width: int) -> None:
     """The farthest first, so that the nearer ones are written over it."""
-    sent_messages = [message_record.sent for number in row.messages if (message_record := story.message(number)) is not None]
+    sent_messages = [
+        message_record.sent for number in row.messages if (message_record := story.message(number)) is not None
+    ]
     there = [sent for sent in sent_messages if sent.sender in placed.at and sent.receiver in placed.at]
     there.sort(key=lambda sent: -abs(placed.at[sent.receiver] - placed.at[sent.sender]))
     late = late_votes(row)
     ends = {sent.sender if row.kind == GATHER else sent.receiver for sent in there}
     for sent in there:
-        style = "marked" if sent.number == message else "faint" if sent.number in late else "bad" if row.kind == LOSS else "text"
+        style = (
+            "marked"
+            if sent.number == message
+            else "faint"
+            if sent.number in late
+            else "bad"
+            if row.kind == LOSS
+            else "text"
+        )
         names = words.names(sent, late=sent.number in late)
-        _draw_message(line, sent, names, placed, style, end={LOSS: ("✗", "bad"), HELD: ("‖", "warn")}.get(row.kind), ends=ends)
+        _draw_message(
+            line, sent, names, placed, style, end={LOSS: ("✗", "bad"), HELD: ("‖", "warn")}.get(row.kind), ends=ends
+        )
     for turn in row.turns:
         sign = sign_of(turn)
         if sign[0] and turn.node in placed.at:
@@ -205,14 +230,23 @@ def _draw_messages(line: Line, story: Story, row: DiagramRow, placed: Columns, m
 
 
 def _draw_message(
-    line: Line, sent: SentMessage, names: Sequence[str], placed: Columns, style: str, *, end: Span | None, ends: set[NodeId]
-) -> None:  # fmt: skip
+    line: Line,
+    sent: SentMessage,
+    names: Sequence[str],
+    placed: Columns,
+    style: str,
+    *,
+    end: Span | None,
+    ends: set[NodeId],
+) -> None:
     """`end`: the sign where it got to, when nobody took it."""
     start, stop = placed.at[sent.sender], placed.at[sent.receiver]
     low, high = sorted((start, stop))
     passed = {node: x for node, x in placed.at.items() if low < x < high}
     crossed = [x for node, x in passed.items() if node not in ends]
-    line.arrow(start, stop, names, style, passed=[*passed.values()], crossed=crossed, stroke="─" if end is None else "┄")
+    line.arrow(
+        start, stop, names, style, passed=[*passed.values()], crossed=crossed, stroke="─" if end is None else "┄"
+    )
     if end is not None:
         line.put(stop + (-1 if stop > start else 1), *end)
 

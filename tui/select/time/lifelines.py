@@ -62,7 +62,12 @@ class Columns(msgspec.Struct, frozen=True, eq=False):
 
 
 def columns(
-    nodes: Sequence[NodeId], first: int, width: int, wanted: frozenset[NodeId], left_out: int = 0, cut: Sides | None = None
+    nodes: Sequence[NodeId],
+    first: int,
+    width: int,
+    wanted: frozenset[NodeId],
+    left_out: int = 0,
+    cut: Sides | None = None,
 ) -> Columns:
     """Between cell `first` and `width`. Who has a part in the chosen row (`wanted`) comes first where there is no room for all.
 
@@ -76,12 +81,20 @@ def columns(
 
 @lru_cache(maxsize=32)
 def _columns(
-    nodes: tuple[NodeId, ...], left: int, room: int, most: int, wanted: frozenset[NodeId], left_out: int, cut: Sides | None
+    nodes: tuple[NodeId, ...],
+    left: int,
+    room: int,
+    most: int,
+    wanted: frozenset[NodeId],
+    left_out: int,
+    cut: Sides | None,
 ) -> Columns:
     first = frozenset(sorted(nodes, key=lambda node: (node not in wanted, node_number(node)))[:most])
     kept = [node for node in nodes if node in first]
     gap = room // max(1, len(kept) - 1)
-    return Columns({node: left + place * gap for place, node in enumerate(kept)}, gap, left_out + len(nodes) - len(kept), cut)
+    return Columns(
+        {node: left + place * gap for place, node in enumerate(kept)}, gap, left_out + len(nodes) - len(kept), cut
+    )
 
 
 def node_at_step(story: Story, node: NodeId, step: int) -> NodeAtStep:
@@ -109,8 +122,16 @@ def heading(story: Story, placed: Columns, step: int, width: int, *, ascii: bool
     for node, x in placed.at.items():
         now = node_at_step(story, node, step)
         traced = story.gap_at(node, step) is None
-        sign, style = (shape(now.state, ascii), now.state) if traced or now.state in ("dead", "paused") else ("?", "dim")
+        sign, style = (
+            (shape(now.state, ascii), now.state) if traced or now.state in ("dead", "paused") else ("?", "dim")
+        )
         term = now.term if traced else "?"
-        text = f"{node} {sign} term {term}" if in_full else f"{node}{sign}{term}" if placed.gap < longest + 6 else f"{node} {sign} t{term}"
+        text = (
+            f"{node} {sign} term {term}"
+            if in_full
+            else f"{node}{sign}{term}"
+            if placed.gap < longest + 6
+            else f"{node} {sign} t{term}"
+        )
         found.append((max(0, x - len(node) - 1), (text, style)))
     return found

@@ -5,7 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from cluster.causes.diagram import FAULT, FOLD, counted
-from cluster.causes.sentences import message_content, reason_of_loss, seconds, sentence_of_happening, sentences_of_sent, taken
+from cluster.causes.sentences import (
+    message_content,
+    reason_of_loss,
+    seconds,
+    sentence_of_happening,
+    sentences_of_sent,
+    taken,
+)
 from cluster.causes.story import Message, Story
 from cluster.core.raft.messages import Vote
 from cluster.core.types import MS
@@ -17,9 +24,14 @@ from tui.state import Row, UiState
 
 _LEAD = 10
 _FIELDS = {
-    "last_index": "last index", "last_term": "last term", "durable_index": "synced", "commit": "commit index", "first_index": "first index",
-    "election_due_us": "timer", "leader_heard_us": "heard",
-}  # fmt: skip
+    "last_index": "last index",
+    "last_term": "last term",
+    "durable_index": "synced",
+    "commit": "commit index",
+    "first_index": "first index",
+    "election_due_us": "timer",
+    "leader_heard_us": "heard",
+}
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -66,7 +78,10 @@ def _sent_and_taken(story: Story, message_record: Message, width: int) -> Iterat
         yield from wrapped(said, width, "text", "received".ljust(_LEAD))
     elif message_record.lost is not None:
         yield from wrapped(
-            f"{seconds(message_record.lost.at_us)}  {reason_of_loss(message_record.lost)}", width, "bad", "lost".ljust(_LEAD)
+            f"{seconds(message_record.lost.at_us)}  {reason_of_loss(message_record.lost)}",
+            width,
+            "bad",
+            "lost".ljust(_LEAD),
         )
     else:
         yield from wrapped(f"{sent.receiver} has not read this message yet", width, "warn", "unread".ljust(_LEAD))
@@ -94,7 +109,11 @@ def _unchanged_fields(story: Story, turn: Turn) -> Iterator[Row]:
 
 def _change(turn: Turn, changed: FieldChange) -> Row:
     name = _FIELDS.get(changed.field, changed.field)
-    return ((f"{turn.node} {name}".ljust(_LEAD + 7), "dim"), (f"{_value(changed.before)} → ", "dim"), (_value(changed.after), "title"))
+    return (
+        (f"{turn.node} {name}".ljust(_LEAD + 7), "dim"),
+        (f"{_value(changed.before)} → ", "dim"),
+        (_value(changed.after), "title"),
+    )
 
 
 def _value(value: Value) -> str:

@@ -66,5 +66,8 @@ def _rows_from(lines: list[Row], first: int, height: int, ui: UiState) -> list[R
     """As many as fit (law 1)."""
     shown, more = lines[first : first + height], len(lines) - first - height
     if more > 0 and height >= _COUNTED_LEAST:
-        shown[-1] = ((f"{'':{_STEP}}… {count(more + 1, 'more line')}: ", "dim"), ("↓" if ui.pane == PANE else "w ↓", "key"))
+        shown[-1] = (
+            (f"{'':{_STEP}}… {count(more + 1, 'more line')}: ", "dim"),
+            ("↓" if ui.pane == PANE else "w ↓", "key"),
+        )
     return shown

@@ -55,7 +55,9 @@ def effect_beyond_fold(view: DebugView, ui: UiState) -> Reason | None:
     for row in chosen.rows_of(view, ui)[here + 1 : here + 1 + _ROWS_MAX]:
         taken = chosen.turn(row, 0)
         known = _causes_of_row(
-            view.future, row, row.messages[0] if taken is None and row.messages else 0 if taken is None else taken.trigger
+            view.future,
+            row,
+            row.messages[0] if taken is None and row.messages else 0 if taken is None else taken.trigger,
         )
         found = [one for one in known[1:] if one.message in held]
         if found:
@@ -102,7 +104,10 @@ def effects(view: DebugView, ui: UiState) -> frozenset[int]:
     turn = None if row is None or row.kind == FOLD else chosen.turn(row, chosen.message(view, ui))
     if turn is None:
         return frozenset()
-    places = [chosen.place_of_message(view.future, chosen.moment(ui).opened, number) for number in sent_because(view.future.story, turn)]
+    places = [
+        chosen.place_of_message(view.future, chosen.moment(ui).opened, number)
+        for number in sent_because(view.future.story, turn)
+    ]
     return frozenset([place for place in places if place is not None])
 
 
@@ -111,7 +116,13 @@ def _effects_of_fault(future: Future, opened: chosen.Opened, place: int) -> froz
     rows = chosen.shown(future, opened)
     later = enumerate(rows[place + 1 : place + 1 + _ROWS_MAX], place + 1)
     steps = range(rows[place].step, rows[place].last + 1)
-    return frozenset([at for at, one in later if one.kind == NOTE and any(why.step in steps for why in _causes_of_row(future, one, 0)[1:])])
+    return frozenset(
+        [
+            at
+            for at, one in later
+            if one.kind == NOTE and any(why.step in steps for why in _causes_of_row(future, one, 0)[1:])
+        ]
+    )
 
 
 def sent_because(story: Story, turn: Turn) -> Iterator[int]:

@@ -36,7 +36,9 @@ def shown_at_first(future: Future) -> tuple[NodeId, ...]:
     return tuple([node for node in future.nodes if node in voting]) or future.nodes
 
 
-def columns(view: DebugView, ui: UiState, future: Future, first: int, width: int, involved: frozenset[NodeId]) -> Columns:
+def columns(
+    view: DebugView, ui: UiState, future: Future, first: int, width: int, involved: frozenset[NodeId]
+) -> Columns:
     """Between cell `first` and `width`, for those that are shown. `involved`: in the chosen row."""
     shown, cut = future.nodes, sides(view, ui, future)
     if only_voters(view, ui) and (voting := voters(future)):
@@ -56,7 +58,12 @@ def sides(view: DebugView, ui: UiState, future: Future) -> Sides | None:
 @lru_cache(maxsize=4)
 def voters(future: Future) -> frozenset[NodeId]:
     """Who ever had a vote, as far as leaders have told it."""
-    groups = [report.membership for turn in future.story.turns for report in turn.reports if isinstance(report, MembershipChanged)]
+    groups = [
+        report.membership
+        for turn in future.story.turns
+        for report in turn.reports
+        if isinstance(report, MembershipChanged)
+    ]
     return frozenset([node for group in groups for node in (*group.voters, *group.outgoing)])
 
 

@@ -54,4 +54,13 @@ def _line_of_leaders(future: Future, cells: int, search: str) -> tuple[Span, ...
 
 def _highest_term_led(future: Future, step: int) -> int:
     """The highest term that somebody leads; 0: nobody does."""
-    return max([0, *(one.term for node in future.nodes if (one := lifelines.node_at_step(future.story, node, step)).state == "leader")])
+    return max(
+        [
+            0,
+            *(
+                one.term
+                for node in future.nodes
+                if (one := lifelines.node_at_step(future.story, node, step)).state == "leader"
+            ),
+        ]
+    )

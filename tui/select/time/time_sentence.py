@@ -49,7 +49,10 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
         else "Starting the run."
     )
     return fit(
-        wrapped(notice or text, width - 2, "warn" if notice else "text", lead=" ", lines_max=max(1, height)), width, height, ascii=ui.ascii
+        wrapped(notice or text, width - 2, "warn" if notice else "text", lead=" ", lines_max=max(1, height)),
+        width,
+        height,
+        ascii=ui.ascii,
     )
 
 
@@ -87,7 +90,9 @@ def _votes_still_needed(story: Story, row: DiagramRow, sent: SentMessage) -> str
     if configuration is not None and configuration.membership.joint:  # a joint configuration needs two majorities
         return ""
     votes = _votes_taken(story, sent, row.last)
-    asked = {one.receiver for turn in story.turns_of(sent.receiver, row.last) for one in turn.sent if _asks_for(one, sent)}
+    asked = {
+        one.receiver for turn in story.turns_of(sent.receiver, row.last) for one in turn.sent if _asks_for(one, sent)
+    }
     have, needed = len(votes) + 1, majority(len(asked) + 1)
     if have >= needed:
         return f" {sent.receiver} has enough votes without this one."
@@ -159,7 +164,11 @@ def _explain_vote_answers(story: Story, row: DiagramRow, sent: Sequence[SentMess
     after = f"{candidate} {'starts term' if ahead else 'leads term'} {term}{' and votes for itself' if ahead else ''}"
     others = {one.sender for one in sent if one.number in late} - {one.sender for one in in_time}
     also = "responses" if len(others) > 1 else "response"
-    rest = f" The later {also} from {_joined_names(others)} {'are' if len(others) > 1 else 'is'} not needed." if others else ""
+    rest = (
+        f" The later {also} from {_joined_names(others)} {'are' if len(others) > 1 else 'is'} not needed."
+        if others
+        else ""
+    )
     before = _voted_before(story, row, decisive.step, sent[0])
     counted = f"with {before} earlier and {candidate}'s own vote" if before else f"with {candidate}'s own vote"
     return f"{voters} {verb}: {counted}, that is a majority, so {after}.{rest}"
@@ -182,7 +191,9 @@ def _explain_append(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
     if cut is not None and cut.cut is not None:
         what = f"{cut.node} has {entry_range(*cut.cut)} from another term, in conflict with {leader}'s log"
         return f"{what}. {cut.node} truncates {'it' if cut.cut[0] == cut.cut[1] else 'them'} and appends {leader}'s entries."
-    follows = [turn.node for turn in row.turns if (change := turn.change("leader")) is not None and change.after == leader]
+    follows = [
+        turn.node for turn in row.turns if (change := turn.change("leader")) is not None and change.after == leader
+    ]
     if follows:
         who = "they" if len(follows) == len(sent) > 1 else _joined_names(follows)
         followers = f"{who} follow{'s' * (len(follows) == 1)} it"
@@ -193,7 +204,9 @@ def _explain_append(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
     what = entry_range(*held) if held is not None else "no entries"
     if changes := [f"{turn.node} {said}" for turn in row.turns if (said := group_change_in_words(turn))]:
         return f"{leader} sends {what} to {told}: {'; '.join(changes)}."
-    return f"{leader} sends {what} to {told}. An entry from the leader's term is committed once a majority has it on disk."
+    return (
+        f"{leader} sends {what} to {told}. An entry from the leader's term is committed once a majority has it on disk."
+    )
 
 
 def _explain_other_message(row: DiagramRow, sent: Sequence[SentMessage]) -> str:

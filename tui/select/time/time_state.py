@@ -22,13 +22,20 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     traced = [node for node in future.nodes if future.story.gap_at(node, step) is None]
     now = {node: lifelines.node_at_step(future.story, node, step) for node in future.nodes}
     leads = sorted(
-        (one.term, node, _leads_nobody(one, now)) for node, one in now.items() if node in traced and one.state in ("leader", "stale")
+        (one.term, node, _leads_nobody(one, now))
+        for node, one in now.items()
+        if node in traced and one.state in ("leader", "stale")
     )[::-1]
     committed = _committed(future, step)
     parts: list[Span] = []
     for stale in ("is a stale leader of term {}", "is a stale leader"):
-        parts = [(f"{node} {(stale if old else 'leads term {}').format(term)}", "stale" if old else "leader") for term, node, old in leads]
-        parts = parts or [("no leader" if len(traced) == len(now) else "leader unknown: the trace has a gap here", "warn")]
+        parts = [
+            (f"{node} {(stale if old else 'leads term {}').format(term)}", "stale" if old else "leader")
+            for term, node, old in leads
+        ]
+        parts = parts or [
+            ("no leader" if len(traced) == len(now) else "leader unknown: the trace has a gap here", "warn")
+        ]
         parts += _broken_law(future, step)
         if traced:
             parts.append((committed, "text"))

@@ -15,13 +15,20 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     spans: list[Span] = []
     if row is not None and message_record is not None:
         sent = message_record.sent
-        which = f" ({row.messages.index(number) + 1} of {len(row.messages)}, ← → to select)" if len(row.messages) > 1 else ""
+        which = (
+            f" ({row.messages.index(number) + 1} of {len(row.messages)}, ← → to select)"
+            if len(row.messages) > 1
+            else ""
+        )
         spans += [(" message ", "dim"), (f"m{number} {sent.sender} → {sent.receiver}", "text"), (which, "dim")]
     search, futures, found = list[Span](), list[Span](), chosen.moment(ui).found
     if ui.filter:
         search = [("   search ", "dim"), (ui.filter, "accent"), (f" {found}" if found else "", "text")]
     if len(view.futures) > 1:
-        futures = [("   branches ", "dim"), *((f"{one.name} ", "marked" if one.name == view.now else "text") for one in view.futures)]
+        futures = [
+            ("   branches ", "dim"),
+            *((f"{one.name} ", "marked" if one.name == view.now else "text") for one in view.futures),
+        ]
         futures += [(f"  {view.now}: {view.future.deed}", "text")] if view.future.deed else []
     if not found and width_of([*spans, *search, *futures]) > width:
         search = []

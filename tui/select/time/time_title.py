@@ -21,7 +21,11 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
         [("TIMELINE" if ui.on_timeline_tab else "DEBUG", "badge"), (f" {view.source}", "title")],
         [(f"step {chosen.step(view, ui):,}", "title"), (f" of {future.steps:,}" if future.over else " …", "dim")],
         [(at, "text")],
-        *([] if view.living or ui.on_timeline_tab else [[("branch ", "dim"), (future.name, "title" if future.parent else "text")]]),
+        *(
+            []
+            if view.living or ui.on_timeline_tab
+            else [[("branch ", "dim"), (future.name, "title" if future.parent else "text")]]
+        ),
         *([] if ui.on_timeline_tab and width < _NAME_FROM else [[(count(len(future.nodes), "node"), "dim")]]),
     ]
     tabs = screens(ui, width) if ui.on_timeline_tab else []

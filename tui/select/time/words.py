@@ -36,7 +36,14 @@ from cluster.telemetry.turns import (
 )
 from tui.select.drawing.spans import duration, listed
 
-_SHORT = {REQUEST_VOTE: "vote?", PRE_VOTE: "pre?", SNAPSHOT: "snapshot", HEARTBEAT: "HB", HEARTBEAT_RESPONSE: "ok", GOSSIP: "gossip"}
+_SHORT = {
+    REQUEST_VOTE: "vote?",
+    PRE_VOTE: "pre?",
+    SNAPSHOT: "snapshot",
+    HEARTBEAT: "HB",
+    HEARTBEAT_RESPONSE: "ok",
+    GOSSIP: "gossip",
+}
 _PROCESSES = {
     "up": ("starts", "start"),
     "down": ("is down", "are down"),
@@ -55,7 +62,9 @@ def names(sent: SentMessage, *, late: bool = False) -> tuple[str, ...]:
     kind, short = sent.kind, _SHORT.get(sent.kind, sent.kind)
     match sent.message:
         case Vote(granted=granted, pre=True):
-            named: tuple[str, ...] = ("pre-vote: yes", "pre: yes", "yes") if granted else ("pre-vote: no", "pre: no", "no")
+            named: tuple[str, ...] = (
+                ("pre-vote: yes", "pre: yes", "yes") if granted else ("pre-vote: no", "pre: no", "no")
+            )
             return (f"{named[0]}, late", f"{named[1]}, late", *named) if late else named
         case Vote(granted=granted):
             named = ("vote: yes", "yes") if granted else ("vote: no", "no")
@@ -79,12 +88,18 @@ def folded(row: DiagramRow) -> tuple[str, ...]:
     span_us = row.inside[-1].at_us - (row.inside[0].at_us if kinds.keys() == {GOSSIP} else row.at_us)
     span = f" in {duration(span_us)}" if span_us >= MS else ""
     missing = f", {lost:,} lost" if lost else ""
-    return f"{', '.join(whole)}{missing}{span}", f"{kinds.total():,} messages{missing}{span}", f"{kinds.total():,} messages"
+    return (
+        f"{', '.join(whole)}{missing}{span}",
+        f"{kinds.total():,} messages{missing}{span}",
+        f"{kinds.total():,} messages",
+    )
 
 
 def _amounts(kinds: Counter[str]) -> list[str]:
     told = ((HEARTBEAT, "heartbeat"), (APPEND, APPEND), (GOSSIP, GOSSIP.lower()))
-    found = [f"{kinds[kind]:,} {name}{'s' * (name == 'heartbeat' and kinds[kind] > 1)}" for kind, name in told if kinds[kind]]
+    found = [
+        f"{kinds[kind]:,} {name}{'s' * (name == 'heartbeat' and kinds[kind] > 1)}" for kind, name in told if kinds[kind]
+    ]
     others = kinds.total() - sum(kinds[kind] for kind, _ in told)
     answers = sum(number for kind, number in kinds.items() if kind.endswith("Response"))
     found += [f"{answers:,} response{'s' * (answers > 1)}"] if answers else []
@@ -104,8 +119,13 @@ def faults_and_changes(happenings: Sequence[Happening]) -> str:
             case LightChanged(light=light, evidence=evidence):
                 faults.append(f"✖ {violation_text(light, evidence)}")
             case ProcessChanged(node=node, state=state):
-                processes.setdefault("resumed" if state == "up" and happening.previous_state == "paused" else state, []).append(node)
-    changes = [f"{listed(nodes)} {_PROCESSES.get(state, _PROCESSES['up'])[len(nodes) > 1]}" for state, nodes in processes.items()]
+                processes.setdefault(
+                    "resumed" if state == "up" and happening.previous_state == "paused" else state, []
+                ).append(node)
+    changes = [
+        f"{listed(nodes)} {_PROCESSES.get(state, _PROCESSES['up'])[len(nodes) > 1]}"
+        for state, nodes in processes.items()
+    ]
     return ": ".join(part for part in ("; ".join(faults), "; ".join(changes)) if part)
 
 

@@ -49,9 +49,12 @@ async def a_transaction_compares_and_takes_one_branch(kv: Kv) -> None:
     assert isinstance(page, Page)
     assert [(item.key, item.value) for item in page.items] == [("d/1", "x")]
     for compare in (
-        Compare("d/1", "value", "=", "x"), Compare("d/1", "version", "=", 1), Compare("d/1", "mod", "=", wrote.revision),
-        Compare("d/1", "create", "<", wrote.revision + 1), Compare("d/1", "value", "!=", "y"),
-    ):  # fmt: skip
+        Compare("d/1", "value", "=", "x"),
+        Compare("d/1", "version", "=", 1),
+        Compare("d/1", "mod", "=", wrote.revision),
+        Compare("d/1", "create", "<", wrote.revision + 1),
+        Compare("d/1", "value", "!=", "y"),
+    ):
         assert (await kv.txn((compare,), ())).succeeded, compare
     gone = await kv.txn((), (DeleteRange("d/", "d0"),))
     assert gone.steps == (Deleted(1),)
@@ -92,10 +95,14 @@ async def what_it_refuses_is_definite(kv: Kv) -> None:
 CHECKS: dict[str, Callable[[Kv], Awaitable[None]]] = {
     check.__name__: check
     for check in (
-        put_get_delete, ranges_are_in_order_and_end, a_transaction_compares_and_takes_one_branch, a_revoked_lease_takes_its_keys,
-        a_lease_that_nobody_keeps_expires, what_it_refuses_is_definite,
+        put_get_delete,
+        ranges_are_in_order_and_end,
+        a_transaction_compares_and_takes_one_branch,
+        a_revoked_lease_takes_its_keys,
+        a_lease_that_nobody_keeps_expires,
+        what_it_refuses_is_definite,
     )
-}  # fmt: skip
+}
 
 
 async def _main(name: str, url: str) -> None:

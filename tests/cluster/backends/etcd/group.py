@@ -27,7 +27,9 @@ class Running:
         self.names = tuple(f"kv{i}" for i in range(1, count + 1))
         self.traced: list[tuple[str, str, dict[str, Any]]] = []
         spec = GroupSpec(self.names, self._ports.ports, folder, seed=7, options=options or {})
-        self.group: RaftGroup = prepare(spec, lambda process, event, fields: self.traced.append((process, event, dict(fields))))
+        self.group: RaftGroup = prepare(
+            spec, lambda process, event, fields: self.traced.append((process, event, dict(fields)))
+        )
         self._folder = folder
         self._processes: dict[str, subprocess.Popen[bytes]] = {}
 
@@ -42,7 +44,9 @@ class Running:
         file = self._folder / f"{name}.spec"
         file.write_bytes(self.group.launch(name).payload)
         environment = {**os.environ, "PYTHONPATH": str(ROOT)}
-        process = subprocess.Popen([sys.executable, "-P", "-m", "cluster.node", str(file)], env=environment, stderr=subprocess.DEVNULL)
+        process = subprocess.Popen(
+            [sys.executable, "-P", "-m", "cluster.node", str(file)], env=environment, stderr=subprocess.DEVNULL
+        )
         self._processes[name] = process
         self.group.heard(Started(name, process.pid, now_us()))
 

@@ -27,17 +27,39 @@ def etcd_running(folder: Path, host: str = "127.0.0.1", *options: str) -> Iterat
     `options` come last, so that they count; with a certificate among them it speaks TLS.
     """
     allocated = ports.allocate(2)
-    client, peer = f"http{'s' * ('--cert-file' in options)}://{host}:{allocated.ports[0]}", f"http://127.0.0.1:{allocated.ports[1]}"
+    client, peer = (
+        f"http{'s' * ('--cert-file' in options)}://{host}:{allocated.ports[0]}",
+        f"http://127.0.0.1:{allocated.ports[1]}",
+    )
     assert ETCD is not None
     with (folder / "log").open("wb") as log:
         process = subprocess.Popen(
             [
-                ETCD, "--data-dir", str(folder / "data"), "--name", "e1", "--listen-client-urls", client,
-                "--advertise-client-urls", client, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-                "--initial-cluster", f"e1={peer}", "--heartbeat-interval", "20", "--election-timeout", "200", *options,
+                ETCD,
+                "--data-dir",
+                str(folder / "data"),
+                "--name",
+                "e1",
+                "--listen-client-urls",
+                client,
+                "--advertise-client-urls",
+                client,
+                "--listen-peer-urls",
+                peer,
+                "--initial-advertise-peer-urls",
+                peer,
+                "--initial-cluster",
+                f"e1={peer}",
+                "--heartbeat-interval",
+                "20",
+                "--election-timeout",
+                "200",
+                *options,
             ],
-            stdout=log, stderr=log, env=server_environment(),
-        )  # fmt: skip
+            stdout=log,
+            stderr=log,
+            env=server_environment(),
+        )
         try:
             yield client.replace("http", "etcd")
         finally:

@@ -32,7 +32,9 @@ class SmallStore:
         self._lost("grant")
         return self.granted
 
-    async def txn(self, compares: tuple[Compare, ...], then: tuple[TxnStep, ...], otherwise: tuple[TxnStep, ...] = ()) -> Txned:
+    async def txn(
+        self, compares: tuple[Compare, ...], then: tuple[TxnStep, ...], otherwise: tuple[TxnStep, ...] = ()
+    ) -> Txned:
         ((compare,), (put,)) = compares, then
         assert compare == Compare(compare.key, "create", "=", 0)
         assert isinstance(put, Put)

@@ -30,8 +30,13 @@ def url(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
 def checked(name: str, url: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
         [sys.executable, "-P", "-m", "tests.cluster.backends.etcd.checks", name, url],
-        cwd=ROOT, env={**os.environ, "PYTHONPATH": str(ROOT)}, capture_output=True, text=True, check=False, timeout=60,
-    )  # fmt: skip
+        cwd=ROOT,
+        env={**os.environ, "PYTHONPATH": str(ROOT)},
+        capture_output=True,
+        text=True,
+        check=False,
+        timeout=60,
+    )
 
 
 def named(url: str, user: str = "") -> str:
@@ -61,7 +66,9 @@ def test_user_and_password_open_what_runs_need_and_no_more(tmp_path: Path) -> No
         found = ask({who: ProbeRequest("etcd", (address,), 1) for who, address in urls.items()})
     where = named(url).removeprefix("etcd://")
     assert found == {
-        "": ProbeResult(f"etcd at {where} rejected the request: authentication required: use etcd://USER:PASSWORD@HOST:PORT"),
+        "": ProbeResult(
+            f"etcd at {where} rejected the request: authentication required: use etcd://USER:PASSWORD@HOST:PORT"
+        ),
         f"{USER}:guessed@": ProbeResult(
             f"etcd at {where} rejected the request: etcdserver: authentication failed, invalid user ID or password"
         ),
@@ -71,7 +78,15 @@ def test_user_and_password_open_what_runs_need_and_no_more(tmp_path: Path) -> No
 
 def test_certificates_are_checked_both_ways(tmp_path: Path) -> None:
     files = certificates(tmp_path)
-    wants = ["--client-cert-auth", "--trusted-ca-file", files["cacert"], "--cert-file", files["server"], "--key-file", files["server_key"]]
+    wants = [
+        "--client-cert-auth",
+        "--trusted-ca-file",
+        files["cacert"],
+        "--cert-file",
+        files["server"],
+        "--key-file",
+        files["server_key"],
+    ]
     with etcd_running(tmp_path, "127.0.0.1", *wants) as url:
         ours = {
             "trusted": f"{named(url)}?cacert={files['cacert']}&cert={files['cert']}&key={files['key']}",
@@ -82,7 +97,8 @@ def test_certificates_are_checked_both_ways(tmp_path: Path) -> None:
         }
         until_it_listens(url)
         found = {
-            name: finding.refused for name, finding in ask({name: ProbeRequest("etcd", (url,), 1) for name, url in ours.items()}).items()
+            name: finding.refused
+            for name, finding in ask({name: ProbeRequest("etcd", (url,), 1) for name, url in ours.items()}).items()
         }
     assert found.pop("trusted") == ""
     assert "certificate is not trusted: unable to get local issuer certificate" in found["strange"]
@@ -95,7 +111,12 @@ def test_one_that_dies_is_named_as_what_failed(tmp_path: Path) -> None:
     with etcd_running(tmp_path) as url:
         script = [sys.executable, "-P", "-c", _WIDOWED, url]
         client = subprocess.Popen(
-            script, cwd=ROOT, env={**os.environ, "PYTHONPATH": str(ROOT)}, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
+            script,
+            cwd=ROOT,
+            env={**os.environ, "PYTHONPATH": str(ROOT)},
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            text=True,
         )
         assert client.stdout is not None
         assert client.stdout.readline() == "connected\n"
@@ -126,13 +147,20 @@ asyncio.run(main())
 """
 
 
-def test_a_read_is_answered_by_the_next_member_when_the_first_is_silent_and_the_first_is_asked_before_others(url: str) -> None:
+def test_a_read_is_answered_by_the_next_member_when_the_first_is_silent_and_the_first_is_asked_before_others(
+    url: str,
+) -> None:
     """`silent` takes connections and answers nothing, as a member that is cut off does with a linearizable read."""
     with socket.create_server(("127.0.0.1", 0)) as silent:
         done = subprocess.run(
             [sys.executable, "-P", "-c", _READS_ON, f"etcd://127.0.0.1:{silent.getsockname()[1]}", url],
-            cwd=ROOT, env={**os.environ, "PYTHONPATH": str(ROOT)}, capture_output=True, text=True, check=False, timeout=60,
-        )  # fmt: skip
+            cwd=ROOT,
+            env={**os.environ, "PYTHONPATH": str(ROOT)},
+            capture_output=True,
+            text=True,
+            check=False,
+            timeout=60,
+        )
         assert (done.stdout, done.returncode) == ("None\n", 0), done.stderr
         silent.setblocking(False)
         silent.accept()[0].close()  # it was asked
@@ -172,9 +200,14 @@ def test_it_does_what_the_port_says(name: str, url: str) -> None:
 
 def test_nobody_there_is_said_in_one_line() -> None:
     done = subprocess.run(
-        [sys.executable, "-P", "-c", _NOBODY], cwd=ROOT, env={**os.environ, "PYTHONPATH": str(ROOT)},
-        capture_output=True, text=True, check=False, timeout=60,
-    )  # fmt: skip
+        [sys.executable, "-P", "-c", _NOBODY],
+        cwd=ROOT,
+        env={**os.environ, "PYTHONPATH": str(ROOT)},
+        capture_output=True,
+        text=True,
+        check=False,
+        timeout=60,
+    )
     assert done.returncode == 0, done.stderr
     assert done.stdout == "cannot reach etcd at localhost:1: Connection refused\n"
 

@@ -91,9 +91,21 @@ def test_three_members_serve_as_one_and_without_one_of_them(members: Members) ->
     members.kill("kv1")
     members.answer("kv2", "kv3")
     done = subprocess.run(
-        [sys.executable, "-P", "-m", "tests.cluster.backends.etcd.checks", "put_get_delete", ",".join(members.group.urls)],
-        cwd=ROOT, env={**os.environ, "PYTHONPATH": str(ROOT)}, capture_output=True, text=True, check=False, timeout=60,
-    )  # fmt: skip
+        [
+            sys.executable,
+            "-P",
+            "-m",
+            "tests.cluster.backends.etcd.checks",
+            "put_get_delete",
+            ",".join(members.group.urls),
+        ],
+        cwd=ROOT,
+        env={**os.environ, "PYTHONPATH": str(ROOT)},
+        capture_output=True,
+        text=True,
+        check=False,
+        timeout=60,
+    )
     assert done.returncode == 0, done.stderr
     members.start("kv1")  # with what it has on disk
     members.answer("kv1")
@@ -126,11 +138,15 @@ def test_who_leads_is_what_members_say_of_themselves(members: Members) -> None:
         assert second in NAMES
         watching.cancel()
         led = [
-            (process, fields["term"]) for process, event, fields in members.traced if event == "raft.role" and fields["role"] == "leader"
+            (process, fields["term"])
+            for process, event, fields in members.traced
+            if event == "raft.role" and fields["role"] == "leader"
         ]
         assert [process for process, _ in led] == [first, second]
         assert led[0][1] < led[1][1]  # type: ignore[operator]
-        assert any(event == "raft.state" and fields["applied"] == fields["commit"] != 0 for _, event, fields in members.traced)
+        assert any(
+            event == "raft.state" and fields["applied"] == fields["commit"] != 0 for _, event, fields in members.traced
+        )
 
     for name in NAMES:
         members.start(name)
@@ -143,7 +159,10 @@ def test_members_call_each_other_where_they_are_told_to(tmp_path: Path) -> None:
     assert group.peers == ("http://127.0.0.1:3", "http://127.0.0.1:4")
     through = argv_of(group.launch("kv2", ("http://127.0.0.1:5", "http://127.0.0.1:6")))
     assert through["--initial-cluster"] == "kv1=http://127.0.0.1:5,kv2=http://127.0.0.1:6"
-    assert (through["--listen-peer-urls"], through["--initial-advertise-peer-urls"]) == ("http://127.0.0.1:4", "http://127.0.0.1:6")
+    assert (through["--listen-peer-urls"], through["--initial-advertise-peer-urls"]) == (
+        "http://127.0.0.1:4",
+        "http://127.0.0.1:6",
+    )
     alone = EtcdGroup(GroupSpec(("kv1",), (1, 2), tmp_path, seed=1), lambda *_: None, "etcd")
     assert alone.peers == ()
     assert argv_of(alone.launch("kv1", alone.urls))["--initial-cluster"] == "kv1=http://127.0.0.1:2"
@@ -177,9 +196,13 @@ def test_a_client_goes_on_with_the_next_member_when_its_own_dies(members: Member
         members.start(name)
     members.answer(*NAMES)
     client = subprocess.Popen(
-        [sys.executable, "-P", "-c", _GOES_ON, *members.group.urls], cwd=ROOT, env={**os.environ, "PYTHONPATH": str(ROOT)},
-        stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
-    )  # fmt: skip
+        [sys.executable, "-P", "-c", _GOES_ON, *members.group.urls],
+        cwd=ROOT,
+        env={**os.environ, "PYTHONPATH": str(ROOT)},
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        text=True,
+    )
     with client:
         assert client.stdout is not None
         assert client.stdout.readline() == "connected\n"
@@ -188,11 +211,17 @@ def test_a_client_goes_on_with_the_next_member_when_its_own_dies(members: Member
         assert int(said) > 1
 
 
-@pytest.mark.parametrize(("scale", "lease", "heartbeat_ms"), [(1.0, None, 100), (0.115, None, 11), (20.0, None, 2_000), (2.0, "500", 133)])
-def test_timers_keep_the_rule_of_etcd_at_every_scale(scale: float, lease: str | None, heartbeat_ms: int, tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    ("scale", "lease", "heartbeat_ms"), [(1.0, None, 100), (0.115, None, 11), (20.0, None, 2_000), (2.0, "500", 133)]
+)
+def test_timers_keep_the_rule_of_etcd_at_every_scale(
+    scale: float, lease: str | None, heartbeat_ms: int, tmp_path: Path
+) -> None:
     """`lease`: 500 ms at scale 1 are a second here, and etcd gives one so short only with elections of two thirds of it."""
     timers = {"timers_ms": {} if lease is None else {"lease": lease}}
-    group = EtcdGroup(GroupSpec(("kv1",), (1, 2), tmp_path, seed=1, scale=scale, options=timers), lambda *_: None, "etcd")
+    group = EtcdGroup(
+        GroupSpec(("kv1",), (1, 2), tmp_path, seed=1, scale=scale, options=timers), lambda *_: None, "etcd"
+    )
     given = argv_of(group.launch("kv1"))
     assert (int(given["--heartbeat-interval"]), int(given["--election-timeout"])) == (heartbeat_ms, 5 * heartbeat_ms)
 

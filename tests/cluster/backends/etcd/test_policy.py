@@ -23,7 +23,9 @@ from cluster.core.types import MS
 )
 def test_timers(timers: dict[str, str], scale: float, expected_ms: tuple[int, int, int]) -> None:
     raft = policy_of({"timers_ms": timers}, scale).raft
-    assert (raft.heartbeat_us, raft.election_min_us, raft.election_max_us) == tuple(number * MS for number in expected_ms)
+    assert (raft.heartbeat_us, raft.election_min_us, raft.election_max_us) == tuple(
+        number * MS for number in expected_ms
+    )
 
 
 def test_mistakes_are_fields_of_the_policy() -> None:

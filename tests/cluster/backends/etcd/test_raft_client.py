@@ -67,7 +67,12 @@ async def test_a_cut_leader_loses_its_office_and_heals(running: Running, kv: Raf
     await running.group.apply((*(LinkFault(a, b, cut=True) for a, b in cut), LinkFault("w1", leader, cut=True)))
     await running.until(lambda: _leader(running) not in ("", leader))
     await kv.put("during", "x")
-    alone = RaftKv([url for url in running.group.urls if url.endswith(f"/n{leader[2:]}")], "alone", random.Random(1), timeout_ms=600)
+    alone = RaftKv(
+        [url for url in running.group.urls if url.endswith(f"/n{leader[2:]}")],
+        "alone",
+        random.Random(1),
+        timeout_ms=600,
+    )
     with pytest.raises(Refused):
         await alone.get("during")
     await alone.close()
@@ -89,7 +94,9 @@ async def test_a_group_that_runs_goes_by_another_policy(tmp_path: Path) -> None:
     try:
         await running.open()
         (leader,) = running.group.resolve("leader")
-        alone = tuple(LinkFault(a, b, cut=True) for a in running.names for b in running.names if leader in (a, b) and a != b)
+        alone = tuple(
+            LinkFault(a, b, cut=True) for a in running.names for b in running.names if leader in (a, b) and a != b
+        )
         await running.group.apply(alone)
         await running.until(lambda: _leader(running) not in ("", leader))
         assert running.roles(leader)[-1] == "leader"

@@ -20,7 +20,9 @@ def test_a_report_leaves_out_for_how_long_the_run_stood(tmp_path: Path, monkeypa
     clock = lab_clock.LabClockSetter(str(tmp_path / "clock"))
     monkeypatch.setattr(run_clock._ProcessClock, "clock", clock)
     traced: list[dict[str, Any]] = []
-    group = prepare(GroupSpec(("kv1",), (2379,), tmp_path, seed=7), lambda _process, _event, fields: traced.append({**fields}))
+    group = prepare(
+        GroupSpec(("kv1",), (2379,), tmp_path, seed=7), lambda _process, _event, fields: traced.append({**fields})
+    )
     clock.run(0, 100 * SECOND)
     clock.run(lab_clock.PARTS, 160 * SECOND)
     for at_s in (99, 163):

@@ -48,7 +48,9 @@ async def test_a_promoted_replica_and_its_primary_know_nothing_of_each_other(pai
 
 
 def test_who_is_told_of_a_proxy_follows_through_it(tmp_path: Path) -> None:
-    group = prepare(GroupSpec(("redis1", "redis2"), (7001, 7002), tmp_path, seed=1, options={"replicate": True}), lambda *_: None)
+    group = prepare(
+        GroupSpec(("redis1", "redis2"), (7001, 7002), tmp_path, seed=1, options={"replicate": True}), lambda *_: None
+    )
     through = "redis://:x@127.0.0.1:7099/0"
     assert msgspec.msgpack.decode(group.launch("redis2", (through,)).payload, type=Server).primary == through
     assert msgspec.msgpack.decode(group.launch("redis1", (through,)).payload, type=Server).primary == ""

@@ -34,8 +34,12 @@ async def test_nodes_have_the_names_of_their_processes(tmp_path: Path) -> None:
     assert told == ("db2", "store.up", {"mono_ns": 5_000, "why": "db1 serves", "asks": ["db1"], "ms": 1})
 
 
-@pytest.mark.parametrize(("seeds", "first", "again"), [("one", None, ("db1",)), ("registry", None, ()), ("none", None, None)])
-def test_seeds_are_looked_for_from_the_second_start_on(seeds: str, first: object, again: object, tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    ("seeds", "first", "again"), [("one", None, ("db1",)), ("registry", None, ()), ("none", None, None)]
+)
+def test_seeds_are_looked_for_from_the_second_start_on(
+    seeds: str, first: object, again: object, tmp_path: Path
+) -> None:
     group = prepare(asked(tmp_path, seeds=seeds), lambda *trace: None)
     specs = [msgspec.msgpack.decode(group.launch("db2").payload, type=StoreSpec) for _ in range(2)]
     assert [spec.seeds for spec in specs] == [first, again]

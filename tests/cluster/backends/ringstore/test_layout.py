@@ -22,7 +22,12 @@ def test_each_range_has_a_copy_in_every_rack_and_each_node_a_like_share() -> Non
 
 def test_without_racks_each_node_has_its_own_and_data_centres_take_turns() -> None:
     ring = layout_of(NINE[:4], ("eu", "us"), {}).ring
-    assert [(member.dc, member.rack) for member in ring.values()] == [("eu", "r1"), ("eu", "r2"), ("us", "r3"), ("us", "r4")]
+    assert [(member.dc, member.rack) for member in ring.values()] == [
+        ("eu", "r1"),
+        ("eu", "r2"),
+        ("us", "r3"),
+        ("us", "r4"),
+    ]
     assert sorted(ring, key=lambda node: ring[node].tokens) == ["n1", "n3", "n2", "n4"]
 
 

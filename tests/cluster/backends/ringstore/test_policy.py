@@ -9,7 +9,10 @@ from cluster.core.errors import UsageError
 
 
 def test_timers_follow_the_scale_and_toggles_are_words() -> None:
-    options = {"policy": {"factor": "eu:3 us:2", "read_repair": "on"}, "timers_ms": {"write_timeout": "300", "repair_every": "off"}}
+    options = {
+        "policy": {"factor": "eu:3 us:2", "read_repair": "on"},
+        "timers_ms": {"write_timeout": "300", "repair_every": "off"},
+    }
     store = policy_of(options, 2.0).ringstore
     assert store.factors == (("eu", 3), ("us", 2))
     assert (store.read_repair, store.write_timeout_us, store.repair_every_us) == ("blocking", 600_000, 0)
@@ -23,7 +26,10 @@ def test_timers_follow_the_scale_and_toggles_are_words() -> None:
         ({"policy": {"hints": "disk"}}, "policy.hints: expected memory, durable, off, not 'disk'"),
         ({"policy": {"factor": "many"}}, "policy.factor: expected a replication factor such as 3"),
         ({"count": 3, "policy": {"factor": "4"}}, "policy.factor: 4 replicas need 4 nodes, but there are 3"),
-        ({"count": 5, "policy": {"factor": "eu:3 us:3"}}, "policy.factor: 3 replicas need 3 nodes, but data center us has 2"),
+        (
+            {"count": 5, "policy": {"factor": "eu:3 us:3"}},
+            "policy.factor: 3 replicas need 3 nodes, but data center us has 2",
+        ),
         ({"policy": {"factor": "eu:3 eu:3"}}, "policy.factor: expected each data center to be named once"),
         ({"policy": {"factor": "3 us:3"}}, "policy.factor: expected each data center to be named once"),
         ({"timers_ms": {"write_timeout": "inf"}}, "timers_ms.write_timeout: expected milliseconds, not 'inf'"),

@@ -39,7 +39,9 @@ async def follower(node: str, life: int = 1):
     """What a node is told, in turn."""
     told: asyncio.Queue[str] = asyncio.Queue()
     task = asyncio.create_task(
-        registry.follow_seed_registry(Registry(("url",), "store:", ENTRY_MS), node, life, random.Random(1), told.put_nowait)
+        registry.follow_seed_registry(
+            Registry(("url",), "store:", ENTRY_MS), node, life, random.Random(1), told.put_nowait
+        )
     )
     try:
         yield told

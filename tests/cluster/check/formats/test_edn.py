@@ -97,7 +97,10 @@ def test_read(text: str) -> None:
 @pytest.mark.parametrize(
     ("text", "shown"),
     [
-        ("\u00e9 \u0939\u093f\u0928 \U0001f469\u200d\U0001f527", '"\u00e9 \u0939\u093f\u0928 \U0001f469\u200d\U0001f527"'),
+        (
+            "\u00e9 \u0939\u093f\u0928 \U0001f469\u200d\U0001f527",
+            '"\u00e9 \u0939\u093f\u0928 \U0001f469\u200d\U0001f527"',
+        ),
         ("e\u0301", '"e\\u0301"'),
         ("\u1112\u1161", '"\\u1112\\u1161"'),
         ("red\u00a0", '"red\\u00a0"'),
@@ -145,11 +148,28 @@ def test_refused_with_line_and_reason(text: str) -> None:
 
 def test_every_value_comes_with_its_line() -> None:
     text = '1 ; one\n{:a\n "x\ny"}\n\n [2]'
-    assert [(edn_text(value), line) for value, line in values_in_text(text)] == [("1", 1), ('{:a "x\\ny"}', 2), ("[2]", 6)]
+    assert [(edn_text(value), line) for value, line in values_in_text(text)] == [
+        ("1", 1),
+        ('{:a "x\\ny"}', 2),
+        ("[2]", 6),
+    ]
 
 
 def test_values_of_different_types_are_written_differently() -> None:
-    alike = [1, 1.5, True, "1", Keyword("1"), (1,), EdnSet(("1",)), Tagged("a", 1), Symbol("\\1"), None, "nil", {"1": 1}]
+    alike = [
+        1,
+        1.5,
+        True,
+        "1",
+        Keyword("1"),
+        (1,),
+        EdnSet(("1",)),
+        Tagged("a", 1),
+        Symbol("\\1"),
+        None,
+        "nil",
+        {"1": 1},
+    ]
     assert len({edn_text(value) for value in alike}) == len(alike)
 
 
@@ -160,7 +180,9 @@ def test_the_first_value_and_what_follows_it() -> None:
 
 
 def test_numbers_are_written_alike_when_they_are_equal() -> None:
-    assert {edn_text(only_value_in_text(text)) for text in ("1000", "1000.0", "1e3", "1000N", "1000M", "+1000", "1000.00M")} == {"1000"}
+    assert {
+        edn_text(only_value_in_text(text)) for text in ("1000", "1000.0", "1e3", "1000N", "1000M", "+1000", "1000.00M")
+    } == {"1000"}
     assert edn_text(only_value_in_text("[-0.0 0.1 0.10M]")) == "[0 0.1 0.1]"
 
 
@@ -210,6 +232,12 @@ def test_any_text_is_read_or_refused(text: str) -> None:
 
 
 def test_a_long_text_of_brackets_or_quotes_is_refused_in_one_pass() -> None:
-    for text in ("[" * 200_000, '"' + "\\\\" * 200_000, " " * 200_000 + ")", ", " * 200_000 + '"', ";" * 200_000 + "\n)"):
+    for text in (
+        "[" * 200_000,
+        '"' + "\\\\" * 200_000,
+        " " * 200_000 + ")",
+        ", " * 200_000 + '"',
+        ";" * 200_000 + "\n)",
+    ):
         with pytest.raises(EdnError):
             list(values_in_text(text))

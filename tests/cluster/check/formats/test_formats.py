@@ -67,7 +67,11 @@ def test_the_same_history_in_three_formats(name: str, text: str) -> None:
         ("fail", "1", "read", None, "timed-out"),
         ("invoke", "3", "write", 3, ""),
     ]
-    more = {"jsonl": {}, "edn": {"lines of comment": 1, "values behind #_": 1}, "jepsen-log": {"lines without an operation": 4}}
+    more = {
+        "jsonl": {},
+        "edn": {"lines of comment": 1, "values behind #_": 1},
+        "jepsen-log": {"lines without an operation": 4},
+    }
     assert passed == {"records of the nemesis": 1} | more[name]
 
 
@@ -128,8 +132,16 @@ MALFORMED = {
     "edn: register": ("{:type :ok, :process 1, :f :read, :register 3}", 1, "`register`.* rename it to `key`"),
     "jsonl: no f": ('{"type": "ok", "process": 1}', 1, "no `f`"),
     "jsonl: type": ('{"type": "done", "process": 1, "f": "read"}', 1, "unknown type 'done'"),
-    "jsonl: time": ('{"type": "ok", "process": 1, "f": "read", "time": "noon"}', 1, 'is not an integer: "noon";.* omit `time`'),
-    "jsonl: seconds": ('{"type": "ok", "process": 1, "f": "read", "time": 17.25}', 1, "is not an integer: 17.25;.* omit `time`"),
+    "jsonl: time": (
+        '{"type": "ok", "process": 1, "f": "read", "time": "noon"}',
+        1,
+        'is not an integer: "noon";.* omit `time`',
+    ),
+    "jsonl: seconds": (
+        '{"type": "ok", "process": 1, "f": "read", "time": 17.25}',
+        1,
+        "is not an integer: 17.25;.* omit `time`",
+    ),
     "jsonl: deep": ('{"type": "ok", "process": 1, "f": "w", "value": ' + "[" * 99 + "]" * 99 + "}", 1, "nested deeper"),
     "edn: not closed": ("{:type :ok, :process 1\n:f :read", 1, "never closed"),
     "edn: no map": ("{:type :ok :process 1 :f :read}\n(1)", 2, "1 is not an operation map"),
@@ -164,7 +176,19 @@ def test_an_empty_text_is_an_empty_history() -> None:
     assert read("") == read("\n \n") == []
 
 
-_PIECES = [*'{}[]()":,\n\t 1', ":type", ":invoke", ":process", ":f", ":read", ":value", '"type"', '"ok"', "INFO  jepsen.util - ", "nil"]
+_PIECES = [
+    *'{}[]()":,\n\t 1',
+    ":type",
+    ":invoke",
+    ":process",
+    ":f",
+    ":read",
+    ":value",
+    '"type"',
+    '"ok"',
+    "INFO  jepsen.util - ",
+    "nil",
+]
 
 
 @settings(max_examples=600, deadline=None)

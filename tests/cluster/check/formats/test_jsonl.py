@@ -13,9 +13,21 @@ from cluster.check.formats.records import Records
 from tui.bench.histories import REGISTER, Load, drawn
 
 VALUES = (
-    "[1,2]", '{"a":1}', "1e999", '"a:b"', '"\\ud83d\\ude00"', '"\\ud800"', "1.0", "-0.0", "null", "NaN",
-    "12345678901234567890123", '"x\\":"', "[[1.5,null]]", "[" * 200 + "]" * 200,
-)  # fmt: skip
+    "[1,2]",
+    '{"a":1}',
+    "1e999",
+    '"a:b"',
+    '"\\ud83d\\ude00"',
+    '"\\ud800"',
+    "1.0",
+    "-0.0",
+    "null",
+    "NaN",
+    "12345678901234567890123",
+    '"x\\":"',
+    "[[1.5,null]]",
+    "[" * 200 + "]" * 200,
+)
 ENDS = ("", "\n", "\n\n", "\r\n", " ", ",", "}", " // a remark")
 
 

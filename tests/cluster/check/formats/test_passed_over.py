@@ -18,7 +18,15 @@ def told(text: str, name: str = "") -> tuple[list[tuple[str, str | None, object]
 
 @pytest.mark.parametrize(
     "line",
-    [f"    {SEEN}", f"\u00a0{SEEN}", f"\u200b{SEEN}", f"\t{SEEN}  ", SEEN.replace("\t", "\u00a0 "), SEEN.replace(":", ""), SEEN.upper()],
+    [
+        f"    {SEEN}",
+        f"\u00a0{SEEN}",
+        f"\u200b{SEEN}",
+        f"\t{SEEN}  ",
+        SEEN.replace("\t", "\u00a0 "),
+        SEEN.replace(":", ""),
+        SEEN.upper(),
+    ],
 )
 def test_blanks_and_letter_case_hide_no_line(line: str) -> None:
     found, passed = told(WRITTEN + line)
@@ -26,7 +34,17 @@ def test_blanks_and_letter_case_hide_no_line(line: str) -> None:
 
 
 @pytest.mark.parametrize(
-    "line", ["1;:ok;:read;2", "1 :okay :read 2", "1:ok :read 2", ":ok :read 2", "1 :ok", "the end", "1 :ok :read 1 000", "1 :ok :read"]
+    "line",
+    [
+        "1;:ok;:read;2",
+        "1 :okay :read 2",
+        "1:ok :read 2",
+        ":ok :read 2",
+        "1 :ok",
+        "the end",
+        "1 :ok :read 1 000",
+        "1 :ok :read",
+    ],
 )
 def test_a_list_of_operations_has_no_other_lines(line: str) -> None:
     with pytest.raises(Malformed) as refused:
@@ -41,7 +59,9 @@ def _judged(text: str) -> None:
 
 
 def test_an_error_is_free_text_and_may_go_on() -> None:
-    error = "1\t:fail\t:read\tnil\tclj-http: status 500\t{:status 500}\n\n  at n2:\n  no leader\n2\t:invoke\t:read\tnil\n"
+    error = (
+        "1\t:fail\t:read\tnil\tclj-http: status 500\t{:status 500}\n\n  at n2:\n  no leader\n2\t:invoke\t:read\tnil\n"
+    )
     passed = SkipReasons()
     entries = read(WRITTEN + error, "", passed)
     assert [entry.error for entry in entries[-2:]] == ["clj-http: status 500\t{:status 500}", ""]
@@ -57,7 +77,10 @@ def test_comments_and_colours() -> None:
     for text in (maps, listed, listed.replace("# run 7\n", "; run 7\n"), lines):
         assert told(text) == ([("invoke", "1", None), ("ok", "1", 2)], {"lines of comment": 2})
     assert told(maps + "\n#_{:type :info}")[1] == {"lines of comment": 2, "values behind #_": 1}
-    assert told("process\ttype\tf\tvalue\n1\tinvoke\tread\tnil") == ([("invoke", "1", None)], {"lines of column names": 1})
+    assert told("process\ttype\tf\tvalue\n1\tinvoke\tread\tnil") == (
+        [("invoke", "1", None)],
+        {"lines of column names": 1},
+    )
 
 
 def test_what_was_copied_with_its_colours() -> None:
@@ -136,7 +159,10 @@ RECORDS = '{"type":"invoke","process":0,"f":"read"}\n'
         ('{"type":"ok","process":0,"f":"read","ts":3,"time":3}', {"fields called ts": 1}),
         ('{"type":"info","event":"phase","phase":"WARMUP"}', {"records without a process": 1}),
         ('{"type":"info","process":"Nemesis","f":"start","why":1}', {"records of the nemesis": 1}),
-        ('{"type":"ok","process":0,"f":"read","value":1,"latency":3,"link":"x"}', {"fields called latency": 1, "fields called link": 1}),
+        (
+            '{"type":"ok","process":0,"f":"read","value":1,"latency":3,"link":"x"}',
+            {"fields called latency": 1, "fields called link": 1},
+        ),
     ],
 )
 def test_markers_the_nemesis_and_strange_fields_are_counted(record: str, counted: dict[str, int]) -> None:
@@ -180,9 +206,7 @@ def test_only_the_nemesis_is_no_client(process: str, name: str) -> None:
 
 
 def test_positions_are_lines_also_inside_an_array() -> None:
-    pretty = (
-        '[\n {\n  "type": "invoke",\n  "process": 0,\n  "f": "read"\n },\n\n {"type": "ok", "process": 0, "f": "read", "value": 1}\n]\n'
-    )
+    pretty = '[\n {\n  "type": "invoke",\n  "process": 0,\n  "f": "read"\n },\n\n {"type": "ok", "process": 0, "f": "read", "value": 1}\n]\n'
     assert [entry.line for entry in read(pretty)] == [2, 8]
     with pytest.raises(Malformed) as refused:
         read(pretty.replace('"invoke",', '"invoke"'))

@@ -12,12 +12,33 @@ from cluster.check.operations import operations_of_entries
 # 1 is written, then 22, then a client with a name reads 1.
 RECORDS = [("0", "write", "1"), ("1", "write", "22"), ("w1", "read", "1")]
 KINDS = ("invoke", "ok")
-MAPS = "".join(f'{{:type :{kind}, :f :{f}, :value {value}, :process "{p}"}}\n' for p, f, value in RECORDS for kind in KINDS)
-OBJECTS = "".join(f'{{"type":"{kind}","f":"{f}","value":{value},"process":"{p}"}}\n' for p, f, value in RECORDS for kind in KINDS)
+MAPS = "".join(
+    f'{{:type :{kind}, :f :{f}, :value {value}, :process "{p}"}}\n' for p, f, value in RECORDS for kind in KINDS
+)
+OBJECTS = "".join(
+    f'{{"type":"{kind}","f":"{f}","value":{value},"process":"{p}"}}\n' for p, f, value in RECORDS for kind in KINDS
+)
 COLUMNS = "".join(f"{p}\t:{kind}\t:{f}\t{value}\n" for p, f, value in RECORDS for kind in KINDS)
 LOG = "".join(f"10:00 INFO [worker] jepsen.util: {line}\n" for line in COLUMNS.splitlines())
 # No ";", "#" or "/": who writes those before a line takes it away on purpose, which is counted.
-UNDECODABLE_BYTE = ("\u00a0", "\u200b", "\ufeff", "\u2028", "\t", "  ", "\x0b", "\0", ",", '"', "'", "|", ":", "\u2212", "{", "]")
+UNDECODABLE_BYTE = (
+    "\u00a0",
+    "\u200b",
+    "\ufeff",
+    "\u2028",
+    "\t",
+    "  ",
+    "\x0b",
+    "\0",
+    ",",
+    '"',
+    "'",
+    "|",
+    ":",
+    "\u2212",
+    "{",
+    "]",
+)
 
 
 def verdict(text: str) -> str:
@@ -31,6 +52,9 @@ def verdict(text: str) -> str:
 def test_no_stray_character_hides_a_violation(text: str) -> None:
     assert verdict(text) == NOT_LINEARIZABLE
     hidden = [
-        (at, stray) for at in range(len(text) + 1) for stray in UNDECODABLE_BYTE if verdict(text[:at] + stray + text[at:]) == LINEARIZABLE
+        (at, stray)
+        for at in range(len(text) + 1)
+        for stray in UNDECODABLE_BYTE
+        if verdict(text[:at] + stray + text[at:]) == LINEARIZABLE
     ]
     assert hidden == []

@@ -74,7 +74,9 @@ def role(node: str, at_us: int, name: str, term: int, cause: RoleReason | None =
     return RoleTaken(node, at_us, name, term, None, "", cause)
 
 
-def group(node: str, at_us: int, index: int, term: int, voters: str, outgoing: str = "", *, committed: bool = True) -> GroupChanged:
+def group(
+    node: str, at_us: int, index: int, term: int, voters: str, outgoing: str = "", *, committed: bool = True
+) -> GroupChanged:
     """A leader's newest configuration; voters as a text: "n1 n2 n3"."""
     membership = Membership(tuple(voters.split()), tuple(outgoing.split()))
     return GroupChanged(node, at_us, index, term, membership, committed)

@@ -19,7 +19,9 @@ def lab(*nodes: str) -> LabOpened:
     return LabOpened(0, "run", 1, nodes, nodes[:3], "demo", 2, 8.0, "akka", 1, 5, 1, 3, 0.0, "", ())
 
 
-def ready(node: str, last: tuple[int, int], committed: tuple[int, int] = (0, 0), group: Membership | None = THREE) -> NodeReady:
+def ready(
+    node: str, last: tuple[int, int], committed: tuple[int, int] = (0, 0), group: Membership | None = THREE
+) -> NodeReady:
     """`last` and `committed` are (index, term)."""
     return NodeReady(node, 9, 1, 1, last[1], *last, *committed, group)
 
@@ -48,7 +50,9 @@ def test_what_all_logs_have_lost_is_known_by_the_lab_that_was_here_before() -> N
 
 def test_a_longer_log_of_an_older_term_has_lost_them_too() -> None:
     lost = said(lab("n1", "n2", "n3"), ready("n1", (50, 3), (50, 3)), ready("n2", (90, 2)), ready("n3", (70, 2)))
-    assert lost == ["entry 50 is committed according to n1, but missing from a majority of logs: n2's log ends at 90, n3's log ends at 70"]
+    assert lost == [
+        "entry 50 is committed according to n1, but missing from a majority of logs: n2's log ends at 90, n3's log ends at 70"
+    ]
 
 
 @pytest.mark.parametrize(
@@ -77,16 +81,29 @@ def test_a_joint_configuration_needs_both_majorities_gone() -> None:
     joint = Membership(("n3", "n4", "n5"), outgoing=("n1", "n2", "n3"))
     nodes = ("n1", "n2", "n3", "n4", "n5")
     ends = dict.fromkeys(nodes, (50, 1)) | {"n1": (9, 1), "n2": (9, 1)}
-    assert said(lab(*nodes), *(ready(node, end, (50, 1) if end[0] == 50 else (9, 1), joint) for node, end in ends.items())) == []
+    assert (
+        said(lab(*nodes), *(ready(node, end, (50, 1) if end[0] == 50 else (9, 1), joint) for node, end in ends.items()))
+        == []
+    )
     ends["n4"] = ends["n5"] = (9, 1)
-    assert len(said(lab(*nodes), *(ready(node, end, (50, 1) if end[0] == 50 else (9, 1), joint) for node, end in ends.items()))) == 1
+    assert (
+        len(
+            said(
+                lab(*nodes),
+                *(ready(node, end, (50, 1) if end[0] == 50 else (9, 1), joint) for node, end in ends.items()),
+            )
+        )
+        == 1
+    )
 
 
 def test_a_node_that_cannot_start_is_not_waited_for() -> None:
     down = ProcessChanged(9, "n3", "down", 0, 1, "exited with 4")
     known = ready("n1", (50, 1), (50, 1))
     assert said(lab("n1", "n2", "n3"), known, ready("n2", (9, 1)), down) == []
-    assert len(said(lab("n1", "n2", "n3", "n4"), known, ready("n2", (9, 1)), ready("n4", (0, 0), (0, 0), None), down)) == 0
+    assert (
+        len(said(lab("n1", "n2", "n3", "n4"), known, ready("n2", (9, 1)), ready("n4", (0, 0), (0, 0), None), down)) == 0
+    )
     five = Membership(("n1", "n2", "n3", "n4", "n5"))
     lost = [ready(node, (9, 1)) for node in ("n2", "n4", "n5")]
     assert len(said(lab(*five.voters), ready("n1", (50, 1), (50, 1), five), *lost, down)) == 1

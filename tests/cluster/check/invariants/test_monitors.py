@@ -27,7 +27,11 @@ from tests.cluster.check.invariants.stream import (
 
 # What is planted after the correct stream -> the monitor that must see it, and a word of its evidence.
 PLANTED: dict[str, tuple[list[Event | HistoryLine], str, str]] = {
-    "two leaders of one term": ([role("n3", 100, "leader", 2)], "election safety", "n2 and n3 are both leader in term 2"),
+    "two leaders of one term": (
+        [role("n3", 100, "leader", 2)],
+        "election safety",
+        "n2 and n3 are both leader in term 2",
+    ),
     "a second leader known only by its state": (
         [state("n3", 100, 2, 32, 33, role="leader", epoch=2)],
         "election safety",
@@ -61,7 +65,11 @@ PLANTED: dict[str, tuple[list[Event | HistoryLine], str, str]] = {
         "entry 32 of term 2",
     ),
     "overwriting, after a restart, what was applied before it and was on the disk": (
-        [ready("n1", 100, 2, 2), state("n1", 101, 2, 20, 40, epoch=2, runs=((1, 1), (17, 2))), cut("n1", 102, 30, 40, 3)],
+        [
+            ready("n1", 100, 2, 2),
+            state("n1", 101, 2, 20, 40, epoch=2, runs=((1, 1), (17, 2))),
+            cut("n1", 102, 30, 40, 3),
+        ],
         "committed entries stay",
         "entry 32 of term 2",
     ),
@@ -132,7 +140,10 @@ PLANTED: dict[str, tuple[list[Event | HistoryLine], str, str]] = {
         "both contain entries of term 2",
     ),
     "a term that follows two others": (
-        [state("n4", 100, 3, 0, 20, runs=((1, 1), (17, 2), (19, 3))), state("n5", 101, 3, 0, 20, runs=((1, 1), (19, 3)))],
+        [
+            state("n4", 100, 3, 0, 20, runs=((1, 1), (17, 2), (19, 3))),
+            state("n5", 101, 3, 0, 20, runs=((1, 1), (19, 3))),
+        ],
         "log matching",
         "both contain entries of term 3",
     ),
@@ -149,7 +160,10 @@ PLANTED: dict[str, tuple[list[Event | HistoryLine], str, str]] = {
     "a term begun alone": (
         [
             role("n3", 100, "candidate", 7),
-            *(state(node, 120, 2, 32, 33, vote=vote, runs=((1, 1), (17, 2))) for node, vote in (("n1", None), ("n2", "n2"))),
+            *(
+                state(node, 120, 2, 32, 33, vote=vote, runs=((1, 1), (17, 2)))
+                for node, vote in (("n1", None), ("n2", "n2"))
+            ),
         ],
         "terms begin with leave",
         "n3 started term 7 with 0 of the 1 pre-votes",
@@ -158,7 +172,10 @@ PLANTED: dict[str, tuple[list[Event | HistoryLine], str, str]] = {
         [
             role("n3", 100, "candidate", 7),
             vote("n1", 101, "n3", 7, pre=True),
-            *(state(node, 120, 2, 32, 33, vote=vote, runs=((1, 1), (17, 2))) for node, vote in (("n1", None), ("n2", "n2"))),
+            *(
+                state(node, 120, 2, 32, 33, vote=vote, runs=((1, 1), (17, 2)))
+                for node, vote in (("n1", None), ("n2", "n2"))
+            ),
         ],
         "terms begin with leave",
         "n3 started term 7 with 0 of the 1 pre-votes",
@@ -194,7 +211,10 @@ PLANTED: dict[str, tuple[list[Event | HistoryLine], str, str]] = {
         "need not overlap",
     ),
     "two changes at once": (
-        [group("n2", 99, 40, 2, "n1 n2 n3 n4", committed=False), group("n2", 100, 41, 2, "n1 n2 n3 n4 n5", committed=False)],
+        [
+            group("n2", 99, 40, 2, "n1 n2 n3 n4", committed=False),
+            group("n2", 100, 41, 2, "n1 n2 n3 n4 n5", committed=False),
+        ],
         "quorums overlap",
         "before the previous change is committed",
     ),
@@ -218,7 +238,11 @@ HARMLESS: dict[str, list[Event | HistoryLine]] = {
         state("n1", 101, 3, 0, 33, epoch=2),
         state("n1", 99, 2, 32, 33, epoch=1, vote=None),
     ],
-    "a term that was never durable": [state("n1", 100, 9, 32, 33), ready("n1", 110, 2, 2), state("n1", 111, 2, 0, 33, epoch=2)],
+    "a term that was never durable": [
+        state("n1", 100, 9, 32, 33),
+        ready("n1", 110, 2, 2),
+        state("n1", 111, 2, 0, 33, epoch=2),
+    ],
     "a vote that was never durable": [
         vote("n3", 100, "n2", 7),
         state("n3", 101, 7, 32, 33, vote="n2", epoch=2, disk_busy_us=900),
@@ -252,7 +276,10 @@ HARMLESS: dict[str, list[Event | HistoryLine]] = {
     ],
     "a candidate to which the leader handed over": [
         role("n3", 100, "candidate", 7, RoleReason(RoleEvent.HANDED_OVER, ("n2",))),
-        *(state(node, 120, 2, 32, 33, vote=vote, runs=((1, 1), (17, 2))) for node, vote in (("n1", None), ("n2", "n2"))),
+        *(
+            state(node, 120, 2, 32, 33, vote=vote, runs=((1, 1), (17, 2)))
+            for node, vote in (("n1", None), ("n2", "n2"))
+        ),
     ],
     "a candidate whose question arrived twice": [
         vote("n1", 100, "n3", 7, pre=True),
@@ -262,7 +289,8 @@ HARMLESS: dict[str, list[Event | HistoryLine]] = {
     ],
     "the oldest run shown, cut off where the view begins": [state("n4", 100, 2, 32, 40, runs=((25, 2),))],
     "a frozen leader that tells one old age and then looks at its clock": [
-        state("n2", at_us, 2, 32, 33, role="leader", vote="n2", quorum_age_us=age_us) for at_us, age_us in ((96, 90), (101, 0), (120, 90))
+        state("n2", at_us, 2, 32, 33, role="leader", vote="n2", quorum_age_us=age_us)
+        for at_us, age_us in ((96, 90), (101, 0), (120, 90))
     ],
     "a write without an answer that took effect after all": [
         line(4, 100, "invoke", "write", "maybe"),
@@ -330,7 +358,14 @@ def test_every_monitor_has_a_planted_fault() -> None:
 def test_lost_safety_events_are_unknown_not_green() -> None:
     monitors = fed([*correct(), TelemetryLost("n3", 2_000_000, 5)])
     states = {name: light.state for name, light in monitors.lights().items()}
-    sampled = {"term never falls", "commit never falls", "applied ≤ commit ≤ last", "log matching", "reads are fresh", "leaders are heard"}
+    sampled = {
+        "term never falls",
+        "commit never falls",
+        "applied ≤ commit ≤ last",
+        "log matching",
+        "reads are fresh",
+        "leaders are heard",
+    }
     assert {name for name, shown in states.items() if shown == "unknown"} == set(states) - sampled
     assert monitors.lights()["election safety"].evidence == "5 safety events from n3 were lost at 2.000 s"
     monitors.feed(role("n3", 100, "leader", 2))
@@ -364,6 +399,9 @@ def test_records_are_bounded_and_what_was_forgotten_is_not_judged() -> None:
     assert monitors.feed(role("n2", 1, "leader", 5)) == []
     assert monitors.feed(role("n2", 1, "leader", TERMS_MAX)) != []
     sizes = {
-        field: len(value) for monitor in monitors.monitors for field, value in vars(monitor).items() if isinstance(value, (dict, list))
+        field: len(value)
+        for monitor in monitors.monitors
+        for field, value in vars(monitor).items()
+        if isinstance(value, (dict, list))
     }
     assert max(sizes.values()) <= MARKS_MAX

@@ -15,7 +15,9 @@ from cluster.core.types import MS, SECOND
 POLICY = DetectPolicy()
 
 
-def beating(policy: DetectPolicy = POLICY, subjects: tuple[str, ...] = ("n2",), beats: int = 40) -> tuple[Detector, int]:
+def beating(
+    policy: DetectPolicy = POLICY, subjects: tuple[str, ...] = ("n2",), beats: int = 40
+) -> tuple[Detector, int]:
     """A detector that has heard every subject every 100 ms; returns it and the time of the last beat."""
     detector = Detector(policy, subjects)
     now = 0
@@ -186,10 +188,14 @@ def test_nobody_to_watch_is_never_due() -> None:
 
 @settings(max_examples=80, deadline=None)
 @given(
-    steps=st.lists(st.tuples(st.sampled_from(["heard n2", "heard n3", "froze", "wait"]), st.integers(0, 900 * MS)), max_size=40),
+    steps=st.lists(
+        st.tuples(st.sampled_from(["heard n2", "heard n3", "froze", "wait"]), st.integers(0, 900 * MS)), max_size=40
+    ),
     decider=st.sampled_from(DETECTORS),
 )
-def test_waking_at_deadlines_misses_nothing_and_beliefs_agree_with_verdicts(steps: list[tuple[str, int]], decider: str) -> None:
+def test_waking_at_deadlines_misses_nothing_and_beliefs_agree_with_verdicts(
+    steps: list[tuple[str, int]], decider: str
+) -> None:
     """One detector is checked every 10 ms, its twin only when its deadline says so: they tell the same story."""
     policy = DetectPolicy(decider=decider)
     often, seldom = Detector(policy, ["n2", "n3"]), Detector(policy, ["n2", "n3"])

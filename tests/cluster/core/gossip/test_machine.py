@@ -175,7 +175,9 @@ def test_a_hundred_nodes_with_full_keys_fit_every_datagram() -> None:
         for number in range(8):
             world.do(name, SetKey(f"key{number}", "v" * GOSSIP_VALUE_BYTES_MAX))
     world.run_ms(1_500)
-    sizes = [len(seal(b"s" * 32, GossipDatagram(s, t, 1, message))) for s, t, message in world.delivered]  # raises if too large
+    sizes = [
+        len(seal(b"s" * 32, GossipDatagram(s, t, 1, message))) for s, t, message in world.delivered
+    ]  # raises if too large
     assert len(sizes) > 1_000
     assert any(isinstance(m, Syn) and len(m.digests) == NODES_MAX for _, _, m in world.delivered)
     assert any(any(delta.truncated for delta in m.deltas) for _, _, m in world.delivered if not isinstance(m, Syn))
@@ -223,7 +225,9 @@ def test_a_deletion_reaches_everyone_and_is_collected() -> None:
     world.run_ms(4_000)
     world.delivered.clear()
     world.run_ms(500)
-    deltas = [delta for _, _, m in world.delivered if not isinstance(m, Syn) for delta in m.deltas if delta.node == "n1"]
+    deltas = [
+        delta for _, _, m in world.delivered if not isinstance(m, Syn) for delta in m.deltas if delta.node == "n1"
+    ]
     assert deltas
     assert not any(delta.keys for delta in deltas), "collected tombstones leave everyone equal"
     assert all(machine.version_of("n1") == 3 for machine in world.nodes.values())
@@ -300,7 +304,12 @@ def test_own_keys_are_bounded_and_a_refusal_changes_nothing() -> None:
 
 
 OWNERS_MOVES = st.lists(
-    st.tuples(st.sampled_from(["n1", "n2", "n3", "n4"]), st.sampled_from("abc"), st.booleans(), st.sampled_from([0, 90, 400, 1_500])),
+    st.tuples(
+        st.sampled_from(["n1", "n2", "n3", "n4"]),
+        st.sampled_from("abc"),
+        st.booleans(),
+        st.sampled_from([0, 90, 400, 1_500]),
+    ),
     max_size=25,
 )
 

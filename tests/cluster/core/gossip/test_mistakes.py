@@ -22,7 +22,9 @@ def rounds(policy: GossipPolicy, seed: int) -> float:
 
 
 def test_the_fewer_nodes_a_message_tells_of_the_longer_news_travels() -> None:
-    two, ten, all_of_them = (median(rounds(GossipPolicy(fanout=2, random_entries=n), seed) for seed in range(3)) for n in (2, 10, 30))
+    two, ten, all_of_them = (
+        median(rounds(GossipPolicy(fanout=2, random_entries=n), seed) for seed in range(3)) for n in (2, 10, 30)
+    )
     assert two > 2 * ten > 2 * all_of_them
     assert all_of_them <= 1.5 * median(rounds(GossipPolicy(fanout=2), seed) for seed in range(3)) + 1
 

@@ -84,7 +84,9 @@ def test_an_unreachable_node_is_still_tried_but_seldom() -> None:
     world = World(5, GossipPolicy(fanout=2))
     world.nodes["n1"].set_unreachable(["n5"])
     world.run_ms(20_000)
-    tries = [target for sender, target, message in world.delivered if sender == "n1" and type(message).__name__ == "Syn"]
+    tries = [
+        target for sender, target, message in world.delivered if sender == "n1" and type(message).__name__ == "Syn"
+    ]
     share = tries.count("n5") / world.nodes["n1"].rounds
     assert 0.1 < share < 0.3, "p = unreachable / (live + 1) = 1/4 − without it 2/4"
 

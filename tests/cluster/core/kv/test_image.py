@@ -18,7 +18,9 @@ from tests.cluster.core.kv.entries import applied
 
 KEYS = st.sampled_from(["a", "ab", "b", "", "ü"])
 VALUES = st.text(max_size=3)
-WRITES = st.one_of(st.builds(Put, KEYS, VALUES), st.builds(Delete, KEYS), st.builds(Cas, KEYS, st.none() | VALUES, VALUES))
+WRITES = st.one_of(
+    st.builds(Put, KEYS, VALUES), st.builds(Delete, KEYS), st.builds(Cas, KEYS, st.none() | VALUES, VALUES)
+)
 
 
 @settings(max_examples=60, deadline=None)
@@ -30,12 +32,20 @@ def test_a_loaded_store_goes_on_exactly_like_the_dumped_one(before: list[Write],
     for write in after:
         index, data = one.applied + 1, encode_write(write)
         assert one.apply(index, 2, 1, data) == other.apply(index, 2, 1, data)
-    assert (other.applied, other.digest, other.revision, len(other)) == (one.applied, one.digest, one.revision, len(one))
+    assert (other.applied, other.digest, other.revision, len(other)) == (
+        one.applied,
+        one.digest,
+        one.revision,
+        len(one),
+    )
     assert other.dump() == one.dump()
 
 
 def test_the_order_in_which_keys_came_into_being_leaves_no_trace() -> None:
-    one, other = applied(Put("a", "1"), Put("b", "1"), Delete("a"), Put("a", "2")), applied(Put("a", "1"), Put("b", "1"))
+    one, other = (
+        applied(Put("a", "1"), Put("b", "1"), Delete("a"), Put("a", "2")),
+        applied(Put("a", "1"), Put("b", "1")),
+    )
     other.apply(3, 1, 1, encode_write(Delete("a")))
     other = Store.load(other.dump())
     other.apply(4, 1, 1, encode_write(Put("a", "2")))

@@ -20,7 +20,12 @@ def test_pages_of_a_range_at_one_revision_join_to_what_it_held_then() -> None:
     store = Store()
     done(store, *(Put(f"k{number:03}", "old") for number in range(25)))
     then = store.revision
-    done(store, *(Put(f"k{number:03}", "new") for number in range(0, 25, 2)), DeleteRange("k010", "k020"), Put("k9", "new"))
+    done(
+        store,
+        *(Put(f"k{number:03}", "new") for number in range(0, 25, 2)),
+        DeleteRange("k010", "k020"),
+        Put("k9", "new"),
+    )
     first, found = "k", []
     while True:
         part = page(store, Range(first, "l", 10, then))

@@ -52,7 +52,15 @@ def test_keeping_it_alive_gives_it_its_whole_time_again() -> None:
 def test_a_key_that_was_written_again_belongs_to_its_new_lease_or_to_none() -> None:
     store = Store()
     short, long = granted(store, 0, 1), granted(store, 0, 9)
-    done(store, Put("a", "1", short), Put("a", "2", long), Put("b", "1", short), Put("b", "2"), Put("c", "1", short), Delete("c"))
+    done(
+        store,
+        Put("a", "1", short),
+        Put("a", "2", long),
+        Put("b", "1", short),
+        Put("b", "2"),
+        Put("c", "1", short),
+        Delete("c"),
+    )
     done(store, Put("c", "2"), Stamped(2 * SECOND))
     assert store.keys("", None) == ["a", "b", "c"]
     done(store, Stamped(9 * SECOND))

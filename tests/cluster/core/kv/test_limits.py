@@ -53,7 +53,11 @@ FIT: list[Operation | Command] = [
     DeleteRange("", None),
     Cas("k", None, "v"),
     Compact(1),
-    Txn((Compare("k", "value", "=", "v"),), (Put("a", ""), Put("b", "")), (Put("a", ""), Delete("b"), DeleteRange("c", "d"))),
+    Txn(
+        (Compare("k", "value", "=", "v"),),
+        (Put("a", ""), Put("b", "")),
+        (Put("a", ""), Delete("b"), DeleteRange("c", "d")),
+    ),
     Txn((), (Put("a", ""),), (Put("a", ""),)),
     Grant(SECOND),
     KeepAlive(1),
@@ -124,7 +128,9 @@ def test_what_is_not(operation: Operation | Command) -> None:
     assert refusal_reason(operation)
 
 
-@pytest.mark.parametrize("command", [each for each in UNFIT if isinstance(each, Command)], ids=lambda command: type(command).__name__)
+@pytest.mark.parametrize(
+    "command", [each for each in UNFIT if isinstance(each, Command)], ids=lambda command: type(command).__name__
+)
 def test_an_unfit_command_that_reached_the_log_fails_without_effect(command: Command) -> None:
     store = Store()
     assert store.apply(1, 1, 1, encode_write(command)).outcome == "fail"

@@ -45,7 +45,11 @@ LEASES = st.integers(0, 12)  # ids are indexes of early entries: often there is 
 COMPARES = st.one_of(
     st.builds(Compare, KEYS, st.just("value"), st.sampled_from("=<>") | st.just("!="), VALUES),
     st.builds(
-        Compare, KEYS, st.sampled_from(["version", "create", "mod", "lease"]), st.sampled_from("=<>") | st.just("!="), st.integers(0, 8)
+        Compare,
+        KEYS,
+        st.sampled_from(["version", "create", "mod", "lease"]),
+        st.sampled_from("=<>") | st.just("!="),
+        st.integers(0, 8),
     ),
 )
 STEPS = st.lists(
@@ -66,7 +70,9 @@ def compared(compare: Compare, held: KeyValue | None) -> bool:
     name = {"create": "create_revision", "mod": "mod_revision"}.get(compare.target, compare.target)
     left = 0 if held is None else getattr(held, name)
     return {"=": left == compare.operand, "!=": left != compare.operand}.get(compare.relation) or bool(
-        {"<": lambda: left < compare.operand, ">": lambda: left > compare.operand}.get(compare.relation, lambda: False)()
+        {"<": lambda: left < compare.operand, ">": lambda: left > compare.operand}.get(
+            compare.relation, lambda: False
+        )()
     )
 
 
@@ -136,7 +142,9 @@ class Model:
 
     def advance(self, at_us: int) -> None:
         self.time_us = max(self.time_us, at_us)
-        for _, lease in sorted((deadline, lease) for lease, (_, deadline) in self.leases.items() if deadline <= self.time_us):
+        for _, lease in sorted(
+            (deadline, lease) for lease, (_, deadline) in self.leases.items() if deadline <= self.time_us
+        ):
             self.drop(lease)
 
 
@@ -277,7 +285,9 @@ class StoreMachine(RuleBasedStateMachine):
     def range_over_the_past(self, first: str, end: str | None, limit: int, back: int) -> None:
         asked = Range(first, end, limit, max(0, self.model.revision - back))
         reply, view = self.store.read(asked), self.model.at(asked.revision)
-        assert (reply.error if isinstance(view, str) else reply.body) == (view if isinstance(view, str) else page(asked, view))
+        assert (reply.error if isinstance(view, str) else reply.body) == (
+            view if isinstance(view, str) else page(asked, view)
+        )
 
     @precondition(lambda self: self.store.applied > 4)
     @rule()

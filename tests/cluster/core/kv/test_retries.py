@@ -123,7 +123,8 @@ def test_without_losses_the_mistake_has_no_effect() -> None:
 
 def test_asking_again_leaves_fewer_outcomes_unknown() -> None:
     unknown = {
-        policy.attempts: sum(line.kind == "info" for seed in range(10) for line in World(policy, seed).run()) for policy in (ONCE, SAFE)
+        policy.attempts: sum(line.kind == "info" for seed in range(10) for line in World(policy, seed).run())
+        for policy in (ONCE, SAFE)
     }
     assert unknown[4] * 10 < unknown[1]
 

@@ -7,7 +7,15 @@ import random
 from cluster.core.kv import span
 from cluster.core.kv.ops import COMPACTED, SLOW_WATCHER, Changes, Compact, Delete, DeleteRange, KeyValue, Put, Watch
 from cluster.core.kv.store import Store
-from cluster.core.kv.watch import BATCH_CHANGES_MAX, CREDIT, LAG_REVISIONS_MAX, LOOK_MAX, WATCHERS_MAX, Watches, WatchReply
+from cluster.core.kv.watch import (
+    BATCH_CHANGES_MAX,
+    CREDIT,
+    LAG_REVISIONS_MAX,
+    LOOK_MAX,
+    WATCHERS_MAX,
+    Watches,
+    WatchReply,
+)
 from cluster.core.types import VALUE_BYTES_MAX
 from tests.cluster.core.kv.entries import done
 
@@ -164,7 +172,9 @@ def test_whatever_the_pace_nobody_misses_or_hears_anything_twice() -> None:
         told[token] = []
         watches.open(token, Watch(first, end), store)
     for _ in range(300):
-        done(store, *(Put(f"k{dice.randrange(6)}", str(dice.random())) for _ in range(dice.randrange(40))), Delete("k3"))
+        done(
+            store, *(Put(f"k{dice.randrange(6)}", str(dice.random())) for _ in range(dice.randrange(40))), Delete("k3")
+        )
         for notice in watches.advance(store):
             told[notice.token] += changes([notice])
             if dice.random() < 0.9:

@@ -80,7 +80,13 @@ class Chaos:
         policy = msgspec.structs.replace(policy, snapshot_trailing=self.rng.choice((0, 2, 5)))
         voters = [f"n{number}" for number in range(1, count + 1)]
         self.overlap = QuorumsOverlap()
-        watchers: list[Watcher] = [self.election, StateMachineSafety(), LeaderCompleteness(), LogMatching(), self.overlap]
+        watchers: list[Watcher] = [
+            self.election,
+            StateMachineSafety(),
+            LeaderCompleteness(),
+            LogMatching(),
+            self.overlap,
+        ]
         self.world = World(count, policy, {node: random.Random(f"{seed}{node}") for node in voters}, watchers, founders)
         watchers += [self.acked, self.fresh, VotesAreKept(self.world)]
         self.serial = 0
@@ -227,7 +233,9 @@ class Chaos:
             one = (self.rng.choice(nodes),)
             wanted = tuple(self.rng.sample(nodes, self.rng.choice((1, 3, 3, 4))))
             rest = tuple(other for other in config.voters if other not in wanted)
-            change = self.rng.choice((Change(add=one), Change(remove=one), Change(learn=one), Change(add=wanted, remove=rest)))
+            change = self.rng.choice(
+                (Change(add=one), Change(remove=one), Change(learn=one), Change(add=wanted, remove=rest))
+            )
             self.world.step(node, change)
 
     def usurp(self) -> None:

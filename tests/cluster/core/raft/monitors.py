@@ -71,7 +71,9 @@ class StateMachineSafety(Watcher):
     def stepped(self, world: World, node: NodeId, ready: Ready) -> None:
         if ready.snapshot is not None:
             if ready.snapshot.index < self.next[node]:
-                raise Violation("a snapshot takes nobody back", f"{node} is at {self.next[node]}, gets {ready.snapshot}")
+                raise Violation(
+                    "a snapshot takes nobody back", f"{node} is at {self.next[node]}, gets {ready.snapshot}"
+                )
             self._from_snapshot(node, ready.snapshot)
         for index, entry in enumerate(ready.committed, ready.committed_first):
             if index != self.next[node]:
@@ -90,7 +92,9 @@ class StateMachineSafety(Watcher):
     def _same(self, node: NodeId, snapshot: Snapshot) -> None:
         known = self.states.setdefault(snapshot.index, snapshot.data)
         if known != snapshot.data:
-            raise Violation("state machine safety", f"{node} has {snapshot.data!r} at {snapshot.index}, another {known!r}")
+            raise Violation(
+                "state machine safety", f"{node} has {snapshot.data!r} at {snapshot.index}, another {known!r}"
+            )
 
 
 class LeaderCompleteness(Watcher):
@@ -129,7 +133,9 @@ class LogMatching(Watcher):
             mine, theirs = (world.raft(each).log.slice(first, world.raft(each).last_index) for each in (node, other))
             same = [i for i, (a, b) in enumerate(zip(mine, theirs, strict=False)) if a.term == b.term]
             if same and mine[: same[-1] + 1] != theirs[: same[-1] + 1]:
-                raise Violation("log matching", f"{node} and {other} share index {first + same[-1]} but differ before it")
+                raise Violation(
+                    "log matching", f"{node} and {other} share index {first + same[-1]} but differ before it"
+                )
 
 
 class AckedWritesSurvive(Watcher):

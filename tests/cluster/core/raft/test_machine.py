@@ -187,7 +187,11 @@ def test_a_single_voter_serves_by_itself() -> None:
 
 def test_the_table_of_roles() -> None:
     # Whatever happens, a higher term makes a follower; only a candidate can win; only a leader can lose a quorum.
-    assert all(role_after(role, RoleEvent.HIGHER_TERM) is Role.FOLLOWER for role in Role if role not in (Role.OBSERVER, Role.LEARNER))
+    assert all(
+        role_after(role, RoleEvent.HIGHER_TERM) is Role.FOLLOWER
+        for role in Role
+        if role not in (Role.OBSERVER, Role.LEARNER)
+    )
     assert [role for role, turn in ROLES if turn is RoleEvent.WON] == [Role.CANDIDATE]
     assert [role for role, turn in ROLES if turn is RoleEvent.QUORUM_LOST] == [Role.LEADER]
     with pytest.raises(LawBroken, match="by the table"):
@@ -223,7 +227,9 @@ def test_a_grant_for_an_earlier_question_does_not_count() -> None:
 def test_a_promise_to_a_leader_outlives_its_term() -> None:
     machine = raft()
     hear(machine, "n2", Append(1, 0, 0, (), 0, 1), 0)
-    hear(machine, "n3", Appended(2, False, 0, 0, 0, 0), 10 * MS)  # a late answer: term 2 exists, and here nobody leads it
+    hear(
+        machine, "n3", Appended(2, False, 0, 0, 0, 0), 10 * MS
+    )  # a late answer: term 2 exists, and here nobody leads it
     assert (machine.term, machine.leader, machine.vote) == (2, None, None)
     ready = hear(machine, "n3", RequestVote(2, 9, 1), 149 * MS)[-1]
     assert ready.sends == [("n3", Vote(2, False, reason="heard from a leader 149 ms ago"))]

@@ -15,7 +15,9 @@ GROUP = st.lists(st.sampled_from(NODES), unique=True, min_size=1, max_size=5)
 OTHERS = st.lists(st.sampled_from(NODES), unique=True, max_size=2)
 
 
-def steps(now: Membership, voters: list[str], learners: list[str], caught_up: list[str], arriving: list[str]) -> list[Membership]:
+def steps(
+    now: Membership, voters: list[str], learners: list[str], caught_up: list[str], arriving: list[str]
+) -> list[Membership]:
     """Every configuration on the way, as a leader takes them when newcomers catch up one by one, in the order of `arriving`."""
     ready = {*now.voters, *caught_up}
     if {*voters} <= ready:
@@ -39,7 +41,12 @@ def steps(now: Membership, voters: list[str], learners: list[str], caught_up: li
 @settings(max_examples=300, deadline=None)
 @given(GROUP, OTHERS, GROUP, OTHERS, st.lists(st.sampled_from(NODES)), st.lists(st.sampled_from(NODES)))
 def test_every_group_is_reached_and_no_two_steps_can_decide_apart(
-    old: list[str], old_learners: list[str], new: list[str], new_learners: list[str], caught_up: list[str], arriving: list[str]
+    old: list[str],
+    old_learners: list[str],
+    new: list[str],
+    new_learners: list[str],
+    caught_up: list[str],
+    arriving: list[str],
 ) -> None:
     now = Membership(tuple(sorted(old)), (), tuple(sorted({*old_learners} - {*old})))
     caught_up = [node for node in caught_up if node in now.learners]
@@ -66,7 +73,9 @@ def test_a_single_voter_goes_in_one_step_and_more_through_both_majorities() -> N
     assert next_configuration(now, ("n1", "n2"), ()) == Membership(("n1", "n2"))
     assert next_configuration(now, ("n1", "n2", "n3", "n4"), ("n4",)) == Membership(("n1", "n2", "n3", "n4"))
     assert next_configuration(now, ("n1", "n2", "n4"), ("n4",)) == Membership(("n1", "n2", "n4"), ("n1", "n2", "n3"))
-    assert next_configuration(now, now.voters, (), ("n1", "n2", "n4")) == Membership(("n1", "n2", "n3"), (), ("n4",), ("n1", "n2", "n4"))
+    assert next_configuration(now, now.voters, (), ("n1", "n2", "n4")) == Membership(
+        ("n1", "n2", "n3"), (), ("n4",), ("n1", "n2", "n4")
+    )
 
 
 def test_a_configuration_survives_the_log() -> None:

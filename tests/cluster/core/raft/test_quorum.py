@@ -31,14 +31,18 @@ def decided(halves: Sequence[Sequence[str]], agree: set[str]) -> bool:
 
 @settings(max_examples=300, deadline=None)
 @given(HALVES, st.dictionaries(st.sampled_from(NODES), st.integers(0, 9)))
-def test_the_committed_index_is_the_largest_that_a_quorum_of_every_half_holds(halves: list[list[str]], held: dict[str, int]) -> None:
+def test_the_committed_index_is_the_largest_that_a_quorum_of_every_half_holds(
+    halves: list[list[str]], held: dict[str, int]
+) -> None:
     reached = [index for index in range(1, 10) if decided(halves, {node for node in held if held[node] >= index})]
     assert committed_index(halves, held) == max(reached, default=0)
 
 
 @settings(max_examples=300, deadline=None)
 @given(HALVES, st.dictionaries(st.sampled_from(NODES), st.booleans()))
-def test_an_election_is_won_lost_or_open_as_the_missing_votes_can_still_decide(halves: list[list[str]], votes: dict[str, bool]) -> None:
+def test_an_election_is_won_lost_or_open_as_the_missing_votes_can_still_decide(
+    halves: list[list[str]], votes: dict[str, bool]
+) -> None:
     granted = {node for node, vote in votes.items() if vote}
     hopeful = {*granted, *(node for node in NODES if node not in votes)}
     if decided(halves, granted):
@@ -65,7 +69,9 @@ def test_majority(count: int, needed: int) -> None:
     assert 2 * needed > count  # any two of them meet
 
 
-@pytest.mark.parametrize(("values", "held"), [([7], 7), ([9, 3], 3), ([9, 3, 5], 5), ([9, 8, 1, 1], 1), ([4, 5, 6, 7, 8], 6)])
+@pytest.mark.parametrize(
+    ("values", "held"), [([7], 7), ([9, 3], 3), ([9, 3, 5], 5), ([9, 8, 1, 1], 1), ([4, 5, 6, 7, 8], 6)]
+)
 def test_held_by_majority(values: list[int], held: int) -> None:
     assert held_by_majority(values) == held
     assert 2 * sum(value >= held for value in values) > len(values)

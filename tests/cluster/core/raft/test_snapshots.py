@@ -113,7 +113,9 @@ def test_a_new_leader_begins_anew_and_an_old_one_hears_the_term() -> None:
     assert ready.snapshot is None
     ready = machine.step(Persisted(ready.persist.token if ready.persist else 0), 0)
     assert ready.sends == [("n2", Installing(2, 5, 0, 1))]
-    assert machine.step(install(5, b"cc", offset=2, total=4, term=1), 0).sends == [("n2", Appended(2, False, 5, 0, 0, 1))]
+    assert machine.step(install(5, b"cc", offset=2, total=4, term=1), 0).sends == [
+        ("n2", Appended(2, False, 5, 0, 0, 1))
+    ]
 
 
 def test_a_snapshot_is_bounded() -> None:

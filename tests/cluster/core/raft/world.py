@@ -111,14 +111,21 @@ class World:
     """`count` nodes named n1, n2, …, one clock, and a queue of messages per directed link. The first `founders` found the group."""
 
     def __init__(
-        self, count: int, policy: RaftPolicy, dice: dict[NodeId, Dice], watchers: Sequence[Watcher] = (), founders: int = 0
+        self,
+        count: int,
+        policy: RaftPolicy,
+        dice: dict[NodeId, Dice],
+        watchers: Sequence[Watcher] = (),
+        founders: int = 0,
     ) -> None:
         self.voters = [f"n{number}" for number in range(1, count + 1)]
         self.founders = self.voters[: founders or count]
         self.policy, self.dice, self.watchers = policy, dice, watchers
         self.now: Micros = 0
         self.members = {node: Member() for node in self.voters}
-        self.links: dict[Link, deque[RaftMessage]] = {(a, b): deque() for a in self.voters for b in self.voters if a != b}
+        self.links: dict[Link, deque[RaftMessage]] = {
+            (a, b): deque() for a in self.voters for b in self.voters if a != b
+        }
         self.cut: set[Link] = set()
         for node in self.voters:
             self.start(node)
@@ -140,9 +147,15 @@ class World:
         member.applied = []
         member.state = disk.snapshot.data if disk.snapshot else b""
         member.raft = Raft(
-            node, self.founders, self.policy, self.dice[node],
-            hard=disk.hard, entries=tuple(disk.entries), snapshot=disk.snapshot, base=disk.base,
-        )  # fmt: skip
+            node,
+            self.founders,
+            self.policy,
+            self.dice[node],
+            hard=disk.hard,
+            entries=tuple(disk.entries),
+            snapshot=disk.snapshot,
+            base=disk.base,
+        )
         for watcher in self.watchers:
             watcher.started(self, node)
         self.step(node, Tick())

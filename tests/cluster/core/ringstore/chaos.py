@@ -108,9 +108,16 @@ class Chaos:
     """
 
     def __init__(
-        self, seed: int, policy: RingstorePolicy, levels: tuple[str, str] = ("QUORUM", "QUORUM"), nodes: int = 3, keys: int = KEYS, *,
-        slow_disks: bool = False, restamp: bool = False,
-    ) -> None:  # fmt: skip
+        self,
+        seed: int,
+        policy: RingstorePolicy,
+        levels: tuple[str, str] = ("QUORUM", "QUORUM"),
+        nodes: int = 3,
+        keys: int = KEYS,
+        *,
+        slow_disks: bool = False,
+        restamp: bool = False,
+    ) -> None:
         self.policy, self.keys, self.restamp = policy, keys, restamp
         self.write_level, self.read_level = levels
         self.world = World(seed, Policy(ringstore=policy), members(nodes))
@@ -119,7 +126,9 @@ class Chaos:
         self.dice = SeededDice(seed, "chaos")
         self.newest_acked: dict[str, Cell] = {}
         self.newest_seen: dict[str, Cell] = {}
-        self.replaced: dict[str, set[str | None]] = {}  # key -> values in whose place a later read has found another one
+        self.replaced: dict[
+            str, set[str | None]
+        ] = {}  # key -> values in whose place a later read has found another one
         self.made: dict[str, Made] = {}  # value -> its write
         self.latest_begun: dict[str, int] = {}  # of the acknowledged writes of a key
         self.outcome = Outcome()
@@ -193,10 +202,16 @@ class Chaos:
         for key in (f"k{i}" for i in range(self.keys)):
             replicas = serving[0].placement.of(key).natural
             held[key] = [self.world.processes[node].disk.rows.get(key, {}).get("v") for node in replicas]
-        self.outcome.apart = sum(len({(cell.stamp, cell.value) if cell else None for cell in cells}) > 1 for cells in held.values())
+        self.outcome.apart = sum(
+            len({(cell.stamp, cell.value) if cell else None for cell in cells}) > 1 for cells in held.values()
+        )
         stamps = {made.stamp for made in self.made.values()}
-        self.outcome.invented = sum(cell is not None and cell.stamp not in stamps for cells in held.values() for cell in cells)
-        self.outcome.lost = sum(all(older(cell, acked) for cell in held[key]) for key, acked in self.newest_acked.items())
+        self.outcome.invented = sum(
+            cell is not None and cell.stamp not in stamps for cells in held.values() for cell in cells
+        )
+        self.outcome.lost = sum(
+            all(older(cell, acked) for cell in held[key]) for key, acked in self.newest_acked.items()
+        )
 
 
 def older(cell: Cell | None, than: Cell | None) -> bool:

@@ -61,7 +61,9 @@ def takes_writes_for_others(patch: pytest.MonkeyPatch) -> None:
     """A replica counts for writes of a range that it has lost."""
 
     def mutate(store: machine.RingStore, sender: str, message: Mutate) -> None:
-        store._state.persist(lambda: store._state.send(sender, Applied(message.id)), rows=((message.key, message.cells),))
+        store._state.persist(
+            lambda: store._state.send(sender, Applied(message.id)), rows=((message.key, message.cells),)
+        )
 
     patch.setitem(machine._MESSAGES, Mutate, mutate)
 

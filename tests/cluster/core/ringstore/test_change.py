@@ -24,10 +24,14 @@ class Change:
     def __init__(self, *deaf: str) -> None:
         """`deaf`: who never hears that `n4` comes back."""
         store = RingstorePolicy(removal_on_suspicion=True, repair_every_us=0, hints="off")
-        self.lab = lab = World(1, Policy(ringstore=store, detect=DetectPolicy(decider="timeout", timeout_us=1_000_000)), members(6))
+        self.lab = lab = World(
+            1, Policy(ringstore=store, detect=DetectPolicy(decider="timeout", timeout_us=1_000_000)), members(6)
+        )
         lab.run_ms(3_000)
         placement = lab.processes["n1"].node.store.placement
-        self.key = next(key for key in (f"k{i}" for i in range(1_000)) if placement.of(key).natural == ("n2", "n3", "n4"))
+        self.key = next(
+            key for key in (f"k{i}" for i in range(1_000)) if placement.of(key).natural == ("n2", "n3", "n4")
+        )
         assert self.write("n2", "old").outcome == "ok"
         lab.processes["n4"].kill()
         lab.run_ms(5_000)
@@ -102,7 +106,9 @@ def test_who_stood_in_is_written_to_until_everybody_reads_the_one_that_is_back(
 
 
 @pytest.mark.parametrize(("plant", "then"), [(None, None), (mistakes.answers_for_others, "old")])
-def test_who_is_no_replica_any_more_answers_no_read(plant: Plant | None, then: str | None, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_who_is_no_replica_any_more_answers_no_read(
+    plant: Plant | None, then: str | None, monkeypatch: pytest.MonkeyPatch
+) -> None:
     if plant is not None:
         plant(monkeypatch)
     change = Change("n6")
@@ -114,7 +120,9 @@ def test_who_is_no_replica_any_more_answers_no_read(plant: Plant | None, then: s
 
 
 @pytest.mark.parametrize(("plant", "outcome"), [(None, "unknown"), (mistakes.takes_writes_for_others, "ok")])
-def test_who_is_no_replica_any_more_counts_for_no_write(plant: Plant | None, outcome: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_who_is_no_replica_any_more_counts_for_no_write(
+    plant: Plant | None, outcome: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
     if plant is not None:
         plant(monkeypatch)
     change = Change("n6")

@@ -132,7 +132,9 @@ def test_anti_entropy_leaves_replicas_equal_without_hints_or_reads() -> None:
 
 
 @pytest.mark.parametrize(("grace_s", "back"), [(30, False), (2, True)])
-def test_a_replica_that_was_away_for_longer_than_tombstones_are_kept_brings_back_what_was_deleted(grace_s: int, back: bool) -> None:
+def test_a_replica_that_was_away_for_longer_than_tombstones_are_kept_brings_back_what_was_deleted(
+    grace_s: int, back: bool
+) -> None:
     lab = world(hints="off", gc_grace_us=grace_s * 1_000_000, repair_every_us=1_000_000)
     put(lab, "n1", "k", "a", "ALL")
     lab.processes["n3"].kill()

@@ -49,7 +49,9 @@ def test_quorums_meet_although_members_are_removed_and_come_back() -> None:
 @pytest.mark.slow
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("first", range(0, 350, PIECE))
-@pytest.mark.parametrize(("policy", "how"), [(POLICY, THREE), (REMOVES, FIVE), (REMOVES, CROWDED)], ids=["three", "removals", "crowded"])
+@pytest.mark.parametrize(
+    ("policy", "how"), [(POLICY, THREE), (REMOVES, FIVE), (REMOVES, CROWDED)], ids=["three", "removals", "crowded"]
+)
 def test_a_thousand_seeds(policy: RingstorePolicy, how: dict[str, Any], first: int) -> None:
     holds(range(first, first + PIECE), policy, how)
 
@@ -83,15 +85,21 @@ def but(policy: RingstorePolicy = POLICY, **changes: Any) -> RingstorePolicy:
 
 MISTAKES = {
     "one replica is enough for both": Mistake(lambda c: c.outcome.stale, how={"levels": ("ONE", "ONE")}),
-    "acknowledged before the disk has it": Mistake(lambda c: c.outcome.lost, but(ack_before_fsync=True), {"slow_disks": True}),
+    "acknowledged before the disk has it": Mistake(
+        lambda c: c.outcome.lost, but(ack_before_fsync=True), {"slow_disks": True}
+    ),
     "stamped when a node gets round to it": Mistake(lambda c: c.outcome.stale, but(coordinator_stamps=True), first=19),
-    "stamped anew when it is sent again": Mistake(lambda c: c.outcome.backwards, how={"restamp": True, "keys": 2}, first=9),
+    "stamped anew when it is sent again": Mistake(
+        lambda c: c.outcome.backwards, how={"restamp": True, "keys": 2}, first=9
+    ),
     "repaired with new stamps": Mistake(lambda c: c.outcome.invented, but(repair_with_new_stamps=True)),
     "no read repair": Mistake(lambda c: c.outcome.backwards, but(read_repair="off"), first=13),
     "neither hints nor anti-entropy": Mistake(lambda c: c.outcome.apart, but(hints="off", repair_every_us=0)),
     "removed on suspicion": Mistake(removed_alive, REMOVES, FIVE),
     "removed at once": Mistake(lambda c: c.outcome.stale, REMOVES, FIVE, plant=mistakes.removes_at_once, first=12),
-    "serves before it is filled": Mistake(lambda c: c.outcome.stale, REMOVES, FIVE, plant=mistakes.serves_before_it_is_filled, first=4),
+    "serves before it is filled": Mistake(
+        lambda c: c.outcome.stale, REMOVES, FIVE, plant=mistakes.serves_before_it_is_filled, first=4
+    ),
     "reads leave out pending replicas": Mistake(
         lambda c: c.outcome.backwards, REMOVES, CROWDED, plant=mistakes.answers_before_pending_replicas_know, first=9
     ),

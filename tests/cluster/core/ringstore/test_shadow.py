@@ -46,7 +46,9 @@ def running(lab: World) -> list[str]:
 def serves(lab: World) -> bool:
     """Every key can be read from a majority, through any node that runs."""
     replies = [lab.call(running(lab)[i % len(running(lab))], Read(key, "QUORUM")) for i, key in enumerate(KEYS)]
-    return all(reply.outcome == "ok" and reply.cells["v"].value == key for reply, key in zip(replies, KEYS, strict=True))
+    return all(
+        reply.outcome == "ok" and reply.cells["v"].value == key for reply, key in zip(replies, KEYS, strict=True)
+    )
 
 
 def went_up(lab: World) -> dict[str, int]:

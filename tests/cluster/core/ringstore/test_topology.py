@@ -35,7 +35,9 @@ def write_through(lab: World, node: str, count: int) -> dict[str, Reply | None]:
     keys = [key for key in (f"k{i}" for i in range(10_000)) if placement.of(key).natural[0] == node][:count]
     heard: dict[str, Reply | None] = {}
     for key in keys:
-        lab.ask(node, Write(key, {"v": key}, "ONE"), lambda reply, key=key: heard.setdefault(key, reply), patience_ms=4_000)
+        lab.ask(
+            node, Write(key, {"v": key}, "ONE"), lambda reply, key=key: heard.setdefault(key, reply), patience_ms=4_000
+        )
         lab.run_ms(10)
     return heard
 
@@ -65,7 +67,9 @@ def test_who_stood_still_itself_convicts_nobody(notices: bool) -> None:
     lab.run_ms(2_000)
     lab.processes["n3"].resume()
     lab.run_ms(1_000)
-    convicted = {fields["of"] for _, node, event, fields in lab.traces if node == "n3" and event == "verdict" and fields["dead"]}
+    convicted = {
+        fields["of"] for _, node, event, fields in lab.traces if node == "n3" and event == "verdict" and fields["dead"]
+    }
     assert (not convicted) is notices
 
 
@@ -96,7 +100,9 @@ def test_a_dead_nodes_ranges_go_to_others_and_come_back_with_it() -> None:
     lab.run_ms(5_000)
     assert {standings(lab, node)["n4"] for node in lab.processes} == {(2, Standing.NORMAL)}
     assert all(lab.call("n4", Read(key, "ALL")).cells["v"].value == "1" for key in keys)
-    assert lab.processes["n4"].disk.rows.keys() == {key for key in keys if "n4" in lab.processes["n1"].node.store.placement.of(key).natural}
+    assert lab.processes["n4"].disk.rows.keys() == {
+        key for key in keys if "n4" in lab.processes["n1"].node.store.placement.of(key).natural
+    }
 
 
 def test_a_minority_removes_nobody_unless_it_may() -> None:
@@ -104,7 +110,11 @@ def test_a_minority_removes_nobody_unless_it_may() -> None:
         lab = group(removes=True, removal_without_majority=careless)
         lab.cut |= {pair for a in ("n1", "n2") for b in ("n3", "n4", "n5", "n6") for pair in ((a, b), (b, a))}
         lab.run_ms(4_000)
-        changes = [(event, fields["of"]) for _, node, event, fields in lab.traces if node == "n1" and event in ("removing", "left")]
+        changes = [
+            (event, fields["of"])
+            for _, node, event, fields in lab.traces
+            if node == "n1" and event in ("removing", "left")
+        ]
         # One at a time, and the first never ends: who gains by it is beyond the cut.
         assert changes == ([("removing", "n4")] if careless else []), careless
 
@@ -149,7 +159,9 @@ def removals(*inputs: tuple[int, StoreInput]) -> list[tuple[int, str]]:
     """When (in milliseconds) `n1` decides to remove whom, in a ring of five that is told this at these times."""
     store = RingStore("n1", members(5), RingstorePolicy(removal_on_suspicion=True), SeededDice(1, "n1"), 1)
     effects = [(ms, effect) for ms, input in inputs for effect in store.step(input, ms * MS, ms * MS)]
-    return [(ms, effect.fields["of"]) for ms, effect in effects if isinstance(effect, Trace) and effect.event == "removing"]
+    return [
+        (ms, effect.fields["of"]) for ms, effect in effects if isinstance(effect, Trace) and effect.event == "removing"
+    ]
 
 
 def dead(*nodes: str) -> SuspicionsChanged:
@@ -189,7 +201,9 @@ def test_of_two_that_remove_each_other_the_one_that_others_have_heard_of_last_co
     write_through(lab, "n2", 25)
     lab.run_ms(5_000)
     changes = [
-        (event, fields.get("of", node)) for _, node, event, fields in lab.traces if event in ("removing", "removed", "left", "joined")
+        (event, fields.get("of", node))
+        for _, node, event, fields in lab.traces
+        if event in ("removing", "removed", "left", "joined")
     ]
     decided = [("removing", "n1"), ("removing", "n2"), ("removed", "n2")]
     assert changes == [*decided, ("left", "n2"), ("joined", "n2"), ("left", "n1"), ("joined", "n1")]
@@ -198,7 +212,9 @@ def test_of_two_that_remove_each_other_the_one_that_others_have_heard_of_last_co
 
 def test_a_local_read_does_not_wait_for_a_pending_replica_of_another_data_centre() -> None:
     store = RingstorePolicy(factors=(("dc1", 2), ("dc2", 2)), removal_on_suspicion=True, repair_every_us=0)
-    lab = World(1, Policy(ringstore=store, detect=DetectPolicy(decider="timeout", timeout_us=1_000_000)), members(6, dcs=2))
+    lab = World(
+        1, Policy(ringstore=store, detect=DetectPolicy(decider="timeout", timeout_us=1_000_000)), members(6, dcs=2)
+    )
     lab.run_ms(3_000)
     lab.processes["n6"].kill()
     while not lab.traced("removing"):

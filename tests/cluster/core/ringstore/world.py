@@ -200,11 +200,18 @@ class World:
 
     # ---- clients ------------------------------------------------------------------------------------------------
 
-    def ask(self, node: NodeId, request: Request, then: Callable[[Reply | None], None], patience_ms: int = 2_000) -> None:
+    def ask(
+        self, node: NodeId, request: Request, then: Callable[[Reply | None], None], patience_ms: int = 2_000
+    ) -> None:
         """`then(None)`: no answer in time, or the connection is lost."""
         self._token += 1
         self._waiting[self._token] = then
-        self.at(self.now + self.latency(), self.processes[node].post, self.processes[node].disk.lives, Asked(self._token, request))
+        self.at(
+            self.now + self.latency(),
+            self.processes[node].post,
+            self.processes[node].disk.lives,
+            Asked(self._token, request),
+        )
         self.at(self.now + patience_ms * MS, self.answered, self._token, None)
 
     def answered(self, token: int, reply: Reply | None) -> None:

@@ -37,7 +37,12 @@ def check_after_writes(text, writes_ms):
     ],
 )
 def test_writes_and_gaps_decide_all_four_forms(window, writes_ms, has_write, has_gap):
-    expected = {"writes within": has_write, "no writes for": not has_write, "no writes within": has_gap, "writes for": not has_gap}
+    expected = {
+        "writes within": has_write,
+        "no writes for": not has_write,
+        "no writes within": has_gap,
+        "writes for": not has_gap,
+    }
     outcomes = {form: check_after_writes(f"{form} {window}", writes_ms).conclude(VIEW).outcome for form in expected}
     assert outcomes == {form: "met" if is_met else "missed" for form, is_met in expected.items()}
 
@@ -49,7 +54,8 @@ def test_gap_is_reported_with_the_time_of_the_last_write():
 
 
 @pytest.mark.parametrize(
-    ("text", "at_ms", "ends"), [("for 2s", 1_900, False), ("for 2s", 1_990, True), ("for 10ms", 5, False), ("within 2s", 1_990, False)]
+    ("text", "at_ms", "ends"),
+    [("for 2s", 1_900, False), ("for 2s", 1_990, True), ("for 10ms", 5, False), ("within 2s", 1_990, False)],
 )
 def test_command_at_the_end_of_a_for_window_is_outside_it(text, at_ms, ends):
     assert check_after_writes(f"n1 up {text}", []).ends_before(BEGAN_US + at_ms * MS) is ends

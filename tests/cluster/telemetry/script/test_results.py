@@ -53,7 +53,11 @@ def test_values_of_a_repeated_get_are_bounded_and_say_so():
         assert not line.document().get("values_truncated")
         line.add(CommandResult(CommandOutcome.DONE, value=str(number)))
     entry = line.document()
-    assert (len(entry["values"]), entry["values_truncated"], entry["counts"]) == (VALUES_MAX, True, {"done": VALUES_MAX + 1})
+    assert (len(entry["values"]), entry["values_truncated"], entry["counts"]) == (
+        VALUES_MAX,
+        True,
+        {"done": VALUES_MAX + 1},
+    )
 
 
 def test_tracker_matches_responses_by_seat_request_and_repetition():

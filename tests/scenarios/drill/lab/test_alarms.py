@@ -44,7 +44,9 @@ def test_clients_are_told_of_when_most_of_them_hear_nothing() -> None:
 
 
 def test_an_election_is_no_reason() -> None:
-    assert through(*([answers(second, ok)] for second, ok in enumerate((40, 80, 120, 125, 165, 205, 245), 1))) == [""] * 7
+    assert (
+        through(*([answers(second, ok)] for second, ok in enumerate((40, 80, 120, 125, 165, 205, 245), 1))) == [""] * 7
+    )
 
 
 def test_clients_that_are_switched_off_are_no_reason() -> None:
@@ -84,14 +86,20 @@ def test_clients_that_wait_and_therefore_ask_less_are_told_of_too() -> None:
 def test_one_who_suspects_another_may_be_wrong(suspicious: int, raised: bool) -> None:
     def second(number: int) -> list[e.Event]:
         others = [node for node in NODES if node != "n3"]
-        return [state(node, number * SECOND, beliefs=(believed("n3", alive=i >= suspicious),)) for i, node in enumerate(others)]
+        return [
+            state(node, number * SECOND, beliefs=(believed("n3", alive=i >= suspicious),))
+            for i, node in enumerate(others)
+        ]
 
     assert through(*map(second, range(1, 5)))[-1] == ("MemberSuspected" if raised else "")
 
 
 def test_a_follower_that_confirms_nothing_is_behind() -> None:
     def second(number: int, matched: int) -> list[e.Event]:
-        progress = (e.PeerProgress("n2", 1, matched, "replicate", 0), e.PeerProgress("n3", 1, 40 * number, "replicate", 0))
+        progress = (
+            e.PeerProgress("n2", 1, matched, "replicate", 0),
+            e.PeerProgress("n3", 1, 40 * number, "replicate", 0),
+        )
         return [state("n1", number * SECOND, role="leader", last_index=40 * number, progress=progress)]
 
     assert through(*(second(number, 0) for number in range(1, 7)))[-1] == "ReplicationLag"

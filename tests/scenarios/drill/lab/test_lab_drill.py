@@ -30,14 +30,18 @@ def test_each_trouble_raises_an_alert_and_stays(seed: int, tmp_path: Path) -> No
     assert code == 1, found
     assert alerts
     assert all(alert["at_s"] > struck_s for alert in alerts)
-    assert [batch["violations"] for batch in batches if not batch["struck"]] == [0] * sum(not batch["struck"] for batch in batches)
+    assert [batch["violations"] for batch in batches if not batch["struck"]] == [0] * sum(
+        not batch["struck"] for batch in batches
+    )
     assert all(batch["violations"] for batch in batches if batch["struck"])
 
 
 def cured(tmp_path: Path, seed: int, *lines: str) -> tuple[int, dict[str, object]]:
     script = tmp_path / "cure.txt"
     trouble = trouble_of_seed(seed)
-    script.write_text("\n".join(("at 4 ack", f"at 6 pin trace/{trouble.nodes[0]}", f"at 8 diagnose {trouble.says}", *lines)))
+    script.write_text(
+        "\n".join(("at 4 ack", f"at 6 pin trace/{trouble.nodes[0]}", f"at 8 diagnose {trouble.says}", *lines))
+    )
     return faultline(*OPTIONS, "--seed", str(seed), "--script", str(script))
 
 
@@ -61,7 +65,8 @@ def test_a_crew_that_is_sent_elsewhere_finds_nothing(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("kind", "lever"), [("stopped-1", "restart"), ("killed-1", "restart"), ("far-1", "set transfer"), ("hung-1", "set replace")]
+    ("kind", "lever"),
+    [("stopped-1", "restart"), ("killed-1", "restart"), ("far-1", "set transfer"), ("hung-1", "set replace")],
 )
 def test_other_ways_end_it_as_well(tmp_path: Path, kind: str, lever: str) -> None:
     node = trouble_of_seed(SEEDS[kind]).nodes[0]

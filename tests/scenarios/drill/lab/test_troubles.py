@@ -57,8 +57,12 @@ def test_no_hint_is_the_answer(seed: int) -> None:
 
 def test_levers_are_set_as_those_of_an_incident_are() -> None:
     about, plan = card(1), planned(1, 2)
-    assert [read_deed(f"set {line}", about, plan.choices).what for line in ("repair yes", "Replace N3", "transfer=n2")] == [
-        "repair=yes", "replace=n3", "transfer=n2",
-    ]  # fmt: skip
+    assert [
+        read_deed(f"set {line}", about, plan.choices).what for line in ("repair yes", "Replace N3", "transfer=n2")
+    ] == [
+        "repair=yes",
+        "replace=n3",
+        "transfer=n2",
+    ]
     assert read_deed("restart n3", about, plan.choices).what == "n3"
     assert {"no", *NODES} == {*about.toggle[1].values}

@@ -47,7 +47,11 @@ def _cardinalities(precision: int) -> dict[str, Any]:
     one, other = counted(1), counted(2)
     found = {"registers": digest(bytes(one.reg.tolist())), "estimate": round(one.count())}
     one.merge(other)  # it asks for the precision, and not for the hash
-    return {**found, "merged with another seed": digest(bytes(one.reg.tolist())), "estimate of both": round(one.count())}
+    return {
+        **found,
+        "merged with another seed": digest(bytes(one.reg.tolist())),
+        "estimate of both": round(one.count()),
+    }
 
 
 def _counts(shape: count_min.Shape) -> dict[str, Any]:
@@ -57,18 +61,29 @@ def _counts(shape: count_min.Shape) -> dict[str, Any]:
     for number, item in enumerate(COUNTED):
         sketch.add(item, number % 50 + 1)
     estimates = [sketch.check(item) for item in COUNTED]
-    return {"estimates": digest(json.dumps(estimates).encode()), "largest": max(estimates), "total": sketch.elements_added}
+    return {
+        "estimates": digest(json.dumps(estimates).encode()),
+        "largest": max(estimates),
+        "total": sketch.elements_added,
+    }
 
 
 def _seen() -> dict[str, Any]:
     shape = bloom.shape_for(EXPECTED, ERROR_RATE)
     peer = import_module("probables").BloomFilter(
-        est_elements=EXPECTED, false_positive_rate=ERROR_RATE, hash_function=lambda item, _depth: bloom.positions(item, shape)
+        est_elements=EXPECTED,
+        false_positive_rate=ERROR_RATE,
+        hash_function=lambda item, _depth: bloom.positions(item, shape),
     )
     for item in ITEMS[:EXPECTED]:
         peer.add(item)
     wrong = sum(peer.check(item) for item in ITEMS[EXPECTED:])
-    return {"bits": peer.number_bits, "hashes": peer.number_hashes, "wrong": wrong, "fill": peer._cnt_number_bits_set() / peer.number_bits}
+    return {
+        "bits": peer.number_bits,
+        "hashes": peer.number_hashes,
+        "wrong": wrong,
+        "fill": peer._cnt_number_bits_set() / peer.number_bits,
+    }
 
 
 if __name__ == "__main__":

@@ -36,11 +36,15 @@ def test_every_row_holds_all_that_was_counted_and_an_estimate_is_the_least_cell(
             expected[positions(item, shape)[number]] += count
         assert row.tolist() == expected
     for item in truth:
-        assert sketch.estimate(item) == min(row[at] for row, at in zip(sketch.rows, positions(item, shape), strict=True))
+        assert sketch.estimate(item) == min(
+            row[at] for row, at in zip(sketch.rows, positions(item, shape), strict=True)
+        )
 
 
 @hypothesis.given(SMALL, ITEMS)
-def test_no_estimate_is_below_the_truth_and_a_conservative_one_is_never_the_worse(shape: Shape, items: list[str]) -> None:
+def test_no_estimate_is_below_the_truth_and_a_conservative_one_is_never_the_worse(
+    shape: Shape, items: list[str]
+) -> None:
     plain, conservative = counted(shape, items), counted(shape, items, conservative=True)
     for item, count in Counter(items).items():
         assert count <= conservative.estimate(item) <= plain.estimate(item)

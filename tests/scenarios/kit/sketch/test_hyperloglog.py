@@ -38,7 +38,9 @@ def test_a_folded_sketch_is_what_it_would_have_been(items: list[int], one: int, 
 
 
 @hypothesis.given(ITEMS, ITEMS, PRECISIONS, PRECISIONS)
-def test_sketches_of_two_precisions_merge_to_the_lower_one(one: list[int], other: list[int], first: int, second: int) -> None:
+def test_sketches_of_two_precisions_merge_to_the_lower_one(
+    one: list[int], other: list[int], first: int, second: int
+) -> None:
     found = merged([counted(one, first), counted(other, second)])
     assert found.registers == counted(one + other, min(first, second)).registers
 
@@ -50,8 +52,17 @@ def test_bytes_come_back_as_they_were(items: list[int], precision: int, seed: in
     assert (again.registers, again.precision, again.seed) == (sketch.registers, precision, seed)
 
 
-@pytest.mark.parametrize("change", [lambda data: data[:-1], lambda data: data + b"0", lambda data: b"HYLX" + data[4:], lambda _data: b"",
-                                    lambda data: data[:4] + b"\1" + data[5:], lambda data: data[:5] + b"\x0d" + data[6:]])  # fmt: skip
+@pytest.mark.parametrize(
+    "change",
+    [
+        lambda data: data[:-1],
+        lambda data: data + b"0",
+        lambda data: b"HYLX" + data[4:],
+        lambda _data: b"",
+        lambda data: data[:4] + b"\1" + data[5:],
+        lambda data: data[:5] + b"\x0d" + data[6:],
+    ],
+)
 def test_what_is_no_sketch_is_refused(change: object) -> None:
     with pytest.raises(Incompatible):
         from_bytes(change(HyperLogLog(14).to_bytes()))

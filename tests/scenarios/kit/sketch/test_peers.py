@@ -29,7 +29,9 @@ def test_cardinalities(precision: int) -> None:
     # From the same registers, by another estimator: theirs corrects its bias by tables.
     assert one.estimate == pytest.approx(theirs["estimate"], rel=one.error)
     assert both.estimate == pytest.approx(theirs["estimate of both"], rel=one.error)
-    assert theirs["estimate of both"] > 1.9 * len(ITEMS)  # a merge that does not ask for the hash counts everybody twice
+    assert theirs["estimate of both"] > 1.9 * len(
+        ITEMS
+    )  # a merge that does not ask for the hash counts everybody twice
 
 
 @pytest.mark.parametrize("shape", TABLES, ids=str)

@@ -41,7 +41,9 @@ def ui_at(step: str, **fields: object) -> UiState:
     return UiState(screen="demo", demo=replace(Demo((kept().slug,), step=step), **fields), lab=False)
 
 
-def text_at(step: str, view: IncidentView, pane: str = "stage", size: tuple[int, int] = (80, 18), **fields: object) -> str:
+def text_at(
+    step: str, view: IncidentView, pane: str = "stage", size: tuple[int, int] = (80, 18), **fields: object
+) -> str:
     return "\n".join("".join(text for text, _ in row) for row in selector(pane)(view, ui_at(step, **fields), *size))
 
 
@@ -74,7 +76,9 @@ def test_the_question_is_whole_and_does_not_give_the_answer_away(size: tuple[int
     text = text_at("question", view, size=size)
     for part in (asked.headline, asked.guess, *(answer.text for answer in asked.guesses)):
         assert part in text
-    plain = text_at("question", replace(view, card=replace(view.card, questions=replace(asked, headline="", guess=""))), size=size)
+    plain = text_at(
+        "question", replace(view, card=replace(view.card, questions=replace(asked, headline="", guess=""))), size=size
+    )
     for answer in asked.causes:
         assert " ".join(answer.text.split()[:4]) in plain
     assert view.card.title not in text_at("question", view, "stage_title", (114, 1))
@@ -92,7 +96,9 @@ def test_the_number_is_what_the_card_says_on_both_sides(size: tuple[int, int]) -
 
 
 @pytest.mark.parametrize("size", SIZES[:2])
-def test_without_words_of_its_own_the_number_is_that_of_the_records_and_then_of_the_verdict(size: tuple[int, int]) -> None:
+def test_without_words_of_its_own_the_number_is_that_of_the_records_and_then_of_the_verdict(
+    size: tuple[int, int],
+) -> None:
     going, over = (_without_words(view) for view in (incidents_at(1.6, ("broken",)), MOMENTS["broken is judged"]))
     assert "charges (at most 10)" in text_at("broken", going, size=size)
     outcome = over.runs["broken"].outcome
@@ -112,7 +118,9 @@ def test_the_lesson_is_whole_with_what_was_turned(size: tuple[int, int]) -> None
     assert all(name in words for name in view.differences.settings)
     assert "\u00a0" not in text_at("lesson", view, size=size)
     values = {"broken": "off", "canonical": "on"}
-    runs = {side: replace(run, toggles={f"setting_{i}": values[side] for i in range(9)}) for side, run in view.runs.items()}
+    runs = {
+        side: replace(run, toggles={f"setting_{i}": values[side] for i in range(9)}) for side, run in view.runs.items()
+    }
     shown = text_at("lesson", replace(view, runs=runs), size=size)
     assert shown.count("off → on") == 9, "none is torn apart"
     assert "→\n" not in shown
@@ -155,14 +163,18 @@ def test_no_card_has_more_to_say_than_a_small_terminal_shows(slug: str) -> None:
     view = IncidentView(card=card_of(entry(slug)))
     for step in ("question", "remedies", "lesson"):
         ui = UiState(screen="demo", demo=Demo((slug,), step=step))
-        whole, small = (["".join(text for text, _ in row) for row in selector("stage")(view, ui, 80, high)] for high in (200, 18))
+        whole, small = (
+            ["".join(text for text, _ in row) for row in selector("stage")(view, ui, 80, high)] for high in (200, 18)
+        )
         assert [line for line in small if line.strip()] == [line for line in whole if line.strip()], step
 
 
 @pytest.mark.parametrize("size", SIZES[:2])
 @pytest.mark.parametrize("step", ["canonical", "lesson"])
 @pytest.mark.parametrize("card", cards(), ids=lambda card: card.slug)
-def test_demo_lists_exactly_the_settings_that_the_fixed_run_changes(card: Card, step: str, size: tuple[int, int]) -> None:
+def test_demo_lists_exactly_the_settings_that_the_fixed_run_changes(
+    card: Card, step: str, size: tuple[int, int]
+) -> None:
     broken, fixed = card.toggles("broken"), card.toggles("canonical")
     changed = [(name, broken[name], fixed[name]) for name in broken if broken[name] != fixed[name]]
     assert changed
@@ -187,20 +199,28 @@ def test_a_run_that_proves_nothing_is_called_that() -> None:
     view = MOMENTS["over"]
     run = view.runs["canonical"]
     assert run.outcome is not None
-    vacuous = replace(view, runs={**view.runs, "canonical": replace(run, outcome=replace(run.outcome, verdict="VACUOUS"))})
+    vacuous = replace(
+        view, runs={**view.runs, "canonical": replace(run, outcome=replace(run.outcome, verdict="VACUOUS"))}
+    )
     assert "inconclusive (VACUOUS). Press A" in text_at("canonical", vacuous, "stage_sentence", (114, 2))
     assert "inconclusive" in text_at("lesson", vacuous, "stage_sentence", (114, 2))
 
 
 @pytest.mark.parametrize(
     ("scene", "sign"),
-    [("removed alive, at 6300 ms", "suspected"), ("a storm", "with a current map: 17 of 50"), ("three texts", "nistopped ght")],
+    [
+        ("removed alive, at 6300 ms", "suspected"),
+        ("a storm", "with a current map: 17 of 50"),
+        ("three texts", "nistopped ght"),
+    ],
 )
 def test_an_incident_with_a_drawing_of_its_own_shows_that(scene: str, sign: str) -> None:
     view = DRAWN[scene]
     assert view.card is not None
     for width, height in SIZES[:2]:
-        rows = selector("stage")(view, UiState(screen="demo", demo=Demo((view.card.slug,), step="broken")), width, height)
+        rows = selector("stage")(
+            view, UiState(screen="demo", demo=Demo((view.card.slug,), step="broken")), width, height
+        )
         text = "\n".join("".join(part for part, _ in row) for row in rows)
         assert len(rows) <= height
         assert sign in " ".join(text.split())
@@ -228,7 +248,10 @@ def test_what_is_recorded_says_so_and_when() -> None:
 def test_the_clock_warns_before_the_time_is_over_and_goes_on_after_it() -> None:
     assert "0:30 left" in text_at("broken", MOMENTS["over"], "stage_title", left_s=30)
     assert "1:05 over" in text_at("broken", MOMENTS["over"], "stage_title", left_s=-65)
-    styles = {left: dict(selector("stage_title")(MOMENTS["over"], ui_at("broken", left_s=left), 80, 1)[0]) for left in (31, 30)}
+    styles = {
+        left: dict(selector("stage_title")(MOMENTS["over"], ui_at("broken", left_s=left), 80, 1)[0])
+        for left in (31, 30)
+    }
     assert (styles[31]["0:31 left "], styles[30]["0:30 left "]) == ("dim", "warn")
 
 
@@ -293,7 +316,10 @@ def test_whoever_speaks_sees_whether_the_next_side_is_up() -> None:
 
 
 def test_whoever_speaks_sees_whether_the_room_has_seen_the_whole_run() -> None:
-    over, going = MOMENTS["over"], replace(MOMENTS["both run"], going=("broken", "canonical"), expected_s={"broken": 9.0, "canonical": 9.0})
+    over, going = (
+        MOMENTS["over"],
+        replace(MOMENTS["both run"], going=("broken", "canonical"), expected_s={"broken": 9.0, "canonical": 9.0}),
+    )
     for step in ("broken", "canonical"):
         for view, said in (
             (over, "this run has finished"),

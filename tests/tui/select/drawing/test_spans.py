@@ -2,7 +2,19 @@ from __future__ import annotations
 
 import pytest
 
-from tui.select.drawing.spans import bar, clip, clock, count, duration, fit, listed, whole_clauses, width_of, window_around, wrapped
+from tui.select.drawing.spans import (
+    bar,
+    clip,
+    clock,
+    count,
+    duration,
+    fit,
+    listed,
+    whole_clauses,
+    width_of,
+    window_around,
+    wrapped,
+)
 
 
 def test_a_clipped_row_says_that_something_is_missing() -> None:
@@ -24,7 +36,9 @@ def test_a_sentence_that_is_too_long_ends_with_a_whole_clause() -> None:
     assert whole_clauses(granted, 54) == "grants n3 its term 2 vote: its log ends at 1083 …"
     assert whole_clauses(granted, 34) == "grants n3 its term 2 vote …"
     assert whole_clauses(granted, len(granted)) == granted
-    assert whole_clauses("n3: one long clause that is left to the edge of its pane", 40).startswith("n3: one long clause")
+    assert whole_clauses("n3: one long clause that is left to the edge of its pane", 40).startswith(
+        "n3: one long clause"
+    )
 
 
 def test_wrapped_text_stands_under_itself_and_ends_openly() -> None:
@@ -35,9 +49,17 @@ def test_wrapped_text_stands_under_itself_and_ends_openly() -> None:
 
 @pytest.mark.parametrize(
     ("span_us", "text"),
-    [(0, "0 ms"), (-5, "0 ms"), (420_000, "420 ms"), (999_999, "999 ms"), (3_240_000, "3.2 s"), (99_999_999, "99.9 s"),
-     (100_000_000, "1:40"), (7_390_000_000, "2:03:10")],
-)  # fmt: skip
+    [
+        (0, "0 ms"),
+        (-5, "0 ms"),
+        (420_000, "420 ms"),
+        (999_999, "999 ms"),
+        (3_240_000, "3.2 s"),
+        (99_999_999, "99.9 s"),
+        (100_000_000, "1:40"),
+        (7_390_000_000, "2:03:10"),
+    ],
+)
 def test_durations(span_us: int, text: str) -> None:
     assert duration(span_us) == text
 

@@ -43,7 +43,10 @@ def test_the_time_left_is_a_bar_when_there_is_room() -> None:
 def test_the_chosen_one_tells_how_it_ends() -> None:
     view = sample.mock_up()
     crash = whole(faultlist.rows(view, UiState(), 118, 20))
-    assert "Affects n12. Active until you heal it (h), undo it (u) or stop the lab. In-memory state is not restored." in crash
+    assert (
+        "Affects n12. Active until you heal it (h), undo it (u) or stop the lab. In-memory state is not restored."
+        in crash
+    )
     pause = whole(faultlist.rows(view, UiState(fault=18), 118, 20))
     assert "Affects n11, entered as “pause n11 5s”. Expires in 4.5 s" in pause
 

@@ -12,7 +12,10 @@ from tui.state import UiState
 
 def test_one_truth_is_one_line() -> None:
     text = lines(beliefs.rows(sample.healthy(), UiState(), 80, 10))
-    assert text == ["Converged: one membership view across 5 running nodes", "  seen alive by all: n1, n2, n3, n4 and n5"]
+    assert text == [
+        "Converged: one membership view across 5 running nodes",
+        "  seen alive by all: n1, n2, n3, n4 and n5",
+    ]
 
 
 def test_a_cut_is_two_truths_and_few_sentences() -> None:

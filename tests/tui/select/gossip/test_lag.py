@@ -19,7 +19,11 @@ def cells_of(view: ClusterView, observer: str, width: int = 80) -> list[str]:
 
 def row_of(view: ClusterView, observer: str, width: int = 80) -> str:
     """The observer's row; the heading above names it too."""
-    found = [line for line in lines(lag.rows(view, UiState(cursor=""), width, 20)) if line.lstrip().startswith(f"{observer} ")]
+    found = [
+        line
+        for line in lines(lag.rows(view, UiState(cursor=""), width, 20))
+        if line.lstrip().startswith(f"{observer} ")
+    ]
     return next(line for line in found if not all(word.startswith("n") for word in line.split()))
 
 

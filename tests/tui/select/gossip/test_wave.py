@@ -22,7 +22,9 @@ def test_the_model_starts_with_one_and_ends_with_all() -> None:
     assert expected(1, 3) == (1.0,)
 
 
-@pytest.mark.parametrize(("nodes", "fanout", "rounds"), [(1, 3, 0), (4, 3, 1), (5, 3, 2), (50, 3, 3), (65, 3, 4), (8, 1, 3)])
+@pytest.mark.parametrize(
+    ("nodes", "fanout", "rounds"), [(1, 3, 0), (4, 3, 1), (5, 3, 2), (50, 3, 3), (65, 3, 4), (8, 1, 3)]
+)
 def test_the_floor_is_growth_by_one_plus_f(nodes: int, fanout: int, rounds: int) -> None:
     assert floor_rounds(nodes, fanout) == rounds
 

@@ -52,7 +52,9 @@ def test_a_cell_says_what_its_colour_says() -> None:
 def test_both_sides_have_their_rows_at_the_same_places() -> None:
     """Also where one of them has not been heard of yet."""
     few, all_of_them = storm(), storm(50)
-    few = type(few)(**{**{name: getattr(few, name) for name in few.__struct_fields__}, "rows": {"n30": few.rows["n30"]}})
+    few = type(few)(
+        **{**{name: getattr(few, name) for name in few.__struct_fields__}, "rows": {"n30": few.rows["n30"]}}
+    )
     one, other = (lines(cells.rows(run, [few, all_of_them], UI, 58, 9)) for run in (few, all_of_them))
     assert [line.find("n30") for line in one] == [line.find("n30") for line in other]
     assert "n29 ·" in " ".join(one)

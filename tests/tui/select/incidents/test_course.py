@@ -92,8 +92,13 @@ def test_where_there_is_no_room_the_quiet_lanes_are_counted() -> None:
 def test_the_lane_of_whom_the_picture_says_something_bad_goes_last() -> None:
     """Four elections that one calls are too many."""
     calls = [("kv1", 1), *(("kv5", at) for at in (1, 2, 3, 4))]
-    told: Lines = [("trace/" + name, {"ms": 1_000 * at, "event": "raft.role", "process": name, "role": "candidate"}) for name, at in calls]
-    view = view_of("election-storm", run_of("election-storm", [*started([f"kv{i}" for i in range(1, 6)]), *told], 4_000))
+    told: Lines = [
+        ("trace/" + name, {"ms": 1_000 * at, "event": "raft.role", "process": name, "role": "candidate"})
+        for name, at in calls
+    ]
+    view = view_of(
+        "election-storm", run_of("election-storm", [*started([f"kv{i}" for i in range(1, 6)]), *told], 4_000)
+    )
     shown = lines(rows(view, UiState(screen="run", process="kv3"), 100, 4))
     assert [line.split()[0] for line in shown[1:]] == ["▸kv3", "kv5", "…"]
     assert "more processes: z to show" in shown[-1]
@@ -111,9 +116,18 @@ def test_the_cursor_waits_for_the_one_that_a_run_is_about() -> None:
 
 @pytest.mark.parametrize(
     ("target", "said"),
-    [("db1 db2 db3 | db4 db5 db6", "partition db1,db2,db3"), ("db1 db2 db3 db4 | db5 db6 db7 db8 db9", "partition db1,db2 +2")],
+    [
+        ("db1 db2 db3 | db4 db5 db6", "partition db1,db2,db3"),
+        ("db1 db2 db3 db4 | db5 db6 db7 db8 db9", "partition db1,db2 +2"),
+    ],
 )
 def test_whom_a_cut_separates_stands_whole_beside_its_bar(target: str, said: str) -> None:
-    run = run_of("local-quorum-divergence", [*started([f"db{i}" for i in range(1, 10)]), *fault("cut", target, ["db1", "db5"])], 4_000)
-    shown = lines(rows(view_of("local-quorum-divergence", run), UiState(screen="run", slug="local-quorum-divergence"), 78, 12))
+    run = run_of(
+        "local-quorum-divergence",
+        [*started([f"db{i}" for i in range(1, 10)]), *fault("cut", target, ["db1", "db5"])],
+        4_000,
+    )
+    shown = lines(
+        rows(view_of("local-quorum-divergence", run), UiState(screen="run", slug="local-quorum-divergence"), 78, 12)
+    )
     assert any(line.startswith(f" {said} ") for line in shown)

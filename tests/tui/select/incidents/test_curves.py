@@ -28,17 +28,31 @@ def run(levels: dict[int, int], ends_s: int, *, reverse: bool = False, view: Vie
     opened = incidents_at().runs["broken"].opened
     assert opened is not None
     told = [
-        RecordLines("trace/gateway.jsonl", number, ({"mono_ns": at * SECOND, "event": "level", "user": "mallory", "tokens": tokens},))
+        RecordLines(
+            "trace/gateway.jsonl",
+            number,
+            ({"mono_ns": at * SECOND, "event": "level", "user": "mallory", "tokens": tokens},),
+        )
         for number, (at, tokens) in enumerate(levels.items(), 1)
     ]
     running = RecordLines("phases.jsonl", 1, ({"mono_ns": SECOND, "phase": "running"},))
-    news = [replace(opened, view=view, rows=("mallory",)), running, *(reversed(told) if reverse else told), Clock(ends_s * SECOND, 0)]
+    news = [
+        replace(opened, view=view, rows=("mallory",)),
+        running,
+        *(reversed(told) if reverse else told),
+        Clock(ends_s * SECOND, 0),
+    ]
     return fold_all(RunView(), news)
 
 
-def drawn(side: str, left: RunView, right: RunView, width: int = 42, height: int = 8, *, ascii: bool = False) -> list[str]:
+def drawn(
+    side: str, left: RunView, right: RunView, width: int = 42, height: int = 8, *, ascii: bool = False
+) -> list[str]:
     module = {"broken": broken, "canonical": canonical}[side]
-    return ["".join(text for text, _ in row) for row in module.rows(playing(left, right), UiState(ascii=ascii), width, height)]
+    return [
+        "".join(text for text, _ in row)
+        for row in module.rows(playing(left, right), UiState(ascii=ascii), width, height)
+    ]
 
 
 def playing(left: RunView, right: RunView) -> IncidentView:

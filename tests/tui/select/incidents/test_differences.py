@@ -15,12 +15,15 @@ SETTINGS = {"fencing": ("off", "on")}
 
 @pytest.mark.parametrize(("broken", "said"), [("10", "fixed by"), ("0", "settings")])
 def test_settings_are_a_reason_only_where_something_differs(broken: str, said: str) -> None:
-    found = Differences("orders", (), (), 10, {"violations": Change(Value(broken), Value("0"))}, SETTINGS, cure=("fencing",))
+    found = Differences(
+        "orders", (), (), 10, {"violations": Change(Value(broken), Value("0"))}, SETTINGS, cure=("fencing",)
+    )
     assert [line.split("  ")[1] for line in lines_of(found, 80)] == ["totals", said]
 
 
 @pytest.mark.parametrize(
-    ("cure", "said"), [(("fencing",), ["fixed by    fencing off → on", "also set    lock redis → raft"]), ((), ["settings"])]
+    ("cure", "said"),
+    [(("fencing",), ["fixed by    fencing off → on", "also set    lock redis → raft"]), ((), ["settings"])],
 )
 def test_only_what_is_known_to_cure_alone_is_a_reason(cure: tuple[str, ...], said: list[str]) -> None:
     settings = {"fencing": ("off", "on"), "lock": ("redis", "raft")}
@@ -31,7 +34,9 @@ def test_only_what_is_known_to_cure_alone_is_a_reason(cure: tuple[str, ...], sai
 
 def test_a_rule_has_the_cards_own_words() -> None:
     rules = {"apart": Change(Value("9", -1), Value("0"))}
-    found = Differences("keys", (), (), 10, {"violations": rules["apart"]}, {}, rules=rules, rule_words={"apart": "keys that differ"})
+    found = Differences(
+        "keys", (), (), 10, {"violations": rules["apart"]}, {}, rules=rules, rule_words={"apart": "keys that differ"}
+    )
     assert lines_of(found, 80) == ["  totals      keys that differ 9 ✖ → 0"]
 
 
@@ -44,9 +49,14 @@ def _compared() -> IncidentView:
     """Four slots that were each harmed another number of times, two settings and a lesson of two lines."""
     changes = [Change(Value(str(n), -1), Value("1")) for n in range(2, 6)]
     found = Differences(
-        "slots", ("sent",), tuple(Row((f"slot{n}",), (change,)) for n, change in enumerate(changes)), 10,
-        {"violations": Change(Value("10"), Value("0"))}, {"lock": ("redis", "raft"), "fencing": ("off", "on")}, cure=("lock",),
-    )  # fmt: skip
+        "slots",
+        ("sent",),
+        tuple(Row((f"slot{n}",), (change,)) for n, change in enumerate(changes)),
+        10,
+        {"violations": Change(Value("10"), Value("0"))},
+        {"lock": ("redis", "raft"), "fencing": ("off", "on")},
+        cure=("lock",),
+    )
     card = IncidentCard("made-up", 1, "", built=True, parts=(), lesson="Let the resource refuse the past. " * 4)
     return IncidentView(card=card, differences=found)
 
@@ -66,7 +76,11 @@ def test_what_a_setting_does_is_said_only_where_there_is_room_for_all_of_it() ->
 def test_what_went_wrong_is_said_of_the_cards_own_faults_alone(by_hand: tuple[str, ...], told: bool) -> None:
     view = incidents_at()
     assert view.card is not None
-    runs = {side: replace(run, outcome=replace(run.outcome, by_hand=by_hand)) for side, run in view.runs.items() if run.outcome}
+    runs = {
+        side: replace(run, outcome=replace(run.outcome, by_hand=by_hand))
+        for side, run in view.runs.items()
+        if run.outcome
+    }
     said = whole(rows(replace(view, runs=runs), UiState(), 100, 30))
     assert (view.card.mistake in said) == told
 

@@ -14,7 +14,12 @@ TYPED = {"alice": "GOOD NIGHT", "bob": "late"}
 
 
 def told(broken: dict[str, str], canonical: str = RIGHT, width: int = 80) -> list[str]:
-    return lines([tuple(row) for row in rows_of(Texts(TYPED, broken, dict.fromkeys(("alice", "bob", "docs"), canonical)), width, 14)])
+    return lines(
+        [
+            tuple(row)
+            for row in rows_of(Texts(TYPED, broken, dict.fromkeys(("alice", "bob", "docs"), canonical)), width, 14)
+        ]
+    )
 
 
 def test_what_was_typed_comes_first_then_each_text_once_from_where_they_part() -> None:
@@ -36,7 +41,11 @@ def test_the_canonical_text_begins_at_the_same_words_also_where_these_stand_else
 
 
 def test_what_the_canonical_side_does_not_have_is_inverted() -> None:
-    found = rows_of(Texts({}, {"alice": "GOOD NIxGHT the train", "bob": "GOOD NIGHT the train"}, {"alice": "GOOD NIGHT the train"}), 80, 14)
+    found = rows_of(
+        Texts({}, {"alice": "GOOD NIxGHT the train", "bob": "GOOD NIGHT the train"}, {"alice": "GOOD NIGHT the train"}),
+        80,
+        14,
+    )
     assert [text for row in found for text, style in row if style == "caret"] == ["x"]
 
 

@@ -24,16 +24,24 @@ def fault(do: str, target: str, ms: float | None = None, hits: int = 0) -> Fault
     ("faults", "said"),
     [
         ([fault("kill", "payd", 700.0)] * 3, ["killed payd ×3, restarted after 0.7 s"]),
-        ([fault("kill", f"n{number}", 20.0) for number in range(1, 51)], ["killed n1, n2 and 48 more, restarted after 0.02 s"]),
+        (
+            [fault("kill", f"n{number}", 20.0) for number in range(1, 51)],
+            ["killed n1, n2 and 48 more, restarted after 0.02 s"],
+        ),
         ([fault("cut", "kv5 | kv1 kv2 kv3 kv4", 10_000.0)], ["partitioned kv5 for 10 s"]),
         ([fault("kill", "kv.leader")], ["killed the leader of kv"]),
-        ([replace(fault("kill", "w1", 1_000.0), landed_ns=RUN.opens[0])], ["killed w1, inside the window, restarted after 1 s"]),
+        (
+            [replace(fault("kill", "w1", 1_000.0), landed_ns=RUN.opens[0])],
+            ["killed w1, inside the window, restarted after 1 s"],
+        ),
         ([fault("cut", "db1 > db2")], ["partitioned the link from db1 to db2"]),
-        ([fault("slow", "kv1 | kv2 | kv3 | kv4", 10_000.0), fault("loss", "kv1 | kv2", 5.0)],
-         ["added latency to all links for 10 s", "dropped messages on links between kv1 and kv2 for 0.005 s"]),
+        (
+            [fault("slow", "kv1 | kv2 | kv3 | kv4", 10_000.0), fault("loss", "kv1 | kv2", 5.0)],
+            ["added latency to all links for 10 s", "dropped messages on links between kv1 and kv2 for 0.005 s"],
+        ),
         ([fault("drop_response", "batch > payd", hits=10)], ["dropped 10 responses from payd to batch"]),
     ],
-)  # fmt: skip
+)
 def test_alike_faults_are_said_once_with_whom_they_struck(faults: list[FaultSeen], said: list[str]) -> None:
     assert faults_in_words(replace(RUN, faults=tuple(faults))) == said
 
@@ -41,7 +49,10 @@ def test_alike_faults_are_said_once_with_whom_they_struck(faults: list[FaultSeen
 def test_of_faults_that_come_together_the_first_of_the_card_is_told_first() -> None:
     """The one node without which the others wait, before those that are back at once."""
     seed = fault("term", "db1", 25_000.0)
-    others = [replace(fault("term", f"db{number}", 1_000.0), step=number - 1, landed_ns=RUN.went_ns - number) for number in (3, 2)]
+    others = [
+        replace(fault("term", f"db{number}", 1_000.0), step=number - 1, landed_ns=RUN.went_ns - number)
+        for number in (3, 2)
+    ]
     later = replace(fault("kill", "payd"), landed_ns=RUN.went_ns + 1_000_000_000)
     said = ["terminated db1, restarted after 25 s", "terminated db2 and db3, restarted after 1 s", "killed payd"]
     assert faults_in_words(replace(RUN, faults=(*others, seed, later))) == said
@@ -51,7 +62,9 @@ def test_a_worse_moment_within_a_bad_time_of_the_same_links_is_not_told_again() 
     def ended(ms: int, until_ms: int) -> FaultSeen:
         return replace(fault("slow", "kv1 | kv2 | kv3", float(ms)), ended_ns=RUN.went_ns + until_ms * 1_000_000)
 
-    assert faults_in_words(replace(RUN, faults=(ended(10_000, 10_000), ended(120, 120)))) == ["added latency to all links for 10 s"]
+    assert faults_in_words(replace(RUN, faults=(ended(10_000, 10_000), ended(120, 120)))) == [
+        "added latency to all links for 10 s"
+    ]
     later = replace(ended(120, 10_120), landed_ns=RUN.went_ns + 10_000_000_000)
     assert len(faults_in_words(replace(RUN, faults=(ended(10_000, 10_000), later)))) == 2
 
@@ -91,7 +104,10 @@ def test_a_judged_pair_says_what_was_done_to_both() -> None:
         return lines(incident_pulse.rows(view, UiState(screen="run"), 80, 1))[0]  # type: ignore[arg-type]
 
     assert row(OVER) == " ▒ in both runs: paused w1 for 2.5 s, inside the window"
-    struck = (replace(fault("pause", "s1", 6_000.0), landed_ns=RUN.opens[0]), fault("cut", "s1 s2 redis1 | s3 s4 s5 redis2", 13_000.0))
+    struck = (
+        replace(fault("pause", "s1", 6_000.0), landed_ns=RUN.opens[0]),
+        fault("cut", "s1 s2 redis1 | s3 s4 s5 redis2", 13_000.0),
+    )
     both = replace(OVER, runs={**OVER.runs, "broken": replace(RUN, faults=struck)})
     assert row(both) == " ▒ in both runs: paused s1 for 6 s; partitioned s1, s2 and redis1 for 13 s"
     many = (*struck, fault("kill", "db3", 7_000.0))

@@ -28,7 +28,9 @@ def test_of_what_was_violated_there_are_whole_names_only_and_the_others_are_coun
     run = OVER.runs["broken"]
     assert run.outcome is not None
     violations = replace(run.outcome.violations, by_rule={"removed_alive": 2, "lost_write": 67})
-    view = replace(OVER, runs={**OVER.runs, "broken": replace(run, outcome=replace(run.outcome, violations=violations))})
+    view = replace(
+        OVER, runs={**OVER.runs, "broken": replace(run, outcome=replace(run.outcome, violations=violations))}
+    )
     heads = {width: text_of("findings", view, width=width)[0].rstrip() for width in (200, 60, 30)}
     assert "67 × lost write, 2 × removed alive" in heads[200]
     assert "   67 × lost write +1   " in heads[60]
@@ -38,9 +40,14 @@ def test_of_what_was_violated_there_are_whole_names_only_and_the_others_are_coun
 def test_large_numbers_are_written_as_in_the_verdict_beside_them() -> None:
     run = OVER.runs["broken"]
     assert run.outcome is not None
-    outcome = replace(run.outcome, violations=Violations(2_015, {"mailed_twice": 2_015}, ()), metrics={"mails": 4_035.0, "rate": 7.5})
+    outcome = replace(
+        run.outcome, violations=Violations(2_015, {"mailed_twice": 2_015}, ()), metrics={"mails": 4_035.0, "rate": 7.5}
+    )
     view = replace(OVER, runs={**OVER.runs, "broken": replace(run, outcome=outcome)})
-    assert text_of("findings", view)[0].rstrip() == " broken FAIL  2 015 violations   2 015 × mailed twice   mails 4 035   rate 7.5"
+    assert (
+        text_of("findings", view)[0].rstrip()
+        == " broken FAIL  2 015 violations   2 015 × mailed twice   mails 4 035   rate 7.5"
+    )
 
 
 def test_before_there_is_a_verdict_it_says_whole_where_that_comes_from() -> None:
@@ -53,7 +60,10 @@ def test_what_made_it_a_trial_is_whole_and_counted_where_there_is_no_room_for_al
     assert run.outcome is not None
     long = "a node that really died was suspected by all others within four seconds"
     outcome = replace(
-        run.outcome, verdict="PASS", violations=Violations(0, {}, ()), coverage={"it was cut": True, "it was slow": True, long: False}
+        run.outcome,
+        verdict="PASS",
+        violations=Violations(0, {}, ()),
+        coverage={"it was cut": True, "it was slow": True, long: False},
     )
     view = replace(OVER, runs={"broken": replace(run, outcome=outcome)})
     for height in (4, 5, 6):

@@ -38,7 +38,10 @@ def test_a_fault_is_told_while_it_lasts_unless_it_is_over_before_it_is_read() ->
     view = incidents_at(1.6)
     run = view.runs["broken"]
     late = replace(run.faults[0], ms=700.0)
-    assert "w1 is paused for 1.2 s: behind" in sentence(replace(view, runs={"broken": replace(run, faults=(late,))}), UIS["run"])[0]
+    assert (
+        "w1 is paused for 1.2 s: behind"
+        in sentence(replace(view, runs={"broken": replace(run, faults=(late,))}), UIS["run"])[0]
+    )
     restarted = tuple(FaultSeen(0, "kill", "w2", "time", 20.0, run.now_ns) for _ in range(3))
     assert "is down" not in sentence(replace(view, runs={"broken": replace(run, faults=restarted)}), UIS["run"])[0]
 
@@ -49,7 +52,9 @@ def test_why_a_fault_is_there_is_told_as_far_as_there_is_room_for_whole_clauses(
     assert run.opened is not None
     long = "behind the votes and before the decision: when it has been passed for 25 transfers, the next four wait there for a fifth"
     opened = replace(run.opened, plan=(replace(run.opened.plan[0], why=long), *run.opened.plan[1:]))
-    told = " ".join(" ".join(lines(rows(replace(view, runs={"broken": replace(run, opened=opened)}), UIS["run"], 80, 2))).split())
+    told = " ".join(
+        " ".join(lines(rows(replace(view, runs={"broken": replace(run, opened=opened)}), UIS["run"], 80, 2))).split()
+    )
     assert told.endswith("behind the votes and before the decision.")
 
 
@@ -57,10 +62,18 @@ def test_of_faults_that_come_together_the_first_of_the_card_is_told() -> None:
     """Links that are slow, and lose a little: the delay is what matters."""
     view = incidents_at(1.6)
     run = view.runs["broken"]
-    slow, loss = (FaultSeen(step, do, "w1 | w2 | payd", "time", 9_000.0, run.now_ns + step) for step, do in ((0, "slow"), (2, "loss")))
-    assert "all links have added latency" in sentence(replace(view, runs={"broken": replace(run, faults=(slow, loss))}), UIS["run"])[0]
+    slow, loss = (
+        FaultSeen(step, do, "w1 | w2 | payd", "time", 9_000.0, run.now_ns + step)
+        for step, do in ((0, "slow"), (2, "loss"))
+    )
+    assert (
+        "all links have added latency"
+        in sentence(replace(view, runs={"broken": replace(run, faults=(slow, loss))}), UIS["run"])[0]
+    )
     later = replace(loss, landed_ns=run.now_ns + 500_000_000)
-    assert "all links drop" in sentence(replace(view, runs={"broken": replace(run, faults=(slow, later))}), UIS["run"])[0]
+    assert (
+        "all links drop" in sentence(replace(view, runs={"broken": replace(run, faults=(slow, later))}), UIS["run"])[0]
+    )
 
 
 def test_a_run_by_hand_says_that_it_will_ask() -> None:
@@ -84,10 +97,14 @@ def test_where_nothing_is_done_to_anybody_no_fault_is_left_to_a_hand() -> None:
     view = VIEWS["not run"]
     assert view.card is not None
     assert "inject the faults manually" in sentence(view, UIS["run"])[0]
-    assert sentence(replace(view, card=replace(view.card, deeds=())), UIS["run"])[0].endswith("b for broken or c for fixed.")
+    assert sentence(replace(view, card=replace(view.card, deeds=())), UIS["run"])[0].endswith(
+        "b for broken or c for fixed."
+    )
 
 
-@pytest.mark.parametrize("found", [found for found in entries() if found.card is not None], ids=lambda found: found.row.slug)
+@pytest.mark.parametrize(
+    "found", [found for found in entries() if found.card is not None], ids=lambda found: found.row.slug
+)
 def test_whatever_a_card_does_somebody_can_do_by_hand(found: Entry) -> None:
     assert set(card_of(found).deeds) <= {*PROCESS_FAULT_WORDS, *LINK_FAULT_WORDS}
 
@@ -125,7 +142,9 @@ def test_before_the_first_run_one_is_told_how_long_both_will_take() -> None:
 def test_what_has_no_room_is_left_out_by_whole_statements() -> None:
     calm = incidents_at(0.05)
     assert calm.card is not None
-    card = replace(calm.card, watch=("two who say that they lead", "with a quorum one, and one that led", "term and leader " * 9))
+    card = replace(
+        calm.card, watch=("two who say that they lead", "with a quorum one, and one that led", "term and leader " * 9)
+    )
     view = replace(calm, card=card, runs={side: replace(run, opens=(), faults=()) for side, run in calm.runs.items()})
     said = " ".join(" ".join(lines(rows(view, UIS["run"], 80, 2))).split())
     assert said == "Watch: two who say that they lead; with a quorum one, and one that led."
@@ -168,7 +187,10 @@ def test_by_hand_with_another_setting_that_one_is_named_first() -> None:
     assert run.outcome is not None
     now = run.outcome.toggles | {"fencing": "on"}
     turned = FaultSeen(-1, "set", "fencing=on", "hand", None, run.went_ns, run.went_ns)
-    for begun_with, faults in ((now, run.faults), (run.outcome.toggles, (turned, *run.faults))):  # before the run, and while it stood still
+    for begun_with, faults in (
+        (now, run.faults),
+        (run.outcome.toggles, (turned, *run.faults)),
+    ):  # before the run, and while it stood still
         outcome = replace(run.outcome, by_hand=("pause w1",), toggles=begun_with)
         answered = replace(run, outcome=outcome, answers=("as it happened",), faults=faults, toggles=now)
         said = sentence(replace(view, runs={"broken": answered}), UIS["run"])[0]
@@ -187,7 +209,9 @@ def test_a_setting_turned_by_hand_is_not_said_to_be_repeated() -> None:
     assert run.outcome is not None
     typed = FaultSeen(-1, "type", "alice", "hand", None, run.went_ns, run.went_ns)
     now = run.outcome.toggles | {"fencing": "on"}
-    touched = replace(run, outcome=replace(run.outcome, by_hand=("set fencing=on", "type alice")), faults=(typed,), toggles=now)
+    touched = replace(
+        run, outcome=replace(run.outcome, by_hand=("set fencing=on", "type alice")), faults=(typed,), toggles=now
+    )
     for answers, again in (
         (("as it happened",), "Press v to repeat this in both runs, with default settings."),
         ((NOTHING,), "Press v to run both variants with the original faults."),
@@ -240,7 +264,9 @@ def test_a_busy_machine_is_not_blamed_for_what_somebody_killed_and_left_dead() -
     assert run.outcome is not None
     harmless = replace(run.outcome, by_hand=("kill w1",), violations=Violations(0, {}, ()))
     killed = FaultSeen(-1, "kill", "w1", "hand", None, run.went_ns + 1)
-    left = replace(run, ended_ns=run.went_ns + 12_000_000_000, faults=(killed,), answers=("crash w1",), outcome=harmless)
+    left = replace(
+        run, ended_ns=run.went_ns + 12_000_000_000, faults=(killed,), answers=("crash w1",), outcome=harmless
+    )
     assert not left.ran_out, "or the next run would be slower"
     said = sentence(replace(view, runs={"broken": left}), UIS["run"])[0]
     assert said.startswith("You killed w1")
@@ -251,7 +277,9 @@ def test_whoever_killed_a_process_for_good_is_told_how_it_comes_back() -> None:
     view = incidents_at(1.6)
     run = view.runs["broken"]
     killed = FaultSeen(-1, "kill", "w1", "hand", None, run.now_ns - 1_000_000_000)
-    assert sentence(replace(view, runs={"broken": replace(run, faults=(killed,))}), UIS["run"])[0].endswith(" Press r to restart it.")
+    assert sentence(replace(view, runs={"broken": replace(run, faults=(killed,))}), UIS["run"])[0].endswith(
+        " Press r to restart it."
+    )
     back = replace(killed, ms=2_000.0)
     assert "Press r" not in sentence(replace(view, runs={"broken": replace(run, faults=(back,))}), UIS["run"])[0]
 
@@ -263,7 +291,9 @@ def test_what_both_sides_came_to_alike_is_said_once() -> None:
         assert run.outcome is not None
         harmless = replace(run.outcome, verdict="VACUOUS", by_hand=("kill w1",), violations=Violations(0, {}, ()))
         runs[side] = replace(run, outcome=harmless)
-    assert sentence(replace(view, runs=runs), UIS["run"])[0].startswith("Applied to both runs: kill w1. Result: both had no violations.")
+    assert sentence(replace(view, runs=runs), UIS["run"])[0].startswith(
+        "Applied to both runs: kill w1. Result: both had no violations."
+    )
 
 
 def test_whoever_has_turned_a_setting_is_told_which_key_tries_it() -> None:
@@ -276,7 +306,10 @@ def test_whoever_has_turned_a_setting_is_told_which_key_tries_it() -> None:
     assert "the fixed run passed" in sentence(back, UIS["run"])[0]
     run = back.runs["broken"]
     ran = replace(back, runs={**back.runs, "broken": replace(run, toggles={**run.toggles, "fencing": "on"})})
-    assert sentence(ran, UIS["run"])[0] == "The next broken run uses the default settings again: press b to run it, or v for both."
+    assert (
+        sentence(ran, UIS["run"])[0]
+        == "The next broken run uses the default settings again: press b to run it, or v for both."
+    )
 
 
 def test_the_keys_that_try_many_turned_settings_are_not_cut_off_at_80_columns() -> None:
@@ -293,7 +326,12 @@ def test_whoever_did_something_harmless_is_told_that() -> None:
     assert run.outcome is not None
     killed = FaultSeen(-1, "kill", "w1", "hand", None, run.opens[0])
     none = replace(run.outcome.violations, count=0)
-    run = replace(run, faults=(killed,), answers=("crash w1",), outcome=replace(run.outcome, by_hand=("kill w1",), violations=none))
+    run = replace(
+        run,
+        faults=(killed,),
+        answers=("crash w1",),
+        outcome=replace(run.outcome, by_hand=("kill w1",), violations=none),
+    )
     told = sentence(replace(view, runs={"broken": run}), UIS["run"])[0]
     assert told == "You killed w1, inside the window. Result: the run had no violations. Press m to retry."
 
@@ -319,7 +357,9 @@ def test_whoever_turns_one_setting_is_told_what_it_alone_does(verdict: str, viol
     said = sentence(replace(view, runs={"broken": replace(run, outcome=outcome)}), UIS["run"])[0]
     assert said.startswith("With only fencing=on, the run ")
     assert came_to in said
-    shown = " ".join(" ".join(lines(rows(replace(view, runs={"broken": replace(run, outcome=outcome)}), UIS["run"], 80, 2))).split())
+    shown = " ".join(
+        " ".join(lines(rows(replace(view, runs={"broken": replace(run, outcome=outcome)}), UIS["run"], 80, 2))).split()
+    )
     assert "tab, ↓ for another setting" in shown, "also on a small terminal"
 
 
@@ -336,7 +376,12 @@ def test_whoever_turned_too_little_is_told_what_it_takes(cure: tuple[str, ...], 
     assert run.outcome is not None
     assert card is not None
     run = replace(run, outcome=replace(run.outcome, toggles={**run.outcome.toggles, "fencing": "on"}))
-    assert said in sentence(replace(view, card=replace(card, cure=cure), runs={"broken": run}), replace(UIS["run"], toggle="lock"))[0]
+    assert (
+        said
+        in sentence(
+            replace(view, card=replace(card, cure=cure), runs={"broken": run}), replace(UIS["run"], toggle="lock")
+        )[0]
+    )
 
 
 def test_what_cures_it_is_told_before_the_harm_where_there_is_no_room_for_both() -> None:
@@ -355,8 +400,12 @@ def test_what_cures_it_is_told_before_the_harm_where_there_is_no_room_for_both()
     assert "duplicate charge" not in shown
 
 
-@pytest.mark.parametrize(("cure", "warned"), [(("fencing=on", "lock=raft"), True), (("fencing=on",), False), (("lock=raft",), False)])
-def test_a_run_that_passed_with_a_part_of_the_cure_is_no_proof_that_the_rest_is_not_needed(cure: tuple[str, ...], warned: bool) -> None:
+@pytest.mark.parametrize(
+    ("cure", "warned"), [(("fencing=on", "lock=raft"), True), (("fencing=on",), False), (("lock=raft",), False)]
+)
+def test_a_run_that_passed_with_a_part_of_the_cure_is_no_proof_that_the_rest_is_not_needed(
+    cure: tuple[str, ...], warned: bool
+) -> None:
     view = incidents_at(sides=("broken",))
     run, card = view.runs["broken"], view.card
     assert run.outcome is not None

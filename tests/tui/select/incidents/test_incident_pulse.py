@@ -22,7 +22,9 @@ def told(view: IncidentView) -> str:
 def test_of_many_processes_each_sign_is_counted() -> None:
     died = ("supervisor", {"ms": 1_000, "event": "exited", "process": "p9", "status": -9})
     run = run_of("split-brain-scheduler", [*started([f"p{i}" for i in range(60)]), died], 2_000)
-    assert told(view_of("split-brain-scheduler", replace(run, counts={"a": 1}))).strip() == "▸BROKEN [◌9 ●59 ✖1] 1 record"
+    assert (
+        told(view_of("split-brain-scheduler", replace(run, counts={"a": 1}))).strip() == "▸BROKEN [◌9 ●59 ✖1] 1 record"
+    )
 
 
 def test_a_run_that_is_being_started_is_no_incident_that_never_ran() -> None:
@@ -34,10 +36,14 @@ def test_a_run_that_is_being_started_is_no_incident_that_never_ran() -> None:
 @pytest.mark.parametrize(
     ("verdict", "count", "as_card", "said"),
     [
-        ("PASS", 0, 10, "FAIL 10 → PASS, fixed"), ("FAIL", 1_003, 2_010, "FAIL 2 010 → FAIL 1 003, not fixed"), ("PASS", 0, 0, "PASS"),
+        ("PASS", 0, 10, "FAIL 10 → PASS, fixed"),
+        ("FAIL", 1_003, 2_010, "FAIL 2 010 → FAIL 1 003, not fixed"),
+        ("PASS", 0, 0, "PASS"),
     ],
-)  # fmt: skip
-def test_after_a_run_with_another_setting_it_says_which_and_what_came_of_it(verdict: str, count: int, as_card: int, said: str) -> None:
+)
+def test_after_a_run_with_another_setting_it_says_which_and_what_came_of_it(
+    verdict: str, count: int, as_card: int, said: str
+) -> None:
     view = incidents_at()
     run = view.runs["broken"]
     assert run.outcome is not None
@@ -48,14 +54,20 @@ def test_after_a_run_with_another_setting_it_says_which_and_what_came_of_it(verd
     assert told(replace(view, going=("broken",))).startswith("▸BROKEN [")
     assert view.card is not None
     half = replace(view, card=replace(view.card, cure=("fencing=on", "lock=raft")))
-    assert told(half).strip() == f"BROKEN fencing off → on: {said.replace('fixed', 'partial fix') if verdict == 'PASS' else said}"
+    assert (
+        told(half).strip()
+        == f"BROKEN fencing off → on: {said.replace('fixed', 'partial fix') if verdict == 'PASS' else said}"
+    )
 
 
 @pytest.mark.parametrize(
     ("turned", "named"),
     [
         ({"fencing": "on", "watchdog": "on"}, "fencing off → on, watchdog off → on"),
-        ({"fencing": "on", "watchdog": "on", "check_before_write": "on"}, "fencing=on, watchdog=on, check_before_write=on"),
+        (
+            {"fencing": "on", "watchdog": "on", "check_before_write": "on"},
+            "fencing=on, watchdog=on, check_before_write=on",
+        ),
         ({"fencing": "on", "watchdog": "on", "check_before_write": "on", "lock": "raft"}, "4 settings changed"),
     ],
 )
@@ -63,8 +75,12 @@ def test_what_many_settings_came_to_is_never_cut(turned: dict[str, str], named: 
     view = incidents_at()
     run = view.runs["broken"]
     assert run.outcome is not None
-    outcome = replace(run.outcome, toggles=run.outcome.toggles | turned, verdict="PASS", violations=Violations(0, {}, ()))
-    view = replace(view, runs={**view.runs, "broken": replace(run, toggles=outcome.toggles, outcome=outcome)}, as_card=10)
+    outcome = replace(
+        run.outcome, toggles=run.outcome.toggles | turned, verdict="PASS", violations=Violations(0, {}, ())
+    )
+    view = replace(
+        view, runs={**view.runs, "broken": replace(run, toggles=outcome.toggles, outcome=outcome)}, as_card=10
+    )
     assert told(view).strip() == f"BROKEN {named}: FAIL 10 → PASS, fixed"
 
 
@@ -82,7 +98,9 @@ def test_harm_by_hand_that_proves_nothing_has_its_reason() -> None:
     over = incidents_at(sides=("broken",))
     run = over.runs["broken"]
     assert run.outcome is not None
-    outcome = replace(run.outcome, by_hand=("pause w1",), verdict="VACUOUS", coverage={"w1 slept": True, "w2 took its locks": False})
+    outcome = replace(
+        run.outcome, by_hand=("pause w1",), verdict="VACUOUS", coverage={"w1 slept": True, "w2 took its locks": False}
+    )
     view = replace(over, runs={"broken": replace(run, outcome=outcome)})
     assert told(view).strip() == "BROKEN inconclusive. Not met: w2 took its locks"
     long = replace(outcome, coverage={"w2 took all the locks that w1 had held until then, and charged": False})

@@ -23,7 +23,9 @@ PAUSE = AskedFault("pause", "w1", 2_500.0)
 
 def asking(*asks: AskedFault) -> IncidentView:
     view = incidents_at(0.1, ("broken",))
-    return replace(view, runs={"broken": replace(view.runs["broken"], asks=asks, stood_ns=14_000_000_000)}, by_hand=("broken",))
+    return replace(
+        view, runs={"broken": replace(view.runs["broken"], asks=asks, stood_ns=14_000_000_000)}, by_hand=("broken",)
+    )
 
 
 def told(view: IncidentView, width: int) -> list[str]:
@@ -40,7 +42,10 @@ def test_the_question_names_whom_it_is_about_and_every_answer() -> None:
 @pytest.mark.parametrize(
     ("width", "said"),
     [
-        (120, "The original fault hit w2 here: behind the votes; the next four wait there for a fifth. Inject a fault into w2?"),
+        (
+            120,
+            "The original fault hit w2 here: behind the votes; the next four wait there for a fifth. Inject a fault into w2?",
+        ),
         (80, "The original fault hit w2 here: behind the votes. Inject a fault into w2?"),
         (60, "Original fault: behind the votes. Inject it?"),
     ],
@@ -53,8 +58,13 @@ def test_outside_of_the_window_the_card_says_what_this_moment_is(width: int, sai
 def test_a_window_that_has_no_room_gives_way_to_what_the_card_says_of_its_fault() -> None:
     view = asking(AskedFault("kill", "w1", 1_000.0, "the failure is known; if there is a log, it is in it"))
     assert view.card is not None
-    longer = replace(view, card=replace(view.card, window="a room was refused, and nothing has been given back for a while"))
-    assert told(longer, 120)[0] == "A room was refused, and nothing has been given back for a while. Inject a fault into w1?"
+    longer = replace(
+        view, card=replace(view.card, window="a room was refused, and nothing has been given back for a while")
+    )
+    assert (
+        told(longer, 120)[0]
+        == "A room was refused, and nothing has been given back for a while. Inject a fault into w1?"
+    )
     assert told(longer, 80)[0] == "Original fault: the failure is known. Inject it?"
 
 
@@ -122,12 +132,20 @@ def test_afterwards_it_says_what_one_did() -> None:
     ("asks", "said"),
     [
         ((AskedFault("cut", "w1 | w2 fraud payd", 10_000.0),), "enter: partition w1 for 10 s (original) · space: skip"),
-        ((AskedFault("drop_response", "w1 > payd"),), "enter: drop the responses from payd to w1 (original) · space: skip"),
-        ((AskedFault("slow", "w1 | w2 | payd", 500.0),), "enter: add latency to all links for 0.5 s (original) · space: skip"),
-        ((AskedFault("cut", "w1 | w2 fraud payd", 9_000.0), AskedFault("pause", "w1", 6_000.0)),
-         "enter: partition w1 for 9 s, and pause w1 for 6 s (original) · space: skip"),
+        (
+            (AskedFault("drop_response", "w1 > payd"),),
+            "enter: drop the responses from payd to w1 (original) · space: skip",
+        ),
+        (
+            (AskedFault("slow", "w1 | w2 | payd", 500.0),),
+            "enter: add latency to all links for 0.5 s (original) · space: skip",
+        ),
+        (
+            (AskedFault("cut", "w1 | w2 fraud payd", 9_000.0), AskedFault("pause", "w1", 6_000.0)),
+            "enter: partition w1 for 9 s, and pause w1 for 6 s (original) · space: skip",
+        ),
     ],
-)  # fmt: skip
+)
 def test_of_links_it_is_said_which_ones(asks: tuple[AskedFault, ...], said: str) -> None:
     assert told(asking(*asks), 80)[1] == said
 
@@ -136,7 +154,9 @@ def test_of_links_it_is_said_which_ones(asks: tuple[AskedFault, ...], said: str)
 def test_what_a_moment_is_has_room_at_80_columns(card: Card) -> None:
     """The card's first words for it; a colon or a semicolon parts them from the rest."""
     for fault in card.fault:
-        said = told(asking(AskedFault(fault.do, "x" if fault.target == "w1" else fault.target, 1_000.0, fault.why)), 80)[0]
+        said = told(
+            asking(AskedFault(fault.do, "x" if fault.target == "w1" else fault.target, 1_000.0, fault.why)), 80
+        )[0]
         assert re.split("[:;] ", fault.why)[0] in said
 
 

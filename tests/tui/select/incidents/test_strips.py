@@ -52,7 +52,9 @@ def test_what_is_no_strip_is_left_blank() -> None:
 
 
 def test_the_incident_shows_whose_cells_are_marked() -> None:
-    view = view_of("cms-collateral", sketch({"levels": "9" * 256, "marked": [3]}, {"levels": "9" * 256, "marked": [77]}))
+    view = view_of(
+        "cms-collateral", sketch({"levels": "9" * 256, "marked": [3]}, {"levels": "9" * 256, "marked": [77]})
+    )
     shown = whole(broken.rows(view, UiState(), 78, 8))
     assert shown.count("◆") == 3  # the note, and one in each row
     assert "198.18.0.28" in shown
@@ -61,18 +63,26 @@ def test_the_incident_shows_whose_cells_are_marked() -> None:
 def test_what_was_left_out_of_a_merge_is_faint_and_a_shorter_strip_is_shorter() -> None:
     short, long = {"levels": "3" * 64, "used": 64}, {"levels": "3" * 128, "used": 64}
     told = [("merged", short), ("shard 1", short), ("shard 3", long)]
-    rows = [("trace/merger", {"ms": 100, "event": "hll.row", "row": row, "precision": 14, "cells": cells}) for row, cells in told]
+    rows = [
+        ("trace/merger", {"ms": 100, "event": "hll.row", "row": row, "precision": 14, "cells": cells})
+        for row, cells in told
+    ]
     shown = lines(broken.rows(view_of("hll-bad-merge", run_of("hll-bad-merge", rows, 200)), UiState(), 178, 7))
     strip = {line[:9].strip(): line.split()[-1] for line in shown if line}
     assert strip["merged"] == strip["shard 1"] == "░" * 64
     assert strip["shard 3"] == "░" * 64 + "·" * 64
 
 
-@pytest.mark.parametrize(("width", "room"), [(78, 15), (118, 26), (98, 17)], ids=["80x24, zoomed", "120x36, zoomed", "200x50"])
+@pytest.mark.parametrize(
+    ("width", "room"), [(78, 15), (118, 26), (98, 17)], ids=["80x24, zoomed", "120x36, zoomed", "200x50"]
+)
 def test_ten_shards_and_their_merge_have_a_strip_each(width: int, room: int) -> None:
     names = ["merged", *(f"shard {number}" for number in range(1, 11))]
     cells = {"levels": "3" * 128}
-    rows = [("trace/merger", {"ms": 100, "event": "hll.row", "row": name, "precision": 14, "cells": cells}) for name in names]
+    rows = [
+        ("trace/merger", {"ms": 100, "event": "hll.row", "row": name, "precision": 14, "cells": cells})
+        for name in names
+    ]
     shown = lines(broken.rows(view_of("hll-bad-merge", run_of("hll-bad-merge", rows, 200)), UiState(), width, room))
     assert [line[:9].strip() for line in shown if "░" in line and line[:9].strip()] == names
 

@@ -15,7 +15,12 @@ from tui.state import UiState
 
 OVER = incidents_at()
 COLUMNS = tuple(
-    Column(title=f"{title} in all", of="ledger:x", bad="> 1" if title == "paid" else "", good="> 0" if title == "sold" else "")
+    Column(
+        title=f"{title} in all",
+        of="ledger:x",
+        bad="> 1" if title == "paid" else "",
+        good="> 0" if title == "sold" else "",
+    )
     for title in ("asked", "held", "paid", "tried", "sold")
 )
 
@@ -28,17 +33,24 @@ def pair(rows: int, sold: dict[str, set[int]]) -> IncidentView:
         assert run.opened is not None
         cells = {f"u{row}": {i: Cell(1, i) for i in range(5) if i < 4 or row in sold[side]} for row in range(rows)}
         runs[side] = replace(
-            run, opened=replace(run.opened, view=View(title="units", rows="unit", column=COLUMNS)), rows=cells, counters=()
+            run,
+            opened=replace(run.opened, view=View(title="units", rows="unit", column=COLUMNS)),
+            rows=cells,
+            counters=(),
         )
     return replace(OVER, runs=runs)
 
 
 def table(view: IncidentView, side: str, width: int, height: int) -> list[str]:
-    return ["".join(text for text, _ in row).rstrip() for row in picture.rows_of(view, side, UiState(screen="run"), width, height)][1:]
+    return [
+        "".join(text for text, _ in row).rstrip()
+        for row in picture.rows_of(view, side, UiState(screen="run"), width, height)
+    ][1:]
 
 
 @pytest.mark.parametrize(
-    ("width", "shown"), [(80, ["asked", "held", "paid", "tried", "sold"]), (58, ["asked", "paid", "sold"]), (36, ["paid", "sold"])]
+    ("width", "shown"),
+    [(80, ["asked", "held", "paid", "tried", "sold"]), (58, ["asked", "paid", "sold"]), (36, ["paid", "sold"])],
 )
 def test_no_column_is_cut_and_those_that_decide_stay(width: int, shown: list[str]) -> None:
     view = pair(3, {side: {0, 1, 2} for side in SIDES})
@@ -70,7 +82,10 @@ def test_what_the_verdict_names_is_shown_and_marked_though_no_value_of_it_is_red
     view = pair(40, {side: set(range(40)) - {17} for side in SIDES})
     broken = view.runs["broken"]
     assert broken.outcome is not None
-    found = replace(broken.outcome.violations, evidence=(Evidence("stranded", ("ledger/x:1",), "hold:u17: held by u3, who is dead"),))
+    found = replace(
+        broken.outcome.violations,
+        evidence=(Evidence("stranded", ("ledger/x:1",), "hold:u17: held by u3, who is dead"),),
+    )
     judged = replace(broken, outcome=replace(broken.outcome, violations=found))
     shown = table(replace(view, runs={"broken": judged}), "broken", 80, 6)
     assert any(line.startswith("✖u17 ") for line in shown)
@@ -83,7 +98,9 @@ def test_a_verdict_about_slot_4_marks_that_slot_and_not_the_one_with_the_number_
     view = pair(3, {side: {0, 1, 2} for side in SIDES})
     broken = view.runs["broken"]
     assert broken.outcome is not None
-    found = replace(broken.outcome.violations, evidence=(Evidence("never_mailed", ("truth.json",), "tick@4 to 1: never sent"),))
+    found = replace(
+        broken.outcome.violations, evidence=(Evidence("never_mailed", ("truth.json",), "tick@4 to 1: never sent"),)
+    )
     rows = {str(slot): broken.rows["u0"] for slot in range(1, 6)}
     judged = replace(broken, rows=rows, outcome=replace(broken.outcome, violations=found))
     shown = table(replace(view, runs={"broken": judged}), "broken", 80, 9)
@@ -101,12 +118,17 @@ def test_when_all_is_over_what_a_cure_did_stays_though_later_rows_are_left_out()
 
 def test_counters_that_just_fit_are_whole() -> None:
     view = pair(3, {side: {0, 1, 2} for side in SIDES})
-    counters = tuple(Column(title=title, of="ledger:x", bad="> 20") for title in ("newest version", "started", "started with version 1"))
+    counters = tuple(
+        Column(title=title, of="ledger:x", bad="> 20")
+        for title in ("newest version", "started", "started with version 1")
+    )
     for side in SIDES:
         run = view.runs[side]
         assert run.opened is not None
         counted = replace(
-            run, opened=replace(run.opened, view=replace(run.view, counter=counters)), counters=(Cell(2, 0), Cell(9, 0), Cell(22, 0))
+            run,
+            opened=replace(run.opened, view=replace(run.view, counter=counters)),
+            counters=(Cell(2, 0), Cell(9, 0), Cell(22, 0)),
         )
         view = replace(view, runs={**view.runs, side: replace(counted, struck=frozenset())})
     needed = len(" newest version 2  started 9  started with version 1 22 ✖")

@@ -23,9 +23,10 @@ def inverted(found: list[Row]) -> list[str]:
 def test_each_editor_says_what_is_pending_and_whether_all_have_one_text() -> None:
     found = rows()
     assert [line.strip() for line in lines(found) if "revision" in line] == [
-        "●alice  ✓ in sync  pending 4  revision 11", "●bob  ✓ in sync  pending 0  revision 11",
+        "●alice  ✓ in sync  pending 4  revision 11",
+        "●bob  ✓ in sync  pending 0  revision 11",
         "●docs  ✓ in sync  revision 11",
-    ]  # fmt: skip
+    ]
     assert inverted(found) == []
     assert whole(rows("other ")).count("differs") == 3
 

@@ -17,7 +17,10 @@ def tile(run: RunView, number: int, width: int, room: int) -> list[str]:
     count = len(run.view.column)
     cells = (width - 1 - tiles.GAP * (count - 1)) // count
     begin = 1 + number * (cells + tiles.GAP)
-    return [line.ljust(width)[begin : begin + cells].rstrip() for line in lines(tiles.rows(run, [run], UiState(), width, room))]
+    return [
+        line.ljust(width)[begin : begin + cells].rstrip()
+        for line in lines(tiles.rows(run, [run], UiState(), width, room))
+    ]
 
 
 def test_a_replica_that_has_what_another_lacks_is_seen_beside_it() -> None:
@@ -58,7 +61,8 @@ def test_a_key_is_compared_with_what_the_other_side_reads(at: int, sign: str) ->
 def test_a_read_that_failed_is_no_write_that_was_refused() -> None:
     """The verdict counts writes only, by the same name."""
     asked = [
-        ("history/weu", {"ms": ms, "type": "fail", "f": f, "value": {"key": "eu-1"}}) for ms, f in ((1, "get"), (2, "put"), (3, "get"))
+        ("history/weu", {"ms": ms, "type": "fail", "f": f, "value": {"key": "eu-1"}})
+        for ms, f in ((1, "get"), (2, "put"), (3, "get"))
     ]
     assert run_of("local-quorum-divergence", asked, 10).counters[0].value == 1
 

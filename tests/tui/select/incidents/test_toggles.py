@@ -12,7 +12,9 @@ from tui.select.incidents.toggles import cells_wanted, rows
 from tui.state import UiState
 
 
-@pytest.mark.parametrize("found", [found for found in entries() if found.card is not None], ids=lambda found: found.row.slug)
+@pytest.mark.parametrize(
+    "found", [found for found in entries() if found.card is not None], ids=lambda found: found.row.slug
+)
 def test_no_value_is_cut_nor_what_an_arrow_before_it_means(found: Entry) -> None:
     untouched = IncidentView(card=card_of(found))
     other = next(toggle for toggle in untouched.toggles if toggle.broken != toggle.canonical)
@@ -23,7 +25,9 @@ def test_no_value_is_cut_nor_what_an_arrow_before_it_means(found: Entry) -> None
     assert "→ next run" in wide[0]
 
 
-@pytest.mark.parametrize("found", [found for found in entries() if found.card is not None], ids=lambda found: found.row.slug)
+@pytest.mark.parametrize(
+    "found", [found for found in entries() if found.card is not None], ids=lambda found: found.row.slug
+)
 def test_what_a_setting_does_is_whole_on_a_small_terminal(found: Entry) -> None:
     view = IncidentView(card=card_of(found))
     for toggle in view.toggles:

@@ -15,7 +15,10 @@ BROKEN, CANONICAL = (incidents_at().runs[side] for side in ("broken", "canonical
 def _with(run: RunView, *cells: int, **more: object) -> RunView:
     """One row: published too often, and dropped."""
     assert run.opened is not None
-    columns = (Column(title="published", of="ledger:published", bad="> 1"), Column(title="dropped", of="ledger:dropped", good="> 0"))
+    columns = (
+        Column(title="published", of="ledger:published", bad="> 1"),
+        Column(title="dropped", of="ledger:dropped", good="> 0"),
+    )
     view = View(title="events", column=columns, counter=columns[:1])
     rows = {"event": {i: Cell(value, 0) for i, value in enumerate(cells)}}
     return replace(run, opened=replace(run.opened, view=view), rows=rows, counters=(Cell(2, 0),), **more)

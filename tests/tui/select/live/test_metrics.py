@@ -16,7 +16,9 @@ from tui.state import UiState
 
 @pytest.mark.parametrize("width", range(31, 60))
 def test_green_lights_are_told_in_whole_words(width: int) -> None:
-    assert whole(metrics.rows(healthy(), UiState(), width, 12)).endswith("10/10 checks pass: 8 invariants, linearizable, no lost writes")
+    assert whole(metrics.rows(healthy(), UiState(), width, 12)).endswith(
+        "10/10 checks pass: 8 invariants, linearizable, no lost writes"
+    )
 
 
 @pytest.mark.parametrize("height", range(6, 14))
@@ -41,7 +43,13 @@ def _judged(*violated: str) -> ClusterView:
     counted = e.AckedCounted(NOW, 1541, 0, ())
     return fold_all(
         healthy(),
-        [counted, *[e.LightChanged(NOW, light, "violated", f"{light} has evidence that takes more than one row", 9) for light in violated]],
+        [
+            counted,
+            *[
+                e.LightChanged(NOW, light, "violated", f"{light} has evidence that takes more than one row", 9)
+                for light in violated
+            ],
+        ],
     )
 
 
@@ -50,7 +58,11 @@ def _told(*violated: str, width: int = 38) -> list[str]:
 
 
 def test_lost_writes_stand_before_every_other_red_light() -> None:
-    red = [line for line in _told("leader completeness", "linearizable", "log matching", "reads are fresh", "acked") if "✖" in line]
+    red = [
+        line
+        for line in _told("leader completeness", "linearizable", "log matching", "reads are fresh", "acked")
+        if "✖" in line
+    ]
     assert red[0].startswith("✖ write durability violated")
     assert red[1].startswith("✖ linearizability violated")
     assert red[-1] == "✖ and 2 more (press 6 to list)"

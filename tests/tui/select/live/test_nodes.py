@@ -82,7 +82,9 @@ def test_leader_has_no_lag_when_its_report_is_older_than_a_followers() -> None:
     view = healthy()
     name, node = next((name, node) for name, node in view.nodes.items() if node.state and node.state.role == "leader")
     assert node.state is not None
-    view = replace(view, nodes={**view.nodes, name: replace(node, state=replace(node.state, commit=node.state.commit - 3))})
+    view = replace(
+        view, nodes={**view.nodes, name: replace(node, state=replace(node.state, commit=node.state.commit - 3))}
+    )
     table = rows(view, UiState(), 78, 8)
     end = lines(table)[0].index("lag") + len("lag")
     assert line_with(table, "leader")[:end].endswith(" -")

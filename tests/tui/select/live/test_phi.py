@@ -17,12 +17,16 @@ from tui.state import Row, UiState
 
 @pytest.mark.parametrize("shapes", [WIDE, WIDE_ASCII])
 @pytest.mark.parametrize(("phi_tenths", "convicted"), [(79, False), (80, True), (990, True)])
-def test_from_the_threshold_on_a_cell_has_the_shape_of_a_conviction(shapes: tuple[str, ...], phi_tenths: int, convicted: bool) -> None:
+def test_from_the_threshold_on_a_cell_has_the_shape_of_a_conviction(
+    shapes: tuple[str, ...], phi_tenths: int, convicted: bool
+) -> None:
     assert (shapes[level(phi_tenths, 8.0)] == shapes[-1]) is convicted
 
 
 @pytest.mark.parametrize(
-    ("convicted", "told"), [(False, "n2 cleared n1 12.0 s ago"), (True, "n2 suspected n1 12.0 s ago: false")], ids=["cleared", "over"]
+    ("convicted", "told"),
+    [(False, "n2 cleared n1 12.0 s ago"), (True, "n2 suspected n1 12.0 s ago: false")],
+    ids=["cleared", "over"],
 )
 def test_a_verdict_that_is_over_says_how_old_it_is(convicted: bool, told: str) -> None:
     verdict = e.Verdict("n2", NOW - 12 * SECOND, "n1", convicted, 81, "akka", 450_000)
@@ -31,7 +35,9 @@ def test_a_verdict_that_is_over_says_how_old_it_is(convicted: bool, told: str) -
 
 def test_a_conviction_in_force_stands_without_an_age() -> None:
     verdict = e.Verdict("n2", NOW, "n1", True, 81, "akka", 450_000)
-    assert "n2 suspects n1: false suspicion" in [line.strip() for line in lines(rows(fold_all(healthy(), [verdict]), UiState(), 36, 16))]
+    assert "n2 suspects n1: false suspicion" in [
+        line.strip() for line in lines(rows(fold_all(healthy(), [verdict]), UiState(), 36, 16))
+    ]
 
 
 @pytest.mark.parametrize(("left_us", "when"), [(300, "shortly"), (200_000, "in 200 ms")])
@@ -52,7 +58,9 @@ def test_a_verdict_since_the_last_report_counts_already(convicted: bool) -> None
     before = {"phi_tenths": 50, "countdown_us": 200_000} if convicted else {"phi_tenths": 90, "countdown_us": 0}
     beliefs = tuple(replace(b, **before) if b.node == "n1" else b for b in state.beliefs)
     verdict = e.Verdict("n2", view.now_us + 1, "n1", convicted, 81, "akka", 450_000)
-    told = "\n".join(lines(rows(fold_all(view, [replace(state, at_us=view.now_us, beliefs=beliefs), verdict]), UiState(), 60, 16)))
+    told = "\n".join(
+        lines(rows(fold_all(view, [replace(state, at_us=view.now_us, beliefs=beliefs), verdict]), UiState(), 60, 16))
+    )
     assert ("n1 suspected by n2" in told) is convicted
     assert "n2 will suspect n1" not in told
 
@@ -75,7 +83,9 @@ def test_paused_observer_has_no_numbers() -> None:
 
 @pytest.mark.parametrize(("nodes", "width"), [(5, 23), (12, 36), (50, 200)])
 def test_matrix_falls_back_to_shades(nodes: int, width: int) -> None:
-    assert not re.search(r"\d\.\d", "".join(lines(rows(healthy(nodes), UiState(), width, 40))[:nodes]).partition("≥")[0])
+    assert not re.search(
+        r"\d\.\d", "".join(lines(rows(healthy(nodes), UiState(), width, 40))[:nodes]).partition("≥")[0]
+    )
 
 
 @pytest.mark.parametrize("name", views.ALL)

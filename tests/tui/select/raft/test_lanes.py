@@ -105,7 +105,9 @@ def test_scrolling_goes_back_in_the_log() -> None:
 def test_orders() -> None:
     def named(order: str) -> list[str]:
         rows = lines(lanes.rows(sample.mock_up(), UiState(order=order), 118, 20))
-        return [line[4:7].strip() for line in rows if line[2:3] in "AB" and "┃" in line[:90] and "entry from" not in line]
+        return [
+            line[4:7].strip() for line in rows if line[2:3] in "AB" and "┃" in line[:90] and "entry from" not in line
+        ]
 
     assert named("id") == ["n1", "n2", "n3", "n4", "n5", "n6", "n7", "n8", "n9"]
     assert named("side")[0] == "n3"
