@@ -57,7 +57,8 @@ class Decision(msgspec.Struct, frozen=True):
 
 
 # Drifts multiply; a clock outside these would stand still, or leave the range of integers that a message carries.
-DRIFT_MIN, DRIFT_MAX = 0.01, 100.0
+DRIFT_MIN = 0.01
+DRIFT_MAX = 100.0
 
 PASS = Decision(delays_us=(0,))
 
@@ -167,7 +168,8 @@ def sides_of(plan: FaultPlan, nodes: Iterable[NodeId]) -> tuple[tuple[NodeId, ..
 
 
 def _reachable(start: NodeId, among: list[NodeId], severed: set[tuple[NodeId, NodeId]]) -> set[NodeId]:
-    seen, frontier = {start}, [start]
+    seen = {start}
+    frontier = [start]
     while frontier:
         node = frontier.pop()
         for other in among:

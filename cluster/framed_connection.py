@@ -71,7 +71,8 @@ class CallbackConnection(FramedConnection[T]):
         over: Callable[[CallbackConnection[T]], None],
     ) -> None:
         super().__init__(codec)
-        self._on_message, self._on_end = heard, over
+        self._on_message = heard
+        self._on_end = over
 
     def received(self, message: T) -> None:
         self._on_message(self, message)

@@ -82,7 +82,8 @@ class FrameSplitter:
     def _split_frames(self, data: bytes | bytearray) -> tuple[list[bytes], int]:
         """The bodies of the whole frames in `data`, and where the last of them ends."""
         bodies: list[bytes] = []
-        begin, end = HEADER_BYTES, 0
+        begin = HEADER_BYTES
+        end = 0
         while begin <= len(data):
             (length,) = _length_at(data, end)
             if length > self._limit_bytes:

@@ -106,7 +106,8 @@ class LabClockSetter(LabClock):
 
     def run(self, speed: int, true_us: Micros) -> None:
         """From now on at `speed`, in parts of a million; 0: it stands."""
-        number, lab_us = self._words[0] + 1, self.now(true_us)
+        number = self._words[0] + 1
+        lab_us = self.now(true_us)
         place = _place_of(number)
         self._words[place], self._words[place + 1], self._words[place + 2] = true_us, lab_us, speed
         self._words[0] = number

@@ -193,7 +193,9 @@ class Leases:
 
     def set_pace(self, pace: float, now: Micros) -> tuple[Lease, ...]:
         """Law 3: what is left of every lease lasts longer, or shorter. Returns the leases with their new deadlines."""
-        at_us, longer, self.pace = self._now_or_freeze_time(now), self.pace / pace, pace
+        at_us = self._now_or_freeze_time(now)
+        longer = self.pace / pace
+        self.pace = pace
         self._version += 1
         for number, lease in self._leases.items():
             if lease.until_us:

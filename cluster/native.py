@@ -70,7 +70,10 @@ MANIFEST: Final = "manifest"
 # Names files, and which Python they are for.
 _SUFFIX: Final = EXTENSION_SUFFIXES[0]
 
-USED, OFF, NONE, STALE = "used", "off", "none", "stale"
+USED = "used"
+OFF = "off"
+NONE = "none"
+STALE = "stale"
 
 
 def place() -> Path:

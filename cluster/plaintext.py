@@ -35,7 +35,8 @@ _ZERO_BYTE_PATTERNS = (
     (b"x\0x\0", "utf-16-le"),
 )
 # A line end of UTF-16 in a text that is none; and so many letters in UTF-16 without a zero between them, which not even Chinese has.
-_UTF16_IN_UTF8, _UTF8_IN_UTF16 = re.compile(rb"[\t\r -~]\0\n\0"), re.compile(rb"[\t\n\r -~]{40}")
+_UTF16_IN_UTF8 = re.compile(rb"[\t\r -~]\0\n\0")
+_UTF8_IN_UTF16 = re.compile(rb"[\t\n\r -~]{40}")
 _ARCHIVES = (
     (b"PK\x03\x04", "a zip archive"),
     (b"BZh", "compressed with bzip2"),
@@ -65,7 +66,8 @@ class NotText(UsageError):
 
     def __init__(self, line: int, reason: str) -> None:
         super().__init__(f"line {line}: {reason}")
-        self.line, self.reason = line, reason
+        self.line = line
+        self.reason = reason
 
 
 def is_read_by_line(line: bytes) -> bool:

@@ -199,7 +199,9 @@ def sweep(
     in at most `shrink_runs` runs each. A `KeyboardInterrupt` is kept as `interrupted` (Law 4), `EnvironmentFailed` as `trouble` (Law 6)
     unless nothing was played before it. `script` is the source of `template.script`, for its line numbers."""
     began_s = time.monotonic()
-    totals, hashes, failing = Totals(), hashlib.blake2b(digest_size=16), list[Outcome]()
+    totals = Totals()
+    hashes = hashlib.blake2b(digest_size=16)
+    failing = list[Outcome]()
     totals.lines = [LineResult(line) for line in script]
     outcomes = chain.from_iterable(engine(_chunks(template, first, last)))
     try:
@@ -273,7 +275,8 @@ def document(totals: Totals, repros: dict[int, str]) -> dict[str, object]:
 
 
 def _violation(failure: Failure, repros: dict[int, str]) -> dict[str, object]:
-    found, smallest = failure.outcome, failure.smallest
+    found = failure.outcome
+    smallest = failure.smallest
     assert found.violation is not None
     later = found.later_violation
     return {

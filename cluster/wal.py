@@ -198,13 +198,15 @@ class Replay:
         self._committed = max(self._committed, snapshot.index)
         if self.base_term is None:
             del self.entries[: max(0, snapshot.index + 1 - begins)]
-            self.first_index, self.base_term = snapshot.index + 1, snapshot.term
+            self.first_index = snapshot.index + 1
+            self.base_term = snapshot.term
         return False
 
     def _clear_entries(self, index: int, term: int) -> None:
         """Nothing of the log counts; it goes on after `index`."""
         self.entries = []
-        self.first_index, self.base_term = index + 1, term
+        self.first_index = index + 1
+        self.base_term = term
 
     def _restart_after(self, index: int, term: int) -> None:
         """The same, for a snapshot: that is of committed entries only."""
@@ -230,7 +232,8 @@ class Replay:
             )
         if self.segments and header.salt != self.salt:
             raise CorruptLog(path, 0, "the segment belongs to another log")
-        self.segments, self.salt = header.number, header.salt
+        self.segments = header.number
+        self.salt = header.salt
         offset = SEGMENT_HEADER_BYTES
         while offset < len(data):
             found = _record_at(data, offset, header.salt)
@@ -245,7 +248,8 @@ class Replay:
                 self._apply(found.body, path, offset)
             if found.behind:
                 self._committed = max(self._committed, self.last_index + 1 - found.behind)
-            self.sequence, offset = found.sequence, found.end
+            self.sequence = found.sequence
+            offset = found.end
         return offset
 
     def _apply_first_record(self, number: int, body: Body, path: str) -> None:
@@ -287,7 +291,9 @@ class Replay:
         if from_index >= self.first_index:
             del self.entries[from_index - self.first_index :]
         else:  # into what went with older segments: the term before it is not known any more
-            self.entries, self.first_index, self.base_term = [], from_index, None
+            self.entries = []
+            self.first_index = from_index
+            self.base_term = None
 
     def _check_log_end(self, data: bytes, path: str, offset: int, salt: int, reason: str, last: bool) -> None:
         """Decide whether the log ends here (an unfinished write, or nothing at all) or is damaged (Law 2)."""

@@ -75,14 +75,19 @@ class WalWriter:
 
     def rewind(self, sequence: int, origin: Origin) -> None:
         """What was encoded since then was not written."""
-        self.sequence, self.origin = sequence, origin
+        self.sequence = sequence
+        self.origin = origin
 
     def _update_origin(self, persist: Persist) -> None:
-        index, term, hard = self.origin.last_index, self.origin.last_term, persist.hard or self.origin.hard
+        index = self.origin.last_index
+        term = self.origin.last_term
+        hard = persist.hard or self.origin.hard
         if persist.installed and persist.snapshot is not None:
-            index, term = persist.snapshot.index, persist.snapshot.term
+            index = persist.snapshot.index
+            term = persist.snapshot.term
         if persist.entries:
-            index, term = persist.first_index + len(persist.entries) - 1, persist.entries[-1].term
+            index = persist.first_index + len(persist.entries) - 1
+            term = persist.entries[-1].term
         self.origin = Origin(index, term, hard)
 
     def _encode_record(self, body: Body, behind: int = 0) -> bytes:
@@ -105,11 +110,13 @@ def _record_bodies(persist: Persist) -> Iterator[Body]:
         yield Reset(persist.snapshot.index, persist.snapshot.term)
     if persist.truncate_from is not None:
         yield Truncation(persist.truncate_from)
-    first, size = 0, 0
+    first = 0
+    size = 0
     for at, entry in enumerate(persist.entries):
         if size and size + len(entry.data) > RECORD_BODY_GOAL:
             yield Batch(persist.first_index + first, persist.entries[first:at])
-            first, size = at, 0
+            first = at
+            size = 0
         size += len(entry.data)
     if persist.entries:
         yield Batch(persist.first_index + first, persist.entries[first:])

@@ -159,7 +159,8 @@ def unseal(secret: bytes, data: bytes) -> GossipDatagram:
     """Raises `ProtocolError` for whatever this run's nodes did not sign."""
     if len(data) > DATAGRAM_BYTES_MAX:
         raise ProtocolError("datagram too large")
-    tag, body = data[:TAG_BYTES], data[TAG_BYTES:]
+    tag = data[:TAG_BYTES]
+    body = data[TAG_BYTES:]
     if not hmac.compare_digest(tag, hashlib.blake2b(body, key=secret, digest_size=TAG_BYTES).digest()):
         raise ProtocolError("datagram failed authentication: wrong secret")
     try:

@@ -48,7 +48,8 @@ class NumberRange(click.ParamType[tuple[int, int]]):
     name = "range"
 
     def __init__(self, what: str, most: int) -> None:
-        self._what, self._most = what, most
+        self._what = what
+        self._most = most
 
     def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> tuple[int, int]:
         first, last = read_range(str(value)) or (1, 0)

@@ -59,7 +59,8 @@ if TYPE_CHECKING:
     from tui.timeline_tab import TimelineTab
 
 PLAYBACK_PERIOD_S = 0.25
-TOAST_S, TOAST_S_PRESENTING = 4.0, 8.0
+TOAST_S = 4.0
+TOAST_S_PRESENTING = 8.0
 
 
 class DashboardOptions(NamedTuple):
@@ -204,7 +205,8 @@ class FaultlineApp(App[None]):
         """One frame: every visible pane gets its rows."""
         if not self.is_running:
             return  # it is being left: its screens are gone, and none is to be brought up again
-        view, ui = self.store.view, self.store.ui
+        view = self.store.view
+        ui = self.store.ui
         if ui.screen != self._current_name() and self._can_switch_screen:
             self.run_worker(self._show_screen(), name="screen", exclusive=True, group="screen")
             return

@@ -37,11 +37,13 @@ class Blame:
 
     async def answered(self, setup: Setup) -> Answer | None:
         """None: it was ended. Raises `UsageError` where nothing is to blame."""
-        self._is_searching, self._ended = True, False
+        self._is_searching = True
+        self._ended = False
         try:
             return await self._answer_from_process(setup)
         finally:
-            self._process, self._is_searching = None, False
+            self._process = None
+            self._is_searching = False
 
     async def _answer_from_process(self, setup: Setup) -> Answer | None:
         pipe = asyncio.subprocess.PIPE

@@ -63,7 +63,8 @@ def with_existing_batch(ui: UiState, drill: DrillView) -> UiState:
         return ui
     screen = "desk" if drill.goes_on else "debrief"
     if screen != ui.screen:
-        ui, desk = replace(ui, screen=screen, pane=1, zoom=False, scroll=0, filter="", prompt=None), Desk()
+        ui = replace(ui, screen=screen, pane=1, zoom=False, scroll=0, filter="", prompt=None)
+        desk = Desk()
     known = {batch.number for batch in drill.batches}
     at_work = any(batch.state == "work" for batch in drill.batches)
     idle = {
@@ -90,7 +91,8 @@ def _chosen_toggle(ui: UiState, incidents: IncidentView, side: str, *, going: bo
 
     So it is when a run begins in which others can be turned, and when one is over: unless it was tried in vain, what cures comes next.
     """
-    begins, ends = incidents.busy and not ui.going, ui.going and not incidents.busy
+    begins = incidents.busy and not ui.going
+    ends = ui.going and not incidents.busy
     cure = dict(setting.split("=", 1) for setting in incidents.card.cure) if incidents.card is not None else {}
     had = incidents.shown_settings(side)
     lacking = [name for name, value in cure.items() if had.get(name) != value]

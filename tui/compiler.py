@@ -157,7 +157,8 @@ def _in_checkout() -> bool:
 
 
 def _are_tools_current(venv: Path) -> bool:
-    stamp, wanted = venv / "faultline-native.txt", native.ROOT / "requirements" / "native.txt"
+    stamp = venv / "faultline-native.txt"
+    wanted = native.ROOT / "requirements" / "native.txt"
     return (
         not (venv / "faultline-unfinished").exists() and stamp.is_file() and stamp.read_bytes() == wanted.read_bytes()
     )
@@ -192,7 +193,8 @@ def _collect_compiled_files(copy: Path, made: Path) -> None:
 
 def _compare_with_sources(made: Path) -> float:
     """Law 2."""
-    compiled, sources = _run_proof_seeds(str(made)), _run_proof_seeds("0")
+    compiled = _run_proof_seeds(str(made))
+    sources = _run_proof_seeds("0")
     if (compiled["state"], sources["state"]) != (native.USED, native.OFF):
         raise EnvironmentFailed(
             f"the compiled modules did not load (state: {compiled['state']}); the Python sources remain in use"

@@ -24,12 +24,14 @@ from cluster.plaintext import look_alike_hint
 from cluster.platform import clipboard_command
 from tui.state import HISTORY_MAX
 
-FILE_NAME, CHOICES_NAME = "config.toml", "choices.json"
+FILE_NAME = "config.toml"
+CHOICES_NAME = "choices.json"
 COMPLAINTS_MAX = 20
 OSC52 = "osc52"
 AUTO = "auto"
 # Among the choices: a command was given once; the lines that were given at command lines, the newest last.
-GAVE_A_COMMAND, LINES = "begun", "lines"
+GAVE_A_COMMAND = "begun"
+LINES = "lines"
 
 
 class Setting(NamedTuple):

@@ -74,7 +74,8 @@ class Copying:
     def _text_of_chosen_row(self) -> str:
         from tui.select import copied  # it knows every pane of every screen, and would keep the first picture waiting
 
-        store, pane = self._dashboard.store, self._dashboard.pane()
+        store = self._dashboard.store
+        pane = self._dashboard.pane()
         if store.ui.place in DRILL:
             return copied.text_of_drill_row(store.drill, store.ui)
         if store.ui.place == "time":

@@ -54,7 +54,8 @@ class DebugRun:
 
     async def play(self) -> None:
         """The present future to its end."""
-        run, shown = self._debugger.run, STEPS_BEFORE_FIRST_DRAWING
+        run = self._debugger.run
+        shown = STEPS_BEFORE_FIRST_DRAWING
         while not run.over:
             async with self._debugger_lock:
                 run.play_to(run.played + STEPS_AT_ONCE)
@@ -142,7 +143,8 @@ class DebugRun:
 def drawn(run: Run, held: tuple[int, ...] = (), picture: Diagram | None = None) -> Future:
     """All that is known of it, as a picture. `held`: the numbers of messages that nodes stand before; `picture`: that of the same story as
     far as it had come."""
-    found, rows = run.violation, (picture or Diagram(run.story)).rows()
+    found = run.violation
+    rows = (picture or Diagram(run.story)).rows()
     rows += tuple([DiagramRow(HELD, run.played, run.played, run.at_us(run.played), (number,)) for number in held])
     return Future(
         name=run.name,

@@ -25,7 +25,8 @@ LETTERS_BY_DEED = {
 
 def debrief_view(drill: Saved, card: Card, measured: Effects | None) -> Debrief:
     """`measured`: what each mitigation alone came to here."""
-    log, score = drill.log, drill.score
+    log = drill.log
+    score = drill.score
     helps = {toggle.name: " ".join(toggle.help.split()) for toggle in card.toggle}
     changed = tuple(
         Mitigation(
@@ -82,7 +83,8 @@ def _effects_of_single_settings(log: Log, measured: Effects | None) -> tuple[Set
 
 
 def _score_parts(drill: Saved, card: Card) -> tuple[ScorePart, ...]:
-    score, pars = drill.score, drill.log.pars
+    score = drill.score
+    pars = drill.log.pars
     why = {
         "harm": harm_in_words(drill.log, score, card.drill),
         "recovered": _time_taken_and_par(score.times.recover, 4 * card.drill.par_recover_s * pars)

@@ -91,10 +91,14 @@ class DrillRun:
             self._options = replace(
                 self._options, seed=seed, card=card_of(self._options.card.slug, seed), blind=False, taken_up=None
             )
-            self._plan, self._older_batch, self._failure = self._new_plan(), None, ""
+            self._plan = self._new_plan()
+            self._older_batch = None
+            self._failure = ""
         self._task = asyncio.current_task()
         self._ended.clear()
-        self._shift, self._began_s, self.view = self._new_shift(), time.monotonic(), NO_DRILL
+        self._shift = self._new_shift()
+        self._began_s = time.monotonic()
+        self.view = NO_DRILL
         asked = self._options
         try:
             if asked.taken_up is not None:
@@ -107,7 +111,8 @@ class DrillRun:
                     log = await self._play_shift()
                     seats.end(f"drill finished; root cause: {self._plan.right}")
         except* FaultlineError as errors:
-            self._failure, self._file = str(_first_error(errors)), None
+            self._failure = str(_first_error(errors))
+            self._file = None
         else:
             self.last = await asyncio.to_thread(score_and_save, log, asked.card, asked.kept, blind=asked.blind)
             self.view = replace(self._current_view(), debrief=await asyncio.to_thread(self._build_debrief, self.last))
@@ -187,7 +192,9 @@ class DrillRun:
         self.changed(self.view)
 
     def _current_view(self) -> DrillView:
-        shift, card, now_s = self._shift, self._options.card, time.monotonic() - self._began_s
+        shift = self._shift
+        card = self._options.card
+        now_s = time.monotonic() - self._began_s
         beat_s = LEVELS[self._plan.level].beat_s * self._options.scale
         last = {done.deed.verb: done.deed.what for done in shift.deeds}
         levers = (toggle for toggle in card.toggle if not toggle.staged)

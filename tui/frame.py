@@ -62,7 +62,8 @@ class FrameClock:
     def request(self, *, by_hand: bool = False, counting: bool = False) -> None:
         """Something changed; `by_hand`: because a key was pressed; `counting`: only by how much there is of something."""
         if by_hand:
-            before_s, self._last_key_s = self._last_key_s, self._timers.time()
+            before_s = self._last_key_s
+            self._last_key_s = self._timers.time()
             self._schedule_frame(1.0 / (FPS if self._last_key_s - before_s <= HELD_GAP_S else FPS_HAND))
         elif self._due is None or (self._due_counting and not counting):
             self._schedule_frame(max(self._period_s, 1.0 / FPS_COUNTING) if counting else self._period_s)

@@ -90,7 +90,8 @@ class PairPlayback:
             await self._started[side].wait()
         from scenarios.watch.fold import fold_all
 
-        passed_s, last_s = 0.0, time.monotonic()
+        passed_s = 0.0
+        last_s = time.monotonic()
         while not playback.over:
             now_s = time.monotonic()
             passed_s += 0.0 if self._is_paused else (now_s - last_s) * playback.scale / (pace or 1.0)

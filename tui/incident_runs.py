@@ -186,7 +186,8 @@ class IncidentRuns:
 
     def choose(self, slug: str, side: str, toggle: str, value: str) -> None:
         """For the next run of a side. Raises `UsageError` for what makes no sense."""
-        card, view = _built_card(slug), self._view_of(slug)
+        card = _built_card(slug)
+        view = self._view_of(slug)
         name, wanted = setting(card, f"{toggle}={value}")
         chosen = {**view.cure_begun(side, name), **view.chosen.get(side, {}), name: wanted}
         choose(card, side, (f"{name}={wanted}" for name, wanted in chosen.items()))
@@ -212,7 +213,8 @@ class IncidentRuns:
             if running.slug == slug:
                 raise UsageError("a run is in progress: press s to stop it")
             raise UsageError(f"{running.slug} is still running: select it and press s to stop it")
-        card, chosen = _built_card(slug), self._view_of(slug).chosen
+        card = _built_card(slug)
+        chosen = self._view_of(slug).chosen
         if by_hand or len(wanted) == len(SIDES):
             self._forget_what_was_tried(slug)
         answers = None if by_hand or len(wanted) < len(SIDES) else self._view_of(slug).deeds_to_repeat
@@ -414,7 +416,8 @@ def _finished_run(run_dir: Path) -> tuple[IncidentCard, str, RunView]:
 
 def listed_of(found: Entry, runs: Path, *, read: bool = True) -> Listed:
     """A line of the list. `read`: its card and its runs were looked for."""
-    row, last = found.row, last_runs(runs, found.row.slug) if found.card is not None else {}
+    row = found.row
+    last = last_runs(runs, found.row.slug) if found.card is not None else {}
     return Listed(
         row.n,
         row.slug,
@@ -429,7 +432,8 @@ def listed_of(found: Entry, runs: Path, *, read: bool = True) -> Listed:
 
 
 def card_of(found: Entry) -> IncidentCard:
-    row, card = found.row, found.card
+    row = found.row
+    card = found.card
     if card is None:
         return IncidentCard(row.slug, row.n, found.title, False, parts_of_row(row), wrong=found.wrong)
     toggles = tuple(

@@ -28,7 +28,8 @@ from cluster.telemetry.turns import RECORD
 from cluster.telemetry.view import ClusterView
 from tui.debug_run import DebugRun, Destination, drawn
 
-REDRAW_S, FIRST_DRAW_S = 0.5, 0.05
+REDRAW_S = 0.5
+FIRST_DRAW_S = 0.05
 # Redrawing takes at most one part in this many of the dashboard's time.
 _TIME_SHARE: Final = 8
 # On a busy machine, one node's reports can arrive this much later than another's.
@@ -60,7 +61,9 @@ class LabTimeline(DebugRun):
     def __init__(
         self, lab: Callable[[], ClusterView], is_shown: Callable[[], bool], send: Callable[[str], None]
     ) -> None:
-        self._lab, self._is_shown, self._send = lab, is_shown, send
+        self._lab = lab
+        self._is_shown = is_shown
+        self._send = send
         self._merged_us = lab().heard_us
         self._last_report_us: Micros | None = None
         self._reader = _TraceReader(_run_from(lab(), self._merged_us), _reject_export)
@@ -89,7 +92,9 @@ class LabTimeline(DebugRun):
             first = next(iter(decode_turn_reports(reports.body)), None)
             if first is None:
                 return
-            self._reader.run, self._reader.step, self._merged_us = _run_from(self._lab(), first.at_us), 0, first.at_us
+            self._reader.run = _run_from(self._lab(), first.at_us)
+            self._reader.step = 0
+            self._merged_us = first.at_us
             # If tracing was already on, the nodes' initial state was missed: mark the gap.
             missed += not (isinstance(first, TurnReport) and first.input == RECORD)
         self._reader.run.reports(reports.node, reports.body, missed)
@@ -118,7 +123,8 @@ class LabTimeline(DebugRun):
                 self._merged_us = min(self._merged_us + _SLICE_US, view.heard_us - _LATE_US)
                 self._reader.run.settle(self._merged_us)
                 await asyncio.sleep(0)
-            run, shown = self._reader.run, self.view.future
+            run = self._reader.run
+            shown = self.view.future
             if view.closed:
                 run.settle(ALL)
             if not self._is_shown():

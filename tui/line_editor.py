@@ -54,7 +54,8 @@ def prompt_after_key(
 
     `offers`: whole lines that begin with this one, for tab. `past`: lines given before, oldest first, for the arrows up and down.
     """
-    value, at = prompt.value, prompt.caret
+    value = prompt.value
+    at = prompt.caret
     if key == "tab":
         return _completed(prompt, offers)
     if key in ("up", "down"):
@@ -83,7 +84,8 @@ def _completed(prompt: Prompt, offers: Sequence[str]) -> Prompt:
 
 
 def _common_start(lines: Sequence[str]) -> str:
-    first, last = min(lines), max(lines)
+    first = min(lines)
+    last = max(lines)
     same = next((i for i, (a, b) in enumerate(zip(first, last, strict=False)) if a != b), min(len(first), len(last)))
     return first[:same]
 

@@ -25,7 +25,9 @@ from tui.debug_view import DebugView, Future
 
 _DRAWN_EVERY_S: Final = 0.5  # nobody reads rows that change more often
 _SHARE: Final = 8  # of the time goes into drawing: one part of so many
-STANDS, GOES_ON, GONE = "live cluster: FROZEN", "live cluster: running", "live cluster: stopped"
+STANDS = "live cluster: FROZEN"
+GOES_ON = "live cluster: running"
+GONE = "live cluster: stopped"
 _GOES: Final = (lines.To, lines.Go, lines.Move)
 
 
@@ -82,7 +84,8 @@ class LiveDebugRun:
 
         Raises `UsageError`, and `EnvironmentFailed` for a file that cannot be written, or when the lab is gone.
         """
-        asked, debugger = lines.read(line), self._debugger
+        asked = lines.read(line)
+        debugger = self._debugger
         self._tell(busy=line, **({"ends": True, **NO_ANSWER} if isinstance(asked, _GOES) else {"ends": False}))
         try:
             async with self._busy:

@@ -15,13 +15,15 @@ from tui.drill_view import DrillView
 from tui.incident_view import IncidentView
 
 View = ClusterView | IncidentView | DrillView | DebugView
-FIGURES_S, CURVES_S = 0.25, 1.0
+FIGURES_S = 0.25
+CURVES_S = 1.0
 SLACK_S = 0.01  # timers come a little early or late, and a period must not be missed for it
 # Panes whose drawing moves with time alone.
 CURVES = frozenset({"metrics", "ribbon", "course", "broken", "canonical", "stage"})
 # Panes with a cell for every pair of nodes. Of many nodes each reports twice a second: its cells have nothing new to say in between.
 MATRICES = frozenset({"phi", "lag", "beliefs", "bands"})
-MATRICES_S, MANY_NODES = 0.5, 20
+MATRICES_S = 0.5
+MANY_NODES = 20
 
 
 class Motion:

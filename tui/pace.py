@@ -30,7 +30,8 @@ def _slept_s() -> float:
 
 def core_share() -> float:
     """The part of a core that a process gets which wants a whole one."""
-    began, worked = time.perf_counter(), time.thread_time()
+    began = time.perf_counter()
+    worked = time.thread_time()
     while time.thread_time() - worked < _WORK_S:
         pass
     return _WORK_S / max(_WORK_S, time.perf_counter() - began)

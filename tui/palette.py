@@ -23,7 +23,12 @@ from cluster.core.errors import UsageError
 from tui.state import Row
 
 # Okabe & Ito (2008), and the same hues darkened until they read on a light ground.
-SKY, ORANGE, GREEN, YELLOW, VERMILION, PURPLE = "#56b4e9", "#e69f00", "#00b98a", "#f0e442", "#ff7a33", "#d58fc0"
+SKY = "#56b4e9"
+ORANGE = "#e69f00"
+GREEN = "#00b98a"
+YELLOW = "#f0e442"
+VERMILION = "#ff7a33"
+PURPLE = "#d58fc0"
 ON_LIGHT = ("#0a6ea8", "#9a5b00", "#00714f", "#7a6a00", "#b13c00", "#8d3f74")
 
 # cividis (Nuñez, Anderton & Renslow 2018) in ten levels.
@@ -251,7 +256,8 @@ def _with_contrast(style: Style, least: float) -> Style:
 
 def _readable(colour: Color, back: Color, least: float) -> Color:
     """The colour, moved towards black or white as little as it takes to stand out from the ground."""
-    black, white = Color.parse("#000000"), Color.parse("#ffffff")
+    black = Color.parse("#000000")
+    white = Color.parse("#ffffff")
     ends = (black, white) if _luminance(colour) < _luminance(back) else (white, black)
     steps = (Color.parse(colour.blend(end, step / 40).hex6) for end in ends for step in range(41))
     return next(mixed for mixed in steps if contrast(mixed, back) >= least)

@@ -40,7 +40,9 @@ class Shell:
     """`go()`: the shell has the terminal until `fg`."""
 
     def __init__(self, dashboard: Dashboard, session: Session, playback: Playback | None) -> None:
-        self._dashboard, self._session, self._playback = dashboard, session, playback
+        self._dashboard = dashboard
+        self._session = session
+        self._playback = playback
         self._was_playing = self._away = False
         self.on_resync: Callable[[], None] = lambda: None
 
@@ -81,7 +83,8 @@ def shell_waits() -> bool:
     """Whether somebody of our session, outside our process group, can bring the group back (POSIX: it is not orphaned)."""
     import psutil  # to be loaded when it is wanted, and not before the first picture
 
-    group, parent = os.getpgrp(), os.getppid()
+    group = os.getpgrp()
+    parent = os.getppid()
     try:
         while os.getpgid(parent) == group:
             parent = psutil.Process(parent).ppid()

@@ -13,7 +13,8 @@ class StylesReadOnce(Stylesheet):
 
     def __init__(self, variables: dict[str, str]) -> None:
         super().__init__(variables=variables)
-        self._known, self._changed = variables, False
+        self._known = variables
+        self._changed = False
 
     def set_variables(self, variables: dict[str, str]) -> None:
         self._changed = variables != self._known

@@ -18,12 +18,14 @@ from tui.store import Store
 
 NAME = "faultline"
 # xterm keeps the title that there was, and gives it back.
-KEEP, GIVE_BACK = "\x1b[22;2t", "\x1b[23;2t"
+KEEP = "\x1b[22;2t"
+GIVE_BACK = "\x1b[23;2t"
 
 
 def title_of(store: Store) -> str:
     """ "faultline: leader n2, 1 fault", "faultline: 02 running", "faultline: 02 FAIL 10, PASS"."""
-    ui, running = store.ui, store.incidents.running
+    ui = store.ui
+    running = store.incidents.running
     if ui.place in DRILL:
         return f"{NAME} drill"
     if ui.presenting or (ui.place in ("demo", "time") and not ui.on_timeline_tab):
@@ -61,7 +63,8 @@ class TerminalTitle:
 
     def take(self) -> None:
         """The terminal is the dashboard's from now on."""
-        self._ours, self._said = True, ""
+        self._ours = True
+        self._said = ""
         self._write(KEEP)
         self._look()
 

@@ -38,7 +38,9 @@ class Theming:
     """`wanted`: a theme's name, "auto", or "" for faultline's own. Raises `UsageError` for one that there is not."""
 
     def __init__(self, dashboard: Dashboard, wanted: str, config: Config, kept: Path | None) -> None:
-        self._dashboard, self._config, self._kept = dashboard, config, kept
+        self._dashboard = dashboard
+        self._config = config
+        self._kept = kept
         self._theme_for_background = FAULTLINE.name
         for own in THEMES:
             dashboard.register_theme(own)

@@ -53,7 +53,9 @@ class TimelineTab:
     """Connects a session's messages to the debugger screen."""
 
     def __init__(self, dashboard: Dashboard, session: Session) -> None:
-        self._dashboard, self._store, self._session = dashboard, dashboard.store, session
+        self._dashboard = dashboard
+        self._store = dashboard.store
+        self._session = session
         self._trace: LabTimeline | None = None
         self._is_opening = False
 
@@ -77,7 +79,8 @@ class TimelineTab:
 
     def _show_when_ready(self, prepare: Callable[[], Coroutine[Any, Any, bool]]) -> None:
         """Show the timeline if `prepare` succeeds, unless the user has moved on in the meantime."""
-        screen, self._is_opening = self._store.ui.screen, True
+        screen = self._store.ui.screen
+        self._is_opening = True
 
         async def show() -> None:
             try:
@@ -108,7 +111,8 @@ class TimelineTab:
     # ---- a running lab ----------------------------------------------------------------------------------------------
 
     def _open_lab(self, session: TracedSession) -> None:
-        view, trace = self._store.view, self._trace or self._start_trace(session)
+        view = self._store.view
+        trace = self._trace or self._start_trace(session)
         if not (trace.is_receiving or view.closed or self._store.ui.observer):
             self._dashboard.submit("messages on")
         if trace.has_messages:
@@ -133,7 +137,8 @@ class TimelineTab:
         return False
 
     def _start_trace(self, session: TracedSession) -> LabTimeline:
-        store, keyboard = self._store, self._dashboard.keyboard
+        store = self._store
+        keyboard = self._dashboard.keyboard
         trace = self._trace = LabTimeline(lambda: store.view, lambda: store.ui.screen == "time", keyboard.lab.ask)
         store.note(moment=Moment(), debugged="lab")
         keyboard.attach_debugger(trace)
@@ -153,7 +158,8 @@ class TimelineTab:
 
     def _moment_after(self, new: DebugView) -> Moment:
         """Return the selection for a redrawn timeline: the newest row if that was selected, else the same step as before."""
-        old, ui = self._store.debug, self._store.ui
+        old = self._store.debug
+        ui = self._store.ui
         moment = chosen.moment(ui)
         if new.future is old.future:
             return moment

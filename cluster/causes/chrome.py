@@ -168,7 +168,8 @@ def _losses(turns: list[Turn], story: Story) -> Iterator[Event]:
                 node = sent.sender if end.lost.where == "sender" else sent.receiver
                 lost.setdefault((node, end.lost.at_us, reason_of_loss(end.lost)), []).append(sent)
     for (node, at_us, why), alike in lost.items():
-        kinds, receivers = {sent.kind for sent in alike}, sorted_by_number({sent.receiver for sent in alike})
+        kinds = {sent.kind for sent in alike}
+        receivers = sorted_by_number({sent.receiver for sent in alike})
         what = (
             f"{kinds.pop()} to {', '.join(receivers)}"
             if len(alike) == len(receivers) and len(kinds) == 1
@@ -195,7 +196,8 @@ def _faults(story: Story, begin_us: Micros, end_us: Micros) -> Iterator[Event]:
             yield {**broken, "ts": float(one.event.at_us), "pid": _PROCESS, "tid": _FAULTS}
         if not isinstance(one.event, FaultBegan):
             continue
-        began, ended = max(one.event.at_us, begin_us), min(ends.get(one.event.id, end_us), end_us)
+        began = max(one.event.at_us, begin_us)
+        ended = min(ends.get(one.event.id, end_us), end_us)
         if began > ended:
             continue
         track = next((track for track, free in enumerate(free_from) if free <= began), len(free_from))

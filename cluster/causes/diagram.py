@@ -39,16 +39,14 @@ from cluster.telemetry.turns import (
 
 # What a row shows. One message · one broadcast, taken by several · alike answers to one node · lost ones · what a node does by itself ·
 # what is done to the cluster · what goes on all the time · the message before which a living cluster stands.
-MESSAGE, FAN, GATHER, LOSS, NOTE, FAULT, FOLD, HELD = (
-    "message",
-    "fan",
-    "gather",
-    "loss",
-    "note",
-    "fault",
-    "fold",
-    "held",
-)
+MESSAGE = "message"
+FAN = "fan"
+GATHER = "gather"
+LOSS = "loss"
+NOTE = "note"
+FAULT = "fault"
+FOLD = "fold"
+HELD = "held"
 FOLDED_LEAST = 3  # messages
 TOGETHER_US = 20 * MS  # between the first and the last message of a row
 _ROUTINE = frozenset({APPEND, APPEND_RESPONSE, HEARTBEAT, HEARTBEAT_RESPONSE, SNAPSHOT, SNAPSHOT_RESPONSE, GOSSIP})
@@ -117,7 +115,11 @@ class _OpenRow:
     def __init__(
         self, kind: str, place: int, step: int, at_us: Micros, *, routine: bool = False, took: str = ""
     ) -> None:
-        self.kind, self.place, self.at_us, self.routine, self.took = kind, place, at_us, routine, took
+        self.kind = kind
+        self.place = place
+        self.at_us = at_us
+        self.routine = routine
+        self.took = took
         self.steps = [step]
         self.messages: list[int] = []
         self.turns: list[Turn] = []
@@ -188,11 +190,9 @@ class Diagram:
 
     def _new_records(self) -> Iterable[Turn | LostMessage | Happening]:
         """By step; what is done to nodes comes before what they do, then what is lost, and then the law that is broken by it."""
-        happenings, turns, losses = (
-            self.story.happenings[self._happenings :],
-            self.story.turns[self._turns :],
-            self.story.losses[self._losses :],
-        )
+        happenings = self.story.happenings[self._happenings :]
+        turns = self.story.turns[self._turns :]
+        losses = self.story.losses[self._losses :]
         self._happenings, self._turns, self._losses = (
             self._happenings + len(happenings),
             self._turns + len(turns),
@@ -355,13 +355,13 @@ class _Folds:
     def rows_with(self, newest: Iterable[_OpenRow]) -> tuple[DiagramRow, ...]:
         """All so far, as if nothing came after the newest."""
         whole = _Folds()
-        whole._rows, whole._waiting, whole._routine = self._rows.copy(), self._waiting.copy(), self._routine.copy()
-        whole._kinds, whole._lost, whole._last, whole._before_us = (
-            self._kinds.copy(),
-            self._lost,
-            self._last,
-            self._before_us,
-        )
+        whole._rows = self._rows.copy()
+        whole._waiting = self._waiting.copy()
+        whole._routine = self._routine.copy()
+        whole._kinds = self._kinds.copy()
+        whole._lost = self._lost
+        whole._last = self._last
+        whole._before_us = self._before_us
         for row in newest:
             whole.add(row)
         whole._fold(quiet=True)
@@ -377,7 +377,8 @@ class _Folds:
 
     def _fold(self, *, quiet: bool) -> None:
         """What went on until something happened. `quiet`: for a while."""
-        waiting, routine = self._waiting, self._routine
+        waiting = self._waiting
+        routine = self._routine
         if self._kinds.total() - self._kinds[GOSSIP] >= FOLDED_LEAST or (quiet and waiting and not routine):
             timed = routine or waiting
             kinds = tuple([(kind, number) for kind, number in self._kinds.items() if number])
@@ -392,7 +393,11 @@ class _Folds:
             waiting = [row for row in waiting if row.took == GOSSIP]
         else:
             return
-        self._waiting, self._routine, self._kinds, self._lost, self._last = [], [], Counter(), 0, 0
+        self._waiting = []
+        self._routine = []
+        self._kinds = Counter()
+        self._lost = 0
+        self._last = 0
         for row in waiting:
             self.wait(row)
 

@@ -181,7 +181,8 @@ class Merger:
 
     def _add_turn(self, node: NodeId, report: TurnReport) -> None:
         step, now = self._begin_step(report.at_us)
-        taken, number = report.input, 0
+        taken = report.input
+        number = 0
         input = Tick() if isinstance(taken, str) else taken
         beats = isinstance(input, FromPeer) and _is_beat(input.message)
         if isinstance(input, FromPeer | FromGossip):

@@ -31,7 +31,8 @@ def export_mermaid(story: Story, first: int, last: int) -> Export:
     nodes = [escape_identifier(node) for node in _participants(story, first, last)]
     everyone = nodes[0] if len(nodes) == 1 else f"{nodes[0]},{nodes[-1]}"
     head = ["sequenceDiagram", *(f"    participant {node}" for node in nodes)]
-    lines, length = head, sum(len(line) + 1 for line in head)
+    lines = head
+    length = sum(len(line) + 1 for line in head)
     for step, text in _lines(story, everyone, first, last):
         line = f"    {text}"
         end = f"    Note over {everyone}: the diagram ends here, before step {step}"

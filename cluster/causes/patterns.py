@@ -165,7 +165,8 @@ def _is_among_targets(story: Story, node: NodeId, targets: Targets, step: int) -
 
 
 def is_deed(turn: Turn, pattern: Pattern) -> bool:
-    what, value = pattern.what, pattern.value
+    what = pattern.what
+    value = pattern.value
     if what in _TRIGGER_OF_DEED:
         return turn.took == _TRIGGER_OF_DEED[what] and (
             what not in _OPERATIONS or _asks_for(turn, _OPERATIONS[what], value)

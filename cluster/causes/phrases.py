@@ -101,7 +101,8 @@ class WordReader:
         """All that is left, as it was written."""
         if not self._words:
             return ""
-        found, self._words = self.text[self._words[0].column - 1 :].strip(), []
+        found = self.text[self._words[0].column - 1 :].strip()
+        self._words = []
         return found
 
     def end(self) -> None:

@@ -137,7 +137,8 @@ class Reader(Generic[R]):
     """`write(name, data)` puts a file in place, whole or not at all."""
 
     def __init__(self, run: R, write: Write) -> None:
-        self.run, self._write = run, write
+        self.run = run
+        self._write = write
         # The UI layer adds `svg`, which needs its colours.
         self.formats: dict[str, Draw] = {"shiviz": export_shiviz, "chrome": export_chrome, "mermaid": export_mermaid}
         self._step = 0
@@ -155,7 +156,8 @@ class Reader(Generic[R]):
 
     @step.setter
     def step(self, step: int) -> None:
-        self._step, self._current_hit = step, None
+        self._step = step
+        self._current_hit = None
 
     def answer(self, text: str) -> Answer:
         """Raises `UsageError` for a line that cannot be understood or done, `NotReached` for a place that is not there."""
@@ -205,7 +207,8 @@ class Reader(Generic[R]):
         )
 
     def _to(self, asked: lines.To) -> Answer:
-        place, run = asked.place, self.run
+        place = asked.place
+        run = self.run
         if place.pattern is not None:
             return self._to_next(place.pattern)
         match place.kind:
@@ -378,7 +381,8 @@ class Reader(Generic[R]):
 
     def _show(self, asked: lines.Show) -> Answer:
         self._check_nodes(asked.nodes)
-        members, story = self.run.nodes, self.run.story
+        members = self.run.nodes
+        story = self.run.story
         nodes = nodes_meant(story, asked.nodes, members, self.step) if asked.nodes else members
         if asked.part in FIELDS:
             return self._answer_with(*(self._field_text(node, asked.part) for node in nodes))
@@ -400,8 +404,10 @@ class Reader(Generic[R]):
 
     def _export(self, asked: lines.Export) -> Answer:
         self.run.finish()
-        story, steps = self.run.story, self.run.played
-        first, last = asked.first, min(asked.last or steps, steps)
+        story = self.run.story
+        steps = self.run.played
+        first = asked.first
+        last = min(asked.last or steps, steps)
         if first > last:
             raise UsageError(f"no steps from {first} to {last}: the run has {steps:,} steps")
         if asked.format not in self.formats:

@@ -38,7 +38,10 @@ class BrokenLaw(msgspec.Struct, frozen=True):
 class RecordedRun:
     """`reports` and `event` as they come, `settle` as `Merger` has them."""
 
-    name, parent, deed, began = "a", "", "", 0
+    name = "a"
+    parent = ""
+    deed = ""
+    began = 0
 
     def __init__(self, opened: LabOpened, *, over: bool, steps_max: int = STEPS_MAX) -> None:
         self.story = Story()

@@ -55,7 +55,8 @@ class GapMeter:
         self._outages: list[Outage] = []
 
     def feed(self, line: HistoryLine) -> None:
-        before_us, self._last_us = self._last_us, line.at_us
+        before_us = self._last_us
+        self._last_us = line.at_us
         if line.kind == "invoke":
             if self._gap_begin_us is not None and not self._waiting_processes and line.at_us - before_us >= IDLE_US:
                 self._add_gap(Outage(self._gap_begin_us, before_us))
@@ -72,7 +73,9 @@ class GapMeter:
 
     def availability_so_far(self) -> Availability:
         """So far, an unfinished gap included up to the last record."""
-        longest_us, outage_us, outages = self._longest_us, self._outage_us, tuple(self._outages)
+        longest_us = self._longest_us
+        outage_us = self._outage_us
+        outages = tuple(self._outages)
         if self._gap_begin_us is not None:
             gap_us = self._last_us - self._gap_begin_us
             longest_us = max(longest_us, gap_us)

@@ -29,7 +29,8 @@ class Burst:
     def __init__(
         self, starts: Iterable[Config], pending: Sequence[Op], happenings: Sequence[Happening], effort: Effort
     ) -> None:
-        self._starts, self._effort = list(starts), effort
+        self._starts = list(starts)
+        self._effort = effort
         self._ops = list(pending)
         begun = dict.fromkeys(pending, -1)
         self._returned_at = dict.fromkeys(pending, NEVER)
@@ -76,7 +77,8 @@ class Burst:
         done, state, maybe_hidden = node
         reads = self._reads.get(state, ())
         while True:
-            limit, before = self._first_return_owed(done), done
+            limit = self._first_return_owed(done)
+            before = done
             for begun, bit in reads:
                 if begun < limit:
                     done |= bit
@@ -117,13 +119,15 @@ class Burst:
     def branches(self, node: Node) -> list[Node]:
         """What may take effect next; the most promising last, where the stack takes it first."""
         done, state, maybe_hidden = node
-        limit, wanted = self._first_return_owed(done), self._values_needed(done)
+        limit = self._first_return_owed(done)
+        wanted = self._values_needed(done)
         ranked: list[tuple[int, int, Node]] = []
         for number, op in enumerate(self._ops):
             bit = 1 << number
             if done & bit or op.f == "read" or self._invoked_at[number] >= limit:
                 continue
-            ended, useful = self._returned_at[op], op.value in wanted
+            ended = self._returned_at[op]
+            useful = op.value in wanted
             if op.f == "cas":
                 if op.expect == state:
                     ranked.append(

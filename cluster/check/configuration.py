@@ -33,7 +33,8 @@ def lowest_first(config: Config, equals: int) -> Config:
         first = equals & (done | maybe_hidden if tucked_too else done)
         while (low := equals & ~first & -(equals & ~first)) and low < (high := 1 << first.bit_length() >> 1):
             first ^= low | high
-            done, maybe_hidden = _with_bits_swapped(done, low, high), _with_bits_swapped(maybe_hidden, low, high)
+            done = _with_bits_swapped(done, low, high)
+            maybe_hidden = _with_bits_swapped(maybe_hidden, low, high)
     return state, done, maybe_hidden
 
 

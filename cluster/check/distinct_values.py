@@ -39,7 +39,8 @@ def is_plainly_linearizable(operations: Sequence[Operation], start: State) -> bo
     writes = [o for o in effective if o.f == "write"]
     if len(swaps) + len(writes) < len(effective):
         return False  # two swaps met the same value
-    blocks, chained = [], 0
+    blocks = []
+    chained = 0
     for write in (None, *writes):
         value, span = (start, _BEFORE_ALL) if write is None else (write.value, (write.ended, write.begun))
         chain = [span, reads.get(value, _NOTHING)]
@@ -61,7 +62,8 @@ def _spans_of_reads(operations: Iterable[Operation]) -> dict[State, Span]:
     begun: dict[State, int] = {}
     for o in operations:
         if o.f == "read" and o.outcome == "ok":
-            value, ended = o.value, o.ended
+            value = o.value
+            ended = o.ended
             if ended < returned.get(value, NEVER):
                 returned[value] = ended
             begun[value] = o.begun  # they stand in order of invocation
@@ -96,7 +98,8 @@ def _joined_in_order(spans: Iterable[Span]) -> Span | None:
     for first_return, last_begun in spans:
         if first_return < begun:
             return None
-        returned, begun = min(returned, first_return), max(begun, last_begun)
+        returned = min(returned, first_return)
+        begun = max(begun, last_begun)
     return returned, begun
 
 

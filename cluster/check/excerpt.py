@@ -62,7 +62,8 @@ def without_older_operations(known: Sequence[Operation], first: int) -> tuple[li
 def _with_unknown_outcome(operation: Operation) -> Operation:
     """As if it had never been known what came of it."""
     unsure = copy(operation)
-    unsure.ended, unsure.outcome = NEVER, operation.outcome and "info"
+    unsure.ended = NEVER
+    unsure.outcome = operation.outcome and "info"
     return unsure
 
 
@@ -101,7 +102,8 @@ class BudgetedJudge:
     """Judges excerpts until the work that may go into it is done; then every answer is None."""
 
     def __init__(self, grows: bool, work: int = _WORK_MAX) -> None:
-        self.grows, self.left = grows, work
+        self.grows = grows
+        self.left = work
 
     def explained(self, part: Excerpt) -> bool | None:
         """Whether some order explains it, from some first value."""

@@ -91,7 +91,8 @@ def _values_before_appends(seen: State, before: int, operations: Sequence[Operat
     """What appends that began `before` that place can have made `seen` of; the longest first."""
     pieces = {quoted_content(o.value) for o in operations if o.f == "append" and o.begun < before} - {""}
     text = quoted_content(seen)
-    left, reached = [len(text)], {len(text)}
+    left = [len(text)]
+    reached = {len(text)}
     while left:
         at = left.pop(0)
         yield _value_with_content(text[:at], seen)

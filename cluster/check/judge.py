@@ -31,13 +31,16 @@ from cluster.check.search import TooHard, shortest_unexplained
 from cluster.check.unwritten_values import first_read_of_unwritten
 from cluster.check.violation import OK, UNKNOWN, VIOLATED
 
-LINEARIZABLE, NOT_LINEARIZABLE = "linearizable", "not-linearizable"
+LINEARIZABLE = "linearizable"
+NOT_LINEARIZABLE = "not-linearizable"
 TURN_STEPS = 500
 # A step costs about 20 microseconds, and 300 bytes at most.
 STEPS_MAX = 200_000
 _PREFIX_STEPS = 2_000
 # Of longer histories prefixes are not searched as a whole, but so much of their ends, and for so many returns.
-_WHOLE_MAX, _EXCERPT, _PLACES_MAX = 1_000, 25, 100
+_WHOLE_MAX = 1_000
+_EXCERPT = 25
+_PLACES_MAX = 100
 _STUCK_TURNS = 20
 # So many for each operation are no sign of a hard search.
 _EASY_STEPS = 2
@@ -79,7 +82,10 @@ class KeyTrial:
     def __init__(
         self, key: str, operations: Sequence[Operation], grows: bool, starts: Sequence[State] = (None,)
     ) -> None:
-        self.key, self.operations, self.grows, self.starts = key, operations, grows, tuple(starts)
+        self.key = key
+        self.operations = operations
+        self.grows = grows
+        self.starts = tuple(starts)
         self.state = self.reason = self.why_unproven = ""  # `why_unproven`: why a violation would prove nothing
         self.explaining: tuple[State, ...] = ()
         self.place = NEVER
@@ -125,7 +131,8 @@ class KeyTrial:
 
     def give_up(self, reason: str) -> None:
         """Without a verdict, unless something was seen that needs no search."""
-        self.state, self.reason = UNKNOWN, reason
+        self.state = UNKNOWN
+        self.reason = reason
         if self._unwritten_read_at < NEVER:
             self.state, self.place = VIOLATED, self._unwritten_read_at
         self._orders = self._trial = None
@@ -158,7 +165,8 @@ class KeyTrial:
     def _try_excerpt_when_stuck(self, stuck: int) -> None:
         """Where no order of a long history gets past a return for many turns, an excerpt may prove that none does."""
         if stuck != self._stuck_at:
-            self._stuck_at, self._stuck_turns = stuck, 0
+            self._stuck_at = stuck
+            self._stuck_turns = 0
         self._stuck_turns += 1
         if self._stuck_turns == _STUCK_TURNS:
             self._seek_violation_near(stuck)
@@ -169,7 +177,8 @@ class KeyTrial:
             ends = sorted(o.ended for o in self.operations if o.outcome == "ok" and o.ended >= stuck)
             place = self._first_violation_near(stuck, ends[:_PLACES_MAX])
             if place:
-                self.state, self.place = VIOLATED, place
+                self.state = VIOLATED
+                self.place = place
                 self._orders = self._trial = None
 
     def _orders_to_search(self) -> Linearizations:
@@ -269,12 +278,14 @@ def _judge_in_turns(
     cases: list[KeyTrial], steps_max: int, decided: Callable[[], bool], tell: Progress | None = None
 ) -> int:
     """Turns until every case is decided, or the steps to be remembered are spent. Returns all steps."""
-    waiting, spent = deque(case for case in cases if not case.state), 0
+    waiting = deque(case for case in cases if not case.state)
+    spent = 0
     operations_judged = sum(case.operations_judged for case in cases if case.state)
     limit = steps_max + _EASY_STEPS * sum(len(case.operations) for case in cases)
     while waiting:
         case = waiting.popleft()
-        before, heard_before = case.steps, case.operations_judged
+        before = case.steps
+        heard_before = case.operations_judged
         if case.searched and decided():
             case.give_up("search stopped after a violation was found on another key")
             continue

@@ -39,7 +39,8 @@ class KeyHistory:
     )
 
     def __init__(self, key: str, bounds: Bounds, state: Value = None) -> None:
-        self.key, self.bounds = key, bounds
+        self.key = key
+        self.bounds = bounds
         self.effort = Effort()
         self.space = Configurations(state, self.effort, bounds.thrifty)
         self.open: dict[int, Op] = {}  # process -> its operation
@@ -48,7 +49,9 @@ class KeyHistory:
         self.retry_at = 0  # records that must wait before it is worth looking again
         self.journal: deque[Op] = deque(maxlen=WITNESS_OPS_MAX)  # since the last moment with one explanation
         self.left_out = 0  # operations before the journal
-        self.state, self.reason, self.checked = OK, "", 0
+        self.state = OK
+        self.reason = ""
+        self.checked = 0
         self.violated_us: Micros = 0  # when the return came that nothing explains, or nothing that was kept
 
     @property
@@ -57,7 +60,8 @@ class KeyHistory:
         return not self.waiting and not self.open and self.space.certain
 
     def give_up(self, reason: str) -> None:
-        self.state, self.reason = UNKNOWN, reason
+        self.state = UNKNOWN
+        self.reason = reason
         self._release_memory()
 
     def accept(self, line: HistoryLine) -> Violation | None:
@@ -73,7 +77,8 @@ class KeyHistory:
             if known is None:
                 return None  # its invocation was never seen, or was retired
             op = known
-            op.outcome, op.returned_us = line.kind, line.at_us
+            op.outcome = line.kind
+            op.returned_us = line.at_us
             if line.kind == "ok":
                 op.node = line.node
                 if op.f == "read":
@@ -176,7 +181,9 @@ class KeyHistory:
         if self.retry_at == 2 * len(self.waiting) > 0:
             self._after_burst(final)  # explained already, and nothing has come since
             return None
-        starts, pending, happenings = list(self.space.configs), list(self.space.pending), list(self.waiting)
+        starts = list(self.space.configs)
+        pending = list(self.space.pending)
+        happenings = list(self.waiting)
         try:
             if can_explain_burst(starts, pending, happenings, self.effort):
                 self._after_burst(final)
@@ -211,7 +218,8 @@ class KeyHistory:
         self.journal.clear()
         self.space = Configurations(happenings[-1][1].value, self.effort, self.bounds.thrifty)
         self.waiting.clear()
-        self.burst, self.retry_at = False, 0
+        self.burst = False
+        self.retry_at = 0
 
     # ---- verdict ----------------------------------------------------------------------------------------------------
 
@@ -225,7 +233,9 @@ class KeyHistory:
         evidence = f"{self.key}: no linearizable order exists for {words} at {op.node or '?'}"
         earlier = [f"({self.left_out} earlier operations on {self.key})"] if self.left_out else []
         witness = (*earlier, *(_witness_line(entry, entry is op) for entry in self.journal))
-        self.state, self.reason, self.violated_us = VIOLATED, evidence, op.returned_us
+        self.state = VIOLATED
+        self.reason = evidence
+        self.violated_us = op.returned_us
         values = (op.expect, op.value) if op.f == "cas" else (op.value,)
         detail = ViolationDetail((op.node,) if op.node else (), self.key, values, op.f, op.process)
         violation = Violation(LIGHT, op.returned_us, evidence, witness, self.key, detail)

@@ -76,7 +76,8 @@ def last_sightings(pieces: Collection[str], observed: Mapping[str, int]) -> dict
     """piece -> the largest number of an observation that contains it, -1 for none; all as `quoted_content`. Too much text: `ALWAYS`."""
     if sum(map(len, observed)) > SIGHTING_CHARS_MAX:
         return dict.fromkeys(pieces, ALWAYS)
-    found, lengths = dict.fromkeys(pieces, -1), sorted({len(piece) for piece in pieces})
+    found = dict.fromkeys(pieces, -1)
+    lengths = sorted({len(piece) for piece in pieces})
     for text, number in observed.items():
         for at in range(len(text)):
             for length in lengths:

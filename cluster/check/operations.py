@@ -65,7 +65,9 @@ class Operation(msgspec.Struct, gc=False, eq=False):
         if self.told <= place:
             return self
         open_ = copy(self)
-        open_.told, open_.ended, open_.outcome = NEVER, NEVER, ""
+        open_.told = NEVER
+        open_.ended = NEVER
+        open_.outcome = ""
         return open_
 
     def __repr__(self) -> str:
@@ -166,7 +168,8 @@ def _model_of(entries: Iterable[HistoryEntry], model: str) -> str:
 
 class _OperationBuilder:
     def __init__(self, model: str, keying: Keying, passed: SkipReasons) -> None:
-        self._known, self.keying = MODELS[model], keying
+        self._known = MODELS[model]
+        self.keying = keying
         self._open_operations: dict[str, Operation] = {}
         self._key_names: dict[str, str] = {}  # a key that is text -> its name
         self._place = self._resets = self.count = self.completed = 0
@@ -237,8 +240,10 @@ class _OperationBuilder:
         return operation
 
     def _record_return(self, operation: Operation, entry: HistoryEntry) -> None:
-        operation.outcome, operation.returned_ns = entry.kind, entry.time_ns
-        operation.node, operation.told = entry.node or operation.node, self._place
+        operation.outcome = entry.kind
+        operation.returned_ns = entry.time_ns
+        operation.node = entry.node or operation.node
+        operation.told = self._place
         if entry.kind != "info":
             operation.ended = self._place
         if entry.key is not None and self._key_name(entry.key) != operation.key:

@@ -134,7 +134,8 @@ class Linearizations:
             if not ahead & 1:
                 break
             passed = (~ahead & (ahead + 1)).bit_length() - 1  # ones at the low end
-            first, ahead = first + passed, ahead >> passed
+            first = first + passed
+            ahead = ahead >> passed
         self.furthest = max(self.furthest, first)
         if state != UNSEEN and self._unseen(state, first):
             state = UNSEEN
@@ -149,7 +150,8 @@ class Linearizations:
         hidden = sum(1 << (number - first) for number in self._changes[first] if self._observable_until[number] < first)
         ranked: list[tuple[int, int, Node]] = []
         for number in self._changes[first]:
-            bit, operation = 1 << (number - first), self.returned[number]
+            bit = 1 << (number - first)
+            operation = self.returned[number]
             after = None if ahead & bit else self._state_after(state, operation)
             if after is not None:
                 taken = bit | hidden if operation.f == "write" else bit
@@ -215,7 +217,8 @@ class Linearizations:
     def _hopeful(self, node: Node) -> bool:
         """False: something that is to be seen soon never can be. Only for keys that grow, whose values tell how they came about."""
         _, first, ahead, _ = node
-        place, looked = bisect_left(self._observing_operations, first), 0
+        place = bisect_left(self._observing_operations, first)
+        looked = 0
         far = min(len(self._reads[first]) + len(self._changes[first]), LOOK_AHEAD_MAX)
         while place < len(self._observing_operations) and looked < far:
             goal = self._observing_operations[place]
@@ -291,7 +294,8 @@ class LinearizationSearch:
     """The search of `orders` from `start`, or one of `others`; `steps` counts what looking ahead has cost as well."""
 
     def __init__(self, orders: Linearizations, start: State = None, others: Sequence[State] = ()) -> None:
-        self._orders, self.start = orders, start
+        self._orders = orders
+        self.start = start
         self._search = Search[Node](orders, [(state, 0, 0, 0) for state in (*others, start)])
 
     @property

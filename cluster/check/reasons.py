@@ -11,7 +11,10 @@ from cluster.check.judge import KeyViolation
 from cluster.check.models import State, quoted_content
 from cluster.check.operations import Operation
 
-UNWRITTEN, FAILED, LATER, OVERWRITTEN = "unwritten", "failed", "later", "overwritten"
+UNWRITTEN = "unwritten"
+FAILED = "failed"
+LATER = "later"
+OVERWRITTEN = "overwritten"
 INITIAL = "initial"
 
 

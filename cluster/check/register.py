@@ -39,13 +39,16 @@ from cluster.core.types import Micros
 PENDING_MAX = 1_024
 # Configurations kept, and steps taken to explain one return. In a crowd, keeping all explanations soon becomes hopeless and
 # costs more than looking for one (see `burst`): give up early there.
-CONFIGS_MAX, STEPS_MAX = 1_024, 4_000
+CONFIGS_MAX = 1_024
+STEPS_MAX = 4_000
 CROWD = 32
 # With so many a configuration is compared before it is followed.
 RIVALS_MAX = 32
-CROWD_CONFIGS_MAX, CROWD_STEPS_MAX = 64, 500
+CROWD_CONFIGS_MAX = 64
+CROWD_STEPS_MAX = 500
 # Who is thrifty keeps so many configurations of all kinds, and so many unknown outcomes of one kind.
-THRIFTY_CONFIGS, THRIFTY_UNKNOWNS = 16, 16
+THRIFTY_CONFIGS = 16
+THRIFTY_UNKNOWNS = 16
 
 
 class Op:
@@ -54,8 +57,12 @@ class Op:
     __slots__ = ("bit", "expect", "f", "invoked_us", "judged", "node", "outcome", "process", "returned_us", "value")
 
     def __init__(self, f: str, process: int, node: str, invoked_us: Micros, value: Value, expect: Value = None) -> None:
-        self.f, self.process, self.node, self.invoked_us = f, process, node, invoked_us
-        self.value, self.expect = value, expect
+        self.f = f
+        self.process = process
+        self.node = node
+        self.invoked_us = invoked_us
+        self.value = value
+        self.expect = expect
         self.outcome = ""  # "" while open, then "ok" | "fail" | "info"
         self.returned_us: Micros = 0
         self.judged = False  # its return was taken into account
@@ -71,7 +78,9 @@ class Configurations:
     )
 
     def __init__(self, state: Value = None, effort: Effort | None = None, thrifty: bool = False) -> None:
-        self._effort, self._thrifty, self.partial = effort or Effort(), thrifty, False
+        self._effort = effort or Effort()
+        self._thrifty = thrifty
+        self.partial = False
         self.configs: Configs = {(state, 0, 0): None}
         self._ops: dict[int, Op] = {}
         self._masks = {"read": 0, "write": 0, "cas": 0}
@@ -117,7 +126,8 @@ class Configurations:
         """`op` begins. A read carries the value that it will return (Law 2)."""
         if len(self._ops) >= PENDING_MAX:
             raise TooHard(f"more than {PENDING_MAX} operations pending")
-        masks, f = self._masks, op.f
+        masks = self._masks
+        f = op.f
         used = masks["read"] | masks["write"] | masks["cas"]
         op.bit = bit = ~used & (used + 1)  # the lowest free bit
         self._ops[bit] = op
@@ -253,12 +263,15 @@ class Configurations:
 
     def _configurations_after(self, starts: list[Config], goal: Op) -> Configs:
         """Every configuration in which `goal` took effect now, after as few others as that needs (Law 1)."""
-        bit, steps_max = goal.bit, CROWD_STEPS_MAX if self._crowded else STEPS_MAX
-        swaps, target = self._useful_swaps(goal), self._values_that_help(goal)
+        bit = goal.bit
+        steps_max = CROWD_STEPS_MAX if self._crowded else STEPS_MAX
+        swaps = self._useful_swaps(goal)
+        target = self._values_that_help(goal)
         if not swaps and goal.f != "cas":
             return self._reach_by_a_write(starts, goal, steps_max)
         found: Configs = {}
-        seen, queue = set(starts), deque(starts)
+        seen = set(starts)
+        queue = deque(starts)
         # Where outcomes are unknown, there are many ways to the same state, and the first one is the cheapest.
         reached: dict[Value, list[DominanceMasks]] = {}
         while queue:
@@ -286,8 +299,10 @@ class Configurations:
         """The same where nothing needs a swap: the goal is a write, or one write puts there what it saw."""
         self._effort.steps += len(starts)
         found: Configs = {}
-        bit, value = goal.bit, goal.value
-        reads, pending = self._reads_of.get(value, 0), (self._masks["read"] | self._masks["write"]) & ~bit
+        bit = goal.bit
+        value = goal.value
+        reads = self._reads_of.get(value, 0)
+        pending = (self._masks["read"] | self._masks["write"]) & ~bit
         writes = bit if goal.f == "write" else self._writes_of.get(value, 0)
         for _, done, _ in starts:
             left = writes & ~done

@@ -47,7 +47,8 @@ class RegisterJudge:
         self._returns = sorted((o for o in self._invocations if o.outcome), key=lambda o: o.told)
         self._steps_of_dropped_runs = 0  # taken by runs that have left
         self.begun = self.returned = 0  # so many operations have
-        self.state, self.place = "", -1
+        self.state = ""
+        self.place = -1
 
     @property
     def steps(self) -> int:
@@ -77,8 +78,13 @@ class RegisterJudge:
     def _hear_one(self, steps: int) -> int:
         """As `_judge_next_record`, so many times, for the one history that nearly always is left; returns how many are still to come."""
         history = self._runs[0].history
-        begins, returns, open_, effort = self._invocations, self._returns, history.open, history.effort
-        begun, returned, limit = self.begun, self.returned, effort.steps + steps
+        begins = self._invocations
+        returns = self._returns
+        open_ = history.open
+        effort = history.effort
+        begun = self.begun
+        returned = self.returned
+        limit = effort.steps + steps
         while steps and returned < len(returns) and effort.steps < limit:
             steps -= 1
             operation = returns[returned]
@@ -91,10 +97,12 @@ class RegisterJudge:
             if operation.told in self._irrelevant_after:
                 self._forget_operations(self._irrelevant_after.pop(operation.told))
             if history.state != OK:
-                self.begun, self.returned = begun, returned
+                self.begun = begun
+                self.returned = returned
                 self._drop_refuted_runs()
                 return 0
-        self.begun, self.returned = begun, returned
+        self.begun = begun
+        self.returned = returned
         return steps if returned == len(returns) else 0
 
     def _judge_next_record(self) -> None:
@@ -188,5 +196,6 @@ def _last_observed_at(operations: Sequence[Operation]) -> dict[State, int]:
 def _operation_for_live_judge(operation: Operation) -> Op:
     """For the live judge, whose clock is the place in the history and whose processes are the operations."""
     op = Op(operation.f, operation.number, operation.node, operation.begun, operation.value, operation.expect)
-    op.outcome, op.returned_us = operation.outcome, operation.told
+    op.outcome = operation.outcome
+    op.returned_us = operation.told
     return op

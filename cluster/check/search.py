@@ -57,7 +57,9 @@ class Search(Generic[Node]):
 
     def advance(self, steps: int) -> bool | None:
         """Expand at most `steps` more nodes. True: a complete node was reached; False: there is none; None: not yet."""
-        maze, stack, seen = self._maze, self._stack, self._seen
+        maze = self._maze
+        stack = self._stack
+        seen = self._seen
         limit = len(seen) + steps
         while stack:
             if len(seen) >= limit:
@@ -77,7 +79,8 @@ def shortest_unexplained(length: int, explained: Callable[[int], bool]) -> int:
 
     What has no explanation gets none by going on, so the prefix is found by bisection.
     """
-    low, high = 1, length
+    low = 1
+    high = length
     while low < high:
         middle = (low + high) // 2
         if explained(middle):

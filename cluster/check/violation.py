@@ -12,7 +12,9 @@ import msgspec
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.telemetry.violations import ViolationDetail
 
-OK, VIOLATED, UNKNOWN = "ok", "violated", "unknown"
+OK = "ok"
+VIOLATED = "violated"
+UNKNOWN = "unknown"
 
 
 class Observation(msgspec.Struct, frozen=True):

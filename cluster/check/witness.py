@@ -63,7 +63,8 @@ class Witness(msgspec.Struct, frozen=True):
 
 def witness(finding: KeyViolation, operations: Sequence[Operation]) -> Witness:
     """The witness of a finding, from all operations of its key."""
-    known, culprit = until(operations, finding.place), finding.operation
+    known = until(operations, finding.place)
+    culprit = finding.operation
     kept = _proof(finding, known, culprit)
     numbers = {o.number for o in kept or _last_operations(known, culprit)} | {culprit.number}
     reason = reason_of(finding, operations, [o for o in known if o.number in numbers])
@@ -130,13 +131,16 @@ def _last_operations(known: Sequence[Operation], culprit: Operation) -> list[Ope
 
 def _shrunk_proof(part: Excerpt, culprit: Operation, bench: BudgetedJudge) -> list[Operation]:
     """Fewer operations that have no explanation either: halves are tried first, then smaller pieces (Zeller's ddmin)."""
-    kept, piece = list(part.operations), max(1, len(part.operations) // 2)
+    kept = list(part.operations)
+    piece = max(1, len(part.operations) // 2)
     while bench.left > 0:
-        start, smaller = 0, False
+        start = 0
+        smaller = False
         while start < len(kept) and bench.left > 0:
             rest = without_unneeded(kept, kept[start : start + piece], culprit, bench.grows)
             if len(rest) < len(kept) and bench.explained(Excerpt(tuple(rest), part.starts)) is False:
-                kept, smaller = rest, True
+                kept = rest
+                smaller = True
             else:
                 start += piece
         if piece == 1 and not smaller:
@@ -160,7 +164,10 @@ def _value_before(
     earlier = until([o for o in near[:first] if o.outcome != "fail"], begun - 1)
     part = excerpt(earlier, len(earlier) - _SURROUNDING_OPERATIONS, finding.starts)
     probe = copy(near[first])
-    probe.f, probe.outcome, probe.ended, probe.told = "read", "ok", begun + 1, begun + 1
+    probe.f = "read"
+    probe.outcome = "ok"
+    probe.ended = begun + 1
+    probe.told = begun + 1
     others = [value for value in _candidates(part.operations, probe, part, bench) if value not in wanted]
     values = _observable_values((*wanted, *reversed(others)), part.operations, probe, part, bench)
     proof = tuple(o for o in shown if o.constrains)

@@ -29,7 +29,8 @@ def complete(text: str, roster: Roster) -> list[str]:
         return _complete_repeated(repeated.group(), text[repeated.end() :], roster)
     partial = _LAST_WORD.search(text)
     assert partial is not None, "the pattern also matches the empty end"
-    stem, begun = text[: partial.start()], partial.group().lower()
+    stem = text[: partial.start()]
+    begun = partial.group().lower()
     words = stem.split()
     if not words:
         return [stem + name for name in _verbs_starting_with(begun)]

@@ -24,7 +24,8 @@ def consequence(command: BaseCommand, roster: Roster) -> str | None:
         return _consequence_now(command, roster)
     if isinstance(command, model.Wipe):
         return "Erases the disk of a randomly chosen node. This cannot be undone."
-    sentences, refused = list[str](), list[UsageError]()
+    sentences = list[str]()
+    refused = list[UsageError]()
     draws = range(max(1, len(roster.running)))
     for draw in draws:
         try:
@@ -54,7 +55,8 @@ def _consequence_now(command: BaseCommand, roster: Roster) -> str | None:
         severed=severed,
         diskless=(*roster.diskless, *concrete.diskless()),
     )
-    needed, voters = roster.quorum, len(roster.voters)
+    needed = roster.quorum
+    voters = len(roster.voters)
     back = "the fault ends" if not isinstance(concrete, model.Crash) else "enough nodes restart"
     if _largest_connected_group(after) < needed <= _largest_connected_group(roster):
         left = (
@@ -97,7 +99,8 @@ def _largest_storing_group(roster: Roster) -> int:
 
 def _voters_reached(roster: Roster) -> list[list[NodeId]]:
     """Whom each working voter reaches."""
-    working, cut = [node for node in roster.voters if node in roster.running], {*roster.severed}
+    working = [node for node in roster.voters if node in roster.running]
+    cut = {*roster.severed}
     return [reachable_both_ways(node, working, cut) for node in working]
 
 

@@ -89,13 +89,15 @@ def read_duration(text: str) -> Micros | None:
 def _duration_parts(text: str) -> list[Decimal] | None:
     """`1h 30min` in microseconds: one amount, or several whose units become smaller."""
     parts: list[Decimal] = []
-    before, place = max(_UNITS_US.values()) + 1, 0
+    before = max(_UNITS_US.values()) + 1
+    place = 0
     while place < len(text) or not parts:
         match = _PART.match(text, place)
         number = _decimal(match[1]) if match is not None else None
         if match is None or number is None or _UNIT_OF.get(match[2], before) >= before:
             return None
-        before, place = _UNIT_OF[match[2]], match.end()
+        before = _UNIT_OF[match[2]]
+        place = match.end()
         parts.append(number * before)
     return parts
 

@@ -168,10 +168,12 @@ def _time_and_command(line: str) -> tuple[Micros, Command]:
         split(line)  # colours of a terminal, say, are told as what they are
         start = len(line) - len(line.lstrip()) + 1
         raise ParseError(start, "a line must start with a time, as in 'at 3.0 pause leader 2s'")
-    time, end = match[2], match.end()
+    time = match[2]
+    end = match.end()
     unit = _UNIT.match(even, end)
     if unit is not None and read_number(time) is not None and is_unit(unit[1]):  # at 3 s
-        time, end = f"{time} {unit[1]}", unit.end()
+        time = f"{time} {unit[1]}"
+        end = unit.end()
     at_us = _time_us(time.rstrip(":,;"))
     if at_us is None:
         either = " or ".join(both_readings(time))

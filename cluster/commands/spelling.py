@@ -11,7 +11,8 @@ from collections.abc import Iterable
 
 # Without the em dash: it parts words, and never was a hyphen or a minus.
 _HYPHENS = "\u2010\u2011\u2012\u2013\u2212\ufe63"
-_DOUBLE, _SINGLE = "\u201c\u201d\u201e\u201f\u00ab\u00bb\u2033", "\u2018\u2019\u201a\u201b\u2032\u00b4`"
+_DOUBLE = "\u201c\u201d\u201e\u201f\u00ab\u00bb\u2033"
+_SINGLE = "\u2018\u2019\u201a\u201b\u2032\u00b4`"
 _ARROWS = "\u2192\u21d2\u27a1\u279c\u203a"
 # Marks without a width: what stands on both sides of one are two words, as with a space.
 _UNSEEN = "\u00ad\u200b\u200c\u200d\u200e\u200f\u202a\u202b\u202c\u202d\u202e\u2060\u2066\u2067\u2068\u2069\ufeff"

@@ -83,7 +83,8 @@ def with_toggle(policy: Policy, toggle: str, value: str) -> Policy:
         raise UsageError(f"{value!r} is not a valid value for {toggle}: {_expected_values_text(toggle)}")
     changed = msgspec.structs.replace(getattr(policy, part), **{toggle: read})
     if isinstance(changed, RaftPolicy) and changed.election_min_us > changed.election_max_us:
-        least, most = write_duration(changed.election_min_us), write_duration(changed.election_max_us)
+        least = write_duration(changed.election_min_us)
+        most = write_duration(changed.election_max_us)
         raise UsageError(
             f"election_min_us ({least}) would exceed election_max_us ({most}): change the other setting first"
         )

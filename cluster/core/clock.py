@@ -45,7 +45,8 @@ class NodeClock:
 
     def set_fault(self, skew_us: Micros, drift: float, true_now_us: Micros) -> None:
         """Step the clock by the change of skew; from now on it runs `drift` times as fast as the true one."""
-        self._gained_us, self._since_us = self._drifted_us(true_now_us), true_now_us
+        self._gained_us = self._drifted_us(true_now_us)
+        self._since_us = true_now_us
         self._stepped_us += max(0, skew_us - self._skew_us)
         self._skew_us = skew_us
         self._drift = min(max(drift, _DRIFT_MIN), _DRIFT_MAX)

@@ -31,7 +31,9 @@ class CorruptLog(FaultlineError):
 
     def __init__(self, path: str, offset: int, reason: str) -> None:
         super().__init__(f"{path}: corrupt record at offset {offset}: {reason}")
-        self.path, self.offset, self.reason = path, offset, reason
+        self.path = path
+        self.offset = offset
+        self.reason = reason
 
 
 class UsageError(FaultlineError):
@@ -56,7 +58,8 @@ class LawBroken(FaultlineError):
 
     def __init__(self, law: str, evidence: str) -> None:
         super().__init__(f"{law}: {evidence}")
-        self.law, self.evidence = law, evidence
+        self.law = law
+        self.evidence = evidence
 
 
 class EnvironmentFailed(FaultlineError):

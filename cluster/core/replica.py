@@ -96,7 +96,8 @@ class Replica:
         snapshot: Snapshot | None = None,
         base: tuple[int, int] = (0, 0),
     ) -> None:
-        self.node, self.members = node, tuple(sorted_by_number(members))
+        self.node = node
+        self.members = tuple(sorted_by_number(members))
         self.store = Store() if snapshot is None else Store.load(snapshot.data)
         self.raft: Raft | None = None
         self._policy = policy.raft
@@ -140,7 +141,8 @@ class Replica:
     def role(self) -> Role:
         if self.raft is None:
             return Role.OBSERVER
-        role, config = self.raft.role, self.raft.config
+        role = self.raft.role
+        config = self.raft.config
         if role is not Role.FOLLOWER or config.votes(self.node):
             return role
         return Role.LEARNER if self.node in config.learners else Role.OBSERVER
@@ -375,7 +377,8 @@ class Replica:
 
     def _update_others_due(self) -> None:
         """Whatever touches gossip or detector ends here."""
-        due_us, detector_due_us = self.gossip.deadline(), self.detector.deadline()
+        due_us = self.gossip.deadline()
+        detector_due_us = self.detector.deadline()
         self._others_due_us = due_us if due_us < detector_due_us else detector_due_us
 
 

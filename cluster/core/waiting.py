@@ -46,7 +46,8 @@ class Proposals:
 
     def _settle_some(self, first: int, replies: Sequence[Reply]) -> list[tuple[Token, Reply]]:
         """Runs may begin before what was applied, end after it, or lie beyond it."""
-        runs, end = self._runs, first + len(replies)
+        runs = self._runs
+        end = first + len(replies)
         settled: list[tuple[Token, Reply]] = []
         while runs and runs[0][0] < end:
             start, tokens = runs.popleft()

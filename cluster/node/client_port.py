@@ -41,10 +41,12 @@ class ClientPort:
         accepted_requests: list[FromClient] = []
         room = self._inbox.room
         for request in requests:
-            operation, kind = request.operation, type(request.operation)
+            operation = request.operation
+            kind = type(request.operation)
             if kind in _WATCH_COMMANDS:
                 self._enqueue_requests(accepted_requests)
-                accepted_requests, room = [], self._inbox.room
+                accepted_requests = []
+                room = self._inbox.room
                 self._forward_watch_command(session, operation)  # type: ignore[arg-type]
             elif session.inflight >= INFLIGHT_MAX or request.id in session.watches or len(accepted_requests) >= room:
                 self._refuse(session, request, full=len(accepted_requests) >= room)
@@ -122,7 +124,8 @@ class ClientSession:
         self.inflight = 0
         self.watches: dict[int, int | None] = {}  # request id -> token; None: its end is asked for
         self.replies: list[wire.ClientReply] = []
-        self._port, self._transport = port, transport
+        self._port = port
+        self._transport = transport
 
     def bodies(self, bodies: list[bytes]) -> None:
         self._port.ask(self, wire.REQUEST.decode_bodies(bodies))

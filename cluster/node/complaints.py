@@ -19,7 +19,8 @@ class Complaints:
 
     def __init__(self, tell: Callable[[str], None], clock: Callable[[], Micros]) -> None:
         self.counts: Counter[str] = Counter()
-        self._write_line, self._clock = tell, clock
+        self._write_line = tell
+        self._clock = clock
         self._last_line_us: Micros | None = None
         self._suppressed_lines = 0
 
@@ -31,5 +32,6 @@ class Complaints:
             self._suppressed_lines += 1
             return
         more = f" (and {self._suppressed_lines} more)" if self._suppressed_lines else ""
-        self._last_line_us, self._suppressed_lines = now_us, 0
+        self._last_line_us = now_us
+        self._suppressed_lines = 0
         self._write_line(text[:LINE_BYTES_MAX] + more)

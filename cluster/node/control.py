@@ -55,7 +55,9 @@ class ControlLink(asyncio.Protocol):
 
     def __init__(self, node: NodeId, obey: Callable[[MessageToNode], None], end: Callable[[str], None]) -> None:
         self.telemetry_lost = 0
-        self._node, self._obey, self._end = node, obey, end
+        self._node = node
+        self._obey = obey
+        self._end = end
         self._splitter = FrameSplitter()
         self._transport: asyncio.Transport | None = None
         self._is_buffer_full = False
@@ -179,7 +181,8 @@ class ControlLink(asyncio.Protocol):
             self._transport.close()
 
     def _finish(self, reason: str) -> None:
-        end, self._end = self._end, _ignore_end
+        end = self._end
+        self._end = _ignore_end
         end(reason)
 
 

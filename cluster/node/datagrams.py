@@ -37,7 +37,9 @@ class Datagrams(asyncio.DatagramProtocol):
         self, identity: Identity, hear: Callable[[NodeId, GossipMessage], None], complaints: Complaints
     ) -> None:
         self.overflowed = 0
-        self._identity, self._deliver_message, self._complaints = identity, hear, complaints
+        self._identity = identity
+        self._deliver_message = hear
+        self._complaints = complaints
         self._transport: DatagramOut | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:

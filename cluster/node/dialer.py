@@ -29,7 +29,9 @@ class Dialer:
     def __init__(self, identity: Identity, peer: NodeId, complaints: Complaints, dice: Dice) -> None:
         self.peer = peer
         self.lane = SendQueue()
-        self._identity, self._complaints, self._dice = identity, complaints, dice
+        self._identity = identity
+        self._complaints = complaints
+        self._dice = dice
         self._redial_requested = asyncio.Event()
 
     def redial_now(self) -> None:
@@ -76,7 +78,9 @@ class Link(asyncio.Protocol):
     """One connection of a `Dialer`."""
 
     def __init__(self, dialer: Dialer, identity: Identity, complaints: Complaints) -> None:
-        self._dialer, self._identity, self._complaints = dialer, identity, complaints
+        self._dialer = dialer
+        self._identity = identity
+        self._complaints = complaints
         self._splitter = FrameSplitter(HANDSHAKE_BYTES_MAX)
         self._deadline: asyncio.TimerHandle | None = None
         self.transport: asyncio.Transport

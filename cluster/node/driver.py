@@ -75,8 +75,12 @@ class Driver:
         now_us = lab_clock.now(self._machine_time_us)
         self.inbox = Inbox(self.wake)
         self.clients = ClientPort(self.inbox)
-        self._replica, self._epoch, self._shim = replica, epoch, shim
-        self._complaints, self._control, self._on_defect = complaints, control, broken
+        self._replica = replica
+        self._epoch = epoch
+        self._shim = shim
+        self._complaints = complaints
+        self._control = control
+        self._on_defect = broken
         self._clock = NodeClock(now_us)
         self._freeze_watch = FreezeWatch(freeze_gap_us, now_us)
         self._round_trips = RoundTrips()
@@ -95,7 +99,8 @@ class Driver:
 
     def start(self, transport: Transport, storage: Storage, plan: FaultPlan) -> None:
         """Begin to take turns."""
-        self._transport, self._storage = transport, storage
+        self._transport = transport
+        self._storage = storage
         self._stopped = False
         self.apply(plan)
         self.wake()
@@ -153,7 +158,8 @@ class Driver:
             now = self._clock.now(self._lab_clock.now(true_us()))
             self._recorder = recorder = Recorder(self._replica, self._transport, tell, now, begins)
             self._replica, self._transport = recorder, ReportsFirst(recorder)  # type: ignore[assignment]
-            self._shim.lost, self._shim.doubled = recorder.lost, recorder.doubled
+            self._shim.lost = recorder.lost
+            self._shim.doubled = recorder.doubled
 
     def stop_at(self, patterns: tuple[Pattern, ...], version: int) -> None:
         """Take no further turn where one of these is met. The node records its turns."""
@@ -162,7 +168,8 @@ class Driver:
             self._traps = Traps(self.inbox, self._recorder)
             self.inbox = self._traps  # type: ignore[assignment]
         if self._traps is not None:
-            self._traps.patterns, self._traps.version = patterns, version
+            self._traps.patterns = patterns
+            self._traps.version = version
 
     def go_on(self, *, lose: bool) -> None:
         """After it was caught. `lose`: the message that it stands before."""
@@ -265,11 +272,13 @@ class Driver:
 
     def _execute_order(self, order: Order, request: int, now: Micros, now_us: Micros) -> None:
         """Whoever waits for the answer gets it; a refusal that nobody waits for is complained of."""
-        refused, passing = "", False
+        refused = ""
+        passing = False
         try:
             self._perform(self._replica.handle(order, now), now_us)
         except UsageError as error:
-            refused, passing = str(error), isinstance(error, NotNow)
+            refused = str(error)
+            passing = isinstance(error, NotNow)
         if request:
             self._control.obeyed(request, refused, passing)
         elif refused:

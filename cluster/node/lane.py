@@ -57,7 +57,9 @@ class SendQueue:
 
     def opened(self, connection: asyncio.Transport) -> None:
         """The peer has accepted this one."""
-        self._connection, self.full, self._was_open = connection, False, True
+        self._connection = connection
+        self.full = False
+        self._was_open = True
         self.flush()
 
     def ended(self) -> None:

@@ -66,7 +66,9 @@ class ConnectionRegistry:
     """Everything the connections of one port share."""
 
     def __init__(self, identity: Identity, openers: dict[str, OpenSession], complaints: Complaints) -> None:
-        self.identity, self.openers, self.complaints = identity, openers, complaints
+        self.identity = identity
+        self.openers = openers
+        self.complaints = complaints
         self.connections: set[InboundConnection] = set()
         self._unproven_connections: dict[InboundConnection, None] = {}  # oldest first
         self._closed = False

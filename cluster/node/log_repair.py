@@ -35,7 +35,8 @@ def mend(directory: Path) -> tuple[Salvaged, Path | None]:
 
 def _replace_damaged_log(directory: Path, recovered_log: Recovered) -> Path:
     """Law 2."""
-    unfinished_log, repaired_log = directory.with_name(f"{directory.name}.mending"), repaired_log_path(directory)
+    unfinished_log = directory.with_name(f"{directory.name}.mending")
+    repaired_log = repaired_log_path(directory)
     for left in (unfinished_log, repaired_log):
         shutil.rmtree(left, ignore_errors=True)  # of an attempt that was broken off
     _write_repaired_log(unfinished_log, recovered_log)

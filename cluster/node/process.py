@@ -58,7 +58,8 @@ async def _run_node(spec: NodeSpec) -> int:
 
 def _callback_failed(node: Node, context: dict[str, Any]) -> None:
     """The loop has caught something. What the system refuses (descriptors, say) is a complaint, anything else a defect."""
-    error, message = context.get("exception"), str(context.get("message"))
+    error = context.get("exception")
+    message = str(context.get("message"))
     if isinstance(error, OSError):
         node.complain("system", f"{message}: {error.strerror or error}")
     else:

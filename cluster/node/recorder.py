@@ -29,7 +29,8 @@ class Recorder:
 
     def __init__(self, replica: Replica, transport: Transport, tell: Tell, now: Micros, begins: str) -> None:
         """`begins`: `turns.START` or `turns.RECORD`."""
-        self.replica, self.transport = replica, transport
+        self.replica = replica
+        self.transport = transport
         self._tell = tell
         self._loop = asyncio.get_running_loop()
         self._notes: list[Note | LossReport] = []
@@ -94,7 +95,8 @@ class Recorder:
     def flush(self) -> None:
         """Tell what was noted."""
         if self._notes:
-            notes, self._notes = self._notes, []
+            notes = self._notes
+            self._notes = []
             self._tell(encode_turn_reports(notes))
 
 
@@ -102,7 +104,8 @@ class ReportsFirst:
     """In the place of the node's transport (law 2). For all else it is that one."""
 
     def __init__(self, recorder: Recorder) -> None:
-        self.transport, self._recorder = recorder.transport, recorder
+        self.transport = recorder.transport
+        self._recorder = recorder
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.transport, name)

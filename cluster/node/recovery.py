@@ -70,7 +70,8 @@ def recover(survivor: Path, target: Path, count: int, *, damaged: bool = False) 
         else 0
     )
     snapshot = Snapshot(store.applied, term, Membership(nodes), store.dump())
-    is_new_target, new_directories = not target.exists(), list[Path]()
+    is_new_target = not target.exists()
+    new_directories = list[Path]()
     try:
         for node in nodes:
             (target / node).mkdir(mode=0o700, parents=True)  # its first owner is the only one

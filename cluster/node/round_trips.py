@@ -55,6 +55,7 @@ class RoundTrips:
         del self._pending_samples[key]
         if number > sample[0]:
             return  # the answer to a later one: that of the sample was lost
-        peer, took_us = key[0], now_us - sample[1]
+        peer = key[0]
+        took_us = now_us - sample[1]
         before = self.smoothed.get(peer)
         self.smoothed[peer] = took_us if before is None else before + (took_us - before) // 8

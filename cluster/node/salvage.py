@@ -44,12 +44,15 @@ def salvage(directory: Path) -> Salvaged:
 
 def _read_damaged_log(directory: Path) -> Salvaged:
     damage: list[CorruptLog] = []
-    snapshot, paths = _readable_snapshot(directory, damage), segfiles.segments_in(directory)
+    snapshot = _readable_snapshot(directory, damage)
+    paths = segfiles.segments_in(directory)
     if snapshot is not None and not paths:
         damage.append(segfiles.missing_log_error(directory, snapshot))
     stretches = list(_undamaged_replays(paths, damage))
     last_seen = max([*(replay.last_index for replay, _ in stretches), *map(_last_index_after_damage, damage)])
-    best, cut_bytes, refused = None, 0, None
+    best = None
+    cut_bytes = 0
+    refused = None
     for replay, torn_bytes in stretches:
         try:
             replay.meet(snapshot, str(directory))
@@ -57,7 +60,8 @@ def _read_damaged_log(directory: Path) -> Salvaged:
             refused = refused or error
             continue
         if best is None or replay.last_index > best.last_index:
-            best, cut_bytes = replay, torn_bytes
+            best = replay
+            cut_bytes = torn_bytes
     if best is None:
         raise refused or CorruptLog(str(directory), 0, "no part of the log is readable")
     base = best.first_index - 1, best.base_term or 0
@@ -77,7 +81,8 @@ def _readable_snapshot(directory: Path, damage: list[CorruptLog]) -> Snapshot | 
 
 def _undamaged_replays(paths: Sequence[Path], damage: list[CorruptLog]) -> Iterator[tuple[wal.Replay, int]]:
     """What can be read in one go, and the bytes of an unfinished write at its end; after each damage it begins anew with the next file."""
-    replay, cut_bytes = wal.Replay(), 0
+    replay = wal.Replay()
+    cut_bytes = 0
     for path in paths:
         try:
             cut_bytes = segfiles.read_segment(replay, path, last=path == paths[-1]).cut_bytes

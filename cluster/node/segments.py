@@ -74,14 +74,16 @@ class Segments:
 
         Raises `OSError`; the log is then unusable.
         """
-        begin, last = 0, None
+        begin = 0
+        last = None
         for at, persist in enumerate(persists):
             if persist.snapshot is not None:
                 # The term first: no snapshot may be of a term that the node has not heard of.
                 term = msgspec.structs.replace(persist, truncate_from=None, entries=(), installed=False, commit=0)
                 self._write([*persists[begin:at], term])
                 snapfiles.save(self._directory, self._directory_fd, persist.snapshot)
-                begin, last = at, persist
+                begin = at
+                last = persist
         self._write(persists[begin:])
         if last is not None and last.snapshot is not None:
             snapfiles.forget_older(self._directory, last.snapshot.index)
@@ -96,8 +98,10 @@ class Segments:
 
     def _write_and_sync(self, encode: Callable[[], bytes]) -> None:
         """Write and sync what `encode` makes of the writer, in a new segment if this one has no room for it."""
-        writer, tail = self._writer, self._tail
-        sequence, origin = writer.sequence, writer.origin
+        writer = self._writer
+        tail = self._tail
+        sequence = writer.sequence
+        origin = writer.origin
         data = encode()
         if not data:
             return

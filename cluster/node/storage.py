@@ -45,7 +45,8 @@ class _DiskFault:
     """A disk fault in force; `ended` wakes the storage thread out of it."""
 
     def __init__(self, mode: str, delay_us: Micros) -> None:
-        self.mode, self.delay_us = mode, delay_us
+        self.mode = mode
+        self.delay_us = delay_us
         self.ended = threading.Event()
 
 
@@ -64,8 +65,11 @@ class Storage:
         failed: Callable[[str], None],
         lab_clock: LabClock,
     ) -> None:
-        self._segments, self._lab_clock = segments, lab_clock
-        self._durable, self._complain, self._failed = durable, complain, failed
+        self._segments = segments
+        self._lab_clock = lab_clock
+        self._durable = durable
+        self._complain = complain
+        self._failed = failed
         self._loop = asyncio.get_running_loop()
         self._queue: queue.SimpleQueue[Persist | None] = queue.SimpleQueue()
         self._fault = _DiskFault("ok", 0)
@@ -94,7 +98,8 @@ class Storage:
         """
         if not self._submitted_this_turn or self._has_disk_failed:
             return 0
-        group, self._submitted_this_turn = self._submitted_this_turn, []
+        group = self._submitted_this_turn
+        self._submitted_this_turn = []
         began_us = true_us()
         if (
             aside

@@ -32,7 +32,9 @@ class Tail:
 
     def __init__(self, path: Path, number: int, size: int, offset: int) -> None:
         """Raises `OSError` for what the disk refuses."""
-        self.number, self.size, self.offset = number, size, offset
+        self.number = number
+        self.size = size
+        self.offset = offset
         # Page-aligned, as direct writes need it. It begins with the block in which the log ends, as far as that goes.
         self._buffer = mmap.mmap(-1, _BUFFER_BYTES)
         self.fd = os.open(path, os.O_RDWR | os.O_CLOEXEC)
@@ -87,7 +89,8 @@ class Tail:
                 raise
             return
         os.close(self.fd)
-        self.fd, self._direct = fd, True
+        self.fd = fd
+        self._direct = True
 
 
 def _write_blocks(fd: int, buffer: mmap.mmap, length: int, offset: int) -> None:

@@ -51,7 +51,10 @@ class Transport:
     ) -> None:
         self.sent = 0
         self.codec = codec
-        self._identity, self._shim, self._inbox, self._complaints = identity, shim, inbox, complaints
+        self._identity = identity
+        self._shim = shim
+        self._inbox = inbox
+        self._complaints = complaints
         self._registry = ConnectionRegistry(identity, {"peer": self._open_peer, "client": open_client}, complaints)
         self._sessions: dict[NodeId, PeerSession] = {}
         self._epochs: dict[NodeId, int] = {}
@@ -67,7 +70,8 @@ class Transport:
     async def listen(self) -> None:
         """Take the port. Raises `PortTaken`."""
         loop = asyncio.get_running_loop()
-        host, port = self._identity.host, self._identity.members[self._identity.node]
+        host = self._identity.host
+        port = self._identity.members[self._identity.node]
         try:
             self._server = await loop.create_server(
                 lambda: InboundConnection(self._registry), host, port, backlog=BACKLOG
@@ -199,7 +203,8 @@ class PeerSession:
     """An incoming connection of a proven peer: messages, one way."""
 
     def __init__(self, peer: NodeId, owner: Transport, transport: asyncio.Transport) -> None:
-        self.peer, self.transport = peer, transport
+        self.peer = peer
+        self.transport = transport
         self._owner = owner
 
     def bodies(self, bodies: list[bytes]) -> None:

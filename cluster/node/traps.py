@@ -32,7 +32,8 @@ class Traps:
     """In the place of the node's inbox. For all but `take` it is that one."""
 
     def __init__(self, inbox: Inbox, recorder: Recorder) -> None:
-        self.inbox, self._recorder = inbox, recorder
+        self.inbox = inbox
+        self._recorder = recorder
         self.patterns: tuple[Pattern, ...] = ()
         self.version = 0
         self.stands = False  # until it goes on
@@ -79,10 +80,12 @@ class Traps:
         return Stands(caught if before is None else replace(caught, sender=before.sender, message=before.message))
 
     def _waits_for(self, input: FromPeer | FromGossip) -> bool:
-        node, leader = self._recorder.replica.node, self._recorder.replica.leader_hint
+        node = self._recorder.replica.node
+        leader = self._recorder.replica.leader_hint
         return any(stops_before(pattern, node, input, leader) for pattern in self.patterns)
 
     def _has_done(self) -> bool:
-        turns, self._recorder.last = self._recorder.last or [], []
+        turns = self._recorder.last or []
+        self._recorder.last = []
         leader = self._recorder.replica.leader_hint
         return any(stops_after(pattern, turn, leader) for turn in turns for pattern in self.patterns)

@@ -14,7 +14,8 @@ import msgspec
 from cluster.platform import VM_COUNTERS_FILE
 
 FROM_OUTSIDE = "from outside"  # of signals that nobody here has sent
-LINES_MAX, LINE_CHARS_MAX = 10, 300
+LINES_MAX = 10
+LINE_CHARS_MAX = 300
 _TAIL_BYTES = 8_192
 _OWN_DEFECTS = (signal.SIGSEGV, signal.SIGBUS, signal.SIGABRT, signal.SIGFPE, signal.SIGILL, signal.SIGSYS)
 _TRACEBACK_DRAWING = " |+-^~"  # what tracebacks are drawn with
@@ -39,7 +40,8 @@ class OutOfMemoryKills:
 
     def ran_out(self) -> bool:
         """Since this was asked last."""
-        before, self._kills = self._kills, self._count()
+        before = self._kills
+        self._kills = self._count()
         return self._kills > before
 
     def _count(self) -> int:

@@ -240,7 +240,8 @@ class _Zygote:
             pid, status = os.waitpid(-1, os.WNOHANG | os.WUNTRACED | os.WCONTINUED)
             if pid == 0:
                 return
-            name, at_us = self._names[pid], now_us()
+            name = self._names[pid]
+            at_us = now_us()
             if os.WIFSTOPPED(status):
                 self._stopped.add(pid)
                 self._send_report(Stopped(name, at_us))

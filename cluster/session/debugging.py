@@ -49,7 +49,8 @@ class LiveDebugger(Reader[RecordedRun]):
         self.view = session.initial
         assert self.view.lab is not None, "a lab says what it is first"
         super().__init__(RecordedRun(self.view.lab, over=False), write)
-        self._session, self._for_us = session, for_us
+        self._session = session
+        self._for_us = for_us
         self._breaks: tuple[Pattern, ...] = ()
         self._caught: list[Caught] = []
         self._before: dict[int, Hit] = {}  # the messages that nodes stand before, the first first
@@ -139,7 +140,9 @@ class LiveDebugger(Reader[RecordedRun]):
         self.step = self.run.played
 
     async def _go_on(self) -> None:
-        turned, self._caught, self._before = self._turned, [], {}
+        turned = self._turned
+        self._caught = []
+        self._before = {}
         self._session.go_on(tuple(sorted(self._lose)))
         self._lose.clear()
         await self._until(lambda: self._turned > turned, _STANDS_WITHIN_S)
@@ -147,7 +150,8 @@ class LiveDebugger(Reader[RecordedRun]):
     async def _run(self, for_us: Micros, until: Callable[[], object] = lambda: False) -> bool:
         """Whether something has stopped it."""
         turned = self._turned
-        self._goes_on, self._halts = True, False
+        self._goes_on = True
+        self._halts = False
         try:
             await self._go_on()
             stopped = await self._until(lambda: self._turned > turned + 1 or self._halts or until(), for_us / SECOND)

@@ -60,9 +60,12 @@ class Journal:
 
     def flush(self) -> None:
         """Everything so far as a frame or two, handed to the operating system: it survives the death of this process."""
-        events, self._unwritten_events = tuple(self._unwritten_events), []
-        lines, self._unwritten_lines = tuple(self._unwritten_lines), []
-        turns, self._turns = self._turns, []
+        events = tuple(self._unwritten_events)
+        self._unwritten_events = []
+        lines = tuple(self._unwritten_lines)
+        self._unwritten_lines = []
+        turns = self._turns
+        self._turns = []
         if self._file is None:
             return
         for frame in [*(heard_frames(events) if events else []), *(history_frames(lines) if lines else []), *turns]:

@@ -55,7 +55,8 @@ _END_WITHIN_S = 6.0
 _DEATH_WITHIN_S = 0.5
 _BATCHES_MAX = 64
 # Whoever gives thousands of commands at once is sent away: those that a script has for one moment leave by and by.
-_COMMANDS_A_TURN, _TURN_S = 200, 0.1
+_COMMANDS_A_TURN = 200
+_TURN_S = 0.1
 
 
 class LostSupervisor(FaultlineError):
@@ -71,7 +72,8 @@ class LiveSession:
         self._process = process
         self._keep = keep
         self._last_request = 0
-        self._interval_began_s, self._commands_in_interval = 0.0, 0
+        self._interval_began_s = 0.0
+        self._commands_in_interval = 0
         self._closing = False
         self.exit_code: int | None = None
 
@@ -153,7 +155,8 @@ class LiveSession:
     async def _limit_command_rate(self) -> None:
         """Before a command is given: its answer may come at any moment after."""
         if time.monotonic() - self._interval_began_s >= _TURN_S:
-            self._interval_began_s, self._commands_in_interval = time.monotonic(), 0
+            self._interval_began_s = time.monotonic()
+            self._commands_in_interval = 0
         self._commands_in_interval += 1
         if self._commands_in_interval > _COMMANDS_A_TURN:
             await asyncio.sleep(_TURN_S)

@@ -161,7 +161,8 @@ class Playback:
         for place, event in enumerate(
             self.recording.events(self._next_event, self.recording.count), self._next_event + 1
         ):
-            total, view = view.log_total, fold(view, event)
+            total = view.log_total
+            view = fold(view, event)
             if view.log_total > total and wanted(view.log[-1]):
                 return place
         return self.recording.count
@@ -170,9 +171,11 @@ class Playback:
         """From the nearest view kept on: what an event adds can only be known by folding it."""
         until = self._next_event - 1
         for known in sorted((place for place in self._checkpoints if place <= until), reverse=True):
-            view, found = self._checkpoints[known], 0
+            view = self._checkpoints[known]
+            found = 0
             for place, event in enumerate(self.recording.events(known, until), known + 1):
-                total, view = view.log_total, fold(view, event)
+                total = view.log_total
+                view = fold(view, event)
                 found = place if view.log_total > total and wanted(view.log[-1]) else found
             if found:
                 return found
@@ -181,13 +184,16 @@ class Playback:
 
     def _move_to_event(self, number: int, at_us: Micros | None) -> ClusterView:
         known = max(place for place in self._checkpoints if place <= number)
-        start, view = known, self._checkpoints[known]
+        start = known
+        view = self._checkpoints[known]
         if start <= self._next_event <= number:
-            start, view = self._next_event, self._view
+            start = self._next_event
+            view = self._view
         for place, event in enumerate(self.recording.events(start, number), start + 1):
             view = fold(view, event)
             self._keep_checkpoint(place, view)
-        self._next_event, self._view = number, view
+        self._next_event = number
+        self._view = view
         self._anchor = (time.monotonic(), view.heard_us if at_us is None else at_us)
         self._changed.set()
         return view

@@ -47,7 +47,8 @@ class _Index:
     """What one reading of the file has found up to `offset`. Frames that begin at `left_out` are known to be damaged."""
 
     def __init__(self, offset: int, left_out: frozenset[int] = frozenset()) -> None:
-        self.offset, self.left_out = offset, left_out
+        self.offset = offset
+        self.left_out = left_out
         self.frames: list[Frame] = []
         self.histories: list[int] = []
         self.turns: list[int] = []
@@ -128,13 +129,12 @@ class Recording:
             if not late or reading == _READINGS_MAX:
                 break
             index = _Index(start, index.left_out | late)
-        self.frames, self.damaged, self.holes, self._histories = (
-            index.frames,
-            index.damaged,
-            index.holes,
-            index.histories,
-        )
-        self._chapter_events, self._turns = index.chapter_events, index.turns
+        self.frames = index.frames
+        self.damaged = index.damaged
+        self.holes = index.holes
+        self._histories = index.histories
+        self._chapter_events = index.chapter_events
+        self._turns = index.turns
         events = self.count if self.frames else 0
         lost = (
             f"damaged frames skipped: {index.damaged}, the first at offset {index.damaged_from}"
@@ -161,7 +161,9 @@ class Recording:
                 events_only = body[1:].startswith(b"\xa5heard")
                 content, after = decode_frame(body), index.offset + HEADER_BYTES + len(body)
             except ProtocolError as error:
-                content, after, index.cut = None, size, f"{error}: playback stops there"
+                content = None
+                after = size
+                index.cut = f"{error}: playback stops there"
             if content is None and more:
                 # The length may be what is damaged: what follows is known by how it begins.
                 following = self._next_frame_after(index.offset + HEADER_BYTES + 1)
@@ -169,7 +171,8 @@ class Recording:
                 after, index.cut = (after, index.cut) if following is None else (following, "")
             elif content is None and not index.cut:
                 # The second in a rest that holds nothing of ours: it may go on so for a thousand million bytes.
-                index.cut, after = f"damaged at offset {index.offset}: playback stops there", size
+                index.cut = f"damaged at offset {index.offset}: playback stops there"
+                after = size
             if not index.cut:
                 index.take(content, after, hole=not events_only)
             index.offset = after

@@ -24,7 +24,8 @@ class Search:
 
     def __init__(self, recording: Recording, wanted: Callable[[LogLine], bool]) -> None:
         self.hits = Hits()
-        self._recording, self._matches = recording, wanted
+        self._recording = recording
+        self._matches = wanted
         self._view = EMPTY
         self._next = 0
         self._least_distance_us = (recording.ended_us - recording.began_us) // PLACES
@@ -32,11 +33,13 @@ class Search:
     def go_on(self, for_s: float) -> Hits:
         """For so long, or to the end."""
         until_s = time.monotonic() + for_s
-        at_us, lines = list(self.hits.at_us), self.hits.lines
+        at_us = list(self.hits.at_us)
+        lines = self.hits.lines
         while self._next < self._recording.count and time.monotonic() < until_s:
             last = min(self._next + _EVENTS_AT_ONCE, self._recording.count)
             for event in self._recording.events(self._next, last):
-                total, self._view = self._view.log_total, fold(self._view, event)
+                total = self._view.log_total
+                self._view = fold(self._view, event)
                 if self._view.log_total == total or not self._matches(self._view.log[-1]):
                     continue
                 lines += 1

@@ -41,7 +41,9 @@ def blamed(setup: Setup, law: str, found_at: int) -> Blame:
         raise UsageError(
             f"the injected bug is not the cause: the violation ({display_check(law)}) also occurs without it"
         )
-    holds, breaks, runs = 0, found_at, 1
+    holds = 0
+    breaks = found_at
+    runs = 1
     while breaks - holds > 1:
         middle = (holds + breaks) // 2
         runs += 1

@@ -44,7 +44,8 @@ _READS = (40, 40, 95)
 _LEASE_SHARES = (0.5, 0.5, 1.0)
 _ONLY_LEASE_READS = 1.0
 # Out of a hundred that are no reads, writes and compare-and-sets; the rest goes to slots.
-_WRITES, _SWAPS = 42, 25
+_WRITES = 42
+_SWAPS = 25
 
 
 _HISTORY_FUNCTIONS: dict[type, str] = {Get: "read", Put: "write", Cas: "cas"}
@@ -54,7 +55,9 @@ class Client:
     """`begin` is its own clockwork; the host calls `answered` and `lost`."""
 
     def __init__(self, world: World, number: int, think_us: Micros, *, lease_reads: bool = False) -> None:
-        self._world, self.number, self._think_us = world, number, think_us
+        self._world = world
+        self.number = number
+        self._think_us = think_us
         self._dice = SeededDice(world.setup.seed, "client", number)
         self._random = self._dice.random
         self.process = number
@@ -123,7 +126,9 @@ class Client:
 
     def ask(self, operation: Operation) -> None:
         """Ask `target`; `done` is called once, whatever happens."""
-        self._operation, self._attempts, self._may_have_happened = operation, 0, False
+        self._operation = operation
+        self._attempts = 0
+        self._may_have_happened = False
         self._session_request = (
             self._retries.begin(operation) if self._retries.session and isinstance(operation, Put | Cas) else None
         )
@@ -167,7 +172,8 @@ class Client:
         self._values_written += 1
         if luck >= _WRITES + _SWAPS:
             return Put(f"{SLOT_PREFIX}c{self.number}/{self._values_written % SLOTS}", str(self._values_written))
-        key, value = self._world.keys.next(self._dice), f"c{self.number}.{self._values_written}"
+        key = self._world.keys.next(self._dice)
+        value = f"c{self.number}.{self._values_written}"
         if luck >= _WRITES and key in self._last_read_values:
             return Cas(key, self._last_read_values[key], value)
         return Put(key, value)
@@ -221,7 +227,8 @@ class Client:
             self._choose_next_node(reply)
             self._send(operation)
             return
-        self._token, self._operation = 0, None
+        self._token = 0
+        self._operation = None
         self._write_history_line(kind, value, node, error, operation)
         if kind == "info":
             self.process += 1_000
@@ -235,7 +242,8 @@ class Client:
 
     def _asks_again(self, reply: Reply) -> bool:
         """After an unknown outcome. The mistake: as if nothing had been sent, although what was lost may have been the answer only."""
-        retries, wish = self._retries, self._session_request
+        retries = self._retries
+        wish = self._session_request
         if wish is not None and reply.error == NO_SESSION:
             retries.expired(wish)
             return False
@@ -320,7 +328,9 @@ class SingleOperationClient(Client):
         succeeded: Callable[[Reply, NodeId], None] | None = None,
     ) -> None:
         super().__init__(world, _FIRST_OPERATOR_NUMBER + number, STEADY_US)
-        self._wanted, self._failed, self._until_us = wanted, failed, world.now + COMMAND_TIMEOUT_US
+        self._wanted = wanted
+        self._failed = failed
+        self._until_us = world.now + COMMAND_TIMEOUT_US
         self._succeeded = succeeded
 
     def _retry_policy(self) -> ClientPolicy:

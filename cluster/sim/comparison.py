@@ -95,7 +95,9 @@ def _delay_text(other: Future, one_turn: Turn | None, other_turn: Turn | None) -
 
 
 def _end_of_run_text(run: Future) -> str:
-    outcome, story, last = run.outcome(), run.story, run.story.steps
+    outcome = run.outcome()
+    story = run.story
+    last = run.story.steps
     found = outcome.violation
     leaders: list[NodeId] = [node for node in run.setup.members if story.value(node, "role", last) == "leader"]
     leads = " and ".join([f"{node} leads term {story.value(node, 'term', last)}" for node in leaders]) or "no leader"

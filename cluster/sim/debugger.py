@@ -66,7 +66,8 @@ class Debugger(Reader[Future]):
         blame = blamed(self.run.setup, found.light, outcome.at_step)
         self.step = blame.step
         several = len(self.run.setup.mistakes) > 1
-        mistakes, bugs = " and ".join(self.run.setup.mistakes), "the bugs are" if several else "the bug is"
+        mistakes = " and ".join(self.run.setup.mistakes)
+        bugs = "the bugs are" if several else "the bug is"
         reasons = reasons_of([*happened_at(self.run.story, blame.step), *written(self.run.story, blame.step)])
         return self._answer_with(
             f"step {blame.step}, {seconds(self.run.at_us(blame.step))}: {mistakes} {'cause' if several else 'causes'} the violation",
@@ -139,7 +140,8 @@ class Debugger(Reader[Future]):
 
     def _go_to(self, future: Future, step: int) -> None:
         self._last_steps[self.run.name] = self.step
-        self.run, self.step = future, step
+        self.run = future
+        self.step = step
 
     def _go_or_list(self, asked: lines.Futures) -> Answer:
         if asked.name:

@@ -37,15 +37,19 @@ class Disk:
         later: Callable[[Micros, Callable[[int], None], int], None],
         durable: Callable[[int], None],
     ) -> None:
-        self._node, self._typical_us, self._dice = node, typical_us, dice
-        self._later, self._durable = later, durable
+        self._node = node
+        self._typical_us = typical_us
+        self._dice = dice
+        self._later = later
+        self._durable = durable
         self._files = Files(node, dice.randrange(1 << 32))
         self._waiting: list[Persist] = []
         self._stages: deque[Stage] = deque()
         self._writing = b""
         self._token = 0
         self._valid_completion = 0  # rises with every stage and crash: an old completion means nothing
-        self._mode, self._delay_us = "ok", 0
+        self._mode = "ok"
+        self._delay_us = 0
         self._is_held_by_fault = False  # a group waits for the fault to end
         self.crashes_amid_write = 0
 
@@ -62,7 +66,8 @@ class Disk:
 
     def set_fault(self, mode: str, delay_us: Micros) -> None:
         """`mode`: "ok" | "slow" | "hang" | "fail". What is held up by a hang goes on when it ends."""
-        self._mode, self._delay_us = mode, delay_us
+        self._mode = mode
+        self._delay_us = delay_us
         if self._is_held_by_fault and mode in ("ok", "slow"):
             self._is_held_by_fault = False
             self._begin()
@@ -71,7 +76,8 @@ class Disk:
         if self._mode in ("hang", "fail"):
             self._is_held_by_fault = True
             return
-        group, self._waiting = self._waiting, []
+        group = self._waiting
+        self._waiting = []
         self._token = group[-1].token
         self._stages.extend(_stages(group))
         self._begin_stage(self._delay_us)
@@ -116,7 +122,9 @@ class Disk:
             elif isinstance(stage, Snapshot) and self._dice.chance(0.5):
                 self._files.snapshot = stage
         self._stages.clear()
-        self._writing, self._waiting, self._is_held_by_fault = b"", [], False
+        self._writing = b""
+        self._waiting = []
+        self._is_held_by_fault = False
         self._valid_completion += 1
 
     def wipe(self) -> None:
@@ -147,12 +155,14 @@ def _stages(group: list[Persist]) -> list[Stage]:
     if all(persist.snapshot is None for persist in group):
         return [group]
     stages: list[Stage] = []
-    begin, last = 0, None
+    begin = 0
+    last = None
     for at, persist in enumerate(group):
         if persist.snapshot is not None:
             term = msgspec.structs.replace(persist, truncate_from=None, entries=(), installed=False, commit=0)
             stages += [[*group[begin:at], term], persist.snapshot]
-            begin, last = at, persist
+            begin = at
+            last = persist
     stages.append(group[begin:])
     if last is not None:
         stages.append(Forget(last.keep_from))
@@ -163,7 +173,8 @@ class Files:
     """What lies on the disk: segments by number, the oldest first, and the newest snapshot."""
 
     def __init__(self, node: NodeId, salt: int) -> None:
-        self._node, self._salt = node, salt
+        self._node = node
+        self._salt = salt
         self.snapshot: Snapshot | None = None
         self._writer = WalWriter(salt)
         self._segments: dict[int, bytearray] = {}
@@ -184,9 +195,11 @@ class Files:
         return self._encode_into_segment(lambda: b"".join(map(records, persists)))
 
     def _encode_into_segment(self, encode: Callable[[], bytes]) -> bytes:
-        writer, number = self._writer, self._newest_segment
+        writer = self._writer
+        number = self._newest_segment
         size = len(self._segments[number])
-        sequence, origin = writer.sequence, writer.origin
+        sequence = writer.sequence
+        origin = writer.origin
         data = encode()
         if not data:
             return data
@@ -220,7 +233,8 @@ class Files:
 
     def recover(self) -> Recovered:
         """Read it back, cut off what was torn, and go on."""
-        replay, offset = wal.Replay(), 0
+        replay = wal.Replay()
+        offset = 0
         for number, segment in self._segments.items():
             offset = replay.segment(bytes(segment), f"{self._node}/wal-{number}", last=number == self._newest_segment)
         del self._segments[self._newest_segment][offset:]

@@ -21,7 +21,8 @@ class HotKeyChooser:
     def next(self, dice: SeededDice) -> str:
         self._keys_chosen += 1
         if self._keys_chosen > HOT_KEYS * OPERATIONS_PER_KEY:
-            self.key_generation, self._keys_chosen = self.key_generation + 1, 0
+            self.key_generation = self.key_generation + 1
+            self._keys_chosen = 0
         return f"{generation_prefix(self.key_generation)}/k{dice.randrange(HOT_KEYS)}"
 
 

@@ -36,7 +36,10 @@ class Future:
             raise UsageError(
                 f"a run of {setup.steps:,} steps is too long to debug: the limit is {RECORDED_STEPS_MAX:,} steps"
             )
-        self.name, self.setup, self.parent, self.began = name, setup, parent, began
+        self.name = name
+        self.setup = setup
+        self.parent = parent
+        self.began = began
         self.story = Story()
         self._turn_recorder = TurnRecorder(self.story.add)
         self._stepped_run = SteppedRun(setup, turn_recorder=self._turn_recorder)

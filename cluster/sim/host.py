@@ -68,7 +68,9 @@ class Host:
     )
 
     def __init__(self, world: World, node: NodeId, around: Surroundings) -> None:
-        self._world, self.node, self._batch_us = world, node, around.batch_us
+        self._world = world
+        self.node = node
+        self._batch_us = around.batch_us
         self.number = int(node[1:])
         self.disk = Disk(node, around.disk_us, SeededDice(world.setup.seed, "disk", node), world.later, self._durable)
         self.links: dict[NodeId, Link] = {}
@@ -92,18 +94,23 @@ class Host:
 
     def start(self) -> None:
         """A new process, from what the disk holds."""
-        world, setup = self._world, self._world.setup
+        world = self._world
+        setup = self._world.setup
         recovered = self.disk.recover()
         self.epoch += 1
         dice = SeededDice(setup.seed, "node", self.node, self.epoch)
-        hard, entries, snapshot, base = recovered.hard, recovered.entries, recovered.snapshot, recovered.base
+        hard = recovered.hard
+        entries = recovered.entries
+        snapshot = recovered.snapshot
+        base = recovered.base
         self.replica = Replica(
             self.node, setup.members, setup.voters, world.policy, dice, self.epoch, hard, entries, snapshot, base
         )
         last_index = base[0] + len(entries)
         world.trace.add((world.now, self.number, "starts", hard, last_index))
         self._report_process("up", "started")
-        raft, last_term = self.replica.raft, entries[-1].term if entries else base[1]
+        raft = self.replica.raft
+        last_term = entries[-1].term if entries else base[1]
         group = None if raft is None else raft.config_at(recovered.committed[0])
         world.judge.event(
             NodeReady(
@@ -117,9 +124,11 @@ class Host:
         """SIGKILL, or the plug pulled: a disk does not care which."""
         if self._world.turn_recorder is not None:
             self._world.turn_recorder.lose_unread_messages(self)
-        self.replica, self.paused = None, False
+        self.replica = None
+        self.paused = False
         self._disarm_timer()
-        self._backlog, self._gathered = [], []
+        self._backlog = []
+        self._gathered = []
         self.disk.crash()
         self._report_process("down", "SIGKILL")
         self._world.trace.add((self._world.now, self.number, "crashes"))
@@ -138,7 +147,8 @@ class Host:
         world = self._world
         world.trace.add((world.now, self.number, "wakes"))
         gap_us = world.now - self._froze_from_us
-        backlog, self._backlog = self._backlog, []
+        backlog = self._backlog
+        self._backlog = []
         if gap_us > world.policy.freeze_gap_us:
             world.judge.event(ClockGap(self.node, world.now, gap_us))
             self.take(Froze(gap_us))
@@ -203,7 +213,8 @@ class Host:
 
     def _post_gathered_requests(self, epoch: int) -> None:
         if epoch == self.epoch and self._gathered:
-            gathered, self._gathered = self._gathered, []
+            gathered = self._gathered
+            self._gathered = []
             self.post(FromClients(tuple(gathered)))
 
     def _durable(self, token: int) -> None:
@@ -213,7 +224,8 @@ class Host:
 
     def take(self, input: ReplicaInput) -> None:
         """Hand one input to the replica, perform what it wants, and arm the timer."""
-        replica, world = self.replica, self._world
+        replica = self.replica
+        world = self._world
         assert replica is not None
         clock = self._clock
         now = (world.now if clock is None else clock.now(world.now)) + self._offset_us
@@ -260,7 +272,8 @@ class Host:
 
     def figures(self, now: Micros) -> EdgeFigures:
         """What the machine adds to the replica's state. `now`: the node's own time. What costs a run too much to count is zero."""
-        replica, world = self.replica, self._world
+        replica = self.replica
+        world = self._world
         raft = replica.raft if replica is not None else None
         busy_us = 0 if self.disk.idle else max(1, raft.disk_busy_us(now) if raft is not None else 0)
         skew_us = 0 if self._clock is None else self._clock.offset_us(world.now)
@@ -271,7 +284,8 @@ class Host:
 
     def _arm_timer(self, due_us: Micros) -> None:
         """The timer is to fire at `due_us` of the node's own time. Nobody sets it later: one that fires too early is set again."""
-        world, clock = self._world, self._clock
+        world = self._world
+        clock = self._clock
         self._timer_due_us = due_us
         due_us -= self._offset_us
         if clock is not None:

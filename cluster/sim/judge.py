@@ -62,7 +62,8 @@ class Judge:
     """Raises `Violated` from whatever call brings a violation to light."""
 
     def __init__(self, world: World, run_listener: RunListener | None = None) -> None:
-        self._world, self._run_listener = world, run_listener
+        self._world = world
+        self._run_listener = run_listener
         self._monitors = Monitors()
         self._feed = self._monitors.feed
         self._checker = LiveChecker()
@@ -131,7 +132,8 @@ class Judge:
             self.event(state_of(replica, host.figures(now), now, self._world.now))
             return
         # The same, as far as monitors read it: most of the time nobody looks on.
-        raft, world = replica.raft.state, self._world
+        raft = replica.raft.state
+        world = self._world
         leads = raft.role is Role.LEADER
         runs = raft.log.runs(_TERM_RUNS_MAX)
         log = raft.log

@@ -48,10 +48,14 @@ class Link:
     )
 
     def __init__(self, world: World, source: Host, target: Host, around: Surroundings) -> None:
-        self._world, self.source, self.target = world, source, target
+        self._world = world
+        self.source = source
+        self.target = target
         self._dice = world.network_dice
         self._draw = self._dice.random
-        self._latency_us, self._spread_us, self._tail = around.latency_us, around.spread_us, around.tail
+        self._latency_us = around.latency_us
+        self._spread_us = around.spread_us
+        self._tail = around.tail
         self._in_order = around.in_order
         self._last_us: Micros = 0  # when the newest message of the connection arrives
         self._free_at_us: Micros = 0  # when a throttled link has sent what it was given
@@ -95,7 +99,8 @@ class Link:
             world.turn_recorder.message_sent(self, message, world.order)
 
     def _send_faulty(self, message: Any, deliver: Callable[[Any], None], in_order: bool) -> None:
-        fault, world = self.fault, self._world
+        fault = self.fault
+        world = self._world
         assert fault is not None
         size_bytes = len(PEER.encode(message)) if fault.bytes_per_s else 0
         delays_us = decide(fault, size_bytes, self._dice).delays_us
@@ -145,7 +150,8 @@ class Link:
             self._lose_on_arrival()
 
     def _deliver_heartbeat(self, message: RaftMessage) -> None:
-        target, world = self.target, self._world
+        target = self.target
+        world = self._world
         target.beating = type(message) is Append
         if not self.cut and target.post(FromPeer(self.source.node, message)):
             world.heartbeats += 1

@@ -78,7 +78,8 @@ def run_whole_script(setup: Setup) -> Outcome:
 
 def outcome_of(course: SteppedRun) -> Outcome:
     """What came of a run that is over."""
-    world, violation = course.world, course.violation
+    world = course.world
+    violation = course.violation
     done = world.judge.done
     done.torn_writes = sum(host.disk.crashes_amid_write for host in world.hosts.values())
     return Outcome(

@@ -53,7 +53,9 @@ class _FaultWriter:
     """What stories are written with."""
 
     def __init__(self, dice: SeededDice, nodes: int, typical_us: Micros) -> None:
-        self.dice, self.nodes, self.typical_us = dice, nodes, typical_us
+        self.dice = dice
+        self.nodes = nodes
+        self.typical_us = typical_us
 
     def lasting(self) -> str:
         return f"for {write_duration(max(MS, self.dice.tailed_us(self.typical_us)) // MS * MS)}"
@@ -177,9 +179,11 @@ def _transfer(writer: _FaultWriter) -> FaultSequence:
 
 def _group(writer: _FaultWriter) -> FaultSequence:
     """Who leaves comes back some time, so that there is a group to break."""
-    dice, story = writer.dice, list[tuple[Micros, str]]()
+    dice = writer.dice
+    story = list[tuple[Micros, str]]()
     for _ in range(dice.between(1, 3)):
-        one, other = writer.node(), writer.node()
+        one = writer.node()
+        other = writer.node()
         texts = (
             f"remove {one}",
             f"remove {one},{other}",

@@ -91,7 +91,8 @@ class SteppedRun:
 
     def _apply_overrides(self) -> int:
         """Do what a person wants to be done now; returns how many steps may follow. Raises `UsageError` for what means nothing."""
-        world, overrides = self.world, self._overrides
+        world = self.world
+        overrides = self._overrides
         while overrides and overrides[0].before == world.steps + 1:
             if world.turn_recorder is not None:
                 world.turn_recorder.begin_step(world.steps + 1, 0, world.now)
@@ -103,7 +104,8 @@ class SteppedRun:
         self.world.judge.tell(LabClosed(self.world.now, True, "the run finished"))
 
     def _run_steps(self, steps: int) -> None:
-        world, turn_recorder = self.world, self.world.turn_recorder
+        world = self.world
+        turn_recorder = self.world.turn_recorder
         if turn_recorder is None:
             world.run(steps)
             return

@@ -51,7 +51,8 @@ class TurnRecorder:
         # The present turn; without a host there is none.
         self._host: Host | None = None
         self._input: ReplicaInput
-        self._input_kind, self._trigger = "", 0
+        self._input_kind = ""
+        self._trigger = 0
         self._ahead_us: Micros = 0  # of the node's own clock
         self._effects: Sequence[Effect] = ()
         self._sent: list[SentMessage] = []
@@ -62,16 +63,21 @@ class TurnRecorder:
         self.flush()
         if number:
             self.times.append(now)
-        self._step, self._number, self._now = step, number, now
+        self._step = step
+        self._number = number
+        self._now = now
 
     def flush(self) -> None:
         """The turn is over, if there was one."""
         host = self._host
         if host is not None:
-            self._host, replica = None, host.replica
+            self._host = None
+            replica = host.replica
             assert replica is not None, "a node that handles an input is running"
-            effects, self._effects = self._effects, ()
-            sent, self._sent = self._sent, []
+            effects = self._effects
+            self._effects = ()
+            sent = self._sent
+            self._sent = []
             reports: tuple[RaftEvent, ...] = tuple(
                 [effect.event for effect in effects if type(effect) is Report and isinstance(effect.event, RaftEvent)]
             )
@@ -92,7 +98,8 @@ class TurnRecorder:
                 )
             )
         if self._records_after_turn:
-            after, self._records_after_turn = self._records_after_turn, []
+            after = self._records_after_turn
+            self._records_after_turn = []
             for record in after:
                 self._on_record(record)
 
@@ -103,10 +110,12 @@ class TurnRecorder:
         self.flush()
         known = self._nodes.setdefault(host.node, _RecordedNode())
         self._host, self._input, self._ahead_us = host, input, host.protocol_now() - self._now
-        self._trigger, self._opened_message = self._opened_message or self._number, 0
+        self._trigger = self._opened_message or self._number
+        self._opened_message = 0
         self._input_kind = self._under_way.pop(self._trigger, "") or input_of(input)
         if known.epoch != host.epoch:
-            known.epoch, self._input_kind = host.epoch, START
+            known.epoch = host.epoch
+            self._input_kind = START
 
     def set_effects(self, effects: Sequence[Effect]) -> None:
         """What the present turn has come to."""

@@ -56,7 +56,8 @@ class World:
     def __init__(
         self, setup: Setup, run_listener: RunListener | None = None, turn_recorder: TurnRecorder | None = None
     ) -> None:
-        self.setup, self.turn_recorder = setup, turn_recorder
+        self.setup = setup
+        self.turn_recorder = turn_recorder
         around = surroundings_of(setup)
         self.policy = policy_of(setup, around)
         self.now: Micros = 0
@@ -105,7 +106,8 @@ class World:
 
     def run(self, steps: int) -> None:
         """Let `steps` things happen. Raises `Violated`."""
-        heap, pop = self.heap, heappop
+        heap = self.heap
+        pop = heappop
         limit = self.steps + steps
         done = self.steps
         try:
@@ -132,7 +134,9 @@ class World:
 
     def begin(self) -> None:
         """Start every process, client and the schedule of faults."""
-        raft, detect, setup = self.policy.raft, self.policy.detect, self.setup
+        raft = self.policy.raft
+        detect = self.policy.detect
+        setup = self.setup
         self.judge.event(
             LabOpened(
                 self.now,
@@ -349,7 +353,8 @@ class World:
         """Law 2: bring hosts and links in line with all leases."""
         if changed.plan.links or changed.plan.nodes:
             self._apply_plan()
-        down, stopped = set[NodeId](), set[NodeId]()
+        down = set[NodeId]()
+        stopped = set[NodeId]()
         for lease in self.leases.active():
             if isinstance(lease.command, model.Crash):
                 down.update(lease.targets)

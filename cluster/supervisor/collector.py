@@ -80,7 +80,8 @@ class NodeConnection:
 
     def writable(self) -> None:
         if self._plan is not None and not self._connection.busy:
-            plan, self._plan = self._plan, None
+            plan = self._plan
+            self._plan = None
             self._connection.send(SetPlan(plan_for_node(plan, self.node)))
 
     def set_policy(self, raft: RaftPolicy) -> None:
@@ -274,13 +275,15 @@ class Collector:
 
         One that was stopped before it could say so says it now: it has read nothing yet, and everybody stands again.
         """
-        standing, self._standing = self._standing, []
+        standing = self._standing
+        self._standing = []
         for node in standing:
             node.go_on(lose)
 
     def meet(self, members: dict[NodeId, int], voters: tuple[NodeId, ...]) -> None:
         """Tell everyone who is there now and who votes, and those who come later."""
-        known, self._last_members = self._last_members, MembersChanged(dict(members), voters)
+        known = self._last_members
+        self._last_members = MembersChanged(dict(members), voters)
         if known is None or known.members != members:
             for node in self._nodes.values():
                 node.meet(self._last_members)

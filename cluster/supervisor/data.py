@@ -49,7 +49,8 @@ def settled(spec: LabSpec) -> LabSpec:
     group = remembered(directory) if spec.data_dir else None
     if group is None:
         return msgspec.structs.replace(spec, nodes=spec.nodes or NODES_USUAL)
-    count, founders = len(group.nodes), len(group.founders)
+    count = len(group.nodes)
+    founders = len(group.founders)
     if spec.nodes not in (0, count, group.began_with) or (founders and spec.voters not in (0, founders)):
         voters = f" (initial voters: {founders})" if founders else ""
         options = f"-n {count}" + (f" --voters {founders}" if founders else "")
@@ -97,7 +98,8 @@ def remember(directory: Path, spec: LabSpec, nodes: tuple[NodeId, ...]) -> None:
     group = Group(nodes=nodes, founders=voters_of(spec), began_with=began_with)
     if group == known:
         return
-    path, fresh = directory / _FILE, directory / f"{_FILE}.new"
+    path = directory / _FILE
+    fresh = directory / f"{_FILE}.new"
     try:
         with fresh.open("wb") as file:
             file.write(msgspec.json.encode(group) + b"\n")

@@ -33,4 +33,6 @@ def pass_on_turns(lab: Lab, seats: Seats, record: Callable[[bytes], None]) -> No
             lab.go_on()
 
     lab.collector.records = lab.spec.turns
-    lab.collector.hear_turns, lab.collector.hear_caught, seats.debugged = turns, caught, asked
+    lab.collector.hear_turns = turns
+    lab.collector.hear_caught = caught
+    seats.debugged = asked

@@ -30,7 +30,9 @@ _WRITES_POLL_US: Micros = 20 * MS
 async def repeat(lab: Lab, lease: Lease, obey: Obey) -> None:
     """Submit the command of an `every` for as long as its lease is in force."""
     assert isinstance(lease.command, Every), "nothing else repeats"
-    text, every_us, clock = lease.command.command.canonical(), lease.command.every_us, lab.clock
+    text = lease.command.command.canonical()
+    every_us = lease.command.every_us
+    clock = lab.clock
     due_us = clock.now(now_us())
     while not lab.ending and lease.id in lab.leases:
         if not lab.leases.frozen:

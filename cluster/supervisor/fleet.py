@@ -104,19 +104,23 @@ class Fleet:
 
     def want(self, name: str, there: bool, why: str) -> None:
         member = self._members[name]
-        member.wanted, member.why = there, why
+        member.wanted = there
+        member.why = why
         self._reconcile(member)
 
     def hold(self, name: str, held: bool, why: str) -> None:
         member = self._members[name]
         if member.held != held:
-            member.held, member.why = held, why
+            member.held = held
+            member.why = why
             self._reconcile(member)
 
     def terminate(self, name: str) -> None:
         """Ask a process to end by itself: for the end of the lab, where it is not a fault."""
         member = self._members[name]
-        member.wanted, member.held, member.why = False, False, "the lab ended"
+        member.wanted = False
+        member.held = False
+        member.why = "the lab ended"
         if member.process:
             if member.stopped:
                 self._continue(member)
@@ -139,7 +143,8 @@ class Fleet:
         self._children.signal(member.process, signal.SIGSTOP)
 
     def _continue(self, member: Member) -> None:
-        member.stopped, member.continue_due = False, True
+        member.stopped = False
+        member.continue_due = True
         self._children.signal(member.process, signal.SIGCONT)
 
     def _start(self, member: Member) -> None:
@@ -195,7 +200,8 @@ class Fleet:
     def lost(self) -> None:
         """The zygote is gone, and what it had forked went with it."""
         for member in list(self._by_process.values()):
-            member.wanted, member.why = False, ZYGOTE_GONE
+            member.wanted = False
+            member.why = ZYGOTE_GONE
             self._process_ended(member, Exit(member.why, "", None, (), by_itself=False))
 
     def ready(self, event: NodeReady) -> None:
@@ -212,14 +218,17 @@ class Fleet:
         why = (
             f"{exit.signal or exit.how} ({member.why})" if member.killed else exit.how if member.wanted else member.why
         )
-        member.process, member.stopped = "", False
+        member.process = ""
+        member.stopped = False
         self._report_state(member, "down", why)
-        pid, member.pid = member.pid, 0
+        pid = member.pid
+        member.pid = 0
         if asked:
             self._reconcile(member)
         else:
             self._report_unexpected_exit(member, pid, exit)
-        waiting, self._exits = self._exits, []
+        waiting = self._exits
+        self._exits = []
         for exit_seen in waiting:
             if not exit_seen.done():
                 exit_seen.set_result(None)

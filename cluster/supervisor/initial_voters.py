@@ -34,7 +34,9 @@ def initial_voters_of(directory: Path, nodes: Sequence[NodeId]) -> tuple[NodeId,
 
 
 def _read_node_disk(directory: Path) -> tuple[wal.Replay, Snapshot | None] | None:
-    log, snapshot, paths = wal.Replay(), None, segfiles.segments_in(directory)
+    log = wal.Replay()
+    snapshot = None
+    paths = segfiles.segments_in(directory)
     try:
         with suppress(CorruptLog):
             for path in paths:

@@ -68,7 +68,9 @@ class Lab:
     """The state of one lab and the changes it can undergo. Orders (`orders`) call it; it never decides by itself to break something."""
 
     def __init__(self, spec: LabSpec, place: LabLocation, event_hub: EventHub, children: Children) -> None:
-        self.spec, self.place, self.event_hub = spec, place, event_hub
+        self.spec = spec
+        self.place = place
+        self.event_hub = event_hub
         self.policy: Policy = policy_of(spec)
         self.committed = CommittedProgress(Path(place.nodes_dir))
         assert spec.seed is not None, "it is drawn before there is a lab"
@@ -156,7 +158,8 @@ class Lab:
 
     def open(self) -> None:
         """Say what this lab is, and start those who vote; the rest follows (`opening`)."""
-        policy, before = self.policy, self.committed.before
+        policy = self.policy
+        before = self.committed.before
         self.event_hub.tell(
             LabOpened(
                 at_us=now_us(),

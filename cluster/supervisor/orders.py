@@ -208,7 +208,9 @@ class CommandExecutor:
 
     def _wipe(self, wipe: model.Wipe, seat: str) -> str:
         preconditions.check_wipe(wipe, [node for node in wipe.targets if self._lab.fleet.there(node)])
-        number, text, now = self._lab.leases.next_id(), wipe.canonical(), now_us()
+        number = self._lab.leases.next_id()
+        text = wipe.canonical()
+        now = now_us()
         for node in wipe.targets:
             self._lab.wipe(node)
         self._lab.event_hub.tell(

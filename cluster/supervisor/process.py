@@ -47,7 +47,9 @@ from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.control import HistoryLine, LabSpec, NotOpened, Opened
 from cluster.telemetry.events import RECORDER, CommandDone, Event, Heartbeat
 
-EXIT_CLEAN, EXIT_USAGE, EXIT_ENVIRONMENT = 0, 2, 4
+EXIT_CLEAN = 0
+EXIT_USAGE = 2
+EXIT_ENVIRONMENT = 4
 EXIT_NOT_CLEAN = 1
 _PULSE_S = 0.25
 
@@ -81,7 +83,8 @@ def run(spec: LabSpec, tie: int, answer: BinaryIO) -> int:
 
 def _check_machine(spec: LabSpec) -> None:
     """The supervisor has a connection of each node; a voter has two to every other, and its clients'."""
-    files, threads = 24 + max(spec.nodes, 2 * len(voters_of(spec))), THREADS_OF_A_NODE * spec.nodes + spec.clients
+    files = 24 + max(spec.nodes, 2 * len(voters_of(spec)))
+    threads = THREADS_OF_A_NODE * spec.nodes + spec.clients
     others = 6  # the front, this process, the zygote
     check_limits(f"a lab of {spec.nodes} node{'s' * (spec.nodes > 1)}", files=files, processes=threads + others)
 
@@ -98,7 +101,8 @@ def _refuse(answer: BinaryIO, why: str, *, usage: bool) -> int:
 
 
 def _prepare_location(spec: LabSpec, run_dir: rundir.RunDir, stack: ExitStack) -> LabLocation:
-    nodes_dir, first_epoch = run_dir.path / "nodes", 0
+    nodes_dir = run_dir.path / "nodes"
+    first_epoch = 0
     if spec.data_dir:
         nodes_dir = rundir.told(rundir.absolute(spec.data_dir))
         first_epoch = data.claim(nodes_dir, spec, stack)
@@ -210,7 +214,8 @@ async def _serve(
     event_hub.listen(judges.event)
     event_hub.listen(lab.heard)
     lab.collector = Collector(lab.fleet, event_hub, seats, lambda history: judges.history(history, now_us()), lab.clock)
-    why, failed = "", False
+    why = ""
+    failed = False
     pass_on_turns(lab, seats, records.turns)
     try:
         async with asyncio.TaskGroup() as tasks:
@@ -229,7 +234,8 @@ async def _serve(
         pass
     except* Exception as failures:  # noqa: BLE001 - law 3: a defect of ours ends the lab in order, and says so
         traceback.print_exception(failures)
-        why, failed = f"the supervisor failed: {failures.exceptions[0]}", True
+        why = f"the supervisor failed: {failures.exceptions[0]}"
+        failed = True
     records.flush()
     records.tell_losses(event_hub)  # after the lab's last word nobody hears
     clean = await end_lab(lab, children, seats, event_hub, why)

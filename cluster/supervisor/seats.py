@@ -167,7 +167,8 @@ class Seat:
         """Law 4. What waits to be sent is in the `view` that it is welcomed with."""
         if rests == self._is_resting:
             return
-        self._is_resting, self._pending = rests, PendingEvents()
+        self._is_resting = rests
+        self._pending = PendingEvents()
         self._turns.clear()
         if not rests:
             self._connection.send(Welcome(self.name, view))

@@ -44,7 +44,8 @@ def fields_of(replica: Replica) -> tuple[Value, ...]:
     """In the order of FIELDS; times are the node's own."""
     if replica.raft is None:
         return (replica.role.value, *NEW_NODE[1:])
-    raft, log = replica.raft.state, replica.raft.log
+    raft = replica.raft.state
+    log = replica.raft.log
     return (
         replica.role.value,
         raft.term,

@@ -160,7 +160,8 @@ class _Writer:
         )
 
     def hear(self, number: int, event: e.Event) -> None:
-        before, self._view = self._view, fold(self._view, event)
+        before = self._view
+        self._view = fold(self._view, event)
         at_us = max(self._view.heard_us, event.changed_us) if isinstance(event, e.FaultBegan) else self._view.heard_us
         followed = isinstance(event, e.RoleTaken) and event.role == "leader"
         self._tell_if_leaderless(

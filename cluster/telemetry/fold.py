@@ -162,7 +162,8 @@ def _node_state(view: ClusterView, event: e.NodeState) -> ClusterView:
     known = view.nodes.get(event.node)
     if known is None or event.epoch < known.epoch:
         return view
-    before, event = known.state, without_unknown_nodes(view, event)
+    before = known.state
+    event = without_unknown_nodes(view, event)
     changes: dict[str, Any] = {"state": event}
     if before is not None and before.epoch == event.epoch and event.at_us > before.at_us:
         changes["cpu_percent"] = 100.0 * (event.cpu_us - before.cpu_us) / (event.at_us - before.at_us)
@@ -248,7 +249,8 @@ def _snapshot_made(view: ClusterView, event: e.SnapshotMade) -> ClusterView:
 
 def _group_changed(view: ClusterView, event: e.GroupChanged) -> ClusterView:
     """The newest leader's word counts. Voters and quorum on screen are those in force, committed or not."""
-    known, lab = view.group, view.lab
+    known = view.group
+    lab = view.lab
     if lab is None:
         return view
     # Only the first leader of an empty log speaks of index 0 in an older term than was known: the lab was reset.

@@ -11,7 +11,8 @@ from cluster.telemetry.control import NOT_SWAPPED
 
 Value = tuple[str | None, ...]
 # A client is another process whenever it goes on after an unknown outcome, and again whenever it is started anew.
-_PROCESSES_PER_LIFE, _CLIENTS_MAX = 100_000, 100
+_PROCESSES_PER_LIFE = 100_000
+_CLIENTS_MAX = 100
 
 
 def first_process(client: str, life: int) -> int:

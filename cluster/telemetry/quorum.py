@@ -17,7 +17,10 @@ from cluster.telemetry.last_answer import keeps_last_answer
 from cluster.telemetry.standstill import lab_us
 from cluster.telemetry.view import ClusterView, NodeView
 
-QUORUM, NO_WRITES, NO_LEADER, NO_QUORUM = "QUORUM", "NO WRITES", "NO LEADER", "NO QUORUM"
+QUORUM = "QUORUM"
+NO_WRITES = "NO WRITES"
+NO_LEADER = "NO LEADER"
+NO_QUORUM = "NO QUORUM"
 # A disk that has not finished a write for so long is taken for one that hangs, whoever made it so.
 _DISK_STUCK_US: Micros = 1_000 * MS
 _COMMIT_STALLED_US: Micros = 1_000 * MS  # and at least four heartbeats

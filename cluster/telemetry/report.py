@@ -215,7 +215,8 @@ class Reporter:
 
     def document(self) -> dict[str, Any]:
         """The report, ready for JSON."""
-        view, lab = self.view, self.view.lab
+        view = self.view
+        lab = self.view.lab
         ops = view.ops
         unanswered = [{"text": line.command.canonical(), "answer": NO_RESPONSE.detail} for line in self.script.pending]
         refused_late = [*self._refused_repetitions.values(), *unanswered]

@@ -38,7 +38,8 @@ def dropped_between_sides(view: ClusterView) -> dict[tuple[int, int], int]:
     for node in view.nodes.values():
         before = dict(node.dropped_before)
         for other, count in node.state.dropped if node.state is not None else ():
-            target, lost = view.nodes.get(other), count - before.get(other, 0)
+            target = view.nodes.get(other)
+            lost = count - before.get(other, 0)
             if lost > 0 and target is not None and target.side != node.side:
                 key = (node.side, target.side)
                 totals[key] = totals.get(key, 0) + lost

@@ -43,12 +43,18 @@ FIELDS: Final = (
 NEW_NODE: Final[tuple[Value, ...]] = ("follower", 0, None, None, 0, 0, 0, 0, 0, None, None, 1)
 
 # Messages by the names of the Raft paper and of etcd. A heartbeat is an AppendEntries without entries.
-REQUEST_VOTE, VOTE_RESPONSE = "RequestVote", "VoteResponse"
-PRE_VOTE, PRE_VOTE_RESPONSE = "PreVote", "PreVoteResponse"
-APPEND, APPEND_RESPONSE = "AppendEntries", "AppendResponse"
-HEARTBEAT, HEARTBEAT_RESPONSE = "Heartbeat", "HeartbeatResponse"
-SNAPSHOT, SNAPSHOT_RESPONSE = "InstallSnapshot", "SnapshotResponse"
-TIMEOUT_NOW, GOSSIP = "TimeoutNow", "Gossip"
+REQUEST_VOTE = "RequestVote"
+VOTE_RESPONSE = "VoteResponse"
+PRE_VOTE = "PreVote"
+PRE_VOTE_RESPONSE = "PreVoteResponse"
+APPEND = "AppendEntries"
+APPEND_RESPONSE = "AppendResponse"
+HEARTBEAT = "Heartbeat"
+HEARTBEAT_RESPONSE = "HeartbeatResponse"
+SNAPSHOT = "InstallSnapshot"
+SNAPSHOT_RESPONSE = "SnapshotResponse"
+TIMEOUT_NOW = "TimeoutNow"
+GOSSIP = "Gossip"
 MESSAGE_KINDS: Final = (
     REQUEST_VOTE,
     VOTE_RESPONSE,
@@ -65,16 +71,14 @@ MESSAGE_KINDS: Final = (
 )
 # What else a node takes: its process began; a timer fired; its disk has finished a write; clients ask; an operator asks; it stood still,
 # and wakes up; it hears of new nodes; it has run for a while, and its record begins.
-START, TIMER, DISK, REQUEST, ORDER, WAKE, NODES, RECORD = (
-    "start",
-    "timer",
-    "disk",
-    "request",
-    "order",
-    "wake",
-    "nodes",
-    "record",
-)
+START = "start"
+TIMER = "timer"
+DISK = "disk"
+REQUEST = "request"
+ORDER = "order"
+WAKE = "wake"
+NODES = "nodes"
+RECORD = "record"
 
 _KINDS: dict[type[msgspec.Struct], tuple[str, str]] = {  # the second: a pre-vote, or a heartbeat and its answer
     RequestVote: (REQUEST_VOTE, PRE_VOTE),

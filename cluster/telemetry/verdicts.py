@@ -48,7 +48,8 @@ def _unreachable_since(view: ClusterView, subject: NodeId, observer: NodeId) -> 
     Gossip relays: only a cut that puts the two on different sides silences a node. Where sides do not tell (a one-way cut of
     everything a node says), every link out of the subject must be cut.
     """
-    nodes, links = view.nodes, view.plan.links
+    nodes = view.nodes
+    links = view.plan.links
     if subject not in nodes or observer not in nodes:
         return None
     if nodes[subject].side != nodes[observer].side:

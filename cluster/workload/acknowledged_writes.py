@@ -25,7 +25,8 @@ class AcknowledgedWrites:
     def snapshot(self) -> AcknowledgedWrites:
         """What was promised until now."""
         copy = AcknowledgedWrites()
-        copy._acked, copy.total = dict(self._acked), self.total
+        copy._acked = dict(self._acked)
+        copy.total = self.total
         return copy
 
     def compare(self, items: Iterable[tuple[str, str]]) -> AckedCount:

@@ -74,7 +74,8 @@ class Client:
         )
         await self._link.settled()
         reply, node = await self._send_operation(chosen.operation)
-        ended_us, took_us = now_us(), loop_time_us() - began_us
+        ended_us = now_us()
+        took_us = loop_time_us() - began_us
         kind, value, error = outcome(chosen.operation, reply)
         latencies = (took_us,) if reply.outcome == "ok" else ()
         self._send_history_line(self._history_line(chosen.operation, kind, value, ended_us, node, error), latencies)

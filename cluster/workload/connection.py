@@ -25,7 +25,8 @@ class Connection:
     """To one node's `port`. Connects by itself when a request needs it, and again after a loss."""
 
     def __init__(self, name: str, port: int, secret: bytes) -> None:
-        self.name, self.port = name, port
+        self.name = name
+        self.port = port
         self._secret = secret
         self._node_connection: _NodeConnection | None = None
         self._connecting = asyncio.Lock()
@@ -91,7 +92,8 @@ class _NodeConnection(asyncio.Protocol):
     """One TCP connection, from the handshake to its end."""
 
     def __init__(self, name: str, secret: bytes) -> None:
-        self._name, self._secret = name, secret
+        self._name = name
+        self._secret = secret
         self._splitter = FrameSplitter()
         self._transport: asyncio.Transport | None = None
         self.accepted: asyncio.Future[None] = asyncio.get_running_loop().create_future()
@@ -171,11 +173,13 @@ class _NodeConnection(asyncio.Protocol):
         if not self.accepted.done():
             self.accepted.set_exception(error)
             self.accepted.exception()  # nobody may be waiting any more, and that is no defect
-        waiting, self.waiting = self.waiting, {}
+        waiting = self.waiting
+        self.waiting = {}
         for answer in waiting.values():
             if not answer.done():
                 answer.set_result(Reply("unknown", error="connection lost"))
-        streams, self.streams = self.streams, {}
+        streams = self.streams
+        self.streams = {}
         for stream in streams.values():
             stream.feed(Reply("unknown", error="connection lost"))
 

@@ -48,7 +48,8 @@ class KeyValueClient:
     """Over one route. Writes may overlap; they share a session if `policy` asks more than once."""
 
     def __init__(self, route: Route, policy: ClientPolicy = ClientPolicy(), timeout_us: Micros = 1_000 * MS) -> None:
-        self._route, self._timeout_us = route, timeout_us
+        self._route = route
+        self._timeout_us = timeout_us
         self._retries = Retries(policy)
         self._session_lock = asyncio.Lock()
 
@@ -104,9 +105,11 @@ class KeyValueClient:
         self, ask: Callable[[], Operation], ends_us: Micros, attempts: int
     ) -> tuple[Reply, NodeId]:
         """Until the store itself has answered, after so many attempts at most (0: as many as there is time for)."""
-        attempt, unsure = 0, False
+        attempt = 0
+        unsure = False
         while True:
-            attempt, left_us = attempt + 1, ends_us - loop_time_us()
+            attempt = attempt + 1
+            left_us = ends_us - loop_time_us()
             share_us = left_us // (attempts - attempt + 1) if attempts else min(left_us, self._timeout_us)
             reply, node = await self._route.ask(ask(), max(_SHORTEST_ATTEMPT_US, share_us))
             if reply.error == NO_SESSION:
@@ -166,7 +169,10 @@ class Lease:
     """One lease and until when its holder may trust in it."""
 
     def __init__(self, client: KeyValueClient, lease: int, ttl_us: Micros, good_until_us: Micros) -> None:
-        self.id, self._client, self._ttl_us, self._good_until_us = lease, client, ttl_us, good_until_us
+        self.id = lease
+        self._client = client
+        self._ttl_us = ttl_us
+        self._good_until_us = good_until_us
 
     @property
     def left_us(self) -> Micros:

@@ -23,7 +23,9 @@ class Link(asyncio.Protocol):
     """`obey(message)` for every order; `end()` once when the line is cut."""
 
     def __init__(self, client: str, obey: Callable[[MessageToClient], None], end: Callable[[], None]) -> None:
-        self._client, self._obey, self._end = client, obey, end
+        self._client = client
+        self._obey = obey
+        self._end = end
         self._frames = FrameSplitter()
         self._transport: asyncio.Transport | None = None
         self._is_buffer_empty = asyncio.Event()

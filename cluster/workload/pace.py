@@ -23,7 +23,8 @@ class Pace:
     def set(self, rate: float) -> None:
         """Operations per second, from now on."""
         if rate != self.rate:
-            self.rate, self._due = rate, 0.0
+            self.rate = rate
+            self._due = 0.0
             self._changed.set()
 
     async def turn(self) -> None:

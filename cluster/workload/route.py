@@ -22,7 +22,8 @@ class Route:
     def __init__(
         self, client: str, members: dict[NodeId, int], voters: tuple[NodeId, ...], secret: bytes, dice: Dice
     ) -> None:
-        self._client, self._secret = client, secret
+        self._client = client
+        self._secret = secret
         self._connections: dict[NodeId, Connection] = {}
         self._voters = list(voters)
         self._unresponsive_nodes: set[NodeId] = set()  # asked in vain since somebody answered

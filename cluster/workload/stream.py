@@ -22,7 +22,8 @@ class WatchStream:
 
     def __init__(self, request_id: int, send: Callable[[Operation], None]) -> None:
         self.end: Reply | None = None
-        self._id, self._send = request_id, send
+        self._id = request_id
+        self._send = send
         self._waiting: asyncio.Queue[Reply] = asyncio.Queue(_WAITING_MAX)
         self._unacknowledged = 0
         self._closing = False

@@ -40,8 +40,10 @@ from scenarios.card.view import TEST, Source, read_source, source_errors
 NAME = re.compile(r"[A-Z][A-Za-z]{3,29}\Z")
 _FIELDS = re.compile(r"\{([^{}]*)\}")
 _CONDITION = re.compile(r"([a-z_]+) ?(>=|<=|==|!=|>|<|=) ?(\S+)\Z")
-_S, _F = r"(?P<of>\S+:\S+(?: where [^|]+?)?)", r"(?P<field>[a-z_]+)"
-_BY, _T = r"(?P<by>[a-z_,]+)", r"(?P<other>\S+:\S+)"
+_S = r"(?P<of>\S+:\S+(?: where [^|]+?)?)"
+_F = r"(?P<field>[a-z_]+)"
+_BY = r"(?P<by>[a-z_,]+)"
+_T = r"(?P<other>\S+:\S+)"
 # The verb decides what follows it.
 _MEASURE_PATTERNS = {
     verb: re.compile(f"{verb} {rest}\\Z")

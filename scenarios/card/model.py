@@ -345,7 +345,8 @@ def _toggle_errors(key: str, toggle: Toggle, seed: SeedRow) -> Iterator[str]:
 
 def _setting_errors(card: Card) -> Iterator[str]:
     """Of backends, conflicts and the matrix: what they say of toggles."""
-    known, toggles = card.settings, {toggle.name: toggle.values for toggle in card.toggle}
+    known = card.settings
+    toggles = {toggle.name: toggle.values for toggle in card.toggle}
     if card.matrix is not None:
         yield from matrix_errors(card.matrix, toggles)
     yield from backend_errors(card.backend, toggles, {proc.name for proc in numbered_processes(card.proc)})

@@ -41,7 +41,8 @@ def line_of(error: str, text: str) -> int:
         _ANY in where
     ):  # one of several tables of one kind, and msgspec does not say which: the one where what it quotes stands
         pattern = re.compile(re.escape(where).replace(re.escape(_ANY), r"\.[^.]+"))
-        lines, quoted = text.split("\n"), re.search(r"'([^']*)'", said)
+        lines = text.split("\n")
+        quoted = re.search(r"'([^']*)'", said)
         alike = [number for key, number in known.items() if pattern.fullmatch(key)]
         return next((number for number in alike if quoted and quoted[1] in lines[number - 1]), alike[0] if alike else 1)
     return _nearest(where, known) or 1

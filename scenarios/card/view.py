@@ -261,7 +261,9 @@ def holds(test: str, value: object) -> bool:
     match = TEST.match(test)
     if match is None:
         return False
-    sign, wanted, said = match[1], match[2], words(value)
+    sign = match[1]
+    wanted = match[2]
+    said = words(value)
     try:
         left, right = float(said), float(wanted)
     except ValueError:

@@ -170,7 +170,8 @@ def faults_of_batch(batch: Played) -> tuple[str, ...]:
 
 def harm_in_words(log: Log, score: Score, drill: Drill) -> str:
     """How many violations there were, and which of them count: not those of batches that began before anybody could act."""
-    harm, read_s = score.harm, drill.par_detect_s * log.pars
+    harm = score.harm
+    read_s = drill.par_detect_s * log.pars
     struck = [batch for batch in log.batches if batch.struck]
     if struck and all(batch.strained for batch in struck):
         return "no affected batch could be scored"
@@ -200,7 +201,8 @@ def postmortem(drill: Saved, card: Card) -> str:
 
 
 def _postmortem(drill: Saved, card: Card) -> Iterator[str]:
-    log, score = drill.log, drill.score
+    log = drill.log
+    score = drill.score
     struck = [
         batch for batch in log.batches if batch.struck and batch.violations and not batch.strained
     ]  # as the score counts them

@@ -93,7 +93,8 @@ def command_name(word: str) -> str:
 
 def read_deeds(text: str, name: str, card: Card, choices: Sequence[Choice]) -> tuple[Deed, ...]:
     """In the order of their times. Raises `UsageError`, one line for each that is wrong."""
-    found, wrong = list[Deed](), list[str]()
+    found = list[Deed]()
+    wrong = list[str]()
     for number, line in enumerate(text.removeprefix("\ufeff").splitlines(), 1):
         said = _COMMENT.sub("", line)
         if said.strip():
@@ -110,7 +111,8 @@ def read_deed(line: str, card: Card, choices: Sequence[Choice], *, scripted: boo
     """Parse one line; without a time it is meant for now. `scripted`: the line comes from a file. Raises `WrongDeed`."""
     match = _LINE.match(line)
     assert match is not None, "a line with a word in it matches"
-    verb, part = stored_verb(match["verb"]), "verb"
+    verb = stored_verb(match["verb"])
+    part = "verb"
     try:
         if verb not in VERBS:
             names = [*map(command_name, VERBS)]

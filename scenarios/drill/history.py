@@ -145,7 +145,8 @@ def _invalid_field(drill: Saved) -> str:
 
 def kept(folder: Path | None) -> tuple[list[Saved], list[str]]:
     """All that can be read of a user's drills, the newest last, and why each other cannot: one damaged file does not hide the rest."""
-    found, wrong = list[Saved](), list[str]()
+    found = list[Saved]()
+    wrong = list[str]()
     for path in sorted(folder.glob("*.json")) if folder is not None else ():
         if _goes_on(path) or _rests(path) is not None:
             continue

@@ -52,7 +52,8 @@ class IncidentShift(Shift):
         tell: Tell,
     ) -> None:
         super().__init__(card, plan, script, scale, tell)
-        self._runs, self._backends = runs, dict(backends)
+        self._runs = runs
+        self._backends = dict(backends)
         self._settings_changed: dict[str, str] = {}  # by whoever is on call
         self._session: RunSession | None = None
         self._watches: list[Watch] = []

@@ -105,7 +105,8 @@ class Observer:
 
 def observed(run_dir: Path, card: Card) -> SeenBatch:
     """What is seen of a run that is over."""
-    observer, tail = Observer(card), Tail(run_dir)
+    observer = Observer(card)
+    tail = Tail(run_dir)
     while news := tail.news():
         for told in news:
             observer.take(told)

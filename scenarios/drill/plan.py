@@ -136,5 +136,6 @@ def possible(card: Card, settings: Iterable[str]) -> bool:
 
 def _distance(card: Card, other: Card) -> tuple[bool, bool, int]:
     """What is most like it first: it makes the choice a real one."""
-    head, theirs = card.scenario, other.scenario
+    head = card.scenario
+    theirs = other.scenario
     return head.mechanism != theirs.mechanism, head.family != theirs.family, abs(head.n - theirs.n)

@@ -60,7 +60,9 @@ class Seats:
     """Of one drill; `end(text)` is the last word, and the first one that is said counts."""
 
     def __init__(self, shift: Shift, card: Card, plan: Plan) -> None:
-        self._shift, self._card, self._plan = shift, card, plan
+        self._shift = shift
+        self._card = card
+        self._plan = plan
         self._began_s = time.monotonic() - shift.log().lasted_s
         self._events_told: list[DrillNews] = []
         self._seats: list[_Seat] = []
@@ -94,7 +96,8 @@ class Seats:
         expected = f"service objective: {self._card.seed.task}"
         if role == "observer":
             return [expected]
-        head, drill = self._card.scenario, self._card.drill
+        head = self._card.scenario
+        drill = self._card.drill
         hints = [f"suggested hint: {hint}" for hint in drill.hints]
         return [
             f"{head.slug}: {head.title}",

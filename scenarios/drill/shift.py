@@ -46,7 +46,9 @@ class Shift:
     by_hand = False
 
     def __init__(self, card: Card, plan: Plan, script: tuple[Deed, ...], scale: float, tell: Tell) -> None:
-        self._card, self._plan, self._script = card, plan, script
+        self._card = card
+        self._plan = plan
+        self._script = script
         self._scale = scale
         self.listeners = [tell]
         self._may_begin = asyncio.Event()
@@ -159,12 +161,10 @@ class Shift:
     def go_on(self, before: TakenUp) -> None:
         """From where another process had to leave it. The batch that was at work then is played again."""
         log = before.log
-        self.batches, self.deeds, self.alerts, self.remarks = (
-            [*log.batches],
-            [*log.deeds],
-            [*log.alerts],
-            [*log.remarks],
-        )
+        self.batches = [*log.batches]
+        self.deeds = [*log.deeds]
+        self.alerts = [*log.alerts]
+        self.remarks = [*log.remarks]
         if self.batches:
             seen = [self.earlier(batch) for batch in self.batches]
             self.seen = [*(replace(one, lines=()) for one in seen[:-1]), seen[-1]]

@@ -22,7 +22,9 @@ class ClockFaults:
     """`tell(process, skew_ms)` is answered by `skewed` once the process goes by it."""
 
     def __init__(self, log: FaultLog, tell: Callable[[str, float], None], later: Later) -> None:
-        self._log, self._tell, self._later = log, tell, later
+        self._log = log
+        self._tell = tell
+        self._later = later
         self._active_steps: dict[str, list[Step]] = {}
         self._by_hand: list[Step] = []
         self._unconfirmed: dict[
@@ -38,7 +40,8 @@ class ClockFaults:
                 raise UsageError(
                     f"cannot skew {name}: only the incident's running application processes have an adjustable clock"
                 )
-        skew_ms, ms = command.skew_us / 1_000, command.for_us / 1_000 if command.for_us else None
+        skew_ms = command.skew_us / 1_000
+        ms = command.for_us / 1_000 if command.for_us else None
         fault = Fault(do="skew", target=" ".join(command.targets), on=HAND, skew_ms=skew_ms)
         step = adopt(fault, ms=ms, skew_ms=skew_ms)
         self._by_hand.append(step)

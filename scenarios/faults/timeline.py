@@ -149,7 +149,8 @@ class Timeline:
 
     def _arm(self, step: Step) -> Arm | None:
         assert step.on is not None
-        fault, nth = step.fault, step.fault.nth
+        fault = step.fault
+        nth = step.fault.nth
         if fault.do == "delay" and self._needs_decision(step):
             return None
         for field, values in fault.where.items():

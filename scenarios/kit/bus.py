@@ -45,7 +45,8 @@ async def open_bus(process: Process, kind: str, *, qos: int, acks_itself: bool) 
     elif kind == "redis" and qos < 2:
         from scenarios.kit.redis_bus import PubSubBus, StreamBus
 
-        url, prefix = process.backends[kind][0], process.key_prefix
+        url = process.backends[kind][0]
+        prefix = process.key_prefix
         bus = StreamBus(url, prefix, process.name, acks_itself=acks_itself) if qos else PubSubBus(url, prefix)
     else:
         raise UsageError(f"unsupported message bus {kind!r} with QoS {qos}: use 'mqtt', or 'redis' with QoS 0 or 1")

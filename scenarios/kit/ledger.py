@@ -53,7 +53,8 @@ class Ledger:
         while True:
             await self._lines_waiting.wait()
             self._lines_waiting.clear()
-            group, self._pending = self._pending, []
+            group = self._pending
+            self._pending = []
             self._file.write_raw(b"".join(line for line, _ in group))
             self._file.sync()
             for _, durable in group:

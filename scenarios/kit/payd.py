@@ -51,7 +51,8 @@ async def _idempotency_guard(process: Process, db: sqlite3.Connection) -> Idempo
     args = process.args
     if "remembers" not in args:
         return None
-    sql, ttl_ms = SqlStore(db, unique=args.get("concurrent") == "unique_key"), args.get("key_ttl_ms", DAY_MS)
+    sql = SqlStore(db, unique=args.get("concurrent") == "unique_key")
+    ttl_ms = args.get("key_ttl_ms", DAY_MS)
     if args["store"] == "redis":
         from scenarios.kit.redis_idempotency import RedisStore  # a quarter of a second that nobody else should pay
 

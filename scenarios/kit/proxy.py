@@ -59,7 +59,8 @@ class Proxy:
         self._server: asyncio.Server | None = None
 
     async def open(self) -> None:
-        loop, listen = asyncio.get_running_loop(), self.process.args["listen"]
+        loop = asyncio.get_running_loop()
+        listen = self.process.args["listen"]
         if isinstance(listen, int):
             self._server = await loop.create_server(self._accept, "127.0.0.1", listen)
         else:
@@ -76,7 +77,8 @@ class Proxy:
 
     async def dial(self, far: asyncio.Protocol) -> None:
         """To the other end. Raises `OSError`."""
-        loop, target = asyncio.get_running_loop(), self.process.args["target"]
+        loop = asyncio.get_running_loop()
+        target = self.process.args["target"]
         if "/" in target:
             await loop.create_unix_connection(lambda: far, target)
         else:

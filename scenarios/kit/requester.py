@@ -59,7 +59,8 @@ class Requester:
 
     async def _settle_intent(self, intent: dict[str, Any]) -> str:
         """One intent, until it is known what became of it, or nobody asks any more: "ok", "refused" or "unknown"."""
-        key, silences = self._rule(intent), 0
+        key = self._rule(intent)
+        silences = 0
         for _ in range(ATTEMPTS_MAX):
             answer = await self._attempt(intent, key())
             if isinstance(answer, Answer) and answer.status != CONFLICT:
@@ -78,7 +79,8 @@ class Requester:
         return self._backoff_s * (1 << doublings) * self._process.rng.uniform(0.9, 1.1)
 
     async def _attempt(self, intent: dict[str, Any], key: str | None) -> Answer | Undecided | Unreached:
-        history, f = self._process.history, self._method
+        history = self._process.history
+        f = self._method
         request = {field: intent[name] for field, name in self._sends.items()}
         value = {"intent": intent["id"], "key": key, **request}
         index = history.invoke(f, value)

@@ -18,7 +18,8 @@ from cluster.core.types import MS
 from scenarios.kit.process import Process
 
 RING_TIMEOUT_US = 500 * MS
-_BACKOFF_MIN_S, _BACKOFF_MAX_S = 0.05, 0.2
+_BACKOFF_MIN_S = 0.05
+_BACKOFF_MAX_S = 0.2
 
 
 class Store:

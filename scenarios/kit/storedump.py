@@ -28,7 +28,8 @@ async def main(process: Process) -> None:
     await process.go()
     await asyncio.sleep(process.args["at_ms"] / 1_000)
     for node in process.args["nodes"]:
-        path, from_ns = process.work / BACKEND / f"{node}.db", now_ns()
+        path = process.work / BACKEND / f"{node}.db"
+        from_ns = now_ns()
         rows = read_rows(path)
         cells = [
             [key, column, cell.stamp, cell.value]

@@ -38,7 +38,8 @@ class RecordsBroken(FaultlineError):
 
     def __init__(self, where: str, reason: str) -> None:
         super().__init__(f"{where}: {reason}")
-        self.where, self.reason = where, reason
+        self.where = where
+        self.reason = reason
 
 
 class Params(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -167,7 +168,8 @@ class Records:
             if started and name not in started:
                 return []
             raise RecordsBroken(f"ledger/{name}.jsonl", "is missing")
-        lines, before = [], GENESIS
+        lines = []
+        before = GENESIS
         for number, (raw, line) in enumerate(self._raw(f"ledger/{name}.jsonl")):
             if line["seq"] != number or line["prev_sha"] != before:
                 raise RecordsBroken(line.where, "hash chain mismatch: this line or the previous one was modified")
@@ -300,7 +302,9 @@ def once_each(sends: Iterable[Line], arrivals: Iterable[Line]) -> bool:
 
     Of a pipeline without an answer nobody knows how much arrived.
     """
-    sent, told, silent = set[str](), 0, 0
+    sent = set[str]()
+    told = 0
+    silent = 0
     for line in sends:
         value = line["value"]
         if line["type"] == "invoke":

@@ -37,9 +37,12 @@ def in_use(run_dir: Path) -> Iterator[None]:
 
 def prune(runs: Path, kept_max: int = KEPT_MAX, kept_bytes_max: int = KEPT_BYTES_MAX) -> list[Path]:
     """Remove what is beyond the newest `kept_max`, or beyond so many bytes of the newest. Returns what it removed."""
-    count, size, gone = 0, 0, []
+    count = 0
+    size = 0
+    gone = []
     for run_dir in sorted(_run_dirs(runs), key=lambda path: path.name, reverse=True):
-        count, size = count + 1, size + _size(run_dir)
+        count = count + 1
+        size = size + _size(run_dir)
         if (count > kept_max or size > kept_bytes_max) and _remove(run_dir):
             gone.append(run_dir)
     return gone

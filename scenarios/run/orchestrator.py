@@ -141,7 +141,8 @@ class Orchestrator:
         except* EnvironmentFailed as failures:
             self._fail(str(failures.exceptions[0]))
         finally:
-            self._ending, self._ended_ns = True, now_ns()
+            self._ending = True
+            self._ended_ns = now_ns()
             self._phase("ending", done=not self._busy())
             clean = await self._processes.close()
             self._place.servers.close()
@@ -156,7 +157,8 @@ class Orchestrator:
 
     def interrupt(self) -> None:
         """As asyncio answers SIGINT: everything is cancelled, and ends in order. Once is enough, and twice would cut off the end."""
-        task, self._task = self._task, None
+        task = self._task
+        self._task = None
         if task is not None:
             task.cancel()
 

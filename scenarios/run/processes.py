@@ -148,7 +148,8 @@ class Processes:
 
     def go_on(self, held: Container[str]) -> None:
         """All that stand, but for those whom a fault holds from now on."""
-        standing, self._stopped_with_run = self._stopped_with_run, set()
+        standing = self._stopped_with_run
+        self._stopped_with_run = set()
         for name in sorted(standing):
             if name in held:
                 self._record_report(Stopped(name, now_us()))
@@ -158,7 +159,8 @@ class Processes:
 
     async def close(self) -> bool:
         """Returns whether everything was reaped and the zygote left by itself."""
-        children, self._children = self._children, None
+        children = self._children
+        self._children = None
         if children is None:
             return True
         for name in children.names:

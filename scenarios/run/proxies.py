@@ -139,7 +139,8 @@ def _proxy(one: LinkProxy, ports_of: Mapping[str, int], urls: Groups, params: Pa
             one,
             {**args, "calls": True, "listen": str(work / f"{one.name}.sock"), "target": str(work / f"{one.dst}.sock")},
         )
-    port, target = ports_of[one.name], urlsplit(urls[one.backend][one.rank])
+    port = ports_of[one.name]
+    target = urlsplit(urls[one.backend][one.rank])
     if target.port is None or target.scheme in {form.secure for form in (ETCD, REDIS, MQTT)}:
         # The proxy has another name than the certificate. What stands in an address may be a password: it is not repeated.
         raise UsageError(

@@ -16,7 +16,9 @@ class ServerRestarts:
     """`waits_ms`: server -> waits; `restart(server)` starts it, if it does not run."""
 
     def __init__(self, waits_ms: Mapping[str, tuple[float, ...]], restart: Callable[[str], bool], later: Later) -> None:
-        self._waits_ms, self._restart, self._later = waits_ms, restart, later
+        self._waits_ms = waits_ms
+        self._restart = restart
+        self._later = later
         self._ends: Counter[str] = Counter()
         self._due: dict[str, object] = {}
 

@@ -51,7 +51,8 @@ from scenarios.watch.server import Seats
 SEED_MAX = 2**32 - 1
 _CHANGED_SUFFIX = "-changed"
 # What the smallest incident needs; of more files than these a server says itself that it lacks them.
-_FILES, _PROCESSES = 64, 16
+_FILES = 64
+_PROCESSES = 16
 
 
 class Front(msgspec.Struct, frozen=True):

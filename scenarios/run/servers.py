@@ -89,7 +89,9 @@ class PeerLinks:
         self, tasks: asyncio.TaskGroup, applied: Callable[[str, int], None], failed: Callable[[str], None]
     ) -> None:
         """Before the first rule. `applied(name, version)` when all servers act by it, `failed(why)` if they never did."""
-        self._tasks, self._applied, self._failed = tasks, applied, failed
+        self._tasks = tasks
+        self._applied = applied
+        self._failed = failed
 
     def apply(self, version: int, rules: Mapping[Pair, Rule]) -> None:
         self._tasks.create_task(self._apply(version, tuple(rule.fault for _, rule in sorted(rules.items()))))

@@ -93,7 +93,8 @@ class Standstill:
 
     def ask(self, steps: tuple[Step, ...], process: str = "") -> None:
         """`process`: who has stopped itself at the line where they happen. What would happen in the same moment is one question."""
-        first, turn = not self._steps, self._decided_by_kind.get(_fault_identity(steps[0]))
+        first = not self._steps
+        turn = self._decided_by_kind.get(_fault_identity(steps[0]))
         if turn is not None and not process and turn[0] != steps[0].fault.target:
             self._decide(steps, turn[1])
             return

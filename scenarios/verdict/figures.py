@@ -64,7 +64,10 @@ class _Count(Figure):
 
     def __init__(self, term: Term, began_ns: int) -> None:
         super().__init__(term, began_ns)
-        self.count, self.others, self.sum, self.last_ns = 0, 0, 0.0, began_ns
+        self.count = 0
+        self.others = 0
+        self.sum = 0.0
+        self.last_ns = began_ns
         self.newest: Value = None
 
     def own(self, said: SourceRecord) -> None:
@@ -196,7 +199,10 @@ class Watch:
     """One alert over one run. `quiet`: its figure at the end of a quiet run, for one that is measured against that."""
 
     def __init__(self, alert: Alert, began_ns: int, scale: float = 1.0, quiet: Value = None) -> None:
-        self.alert, self._began_ns, self._scale, self._quiet = alert, began_ns, scale, quiet
+        self.alert = alert
+        self._began_ns = began_ns
+        self._scale = scale
+        self._quiet = quiet
         self._figures = [_FIGURES[term.verb](term, began_ns) for term in terms(alert.measure)]
         self._since_ns = 0
         self.fired: AlertFired | None = None

@@ -44,7 +44,10 @@ def judge(
     """The verdict over what lies in `run_dir`. By the runner's word: why there was no run to judge, and who ended unasked."""
     records = Records(run_dir)
     params = records.params()
-    found, why, by_hand, alerts = Judgement((), {}, {}), failed, tuple[str, ...](), tuple[AlertFired, ...]()
+    found = Judgement((), {}, {})
+    why = failed
+    by_hand = tuple[str, ...]()
+    alerts = tuple[AlertFired, ...]()
     try:
         by_hand = records.by_hand()
         for ledger in records.ledgers():
@@ -263,7 +266,8 @@ def other_side(run_dir: Path) -> Path | None:
     was_broken = outcome.variant == "broken"
     others = sorted(run_dir.parent.glob(f"*-{outcome.slug}-{'canonical' if was_broken else 'broken'}"))
     place = bisect(others, run_dir)
-    later, earlier = others[place:], others[:place][::-1]
+    later = others[place:]
+    earlier = others[:place][::-1]
     for other in (*later, *earlier) if was_broken else (*earlier, *later):
         found = _outcome(other)
         if found is not None and (found.seed, found.scale) == (outcome.seed, outcome.scale):

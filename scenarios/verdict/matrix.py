@@ -111,8 +111,10 @@ def table_of(card: Card, rows: Sequence[Row]) -> Table | None:
 
 def _cells(card: Card, rows: Sequence[Row]) -> Iterator[Cell]:
     assert card.matrix is not None
-    crossed, outcomes = card.matrix, {row.changed: row.outcome for row in rows}
-    values, broken = {toggle.name: toggle.values for toggle in card.toggle}, card.toggles("broken")
+    crossed = card.matrix
+    outcomes = {row.changed: row.outcome for row in rows}
+    values = {toggle.name: toggle.values for toggle in card.toggle}
+    broken = card.toggles("broken")
     for row, column in product(values[crossed.rows], values[crossed.columns]):
         settings = {crossed.rows: row, crossed.columns: column}
         changed = name_of_run(tuple(f"{name}={value}" for name, value in settings.items() if value != broken[name]))
@@ -136,7 +138,8 @@ def words_of_matrix(rows: Sequence[Row], left_out: Mapping[str, str], table: Tab
     lines = ["Broken variant with one setting changed at a time:"]
     lines.append(f"{'run':<{wide}} verdict violations")
     for row in listed:
-        name, outcome = variant_name(row.changed), row.outcome
+        name = variant_name(row.changed)
+        outcome = row.outcome
         lines += _hanging(f"{name:<{wide}} {outcome.verdict:<7} {outcome.violations.count:>10}  ", _reason(row))
     for settings, why in left_out.items():
         lines += _hanging(f"{variant_name(settings):<{wide}} ", f"skipped: {why}")

@@ -95,7 +95,8 @@ def violations_by_rule(outcome: Outcome) -> list[tuple[str, int]]:
 
 
 def words_of_run(outcome: Outcome) -> str:
-    variant, violations = variant_name(outcome.variant), _violations(outcome.violations.count)
+    variant = variant_name(outcome.variant)
+    violations = _violations(outcome.violations.count)
     lines = [f"{outcome.slug} · {variant} · {outcome.verdict} · {violations}   ({outcome.duration_s:.1f} s)"]
     lines += [f"  {_settings(outcome.toggles)}   seed {outcome.seed}"]
     lines += [f"  manual actions: {', '.join(outcome.deeds())}"] if outcome.by_hand else []

@@ -65,12 +65,14 @@ def _sentence_in_turn(run: RunView, demo: Demo) -> Sentence | None:
         return demo.say[came[-1][1]] if came else None
     # A recorded run is played as slowly as a new one would go: then its own time is short.
     quick = min(1.0, run.opened.scale / demo.scale) if run.opened is not None else 1.0
-    told, until_ns = -1, 0
+    told = -1
+    until_ns = 0
     for at_ns, line in sorted(came):
         if line > told:
             if told >= 0 and until_ns > run.now_ns:
                 break
-            told, until_ns = line, max(at_ns, until_ns) + round(READ_S * quick * 1e9)
+            told = line
+            until_ns = max(at_ns, until_ns) + round(READ_S * quick * 1e9)
     return demo.say[told]
 
 

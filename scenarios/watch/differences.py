@@ -270,7 +270,8 @@ def rank_of(column: Column, value: object) -> int:
 
 def rank_of_cell(run: RunView, name: str, i: int) -> int:
     """The same of a row's value, which may be right only if it is the same as another one of its row."""
-    column, cells = run.view.column[i], run.rows.get(name, {})
+    column = run.view.column[i]
+    cells = run.rows.get(name, {})
     if i not in cells:
         return 0
     if column.same_as:

@@ -104,7 +104,8 @@ def _fold_phase(run: s.RunView, line: dict[str, Any]) -> s.RunView:
 
 
 def _fold_process_event(run: s.RunView, line: dict[str, Any]) -> s.RunView:
-    name, state = str(line.get("process", "")), _STATES.get(str(line.get("event", "")))
+    name = str(line.get("process", ""))
+    state = _STATES.get(str(line.get("event", "")))
     if state is None:
         return run
     before = run.processes.get(name, s.ProcessSeen(name))
@@ -116,12 +117,10 @@ def _fold_process_event(run: s.RunView, line: dict[str, Any]) -> s.RunView:
 
 
 def _fold_fault(run: s.RunView, line: dict[str, Any]) -> s.RunView:
-    step, do, target, at_ns = (
-        line.get("step", -1),
-        str(line.get("do", "")),
-        str(line.get("target", "")),
-        line["mono_ns"],
-    )
+    step = line.get("step", -1)
+    do = str(line.get("do", ""))
+    target = str(line.get("target", ""))
+    at_ns = line["mono_ns"]
     if line.get("phase") == "chosen":
         return run
     if line.get("phase") == "ended":
@@ -165,18 +164,19 @@ def _fold_records(run: s.RunView, told: RecordLines) -> s.RunView:
     view = run.view
     columns = [(i, column) for i, column in enumerate(view.column) if concerns_file(column, told.file)]
     counters = [(i, counter) for i, counter in enumerate(view.counter) if concerns_file(counter, told.file)]
-    rows, counted, left_out = dict(run.rows), list(run.counters), run.rows_left_out
-    counts, firsts, beats, before, now_ns = (
-        dict(run.counts),
-        dict(run.firsts),
-        dict(run.beats),
-        dict(run.before),
-        run.now_ns,
-    )
+    rows = dict(run.rows)
+    counted = list(run.counters)
+    left_out = run.rows_left_out
+    counts = dict(run.counts)
+    firsts = dict(run.firsts)
+    beats = dict(run.beats)
+    before = dict(run.before)
+    now_ns = run.now_ns
     asked = dict(run.asked.get(told.file, {}))
     touched: set[str] = set()
     for line in told.lines:
-        kind, at_ns = kind_of(told.file, line), time_of(line)
+        kind = kind_of(told.file, line)
+        at_ns = time_of(line)
         key = f"{told.file}:{kind}"
         now_ns = max(now_ns, at_ns)
         counts[key] = counts.get(key, 0) + 1

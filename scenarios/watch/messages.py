@@ -19,9 +19,11 @@ LINES_MAX = 500  # in one message
 # What a seat may say besides the operators' commands: to a run that waits for its word; to any, that all of it is to stand still, and
 # to go on; and to one that stands and asks what is to happen.
 GO = "go"
-STAND, GO_ON = "stand", "go on"
+STAND = "stand"
+GO_ON = "go on"
 # Run directories store these two answers, so they must not be reworded.
-HAPPENED, NOTHING = "as it happened", "nothing"
+HAPPENED = "as it happened"
+NOTHING = "nothing"
 
 
 class Member(msgspec.Struct, frozen=True, array_like=True):

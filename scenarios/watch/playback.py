@@ -44,7 +44,8 @@ class Playback:
             RecordLines(file, lines[0].number, tuple(line.line for line in lines))
             for file, lines in _by_file(self._lines[begin : self._at])
         ]
-        first, self._first = self._first, []
+        first = self._first
+        self._first = []
         self.over = self._at == len(self._lines)
         return (*first, *told, Clock(min(at_ns, self._end_ns), 0), *(self._last if self.over else ()))
 

@@ -19,7 +19,11 @@ THINK_S = 0.2
 FEW_ROWS = 4
 # What a keyboard repeats in a second, held down.
 REPEATS_PER_S = 30
-DOWN, UP, HOME, END, ENTER = "\x1b[B", "\x1b[A", "\x1b[H", "\x1b[F", "\r"
+DOWN = "\x1b[B"
+UP = "\x1b[A"
+HOME = "\x1b[H"
+END = "\x1b[F"
+ENTER = "\r"
 KEY_HELD = "4 time, ↓ held"
 _MESSAGE = re.compile(r"message (m\d+)")
 

@@ -42,7 +42,8 @@ class DashboardProcesses:
 
     def usage(self) -> Usage:
         """So far; whoever has ended since is left out."""
-        at_s, busy_s = time.monotonic(), _machine_s()
+        at_s = time.monotonic()
+        busy_s = _machine_s()
         cpu_s = {role: sum(_cpu_s(process) for process in members) for role, members in self._members.items()}
         return Usage(at_s, {**cpu_s, "others": busy_s - sum(cpu_s.values())})
 

@@ -27,7 +27,9 @@ class _Key:
     """One key and its clients: operations take effect at one moment between invocation and return."""
 
     def __init__(self, load: Load, key: int, dice: random.Random) -> None:
-        self._load, self._name, self._dice = load, f"k{key}", dice
+        self._load = load
+        self._name = f"k{key}"
+        self._dice = dice
         self._free = [f"{key}.{client}" for client in range(load.clients)]
         self._busy: list[list[Any]] = []  # process, f, value, outcome and result or None
         self._state: str | None = None
@@ -100,7 +102,8 @@ def concurrent_history(operations: int, seed: int) -> str:
     begun: list[dict[str, Any]] = []
     ended: list[dict[str, Any]] = []
     for process in range(operations):
-        f, new = dice.choice(("read", "write", "cas")), f"u{process}"
+        f = dice.choice(("read", "write", "cas"))
+        new = f"u{process}"
         value: Any = {"read": None, "write": new, "cas": [state, new]}[f]
         begun.append({"type": "invoke", "process": process, "f": f, "value": value})
         state = state if f == "read" else new

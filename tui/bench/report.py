@@ -28,7 +28,8 @@ class Target(msgspec.Struct, frozen=True):
         return {**msgspec.to_builtins(self), "met": self.met}
 
     def line(self) -> str:
-        mark, relation = "✓" if self.met else "✗", "≥" if self.at_least else "≤"
+        mark = "✓" if self.met else "✗"
+        relation = "≥" if self.at_least else "≤"
         return f"  {mark} {self.what:<58} {self.measured:8.2f} {self.unit:<3} (target {relation} {self.limit:g})"
 
 

@@ -25,7 +25,8 @@ class Screen:
     """`feed(text)`; then `rows` is what a person would see."""
 
     def __init__(self, columns: int, lines: int) -> None:
-        self.columns, self.lines = columns, lines
+        self.columns = columns
+        self.lines = lines
         self._cells = [[" "] * columns for _ in range(lines)]
         self._x = self._y = 0
         self._unfinished = ""

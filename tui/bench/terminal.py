@@ -80,7 +80,8 @@ class Terminal:
 
     def look(self) -> Screen:
         """The screen with everything that was read on it."""
-        unread, self._unread = self._unread, []
+        unread = self._unread
+        self._unread = []
         for data in unread:
             self._screen.feed(self._decoder.decode(data))
         return self._screen

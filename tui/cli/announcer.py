@@ -30,7 +30,8 @@ def answers(batch: Iterable[Event], seat: str) -> list[str]:
     """What became of this seat's commands; of faults that begin the announcer tells."""
     lines = []
     for done in (event for event in batch if isinstance(event, CommandDone) and event.seat == seat):
-        verb, command = verb_at(done.text), display_command(done.text)
+        verb = verb_at(done.text)
+        command = display_command(done.text)
         if done.outcome in OUTCOME_LABELS:
             lines.append(f"{OUTCOME_LABELS[done.outcome]}: {command}: {done.answer}.")
         elif not done.ok:

@@ -142,7 +142,8 @@ def command(
         try:
             code, told = _judge_and_print(history, asked)
         except UsageError as refused:
-            code, told = complain(str(refused), USAGE), {"verdict": "malformed", "error": str(refused)}
+            code = complain(str(refused), USAGE)
+            told = {"verdict": "malformed", "error": str(refused)}
         codes.append(code)
         documents.append({"history": history, **told})
     worst = next(code for code in _WORST_FIRST if code in codes)

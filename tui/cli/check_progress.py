@@ -14,7 +14,8 @@ from typing import TextIO
 from cluster.check.formats.entry import HistoryEntry
 
 QUIET_S = 2.0
-_TERMINAL_EVERY_S, _LINES_EVERY_S = 0.2, 10.0
+_TERMINAL_EVERY_S = 0.2
+_LINES_EVERY_S = 10.0
 # The clock is asked once for so many records.
 _RECORDS = 10_000
 
@@ -23,7 +24,9 @@ class Progress:
     """Of one history. `end` before anything else is written."""
 
     def __init__(self, where: str, file: TextIO | None = None, clock: Callable[[], float] = time.monotonic) -> None:
-        self._where, self._file, self._clock = where, file or sys.stderr, clock
+        self._where = where
+        self._file = file or sys.stderr
+        self._clock = clock
         self._renewed = self._file.isatty()
         self._next_s = clock() + (QUIET_S if self._renewed else _LINES_EVERY_S)
         self._open = False

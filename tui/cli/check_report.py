@@ -96,7 +96,8 @@ def _left_out(one: Witness) -> str:
 
 
 def _why_unexplained(reason: Reason) -> str:
-    value, operation = value_in_words(reason.value), reason.operation
+    value = value_in_words(reason.value)
+    operation = reason.operation
     if operation is None:
         return "no operation had deleted the value" if reason.value is None else f"no operation wrote {value}"
     if reason.kind == INITIAL:

@@ -152,7 +152,9 @@ def command(
     debugger: Reader[Any]
     if _is_recording(what):
         _refuse_options(ctx, "cannot be used with a recording")
-        debugger, source, other = _recorded(Recording(what), what), what, ""
+        debugger = _recorded(Recording(what), what)
+        source = what
+        other = ""
     elif what.isascii() and what.isdigit() and len(what) < 19:
         usual = "none" if calm or script else "all"
         setup = Setup(
@@ -166,7 +168,9 @@ def command(
             schedule=_schedule(script) if script else None,
         )
         check_setup(setup)
-        debugger, source, other = Debugger(setup, _write), f"seed {what}", ""
+        debugger = Debugger(setup, _write)
+        source = f"seed {what}"
+        other = ""
     else:
         _refuse_options(ctx, "cannot be used with a repro, which contains its own settings", allowed=("rerun",))
         source = what

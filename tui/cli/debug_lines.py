@@ -123,7 +123,8 @@ def _fitted(text: str) -> str:
 def talk(debugger: Answering, help: str, *, silent: bool) -> Answered:
     """With somebody who types lines, until ctrl+d or `quit`."""
     told: list[dict[str, object]] = []
-    trouble, code = "", GOOD
+    trouble = ""
+    code = GOOD
     while (line := _typed()) not in ("quit", "exit", "q"):
         if line in ("help", "?"):
             print(_fitted(help), "Type quit or press Ctrl+D to exit.", sep="\n")

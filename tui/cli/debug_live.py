@@ -40,7 +40,8 @@ def _lab(spec: LabSpec, write: Write, for_us: Micros) -> Iterator[_Answering]:
     from cluster.session.debugging import debugging
 
     ready: Future[LiveDebugger] = Future()
-    loop, over = asyncio.new_event_loop(), asyncio.Event()
+    loop = asyncio.new_event_loop()
+    over = asyncio.Event()
 
     async def live() -> None:
         try:
@@ -67,7 +68,8 @@ class _Answering:
     """A debugger whose answers are waited for."""
 
     def __init__(self, debugger: LiveDebugger, loop: asyncio.AbstractEventLoop) -> None:
-        self._debugger, self._loop = debugger, loop
+        self._debugger = debugger
+        self._loop = loop
 
     @property
     def run(self) -> RecordedRun:

@@ -123,9 +123,11 @@ def _print_playlist(stops: Iterable[str], each_s: int, runs: Path) -> None:
     from scenarios.verdict.judging import last_good_pair, last_runs
     from tui.select.demo.harm import recorded
 
-    stops, missing = tuple(stops), 0
+    stops = tuple(stops)
+    missing = 0
     for place, (slug, headline) in enumerate(zip(stops, _headlines(stops), strict=True)):
-        kept, last = last_good_pair(runs, slug), last_runs(runs, slug)
+        kept = last_good_pair(runs, slug)
+        last = last_runs(runs, slug)
         verdicts = ", ".join(f"{variant_name(side)} {one.verdict}" for side, one in last.items())
         told = recorded(str(kept[0])) if kept is not None else verdicts or "not run yet"
         minutes, seconds = divmod(place * each_s, 60)
@@ -140,7 +142,8 @@ def _rehearse(stops: Iterable[str], runs: Path) -> int:
     from tui.cli.rehearsal import Rehearsal, line_of
 
     async def all_of_them() -> list[str]:
-        rehearsal, failing = Rehearsal(runs), []
+        rehearsal = Rehearsal(runs)
+        failing = []
         try:
             for slug in stops:
                 progress(f"{slug} …")

@@ -103,7 +103,8 @@ def command(
     from scenarios.run.runner import drawn_seed
     from tui.drill_run import DrillOptions
 
-    blind, taken_up = not slug, None
+    blind = not slug
+    taken_up = None
     by_hand = not script and not as_json and sys.stdin.isatty()
     if seat is not None:
         from tui.cli.drill_seat import accept, invite, sit_down
@@ -119,11 +120,19 @@ def command(
         chosen = accept(seed, by_hand=by_hand)
         if isinstance(chosen, TakenUp):
             before = chosen.log.plan
-            taken_up, slug, scale, blind = chosen, before.slug, chosen.rest.scale, chosen.blind
-            seed, level, batches = before.seed, before.level, len(before.batches)
+            taken_up = chosen
+            slug = before.slug
+            scale = chosen.rest.scale
+            blind = chosen.blind
+            seed = before.seed
+            level = before.level
+            batches = len(before.batches)
         else:
-            seed, level, batches = chosen.seed, chosen.level, chosen.batches
-    asked_seed, seed = seed, drawn_seed(seed)
+            seed = chosen.seed
+            level = chosen.level
+            batches = chosen.batches
+    asked_seed = seed
+    seed = drawn_seed(seed)
     card = chosen_card(slug, family, asked_seed, seed, anything=anything, lab=lab)
     kept = runs_dir(runs)
     plan = taken_up.log.plan if taken_up is not None else planned(card, seed, level, batches or 0)
@@ -166,14 +175,17 @@ def _drill_in_lines(asked: DrillOptions, plan: Plan, deeds: tuple[Deed, ...], *,
     from scenarios.drill.unfinished import kept_meanwhile
     from tui.cli.drill_report import document_of_drill, told
 
-    card, before, began_s = asked.card, asked.taken_up, time.monotonic()
+    card = asked.card
+    before = asked.taken_up
+    began_s = time.monotonic()
     progress(
         f"{'drill' if asked.blind else card.slug}: level {plan.level}, seed {plan.seed}, at most {len(plan.batches)} batches"
     )
     shift = new_shift(
         card, plan, deeds, asked.runs, asked.scale, asked.backends, lambda text: _tell(time.monotonic() - began_s, text)
     )
-    shift.pace, shift.by_hand = partial(scale_needed_here, card.scenario.core_share), by_hand
+    shift.pace = partial(scale_needed_here, card.scenario.core_share)
+    shift.by_hand = by_hand
     if before is not None:
         shift.go_on(before)
         began_s -= before.log.lasted_s

@@ -36,7 +36,8 @@ def folded(text: str) -> str:
 
 def told(card: Card, drill: Saved) -> str:
     """What was true, how it went, and the lesson."""
-    log, score = drill.log, drill.score
+    log = drill.log
+    score = drill.score
     times = score.times
     name = card.slug if drill.ended else f"{card.slug} (interrupted)"
     lines = [

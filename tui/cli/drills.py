@@ -150,7 +150,8 @@ def _rows(drills: Sequence[Saved], due: dict[str, str], when: str) -> list[str]:
     """With their heads; no column is wider than what stands in it."""
     cells = [("date", "incident", "score", "level", "seed", "recovered", "next due")]
     for drill in drills:
-        at, plan = time.strftime(when, time.localtime(drill.at_s)), drill.log.plan
+        at = time.strftime(when, time.localtime(drill.at_s))
+        plan = drill.log.plan
         cells.append(
             (
                 at,

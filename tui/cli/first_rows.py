@@ -19,7 +19,8 @@ from cluster.telemetry.view import ClusterView
 from tui.select import pulse, title
 from tui.state import Row, UiState
 
-TAKE, GIVE_BACK = "\x1b[?1049h\x1b[?25l\x1b[2J", "\x1b[?25h\x1b[?1049l"
+TAKE = "\x1b[?1049h\x1b[?25l\x1b[2J"
+GIVE_BACK = "\x1b[?25h\x1b[?1049l"
 # The names are those of `tui.palette`; what is not here is written plainly.
 _LOUDNESS = {
     "title": "1",
@@ -51,7 +52,8 @@ class FirstRows:
     def __init__(self, view: ClusterView, ui: UiState) -> None:
         assert sys.__stdout__ is not None, "the dashboard requires a terminal"
         self._terminal = sys.__stdout__
-        self._view, self._ui = view, ui
+        self._view = view
+        self._ui = ui
         self._styles = _LOUDNESS if "NO_COLOR" in os.environ else _LOUDNESS | _COLOURS
         self._drawn = ""
         self._handed_on = self._is_over = False

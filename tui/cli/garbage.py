@@ -12,7 +12,8 @@ from tui.frame import Timers
 
 QUIET_S = 1.0
 # How many looks through the young objects make a whole one due: Python's own measure, and that for a person who never pauses.
-DUE_AFTER, OVERDUE_AFTER = 10, 100
+DUE_AFTER = 10
+OVERDUE_AFTER = 100
 
 
 def collect_while_quiet(timers: Timers, shown: Callable[[], object]) -> None:

@@ -218,6 +218,7 @@ class _HeadlessRun:
 
     def _counted_since(self, before: ClusterView) -> bool:
         """Or it is known that the count cannot be made."""
-        now, light = self.reporter.view, self.reporter.view.lights.get("acked")
+        now = self.reporter.view
+        light = self.reporter.view.lights.get("acked")
         impossible = light is not None and light.state == "unknown" and light is not before.lights.get("acked")
         return impossible or now.acked is not before.acked

@@ -38,7 +38,8 @@ def _blocks(lines: list[str]) -> Iterator[list[str]]:
     block: list[str] = []
     begins = -1
     for line in lines:
-        indent, two = _indent(line), _TWO_COLUMNS.match(line)
+        indent = _indent(line)
+        two = _TWO_COLUMNS.match(line)
         if not block or two or indent != begins or not line.strip() or _COMMAND.match(line):
             if block:
                 yield block

@@ -21,7 +21,8 @@ def command(runs: str, as_json: bool) -> int:
     from scenarios.verdict.report import document_of_list, words_of_list
 
     known = read_all()
-    found, kept = entries(known), runs_dir(runs)
+    found = entries(known)
+    kept = runs_dir(runs)
     last = {entry.row.slug: last_runs(kept, entry.row.slug) for entry in found if entry.card is not None}
     put(document_of_list(found, last), lambda: fitted(words_of_list(found, last)), as_json=as_json)
     for why in errors_of_unlisted(known):

@@ -49,7 +49,10 @@ class InputLines:
     def __init__(
         self, source: int, line: Callable[[str], None], ended: Callable[[], None], gone: Callable[[], None]
     ) -> None:
-        self._source, self._line, self._ended, self._gone = source, line, ended, gone
+        self._source = source
+        self._line = line
+        self._ended = ended
+        self._gone = gone
         self._unread = b""
         self._watcher = InputWatcher(source, self._read)
 

@@ -182,8 +182,10 @@ class Seat:
 
     def given(self, line: str) -> None:
         """A whole line."""
-        asked, self._command_to_confirm = self._command_to_confirm, None
-        leaving, self._leaving = self._leaving, False
+        asked = self._command_to_confirm
+        self._command_to_confirm = None
+        leaving = self._leaving
+        self._leaving = False
         if asked is not None and line.lower() in ((asked.typed,) if asked.typed else ("y", "yes")):
             self._give(asked.text)
         elif asked is not None and line.lower() in ("", "n", "no"):

@@ -172,7 +172,8 @@ def command(
     lines = lines or (not headless and only_lines())
     is_script_optional = not script
     if lines and not sys.stdin.isatty():  # what is piped is a script
-        headless, script = True, script or "-"
+        headless = True
+        script = script or "-"
     _check_report(headless=headless, lines=lines, as_json=as_json, for_us=for_us)
     _check_companions(("--damaged", damaged, "--data", data), ("--messages", messages, "--record", record))
     from cluster.commands.toggles import mistakes

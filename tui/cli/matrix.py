@@ -41,8 +41,10 @@ def command(
     from scenarios.run.runner import RunOptions, drawn_seed
     from scenarios.verdict.matrix import changes, name_of_run, row_of, table_of, words_of_matrix
 
-    incident, kept = load(slug), runs_dir(runs)
-    card, seed = incident.card, drawn_seed(seed)
+    incident = load(slug)
+    kept = runs_dir(runs)
+    card = incident.card
+    seed = drawn_seed(seed)
     given = named_backends(backends, card)
     changed = {
         settings: why or why_unusable(card, choose(card, "broken", settings), given)

@@ -43,8 +43,10 @@ def command(
     from scenarios.run.runner import RunOptions, drawn_seed
     from scenarios.verdict.report import case, words_of_cases
 
-    incident, kept = load(slug), runs_dir(runs)
-    card, given = incident.card, named_backends(backends, incident.card)
+    incident = load(slug)
+    kept = runs_dir(runs)
+    card = incident.card
+    given = named_backends(backends, incident.card)
     cases_of = [
         (wanted, tuple(f"{name}={value}" for name, value in wanted.overrides.items()))
         for wanted in incident.play.METAMORPHIC

@@ -48,14 +48,16 @@ def command(
     from scenarios.verdict.report import pair, words_of_pair
     from tui.select.incidents.differences import lines_of
 
-    incident, kept = load(slug), runs_dir(runs)
+    incident = load(slug)
+    kept = runs_dir(runs)
     urls, scale = read_backends(backends, incident.card, map(incident.card.toggles, VARIANTS), scale)
     seed = drawn_seed(seed)
     outcomes: list[Outcome] = []
     for variant in VARIANTS:
         progress(f"{slug}: {variant_name(variant)} …")
         outcomes.append(run_one(incident, RunOptions(variant, (), seed, scale, urls), kept, first=not outcomes))
-    found, differing = pair(incident.card, *outcomes), _differences(incident.card, outcomes)
+    found = pair(incident.card, *outcomes)
+    differing = _differences(incident.card, outcomes)
 
     def words() -> str:
         compared = (

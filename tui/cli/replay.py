@@ -78,7 +78,8 @@ def _tell_in_sentences(file: str) -> int:
     playback = opened(file)
     if playback.note:
         print(f"faultline: {playback.note}", file=sys.stderr)
-    view, announcer = EMPTY, Announcer()
+    view = EMPTY
+    announcer = Announcer()
     with closing(playback.recording) as recording:
         for number in range(recording.count):
             view = fold(view, recording.event(number))
@@ -96,7 +97,8 @@ def _list_chapters(file: str, as_json: bool) -> int:
         raise UsageError(f"{file} is a directory: --chapters needs a recording")
     playback = opened(file)
     with closing(playback.recording) as recording:
-        outline, length_us = recording.outline, playback.length_us
+        outline = recording.outline
+        length_us = playback.length_us
     document = {
         "length_s": length_us / SECOND,
         "note": playback.note,

@@ -40,7 +40,8 @@ def run_stretched(incident: Incident, asked: RunOptions, runs: Path, *, first: b
     more of it, once."""
     from scenarios.records import Records
 
-    slug, wanted = incident.card.slug, float(scale_here(incident.card.scenario.core_share))
+    slug = incident.card.slug
+    wanted = float(scale_here(incident.card.scenario.core_share))
     if wanted > asked.scale:
         progress(f"{slug}: {stretched_times_notice(wanted)}")
         asked = replace(asked, scale=wanted)

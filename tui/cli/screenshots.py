@@ -180,7 +180,8 @@ def _views_of_shots(run: Run, shots: list[Shot], path: Path) -> dict[str, Cluste
     while True:
         if not path.exists():
             _record(run, path)
-        views, left = _views(path, shots), left - 1
+        views = _views(path, shots)
+        left = left - 1
         missing = ", ".join(shot.name for shot in shots if shot.name not in views)
         if not missing:
             return views

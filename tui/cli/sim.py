@@ -248,7 +248,9 @@ class _Progress:
     """One line that is written over on a terminal, and now and then a line elsewhere."""
 
     def __init__(self, seeds: int) -> None:
-        self._seeds, self._shown_s, self._open = seeds, time.monotonic(), False
+        self._seeds = seeds
+        self._shown_s = time.monotonic()
+        self._open = False
         self._is_terminal = sys.stderr.isatty()
         self._advised = native.STATE in (native.USED, native.OFF)
 

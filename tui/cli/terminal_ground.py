@@ -32,13 +32,15 @@ class GroundParser(XTermParser):
     def feed(self, data: str) -> Iterable[Message]:
         if not data:  # the end
             return super().feed(data)
-        data, self._unfinished_answer = self._unfinished_answer + data, ""
+        data = self._unfinished_answer + data
+        self._unfinished_answer = ""
         for answer in _ANSWER.finditer(data):
             if answer[1]:
                 self._told(is_light(*answer.groups()))
         data = _ANSWER.sub("", data)
         if begun := _ANSWER_BEGINNING.search(data):
-            data, self._unfinished_answer = data[: begun.start()], begun[0]
+            data = data[: begun.start()]
+            self._unfinished_answer = begun[0]
         return super().feed(data) if data else ()
 
 

@@ -24,7 +24,8 @@ def leaving(slug: str, newest: Mapping[tuple[str, str], RunView]) -> tuple[list[
     outcomes = {side: run.outcome for side, run in runs.items() if run.outcome is not None}
     if len(outcomes) == len(SIDES):
         return _of_pair(slug, outcomes["broken"], outcomes["canonical"])
-    lines, codes = [], [GOOD]
+    lines = []
+    codes = [GOOD]
     for side, run in runs.items():
         if run.outcome is not None:
             lines.append(words_of_run(run.outcome))

@@ -29,7 +29,8 @@ class SearchKeys:
     """`open()` and `answer` are its line; `to_hit(1)` leads on, `to_hit(-1)` back; `go_on()` whenever more of the run is played."""
 
     def __init__(self, store: Store, moves: Moves) -> None:
-        self._store, self._moves = store, moves
+        self._store = store
+        self._moves = moves
         self._awaited: tuple[bool, ...] = ()  # a hit each; True: what is found where one stands will do
         self._ended: tuple[bool, ...] = ()  # those whose wait was ended by the key that is pressed now
 
@@ -52,7 +53,8 @@ class SearchKeys:
 
     def end_wait(self) -> None:
         """A key is pressed, or one has gone elsewhere."""
-        self._ended, self._awaited = self._awaited, ()
+        self._ended = self._awaited
+        self._awaited = ()
 
     def to_hit(self, by: int, *, anew: bool = False) -> None:
         """`anew`: what is found where one stands is the first. Pressed again before the run has come there, it leads to the one after."""
@@ -64,7 +66,8 @@ class SearchKeys:
 
     def go_on(self) -> None:
         """As far as the run is played by now."""
-        awaited, self._awaited = self._awaited, ()
+        awaited = self._awaited
+        self._awaited = ()
         for place, anew in enumerate(awaited):
             if not self._go_to(1, anew=anew):
                 view = self._store.debug
@@ -73,8 +76,10 @@ class SearchKeys:
 
     def _go_to(self, by: int, *, anew: bool = False) -> bool:
         """Whether there is one. Else it is said."""
-        view, text = self._store.debug, self._store.ui.filter
-        moment, here = chosen.moment(self._store.ui), chosen.step(view, self._store.ui)
+        view = self._store.debug
+        text = self._store.ui.filter
+        moment = chosen.moment(self._store.ui)
+        here = chosen.step(view, self._store.ui)
         try:
             found = (
                 [(hit.step, hit.message) for hit in searched.found(view.future, text)]

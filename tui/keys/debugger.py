@@ -61,7 +61,9 @@ class DebugKeys:
     """`enter()` once, then `do(action)`; `move`, `turn` and `back` for what all panes share."""
 
     def __init__(self, store: Store, dashboard: Dashboard, run: DebuggedRun) -> None:
-        self._store, self._dashboard, self._run = store, dashboard, run
+        self._store = store
+        self._dashboard = dashboard
+        self._run = run
         self._search = SearchKeys(store, self)
         run.changed = self._watch
         store.watch(run.view)
@@ -157,7 +159,8 @@ class DebugKeys:
 
     def move(self, by: int) -> None:
         """The chosen row; in WHY the chosen cause, or line of an answer. Where nothing stands there, the picture has the arrows again."""
-        view, ui = self._view, self._store.ui
+        view = self._view
+        ui = self._store.ui
         if self._dashboard.pane() == "reasons":
             if count := len(related.listed(view, ui)) or len(view.answer):
                 self._store.act(
@@ -215,7 +218,8 @@ class DebugKeys:
 
     def _go_by_message(self, by: int) -> None:
         """Within the row first."""
-        view, ui = self._view, self._store.ui
+        view = self._view
+        ui = self._store.ui
         row = chosen.row(view, ui)
         if row is None:
             return
@@ -229,7 +233,8 @@ class DebugKeys:
             self._choose(row=place, message=(other[0] if by > 0 else other[-1]) if other else 0)
 
     def _open(self) -> None:
-        view, ui = self._view, self._store.ui
+        view = self._view
+        ui = self._store.ui
         row = chosen.row(view, ui)
         reads = self._dashboard.pane() == "reasons"
         if reads and (view.asked or row is None or row.kind != FOLD):
@@ -250,7 +255,8 @@ class DebugKeys:
             self.show_notice("this run has no partition to sort the nodes by")
 
     def _show_voters(self) -> None:
-        view, ui = self._view, self._store.ui
+        view = self._view
+        ui = self._store.ui
         if len(shown_nodes.voters(view.future)) < len(view.future.nodes):
             self._store.act(r.MomentChanged(replace(self._moment, voters=not shown_nodes.only_voters(view, ui))))
         else:
@@ -274,7 +280,9 @@ class DebugKeys:
             self.go(older.step, older.message)
 
     def _to_effect(self) -> None:
-        view, ui, row = self._view, self._store.ui, chosen.row(self._view, self._store.ui)
+        view = self._view
+        ui = self._store.ui
+        row = chosen.row(self._view, self._store.ui)
         places = related.effects(view, ui) - {chosen.place(view, ui)}
         if places:
             self._choose(row=min(places), message=0)
@@ -287,7 +295,8 @@ class DebugKeys:
 
     def _ask_why(self) -> None:
         """An answer that stands there is gone to first; asked from there, it makes room for the causes of the chosen row."""
-        future, row = self._view.future, chosen.row(self._view, self._store.ui)
+        future = self._view.future
+        row = chosen.row(self._view, self._store.ui)
         if self._view.asked and self._dashboard.pane() != "reasons":
             pass
         elif row is not None and is_broken_law(row):
@@ -313,7 +322,8 @@ class DebugKeys:
         self._dashboard.begin(self._ask_and_go_there(line, read=read), ASKING)
 
     async def _ask_and_go_there(self, line: str, *, read: bool) -> None:
-        before, answer = self._view.now, self._view.answer
+        before = self._view.now
+        answer = self._view.answer
         try:
             place = await self._run.ask(line, chosen.step(self._view, self._store.ui))
         except FaultlineError as error:

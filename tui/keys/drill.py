@@ -58,7 +58,9 @@ class DrillKeys:
     """`enter()` once, then `do(action, key)`; `move`, `turn` and `back` for what all panes share."""
 
     def __init__(self, store: Store, dashboard: Dashboard, drill: Drill) -> None:
-        self._store, self._dashboard, self._drill = store, dashboard, drill
+        self._store = store
+        self._dashboard = dashboard
+        self._drill = drill
         drill.changed = self._take_view
         self._reading = 0  # the older batch whose lines were asked for
         self._line = CommandLine(
@@ -153,7 +155,8 @@ class DrillKeys:
 
     def move(self, by: int) -> None:
         """The chosen row, or line of a question; afterwards the text."""
-        store, desk = self._store, self._desk
+        store = self._store
+        desk = self._desk
         if desk.asks:
             self._choose(desk.chosen + by)
         elif self._dashboard.pane() in SCROLLED:
@@ -171,7 +174,9 @@ class DrillKeys:
 
     def _scroll(self, by: int) -> None:
         """Not beyond the end: the way back would begin with keys that do nothing."""
-        view, ui, name = self._store.drill, self._store.ui, self._dashboard.pane()
+        view = self._store.drill
+        ui = self._store.ui
+        name = self._dashboard.pane()
         for room in self._dashboard.row_panes(name):
             lines = SCROLLED[name](view, replace(ui, scroll=0), room.cells, ALL_LINES)
             self._store.act(r.Scrolled(min(by, max(0, len(lines) - room.lines_free) - ui.scroll)))
@@ -185,7 +190,8 @@ class DrillKeys:
 
     def _names(self) -> list[str]:
         """What can be chosen in the chosen pane."""
-        view, ui = self._store.drill, self._store.ui
+        view = self._store.drill
+        ui = self._store.ui
         match self._dashboard.pane():
             case "figures":
                 return [figure.name for figure in figures.figures(view)]
@@ -234,7 +240,9 @@ class DrillKeys:
 
     def _follow(self) -> None:
         """What belongs to the chosen row, in the log."""
-        view, ui, names = self._store.drill, self._store.ui, self._names()
+        view = self._store.drill
+        ui = self._store.ui
+        names = self._names()
         self._stay_at_batch()
         match self._dashboard.pane():
             case "figures" if names:
@@ -276,7 +284,8 @@ class DrillKeys:
     # ---- questions --------------------------------------------------------------------------------------------------
 
     def _ask(self, what: str) -> None:
-        view, pane = self._store.drill, self._store.ui.pane
+        view = self._store.drill
+        pane = self._store.ui.pane
         if what in ("hint", "over") and not view.pages:
             self._dashboard.say("you have not been paged yet")
             return
@@ -287,7 +296,8 @@ class DrillKeys:
 
     def _choose(self, place: int) -> None:
         """A line of the open question; of a setting its present value stands ready."""
-        view, asks = self._store.drill, self._desk.asks
+        view = self._store.drill
+        asks = self._desk.asks
         count = len(view.answers) if asks == "diagnose" else len(view.levers) if asks == "act" else 1
         place = min(max(0, place), max(0, count - 1))
         self._change_desk(chosen=place, value=view.levers[place].now if asks == "act" and view.levers else "")
@@ -301,7 +311,8 @@ class DrillKeys:
 
     def _answer(self, *, stay: bool = False) -> None:
         """What is chosen is done, and the desk is there again, unless somebody wants to `stay` at the question."""
-        view, desk = self._store.drill, self._desk
+        view = self._store.drill
+        desk = self._desk
         match desk.asks:
             case "diagnose" if view.answers:
                 line = f"diagnose {LETTERS[desk.chosen]}"

@@ -20,7 +20,8 @@ class IncidentSearch:
     """`go_to(slug)` moves the cursor of the list."""
 
     def __init__(self, store: Store, go_to: Callable[[str], None]) -> None:
-        self._store, self._go_to = store, go_to
+        self._store = store
+        self._go_to = go_to
 
     def open(self) -> None:
         self._store.act(r.PromptOpened(Prompt(SEARCH_VERB, "/", "", hints(SEARCH_HINT))))

@@ -145,7 +145,8 @@ class IncidentKeys:
 
     def move(self, by: int) -> None:
         """The cursor of the list, of the processes, of the toggles or of the violations, whatever pane is chosen."""
-        ui, view = self._store.ui, self._store.incidents
+        ui = self._store.ui
+        view = self._store.incidents
         if ui.screen == "incidents":
             if self._dashboard.pane() == "incident_card":
                 self._store.act(r.Scrolled(by))
@@ -163,7 +164,8 @@ class IncidentKeys:
 
     def turn(self, by: int) -> None:
         """Another pane; of the two pictures only that of the chosen side is on the way."""
-        count, place = self._dashboard.panes(), self._store.ui.pane
+        count = self._dashboard.panes()
+        place = self._store.ui.pane
         for _ in range(count):
             place = (place - 1 + by) % max(1, count) + 1
             if self._store.ui.screen != "run" or place > len(SIDES) or SIDES[place - 1] == self._store.ui.side:
@@ -251,7 +253,8 @@ class IncidentKeys:
             self._dashboard.begin(self._runs.end(), "end")
 
     def _turn_toggle(self) -> None:
-        ui, view = self._store.ui, self._store.incidents
+        ui = self._store.ui
+        view = self._store.incidents
         toggle = next((one for one in view.toggles if one.name == ui.toggle), None)
         if toggle is None:
             self._dashboard.say("this incident has no settings", bad=True)
@@ -296,7 +299,8 @@ class IncidentKeys:
 
     def ask(self, text: str) -> None:
         """One line of the grammar, for the chosen run; a toggle for the next run where none goes on."""
-        ui, view = self._store.ui, self._store.incidents
+        ui = self._store.ui
+        view = self._store.incidents
         try:
             words = text.replace("=", " ", 1).split()
             if not view.goes_on(ui.side) and words[:1] and words[0].lower() == "set" and len(words) == 3:

@@ -126,7 +126,9 @@ class Keyboard:
 
     def _make_screen_actions(self) -> dict[str, Callable[[], None]]:
         """What each action that only changes the screen does."""
-        act, dashboard, store = self._store.act, self._dashboard, self._store
+        act = self._store.act
+        dashboard = self._dashboard
+        store = self._store
         return {
             "up": partial(self._move, -1),
             "down": partial(self._move, 1),

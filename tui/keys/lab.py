@@ -61,7 +61,8 @@ class LabKeys:
 
     def do(self, action: Action) -> None:
         """One action that asks something of the cluster."""
-        ui, view = self._store.ui, self._store.view
+        ui = self._store.ui
+        view = self._store.view
         hit = ",".join(targets(view, ui))
         match action.name:
             case "cut":
@@ -205,7 +206,8 @@ class CheckedCommand(NamedTuple):
 def weighed(text: str, roster: Roster) -> CheckedCommand:
     """Raises `UsageError`."""
     command = parse(text)
-    danger, sentence = BY_NAME[command.verb].danger, consequence(command, roster)
+    danger = BY_NAME[command.verb].danger
+    sentence = consequence(command, roster)
     if sentence is None:
         return CheckedCommand(text, danger)
     # Whom the question names is struck, whoever leads when it is answered.

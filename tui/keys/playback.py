@@ -61,7 +61,8 @@ class PlaybackKeys:
     """What the keys of a recording do to its playback."""
 
     def __init__(self, store: Store, playback: Playback) -> None:
-        self._store, self._playback = store, playback
+        self._store = store
+        self._playback = playback
         self._search: Search | None = None
         self._filter_searched = ""  # the filter that it is for
 

@@ -41,8 +41,13 @@ class CommandLine:
         explained: Callable[[str], tuple[PreviewLine, ...]],
         give: Callable[[str], None],
     ) -> None:
-        self._store, self._dashboard, self._verb = store, dashboard, verb
-        self._label, self._offers, self._explained, self._give = label, offers, explained, give
+        self._store = store
+        self._dashboard = dashboard
+        self._verb = verb
+        self._label = label
+        self._offers = offers
+        self._explained = explained
+        self._give = give
 
     def open(self, text: str = "") -> None:
         self._show(Prompt(self._verb, "", text))
@@ -81,7 +86,9 @@ class PauseQuestion:
     """For how long somebody is to stand still; `ask(text)` gives the command."""
 
     def __init__(self, store: Store, verb: str, ask: Callable[[str], None]) -> None:
-        self._store, self._verb, self._ask = store, verb, ask
+        self._store = store
+        self._verb = verb
+        self._ask = ask
 
     def open(self, whom: str) -> None:
         label = f"pause {whom.replace(',', ' ')} for how long?  1–9 seconds · enter {PAUSE_S_DEFAULT} s · esc cancel"

@@ -68,7 +68,8 @@ def offers(view: IncidentView, side: str, text: str) -> list[str]:
 
 def _links_with_proxy(view: IncidentView, side: str, words: list[str]) -> tuple[str, ...]:
     """What may follow in `drop-response A > B`: those whose link has a proxy that knows calls."""
-    opened, run = _opened(view, side), view.runs.get(side)
+    opened = _opened(view, side)
+    run = view.runs.get(side)
     clients = {member.name for member in opened.processes} if opened is not None else set()
     ways = (
         [process.between for process in run.processes.values() if set(process.between) <= clients]

@@ -13,7 +13,9 @@ from tui.pictures import moments
 from tui.pictures.film import TypedKeys
 from tui.pictures.moments import Wanted
 
-MEDIUM, SMALL, LARGE = (120, 36), (80, 24), (200, 50)
+MEDIUM = (120, 36)
+SMALL = (80, 24)
+LARGE = (200, 50)
 
 
 class Run(NamedTuple):

@@ -78,7 +78,8 @@ def svg_of(screen: RenderableType, size: tuple[int, int], title: str, ground: st
         safe_box=False,
     )
     console.print(screen)
-    back, fore = Color.parse(ground).get_truecolor(), Color.parse(writing).get_truecolor()
+    back = Color.parse(ground).get_truecolor()
+    fore = Color.parse(writing).get_truecolor()
     theme = TerminalTheme(back, fore, [back] * 8)
     svg = console.export_svg(
         title=escape_line(title), theme=theme, code_format=_FORMAT, font_aspect_ratio=_CELL_ASPECT, unique_id="fl"

@@ -147,14 +147,16 @@ def frames(tape: TerminalRecording) -> Iterator[tuple[Any, int]]:
     artist = _CellPainter(*tape.size)
     waiting = bursts(tape.chunks)
     end_s = tape.chunks[-1][0] if tape.chunks else 0.0
-    shown, held_ms = None, 0
+    shown = None
+    held_ms = 0
     for number in range(int(tape.leader_s * FPS) + SETTLE_FRAMES, int(end_s * FPS) + 1):
         while waiting and waiting[0][0] <= number / FPS:
             stream.feed(_INVISIBLE.sub(b"", waiting.pop(0)[1]))
         if artist.draw(screen) and shown is not None:
             yield shown, held_ms
             held_ms = 0
-        shown, held_ms = artist.image.copy(), held_ms + 1_000 // FPS
+        shown = artist.image.copy()
+        held_ms = held_ms + 1_000 // FPS
     if shown is not None:
         yield shown, held_ms + round(1_000 * HOLD_S)
 

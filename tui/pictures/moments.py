@@ -20,7 +20,8 @@ Wanted = Callable[[ClusterView], bool]
 
 def view_when(events: Iterable[Event], wanted: Wanted, later_us: Micros = 0) -> ClusterView | None:
     """The view `later_us` after `wanted` first held, or the last one if the recording ends before; None: it never held."""
-    view, until_us = EMPTY, -1
+    view = EMPTY
+    until_us = -1
     for event in events:
         if until_us >= 0 and event.at_us > until_us:
             return view

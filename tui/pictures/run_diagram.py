@@ -38,7 +38,8 @@ def export_svg(story: Story, first: int, last: int) -> Export:
 
 
 def _document(lines: list[Row], sheet: ThemeStyles) -> str:
-    width, height = WIDTH * _CELL + 2 * _EDGE, len(lines) * _LINE + 2 * _EDGE
+    width = WIDTH * _CELL + 2 * _EDGE
+    height = len(lines) * _LINE + 2 * _EDGE
     rows = [_row(line, _EDGE + (place + 0.75) * _LINE, sheet) for place, line in enumerate(lines)]
     size = f'width="{width:.0f}" height="{height:.0f}" viewBox="0 0 {width:.0f} {height:.0f}"'
     return "\n".join(
@@ -53,7 +54,8 @@ def _document(lines: list[Row], sheet: ThemeStyles) -> str:
 
 def _row(line: Row, y: float, sheet: ThemeStyles) -> str:
     """One group, also when it is blank."""
-    texts, x = [], _EDGE
+    texts = []
+    x = _EDGE
     for text, name in line:
         length = cell_len(text) * _CELL
         if text.strip():

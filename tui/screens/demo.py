@@ -14,7 +14,9 @@ from tui.state import Row, UiState
 class DemoScreen(LabScreen):
     PANES = (Pane("stage", ""),)
     STORE_FIELD = "incidents"
-    TITLE, PULSE, NARRATOR = "stage_title", "stage_steps", "stage_sentence"
+    TITLE = "stage_title"
+    PULSE = "stage_steps"
+    NARRATOR = "stage_sentence"
 
     def body(self) -> ComposeResult:
         yield self._pane("stage")

@@ -22,7 +22,8 @@ TITLES = {
     "changes": "CHANGES",
     "processes": "PROCESSES",
 }
-PAGE_LINES, PAGE_LINES_SMALL = 7, 5
+PAGE_LINES = 7
+PAGE_LINES_SMALL = 5
 HINT_LINES_MAX = 2
 QUESTION = "desk_question"
 
@@ -32,7 +33,9 @@ class DeskScreen(LabScreen):
 
     PANES = tuple(Pane(name, TITLES[name]) for name in PANES)
     STORE_FIELD = "drill"
-    TITLE, PULSE, NARRATOR = "desk_title", "batches", "desk_sentence"
+    TITLE = "desk_title"
+    PULSE = "batches"
+    NARRATOR = "desk_sentence"
     _asks = ""
     _older_batch = 0  # that log and processes show, with the key that leads back
     _way_back = ""
@@ -86,10 +89,12 @@ class DeskScreen(LabScreen):
     def fit_panes(self, nodes: int, *, stacked: bool) -> None:
         """`nodes`: as `crowd` has it."""
         small = PAGE_LINES_SMALL + nodes
-        above, page = self.query_one("#above").styles, self.query_one("#page").styles
+        above = self.query_one("#above").styles
+        page = self.query_one("#page").styles
         with_changes = self.query_one("#changes").has_class("-chosen")
         if not self.single:
-            above.height, page.height = PAGE_LINES, "1fr"
+            above.height = PAGE_LINES
+            page.height = "1fr"
         else:
             above.height = small if stacked and not with_changes else "1fr"
             page.height = small if stacked else "1fr"
@@ -112,7 +117,9 @@ class DebriefScreen(LabScreen):
         Pane("mitigations", "MITIGATIONS"),
     )
     STORE_FIELD = "drill"
-    TITLE, PULSE, NARRATOR = "desk_title", "batches", "debrief_sentence"
+    TITLE = "desk_title"
+    PULSE = "batches"
+    NARRATOR = "debrief_sentence"
 
     def body(self) -> ComposeResult:
         with Horizontal(id="above"):

@@ -72,7 +72,8 @@ class HelpScreen(Overlay):
             case "escape" | "question_mark":
                 self.dismiss("")
             case "tab" | "shift+tab":
-                self._shows_legend, self._top = not self._shows_legend, 0
+                self._shows_legend = not self._shows_legend
+                self._top = 0
             case "slash" if not self._is_searching:
                 self._is_searching = True
             case key if not self._is_searching and key not in ("up", "down", "home", "end"):
@@ -96,7 +97,8 @@ class HelpScreen(Overlay):
         self._follows_selection = True
 
     def _move(self, key: str) -> None:
-        page, far = max(1, self.query_one(RowPane).lines_free // 2), 1_000
+        page = max(1, self.query_one(RowPane).lines_free // 2)
+        far = 1_000
         by = {"up": -1, "down": 1, "pageup": -page, "pagedown": page, "home": -far, "end": far}[key]
         if self._shows_legend:
             self._top = max(0, self._top + by)

@@ -15,7 +15,9 @@ from tui.state import Row, UiState
 class IncidentsScreen(LabScreen):
     PANES = (Pane("incidents", "INCIDENTS"), Pane("incident_card", "DETAILS"))
     STORE_FIELD = "incidents"
-    TITLE, PULSE, NARRATOR = "incident_title", "incident_pulse", "incident_narrator"
+    TITLE = "incident_title"
+    PULSE = "incident_pulse"
+    NARRATOR = "incident_narrator"
 
     def body(self) -> ComposeResult:
         with Horizontal(id="above"):

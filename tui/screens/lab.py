@@ -40,7 +40,9 @@ class LabScreen(CompleteFrames):
 
     PANES: ClassVar[tuple[Pane, ...]] = ()
     # Whose rows the bars around the panes show.
-    TITLE, PULSE, NARRATOR = "title", "pulse", "narrator"
+    TITLE = "title"
+    PULSE = "pulse"
+    NARRATOR = "narrator"
     STORE_FIELD: ClassVar[str] = "view"  # what of the store it shows: "view" (of the lab) | "incidents" | "drill"
     WIDE_ONLY: ClassVar[frozenset[str]] = frozenset()
     ALLOW_SELECT = False
@@ -51,7 +53,8 @@ class LabScreen(CompleteFrames):
 
         def __init__(self, key: str, character: str) -> None:
             super().__init__()
-            self.key, self.character = key, character
+            self.key = key
+            self.character = character
 
     def __init__(self, sheet: ThemeStyles, painter: Painter) -> None:
         super().__init__()
@@ -185,7 +188,8 @@ class LabScreen(CompleteFrames):
         for name, selector in (("title", self.TITLE), ("pulse", self.PULSE)):
             bar = self._bar(name)
             changed += bar.show(self._painter.rows(selector, view, ui, bar.cells, bar.lines_free))
-        narrator, status = self._bar("narrator"), self._bar("status")
+        narrator = self._bar("narrator")
+        status = self._bar("status")
         if ui.prompt is not None:
             rows = prompt_rows(ui.prompt, narrator.cells, narrator.lines_free + 1)
             rows += [()] * (narrator.lines_free + 1 - len(rows))

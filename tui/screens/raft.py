@@ -15,7 +15,9 @@ from tui.screens.painting import Pane, View
 from tui.state import UiState
 
 LANES_FRAME = 5  # frame, axis and legend around the lanes
-RIBBON_LINES, RIBBON_LINES_STACKED, RIBBON_LINES_WIDE = 6, 7, 9
+RIBBON_LINES = 6
+RIBBON_LINES_STACKED = 7
+RIBBON_LINES_WIDE = 9
 BELOW_LINES_MIN = 9
 
 

@@ -19,9 +19,12 @@ from tui.state import Row, UiState
 
 FRAME_LINES = 6  # of every screen: title, pulse, narrator, status, keys
 COURSE_FRAME = 4  # its frame, the axis and the window
-COURSE_LINES_MAX, COURSE_LINES_MAX_WIDE, COURSE_LINES_MAX_STACKED = 11, 16, 8
+COURSE_LINES_MAX = 11
+COURSE_LINES_MAX_WIDE = 16
+COURSE_LINES_MAX_STACKED = 8
 COURSE_LINES_LEAST = 8  # which it keeps beside a comparison that wants room
-BELOW_LINES, BELOW_LINES_WIDE = 6, 12
+BELOW_LINES = 6
+BELOW_LINES_WIDE = 12
 PICTURE_LINES_MIN = 7
 LEFT_OUT_CELLS = 4  # "  +2"
 
@@ -36,7 +39,9 @@ class RunScreen(LabScreen):
         Pane("differences", "DIFFERENCES  broken → fixed"),
     )
     STORE_FIELD = "incidents"
-    TITLE, PULSE, NARRATOR = "incident_title", "incident_pulse", "incident_narrator"
+    TITLE = "incident_title"
+    PULSE = "incident_pulse"
+    NARRATOR = "incident_narrator"
     _compares = False
     _ascii = False
     _toggles_cells = 0
@@ -109,7 +114,8 @@ class RunScreen(LabScreen):
         self.query_one("#toggles").styles.width = (
             "1fr" if self.single else min(self._toggles_cells, self.size.width * 3 // 5)
         )
-        course, below = self.query_one("#course").styles, self.query_one("#below").styles
+        course = self.query_one("#course").styles
+        below = self.query_one("#below").styles
         if not self.single:
             below_lines = BELOW_LINES_WIDE if self.has_class("-wide") else BELOW_LINES
             left = max(COURSE_LINES_LEAST, self.size.height - FRAME_LINES - below_lines - self._comparison_lines)

@@ -28,7 +28,9 @@ class TimeScreen(LabScreen):
     ANSWER = Pane("reasons", "ANSWER")  # to a line of words, until one goes on
     OTHER = Pane("other", "TIMELINE")
     STORE_FIELD = "debug"
-    TITLE, PULSE, NARRATOR = "time_title", "time_state", "time_sentence"
+    TITLE = "time_title"
+    PULSE = "time_state"
+    NARRATOR = "time_sentence"
     _both: tuple[Future, Future] | None = None
     _answers = _reads = _leads_somewhere = False
 
@@ -46,10 +48,13 @@ class TimeScreen(LabScreen):
 
     def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
         assert isinstance(view, DebugView)
-        both, asked = sides(view, ui), bool(view.asked)
+        both = sides(view, ui)
+        asked = bool(view.asked)
         if (both is None) != (self._both is None) or asked != self.has_class("-answers"):
             self._layout_key = ()
-        self._both, self._answers, self._reads = both, asked and not view.reasons, ui.pane == WHY
+        self._both = both
+        self._answers = asked and not view.reasons
+        self._reads = ui.pane == WHY
         self._leads_somewhere = asked or bool(listed(view, ui))
         self.set_class(both is not None, "-compares")
         self.set_class(asked, "-answers")
@@ -70,7 +75,8 @@ class TimeScreen(LabScreen):
             shown = self._both[pane == "other"]
             return ((f"  {shown.name}  ", "accent"), (shown.deed or "original run", "text"))
         if pane == "diagram":
-            rows, messages = len(view.future.rows), view.future.messages
+            rows = len(view.future.rows)
+            messages = view.future.messages
             return ((f"  {rows:,} row{'s' * (rows != 1)} for {messages:,} message{'s' * (messages != 1)}", "dim"),)
         return self._way_in() if pane == "reasons" and self._leads_somewhere else ()
 

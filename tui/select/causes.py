@@ -32,7 +32,8 @@ def process_cause(view: ClusterView, name: NodeId) -> str:
 
 def link_cause(links: dict[Pair, LinkFault], source: NodeId, target: NodeId) -> str:
     """Why nothing, or little, gets from `source` to `target` and back."""
-    there, back = links.get((source, target)), links.get((target, source))
+    there = links.get((source, target))
+    back = links.get((target, source))
     if there is not None and there.cut:
         both = back is not None and back.cut
         return f"partitioned (#{there.lease})" if both else f"cannot receive from {source} (partition #{there.lease})"

@@ -23,7 +23,8 @@ from tui.select.loglines import chosen, shown
 from tui.select.time import message, reasons
 from tui.state import UiState
 
-WIDTH, LINES_MAX = 100, 400
+WIDTH = 100
+LINES_MAX = 400
 
 
 def text_of_lab_row(pane: str, view: ClusterView, ui: UiState) -> str:

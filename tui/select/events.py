@@ -48,7 +48,8 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     lines = shown(view, ui)
     if not lines:
         return fit([[(f" no events match {ui.filter!r}" if ui.filter else " no events yet", "dim")]], width, height)
-    zero, who_cells = view.lab.at_us if view.lab else 0, 7 if len(view.nodes) >= CROWD_LEAST else 6
+    zero = view.lab.at_us if view.lab else 0
+    who_cells = 7 if len(view.nodes) >= CROWD_LEAST else 6
     here = chosen(lines, ui)
     return [
         _line(lines[place], zero, width, who_cells, marked=place == here and not ui.follow)

@@ -70,7 +70,8 @@ class _Fold:
         self.nodes = {line.node: None}
         self.subjects = {subject: None}
         self.times = 1
-        self.least, self.most = list(measures), list(measures)
+        self.least = list(measures)
+        self.most = list(measures)
 
     def add(self, line: LogLine, subject: str, measures: tuple[str, ...]) -> None:
         self.last = line

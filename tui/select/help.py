@@ -23,9 +23,12 @@ from tui.select.logcells import COMMIT_MARK
 from tui.select.time.lifelines import LINES
 from tui.state import Row, UiState
 
-KEY_CELLS, LABEL_CELLS, SYMBOL_CELLS = 7, 18, 6
+KEY_CELLS = 7
+LABEL_CELLS = 18
+SYMBOL_CELLS = 6
 # From this width, the legend is shown beside the keys.
-TWO_COLUMNS_FROM, LEGEND_CELLS = 105, 42
+TWO_COLUMNS_FROM = 105
+LEGEND_CELLS = 42
 DIVIDER = " │ "
 _LINES_MAX = 20  # of one entry; none comes close
 

@@ -38,7 +38,8 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     head = [_head(view, ui, node)]
     if width >= TWO_COLUMNS_FROM:
         half = (width - GUTTER) // 2
-        left, right = [*_facts(view, node, half), ((" ", ""),), *_faults(view, node, half)], _peers(view, ui, node)
+        left = [*_facts(view, node, half), ((" ", ""),), *_faults(view, node, half)]
+        right = _peers(view, ui, node)
         if len(right) <= len(left):  # below both there is room for whole events
             lines = [*_beside(left, right, half), *_events_of_node(view, node, width)]
         else:
@@ -117,7 +118,8 @@ def _process_facts(view: ClusterView, node: NodeView, width: int) -> list[Row]:
     why = f": {node.why}" if node.why and node.process != "up" else ""
     lines = _fact("process", f"{words}{since}{pid}{life}{why}", width, "good" if node.process == "up" else "warn")
     if node.node in voters_of(view) and node.process == "up":
-        reached, quorum = reach(view, cut_links(view), node.node), quorum_of(view)
+        reached = reach(view, cut_links(view), node.node)
+        quorum = quorum_of(view)
         text = f"{listed(reached, 9)}: {len(reached)} of {len(voters_of(view))} voters, {quorum} needed"
         lines += _fact("reaches", text, width, "" if len(reached) >= quorum else "bad")
     return lines
@@ -206,7 +208,8 @@ def _peers(view: ClusterView, ui: UiState, node: NodeView) -> list[Row]:
     own = {belief.node: belief for belief in node.state.beliefs} if node.state is not None else {}
     rtt = dict(node.state.rtt) if node.state is not None else {}
     dropped = dict(node.state.dropped) if node.state is not None else {}
-    states, me = states_of(view), node.node
+    states = states_of(view)
+    me = node.node
     lines: list[Row] = [
         ((f"peer   {f'φ of {me}':>9}{f'φ by {me}':>9}  {'suspects in':>11}{'rtt':>8}{'dropped':>9}", "axis"),)
     ]

@@ -51,7 +51,8 @@ class Hint(NamedTuple):
     looks: bool = False
 
 
-ROWS_MAX, ROWS_MAX_PRESENTING = 2, 4
+ROWS_MAX = 2
+ROWS_MAX_PRESENTING = 4
 DISK_STUCK_US = 300_000
 CATCHING_UP_ENTRIES = 10
 
@@ -177,7 +178,8 @@ def _starting(view: ClusterView) -> Sentence | None:
 
 
 def _too_few_voters(view: ClusterView) -> Sentence | None:
-    voters, needed = voters_of(view), quorum_of(view)
+    voters = voters_of(view)
+    needed = quorum_of(view)
     up = sum(1 for voter in voters if running(view.nodes[voter]))
     if up >= needed:
         return None
@@ -192,7 +194,8 @@ def _too_few_voters(view: ClusterView) -> Sentence | None:
 def _leaderless(view: ClusterView) -> Sentence | None:
     if present_leader(view) is not None:
         return None
-    together, needed = len(best_reach(view, cut_links(view))), quorum_of(view)
+    together = len(best_reach(view, cut_links(view)))
+    needed = quorum_of(view)
     if together < needed:
         return (
             f"No leader can be elected: the largest connected group has {count(together, 'voter')}, and quorum is {needed}.",
@@ -244,7 +247,8 @@ def _stale_leader(view: ClusterView) -> Sentence | None:
 def _leader_troubled(view: ClusterView) -> Sentence | None:
     """The leader is paused, has lost its majority, or its disk does not answer."""
     leader = _leader(view)
-    node, needed = view.nodes[leader.node], quorum_of(view)
+    node = view.nodes[leader.node]
+    needed = quorum_of(view)
     if node.process == "paused":
         return (
             f"Leader {leader.node} (term {leader.term}) is paused. Without its heartbeats, the followers elect a new leader.",
@@ -414,7 +418,8 @@ def _who_leads(view: ClusterView) -> str:
     if leader is None:
         asking = [node for node, state in states_of(view).items() if state == "candidate"]
         return f"No leader{f': {listed(asking)} is requesting votes' if len(asking) == 1 else ''}."
-    node, term = leader.node, leader.term
+    node = leader.node
+    term = leader.term
     if view.nodes[node].process == "paused":
         return f"Leader {node} (term {term}) is paused."
     stale = [name for name, state in states_of(view).items() if state == "stale"]

@@ -91,7 +91,8 @@ def _facts(view: ClusterView, ui: UiState) -> list[list[list[Span]]]:
 def lights(view: ClusterView, ui: UiState) -> list[Span]:
     """The judges in one word: red before unknown before green."""
     states = [light.state for light in view.lights.values()]
-    red, unknown = states.count("violated"), states.count("unknown")
+    red = states.count("violated")
+    unknown = states.count("unknown")
     if red:
         return [(f"{'✖' if not ui.ascii else 'x'} {red} VIOLATED", "badge.bad")]
     if unknown:

@@ -115,7 +115,8 @@ def nodes(view: ClusterView) -> list[str]:
 def node(view: ClusterView, name: NodeId) -> str:
     """What it is and does, and what keeps it from it."""
     known = view.nodes[name]
-    state, own = states_of(view)[name], known.state
+    state = states_of(view)[name]
+    own = known.state
     side = f", on side {side_letter(known.side)}" if split(view) else ""
     voter = "" if name in voters_of(view) else ", non-voting"
     if known.process != "up" or own is None:

@@ -12,7 +12,8 @@ from cluster.telemetry.view import ClusterView
 from tui.select.drawing.spans import clock, count, duration, fit, width_of
 from tui.state import SCREENS, Row, Span, UiState
 
-LABELLED_FROM, _SPACED_FROM = 120, 160
+LABELLED_FROM = 120
+_SPACED_FROM = 160
 _TAB_LABELS = {"time": "timeline"}
 
 

@@ -81,7 +81,8 @@ def leadership(view: ClusterView) -> list[Line]:
         return []
     lines: list[Line] = [(_question(view, leader), "bad")]
     lines += [(text, "") for text in _voters_out_of_action(view)]
-    best, quorum = best_reach(view, cuts), quorum_of(view)
+    best = best_reach(view, cuts)
+    quorum = quorum_of(view)
     total = len(voters_of(view))
     if len(best) < quorum:
         lines.append((_short_of_quorum(view, best, quorum, total), "bad"))
@@ -193,7 +194,8 @@ def stale_leaders(view: ClusterView) -> list[Line]:
     stale = [s for s in states if s.role == "leader" and leader is not None and s.term < leader.term]
     if not stale:
         return []
-    cuts, quorum = cut_links(view), quorum_of(view)
+    cuts = cut_links(view)
+    quorum = quorum_of(view)
     lines: list[Line] = [("Which leaders are stale?", "stale")]
     for state in stale:
         reached = len(reach(view, cuts, state.node))
@@ -228,7 +230,8 @@ def _why_uncommitted(view: ClusterView, leader: NodeState) -> list[Line]:
     entry = leader.commit + 1
     if leader.last_index < entry:
         return []
-    cuts, quorum = cut_links(view), quorum_of(view)
+    cuts = cut_links(view)
+    quorum = quorum_of(view)
     own_disk = disk_cause(view, leader.node)
     have = [leader.node] if not own_disk else []
     lacking: list[PeerProgress] = []

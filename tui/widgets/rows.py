@@ -47,7 +47,11 @@ class RowPane(Widget):
 
         def __init__(self, pane: str, text: str, column: int, line: int, times: int) -> None:
             super().__init__()
-            self.pane, self.text, self.column, self.line, self.times = pane, text, column, line, times
+            self.pane = pane
+            self.text = text
+            self.column = column
+            self.line = line
+            self.times = times
 
     class Resized(Message):
         """The pane has another size now: it wants rows."""
@@ -57,7 +61,8 @@ class RowPane(Widget):
 
         def __init__(self, pane: str, lines: int) -> None:
             super().__init__()
-            self.pane, self.lines = pane, lines
+            self.pane = pane
+            self.lines = lines
 
     class Selected(Message):
         """The text that was dragged over."""
@@ -120,7 +125,8 @@ class RowPane(Widget):
         kept = list(rows[: self.lines_free])
         lines = list(map(_legible, kept)) if not self.framed else self._in_frame(kept, head, foot, lit)
         width = self.outer_size.width
-        old, self._rows = self._rows, lines
+        old = self._rows
+        self._rows = lines
         changed = [y for y, (new, was) in enumerate(zip_longest(lines, old)) if new != was]
         if self._selection is not None and any(self._selection.on(y) != (0, 0) for y in changed):
             self.deselect()  # what was marked is not there any more
@@ -132,7 +138,9 @@ class RowPane(Widget):
         """The frame's lines are rows too, so that a title that changes costs one line."""
         style = "frame.lit" if lit else "frame"
         edge = ("│", style)
-        width, room, cells = self.outer_size.width, self.lines_free, self.cells
+        width = self.outer_size.width
+        room = self.lines_free
+        cells = self.cells
         if width < 2 or self.outer_size.height < 2:
             return rows
         rows += [BLANK] * (room - len(rows))

@@ -45,7 +45,8 @@ class Selection(NamedTuple):
 def _cells(text: str, start: int, end: int) -> str:
     if text.isascii():
         return text[start:end]
-    kept, place = [], 0
+    kept = []
+    place = 0
     for character in text:
         if start <= place < end:
             kept.append(character)

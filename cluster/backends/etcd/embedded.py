@@ -233,7 +233,8 @@ class RaftGroup(Group):
                 self._trace_event(event, "raft.state", state)
             case _:
                 pass
-        waiting, self._report_came = self._report_came, asyncio.Event()
+        waiting = self._report_came
+        self._report_came = asyncio.Event()
         waiting.set()
 
     def _trace_event(self, event: RoleTaken | FaultHeard | NodeState, kind: str, fields: dict[str, object]) -> None:

@@ -167,7 +167,9 @@ class EtcdKv:
 
     async def _read(self, stub: str, method: str, request: Any) -> Any:
         clock = asyncio.get_running_loop().time
-        ends_s, members, asked = clock() + self._members.timeout_s, len(self._members), 0
+        ends_s = clock() + self._members.timeout_s
+        members = len(self._members)
+        asked = 0
         while True:
             asked += 1
             try:

@@ -131,7 +131,8 @@ class Members:
 
 async def members_of(addresses: Iterable[Address]) -> list[Member]:
     """One for each address that a name has. Raises `EnvironmentFailed` when no name has any."""
-    found, unknown = [], []
+    found = []
+    unknown = []
     for address in addresses:
         try:
             known = await asyncio.get_running_loop().getaddrinfo(address.host, address.port, type=socket.SOCK_STREAM)

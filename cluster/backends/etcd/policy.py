@@ -22,7 +22,8 @@ from cluster.core.policy import Policy
 from cluster.core.types import MS
 
 # A lock service that shares two cores with its clients: room for a scheduler's hiccups, and a new leader within about a second.
-HEARTBEAT_MS, ELECTION_MS = "100", "500"
+HEARTBEAT_MS = "100"
+ELECTION_MS = "500"
 SPREADS = {"narrow": 1.1, "wide": 2.0}
 _TIMERS = ("heartbeat", "election", "spread", "lease")
 _NUMBER = re.compile(r"\d+(\.\d+)?\Z")

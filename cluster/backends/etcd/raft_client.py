@@ -70,7 +70,8 @@ class RaftKv:
         members, secret = _members_and_secret(urls)
         self._route = Route(name, members, tuple(members), secret, dice)
         self._route.target = first or self._route.target
-        self._attempt_us, self._timeout_us = round(attempt_ms * MS), round(timeout_ms * MS)
+        self._attempt_us = round(attempt_ms * MS)
+        self._timeout_us = round(timeout_ms * MS)
 
     # ---- reads --------------------------------------------------------------------------------------------------
 
@@ -161,7 +162,8 @@ class RaftKv:
 
 
 def _members_and_secret(urls: Iterable[str]) -> tuple[dict[str, int], bytes]:
-    members, secret = {}, b""
+    members = {}
+    secret = b""
     for url in urls:
         parts = urlsplit(url)
         if parts.scheme != "raft" or parts.port is None or parts.password is None:

@@ -28,7 +28,8 @@ from amqtt.mqtt.pubrel import PubrelPacket
 from amqtt.plugins.base import BaseAuthPlugin
 from amqtt.session import INCOMING, Session
 
-_QOS_0, _QOS_1 = 0, 1
+_QOS_0 = 0
+_QOS_1 = 1
 
 
 class PersistentHandler(BrokerProtocolHandler):
@@ -46,7 +47,8 @@ class PersistentHandler(BrokerProtocolHandler):
         if app_message.direction == INCOMING or app_message.qos == _QOS_0:
             await super()._handle_message_flow(app_message)
             return
-        flights, number = self.session.inflight_out, app_message.packet_id
+        flights = self.session.inflight_out
+        number = app_message.packet_id
         flights[number] = app_message
         if app_message.qos == _QOS_1:
             app_message.puback_packet = await self._send_and_await_ack(

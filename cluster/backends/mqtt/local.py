@@ -62,7 +62,8 @@ def find() -> str | None:
 
 def _configure(folder: Path, server: Server) -> Path:
     folder.mkdir(mode=0o700)
-    passwords, config = folder / "passwords", folder / "mosquitto.conf"
+    passwords = folder / "passwords"
+    config = folder / "mosquitto.conf"
     _write(passwords, f"{USER}:{_hashed(server.password)}\n")
     lines = (
         f"listener {server.port} 127.0.0.1",

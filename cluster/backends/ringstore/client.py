@@ -78,7 +78,8 @@ class _Connection(asyncio.Protocol):
     """One TCP connection, from the handshake to its end."""
 
     def __init__(self, name: str, secret: bytes) -> None:
-        self._name, self._secret = name, secret
+        self._name = name
+        self._secret = secret
         self._frames = FrameSplitter()
         self._transport: asyncio.Transport | None = None
         self._waiting: dict[int, asyncio.Future[Reply]] = {}

@@ -64,7 +64,9 @@ class StoreGroup(Group):
     leaves_with = EXIT_NO_SEEDS
 
     def __init__(self, spec: GroupSpec, trace: Trace, policy: Policy) -> None:
-        self._spec, self._trace, self._policy = spec, trace, policy
+        self._spec = spec
+        self._trace = trace
+        self._policy = policy
         self._secret = secrets.token_bytes(32)
         self._ports = dict(zip(spec.names, spec.ports, strict=True))
         self._layout = layout_of(spec.names, data_centres(spec.options), spec.options.get("policy", {}))
@@ -190,5 +192,6 @@ class StoreGroup(Group):
         self._wake_waiters()
 
     def _wake_waiters(self) -> None:
-        waiting, self._report_came = self._report_came, asyncio.Event()
+        waiting = self._report_came
+        self._report_came = asyncio.Event()
         waiting.set()

@@ -12,7 +12,8 @@ import msgspec
 from cluster.core.ringstore.ring import Member, Standing, even_tokens
 from cluster.core.types import NodeId
 
-NONE, REGISTRY = "none", "registry"
+NONE = "none"
+REGISTRY = "registry"
 
 
 class Layout(msgspec.Struct, frozen=True):

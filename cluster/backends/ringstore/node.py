@@ -44,7 +44,9 @@ class LiveNode:
         tell: Callable[[PlanInForce | Traced], None],
         broken: Callable[[BaseException], None],
     ) -> None:
-        self._spec, self._tell_runner, self._broken = spec, tell, broken
+        self._spec = spec
+        self._tell_runner = tell
+        self._broken = broken
         self._file = RowFile(spec.file)
         ring = {**spec.ring, **self._file.ring()}
         self._node = StoreNode(
@@ -137,8 +139,10 @@ class LiveNode:
         if gap := self._freeze_watch.turn(now):
             self._trace("froze", ms=gap // 1_000)
             self._handle(Froze(gap), now)
-        mail, self._waiting_inputs = self._waiting_inputs, deque()
-        datagrams, self._datagrams = self._datagrams, deque()
+        mail = self._waiting_inputs
+        self._waiting_inputs = deque()
+        datagrams = self._datagrams
+        self._datagrams = deque()
         while mail:
             self._handle(mail.popleft(), now)
         if datagrams:
@@ -149,7 +153,8 @@ class LiveNode:
         self._shim.release(now)
         self._transport.flush()
         while self._persists:
-            works, self._persists = self._persists, []
+            works = self._persists
+            self._persists = []
             self._file.write(works)
             now = now_us()
             for work in works:
@@ -200,7 +205,8 @@ class ClientSession:
     """One client's connection."""
 
     def __init__(self, node: LiveNode, transport: asyncio.Transport) -> None:
-        self._node, self._transport = node, transport
+        self._node = node
+        self._transport = transport
 
     def bodies(self, bodies: list[bytes]) -> None:
         for asked in REQUEST.decode_bodies(bodies):

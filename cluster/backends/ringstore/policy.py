@@ -67,7 +67,8 @@ _TIME_SUFFIX: Final = "_us"
 
 def policy_of(options: Mapping[str, Any], scale: float) -> Policy:
     """Raises `UsageError` for a field or a value that there is not, and for more copies than the `count` of nodes can hold."""
-    said, timers = options.get("policy", {}), options.get("timers_ms", {})
+    said = options.get("policy", {})
+    timers = options.get("timers_ms", {})
     for known, given, part in ((_FIELDS, said, "policy"), (_TIMERS, timers, "timers_ms")):
         for name in given:
             if name not in known:

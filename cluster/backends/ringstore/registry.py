@@ -26,7 +26,8 @@ async def follow_seed_registry(
 ) -> None:
     """For as long as the node lives. `named` hears of each other seed."""
     me = f"{node}.{life}"
-    known, lock = "", None
+    known = ""
+    lock = None
     while True:
         try:
             lock = lock or KvLock(

@@ -37,7 +37,8 @@ _TYPES: dict[str, Any] = {
 
 def pieces_of(text: str) -> list[str]:
     """The text in pieces that end with a line, the last one first: so each can be let go when it was read."""
-    pieces, at = [], 0
+    pieces = []
+    at = 0
     while at < len(text):
         end = text.find("\n", at + _PIECE) + 1 or len(text)
         pieces.append(text[at:end])
@@ -48,7 +49,8 @@ def pieces_of(text: str) -> list[str]:
 
 def alike(pieces: list[str], read: Records) -> Generator[HistoryEntry, None, tuple[int, int]]:
     """The entries of all parts that are so. Takes from the list what it has read; returns the place in what is left, and its line."""
-    at, line = 0, 1
+    at = 0
+    line = 1
     while pieces and pieces[-1].startswith("{", at):
         end = pieces[-1].find("\n", at + _PART) + 1 or len(pieces[-1])
         found = _records(pieces[-1][at:end]) if end - at <= HISTORY_RECORD_CHARS_MAX else None
@@ -90,13 +92,17 @@ def _decoder(fields: frozenset[str]) -> msgspec.json.Decoder[Any]:
 
 
 def _entry(record: Any, line: int, read: Records) -> HistoryEntry | None:
-    process, f = read.processes.get(record.process), read.fs.get(record.f)
+    process = read.processes.get(record.process)
+    f = read.fs.get(record.f)
     if process is None or process == NEMESIS or f is None or record.type is None:
         present = {field: said for field in FIELDS if (said := getattr(record, field)) is not None}
         return read.entry({**present, "value": record.value}, line)
     if not read.has_read_value:
         read.has_read_value = record.type == "ok" and f in READS
-    value, key, node, error = record.value, record.key, record.node, record.error
+    value = record.value
+    key = record.key
+    node = record.node
+    error = record.error
     return HistoryEntry(
         line=line,
         kind=record.type,

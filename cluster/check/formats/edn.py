@@ -35,7 +35,8 @@ class EdnError(FaultlineError):
 
     def __init__(self, line: int, reason: str) -> None:
         super().__init__(f"line {line}: {reason}")
-        self.line, self.reason = line, reason
+        self.line = line
+        self.reason = reason
 
 
 class Keyword(msgspec.Struct, frozen=True):
@@ -98,7 +99,9 @@ class _OpenBracket:
     __slots__ = ("items", "kind", "line", "tag")
 
     def __init__(self, kind: str, line: int, tag: str = "") -> None:
-        self.kind, self.line, self.tag = kind, line, tag
+        self.kind = kind
+        self.line = line
+        self.tag = tag
         self.items: list[Any] = []
 
 
@@ -122,7 +125,9 @@ def first_value_and_rest(text: str) -> tuple[Any, str]:
 def _top_level_values(text: str, inside: bool) -> Iterator[tuple[Any, int, int]]:
     """Values, the lines on which they begin, and where they end. `inside`: a sequence at the top is no value, its items are."""
     stack: list[_OpenBracket] = []
-    at, line, began = 0, 1, 1
+    at = 0
+    line = 1
+    began = 1
     base = 0  # so much of the stack is the sequence at the top whose items are given out
     known: dict[str, Any] = {}
     value_start = 0
@@ -157,9 +162,11 @@ def _top_level_values(text: str, inside: bool) -> Iterator[tuple[Any, int, int]]
         ):
             base = len(stack)
         elif len(stack) < base:
-            base, found = 0, []
+            base = 0
+            found = []
         elif base and len(stack) == base:
-            found, stack[-1].items = stack[-1].items, []
+            found = stack[-1].items
+            stack[-1].items = []
         for value in found:
             yield value, began, at
     if stack:

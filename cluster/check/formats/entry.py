@@ -31,7 +31,8 @@ class Malformed(FaultlineError):
 
     def __init__(self, line: int, reason: str) -> None:
         super().__init__(f"line {line}: {reason}")
-        self.line, self.reason = line, reason
+        self.line = line
+        self.reason = reason
 
 
 class MissingValue(msgspec.Struct, frozen=True):

@@ -78,14 +78,16 @@ def begins_operation_list(line: str) -> bool:
 
 def _numbered_lines(text: str) -> Iterator[tuple[int, str]]:
     """Lines that are not empty."""
-    at, number = 0, 1
+    at = 0
+    number = 1
     while at <= len(text):
         end = text.find("\n", at)
         end = len(text) if end < 0 else end
         line = text[at:end]
         if line and not line.isspace():
             yield number, line
-        at, number = end + 1, number + 1
+        at = end + 1
+        number = number + 1
 
 
 Columns = tuple[str, re.Match[str], int]
@@ -145,7 +147,8 @@ def _entry(process: str, columns: re.Match[str], line: int) -> HistoryEntry:
     rest = columns["rest"]
     if wrong := undecodable_byte_in(columns[0].removesuffix(rest)):
         raise Malformed(line, wrong)
-    kind, f = kind_of(_word(columns["kind"]), line), _word(columns["f"]).lower()
+    kind = kind_of(_word(columns["kind"]), line)
+    f = _word(columns["f"]).lower()
     value, error = _value(rest, kind, line)
     if isinstance(value, Keyword) and kind in ("fail", "info") and not error:
         return HistoryEntry(line=line, kind=kind, process=intern(process), f=intern(f), error=value.name)

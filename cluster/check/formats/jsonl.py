@@ -189,7 +189,8 @@ def _values(text: str, passed: SkipReasons, at: int = 0, line: int = 1) -> Itera
                 passed["lines of comment"] += 1
                 continue
             if text[at] == ("]" if opened else "["):
-                opened, at = 0 if opened else line, at + 1
+                opened = 0 if opened else line
+                at = at + 1
                 continue
         if at > line_end:  # once per line: a whole history may be on one line
             line_end = text.find("\n", at)

@@ -43,7 +43,8 @@ class Records:
 
     def __init__(self, passed: SkipReasons, resets: bool) -> None:
         """`resets`: a `reset` by the nemesis empties the store (our own histories), rather than setting clocks (Jepsen's)."""
-        self._passed, self._resets = passed, resets
+        self._passed = passed
+        self._resets = resets
         self._fields: dict[str, str] = {}  # a name as it is written -> the field, or "" for one that is unknown
         # What a history says again and again, as it is written -> as it is meant.
         self._kinds: dict[str, str] = {}
@@ -98,15 +99,16 @@ class Records:
             self._count_unknown_field(
                 field, "" if ordered or field.lower() not in _CLOCKS else ", so that the lines' order counts"
             )
-        said, kind, value, key = (
-            name_of(found.get("f")),
-            name_of(found.get("type")),
-            found.get("value"),
-            found.get("key"),
-        )
+        said = name_of(found.get("f"))
+        kind = name_of(found.get("type"))
+        value = found.get("value")
+        key = found.get("key")
         if value is None and unknown and "value" not in found:
             value = MissingValue(unknown[0])
-        node, error, index, time_ns = found.get("node"), found.get("error"), found.get("index"), found.get("time")
+        node = found.get("node")
+        error = found.get("error")
+        index = found.get("index")
+        time_ns = found.get("time")
         entry = HistoryEntry(
             line=line,
             kind=self._kinds.get(kind) or self._kind(kind, line, unknown),
@@ -170,14 +172,16 @@ class Records:
             raise Malformed(line, f"record has no `process` (the client id).{_other_fields_hint(unknown)}")
         self._passed["records without a process"] += 1
         if not self._marker_line:
-            self._marker_line, self._marker_fields = line, [*found, *unknown]
+            self._marker_line = line
+            self._marker_fields = [*found, *unknown]
         self._markers += 1
         if not self._has_operation and self._markers > HISTORY_PREAMBLE_RECORDS_MAX:
             self.finish()
 
     def _reset_by_nemesis(self, found: dict[str, Any], line: int) -> HistoryEntry | None:
         if self._resets and found.get("f") == "reset" and found.get("value") is None:
-            time_ns, index = whole_of(found.get("time"), "time", line), whole_of(found.get("index"), "index", line)
+            time_ns = whole_of(found.get("time"), "time", line)
+            index = whole_of(found.get("index"), "index", line)
             self._has_operation = True
             return HistoryEntry(line=line, kind="info", process=None, f="reset", time_ns=time_ns, index=index)
         self._passed["records of the nemesis"] += 1

@@ -38,7 +38,8 @@ class CommittedAtStart:
         self._committed_before_lab = (0, 0)  # (term, index) that the lab here before knew to be committed
 
     def opened(self, event: LabOpened) -> None:
-        self._awaited, self._ready = set(event.nodes), []
+        self._awaited = set(event.nodes)
+        self._ready = []
         self._committed_before_lab = (event.committed_term, event.committed)
 
     def ended(self, event: ProcessChanged) -> MissingEntries | None:
@@ -67,7 +68,8 @@ def _evidence_of_missing_entries(ready: Collection[NodeReady], before: tuple[int
     lacking = {node: said[node] for node in sorted_by_number(said)}
     if not _can_elect_leader(knower.group, lacking):
         return None
-    first, last = min(max(event.recovered for event in lacking.values()) + 1, entry[1]), entry[1]
+    first = min(max(event.recovered for event in lacking.values()) + 1, entry[1])
+    last = entry[1]
     which = f"entry {first} is" if first == last else f"entries {first} to {last} are"
     ends = ", ".join(f"{event.node}'s log ends at {event.recovered}" for event in lacking.values())
     observations = (

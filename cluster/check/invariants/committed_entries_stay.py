@@ -71,7 +71,8 @@ class CommittedEntriesStay(Monitor):
         cut = Observation(
             event.node, event.at_us, f"overwrites entries {event.from_index}–{event.to_index} (term {event.term})"
         )
-        mark, state = self._applied.get(event.node), self._states.get(event.node)
+        mark = self._applied.get(event.node)
+        state = self._states.get(event.node)
         if mark is not None and mark.index >= event.from_index and mark.at_us <= event.at_us:
             evidence = f"{event.node} overwrites entry {event.from_index} after applying up to {mark.index}"
             return self._violated(

@@ -25,7 +25,8 @@ class _Write:
     __slots__ = ("acked_us", "asked_us", "node", "value")
 
     def __init__(self, value: str | None, asked_us: Micros) -> None:
-        self.value, self.asked_us = value, asked_us
+        self.value = value
+        self.asked_us = asked_us
         self.acked_us: Micros = 0
         self.node = ""
 
@@ -83,7 +84,8 @@ class ReadsAreFresh(Monitor):
         write = key.writes.get(line.value[-1] if line.value else None) if key else None
         if key is None or write is None:
             return
-        write.acked_us, write.node = line.at_us, line.node
+        write.acked_us = line.at_us
+        write.node = line.node
         if key.newest is None or write.asked_us > key.newest.asked_us:
             key.newest = write
 

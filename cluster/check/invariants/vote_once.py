@@ -21,7 +21,9 @@ class _Vote:
     __slots__ = ("at_us", "candidate", "durable")
 
     def __init__(self, candidate: NodeId, at_us: Micros) -> None:
-        self.candidate, self.at_us, self.durable = candidate, at_us, False
+        self.candidate = candidate
+        self.at_us = at_us
+        self.durable = False
 
 
 class VoteOnce(Monitor):

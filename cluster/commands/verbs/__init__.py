@@ -55,7 +55,8 @@ def display_command(text: str) -> str:
 
     Script lines and overrides work too. The result parses to the same command. Any other text is returned unchanged.
     """
-    words, place = text.split(" "), 0
+    words = text.split(" ")
+    place = 0
     while place < len(words) and words[place] in _PREFIXES:
         place += 2
     if place < len(words) and words[place] in BY_NAME:

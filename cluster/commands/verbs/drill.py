@@ -115,7 +115,8 @@ def _expect(line: Line) -> Expect:
     first = line.take("leader, writes, or a node and its state")
     alone = not line.words or line.words[0].key in _DURATION_WORDS
     if first.key in EXPECTED and (absent or alone):
-        what, targets = first.key, Targets()
+        what = first.key
+        targets = Targets()
     elif absent or not begins_targets(line, first):
         expected = " or ".join(EXPECTED) if absent else "leader, writes, or a node and its state"
         raise wrong(first, expected, EXPECTED if absent else (*EXPECTED, *line.dialect.suggestions_for(first.text)))

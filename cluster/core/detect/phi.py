@@ -57,7 +57,9 @@ FORMS: dict[str, Callable[[float], float]] = {"akka": akka, "normal": normal, "c
 @lru_cache(maxsize=64)
 def score_at(form: str, threshold: float) -> int:
     """The smallest score (in `SCORE_UNIT`) at which `form` reaches `threshold`: solved once, then only multiplied."""
-    phi, low, high = FORMS[form], -10 * SCORE_UNIT, int(_SCORE_MAX) * SCORE_UNIT
+    phi = FORMS[form]
+    low = -10 * SCORE_UNIT
+    high = int(_SCORE_MAX) * SCORE_UNIT
     while low < high:
         middle = (low + high) // 2
         if phi(middle / SCORE_UNIT) >= threshold:

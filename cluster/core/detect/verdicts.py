@@ -90,7 +90,8 @@ class Detector:
     def check(self, now: Micros) -> list[DetectEvent]:
         """Clearings since the last check, and convictions that are due, in the order of subjects."""
         self._admit_all_once(now)
-        changes, self._clearings = self._clearings, []
+        changes = self._clearings
+        self._clearings = []
         if now >= max(self._due_us, self._suspended_until_us):
             self._due_us = NEVER_US
             for name, known in self._subjects.items():
@@ -137,7 +138,8 @@ class Detector:
         self._update_patience(known)
 
     def _update_patience(self, known: WatchedNode) -> None:
-        policy, window = self._policy, known.window
+        policy = self._policy
+        window = known.window
         std_us = max(window.std_us, policy.std_floor_us)
         known.patience_us = patiences_us(
             policy.threshold, window.mean_us, std_us, policy.acceptable_pause_us, policy.timeout_us
@@ -161,7 +163,9 @@ class Detector:
                 changes.append(ShadowConvicted(name, DETECTORS[index], silence))
 
     def _phi_tenths(self, known: WatchedNode, silence_us: Micros) -> int:
-        policy, window = self._policy, known.window
+        policy = self._policy
+        window = known.window
         std_us = max(1, window.std_us, policy.std_floor_us)
-        pause_us, timeout_us = policy.acceptable_pause_us, policy.timeout_us
+        pause_us = policy.acceptable_pause_us
+        timeout_us = policy.timeout_us
         return phi_tenths(policy.decider, policy.threshold, silence_us, window.mean_us, std_us, pause_us, timeout_us)

@@ -171,7 +171,9 @@ class Gossip:
 
     def _targets(self) -> list[NodeId]:
         """Fan-out live nodes, perhaps one unreachable, perhaps a seed (Cassandra's Gossiper.run)."""
-        live, dead, dice = self._live, self._dead, self._dice
+        live = self._live
+        dead = self._dead
+        dice = self._dice
         targets = dice.sample(live, min(self._policy.fanout, len(live)))
         if dead and dice.random() < len(dead) / (len(live) + 1):
             targets.append(dead[dice.randrange(len(dead))])
@@ -228,7 +230,8 @@ class Gossip:
             elif digest.generation < known.generation:
                 offers.append((known, None))
             else:
-                ahead, behind = digest.heartbeat - known.heartbeat, digest.max_version - known.max_version
+                ahead = digest.heartbeat - known.heartbeat
+                behind = digest.max_version - known.max_version
                 if (ahead > 0 or behind > 0) and known is not self._own_state:
                     asks.append(known.digest())
                 if ahead < 0 or behind < 0:
@@ -263,7 +266,8 @@ class Gossip:
                 deltas.append(known.heartbeat_delta())
                 continue
             keys, cost = _keys_within_budget(known.newer_than(start), budget, spent)
-            budget, spent = budget - cost, spent or bool(keys)
+            budget = budget - cost
+            spent = spent or bool(keys)
             truncated = bool(known.keys) and (keys[-1].version if keys else start) < _last_version(known)
             deltas.append(
                 Delta(
@@ -280,7 +284,8 @@ class Gossip:
         return tuple(deltas)
 
     def _merge(self, sender: NodeId, deltas: tuple[Delta, ...], now: Micros, ready: GossipReady) -> None:
-        own, known_of = self._own_state, self._known
+        own = self._own_state
+        known_of = self._known
         for delta in deltas[:NODES_MAX]:
             known = known_of.get(delta.node)
             if known is own:

@@ -111,7 +111,8 @@ class EndpointState:
         if self._must_reset(delta):
             self.keys.clear()
             self.graves.clear()
-            self.max_version, self.gc_version = 0, delta.gc_version
+            self.max_version = 0
+            self.gc_version = delta.gc_version
             self._digest = self._pulse = None
         if delta.from_version > self.max_version:
             return []  # a gap: what lies between would be lost for ever

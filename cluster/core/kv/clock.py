@@ -49,7 +49,8 @@ class LeaseClock:
 
     def expiry(self, now: Micros, store: TimedStore) -> bytes | None:
         """The entry that makes what is due expire, once for each time that something is."""
-        at_us, due_us = self.read(now, store), store.due_us()
+        at_us = self.read(now, store)
+        due_us = store.due_us()
         if due_us is None or due_us > at_us or store.time_us < self._proposed_us > at_us - ASK_AGAIN_US:
             return None
         self._proposed_us = at_us

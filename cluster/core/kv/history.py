@@ -20,7 +20,9 @@ from cluster.core.kv.ops import KeyValue
 # Characters that a change is reckoned at besides its value: its key, its numbers and what Python needs to hold them.
 CHANGE_CHARS = 160
 _revision = attrgetter("mod_revision")
-_key, _value, _version = attrgetter("key"), attrgetter("value"), attrgetter("version")
+_key = attrgetter("key")
+_value = attrgetter("value")
+_version = attrgetter("version")
 
 
 class ChangeHistory:

@@ -32,7 +32,8 @@ class Keyspace:
 
     def __init__(self, chars_max: int = STORE_CHARS_MAX) -> None:
         self.revision = 0
-        self.history, self.leases = ChangeHistory(), Leases()
+        self.history = ChangeHistory()
+        self.leases = Leases()
         self._items: dict[str, KeyValue] = {}
         # Keys in order, for ranges; None until a range needs it, then kept up to date.
         self._sorted_keys: list[str] | None = None
@@ -80,7 +81,8 @@ class Keyspace:
 
     def page(self, asked: Range, chars_max: int) -> Reply:
         """A page of a range that can be read: as many keys as the limits allow."""
-        keys, then = self.keys(asked.first, asked.end), {}
+        keys = self.keys(asked.first, asked.end)
+        then = {}
         if 0 < asked.revision < self.revision:
             then = self.history.replaced_since(asked.revision, asked.first, asked.end)
             keys = sorted({**dict.fromkeys(keys), **then})

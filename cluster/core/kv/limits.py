@@ -51,8 +51,10 @@ SESSION_WINDOW = 128
 # Counters beyond this are no counters, and their sums must fit into an image.
 _COUNT_MAX = 1 << 62
 # No character takes more than four bytes.
-_SHORT_KEY, _SHORT_VALUE = KEY_BYTES_MAX // 4, VALUE_BYTES_MAX // 4
-_TARGETS, _RELATIONS = ("value", "version", "create", "mod", "lease"), ("=", "!=", "<", ">")
+_SHORT_KEY = KEY_BYTES_MAX // 4
+_SHORT_VALUE = VALUE_BYTES_MAX // 4
+_TARGETS = ("value", "version", "create", "mod", "lease")
+_RELATIONS = ("=", "!=", "<", ">")
 
 
 def is_short(put: Put) -> bool:

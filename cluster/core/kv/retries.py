@@ -49,7 +49,8 @@ class Retries:
     def opened(self, reply: Reply) -> bool:
         """The answer to `open_session_request`: whether there is a session now."""
         if reply.outcome == "ok" and isinstance(reply.body, Opened):
-            self.session, self._next = reply.body.session, 1
+            self.session = reply.body.session
+            self._next = 1
             self._open.clear()
         return bool(self.session)
 

@@ -59,7 +59,8 @@ class Sessions:
         """A sign of life; None when the session is gone."""
         held = self._sessions.get(session)
         if held is not None:
-            held.active_us, held.active_index = now_us, index
+            held.active_us = now_us
+            held.active_index = index
         return held
 
     def end(self, session: int) -> bool:

@@ -9,7 +9,8 @@ from bisect import bisect_left
 
 _LAST = 0x10FFFF
 # Surrogates are no characters: what follows the last before them is the first after them.
-_BEFORE_SURROGATES, _AFTER_SURROGATES = 0xD7FF, 0xE000
+_BEFORE_SURROGATES = 0xD7FF
+_AFTER_SURROGATES = 0xE000
 
 
 def of_key(key: str) -> tuple[str, str]:

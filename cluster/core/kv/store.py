@@ -106,7 +106,9 @@ class Store(Keyspace):
         if first != self.applied + 1:
             raise LawBroken("entries apply in order, once", f"got entry {first} after applying {self.applied}")
         replies: list[Reply] = []
-        answer, decode, digest = replies.append, decode_command, self.digest
+        answer = replies.append
+        decode = decode_command
+        digest = self.digest
         for index, entry in enumerate(entries, first):
             data = entry.data if entry.kind == COMMAND else b""
             self.applied = index
@@ -279,10 +281,15 @@ class Store(Keyspace):
         )
 
     def _restore_image(self, whole: image.Image) -> None:
-        counters, history = whole.counters, self.history
-        self.applied, self.revision, self.digest = counters.applied, counters.revision, counters.digest
-        self.time_us, self._weight_due = counters.time_us, counters.weight_due
-        history.compacted, history.dropped = counters.compacted, counters.dropped
+        counters = whole.counters
+        history = self.history
+        self.applied = counters.applied
+        self.revision = counters.revision
+        self.digest = counters.digest
+        self.time_us = counters.time_us
+        self._weight_due = counters.weight_due
+        history.compacted = counters.compacted
+        history.dropped = counters.dropped
         for lease in whole.leases:
             self.leases.put(lease.lease, lease.ttl_us, lease.deadline_us)
         self.replay(whole.base, whole.changes)

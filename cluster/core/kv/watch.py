@@ -103,7 +103,8 @@ class Watches:
 
 def _next_batch(watcher: Watcher, store: Keyspace, stop: int) -> list[KeyValue]:
     """The next changes of a watcher's range, as many as one batch takes; `next` moves past them."""
-    changes, dropped = store.history.changes, store.history.dropped
+    changes = store.history.changes
+    dropped = store.history.dropped
     batch: list[KeyValue] = []
     chars = 0
     for number in range(watcher.next, stop):

@@ -28,7 +28,9 @@ class Compaction:
 
     def reset_after_snapshot(self, index: int, size_bytes: int) -> None:
         """A snapshot up to `index` exists."""
-        self._index, self._size_bytes, self._bytes = index, size_bytes, 0
+        self._index = index
+        self._size_bytes = size_bytes
+        self._bytes = 0
         self.due = False
 
     def applied(self, entries: Sequence[Entry], last_index: int) -> None:

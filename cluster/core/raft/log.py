@@ -35,8 +35,10 @@ class Log:
     )
 
     def __init__(self, entries: Sequence[Entry] = (), first_index: int = 1, base_term: int = 0) -> None:
-        self.first_index, self.base_term = first_index, base_term
-        self.last_index, self.last_term = first_index - 1, base_term
+        self.first_index = first_index
+        self.base_term = base_term
+        self.last_index = first_index - 1
+        self.last_term = base_term
         self._entries: list[Entry] = []
         # Term runs: run k has term `_run_terms[k]` and begins at `_run_starts[k]`.
         self._run_starts: list[int] = []
@@ -86,9 +88,11 @@ class Log:
         del self._entries[: to_index + 1 - self.first_index]
         gone = bisect_right(self._run_starts, to_index) - 1
         del self._run_starts[:gone], self._run_terms[:gone]
-        self.first_index, self.base_term = to_index + 1, term
+        self.first_index = to_index + 1
+        self.base_term = term
         if not self._entries:
-            self._run_starts, self._run_terms = [], []
+            self._run_starts = []
+            self._run_terms = []
         elif len(self._run_starts) > 1 and self._run_starts[1] == self.first_index:
             del self._run_starts[0], self._run_terms[0]
         else:
@@ -97,9 +101,13 @@ class Log:
     def reset(self, index: int, term: int) -> None:
         """Hold nothing; go on after entry `index` of `term`, which a snapshot holds."""
         self._shown = None
-        self._entries, self._run_starts, self._run_terms = [], [], []
-        self.first_index, self.base_term = index + 1, term
-        self.last_index, self.last_term = index, term
+        self._entries = []
+        self._run_starts = []
+        self._run_terms = []
+        self.first_index = index + 1
+        self.base_term = term
+        self.last_index = index
+        self.last_term = term
 
     def term_at(self, index: int) -> int:
         """The term of entry `index`, which may also be the one just before the first."""

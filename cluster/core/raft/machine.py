@@ -130,7 +130,8 @@ class Raft:
         if type(input) is Received:  # by far the most frequent
             # From whomever: a node may hear of a leader or a candidate before it hears of the configuration that names them
             # (dissertation §4.1). What is counted, is counted by configuration.
-            sender, message = input.sender, input.message
+            sender = input.sender
+            message = input.message
             if sender != s.node and (message.term == s.term or apply_term_rules(s, sender, message, now)):
                 MESSAGES[type(message)](s, sender, message, now)
         else:

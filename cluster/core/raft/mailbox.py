@@ -48,7 +48,8 @@ class Mailbox:
 
     def done(self, token: int) -> list[HeldMessage]:
         """Everything up to `token` is durable: returns the messages that waited for it, oldest first."""
-        writes, held = self.writes, self._held
+        writes = self.writes
+        held = self._held
         while writes and writes[0].token <= token:
             write = writes.popleft()
             self._done = write.token

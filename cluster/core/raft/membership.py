@@ -127,7 +127,8 @@ def next_configuration(
     With a `goal` there is more to come: newcomers who have no vote yet learn, and whoever is to lose its vote last stands among
     the learners already.
     """
-    wanted, later = {*voters}, {*goal}
+    wanted = {*voters}
+    later = {*goal}
     one_step = len(wanted ^ {*now.voters}) <= 1
     learning = ({*learners} - (later or wanted)) | (later - wanted)
     return Membership(

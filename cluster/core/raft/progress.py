@@ -39,8 +39,10 @@ class Progress:
     def __init__(self, next_index: int, inflight_max: int, now: Micros) -> None:
         self.state = PROBE
         self.stream: SnapshotStream | None = None
-        self.next_index, self.match_index = next_index, 0
-        self.acked_seq, self.acked_us = 0, now
+        self.next_index = next_index
+        self.match_index = 0
+        self.acked_seq = 0
+        self.acked_us = now
         self._inflight_max = inflight_max
         self._in_flight: deque[int] = deque()  # the last index of each unanswered message
         self._probed = False
@@ -79,7 +81,8 @@ class Progress:
         if self.stream is not None and match_index >= self.stream.snapshot.index:
             self.stream = None
         if self.stream is None:
-            self.state, self._probed = REPLICATE, False
+            self.state = REPLICATE
+            self._probed = False
         if match_index <= self.match_index:
             return False
         self.match_index = match_index
@@ -104,6 +107,7 @@ class Progress:
             return False
         # Never beyond the refused index, so that every answer brings the probe closer to where the logs agree.
         self.next_index = max(self.match_index + 1, min(seek_index, prev_index))
-        self.state, self._probed = PROBE, False
+        self.state = PROBE
+        self._probed = False
         self._in_flight.clear()
         return True

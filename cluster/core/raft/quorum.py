@@ -58,7 +58,8 @@ def vote_result(halves: Halves, votes: Mapping[NodeId, bool]) -> Outcome:
 
 def _half_result(half: Sequence[NodeId], votes: Mapping[NodeId, bool]) -> Outcome:
     answers = [votes[voter] for voter in half if voter in votes]
-    needed, granted = majority(len(half)), sum(answers)
+    needed = majority(len(half))
+    granted = sum(answers)
     if granted >= needed:
         return Outcome.WON
     return Outcome.LOST if granted + len(half) - len(answers) < needed else Outcome.OPEN

@@ -29,7 +29,8 @@ def become_leader(s: RaftState, voters: tuple[NodeId, ...], now: Micros) -> None
     s.progress = {}
     s.replicate_to(audience)
     s.change_pending = True
-    s.seq, s.acks_heard = 0, 0
+    s.seq = 0
+    s.acks_heard = 0
     s.confirm_seq = 1
     s.offered = False
     s.beats.clear()
@@ -51,7 +52,8 @@ def propose(s: RaftState, batch: tuple[bytes, ...], now: Micros) -> None:
     elif s.handover is not None:
         s.ready.refused = f"handing over to {s.handover.target}"
     elif batch:
-        term, command = s.term, int(EntryKind.COMMAND)
+        term = s.term
+        command = int(EntryKind.COMMAND)
         s.ready.accepted = (s.log.last_index + 1, term)
         s.append([Entry(term, command, data) for data in batch], plain=True)
         replicate(s, now)
@@ -232,11 +234,14 @@ def hand_over(s: RaftState) -> None:
 def on_append(s: RaftState, leader: NodeId, message: Append, now: Micros) -> None:
     """Entries or a heartbeat from the leader of this term."""
     hear_leader(s, leader, now)
-    prev_index, entries, log = message.prev_index, message.entries, s.log
+    prev_index = message.prev_index
+    entries = message.entries
+    log = s.log
     if prev_index != log.last_index or message.prev_term != log.last_term:  # mostly it fits at the end
         below = log.first_index - 1 - prev_index
         if below > 0:  # what lies before the log is in the snapshot, and committed
-            prev_index, entries = prev_index + below, entries[below:]
+            prev_index = prev_index + below
+            entries = entries[below:]
         elif not log.holds(prev_index, message.prev_term):
             if not s.policy.append_without_prev_check:
                 refuse_append(s, leader, message)

@@ -27,7 +27,10 @@ class RoleEvent(StrEnum):
     DEPARTED = "removed"
 
 
-F, P, C, L = Role.FOLLOWER, Role.PRECANDIDATE, Role.CANDIDATE, Role.LEADER
+F = Role.FOLLOWER
+P = Role.PRECANDIDATE
+C = Role.CANDIDATE
+L = Role.LEADER
 
 ROLES: dict[tuple[Role, RoleEvent], Role] = {
     (F, RoleEvent.SILENCE): P,

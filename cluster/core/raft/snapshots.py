@@ -63,13 +63,16 @@ def _snapshot_received_so_far(s: RaftState, message: Install) -> IncomingSnapsho
 
 def _install_snapshot(s: RaftState, leader: NodeId, message: Install, data: bytes) -> None:
     """All of it is here: it takes the place of the log and of the state machine."""
-    index, term = message.index, message.last_term
+    index = message.index
+    term = message.last_term
     snapshot = Snapshot(index, term, message.membership, data)
     s.mailbox.truncated(s.commit + 1)
     s.log.reset(index, term)
     s.history = History(index, snapshot.membership)
     s.use_configuration(snapshot.membership)
-    s.incoming, s.truncated_from, s.unsaved_from = None, None, None
+    s.incoming = None
+    s.truncated_from = None
+    s.unsaved_from = None
     s.snapshot = s.unsaved_snapshot = s.ready.snapshot = snapshot
     s.commit = s.handed = index
     s.ready.events.append(SnapshotInstalled(index, term, len(data), leader))

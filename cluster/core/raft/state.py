@@ -27,7 +27,9 @@ from cluster.core.raft.roles import RoleEvent, role_after
 from cluster.core.types import MS, Dice, Micros, NodeId, Role, sorted_by_number
 
 _kind = attrgetter("kind")
-_match_index, _acked_seq, _acked_us = attrgetter("match_index"), attrgetter("acked_seq"), attrgetter("acked_us")
+_match_index = attrgetter("match_index")
+_acked_seq = attrgetter("acked_seq")
+_acked_us = attrgetter("acked_us")
 # Broadcasts whose time is remembered: more than a leader sends within a lease, however many reads ask for rounds of their own.
 BEATS_MAX = 4_096
 _CONFIG = int(EntryKind.CONFIG)
@@ -94,7 +96,9 @@ class RaftState:
         snapshot: Snapshot | None = None,
         base: tuple[int, int] = (0, 0),
     ) -> None:
-        self.node, self.policy, self.dice = node, policy, dice
+        self.node = node
+        self.policy = policy
+        self.dice = dice
         self.term = hard.term
         self.vote = None if policy.forget_vote_on_restart else hard.vote
         self.log = Log(entries, base[0] + 1, base[1])
@@ -180,7 +184,8 @@ class RaftState:
 
     def use_configuration(self, config: Membership) -> None:
         """From now on these count."""
-        self.config, self.halves = config, config.halves
+        self.config = config
+        self.halves = config.halves
         self.has_vote = config.votes(self.node)
         self.peers = tuple(node for node in config.everyone if node != self.node)
         self.electors = tuple(node for node in self.peers if config.votes(node))

@@ -79,11 +79,13 @@ def become_follower(
     if term is not None:
         if term <= s.term:
             raise LawBroken("terms never fall", f"term would decrease from {s.term} to {term}")
-        s.term, s.vote = term, None
+        s.term = term
+        s.vote = None
         s.incoming = None
     if s.role is Role.LEADER:
         s.ready.reads.extend(s.reads.refuse(encode_step_down_error(reason)))
-        s.progress, s.handover = {}, None
+        s.progress = {}
+        s.handover = None
     if s.role is not Role.FOLLOWER or leader is not None:
         s.reset_election_timer(now)
     s.votes = {}
@@ -94,7 +96,8 @@ def hear_leader(s: RaftState, leader: NodeId, now: Micros) -> None:
     """`leader` leads this term, and has just said so."""
     if s.leader != leader or s.role is not Role.FOLLOWER:
         _begin_to_follow(s, leader, now)
-    s.leader_heard_us, s.restarted = now, False
+    s.leader_heard_us = now
+    s.restarted = False
     s.reset_election_timer(now)
 
 

@@ -19,7 +19,9 @@ from cluster.core.types import MS, NodeId
 QUEUE_MAX = 10_000
 # After the node's own start: long enough to have heard who is alive.
 FIRST_AFTER_US = 300 * MS
-MEMORY, DURABLE, OFF = "memory", "durable", "off"
+MEMORY = "memory"
+DURABLE = "durable"
+OFF = "off"
 
 
 class Hints:
@@ -53,7 +55,8 @@ class Hints:
         elif len(queue) >= QUEUE_MAX:
             self._trace_dropped_hint(target, key, "full")
         else:
-            number, hint = state.next_id(), Hint(target, key, cells, state.wall)
+            number = state.next_id()
+            hint = Hint(target, key, cells, state.wall)
             queue.append((number, hint))
             state.trace("hint.kept", target=target, key=key)
             if policy.hints == DURABLE:
@@ -77,7 +80,8 @@ class Hints:
         self._state.call_later(self._state.policy.hint_every_us, self._send_all_hints)
 
     def _send_next_hint(self, target: NodeId) -> None:
-        state, queue = self._state, self._queues[target]
+        state = self._state
+        queue = self._queues[target]
         while queue and state.wall - queue[0][1].at_us > state.policy.gc_grace_us and not state.policy.hint_past_grace:
             self._trace_dropped_hint(target, queue[0][1].key, "expired")
             self._drop_first_hint(target)

@@ -15,7 +15,11 @@ import msgspec
 from cluster.core.ringstore.placement import ANYWHERE, Replicas
 from cluster.core.types import NodeId
 
-ONE, QUORUM, LOCAL_QUORUM, EACH_QUORUM, ALL = "ONE", "QUORUM", "LOCAL_QUORUM", "EACH_QUORUM", "ALL"
+ONE = "ONE"
+QUORUM = "QUORUM"
+LOCAL_QUORUM = "LOCAL_QUORUM"
+EACH_QUORUM = "EACH_QUORUM"
+ALL = "ALL"
 LEVELS = (ONE, QUORUM, LOCAL_QUORUM, EACH_QUORUM, ALL)
 
 

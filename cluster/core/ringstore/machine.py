@@ -94,13 +94,15 @@ class RingStore:
     def step(self, input: StoreInput, now: Micros, wall: Micros) -> list[StoreEffect]:
         """Take one input; the effects are to be performed in order."""
         state = self._state
-        state.now, state.wall = now, wall
+        state.now = now
+        state.wall = wall
         if not self._has_started:
             self._begin()
         _INPUTS[type(input)](self, input)
         while state.to_self:
             self._on_message(Heard(state.node, state.to_self.popleft()))
-        effects, state.effects = state.effects, []
+        effects = state.effects
+        state.effects = []
         return effects
 
     def retune(self, policy: RingstorePolicy) -> None:

@@ -50,7 +50,8 @@ class Rows:
         new = newer_cells(before, cells)
         if new:
             after = merged((before, new))
-            was, now = self._hashes.get(key, 0), digest(after)
+            was = self._hashes.get(key, 0)
+            now = digest(after)
             self._rows[key], self._hashes[key] = after, now
             self._leaves[self._placement.range_of(key)][leaf_of(key)] ^= was ^ now
         return new
@@ -113,7 +114,9 @@ class NodeState:
     """`life` rises with every start of the process."""
 
     def __init__(self, node: NodeId, ring: Ring, policy: RingstorePolicy, dice: Dice, life: int) -> None:
-        self.node, self.policy, self.dice = node, policy, dice
+        self.node = node
+        self.policy = policy
+        self.dice = dice
         self.own_dc = ring[node].dc
         self.stamps = Stamps(WALL)
         self.placement = Placement(ring, dict(policy.factors))
@@ -168,7 +171,8 @@ class NodeState:
 
     def update_ring(self, members: Iterable[tuple[NodeId, Member]]) -> bool:
         """Entries of the ring; whether they were news. A node that starts again must not ask whom it knows to be out."""
-        before, ring = self.placement.ring, joined(self.placement.ring, members)
+        before = self.placement.ring
+        ring = joined(self.placement.ring, members)
         if ring == before:
             return False
         self.persist(ring=tuple((node, member) for node, member in ring.items() if before.get(node) != member))

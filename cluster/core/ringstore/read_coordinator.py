@@ -22,7 +22,9 @@ from cluster.core.types import NodeId
 IN_FLIGHT_MAX = 4_096
 NO_CLIENT = 0  # the token of a read without a client: runtimes count from 1
 NO_MEMBER = "this node is no member of the ring now"
-BLOCKING, BACKGROUND, OFF = "blocking", "background", "off"
+BLOCKING = "blocking"
+BACKGROUND = "background"
+OFF = "off"
 
 
 class PendingRead(msgspec.Struct):
@@ -180,7 +182,8 @@ class ReadCoordinator:
 
     def _successors(self, read: Read) -> list[NodeId]:
         """Pending replicas that will decide reads of this level. One replica alone promises nothing about the next read."""
-        placement, own_dc = self._state.placement, self._state.own_dc
+        placement = self._state.placement
+        own_dc = self._state.own_dc
         living = [node for node in placement.of(read.key).pending if self._state.alive(node)]
         if read.level == LOCAL_QUORUM:
             return [node for node in living if placement.dc_of(node) == own_dc]

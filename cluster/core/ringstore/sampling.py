@@ -39,7 +39,8 @@ class Sampling:
                 if state.placement.dc_of(node) != state.own_dc and state.alive(node)
             ]
             if far:
-                id, node = state.next_id(), far[state.dice.randrange(len(far))]
+                id = state.next_id()
+                node = far[state.dice.randrange(len(far))]
                 self._unanswered_samples[id] = key, node
                 state.send(node, Sample(id, key, state.rows.digest(key)))
                 state.call_later(EVERY_US, self._forget_sample, id)

@@ -9,7 +9,9 @@ from __future__ import annotations
 
 from cluster.core.types import SECOND, Micros
 
-WALL, NTP, HYBRID = "wall", "ntp", "hlc"
+WALL = "wall"
+NTP = "ntp"
+HYBRID = "hlc"
 CLOCKS = (WALL, NTP, HYBRID)
 AHEAD_MAX_US: Micros = 10 * SECOND
 

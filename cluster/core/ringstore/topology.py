@@ -29,7 +29,9 @@ DECIDE_US: Micros = 150 * MS
 
 # Until every coordinator that lives writes to the survivors as well.
 SETTLE_US: Micros = 300 * MS
-RING, GONE, GOT = "ring", "gone", "got"
+RING = "ring"
+GONE = "gone"
+GOT = "got"
 _CHANGING_STANDINGS = (Standing.JOINING, Standing.FILLED, Standing.REMOVING)
 
 
@@ -37,7 +39,9 @@ class Topology:
     """`forget()` is called when everything that this node had is wiped."""
 
     def __init__(self, state: NodeState, streams: Streams, forget: Callable[[], None]) -> None:
-        self._state, self._streams, self._forget = state, streams, forget
+        self._state = state
+        self._streams = streams
+        self._forget = forget
         self._nodes_with_gain: dict[
             tuple[NodeId, int], set[NodeId]
         ] = {}  # (removed node, epoch) -> who has fetched what it gains
@@ -145,7 +149,8 @@ class Topology:
     def _end_removal_if_complete(self, node: NodeId, epoch: int) -> None:
         """When all that live and all that gain have it, the first of the living ends the removal."""
         state = self._state
-        ring, have = state.placement.ring, self._nodes_with_gain[node, epoch]
+        ring = state.placement.ring
+        have = self._nodes_with_gain[node, epoch]
         count = [one for one, member in ring.items() if member.standing in (Standing.FILLED, Standing.NORMAL)]
         living = [one for one in count if state.alive(one)]
         pending = [one for number in state.placement.ranges for one in state.placement.replicas(number).pending]

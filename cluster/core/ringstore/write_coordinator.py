@@ -36,7 +36,8 @@ class PendingWrite(msgspec.Struct):
 
 class WriteCoordinator:
     def __init__(self, state: NodeState, hints: Hints) -> None:
-        self._state, self._hints = state, hints
+        self._state = state
+        self._hints = hints
         self._pending_writes: dict[int, PendingWrite] = {}
 
     def begin(self, token: int, write: Write) -> None:

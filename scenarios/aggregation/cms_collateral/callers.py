@@ -35,7 +35,8 @@ async def main(process: Process) -> None:
     await process.go()
     process.trace("callers.begin", kind=args["kind"], callers=len(own))
     clock = asyncio.get_running_loop().time
-    began_s, each_s = clock(), args["lasts_ms"] / 1_000 / max(1, len(waiting))
+    began_s = clock()
+    each_s = args["lasts_ms"] / 1_000 / max(1, len(waiting))
 
     async def lane(first: int) -> None:
         for number in range(first, len(waiting), LANES):

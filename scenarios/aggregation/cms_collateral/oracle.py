@@ -84,7 +84,8 @@ def _refused_without_cause(refusals: list[Line], callers: dict[str, dict[str, An
     told = set[str]()
     for line in refusals:
         ip = line["value"]["user"]
-        kind, requests = callers[ip]["kind"], callers[ip]["requests"]
+        kind = callers[ip]["kind"]
+        requests = callers[ip]["requests"]
         if ip not in told and requests <= (CONTRACT if kind == "partner" else LIMIT):
             told.add(ip)
             yield Evidence(

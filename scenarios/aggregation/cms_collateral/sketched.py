@@ -39,7 +39,8 @@ class SketchedWindows:
         self._exact: Counter[str] = Counter()
 
     async def admit(self, user: str, now_ms: float) -> bool:
-        settings, is_over = self._settings(), now_ms >= self._until_ms
+        settings = self._settings()
+        is_over = now_ms >= self._until_ms
         if is_over or (settings.shape, settings.conservative) != (
             self._settings_in_force.shape,
             self._settings_in_force.conservative,

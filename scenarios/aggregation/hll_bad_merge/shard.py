@@ -14,7 +14,9 @@ from scenarios.kit.calls import OK, serve
 from scenarios.kit.process import Process
 from scenarios.kit.sketch.hyperloglog import HyperLogLog
 
-PRECISION, OLD_PRECISION, OLD_SHARDS = 14, 13, 2
+PRECISION = 14
+OLD_PRECISION = 13
+OLD_SHARDS = 2
 STRETCH = 128  # registers that are told as one
 SHADES_PER_RANK = 2.6  # ten shards merged come to 8 of 9
 KEPT_MS = 600_000

@@ -47,7 +47,8 @@ class CentralCounter:
         self._counted = counted
 
     async def admit(self, user: str, _now_ms: float) -> bool:
-        period_ms, atomic = round(self._limit.period_ms), self._atomic()
+        period_ms = round(self._limit.period_ms)
+        atomic = self._atomic()
         count: int = await self._counts.script(*((COUNT, user, period_ms) if atomic else (INCR, user)))
         if count == 1:
             await self._counted()

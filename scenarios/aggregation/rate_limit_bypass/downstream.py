@@ -17,7 +17,9 @@ async def main(process: Process) -> None:
     ledger = Ledger.open(process.ledger_path, process.tasks)
 
     async def arrive(args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        user, gateway, requests = args["user"], args["gateway"], args["requests"]
+        user = args["user"]
+        gateway = args["gateway"]
+        requests = args["requests"]
         await asyncio.gather(
             *(ledger.append("served", user=user, gateway=gateway, request=request) for request in requests)
         )

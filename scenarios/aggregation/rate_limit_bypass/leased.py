@@ -41,7 +41,8 @@ class Leased:
         budget = self._budgets.setdefault(user, _Budget())
         async with budget.buying:
             if now_ms >= budget.until_ms:
-                budget.left, budget.sold_out = 0, False
+                budget.left = 0
+                budget.sold_out = False
             if not budget.left and not budget.sold_out:
                 await self._buy(budget, user, now_ms)
             if not budget.left:

@@ -23,7 +23,9 @@ EVEN = 0.9
 def judge(records: Records, params: Params) -> Judgement:
     shares = records.truth()["workload"]
     wanted = {user: sum(share[user] for share in shares) for user in ("mallory", "carol")}
-    arrived, history, dump = records.ledger("downstream"), records.history("users"), records.ledger("dump")
+    arrived = records.ledger("downstream")
+    history = records.history("users")
+    dump = records.ledger("dump")
     asked, answered = ([line for line in history if line["type"] == kind] for kind in ("invoke", "ok"))
     keys = [line for line in dump if line["kind"] == "key"]
     period_ns = float(params.toggles["period_ms"]) * params.scale * 1e6
@@ -85,12 +87,14 @@ def _sum(asked: list[Line], wanted: dict[str, int]) -> dict[str, int]:
 
 def _busiest(arrived: list[Line], period_ns: float) -> list[Line]:
     """The arrivals of the stretch of that length which has most of them."""
-    first, best = 0, (0, 0)
+    first = 0
+    best = (0, 0)
     for last, line in enumerate(arrived):
         while line["mono_ns"] - arrived[first]["mono_ns"] >= period_ns:
             first += 1
         best = max(best, (last + 1 - first, -first))
-    count, begin = best[0], -best[1]
+    count = best[0]
+    begin = -best[1]
     return arrived[begin : begin + count]
 
 
@@ -103,7 +107,8 @@ def _beyond_limit(busiest: dict[str, list[Line]]) -> Iterator[Evidence]:
 
 def _refused(answered: list[Line], wanted: dict[str, int]) -> Iterator[Evidence]:
     for line in answered:
-        user, gateway = line["value"]["user"], line["value"]["gateway"]
+        user = line["value"]["user"]
+        gateway = line["value"]["gateway"]
         if wanted[user] <= LIMIT:
             text = f"{gateway} rejected {user}, who sent only {wanted[user]} requests (limit {LIMIT})"
             yield from (

@@ -58,7 +58,8 @@ class Users:
 
     async def around_the_edge(self, user: str, dealt: Dealt) -> None:
         """As somebody does who knows when a window ends."""
-        clock, opens = asyncio.get_running_loop().time, next(iter(dealt))
+        clock = asyncio.get_running_loop().time
+        opens = next(iter(dealt))
         opened_s = clock()
         await self._traffic.send(opens, user, [dealt[opens].pop(0)])
         ended_s = clock() + self._args["period_ms"] / 1_000

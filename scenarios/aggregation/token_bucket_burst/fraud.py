@@ -24,7 +24,9 @@ async def main(process: Process) -> None:
     checks = Checks(int(args["queue"]), args["check_ms"] / 1_000, clock())
 
     async def check(asked: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        now_s, user, gateway = clock(), asked["user"], asked["gateway"]
+        now_s = clock()
+        user = asked["user"]
+        gateway = asked["gateway"]
         kinds = ["queued" if checks.take(request, now_s) else "dropped" for request in asked["requests"]]
         lines = zip(kinds, asked["requests"], strict=True)
         await asyncio.gather(

@@ -22,8 +22,10 @@ REFUSED_SHARE = 0.05
 
 def judge(records: Records, params: Params) -> Judgement:
     wanted = {user["user"]: user for user in records.truth()["workload"]}
-    second_ns, rate = SECOND_NS * params.scale, float(params.toggles["rate"])
-    arrived, history = records.ledger("fraud"), records.history("users")
+    second_ns = SECOND_NS * params.scale
+    rate = float(params.toggles["rate"])
+    arrived = records.ledger("fraud")
+    history = records.history("users")
     answered = [line for line in history if line["type"] == "ok"]
     asked = [line for line in history if line["type"] == "invoke" and line["value"]["user"] == "mallory"]
     burst = _after_the_pause(asked, IDLE_SECONDS * second_ns)
@@ -68,7 +70,9 @@ def _was_full(records: Records, rate: float, now_ns: int) -> bool:
 
 def _arrivals_beyond_burst(arrived: list[Line], second_ns: float) -> Iterator[Line]:
     """Arrivals that a bucket of the right size would have refused."""
-    level, before_ns, room = 0.0, 0, BURST + BUNCHED_SECONDS * PER_SECOND
+    level = 0.0
+    before_ns = 0
+    room = BURST + BUNCHED_SECONDS * PER_SECOND
     for line in arrived:
         level = max(0.0, level - (line["mono_ns"] - before_ns) / second_ns * PER_SECOND)
         before_ns = line["mono_ns"]

@@ -49,7 +49,8 @@ class RedisBuckets:
         return await self._take(user, now_ms, 0)
 
     async def _take(self, user: str, now_ms: float, tokens: int) -> float:
-        size, now = self._size(), "TIME" if self._server_clock() else repr(now_ms)
+        size = self._size()
+        now = "TIME" if self._server_clock() else repr(now_ms)
         before = await self._port.script(
             TAKE, (f"{self._prefix}tb:{user}",), repr(size.capacity), repr(size.token_ms), now, tokens
         )

@@ -55,7 +55,8 @@ class Client:
             self._asked = self._sent_on = 0
 
     async def _get(self, slot: int) -> None:
-        history, hops = self._process.history, 0
+        history = self._process.history
+        hops = 0
         index = history.invoke("get", {"slot": slot})
         node = self._cache.node_of(slot)
         self._asked += 1

@@ -35,7 +35,9 @@ class Datagrams:
 
     def __init__(self, folder: Path, node: NodeId, hear: Callable[[NodeId, GossipMessage], None]) -> None:
         self.lost = 0
-        self._folder, self._node, self._hear = folder, node, hear
+        self._folder = folder
+        self._node = node
+        self._hear = hear
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
         self._socket.setblocking(False)
         allow_datagram_size(self._socket, DATAGRAM_BYTES_MAX)
@@ -50,7 +52,8 @@ class Datagrams:
         data = b""
         for node, message in to:
             if message is not last:
-                last, data = message, _encoder.encode(_Datagram(self._node, message))
+                last = message
+                data = _encoder.encode(_Datagram(self._node, message))
             self._send(node, data)
 
     def _send(self, to: NodeId, data: bytes) -> None:

@@ -58,7 +58,9 @@ class Member:
 
     def __init__(self, node: NodeId, nodes: tuple[NodeId, ...], saved: Saved, spread: Spread, dice: Dice) -> None:
         self.slots = SlotMap(saved.claims)
-        self._node, self._life, self._spread = node, saved.life + 1, spread
+        self._node = node
+        self._life = saved.life + 1
+        self._spread = spread
         self._gossip = Gossip(node, nodes, self._life, spread.policy, dice)
         self._boosted_until: Micros = 0
         self._gossip.step(Heard(node, Ack2(saved.heard)), 0)  # law 2

@@ -7,7 +7,8 @@ from typing import Any
 
 from scenarios.model import Metamorphic
 
-SLOTS, REQUESTS = 1_000, 500
+SLOTS = 1_000
+REQUESTS = 500
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:

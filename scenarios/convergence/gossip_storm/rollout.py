@@ -36,7 +36,8 @@ async def main(process: Process) -> None:
 
 class Rollout:
     def __init__(self, process: Process, ledger: Ledger) -> None:
-        self._process, self._ledger = process, ledger
+        self._process = process
+        self._ledger = ledger
         self._nodes = node_names(process.args["nodes"])
         self._true = SlotMap(Claim(0, node) for node in self._nodes)
         self._moved_ns = [0] * len(self._nodes)  # when each range moved last
@@ -45,7 +46,8 @@ class Rollout:
     async def roll(self) -> None:
         args = self._process.args
         await asyncio.sleep(args["first_ms"] / 1_000)
-        epochs, fresh = count(1), self._nodes[-1]
+        epochs = count(1)
+        fresh = self._nodes[-1]
         for node in self._nodes[: args["restarts"]]:
             async with asyncio.TaskGroup() as turn:
                 turn.create_task(asyncio.sleep(args["every_ms"] / 1_000))
@@ -82,7 +84,8 @@ class Rollout:
 
     async def _read_maps(self, look: int) -> int:
         """How many nodes know the owner of every range."""
-        true, last_ns = self._true.owners, max(self._moved_ns)
+        true = self._true.owners
+        last_ns = max(self._moved_ns)
         async with asyncio.TaskGroup() as lines:
             maps = {
                 node: saved.claims

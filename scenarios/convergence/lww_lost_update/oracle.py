@@ -55,14 +55,17 @@ def _is_of_round(line: Line, kind: str, round_: int) -> bool:
 
 def _lost(changes: Mapping[str, list[Line]], disks: list[Line], round_: int, rule: str) -> Iterator[Evidence]:
     """In each round every field that is looked at here has one last writer."""
-    held, from_ns = _profiles(disks), read_from_ns(disks)
+    held = _profiles(disks)
+    from_ns = read_from_ns(disks)
     for line in (
         line
         for lines in changes.values()
         for line in lines
         if _is_of_round(line, "ok", round_) and line["time"] < from_ns
     ):
-        user, field, value = line["value"]["user"], line["value"]["field"], line["value"]["value"]
+        user = line["value"]["user"]
+        field = line["value"]["field"]
+        value = line["value"]["value"]
         now = held.get(user, {}).get(field)
         if now != value:
             where = (line.where, *(disk.where for disk in disks[:1]))

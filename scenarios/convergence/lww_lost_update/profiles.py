@@ -16,7 +16,8 @@ from cluster.core.ringstore.levels import LOCAL_QUORUM, QUORUM
 from cluster.core.ringstore.messages import Reply
 from scenarios.kit.store import Store
 
-ROW, COLUMN = "row", "column"
+ROW = "row"
+COLUMN = "column"
 WHOLE = "profile"  # the column that holds an object
 TIMEOUT_MS = 2_000.0
 
@@ -32,7 +33,9 @@ class Profiles:
     """Through one node. `kv` is None in a run without conditional updates."""
 
     def __init__(self, store: Store, node: str, kv: Kv | None) -> None:
-        self._store, self._node, self._kv = store, node, kv
+        self._store = store
+        self._node = node
+        self._kv = kv
 
     async def read(self, user: str, field: str, granularity: str) -> str:
         """ "" when there is none."""
@@ -71,7 +74,8 @@ class Profiles:
 
     async def _put(self, user: str, column: str, cell: Cell) -> Reply:
         """Under one stamp, however often it is sent."""
-        values, over = {column: cell.value}, {column: cell.over}
+        values = {column: cell.value}
+        over = {column: cell.over}
         while True:
             reply = await self._store.write(self._node, user, values, LOCAL_QUORUM, cell.stamp, TIMEOUT_MS, over)
             if reply.outcome == "ok":

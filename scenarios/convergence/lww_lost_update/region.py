@@ -18,7 +18,8 @@ from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process
 from scenarios.kit.store import Store
 
-BACKEND, REGISTERS = "db", "kv"
+BACKEND = "db"
+REGISTERS = "kv"
 EUROPE = "eu"
 _LOOK_AGAIN_S = 0.05
 
@@ -41,7 +42,8 @@ async def main(process: Process) -> None:
 
 class Region:
     def __init__(self, process: Process, profiles: Profiles) -> None:
-        self._process, self._profiles = process, profiles
+        self._process = process
+        self._profiles = profiles
         self._region: str = process.args["region"]
 
     async def work(self) -> None:
@@ -76,7 +78,8 @@ class Region:
 
     async def _record_what_is_left(self, user: str, round_: int) -> None:
         """What is left of what was confirmed: for the eye; the verdict goes by the disks."""
-        history, granularity = self._process.history, self._process.toggle("granularity")
+        history = self._process.history
+        granularity = self._process.toggle("granularity")
         index = history.invoke("see", {"user": user, "round": round_})
         found = {
             field: await self._profiles.read(user, field, granularity) or "nothing" for field in ("email", "phone")
@@ -87,7 +90,8 @@ class Region:
         process = self._process
         what = {"user": user, "field": field, "value": value, "round": round_}
         index = process.history.invoke("set", what)
-        conditional, asked_us = process.toggle("cas") == field, wall_us()
+        conditional = process.toggle("cas") == field
+        asked_us = wall_us()
         reply = await self._profiles.change(user, field, value, process.toggle("granularity"), conditional=conditional)
         # For the eye alone: how far the stamp is before or behind the true time at which it can have been made.
         ahead_us = max(0, reply.stamp - wall_us()) + min(0, reply.stamp - asked_us)

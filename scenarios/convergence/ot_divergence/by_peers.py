@@ -78,7 +78,8 @@ class PeerSession:
 
     async def _follow(self, name: str) -> None:
         await self._wrote.wait()
-        caller, heard = Caller(self._process.socket_of(name)), 0
+        caller = Caller(self._process.socket_of(name))
+        heard = 0
         while True:
             answer = await caller.call_until_answered("follow", after=heard)
             requests = msgspec.convert(answer.body["requests"], list[Request])

@@ -72,7 +72,8 @@ class ServerSession:
     async def _load_anew(self) -> None:
         """Law 3. Nothing is under way, or it would come twice."""
         leaves = self._client.leaves
-        self._is_astray, self._is_loading = False, True
+        self._is_astray = False
+        self._is_loading = True
         self.dropped()
         self._client = Client(self._process.name, self.text, self.revision)
         await self._load()

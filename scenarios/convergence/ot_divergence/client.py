@@ -84,7 +84,10 @@ class Client:
         self._number += 1
         revision = self.revision if self._written_in is None else self._written_in
         self._in_flight = Submission(self.name, self._number, revision, self._buffer, self._keys, self._leaves)
-        self._buffer, self._written_in, self._keys, self._leaves = NOTHING, None, 0, False
+        self._buffer = NOTHING
+        self._written_in = None
+        self._keys = 0
+        self._leaves = False
         return self._in_flight
 
     def hear(self, entry: Entry, policy: Policy) -> Operation:

@@ -56,7 +56,8 @@ class DocServer:
         entry = self._order.take(submission)
         if entry is None:
             return OK, {}
-        revision, text = self._order.revision, self._order.text
+        revision = self._order.revision
+        text = self._order.text
         self._show()
         await self._ledger.append(
             "edit", revision=revision, written_for=submission.revision, **msgspec.structs.asdict(entry)
@@ -81,7 +82,8 @@ class DocServer:
         return OK, {"entries": msgspec.to_builtins(self._order.entries[after : self._published])}
 
     async def save(self, args: dict[str, Any]) -> Reply:
-        by, text = args["by"], args["text"]
+        by = args["by"]
+        text = args["text"]
         accepted = self._process.toggle("save") == "last_wins" or text == self._order.text
         kept = text if accepted else self._order.text
         await self._ledger.append("saved" if accepted else "refused", by=by, text=kept)

@@ -28,7 +28,8 @@ async def main(process: Process) -> None:
     session: Session = ServerSession(process, docs) if process.toggle("topology") == "server" else PeerSession(process)
     await session.open()
     typist = Typist(process, session)
-    session.changed, session.dropped = typist.follow, typist.take_back
+    session.changed = typist.follow
+    session.dropped = typist.take_back
     process.obey_keyboard = typist.type_text
     await process.go()
     await typist.type_all()
@@ -76,7 +77,8 @@ class Typist:
         self._clock = asyncio.get_running_loop().time
 
     async def type_all(self) -> None:
-        args, before = self._process.args, self._session.text
+        args = self._process.args
+        before = self._session.text
         due_s = self._clock() + args["begins_ms"] / 1_000
         for keystroke in self._plan.keystrokes:
             if is_done(keystroke, before):  # law 1
@@ -126,15 +128,20 @@ class Typist:
 
     def _write(self) -> None:
         """All that was typed, as one operation."""
-        before, whole, words = self._session.text, NOTHING, []
-        text, caret = before, self._caret
+        before = self._session.text
+        whole = NOTHING
+        words = []
+        text = before
+        caret = self._caret
         for word in self._typed:
             caret = caret_in(text, self._plan, self._inserted) if caret is None else caret
             operation = operation_of(word.keystroke, text, caret)
             if operation is None:
                 self._process.history.fail(word.index, "type", word.value)
                 continue
-            text, whole, caret = apply(text, operation), compose(whole, operation), moved(caret, operation)
+            text = apply(text, operation)
+            whole = compose(whole, operation)
+            caret = moved(caret, operation)
             if word.keystroke.do == "insert":
                 caret += len(word.keystroke.word) + 1
                 self._inserted.append(word.keystroke.word)

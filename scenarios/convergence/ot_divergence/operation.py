@@ -50,7 +50,8 @@ def _insert(found: list[Part], text: str) -> None:
 
 
 def apply(text: str, operation: Operation) -> str:
-    at, found = 0, []
+    at = 0
+    found = []
     for part in operation:
         if isinstance(part, str):
             found.append(part)
@@ -82,7 +83,8 @@ def transform(operation: Operation, over: Operation, *, first: bool) -> Operatio
 
     `first`: whose insertion stands in front when both insert at one place. For law 1 exactly one of the two must be.
     """
-    mine, theirs = _Parts(operation), _Parts(over)
+    mine = _Parts(operation)
+    theirs = _Parts(over)
     found: list[Part] = []
     while mine.left:
         if isinstance(theirs.head, str) and not (first and isinstance(mine.head, str)):
@@ -92,7 +94,8 @@ def transform(operation: Operation, over: Operation, *, first: bool) -> Operatio
             found.append(mine.take())
         else:
             length = min(mine.size, theirs.size)
-            part, stays = mine.take(length), theirs.take(length)
+            part = mine.take(length)
+            stays = theirs.take(length)
             if isinstance(stays, int) and stays > 0:  # else they deleted it: there is nothing left to keep or to delete
                 found.append(part)
     return normal(found)
@@ -100,7 +103,8 @@ def transform(operation: Operation, over: Operation, *, first: bool) -> Operatio
 
 def compose(operation: Operation, then: Operation) -> Operation:
     """One operation that does what the two do, one after the other."""
-    early, late = _Parts(operation), _Parts(then)
+    early = _Parts(operation)
+    late = _Parts(then)
     found: list[Part] = []
     while early.left or late.left:
         if isinstance(early.head, int) and early.head < 0:
@@ -109,7 +113,8 @@ def compose(operation: Operation, then: Operation) -> Operation:
             found.append(late.take())
         else:
             length = min(early.size, late.size)
-            there, done = early.take(length), late.take(length)
+            there = early.take(length)
+            done = late.take(length)
             if isinstance(there, int):
                 found.append(done)
             elif isinstance(done, int) and done > 0:  # else it was inserted and deleted: nobody will ever see it
@@ -136,11 +141,13 @@ class _Parts:
 
     def take(self, length: int = sys.maxsize) -> Part:
         """The present part, or so many characters of it."""
-        head, length = self.head, min(length, self.size)
+        head = self.head
+        length = min(length, self.size)
         taken: Part
         rest: Part
         if isinstance(head, str):
-            taken, rest = head[:length], head[length:]
+            taken = head[:length]
+            rest = head[length:]
         else:
             taken = length if head > 0 else -length
             rest = head - taken

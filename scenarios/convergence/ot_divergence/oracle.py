@@ -18,9 +18,11 @@ AROUND = 12  # characters on either side of where two texts part
 
 
 def judge(records: Records, params: Params) -> Judgement:
-    edits, by_server = params.toggles["edits"], params.toggles["topology"] == "server"
+    edits = params.toggles["edits"]
+    by_server = params.toggles["topology"] == "server"
     editors = ("alice", "bob", "carol") if edits == "one_word" else ("alice", "bob")
-    workload, docs = records.truth()["workload"], records.ledger("docs")
+    workload = records.truth()["workload"]
+    docs = records.ledger("docs")
     histories = {name: records.history(name) for name in editors}
     typed = {name: [line for line in lines if line["f"] == "type"] for name, lines in histories.items()}
     heard = {name: records.trace(name, "text.heard") for name in editors}

@@ -21,7 +21,8 @@ CAROL = "Yesterday"
 
 def workload(_rng: random.Random) -> list[dict[str, Any]]:
     """Word by word: the draft; alice's lines before it; bob, who takes its end back and writes another; and one word of carol's."""
-    draft, bob = DRAFT.split(), BOB.split()
+    draft = DRAFT.split()
+    bob = BOB.split()
     revised = [
         (do, word)
         for pair in zip(reversed(draft), bob, strict=False)

@@ -51,7 +51,8 @@ class Customers:
 
     def _due(self) -> Iterable[tuple[float, Order]]:
         """Seconds after the first one -> who comes then."""
-        found, lasts_s = [], self._args["lasts_ms"] / 1_000
+        found = []
+        lasts_s = self._args["lasts_ms"] / 1_000
         for shop, count in zip(SHOPS, map(int, self._args["customers"].split("+")), strict=True):
             orders = [order for order in self._args["orders"] if order["shop"] == shop][:count]
             found += [(lasts_s * i / count, order) for i, order in enumerate(orders)]
@@ -97,7 +98,8 @@ class Customers:
 
     async def shops_have_talked(self) -> None:
         """Law 1. An exchange may be under way: the one after it tells of everything up to now."""
-        before, now = await self.look(), dict[str, int]()
+        before = await self.look()
+        now = dict[str, int]()
         while any(now.get(shop, 0) < before.get(shop, 0) + 2 for shop in SHOPS):
             await asyncio.sleep(_LOOK_AGAIN_S)
             now = await self.look()

@@ -19,7 +19,8 @@ UNITS = 20
 
 def judge(records: Records, params: Params) -> Judgement:
     wanted = _wanted(records.truth()["workload"], params.toggles["customers"])
-    history, packed = records.history("customers"), records.ledger("warehouse")
+    history = records.history("customers")
+    packed = records.ledger("warehouse")
     asked = [line for line in history if (line["type"], line["f"]) == ("invoke", "buy")]
     pages = {shop: [line for line in history if _is_page(line) and line["value"]["shop"] == shop] for shop in SHOPS}
     last = _last_answers(history)

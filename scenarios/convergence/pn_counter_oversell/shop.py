@@ -22,7 +22,9 @@ from scenarios.kit.process import Process
 SOLD_OUT = 410
 UNAVAILABLE = 503  # nobody can say just now
 SHOPS = ("europe", "america")
-RAFT, REDIS, WAREHOUSE = "kv", "redis", "warehouse"
+RAFT = "kv"
+REDIS = "redis"
+WAREHOUSE = "warehouse"
 
 
 class Stock(Protocol):

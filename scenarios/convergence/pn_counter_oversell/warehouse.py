@@ -28,7 +28,8 @@ class Warehouse:
 
     async def pack(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Once for each order, however often a shop hands it over."""
-        order, shop = args["order"], args["shop"]
+        order = args["order"]
+        shop = args["shop"]
         if order not in self._orders:
             self._orders.add(order)
             if self._shelf:

@@ -57,7 +57,10 @@ class LabObserver:
         self._began_us = self._looked_us = view.now_us
         self._told = view.log_total
         self._asked, self._answered = (view.ops.invoked, view.ops.ok) if view.ops is not None else (0, 0)
-        self._lines, self._counts, self._silent_us, self._figures = [], Counter(), {}, {}
+        self._lines = []
+        self._counts = Counter()
+        self._silent_us = {}
+        self._figures = {}
         self._paused = {name for name, node in view.nodes.items() if node.process == "paused"}
         self._view = view
 

@@ -33,10 +33,12 @@ from scenarios.records.outcome import AlertFired
 READY_WITHIN_S = 20.0
 # After the lab has its leader: until its clients have found it.
 SETTLES_S = 2.0
-TRANSFERS_MAX, TRANSFER_S = 5, 1.0
+TRANSFERS_MAX = 5
+TRANSFER_S = 1.0
 STEP_S = 0.5  # between the steps of a trouble that grows
 # A crew needs so long, right or wrong; a killed process is started again after so long.
-CREW_S, RESTART = 10.0, "300ms"
+CREW_S = 10.0
+RESTART = "300ms"
 
 
 class LabShift(Shift):
@@ -47,7 +49,8 @@ class LabShift(Shift):
     def __init__(self, card: Card, plan: Plan, script: tuple[Deed, ...], scale: float, tell: Tell) -> None:
         super().__init__(card, plan, script, scale, tell)
         self._trouble = trouble_of_seed(plan.seed)
-        self._observer, self._alarms = LabObserver(), Alarms()
+        self._observer = LabObserver()
+        self._alarms = Alarms()
         self._raised: set[str] = set()
         self._raised_us: Micros = 0  # of this batch, in which an alert was
         self._new_nodes = len(NODES)

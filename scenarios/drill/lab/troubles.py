@@ -160,7 +160,9 @@ def trouble_of_seed(seed: int) -> Trouble:
 
 def planned(seed: int, level: int, batches: int = 0) -> Plan:
     """`batches`: how many at most; 0: as the level has it."""
-    trouble, rules, dice = trouble_of_seed(seed), LEVELS[level], random.Random(f"{seed}/{LAB}/{level}")
+    trouble = trouble_of_seed(seed)
+    rules = LEVELS[level]
+    dice = random.Random(f"{seed}/{LAB}/{level}")
     quiet = dice.randint(2, 3)
     count = max(batches or rules.batches, quiet + 1)
     choices = [trouble.choice, *_wrong(trouble, dice)[: rules.answers - 2], FALSE_ALARM]

@@ -13,7 +13,9 @@ from __future__ import annotations
 from cluster.check.once import repeats
 from scenarios.records import Evidence, Judgement, Line, Params, Records
 
-VICTIM, SKU, UNITS = "w1", "sku3", 5
+VICTIM = "w1"
+SKU = "sku3"
+UNITS = 5
 LIMIT_NS = 3_000_000_000
 TTL_NS = 2_000_000_000
 ASKED_AFTERWARDS = 10
@@ -22,7 +24,8 @@ _NEVER = 2**63
 
 
 def judge(records: Records, params: Params) -> Judgement:
-    ledger, dump = records.ledger("inventory"), records.ledger("dump")
+    ledger = records.ledger("inventory")
+    dump = records.ledger("dump")
     limit_ns = round(LIMIT_NS * params.scale)
     deaths = _deaths(records)
     spans = _spans(ledger)
@@ -61,7 +64,9 @@ class _Span:
 
     def __init__(self, held: Line) -> None:
         self.held = held
-        self.unit, self.owner, self.from_ns = held["unit"], held["owner"], held["mono_ns"]
+        self.unit = held["unit"]
+        self.owner = held["owner"]
+        self.from_ns = held["mono_ns"]
         self.until_ns = _NEVER
 
     @property
@@ -187,7 +192,8 @@ def _outcomes(history: list[Line]) -> dict[str, Line]:
 def _answers_unlike_ledger(history: list[Line], ledger: list[Line]) -> list[Evidence]:
     """What shoppers were told against what the stock wrote down. Who has not heard yet may still hear."""
     asked = {line["value"]["purchase"] for line in history if line["type"] == "invoke"}
-    heard, sold = _outcomes(history), {line["purchase"]: line for line in ledger if line["kind"] == "sold"}
+    heard = _outcomes(history)
+    sold = {line["purchase"]: line for line in ledger if line["kind"] == "sold"}
     found = [
         Evidence(
             "sale_without_a_line",

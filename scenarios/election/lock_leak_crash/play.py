@@ -11,11 +11,13 @@ from typing import Any
 from scenarios.model import Metamorphic
 
 UNITS = 5
-HELD_SKU, LONG_SKU = "sku3", "sku5"
+HELD_SKU = "sku3"
+LONG_SKU = "sku5"
 CRASH_AT = 10
 # Two while the holds of the dead may still be there, and eighteen long after.
 AFTERWARDS = (15, 25, *(45 + 4 * i for i in range(18)))
-LONG_AT, LONG_CHECKOUT = 20, 50
+LONG_AT = 20
+LONG_CHECKOUT = 50
 DURING_THE_LONG_ONE = (50, 60)
 OTHERS = 52
 _END = 118

@@ -50,7 +50,8 @@ class Reserver:
 
     async def purchase(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Hold, wait for the shopper, sell. 409 when there is nothing to hold, 410 when the hold went during the checkout."""
-        purchase, sku = args["purchase"], args["sku"]
+        purchase = args["purchase"]
+        sku = args["sku"]
         self._purchases += 1
         owner = f"{self.life}/{self._purchases}"
         unit = await self._hold_one(sku, owner, purchase)

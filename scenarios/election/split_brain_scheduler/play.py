@@ -8,7 +8,9 @@ from typing import Any
 from scenarios.model import Metamorphic
 
 TICKS = 19
-CAMPAIGN_SLOT, BATCHES, RECIPIENTS = 11, 20, 100
+CAMPAIGN_SLOT = 11
+BATCHES = 20
+RECIPIENTS = 100
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:

@@ -37,8 +37,10 @@ async def main(process: Process) -> None:
 class Promoter:
     def __init__(self, process: Process) -> None:
         self._process = process
-        args, urls = process.args, process.backends[PRIMARY]
-        self._old, self._new = RedisPort(urls[0]), RedisPort(urls[1])
+        args = process.args
+        urls = process.backends[PRIMARY]
+        self._old = RedisPort(urls[0])
+        self._new = RedisPort(urls[1])
         self._new_at = urlsplit(urls[1])
         self._probe_s = args["probe_ms"] / 1_000
         self._others = [Caller(process.socket_of(name)) for name in args["others"]]

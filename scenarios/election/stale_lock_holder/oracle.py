@@ -8,7 +8,8 @@ from __future__ import annotations
 from cluster.check.once import exactly_once, repeats
 from scenarios.records import Evidence, Judgement, Line, Params, Records
 
-OLD, NEW = "w1", "w2"
+OLD = "w1"
+NEW = "w2"
 
 
 def judge(records: Records, params: Params) -> Judgement:

@@ -53,7 +53,8 @@ class Worker:
 
     async def _attempt(self, order: dict[str, Any]) -> bool:
         """One try. True when nothing is left to do for this order."""
-        name, owner = order["id"], f"{self._process.name}-{secrets.token_hex(8)}"
+        name = order["id"]
+        owner = f"{self._process.name}-{secrets.token_hex(8)}"
         token = await self._lock.acquire(name, owner, self._ttl_ms)
         if token is None:
             return False

@@ -87,7 +87,8 @@ class Bloom:
     def add(self, item: str) -> bool:
         before = self._set
         for at in positions(item, self.shape):
-            byte, bit = at >> 3, 1 << (at & 7)
+            byte = at >> 3
+            bit = 1 << (at & 7)
             if not self._bytes[byte] & bit:
                 self._bytes[byte] |= bit
                 self._set += 1
@@ -101,7 +102,8 @@ class Bloom:
 def positions(item: str, shape: Shape) -> list[int]:
     """Its k bits: h1 + i·h2 modulo m, from the two halves of one digest. h2 is odd, so it is never a step of nothing."""
     digest = hashlib.blake2b(item.encode(), digest_size=16).digest()
-    start, step = int.from_bytes(digest[:8], "little"), int.from_bytes(digest[8:], "little") | 1
+    start = int.from_bytes(digest[:8], "little")
+    step = int.from_bytes(digest[8:], "little") | 1
     return [(start + i * step) % shape.bits for i in range(shape.hashes)]
 
 

@@ -19,10 +19,13 @@ from collections.abc import Sequence
 from cluster.core.errors import FaultlineError
 
 HASH_BITS = 64
-MAGIC, DENSE, HEADER_BYTES = b"HYLL", 0, 16
+MAGIC = b"HYLL"
+DENSE = 0
+HEADER_BYTES = 16
 REGISTER_BITS = 6
 COUNT_STALE = 1 << 63  # in the place of a count: whoever reads the string counts anew
-PRECISION_LEAST, PRECISION_MOST = 4, 16
+PRECISION_LEAST = 4
+PRECISION_MOST = 16
 REDIS_PRECISION = 14
 SEEDS = 1 << 16
 
@@ -43,13 +46,15 @@ class HyperLogLog:
 
     def add(self, item: str) -> None:
         bits = hash_of(item, self.seed)
-        at, rest = bits & (len(self.registers) - 1), bits >> self.precision
+        at = bits & (len(self.registers) - 1)
+        rest = bits >> self.precision
         self.registers[at] = max(self.registers[at], _rank(rest, HASH_BITS - self.precision))
 
     @property
     def estimate(self) -> int:
         """How many different things were added, give or take `error`."""
-        size, ranks = len(self.registers), Counter(self.registers)
+        size = len(self.registers)
+        ranks = Counter(self.registers)
         highest = HASH_BITS - self.precision
         total = size * _tau(1 - ranks[highest + 1] / size)
         for rank in range(highest, 0, -1):
@@ -65,10 +70,12 @@ class HyperLogLog:
     def fold(self, precision: int) -> HyperLogLog:
         """What it would be if it had been begun with this lower precision: bits that chose a register count for the rank again."""
         assert precision <= self.precision
-        folded, spare = HyperLogLog(precision, self.seed), self.precision - precision
+        folded = HyperLogLog(precision, self.seed)
+        spare = self.precision - precision
         for at, rank in enumerate(self.registers):
             if rank:
-                place, rest = at & (len(folded.registers) - 1), at >> precision
+                place = at & (len(folded.registers) - 1)
+                rest = at >> precision
                 folded.registers[place] = max(folded.registers[place], _rank(rest, spare) if rest else spare + rank)
         return folded
 
@@ -136,10 +143,14 @@ def _sigma(share: float) -> float:
     """Of registers that nothing has come to: Ertl's correction for small numbers."""
     if share == 1:
         return math.inf
-    power, total, weight = share, share, 1.0
+    power = share
+    total = share
+    weight = 1.0
     while True:
         power *= power
-        before, total, weight = total, total + power * weight, weight * 2
+        before = total
+        total = total + power * weight
+        weight = weight * 2
         if total == before:
             return total
 
@@ -148,10 +159,12 @@ def _tau(share: float) -> float:
     """Of registers that can rise no more: his correction for very large ones."""
     if share in (0, 1):
         return 0.0
-    total, weight = 1 - share, 1.0
+    total = 1 - share
+    weight = 1.0
     while True:
         share = math.sqrt(share)
         weight /= 2
-        before, total = total, total - (1 - share) ** 2 * weight
+        before = total
+        total = total - (1 - share) ** 2 * weight
         if total == before:
             return total / 3

@@ -10,9 +10,11 @@ from __future__ import annotations
 from scenarios.records import Evidence, Judgement, Line, Params, Records, read_from_ns
 
 WRITERS = ("w1", "w2")
-PAUSED, KILLED = ("db3", "db5"), "db6"
+PAUSED = ("db3", "db5")
+KILLED = "db6"
 SURVIVORS = ("db1", "db2", "db3", "db4", "db5")
-PAUSE_MS, NOTICED_MS = 1_300, 4_000
+PAUSE_MS = 1_300
+NOTICED_MS = 4_000
 WAITING_MIN = 20
 
 
@@ -22,7 +24,8 @@ def judge(records: Records, params: Params) -> Judgement:
     removals = [line for line in audit if line["kind"] == "removal"]
     writes = [line for writer in WRITERS for line in records.history(writer)]
     held = {cell[0] for disk in disks for cell in disk["cells"]}
-    confirmed, from_ns = [line for line in writes if line["type"] == "ok"], read_from_ns(disks)
+    confirmed = [line for line in writes if line["type"] == "ok"]
+    from_ns = read_from_ns(disks)
     lost = [line for line in confirmed if line["time"] < from_ns and line["value"]["key"] not in held]
     false = [line for line in removals if records.lives(line["of"], line["decided_ns"])]
     violations = [_false_removal(line) for line in false] + [_lost(line, disks) for line in lost]
@@ -68,7 +71,8 @@ def _false_removal(line: Line) -> Evidence:
 
 
 def _lost(line: Line, disks: list[Line]) -> Evidence:
-    where, acks = (line.where, *(disk.where for disk in disks[:1])), ", ".join(line["value"]["acks"])
+    where = (line.where, *(disk.where for disk in disks[:1]))
+    acks = ", ".join(line["value"]["acks"])
     return Evidence(
         "lost_write", where, f"{line['value']['key']} was acknowledged by {acks} but is not on any disk", subjects=()
     )

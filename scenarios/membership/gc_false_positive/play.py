@@ -10,7 +10,8 @@ from cluster.core.ringstore.placement import Placement
 from cluster.core.ringstore.ring import Member, Standing, even_tokens
 from scenarios.model import Metamorphic
 
-NODES, KEYS = 6, 2_700
+NODES = 6
+KEYS = 2_700
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:

@@ -14,7 +14,8 @@ from cluster.core.ringstore.levels import ONE
 from scenarios.kit.process import Process
 from scenarios.kit.store import Store
 
-BACKEND, COPIES = "db", 2
+BACKEND = "db"
+COPIES = 2
 
 
 async def main(process: Process) -> None:
@@ -31,11 +32,13 @@ async def main(process: Process) -> None:
 
 class Writer:
     def __init__(self, process: Process, store: Store) -> None:
-        self._process, self._store = process, store
+        self._process = process
+        self._store = store
         self._patience_ms: float = process.args["patience_ms"]
 
     async def put(self, key: str) -> None:
-        history, store = self._process.history, self._store
+        history = self._process.history
+        store = self._store
         owner = await store.owner(key)
         index = history.invoke("put", {"key": key, "node": owner})
         reply = await store.write(owner, key, {"v": key}, ONE, store.stamp(), self._patience_ms)

@@ -7,7 +7,8 @@ from typing import Any
 
 from scenarios.model import Metamorphic
 
-SHARED, OWN = 100, 50
+SHARED = 100
+OWN = 50
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:

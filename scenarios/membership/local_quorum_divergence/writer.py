@@ -29,7 +29,8 @@ async def main(process: Process) -> None:
 
 class Application:
     def __init__(self, process: Process, store: Store) -> None:
-        self._process, self._store = process, store
+        self._process = process
+        self._store = store
         self._dc: str = process.args["dc"]
         self._keys: list[str] = [one["key"] for one in process.args["keys"] if self._dc in one["dcs"]]
         self._shared: list[str] = [one["key"] for one in process.args["keys"] if len(one["dcs"]) > 1]
@@ -51,8 +52,10 @@ class Application:
             await _until(began_s + number * args["read_every_ms"] / 1_000)
 
     async def _put(self, key: str, value: str) -> None:
-        history, what = self._process.history, {"key": key, "value": value}
-        stamp, level = self._store.stamp(), self._process.toggle("write_level")
+        history = self._process.history
+        what = {"key": key, "value": value}
+        stamp = self._store.stamp()
+        level = self._process.toggle("write_level")
         index = history.invoke("put", {**what, "stamp": stamp})
         reply = await self._store.write(next(self._nodes), key, {"v": value}, level, stamp, self._timeout_ms)
         if reply.outcome == "ok":

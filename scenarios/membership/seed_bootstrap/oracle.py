@@ -10,10 +10,15 @@ import msgspec
 
 from scenarios.records import Evidence, Judgement, Line, Params, Records
 
-PROBER, SEED = "prober", "db1"
+PROBER = "prober"
+SEED = "db1"
 OTHERS = tuple(f"db{number}" for number in range(2, 10))
-ALLOWED_MS, DARK_MS, TOGETHER_MS = 10_000, 23_500, 2_000
-ROWS_MIN, TOGETHER_MIN, GAVE_UP_MIN = 500, 6, 6
+ALLOWED_MS = 10_000
+DARK_MS = 23_500
+TOGETHER_MS = 2_000
+ROWS_MIN = 500
+TOGETHER_MIN = 6
+GAVE_UP_MIN = 6
 SERVED, ROUNDS = 0.95, 4  # of a round's probes, so many rounds: one a quarter of a second
 NO_SEEDS = 1
 

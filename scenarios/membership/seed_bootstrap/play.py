@@ -9,14 +9,17 @@ from cluster.core.ringstore.placement import Placement
 from cluster.core.ringstore.ring import Member, Standing, even_tokens
 from scenarios.model import Metamorphic
 
-NODES, TOKENS, ROWS = 9, 3, 500
+NODES = 9
+TOKENS = 3
+ROWS = 500
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
     """`range`: of the first key of each range, its number; the others are only there."""
     tokens = even_tokens([f"n{i}" for i in range(1, NODES + 1)], TOKENS)
     placement = Placement({node: Member(1, Standing.NORMAL, tokens=tokens[node]) for node in tokens}, {"": 1})
-    first, seen = rng.randrange(1_000_000), set()
+    first = rng.randrange(1_000_000)
+    seen = set()
     rows: list[dict[str, Any]] = []
     for number in range(first, first + ROWS):
         found = placement.range_of(f"k{number}")

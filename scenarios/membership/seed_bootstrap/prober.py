@@ -50,8 +50,10 @@ class Prober:
 
     async def _put(self, key: str) -> None:
         """Until all copies are there: on a busy machine a replica may be late, and be taken for dead for a moment."""
-        history, store = self._process.history, self._store
-        index, stamp = history.invoke("put", {"key": key}), store.stamp()
+        history = self._process.history
+        store = self._store
+        index = history.invoke("put", {"key": key})
+        stamp = store.stamp()
         while True:
             reply = await store.write(
                 self._process.rng.choice(store.nodes), key, {"v": key}, ALL, stamp, 10 * self._timeout_ms
@@ -62,7 +64,8 @@ class Prober:
             await store.back_off()
 
     async def probe(self) -> None:
-        args, loop = self._process.args, asyncio.get_running_loop()
+        args = self._process.args
+        loop = asyncio.get_running_loop()
         began_s = loop.time()
         probed = [row for row in self._rows if row["range"] is not None]
         number = 0
@@ -93,7 +96,8 @@ class Prober:
 
     async def _ask(self, index: int, key: str, node: str) -> bool:
         """Read what was there, and write beside it."""
-        history, store = self._process.history, self._store
+        history = self._process.history
+        store = self._store
         reply = await store.read(node, key, QUORUM, self._timeout_ms)
         value = reply.cells["v"].value if "v" in reply.cells else None
         over = {name: cell.stamp for name, cell in reply.cells.items() if name == "probed"}

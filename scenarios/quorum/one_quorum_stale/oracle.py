@@ -9,13 +9,17 @@ from collections.abc import Iterator
 
 from scenarios.records import HAND, Evidence, Judgement, Line, Params, Records
 
-SHOP, CUSTOMERS, COORDINATOR, THIRD = "shop", "visitors", "db1", "db3"
+SHOP = "shop"
+CUSTOMERS = "visitors"
+COORDINATOR = "db1"
+THIRD = "db3"
 SAVED_ALONE_MIN = 40
 ASKED_MIN = 60
 
 
 def judge(records: Records, params: Params) -> Judgement:
-    saves, opens = records.history(SHOP), records.history(CUSTOMERS)
+    saves = records.history(SHOP)
+    opens = records.history(CUSTOMERS)
     asked = {line["index"]: line for line in opens if line["type"] == "invoke"}
     told = [line for line in opens if line["type"] == "ok"]
     stale = [evidence for line in told for evidence in _stale(asked[line["index"]], line, saves)]
@@ -44,7 +48,8 @@ def judge(records: Records, params: Params) -> Judgement:
 
 def _stale(asked: Line, told: Line, saves: list[Line]) -> Iterator[Evidence]:
     """Only what had been confirmed before the question counts: what is saved meanwhile may be seen or not."""
-    cart, seen = told["value"]["cart"], told["value"]["version"]
+    cart = told["value"]["cart"]
+    seen = told["value"]["version"]
     before = [
         line
         for line in saves
@@ -52,7 +57,8 @@ def _stale(asked: Line, told: Line, saves: list[Line]) -> Iterator[Evidence]:
     ]
     newest = max(before, key=lambda line: line["value"]["version"], default=None)
     if newest is not None and seen < newest["value"]["version"]:
-        acks, responders = ", ".join(newest["value"]["acks"]), ", ".join(told["value"]["responders"])
+        acks = ", ".join(newest["value"]["acks"])
+        responders = ", ".join(told["value"]["responders"])
         text = f"{cart}: version {newest['value']['version']} was acknowledged by {acks}, but {responders} returned version {seen}"
         yield Evidence("stale", (newest.where, asked.where, told.where), text, subjects=(cart,))
 

@@ -24,7 +24,8 @@ async def main(process: Process) -> None:
 
 class Customers:
     def __init__(self, process: Process, store: Store) -> None:
-        self._process, self._store = process, store
+        self._process = process
+        self._store = store
         self._nodes: list[str] = process.args["nodes"]
         self._timeout_ms: float = process.args["timeout_ms"]
 
@@ -41,7 +42,8 @@ class Customers:
                 opening.create_task(self._open(node, cart["cart"], loop.time() + args["patience_ms"] / 1_000))
 
     async def _open(self, node: str, cart: str, until_s: float) -> None:
-        history, loop = self._process.history, asyncio.get_running_loop()
+        history = self._process.history
+        loop = asyncio.get_running_loop()
         index = history.invoke("open", {"cart": cart})
         while True:
             reply = await self._store.read(node, cart, self._process.toggle("read_level"), self._timeout_ms)

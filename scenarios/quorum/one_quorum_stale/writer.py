@@ -25,7 +25,8 @@ async def main(process: Process) -> None:
 
 class Shop:
     def __init__(self, process: Process, store: Store) -> None:
-        self._process, self._store = process, store
+        self._process = process
+        self._store = store
         self._node: str = process.args["node"]
         self._timeout_ms: float = process.args["timeout_ms"]
 
@@ -46,7 +47,8 @@ class Shop:
             self._process.trace("shop.gave_up")
 
     async def _save(self, cart: str, version: int) -> None:
-        history, what = self._process.history, {"cart": cart, "version": version}
+        history = self._process.history
+        what = {"cart": cart, "version": version}
         stamp = self._store.stamp()
         index = history.invoke("save", what)
         try:

@@ -12,7 +12,8 @@ from cluster.core.errors import Undecided
 from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process
 
-BACKEND, KEY = "kv", "config/pool"
+BACKEND = "kv"
+KEY = "config/pool"
 _AGAIN_S = 0.05
 
 

@@ -42,7 +42,8 @@ class Fleet:
 
     async def start(self, service: dict[str, Any]) -> None:
         process = self._process
-        reads, asks = process.toggle("read"), process.toggle("asks")
+        reads = process.toggle("read")
+        asks = process.toggle("asks")
         known = MEMBERS if asks == "nearest" else MEMBERS - 1
         first = (service["member"] - 1) % known + 1
         told = service["told"] if reads == "at_least_told" else 0

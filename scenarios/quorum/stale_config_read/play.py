@@ -7,7 +7,9 @@ from typing import Any
 
 from scenarios.model import Metamorphic
 
-SERVICES, IN_RACK_FIVE, TOLD = 50, 20, 10
+SERVICES = 50
+IN_RACK_FIVE = 20
+TOLD = 10
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:

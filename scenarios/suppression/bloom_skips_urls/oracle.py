@@ -68,7 +68,8 @@ def _beyond_budget(skipped: tuple[str, ...], new: dict[str, bool], taken: dict[s
 
 def _fetched_again(served: list[Line], new: dict[str, bool]) -> list[Evidence]:
     """The filter's own purpose: what is known is left alone."""
-    found, asked_for = [], set()
+    found = []
+    asked_for = set()
     for line in served:
         if line["url"] in asked_for or line["url"] not in new:
             text = f"{line['url']}: fetched again by {line['caller']}"

@@ -28,7 +28,8 @@ async def main(process: Process) -> None:
 
 
 def _new_filter(args: dict[str, Any]) -> SeenFilter:
-    expected, error_rate = int(args["expected_n"]), float(args["error_rate"])
+    expected = int(args["expected_n"])
+    error_rate = float(args["error_rate"])
     return ScalableBloom(expected, error_rate) if args["autoscale"] == "on" else Bloom(shape_for(expected, error_rate))
 
 

@@ -13,14 +13,16 @@ from typing import Any
 from scenarios.records import Asked, Evidence, Judgement, Line, Params, Records, asked
 
 CLIENT = "batch"
-LOST_ANSWERS, SHARING = 6, 25
+LOST_ANSWERS = 6
+SHARING = 25
 RETRIES = 3
 Terms = tuple[str, int, str]  # user, cents, recipient
 
 
 def judge(records: Records, params: Params) -> Judgement:
     intents = records.truth()["workload"]
-    ledger, history = records.ledger("payd"), records.history(CLIENT)
+    ledger = records.ledger("payd")
+    history = records.history(CLIENT)
     charged = [line for line in ledger if line["kind"] == "charged"]
     heard = asked([intent["id"] for intent in intents], history, RETRIES)
     told = heard.told
@@ -58,8 +60,10 @@ def _terms(of: Any) -> Terms:
 
 def _violations(intents: list[dict[str, Any]], charged: list[Line], heard: Asked) -> tuple[Evidence, ...]:
     """Of intentions with the same terms, as many must be charged as were told that they are; which of them does not matter."""
-    charges, wanted = Counter(map(_terms, charged)), Counter(map(_terms, intents))
-    lost, left = [], Counter(charges)
+    charges = Counter(map(_terms, charged))
+    wanted = Counter(map(_terms, intents))
+    lost = []
+    left = Counter(charges)
     for intent in intents:
         if intent["id"] not in heard.told:
             continue

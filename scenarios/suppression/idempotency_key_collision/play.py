@@ -7,8 +7,10 @@ from typing import Any
 
 from scenarios.model import Metamorphic
 
-USERS, WITH_TWO_FLATS = 20, 5
-RENT_CENTS, UTILITIES_CENTS = 900_00, 60_00
+USERS = 20
+WITH_TWO_FLATS = 5
+RENT_CENTS = 900_00
+UTILITIES_CENTS = 60_00
 LOST_ANSWERS = 6
 
 

@@ -33,7 +33,8 @@ _SCHEMA = (
 
 async def main(process: Process) -> None:
     args = process.args
-    by_payload, in_memory = args["dedup_by"] == "payload", args["dedup_store"] == "memory"
+    by_payload = args["dedup_by"] == "payload"
+    in_memory = args["dedup_store"] == "memory"
     stock = Stock(process.work / "inventory.sqlite", round(args["stock"]), by_payload=by_payload, in_memory=in_memory)
     ledger = await stock.ledger(process)
     async with open_bus(process, args["bus"], qos=int(args["qos"]), acks_itself=False) as bus:

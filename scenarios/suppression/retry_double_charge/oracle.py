@@ -10,12 +10,14 @@ from cluster.check.once import exactly_once, repeats
 from scenarios.records import Asked, Evidence, Judgement, Line, Params, Records, asked
 
 CLIENT = "checkout"
-EATEN, OVERLAPPING = 10, 5
+EATEN = 10
+OVERLAPPING = 5
 
 
 def judge(records: Records, params: Params) -> Judgement:
     payments = [payment["id"] for payment in records.truth()["workload"]]
-    ledger, history = records.ledger("payd"), records.history(CLIENT)
+    ledger = records.ledger("payd")
+    history = records.history(CLIENT)
     charged = [line for line in ledger if line["kind"] == "charged"]
     heard = asked(payments, history, int(params.toggles["retries"]))
     replayed = [line for line in history if line["type"] == "ok" and line["value"].get("replayed")]

@@ -8,7 +8,8 @@ from typing import Any
 from scenarios.model import Metamorphic
 
 PAYMENTS = 40
-EATEN, OVERLAPPING = 10, 5
+EATEN = 10
+OVERLAPPING = 5
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:

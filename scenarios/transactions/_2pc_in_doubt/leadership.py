@@ -79,6 +79,7 @@ class LeaseLeadership:
         unchanged = Compare(self._key, "mod", "=", revision)
         if (await self._kv.txn((unchanged,), (Put(self._key, f"{self._life}/{self._beats}"),))).succeeded:
             # From before it was asked: the others count from after it was written.
-            was_held, self._renewed_ns = self.held, began_ns
+            was_held = self.held
+            self._renewed_ns = began_ns
             if not was_held:
                 self._tell()

@@ -167,7 +167,8 @@ def _half_done_transfers(books: dict[str, Book]) -> Iterator[Evidence]:
 def _first_wrong_sum(lines: list[Line], young_ns: float) -> Iterator[Evidence]:
     """The first moment at which nothing is open and the sum is wrong, or else the end."""
     total = sum(sum(line["accounts"].values()) for line in lines if line["kind"] == "opened")
-    change, open_now = 0, dict[tuple[str, str], int]()
+    change = 0
+    open_now = dict[tuple[str, str], int]()
     for number, line in enumerate(lines):
         change += line["cents"] if line["kind"] in _CHANGES else 0
         _update_open(open_now, line)
@@ -211,7 +212,8 @@ def _answers_not_kept(
     open_now = {txn for (txn, _), since_ns in _left_open(lines).items() if since_ns > young_ns}
     moved = {line["txn"] for line in lines if line["kind"] == "moved"}
     for line in outcomes:
-        transfer, told = line["value"], line["type"] == "ok"
+        transfer = line["value"]
+        told = line["type"] == "ok"
         if transfer["id"] in open_now:  # the decision is on its way
             continue
         if line["f"] == "move":

@@ -33,7 +33,8 @@ class Payer:
 
     async def pay(self) -> None:
         """All of them, each at its time; until each has an outcome."""
-        clock, every_s = asyncio.get_running_loop().time, self._process.args["every_ms"] / 1_000
+        clock = asyncio.get_running_loop().time
+        every_s = self._process.args["every_ms"] / 1_000
         began_s = clock()
         async with asyncio.TaskGroup() as tasks:
             for number, transfer in enumerate(self._process.args["transfers"]):
@@ -42,7 +43,8 @@ class Payer:
 
     async def _pay(self, transfer: dict[str, Any]) -> None:
         inside = bank_of(transfer["source"]) == bank_of(transfer["target"])
-        f, history = ("move" if inside else "transfer"), self._process.history
+        f = "move" if inside else "transfer"
+        history = self._process.history
         index = history.invoke(f, transfer)
         try:
             answer = await (self._move(transfer) if inside else self._transfer(transfer))
@@ -63,7 +65,9 @@ class Payer:
 
     async def _transfer(self, transfer: dict[str, Any]) -> Answer | None:
         """None when nobody took it in."""
-        source, target, cents = transfer["source"], transfer["target"], transfer["cents"]
+        source = transfer["source"]
+        target = transfer["target"]
+        cents = transfer["cents"]
         parts = {
             bank_of(account): {"account": account, "cents": change}
             for account, change in ((source, -cents), (target, cents))

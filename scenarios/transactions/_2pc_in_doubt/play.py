@@ -45,7 +45,8 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
 
 def _pairs(rng: random.Random) -> Iterator[tuple[str, str]]:
     while True:
-        sources, targets = rng.sample(range(1, ACCOUNTS + 1), ACCOUNTS), rng.sample(range(1, ACCOUNTS + 1), ACCOUNTS)
+        sources = rng.sample(range(1, ACCOUNTS + 1), ACCOUNTS)
+        targets = rng.sample(range(1, ACCOUNTS + 1), ACCOUNTS)
         yield from ((f"A{source}", f"B{target}") for source, target in zip(sources, targets, strict=True))
 
 

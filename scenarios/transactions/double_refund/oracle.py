@@ -8,14 +8,16 @@ from __future__ import annotations
 from cluster.check.once import exactly_once, repeats
 from scenarios.records import Asked, Evidence, Judgement, Line, Params, Records, asked
 
-SERVICE, CLIENT = "refundd", "sagad"
+SERVICE = "refundd"
+CLIENT = "sagad"
 DEATHS = 3
 SILENCES = {"off": 0, "on": 30}  # that the orchestrator puts up with
 
 
 def judge(records: Records, params: Params) -> Judgement:
     wanted = [intent["id"] for intent in records.truth()["workload"]]
-    ledger, history = records.ledger(SERVICE), records.history(CLIENT)
+    ledger = records.ledger(SERVICE)
+    history = records.history(CLIENT)
     refunded = [line for line in ledger if line["kind"] == "refunded"]
     heard = asked(wanted, history, SILENCES[params.toggles["retry"]])
     replayed = [line for line in ledger if line["kind"] == "replayed"]

@@ -8,7 +8,8 @@ from typing import Any
 from scenarios.model import Metamorphic
 
 ORDERS = 20
-GOODS_CENTS, SHIPPING_CENTS = 50_00, 5_00
+GOODS_CENTS = 50_00
+SHIPPING_CENTS = 5_00
 DEATHS = 3
 
 

@@ -157,7 +157,8 @@ def _requested_bookings(records: Records) -> set[str]:
 
 def _all_during_death(records: Records, process: str, lines: list[Line]) -> bool:
     """Between its first death and its second life. The ledger's time is of the line's writing, which is after the effect."""
-    deaths, births = records.deaths(process, killed=True), records.births(process)
+    deaths = records.deaths(process, killed=True)
+    births = records.births(process)
     return bool(deaths) and len(births) > 1 and all(deaths[0] < line["mono_ns"] < births[1] for line in lines)
 
 

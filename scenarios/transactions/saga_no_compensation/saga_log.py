@@ -39,7 +39,8 @@ class SagaLog:
 
     async def write(self, saga: Saga) -> None:
         """Returns when it is durable, however long that takes."""
-        key, text = self._prefix + saga.id, msgspec.json.encode(saga).decode()
+        key = self._prefix + saga.id
+        text = msgspec.json.encode(saga).decode()
         before = Compare(key, "version", "=", saga.version)
         may_be_ours = False
         while True:

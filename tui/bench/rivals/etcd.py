@@ -32,7 +32,8 @@ class Etcd:
         if program is None:
             raise EnvironmentFailed("etcd not found on PATH (Debian, Ubuntu: apt-get install etcd-server)")
         self._servers = house = ServerProcesses(self.name, 2 * nodes)
-        clients, peers = house.ports[:nodes], house.ports[nodes:]
+        clients = house.ports[:nodes]
+        peers = house.ports[nodes:]
         names = [f"n{number}" for number in range(1, nodes + 1)]
         urls = [f"http://127.0.0.1:{port}" for port in peers]
         cluster = ",".join(f"{name}={url}" for name, url in zip(names, urls, strict=True))

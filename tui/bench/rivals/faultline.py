@@ -118,7 +118,8 @@ class _Load(asyncio.Protocol):
     """One connection with `slots` puts in flight. A slot is its request's id: all frames are made before the clock runs."""
 
     def __init__(self, secret: bytes, slots: int, count: Slots) -> None:
-        self._secret, self._count = secret, count
+        self._secret = secret
+        self._count = count
         self._frames = requests(
             slots, lambda slot, key, value: wire.CLIENT.encode(wire.ClientRequest(slot, Put(key, value)))
         )
@@ -156,7 +157,8 @@ class _Load(asyncio.Protocol):
             self.accepted.set_result(None)
 
     def _answered(self, bodies: list[bytes]) -> None:
-        now_ns, out = time.perf_counter_ns(), []
+        now_ns = time.perf_counter_ns()
+        out = []
         count = self._count
         for message in [reply for body in bodies for reply in wire.replies_in(body)]:
             slot = message.id

@@ -19,8 +19,16 @@ from cluster.node.listener import send_at_once
 from tui.bench.rivals.rival import Slots, requests
 
 _PREFACE: Final = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
-_DATA, _HEADERS, _RST_STREAM, _SETTINGS, _PING, _GOAWAY, _WINDOW_UPDATE = 0, 1, 3, 4, 6, 7, 8
-_END_STREAM, _ACK, _END_HEADERS = 1, 1, 4
+_DATA = 0
+_HEADERS = 1
+_RST_STREAM = 3
+_SETTINGS = 4
+_PING = 6
+_GOAWAY = 7
+_WINDOW_UPDATE = 8
+_END_STREAM = 1
+_ACK = 1
+_END_HEADERS = 4
 _INITIAL_WINDOW_SIZE: Final = 4  # the setting's number
 _WINDOW_DEFAULT: Final = 65_535
 _WINDOW_MAX: Final = 2**31 - 1
@@ -60,7 +68,8 @@ class GrpcLoad(asyncio.Protocol):
     def data_received(self, data: bytes) -> None:
         buffer = self._buffer + data if self._buffer else data
         out: list[bytes] = []
-        at, end = 0, len(buffer)
+        at = 0
+        end = len(buffer)
         while end - at >= _FRAME_HEADER_BYTES:
             length = buffer[at] << 16 | buffer[at + 1] << 8 | buffer[at + 2]
             after = at + _FRAME_HEADER_BYTES + length

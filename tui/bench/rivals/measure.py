@@ -12,7 +12,9 @@ from tui.bench.rivals.rival import WARM_S, LoadResult, Slots, cpu_s
 async def measure_load(slots: Slots, pids: Sequence[int], for_s: float) -> LoadResult:
     """The loop is running: let it get warm, then count for `for_s` seconds, then let it run dry."""
     await asyncio.sleep(WARM_S)
-    servers_before, load_before, began = cpu_s(pids), time.process_time(), time.perf_counter()
+    servers_before = cpu_s(pids)
+    load_before = time.process_time()
+    began = time.perf_counter()
     slots.counting = True
     await asyncio.sleep(for_s)
     slots.counting = slots.running = False

@@ -15,7 +15,9 @@ from typing import Any
 
 from pysyncobj import FAIL_REASON, SyncObj, SyncObjConf, replicated
 
-WARM_S, KEYS, VALUE = 1.0, 20_000, "v" * 100
+WARM_S = 1.0
+KEYS = 20_000
+VALUE = "v" * 100
 
 
 class Store(SyncObj):  # type: ignore[misc]
@@ -35,7 +37,8 @@ class Loop:
 
     def __init__(self, store: Store) -> None:
         self.store = store
-        self.running, self.counting = True, False
+        self.running = True
+        self.counting = False
         self.done = self.failed = 0
         self.latencies_us: list[int] = []
 
@@ -61,9 +64,11 @@ class Loop:
             self.put()
         stop.wait(WARM_S)
         say({"warm": True})
-        self.counting, began = True, time.perf_counter()
+        self.counting = True
+        began = time.perf_counter()
         stop.wait(for_s)
-        self.counting, took_s = False, time.perf_counter() - began
+        self.counting = False
+        took_s = time.perf_counter() - began
         self.running = False
         say({"over": True})
         return {"done": self.done, "failed": self.failed, "took_s": took_s, "latencies_us": self.latencies_us}

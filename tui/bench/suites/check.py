@@ -44,7 +44,8 @@ PARAMETERS: list[click.Parameter] = [
     ),
 ]
 
-AT_ONCE, AT_ONCE_MS = 150, 50.0
+AT_ONCE = 150
+AT_ONCE_MS = 50.0
 LONG_CLIENTS = 8
 LOADS = (
     Load("register, 10k ops, 5 clients a key, 100 keys", 10_000, 5, 100, REGISTER, unknown=0.01),

@@ -56,9 +56,13 @@ SETTLE_S = 2.0
 # Between two presses, so that they fall anywhere between two frames.
 THINK_S = (0.15, 0.45)
 # Targets: for five nodes or fewer, and for more.
-LEADER_MS, READY_MS = 1_500.0, 3_000.0
-FRONT_PERCENT_FEW, FRONT_PERCENT_MANY, FRONT_PERCENT_KEY_HELD = 10.0, 25.0, 15.0
-KEY_P50_MS, KEY_P99_MS = 60.0, 150.0
+LEADER_MS = 1_500.0
+READY_MS = 3_000.0
+FRONT_PERCENT_FEW = 10.0
+FRONT_PERCENT_MANY = 25.0
+FRONT_PERCENT_KEY_HELD = 15.0
+KEY_P50_MS = 60.0
+KEY_P99_MS = 150.0
 FEW_NODES = 5
 
 
@@ -87,7 +91,8 @@ def measure(
     if nodes <= FEW_NODES:
         tell("message timeline (screen 4)")
         of_time, keys_there = measure_time_screen(nodes, size, for_us / SECOND, presses)
-        cpu, keys = {**cpu, **of_time}, {**keys, **keys_there}
+        cpu = {**cpu, **of_time}
+        keys = {**keys, **keys_there}
     return _report(nodes, voters, size, begun, cpu, keys)
 
 
@@ -108,7 +113,8 @@ def _cpu(tell: Tell, pilot: Pilot, family: DashboardProcesses, for_s: float) -> 
         if pilot.press(digit, _on_screen(digit)) is None:
             raise EnvironmentFailed(f"screen {digit} did not appear within {EFFECT_WITHIN_S:g} s")
         pilot.terminal.rest(SETTLE_S)
-        before, bytes_before = family.usage(), pilot.terminal.received_bytes
+        before = family.usage()
+        bytes_before = pilot.terminal.received_bytes
         pilot.terminal.rest(for_s)
         after = family.usage()
         written = (pilot.terminal.received_bytes - bytes_before) / 1_000 / (after.at_s - before.at_s)

@@ -215,7 +215,8 @@ def at(ordered: Sequence[float], share: float) -> float:
 
 def _chart(ordered: Sequence[float]) -> Iterator[str]:
     """A distribution function, lying on its side."""
-    first, last = ordered[0], ordered[-1]
+    first = ordered[0]
+    last = ordered[-1]
     for step in range(9):
         by_ms = first + (last - first) * step / 8
         share = sum(1 for took in ordered if took <= by_ms) / len(ordered)

@@ -116,10 +116,12 @@ def _figures(found: LoadResult) -> dict[str, float]:
 
 def _ratios(figures: Figures, peer: str, many: int) -> tuple[float, float]:
     """(commits, CPU per operation) of ours over the best of a peer's settings, round by round."""
-    per_s, cpu = [], []
+    per_s = []
+    cpu = []
     for number, ours in enumerate(figures[OURS, many]):
         best = max((figures[name, many][number] for name in PEERS[peer]), key=lambda each: each.done / each.took_s)
-        mine, theirs = _figures(ours), _figures(best)
+        mine = _figures(ours)
+        theirs = _figures(best)
         per_s.append(mine["per_s"] / max(1e-9, theirs["per_s"]))
         cpu.append(mine["cpu_s_per_1000"] / max(1e-9, theirs["cpu_s_per_1000"]))
     return statistics.median(per_s), statistics.median(cpu)

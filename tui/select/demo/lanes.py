@@ -76,7 +76,8 @@ def _faults(said: str, alike: Sequence[FaultSeen], scale: Scale) -> list[Span]:
     spans = _label(said if len(said) < LABEL_CELLS else short_fault_name(do), "warn")
     cells = [" "] * scale.cells
     for fault in alike:
-        begin, end = scale.place(fault.landed_ns), scale.place(fault.ended_ns or scale.now_ns)
+        begin = scale.place(fault.landed_ns)
+        end = scale.place(fault.ended_ns or scale.now_ns)
         cells[begin : end + 1] = "▒" * (end - begin + 1)
     spans.append(("".join(cells).rstrip(), "warn"))
     longest_ns = (

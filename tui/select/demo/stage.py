@@ -73,7 +73,8 @@ def _remedies(view: IncidentView, card: IncidentCard, ui: UiState, width: int, h
 
 
 def _canonical(view: IncidentView, card: IncidentCard, ui: UiState, width: int, height: int) -> Lines:
-    changed, numbers = _changed_settings(view, width, "Changed: "), _harm_of_both_sides(view, width)
+    changed = _changed_settings(view, width, "Changed: ")
+    numbers = _harm_of_both_sides(view, width)
     above = [(), *changed, *numbers] if height > SMALL else [*changed, *numbers[1:]]
     drawn, is_timeline = _drawing_by_side(view, SIDES, ui, width // 2 - MARGIN - 1, height - len(above))
     lines = [*above, *_two_columns([drawn[side] for side in SIDES], width)]

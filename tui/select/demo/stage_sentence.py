@@ -64,7 +64,8 @@ def _sentence_of_side(view: IncidentView, side: str) -> Sentence:
         return ("The same scenario, with the fix applied.", "text") if calm else going(view, side, run)
     if run.outcome is None:
         return f"The {variant_name(side)} run ended without a verdict: {run.lost}. {RETRY_HINT}", "warn"
-    verdict, found = run.outcome.verdict, run.outcome.violations
+    verdict = run.outcome.verdict
+    found = run.outcome.violations
     if verdict == "FAIL" and found.evidence:
         return f"{count(found.count, 'violation')}. First: {found.evidence[0].text}", "bad"
     if verdict == "PASS":

@@ -57,7 +57,8 @@ def _date_if_recorded(view: IncidentView) -> str:
 
 def next_row(view: IncidentView, ui: UiState) -> Row:
     """What `n` does now, and whether what it shows is up: whoever speaks may talk a little longer."""
-    view, demo = on_stage(view, ui), ui.demo
+    view = on_stage(view, ui)
+    demo = ui.demo
     if demo is None:
         return ()
     if demo.leaving:

@@ -25,13 +25,15 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """The chosen one among its neighbours."""
     if not view.changes:
         return fit([((" No changes. Press m to change a setting.", "dim"),)], width, height, ascii=ui.ascii)
-    at, lit = place(view, ui), is_chosen(ui, "changes")
+    at = place(view, ui)
+    lit = is_chosen(ui, "changes")
     each = [_lines(change, width, marked=lit and i == at) for i, change in enumerate(view.changes)]
     return fit(blocks_around(each, at, height, key_to_more(ui, "changes")), width, height, ascii=ui.ascii)
 
 
 def _lines(one: Change, width: int, *, marked: bool) -> list[Row]:
-    when, who = f"{'▸' if marked else ' '}{minutes(one.at_s):>5}  ", f"{one.who}  "
+    when = f"{'▸' if marked else ' '}{minutes(one.at_s):>5}  "
+    who = f"{one.who}  "
     first, *more = wrapped(one.text, width - 1, "text+cursor" if marked else "text", when + who)
     return [
         ((when, "cursor" if marked else "dim"), (who, "accent" if one.author == "trainee" else "warn"), first[1]),

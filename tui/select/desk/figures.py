@@ -14,7 +14,8 @@ from tui.select.desk.marks import chosen, is_chosen, key_to_more, sign_of
 from tui.select.drawing.spans import clip, fit, pad, window_around
 from tui.state import Row, Span, UiState
 
-NAME_CELLS, COLUMN_CELLS = 30, 6
+NAME_CELLS = 30
+COLUMN_CELLS = 6
 CALM_MIN = 2
 
 
@@ -30,7 +31,8 @@ def figures(view: DrillView) -> list[Figure]:
     """What is most unlike first, then by name."""
     batches = view.batches
     names = dict.fromkeys(name for batch in batches for name in batch.seen.counts)
-    calm, last = _calm_batches(view), next(reversed(view.over), None)
+    calm = _calm_batches(view)
+    last = next(reversed(view.over), None)
     now = batches[-1] if batches and batches[-1].state == "work" else None  # what it has too few of may still come
     off = {
         name: max(0.0, _deviation_from_calm(name, calm, now)) or _deviation_from_calm(name, calm, last)
@@ -57,7 +59,8 @@ def _deviation_from_calm(name: str, calm: list[Batch], last: Batch | None) -> fl
         return 0.0
     known = [batch.seen.counts.get(name, 0) for batch in calm]
     now = last.seen.counts.get(name, 0)
-    most, least = max(known), min(known)
+    most = max(known)
+    least = min(known)
     spread = most - least
     return (max(0, now - most - spread) - max(0, least - spread - now)) / max(1, most)
 
@@ -69,7 +72,8 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         return fit([((" No metrics yet.", "dim"),)], width, height, ascii=ui.ascii)
     room = max(1, (width - NAME_CELLS - 2) // COLUMN_CELLS)
     first = max(0, len(view.batches) - room)
-    at, lit = chosen(ui, [figure.name for figure in found]), is_chosen(ui, "figures")
+    at = chosen(ui, [figure.name for figure in found])
+    lit = is_chosen(ui, "figures")
     shown = window_around(len(found), at if lit else 0, height - 1)
     head: list[Span] = [(_how_many(len(shown), len(found), key_to_more(ui, "figures"))[: NAME_CELLS - 1], "axis")]
     for place, batch in enumerate(view.batches[first:]):

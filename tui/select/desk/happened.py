@@ -7,7 +7,8 @@ from tui.select.desk.marks import minutes, scrolled, sign_of
 from tui.select.drawing.spans import clip, fit, pad, wrapped
 from tui.state import Row, Span, UiState
 
-NAME_CELLS, COLUMN_CELLS = 22, 5
+NAME_CELLS = 22
+COLUMN_CELLS = 5
 LETTERS = {
     "P": "page",
     "a": "ack",

@@ -68,7 +68,8 @@ def thread(view: DrillView, ui: UiState) -> str:
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """The chosen line among its neighbours, and all of it, however narrow the pane is."""
-    found, seen = lines(view, ui), _batch_lines(view, ui)
+    found = lines(view, ui)
+    seen = _batch_lines(view, ui)
     if not found:
         return fit([((_why_log_is_empty(view, ui, seen), "dim"),)], width, height, ascii=ui.ascii)
     at = place(view, ui)

@@ -36,7 +36,8 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
 def _own_change(one: Mitigation, width: int) -> list[Row]:
     """What came of it stands below several settings that leave no room for it."""
     style = {True: "good", False: "bad", None: "dim"}[one.helped]
-    name, came = (f" {one.setting}", "title"), (f"   {one.came_to}", style)
+    name = (f" {one.setting}", "title")
+    came = (f"   {one.came_to}", style)
     if width_of([name, came]) < width:
         return [(name, came)]
     return [*wrapped(one.setting, width - 2, "title", " "), *wrapped(one.came_to, width - 2, style, "   ")]

@@ -9,7 +9,9 @@ from tui.select.drawing.blocks import blocks_around
 from tui.select.drawing.spans import fit, pad
 from tui.state import Row, Span, UiState
 
-STATE_CELL, PID_CELL, SILENCE_CELL = 12, 18, 27
+STATE_CELL = 12
+PID_CELL = 18
+SILENCE_CELL = 27
 UNUSUAL_SILENCE_FACTOR = 3.0  # so many times the silence of a calm batch
 SHORT_S = 1.0  # nobody notices less
 
@@ -25,7 +27,8 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     found = processes(view, ui)
     if not found:
         return fit([((" No processes yet.", "dim"),)], width, height, ascii=ui.ascii)
-    at, lit = chosen(ui, [one.name for one in found]), is_chosen(ui, "processes")
+    at = chosen(ui, [one.name for one in found])
+    lit = is_chosen(ui, "processes")
     batch = view.shown_batch(ui.desk.batch) if ui.desk is not None else None
     at_work = batch is not None and batch.state == "work"
     head: list[Span] = [(" process", "axis")]

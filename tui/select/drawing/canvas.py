@@ -11,7 +11,8 @@ class Canvas:
     """Cells with styles; the last to draw wins, except that nothing is drawn over a node."""
 
     def __init__(self, width: int, height: int) -> None:
-        self.width, self.height = width, height
+        self.width = width
+        self.height = height
         self._cells: list[dict[int, Span]] = [{} for _ in range(height)]
 
     def put(self, x: int, y: int, text: str, style: str) -> None:
@@ -34,7 +35,9 @@ class Canvas:
 
     def _row(self, cells: dict[int, Span]) -> Row:
         spans: list[Span] = []
-        text, style, end = "", "", 0
+        text = ""
+        style = ""
+        end = 0
         for x in sorted(cells):
             character, its = cells[x]
             gap = " " * (x - end)
@@ -43,6 +46,8 @@ class Canvas:
                     spans.append((text, style))
                 if gap:
                     spans.append((gap, ""))
-                text, style = "", its
-            text, end = text + character, x + 1
+                text = ""
+                style = its
+            text = text + character
+            end = x + 1
         return (*spans, (text, style)) if text else tuple(spans)

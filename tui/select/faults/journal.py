@@ -23,7 +23,8 @@ NAMES_MAX = 6
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """The newest lines at the bottom, or the chosen one among its neighbours; above them a heading, below the last command's answer."""
     answer = _answer(view, width) if height >= 6 else []
-    heading, room = (1 if height >= 4 else 0), height - len(answer)
+    heading = 1 if height >= 4 else 0
+    room = height - len(answer)
     room -= heading
     folds = shown(view, ui)
     below, body = _rows_around(folds, chosen(folds, ui), view, ui, width, room) if folds else (0, [])
@@ -43,7 +44,8 @@ def _rows_around(
     middle = entry if ui.follow else _with_cursor(entry)
     before: list[Row] = []
     after: list[Row] = []
-    low, high = here, here + 1
+    low = here
+    high = here + 1
     while len(before) + len(middle) + len(after) < room and (low > 0 or high < len(folds)):
         if high < len(folds) and (len(after) < len(before) or low == 0):
             after += _entry(folds[high], zero, width)

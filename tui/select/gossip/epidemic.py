@@ -31,7 +31,8 @@ def expected(nodes: int, fanout: int) -> tuple[float, ...]:
 
 def floor_rounds(nodes: int, fanout: int) -> int:
     """⌈log₁₊f N⌉: with pushing alone, those who know multiply by at most 1 + f per round."""
-    rounds, reached = 0, 1
+    rounds = 0
+    reached = 1
     while reached < nodes and rounds < ROUNDS_MAX:
         reached *= 1 + max(1, fanout)
         rounds += 1

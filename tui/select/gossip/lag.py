@@ -20,12 +20,18 @@ from tui.standing import by_side, side_letter, split
 from tui.state import Row, Span, UiState
 
 # Lags from here on are coloured as a warning, and as bad: at the usual 100 ms interval, half a second and two seconds.
-WARN, BAD = 5, 20
+WARN = 5
+BAD = 20
 # Reports are up to a quarter of a second apart; more than this much age is not forgiven.
 REPORT_AGE_MAX_US = 500_000
 # What a cell can hold besides a number of heartbeats; the larger, the worse.
-OLD_KEYS, OLD_GENERATION, NEVER, NO_DATA, SELF = 1_000_000, 1_000_001, 1_000_002, -2, -1
-FOOTER_ROWS_MAX, FOOTER_ROWS_POOLED = 7, 3
+OLD_KEYS = 1_000_000
+OLD_GENERATION = 1_000_001
+NEVER = 1_000_002
+NO_DATA = -2
+SELF = -1
+FOOTER_ROWS_MAX = 7
+FOOTER_ROWS_POOLED = 3
 SIGNS = {OLD_KEYS: "v", OLD_GENERATION: "G", NEVER: "?", NO_DATA: "╱", SELF: "\\"}
 
 
@@ -195,12 +201,15 @@ def largest_lag(view: ClusterView) -> tuple[int, NodeId, NodeId]:
 
 
 def _largest_in_table(table: dict[NodeId, dict[NodeId, int]]) -> tuple[int, NodeId, NodeId]:
-    worst, observer, subject = 0, "", ""
+    worst = 0
+    observer = ""
+    subject = ""
     for name, row in table.items():
         numbers = [behind for behind in row.values() if behind < OLD_KEYS]
         most = max(numbers, default=0)
         if most > worst:
-            worst, observer = most, name
+            worst = most
+            observer = name
             subject = next(other for other, behind in row.items() if behind == most)
     return worst, observer, subject
 
@@ -212,7 +221,8 @@ def _describe_largest_lag(view: ClusterView, table: dict[NodeId, dict[NodeId, in
         roomy = "All nodes are up to date, allowing for the age of their reports."
         return roomy if width >= len(roomy) else "All nodes are up to date.", "good"
     interval = view.lab.gossip_interval_us if view.lab is not None else 0
-    beats, age = count(worst, "heartbeat"), duration(worst * interval)
+    beats = count(worst, "heartbeat")
+    age = duration(worst * interval)
     said = (
         f"Largest lag: {observer}'s view of {subject} is {beats} old ({age}).",
         f"{observer}'s view of {subject} is {beats} old ({age}).",

@@ -11,7 +11,8 @@ from tui.select.gossip.wave import Wave, wave_of_rumour
 from tui.state import Row, Span, UiState
 
 LABEL_CELLS = 12
-BAR_CELLS_MIN, BAR_CELLS_MAX = 5, 30
+BAR_CELLS_MIN = 5
+BAR_CELLS_MAX = 30
 ROUND_TEXT_CELLS = 36  # everything in a round's row except the bar
 
 
@@ -35,7 +36,8 @@ def _labelled(label: str, *spans: Span) -> Row:
 
 
 def _membership(view: ClusterView) -> Row:
-    views, nodes = live_set_count(view), count(len(observers(view)), "node")
+    views = live_set_count(view)
+    nodes = count(len(observers(view)), "node")
     if views == 1:
         return _labelled("membership", (f"converged on {nodes}", "good"))
     return _labelled("membership", (f"{views} views across {nodes}", "warn"))
@@ -50,7 +52,8 @@ def _lag(view: ClusterView) -> Row:
 
 
 def _rumor(view: ClusterView, ui: UiState, wave: Wave, width: int, height: int) -> list[Row]:
-    rumor, total = wave.rumour, len(view.nodes)
+    rumor = wave.rumour
+    total = len(view.nodes)
     missing = [node for node in view.nodes if node not in wave.learned]
     reached = f"{total - len(missing)}/{total} nodes"
     if not missing:
@@ -68,7 +71,8 @@ def _round(view: ClusterView, ui: UiState, wave: Wave, number: int, cells: int, 
     total = len(view.nodes)
     reached = sum(arrival <= number for arrival, _ in wave.learned.values())
     new = [node for node, (arrival, _) in wave.learned.items() if arrival == number]
-    progress, names = f" {reached}/{total} ", " ".join(new)
+    progress = f" {reached}/{total} "
+    names = " ".join(new)
     if LABEL_CELLS + cells + len(progress) + len(names) > width:
         names = f"+{len(new)}"
     return _labelled(

@@ -67,7 +67,8 @@ def _invitation(view: ClusterView, ui: UiState, width: int) -> list[Row]:
     how: list[Span] = [(": press ", ""), ("n", "key"), (" to start one", "")] if not ui.observer else []
     lines: list[Row] = [(("No rumor yet", ""), *how, (".", ""))]
     if view.lab is not None and len(view.nodes) > 1:
-        nodes, fanout = len(view.nodes), view.lab.fanout
+        nodes = len(view.nodes)
+        fanout = view.lab.fanout
         rounds = len(expected(nodes, fanout)) - 1
         text = (
             f"Every {duration(view.lab.gossip_interval_us)} each node gossips with {count(fanout, 'peer')}, "
@@ -152,7 +153,8 @@ def _cell(view: ClusterView, wave: Wave, name: NodeId, number: int, end_us: Micr
     learned = wave.learned.get(name)
     if learned is not None and learned[0] <= number:
         return "new" if learned[0] == number else "knows"
-    node, origin = view.nodes[name], view.nodes.get(wave.rumour.origin)
+    node = view.nodes[name]
+    origin = view.nodes.get(wave.rumour.origin)
     if node.process in ("paused", "down") and node.since_us <= end_us:
         return "dead" if node.process == "down" else "paused"
     apart = origin is not None and node.side != origin.side
@@ -193,7 +195,8 @@ def _who_told_whom(wave: Wave, number: int) -> str:
 
 def _summary(view: ClusterView, wave: Wave, width: int) -> list[list[Span]]:
     assert view.lab is not None, "asked only of an opened lab"
-    nodes, know = len(view.nodes), len(wave.learned)
+    nodes = len(view.nodes)
+    know = len(wave.learned)
     fanout = view.lab.fanout
     rounds = len(expected(nodes, fanout)) - 1
     model = f"expected {count(rounds, 'round')}"

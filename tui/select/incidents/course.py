@@ -23,7 +23,8 @@ from tui.select.incidents.fault_words import fault_as_order
 from tui.select.incidents.run_status import NAMES, elapsed_us, letter_of, sign_of
 from tui.state import Row, Span, UiState
 
-LABEL_CELLS, NAME_CELLS = 23, 10
+LABEL_CELLS = 23
+NAME_CELLS = 10
 PID_CELLS = LABEL_CELLS - NAME_CELLS - 5
 BOTH_SIDES_CELLS_MIN = 104  # cells; below that only the chosen side
 HORIZON_NS = 4_000_000_000  # a lane is at least so long
@@ -55,7 +56,8 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     if not sides:
         return fit([[(" no runs yet", "dim")]], width, height)
     runs = [view.runs[side] for side in sides]
-    horizon, places = horizon_ns(runs), _places(runs)
+    horizon = horizon_ns(runs)
+    places = _places(runs)
     if len(sides) == 1 or width < BOTH_SIDES_CELLS_MIN:
         side = ui.side if ui.side in sides else sides[0]
         return fit(
@@ -232,7 +234,8 @@ def _fault_lane(run: RunView, faults: list[FaultSeen], scale: Scale) -> list[Spa
     spans = _label(said, "accent" if hand else "warn")
     cells = [" "] * scale.cells
     for fault in faults:
-        begin, end = scale.place(fault.landed_ns), scale.place(fault.ended_ns or scale.now_ns)
+        begin = scale.place(fault.landed_ns)
+        end = scale.place(fault.ended_ns or scale.now_ns)
         cells[begin : end + 1] = "▒" * (end - begin + 1)
     bars = "".join(cells).rstrip()
     begin = len(bars) - len(bars.lstrip())
@@ -264,7 +267,8 @@ def _window_lane(run: RunView, scale: Scale) -> list[list[Span]]:
         return [[*spans, ("never opened" if run.over else "not open yet", "faint")]]
     cells = [" "] * scale.cells
     for opened, closed in windows:
-        begin, end = scale.place(opened), scale.place(closed or scale.now_ns)
+        begin = scale.place(opened)
+        end = scale.place(closed or scale.now_ns)
         cells[begin : end + 1] = "━" * (end - begin + 1)
     return [[*spans, ("".join(cells).rstrip(), "accent")]]
 
@@ -295,7 +299,8 @@ def course_cells(run: RunView, process: ProcessSeen, scale: Scale) -> list[Span]
         until_ns = process.spans[i + 1].from_ns if i + 1 < len(process.spans) else scale.now_ns
         if span.from_ns > scale.now_ns:
             continue
-        begin, end = scale.place(span.from_ns), scale.place(until_ns)
+        begin = scale.place(span.from_ns)
+        end = scale.place(until_ns)
         mark = {"up": ("─", "follower"), "paused": ("‖", "paused"), "gone": (" ", "")}[span.state]
         for place in range(begin, end + 1):
             cells[place] = mark

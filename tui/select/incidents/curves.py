@@ -65,8 +65,11 @@ def _style(curve: Curve, value: float) -> str:
 
 def _values_by_cell(run: RunView, cells: Sequence[Cell], width: int, length_ns: int) -> list[float]:
     """Law 2. A run that is shorter than the other, or goes on, leaves the rest of the width blank."""
-    now_ns, cell_ns = run.ended_ns or run.now_ns, max(1, length_ns // max(1, width))
-    values, last, at = list[float](), 0.0, 0
+    now_ns = run.ended_ns or run.now_ns
+    cell_ns = max(1, length_ns // max(1, width))
+    values = list[float]()
+    last = 0.0
+    at = 0
     for begin_ns in range(run.went_ns, now_ns, cell_ns):
         here = list[float]()
         while at < len(cells) and cells[at].at_ns < begin_ns + cell_ns:

@@ -19,7 +19,8 @@ LEAD = 4  # the part of a line that stands before where the texts part
 
 def rows_of(found: Texts, width: int, label_cells: int) -> list[list[Span]]:
     """What was typed, then the texts of the broken side and those of the canonical one."""
-    broken, canonical = _names_by_text(found.broken), _names_by_text(found.canonical)
+    broken = _names_by_text(found.broken)
+    canonical = _names_by_text(found.canonical)
     names = [*found.typed, *broken.values(), *canonical.values()]
     name_cells = max(map(len, names), default=0) + GAP
     room = width - label_cells - name_cells - 1

@@ -149,7 +149,8 @@ def _what_to_watch(view: IncidentView, side: str) -> str:
 
 
 def _sentence_of_fault(side: str, run: RunView, fault: FaultSeen, *, at_onset: bool) -> Sentence:
-    since_us, planned_us = (run.now_ns - fault.landed_ns) // 1_000, round((fault.ms or 0) * 1_000)
+    since_us = (run.now_ns - fault.landed_ns) // 1_000
+    planned_us = round((fault.ms or 0) * 1_000)
     length = duration(since_us)
     if planned_us > since_us:
         total = duration(planned_us).replace(".0 s", " s")
@@ -180,7 +181,8 @@ def _what_happens_to_answers(fault: FaultSeen) -> str:
 
 def _sentence_after_runs(view: IncidentView, card: IncidentCard, ui: UiState) -> Sentence:
     outcomes = {side: run.outcome for side, run in view.runs.items() if run.outcome is not None}
-    broken, canonical = outcomes.get("broken"), outcomes.get("canonical")
+    broken = outcomes.get("broken")
+    canonical = outcomes.get("canonical")
     lost = {
         side: f"The {variant_name(side)} run ended without a verdict: {run.lost}."
         for side, run in view.runs.items()
@@ -250,7 +252,8 @@ def _sentence_by_hand(card: IncidentCard, run: RunView, shown: Outcome) -> str:
     repeated = run.answers and {*run.answers} != {NOTHING}  # else v runs the card's own faults
     came_to = f"{shown.verdict} with {_violations(shown.violations.count)}"
     settled = replace(shown, toggles=shown.toggles | run.toggles)  # also while it stood still
-    turned, done = _changed_settings(card, settled), question.done(run)
+    turned = _changed_settings(card, settled)
+    done = question.done(run)
     if shown.variant != "broken":
         again = ""
     elif not repeated:

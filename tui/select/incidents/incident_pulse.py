@@ -83,7 +83,8 @@ def _changed_and_judged(view: IncidentView, ui: UiState, width: int) -> list[Spa
         had = {toggle.name: (getattr(toggle, side), outcome.toggles.get(toggle.name, "")) for toggle in view.toggles}
         turned = {name: values for name, values in had.items() if values[0] != values[1]}
         if turned:
-            passed, before = outcome.verdict == "PASS", view.as_card if side == "broken" else 0
+            passed = outcome.verdict == "PASS"
+            before = view.as_card if side == "broken" else 0
             came_to = outcome.verdict if passed else f"FAIL {grouped(outcome.violations.count)}"
             whose: Span = (f" {NAMES[side]} ", "title")
             result: list[Span] = [

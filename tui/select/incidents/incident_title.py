@@ -37,7 +37,8 @@ def _parts(
 ) -> list[list[Span]]:
     asks = [asking(ui)] if ui.asking and (ui.screen == "incidents" or not view.asks) else []
     if ui.screen == "incidents" or view.card is None:
-        built, known = sum(1 for listed in view.listed if listed.built), len(view.listed)
+        built = sum(1 for listed in view.listed if listed.built)
+        known = len(view.listed)
         return [
             [("INCIDENTS", "badge")],
             *asks,

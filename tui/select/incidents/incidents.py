@@ -36,7 +36,9 @@ def _heading(width: int) -> list[Span]:
 
 def _lines(view: IncidentView, ui: UiState, width: int) -> tuple[list[list[Span]], int]:
     lines: list[list[Span]] = []
-    family, place, now = "", 0, view.running
+    family = ""
+    place = 0
+    now = view.running
     for listed in view.listed:
         if listed.family != family:
             family = listed.family

@@ -144,7 +144,8 @@ def _table(run: RunView, both: list[RunView], ui: UiState, width: int, room: int
     known = sorted(known, key=lambda name: (len(name), name)) if of_processes else known
     names = _rows_worth_showing(known, both, max(0, room - 1))
     hidden = len(known) - len(names) + run.rows_left_out
-    texts, named = _texts(run, names), _named_by_verdict(run)
+    texts = _texts(run, names)
+    named = _named_by_verdict(run)
     wide = [_texts(one, names) for one in both]
     begin = 1 + GAP + min(NAME_CELLS_MAX, max([len(run.view.title), *map(len, names)], default=0))
     cells = [
@@ -209,7 +210,8 @@ def _heading(run: RunView, at: dict[int, int]) -> list[Span]:
 
 
 def _text(run: RunView, name: str, i: int, now_ns: int) -> Span:
-    cell, column = run.rows.get(name, {}).get(i), run.view.column[i]
+    cell = run.rows.get(name, {}).get(i)
+    column = run.view.column[i]
     if cell is None:
         return "·", "faint"
     if column.until:  # what stands now, and for how long

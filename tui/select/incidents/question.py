@@ -63,7 +63,8 @@ def rows(view: IncidentView, run: RunView, width: int) -> list[Row]:
             *questions,
         )
     questions = (*questions, f"{where}. Inject a fault?", f"The run is frozen. {asked}")
-    happened, each = offered_fault(run), _each(run)
+    happened = offered_fault(run)
+    each = _each(run)
     by_hand = " · g: pause 1–9 s · x: kill" if first.do in ON_PROCESSES else ""
     in_words = ", g to pause 1–9 s, x to kill" if by_hand else ""
     answers = (

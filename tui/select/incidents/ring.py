@@ -15,7 +15,8 @@ from tui.select.incidents.run_status import sign_of
 from tui.select.incidents.servers import current_activity, server_label, values_of_server
 from tui.state import Span, UiState
 
-WIDTH_LEAST, HEIGHT_LEAST = 44, 6
+WIDTH_LEAST = 44
+HEIGHT_LEAST = 6
 LABEL_CELLS = 10  # "●db3 +1200"
 BETWEEN = " · "
 STEPS = 720  # more than there are cells on any ring
@@ -25,8 +26,10 @@ def rows(run: RunView, ui: UiState, width: int, height: int) -> list[list[Span]]
     """For a room of at least `WIDTH_LEAST` × `HEIGHT_LEAST`."""
     canvas = Canvas(width, height)
     servers = run.view.ring
-    middle_x, middle_y = (width - 1) / 2, (height - 1) / 2
-    radius_x, radius_y = width / 2 - LABEL_CELLS - 1, middle_y
+    middle_x = (width - 1) / 2
+    middle_y = (height - 1) / 2
+    radius_x = width / 2 - LABEL_CELLS - 1
+    radius_y = middle_y
 
     def place(turn: float) -> Place:
         """Of a share of the way round, from the top and clockwise."""
@@ -91,7 +94,8 @@ def _draw_texts_inside(run: RunView, ui: UiState, canvas: Canvas, width: int) ->
         long.pop()
     lines = [line for story in stories for line in story][-room:]
     for number, spans in enumerate(lines):
-        x, y = (canvas.width - width) // 2 + 1, (canvas.height - len(lines) + 1) // 2 + number
+        x = (canvas.width - width) // 2 + 1
+        y = (canvas.height - len(lines) + 1) // 2 + number
         for text, style in spans:
             canvas.put(x, y, text, style)
             x += len(text)

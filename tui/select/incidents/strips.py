@@ -32,7 +32,8 @@ def rows(run: RunView, width: int, room: int) -> list[list[Span]]:
     names = known[: max(0, len(known) - hidden)]
     if not names:
         return []
-    column, last = run.view.column[-1], len(run.view.column) - 1
+    column = run.view.column[-1]
+    last = len(run.view.column) - 1
     found = {name: _strip(run, name, last) for name in names}
     texts = {name: [_text(run, name, i) for i in range(last)] for name in names}
     starts = [1 + GAP + max(len(run.view.title), *map(len, names))]
@@ -47,7 +48,8 @@ def rows(run: RunView, width: int, room: int) -> list[list[Span]]:
     places = -(-longest // (pooled * folds))  # the longest strip fills all its lines alike
     lines = [_in_columns(starts, [(run.view.title, "axis"), *((one.title, "axis") for one in run.view.column)])]
     if pooled > 1:
-        long, short = f", max of {pooled}", f" 1:{pooled}"
+        long = f", max of {pooled}"
+        short = f" 1:{pooled}"
         lines[0].append((long if width_of(lines[0]) + len(long) <= width else short, "dim"))
     for name in names:
         cells = _strip_cells(column, found[name], pooled)

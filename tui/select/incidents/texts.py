@@ -72,7 +72,8 @@ def _lines_of_text(text: str, different: list[bool], folded: list[Range], high: 
 
 def _line_ranges(text: str, width: int) -> list[Range]:
     """Lines of whole words, as far as a word fits into one."""
-    lines, begin = [], 0
+    lines = []
+    begin = 0
     while len(text) - begin > width:
         blank = text.rfind(" ", begin, begin + width + 1)
         end = blank + 1 if blank > begin else begin + width
@@ -103,7 +104,8 @@ def differing_characters(text: str, others: list[str]) -> list[bool]:
 @lru_cache(maxsize=64)
 def _parts_missing_in_other(text: str, other: str) -> tuple[Range, ...]:
     """The parts that the other text does not have there."""
-    mine, theirs = _WORD.findall(text), _WORD.findall(other)
+    mine = _WORD.findall(text)
+    theirs = _WORD.findall(other)
     starts = [0]
     for word in mine:
         starts.append(starts[-1] + len(word))

@@ -60,7 +60,8 @@ def _titles(run: RunView, known: Sequence[str], ui: UiState, pooled: int, cells:
     ]  # omit a count that would be truncated
     if pooled == 1:
         return titles
-    long, short = f" worst of {pooled}", f" 1:{pooled}"
+    long = f" worst of {pooled}"
+    short = f" 1:{pooled}"
     said = long if all(width_of(title) + len(long) <= cells for title in titles) else short
     return [[*title, (said, "dim")] if width_of(title) + len(said) <= cells else title for title in titles]
 

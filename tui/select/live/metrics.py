@@ -106,7 +106,8 @@ def _faults(view: ClusterView, ui: UiState, width: int, room: int) -> list[Row]:
 def _fault(view: ClusterView, fault: FaultView, width: int) -> Row:
     its = fault.fault
     left = left_us(view, its)
-    number, text = f" #{its.id:<2} ", display_command(its.text)
+    number = f" #{its.id:<2} "
+    text = display_command(its.text)
     ends = f"{duration(left)} left" if its.until_us else f"for {duration(view.now_us - its.at_us)}"
     if its.until_us and len(number + text + ends) + 1 > width:
         ends = duration(left)
@@ -132,7 +133,8 @@ def _lights(view: ClusterView, ui: UiState, width: int, room: int) -> list[Row]:
         if len(lines) >= room - 1 > 0 and place < len(noted) - 1:
             return [*lines, ((f" {mark} and {len(noted) - place} more (press 6 to list)", style),)]
         status = f"{display_check(light.light)} {light.state}"
-        told, rows_max = f"{status}: {describe_check(light)}", 2 if spare > 0 or not place else 1
+        told = f"{status}: {describe_check(light)}"
+        rows_max = 2 if spare > 0 or not place else 1
         if rows_max == 1 and len(told) > width - 4:
             told = status  # the beginning of its evidence says nothing
         rows = wrapped(told, width - 1, style, f" {mark} ", style, lines_max=rows_max)

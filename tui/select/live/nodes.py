@@ -31,10 +31,13 @@ COLUMNS = (
     ("side", 5, 8),
 )
 NAME_CELLS = 7
-ROLE_CELLS, ROLE_CELLS_SPELLED = 4, 12
-FAULT_CELLS, FAULT_CELLS_SPELLED = 14, 16
+ROLE_CELLS = 4
+ROLE_CELLS_SPELLED = 12
+FAULT_CELLS = 14
+FAULT_CELLS_SPELLED = 16
 # Roles are spelled out if that leaves room for the term and commit columns, and the cluster is small.
-SPELLED_WIDTH_MIN, SPELLED_NODES_MAX = 48, 16
+SPELLED_WIDTH_MIN = 48
+SPELLED_NODES_MAX = 16
 # Names that do not fit the role column. The fault column says "stale leader" in full.
 SHORT_ROLES = {"stale leader": "leader?", "pre-candidate": "pre-cand."}
 # Kinds that act on links or clocks, as they read in the fault column.
@@ -146,7 +149,8 @@ def _body(
         if grouped and node.side != side:
             side = node.side
             body.append(("", _side_heading(view, ui, states, side, width)))
-        here, marked = name == ui.cursor, name in ui.marked
+        here = name == ui.cursor
+        marked = name in ui.marked
         style = "cursor" if here else "marked" if marked else side_style(node.side) if split(view) else ""
         lag = None if leader is not None and leader.node == name else top - _commit(node)
         note = tuple(_trouble_of_node(view, ui, node, states[name], faults.get(name, ())))
@@ -160,7 +164,8 @@ def _body(
 def _side_heading(view: ClusterView, ui: UiState, states: dict[NodeId, str], side: int, width: int) -> Row:
     quorum = quorums(view)[side]
     line = "─" if not ui.ascii else "-"
-    letter, count = side_letter(side), f" {quorum.count}/{len(voters_of(view))} "
+    letter = side_letter(side)
+    count = f" {quorum.count}/{len(voters_of(view))} "
     head = [
         (f" {line} ", "line"),
         (letter, f"{side_style(side)}+bold"),

@@ -161,7 +161,8 @@ def _cell(value: int, ui: UiState) -> Span:
 
 def _half_block_matrix(view: ClusterView, ui: UiState, order: list[NodeId], width: int, height: int) -> list[Row]:
     """Half blocks: one column per subject, two observers per row; pooled when even that is too large."""
-    columns_room, lines_room = width - LABEL_CELLS, max(1, height - 2)
+    columns_room = width - LABEL_CELLS
+    lines_room = max(1, height - 2)
     pool = max(-(-len(order) // max(1, columns_room)), -(-len(order) // (2 * lines_room)), 1)
     grid = _down(matrix(view, order, pool), pool)
     firsts = order[::pool]
@@ -190,7 +191,8 @@ def _down(grid: list[tuple[int, ...]], pool: int) -> list[tuple[int, ...]]:
 def _half_row(upper: Sequence[int], lower: Sequence[int], ui: UiState) -> list[Span]:
     """Neighbours of one look become one span."""
     spans: list[Span] = []
-    text, style = "", ""
+    text = ""
+    style = ""
     for above, below in zip(upper, lower, strict=True):
         glyph, its = _half(above, below, ui)
         if its == style:
@@ -198,7 +200,8 @@ def _half_row(upper: Sequence[int], lower: Sequence[int], ui: UiState) -> list[S
         else:
             if text:
                 spans.append((text, style))
-            text, style = glyph, its
+            text = glyph
+            style = its
     return [*spans, (text, style)]
 
 

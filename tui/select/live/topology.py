@@ -60,8 +60,10 @@ def _places(ui: UiState, sides: Sequence[tuple[NodeId, ...]], canvas: Canvas) ->
 
 def _ring(side: tuple[NodeId, ...], left: int, width: int, height: int) -> dict[NodeId, Place]:
     """The first node on top, then clockwise."""
-    middle_x, middle_y = left + (width - 1) / 2, (height - 1) / 2
-    radius_x, radius_y = max(0.0, width / 2 - MARGIN_CELLS), max(0.0, height / 2 - 1)
+    middle_x = left + (width - 1) / 2
+    middle_y = (height - 1) / 2
+    radius_x = max(0.0, width / 2 - MARGIN_CELLS)
+    radius_y = max(0.0, height / 2 - 1)
     places: dict[NodeId, Place] = {}
     for number, node in enumerate(side):
         angle = 2 * math.pi * number / len(side) - math.pi / 2
@@ -131,7 +133,8 @@ def _captions(view: ClusterView, sides: Sequence[tuple[NodeId, ...]], width: int
     free = 0  # from here on nothing is written yet
     shown = [quorum for quorum, side in zip(quorums(view), view.sides or sides, strict=True) if side]
     for number, quorum in enumerate(shown):
-        word, style = quorum.word, VERDICTS[quorum.word]
+        word = quorum.word
+        style = VERDICTS[quorum.word]
         left = _left_edge(number, sides, width) + 1
         right = _left_edge(number + 1, sides, width)
         letter = f"{side_letter(number)} " if split(view) else ""

@@ -84,9 +84,11 @@ def _progress(view: ClusterView, voters: Sequence[NodeId]) -> dict[NodeId, PeerP
 
 def _axis(frame: _Layout) -> list[list[Span]]:
     """The indexes above the lanes, and a tick under each."""
-    numbers, ticks = [" "] * frame.cells, [" "] * frame.cells
+    numbers = [" "] * frame.cells
+    ticks = [" "] * frame.cells
     for index in range(-(-frame.first // STEP) * STEP, frame.first + frame.cells, STEP):
-        text, column = str(index), index - frame.first
+        text = str(index)
+        column = index - frame.first
         start = column - len(text) + 1
         if start >= 0 and all(cell == " " for cell in numbers[max(0, start - 1) : start]):
             numbers[start : column + 1] = text
@@ -183,7 +185,8 @@ def _cell(text: str, cells: int) -> str:
 
 def _head(view: ClusterView, ui: UiState, node: NodeView, frame: _Layout) -> list[Span]:
     state = frame.states[node.node]
-    picked, marked = node.node == ui.cursor, node.node in ui.marked
+    picked = node.node == ui.cursor
+    marked = node.node in ui.marked
     spans: list[Span] = [(("▸" if picked else "•" if marked else " ") + " ", "cursor" if picked else "marked")]
     if split(view):
         letter = side_letter(node.side)
@@ -195,7 +198,8 @@ def _head(view: ClusterView, ui: UiState, node: NodeView, frame: _Layout) -> lis
 
 def _figures(view: ClusterView, node: NodeView, frame: _Layout) -> dict[str, Span]:
     """Return the text and style of each column on the right, by key."""
-    state, progress = node.state, frame.progress.get(node.node)
+    state = node.state
+    progress = frame.progress.get(node.node)
     vote = "" if state is None or state.vote is None else ("self" if state.vote == node.node else state.vote)
     return {
         "next": (str(progress.next_index) if progress else "–", ""),

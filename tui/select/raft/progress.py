@@ -17,7 +17,8 @@ from tui.standing import faulty_links, has_quorum_contact
 from tui.state import Row, Span, UiState
 
 BAR_CELLS_MAX = 24
-FIXED_CELLS, CAUSE_CELLS = 52, 22
+FIXED_CELLS = 52
+CAUSE_CELLS = 22
 NARROW = FIXED_CELLS + CAUSE_CELLS  # below it next index and state give way to the cause
 # Lags are drawn against the worst of them, but never against less: three entries behind is not a full bar.
 LAG_SCALE_LEAST = 20
@@ -53,7 +54,8 @@ def _table(view: ClusterView, ui: UiState, leader: NodeState, width: int, height
     shown = window_around(len(peers), focus, room)
     worst = max((_lag(leader, peer) or 0 for peer in peers), default=0)
     scale = max(LAG_SCALE_LEAST, worst)
-    states, links = states_of(view), faulty_links(view)
+    states = states_of(view)
+    links = faulty_links(view)
     for place in shown:
         peer = peers[place]
         spans = _figures(view, ui, leader, peer, states.get(peer.node, "starting"))
@@ -70,7 +72,8 @@ def _table(view: ClusterView, ui: UiState, leader: NodeState, width: int, height
 
 def _title(view: ClusterView, leader: NodeState, width: int) -> list[Span]:
     holding = 1 + sum(peer.match_index >= leader.commit for peer in leader.progress)
-    voters, quorum = len(voters_of(view)), quorum_of(view)
+    voters = len(voters_of(view))
+    quorum = quorum_of(view)
     heard = has_quorum_contact(view, leader)
     held = f" · commit {leader.commit} on {count(holding, 'node')}"
     group = f" is the leader in term {leader.term}: {count(voters, 'voter')}, quorum {quorum}"

@@ -77,7 +77,8 @@ def _time_shown(view: ClusterView) -> Micros:
 
 
 def _ribbon(view: ClusterView, gaps: list[Gap], width: int, *, ascii: bool) -> list[Span]:
-    head, tail = "leader ", "▶ now" if not view.closed else " end"
+    head = "leader "
+    tail = "▶ now" if not view.closed else " end"
     if ascii:
         tail = "> now"
     cells = max(1, width - len(head) - len(tail))
@@ -122,7 +123,8 @@ def _paint_reign(
 
 
 def _write_name(reign: LeaderTerm, paint: list[Span], start: int, stop: int) -> None:
-    style, label = term_style(reign.term), f"{reign.term} {reign.node} "
+    style = term_style(reign.term)
+    label = f"{reign.term} {reign.node} "
     free = [cell for cell in range(start, stop) if paint[cell][1] == style]
     if len(free) > len(label):
         for cell, letter in zip(free, label, strict=False):

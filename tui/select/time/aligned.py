@@ -24,7 +24,8 @@ def sides(view: DebugView, ui: UiState) -> tuple[Future, Future] | None:
 @lru_cache(maxsize=4)
 def lines(left: Future, right: Future, opened: chosen.Opened) -> tuple[Line, ...]:
     """Both from top to bottom, by time."""
-    ours, theirs = list(chosen.shown(left, opened)), list(chosen.shown(right, opened))
+    ours = list(chosen.shown(left, opened))
+    theirs = list(chosen.shown(right, opened))
     found: list[Line] = []
     i = j = 0
     while i < len(ours) or j < len(theirs):
@@ -32,7 +33,8 @@ def lines(left: Future, right: Future, opened: chosen.Opened) -> tuple[Line, ...
         other = theirs[j] if j < len(theirs) else None
         if one is not None and other is not None and _is_same_event(one, other):
             found.append((one, other))
-            i, j = i + 1, j + 1
+            i = i + 1
+            j = j + 1
         elif other is None or (one is not None and one.at_us <= other.at_us):
             found.append((one, None))
             i += 1

@@ -17,7 +17,8 @@ class Line:
 
     def __init__(self, width: int) -> None:
         self._width = width
-        self._text, self._styles = [" "] * width, [""] * width
+        self._text = [" "] * width
+        self._styles = [""] * width
 
     def put(self, x: int, text: str, style: str) -> None:
         shown = text[max(0, -x) : max(0, self._width - x)]

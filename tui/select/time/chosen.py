@@ -57,7 +57,8 @@ def places(future: Future, opened: Opened) -> Places:
 
 def place_of_message(future: Future, opened: Opened, message: int) -> int | None:
     """Of the row in which it was taken or lost. None: it is under way, or there is none of that number."""
-    known, record = places(future, opened), future.story.message(message)
+    known = places(future, opened)
+    record = future.story.message(message)
     if record is None or message in known.of_message:
         return known.of_message.get(message)
     end = record.taken or record.lost
@@ -139,7 +140,8 @@ def at_us(view: DebugView, ui: UiState) -> Micros:
 
 def moment_at_step(future: Future, now: Moment, to_step: int, to_message: int = 0) -> Moment:
     """The moment at which somebody stands who goes there (law 1)."""
-    opened, exact = now.opened, to_step
+    opened = now.opened
+    exact = to_step
     if not to_message:
         to_step = _last_shown(future, to_step)
     for row in future.rows:

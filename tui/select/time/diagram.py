@@ -20,7 +20,9 @@ from tui.select.time.arrows import Line
 from tui.select.time.lifelines import Columns
 from tui.state import Row, Span, UiState
 
-_TIME_CELLS, _MARK_CELL, _GUTTER = 7, 8, 10
+_TIME_CELLS = 7
+_MARK_CELL = 8
+_GUTTER = 10
 NAMED_EVERY = 40  # rows
 _ROWS_BEFORE = 3  # the chosen one, where two futures are compared: what matters there comes behind it
 _MARKS = {"here": ("▸", "marked"), "cause": ("↑", "accent"), "effect": ("↓", "good")}
@@ -32,7 +34,8 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     both = aligned.sides(view, ui)
     if both is not None:
         return side(view, ui, both, 0, width, height)
-    future, found = view.future, chosen.rows_of(view, ui)
+    future = view.future
+    found = chosen.rows_of(view, ui)
     if not found:
         return fit([(("starting the run …", "dim"),)], width, height, ascii=ui.ascii)
     at = chosen.place(view, ui)
@@ -43,7 +46,8 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
         **dict.fromkeys(related.causes(view, ui), "cause"),
     }
     marks[at] = "here"
-    shown, message = window_around(len(found), at, height - 1), chosen.message(view, ui)
+    shown = window_around(len(found), at, height - 1)
+    message = chosen.message(view, ui)
     lines = [_heading(future, placed, chosen.step(view, ui), width, ascii=ui.ascii)]
     lines += [
         _draw_row(future, found[place], placed, width, marks.get(place, ""), message if place == at else 0)
@@ -72,7 +76,8 @@ def row_at(view: DebugView, ui: UiState, height: int, line: int) -> int | None:
 
 def side(view: DebugView, ui: UiState, both: tuple[Future, Future], which: int, width: int, height: int) -> list[Row]:
     """One of two futures, as high as the other."""
-    future, row = both[which], chosen.row(view, ui)
+    future = both[which]
+    row = chosen.row(view, ui)
     if row is None:
         return fit([(("starting the run …", "dim"),)], width, height, ascii=ui.ascii)
     pairs = aligned.lines(*both, chosen.moment(ui).opened)
@@ -182,7 +187,8 @@ def _draw_note(line: Line, turn: Turn, placed: Columns, width: int) -> None:
 
 def sign_of(turn: Turn) -> tuple[str, str]:
     """What a turn made of its node, as a sign; ("", ""): nothing that others would notice."""
-    role, leader = turn.change("role"), turn.change("leader")
+    role = turn.change("role")
+    leader = turn.change("leader")
     if role is not None and role.after == "leader":
         return "★", "leader"
     if role is not None and role.after in ("candidate", "precandidate"):
@@ -240,7 +246,8 @@ def _draw_message(
     ends: set[NodeId],
 ) -> None:
     """`end`: the sign where it got to, when nobody took it."""
-    start, stop = placed.at[sent.sender], placed.at[sent.receiver]
+    start = placed.at[sent.sender]
+    stop = placed.at[sent.receiver]
     low, high = sorted((start, stop))
     passed = {node: x for node, x in placed.at.items() if low < x < high}
     crossed = [x for node, x in passed.items() if node not in ends]

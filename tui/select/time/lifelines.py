@@ -19,7 +19,10 @@ from tui.state import Span
 
 LINES = {"leader": "┃", "stale": "┃", "candidate": "╎", "paused": "‖", "dead": " ", "starting": " "}
 GAP_LEAST = 7  # between two nodes
-_LEFT, _RIGHT, _RIGHT_NARROW, _NARROW = 2, 15, 5, 90
+_LEFT = 2
+_RIGHT = 15
+_RIGHT_NARROW = 5
+_NARROW = 90
 
 
 class NodeAtStep(msgspec.Struct, frozen=True):
@@ -73,7 +76,8 @@ def columns(
 
     `left_out`: so many more there are.
     """
-    left, right = first + _LEFT, _RIGHT if width >= _NARROW else _RIGHT_NARROW
+    left = first + _LEFT
+    right = _RIGHT if width >= _NARROW else _RIGHT_NARROW
     room = max(1, width - left - right)
     most = max(1, room // GAP_LEAST + 1)
     return _columns(tuple(nodes), left, room, most, wanted if len(nodes) > most else frozenset(), left_out, cut)

@@ -40,7 +40,8 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _message_rows(view: DebugView, ui: UiState, width: int) -> Iterator[Row]:
-    row, story = chosen.row(view, ui), view.future.story
+    row = chosen.row(view, ui)
+    story = view.future.story
     if row is None:
         return
     if row.kind == FAULT:
@@ -54,7 +55,8 @@ def _message_rows(view: DebugView, ui: UiState, width: int) -> Iterator[Row]:
         yield from [((f"{lost:>8,}  ", "bad"), ("lost", "dim"))] if lost else []
         return
     number = chosen.message(view, ui)
-    message_record, turn = story.message(number), chosen.turn(row, number)
+    message_record = story.message(number)
+    turn = chosen.turn(row, number)
     if message_record is not None:
         yield from _sent_and_taken(story, message_record, width)
     elif turn is not None:

@@ -64,7 +64,8 @@ def _answer(view: DebugView) -> list[tuple[str, str]]:
 
 def _rows_from(lines: list[Row], first: int, height: int, ui: UiState) -> list[Row]:
     """As many as fit (law 1)."""
-    shown, more = lines[first : first + height], len(lines) - first - height
+    shown = lines[first : first + height]
+    more = len(lines) - first - height
     if more > 0 and height >= _COUNTED_LEAST:
         shown[-1] = (
             (f"{'':{_STEP}}… {count(more + 1, 'more line')}: ", "dim"),

@@ -49,7 +49,8 @@ def _causes_of_row(future: Future, row: DiagramRow, message: int) -> tuple[Reaso
 
 def effect_beyond_fold(view: DebugView, ui: UiState) -> Reason | None:
     """What of a fold led to something behind it: the newest cause there of the next row that has one."""
-    fold, here = chosen.row(view, ui), chosen.place(view, ui)
+    fold = chosen.row(view, ui)
+    here = chosen.place(view, ui)
     assert fold is not None, "it is asked of a fold"
     held = {number for one in fold.inside for number in one.messages}
     for row in chosen.rows_of(view, ui)[here + 1 : here + 1 + _ROWS_MAX]:
@@ -72,13 +73,16 @@ def cause(view: DebugView, ui: UiState) -> Reason | None:
     if turn is not None:
         claim = one_step_back(view.future.story, turn)
         return None if claim is None else reasons_of([claim])[0]
-    here, message = chosen.step(view, ui), chosen.message(view, ui)
+    here = chosen.step(view, ui)
+    message = chosen.message(view, ui)
     return next((reason for reason in reasons(view, ui)[1:] if reason.step < here and reason.message != message), None)
 
 
 def causes(view: DebugView, ui: UiState) -> frozenset[int]:
     """The rows in which the causes stand."""
-    future, opened, told = view.future, chosen.moment(ui).opened, reasons(view, ui)
+    future = view.future
+    opened = chosen.moment(ui).opened
+    told = reasons(view, ui)
     places = [chosen.place_of_message(future, opened, _request_for_vote(future.story, one.message)) for one in told]
     for one in told[1:]:
         place = chosen.place_of_message(future, opened, one.message)

@@ -40,7 +40,8 @@ def columns(
     view: DebugView, ui: UiState, future: Future, first: int, width: int, involved: frozenset[NodeId]
 ) -> Columns:
     """Between cell `first` and `width`, for those that are shown. `involved`: in the chosen row."""
-    shown, cut = future.nodes, sides(view, ui, future)
+    shown = future.nodes
+    cut = sides(view, ui, future)
     if only_voters(view, ui) and (voting := voters(future)):
         shown = tuple([node for node in shown if node in voting or node in involved])
     if cut is not None:

@@ -18,7 +18,8 @@ from tui.state import Row, Span, UiState
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """` ▒1━━━┼▒2━●━━ 1.1880 of 16.2 s`: digits are terms, `▒` nobody leads, `┼` a fault begins, or something is found, `●` here."""
-    future, at_us = view.future, chosen.at_us(view, ui)
+    future = view.future
+    at_us = chosen.at_us(view, ui)
     times = f" {at_us / 1e6:.3f} of {future.length_us / 1e6:.1f} s "
     cells = max(1, width - len(times) - 1)
     line = list(_line_of_leaders(future, cells, ui.filter))
@@ -40,7 +41,8 @@ def _line_of_leaders(future: Future, cells: int, search: str) -> tuple[Span, ...
     line: list[Span] = [("▒", "warn")] * cells
     spans = [(began, until, term) for (began, term), (until, _) in pairwise([*leads, (future.length_us, 0)])]
     for began_us, until_us, term in sorted(spans, key=lambda span: not span[2]):
-        first, last = _cell(began_us, future.length_us, cells), _cell(until_us, future.length_us, cells)
+        first = _cell(began_us, future.length_us, cells)
+        last = _cell(until_us, future.length_us, cells)
         for cell in range(first, last + 1):
             line[cell] = ("━", term_style(term)) if term else ("▒", "warn")
     for (_, before), (at_us, term) in pairwise([(0, 0), *leads]):

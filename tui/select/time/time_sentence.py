@@ -40,7 +40,8 @@ _FOR_NEWCOMERS: Final = " Each row is one event; press ↓ for the next. Symbols
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """Folded to the width; what has no room ends in an ellipsis."""
-    row, notice = chosen.row(view, ui), chosen.moment(ui).notice
+    row = chosen.row(view, ui)
+    notice = chosen.moment(ui).notice
     text = (
         f"{view.busy} …{'  esc to cancel' * view.ends}"
         if view.busy
@@ -93,7 +94,8 @@ def _votes_still_needed(story: Story, row: DiagramRow, sent: SentMessage) -> str
     asked = {
         one.receiver for turn in story.turns_of(sent.receiver, row.last) for one in turn.sent if _asks_for(one, sent)
     }
-    have, needed = len(votes) + 1, majority(len(asked) + 1)
+    have = len(votes) + 1
+    needed = majority(len(asked) + 1)
     if have >= needed:
         return f" {sent.receiver} has enough votes without this one."
     counted = f"{count(have, 'vote')}, including its own, and needs {needed}"
@@ -133,7 +135,9 @@ def _explain_note(row: DiagramRow) -> str:
 
 
 def _explain_vote_request(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
-    asker, term, asked = sent[0].sender, sent[0].term, _joined_names(one.receiver for one in sent)
+    asker = sent[0].sender
+    term = sent[0].term
+    asked = _joined_names(one.receiver for one in sent)
     if sent[0].kind == PRE_VOTE:
         return f"{asker} asks {asked} whether it could win term {term}. A pre-vote is not binding and does not start a new term."
     votes = "their votes" if len(sent) > 1 else "its vote"
@@ -153,7 +157,9 @@ def _explain_vote_answers(story: Story, row: DiagramRow, sent: Sequence[SentMess
     if not _grants(sent[0]):
         return _explain_refusals(story, sent)
     late = late_votes(row)
-    candidate, term, ahead = sent[0].receiver, sent[0].term, sent[0].kind == PRE_VOTE_RESPONSE
+    candidate = sent[0].receiver
+    term = sent[0].term
+    ahead = sent[0].kind == PRE_VOTE_RESPONSE
     in_time = [one for one in sent if one.number not in late]
     voters = _joined_names(one.sender for one in in_time)
     some = len({one.sender for one in in_time}) > 1
@@ -186,7 +192,8 @@ def _explain_refusals(story: Story, sent: Sequence[SentMessage]) -> str:
 
 
 def _explain_append(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
-    leader, told = sent[0].sender, _joined_names(one.receiver for one in sent)
+    leader = sent[0].sender
+    told = _joined_names(one.receiver for one in sent)
     cut = next((turn for turn in row.turns if turn.cut is not None), None)
     if cut is not None and cut.cut is not None:
         what = f"{cut.node} has {entry_range(*cut.cut)} from another term, in conflict with {leader}'s log"
@@ -210,11 +217,9 @@ def _explain_append(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
 
 
 def _explain_other_message(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
-    senders, receivers, some = (
-        _joined_names(one.sender for one in sent),
-        _joined_names(one.receiver for one in sent),
-        len({one.sender for one in sent}) > 1,
-    )
+    senders = _joined_names(one.sender for one in sent)
+    receivers = _joined_names(one.receiver for one in sent)
+    some = len({one.sender for one in sent}) > 1
     match sent[0].message:
         case Appended(accepted=False):
             lacks = "their logs lack" if some else "its log lacks"

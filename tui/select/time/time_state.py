@@ -18,7 +18,8 @@ from tui.state import Row, Span, UiState
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """One row."""
-    future, step = view.future, chosen.step(view, ui)
+    future = view.future
+    step = chosen.step(view, ui)
     traced = [node for node in future.nodes if future.story.gap_at(node, step) is None]
     now = {node: lifelines.node_at_step(future.story, node, step) for node in future.nodes}
     leads = sorted(

@@ -10,7 +10,8 @@ from tui.state import Row, Span, UiState
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """One row. Where it has no room for all, a search that found nothing here is left out."""
-    row, number = chosen.row(view, ui), chosen.message(view, ui)
+    row = chosen.row(view, ui)
+    number = chosen.message(view, ui)
     message_record = view.future.story.message(number)
     spans: list[Span] = []
     if row is not None and message_record is not None:
@@ -21,7 +22,9 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
             else ""
         )
         spans += [(" message ", "dim"), (f"m{number} {sent.sender} → {sent.receiver}", "text"), (which, "dim")]
-    search, futures, found = list[Span](), list[Span](), chosen.moment(ui).found
+    search = list[Span]()
+    futures = list[Span]()
+    found = chosen.moment(ui).found
     if ui.filter:
         search = [("   search ", "dim"), (ui.filter, "accent"), (f" {found}" if found else "", "text")]
     if len(view.futures) > 1:

@@ -59,7 +59,8 @@ def fitting(texts: Iterable[str], room: int) -> str:
 
 def names(sent: SentMessage, *, late: bool = False) -> tuple[str, ...]:
     """What a message is called on its arrow, the longest first. `late`: a vote that decides nothing any more."""
-    kind, short = sent.kind, _SHORT.get(sent.kind, sent.kind)
+    kind = sent.kind
+    short = _SHORT.get(sent.kind, sent.kind)
     match sent.message:
         case Vote(granted=granted, pre=True):
             named: tuple[str, ...] = (
