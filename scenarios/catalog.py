@@ -19,9 +19,9 @@ import msgspec
 
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.input_files import read_input
-from cluster.input_limits import SPEC_BYTES_MAX
-from cluster.plaintext import NotText, text_of
+from cluster.text.input_files import read_input
+from cluster.text.input_limits import SPEC_BYTES_MAX
+from cluster.text.plaintext import NotText, text_of
 from scenarios.card.model import Card, choose, read_card
 from scenarios.model import Metamorphic
 from scenarios.records import Judgement, Params, Records

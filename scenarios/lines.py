@@ -19,7 +19,7 @@ from typing import Any
 import msgspec
 
 from cluster.core.errors import EnvironmentFailed
-from cluster.platform import sync_data
+from cluster.runtime.platform import sync_data
 from cluster.workload.run_clock import has_lab_clock, now_us
 
 GENESIS = "0" * 64

@@ -9,7 +9,7 @@ from typing import Any
 
 import msgspec
 
-from cluster.framing import Codec
+from cluster.net.framing import Codec
 from scenarios.card.links import Rule
 
 

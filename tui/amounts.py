@@ -15,7 +15,7 @@ import click
 from cluster.commands.quantities import both_readings, read_duration, read_number, read_pace, read_range
 from cluster.commands.spelling import named
 from cluster.core.types import SECOND, Micros
-from cluster.input_limits import NUMBER_DIGITS_MAX
+from cluster.text.input_limits import NUMBER_DIGITS_MAX
 
 
 def _spellings_hint(text: str) -> str:

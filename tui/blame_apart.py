@@ -78,7 +78,7 @@ class Blame:
 
 def _run_blame_process() -> None:
     """The process: a setup comes in, what was said goes out."""
-    from cluster.platform import die_with_parent  # nobody else needs it here
+    from cluster.runtime.platform import die_with_parent  # nobody else needs it here
 
     die_with_parent(int(sys.argv[1]))
     debugger = Debugger(msgspec.json.decode(sys.stdin.buffer.read(), type=Setup), lambda name, data: None)

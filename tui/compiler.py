@@ -23,8 +23,8 @@ from typing import Any
 import msgspec
 import psutil
 
-from cluster import extras, native
 from cluster.core.errors import EnvironmentFailed
+from cluster.runtime import extras, native
 
 Tell = Callable[[str], None]
 
@@ -55,7 +55,7 @@ setup(name="native", packages=[], ext_modules=extensions, script_args=["-q", "bu
 # Plays seeds, the first of them twice (code that runs for the first time is slow), and says what came of them.
 _PROOF = """\
 import json, sys, time
-from cluster import extras, native
+from cluster.runtime import extras, native
 from cluster.sim.run import run
 from cluster.sim.setup import Setup
 run(Setup(seed=0, steps=2_000))

@@ -17,11 +17,11 @@ import msgspec
 
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
-from cluster.documents import DocumentError, TomlSyntaxError, parse_toml
-from cluster.input_files import read_json, read_text
-from cluster.input_limits import SETTINGS_BYTES_MAX, STATE_BYTES_MAX
-from cluster.plaintext import look_alike_hint
-from cluster.platform import clipboard_command
+from cluster.runtime.platform import clipboard_command
+from cluster.text.documents import DocumentError, TomlSyntaxError, parse_toml
+from cluster.text.input_files import read_json, read_text
+from cluster.text.input_limits import SETTINGS_BYTES_MAX, STATE_BYTES_MAX
+from cluster.text.plaintext import look_alike_hint
 from tui.state import HISTORY_MAX
 
 FILE_NAME = "config.toml"

@@ -15,8 +15,8 @@ from typing import Any, Protocol
 from rich.cells import cell_len
 
 from cluster.core.errors import EnvironmentFailed
-from cluster.escaping import escape_controls
-from cluster.platform import clipboard_environment
+from cluster.runtime.platform import clipboard_environment
+from cluster.text.escaping import escape_controls
 from tui.config import OSC52
 from tui.select.drawing.spans import count
 from tui.state import DRILL

@@ -10,7 +10,7 @@ from collections.abc import Iterable
 
 from cluster.commands.roster import Pair
 from cluster.core.types import Micros, NodeId, sorted_by_number
-from cluster.faults import LinkFault
+from cluster.faults.plan import LinkFault
 from cluster.telemetry.events import FaultBegan, NodeState
 from cluster.telemetry.view import ClusterView, NodeView
 

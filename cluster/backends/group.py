@@ -21,7 +21,7 @@ import msgspec
 
 from cluster.backends.address import AddressForm
 from cluster.core.errors import UsageError
-from cluster.faults import LinkFault
+from cluster.faults.plan import LinkFault
 from cluster.processes.zygote import Report
 
 KINDS = {

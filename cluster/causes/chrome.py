@@ -20,10 +20,10 @@ from cluster.causes.sentences import reason_of_loss, seconds, sentence_of_turn
 from cluster.causes.story import Story
 from cluster.commands import display_command
 from cluster.core.types import Micros, NodeId, node_number, sorted_by_number
-from cluster.escaping import escape_controls
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import FaultBegan, FaultEnded, LightChanged
 from cluster.telemetry.turns import GOSSIP, START, SentMessage, Turn
+from cluster.text.escaping import escape_controls
 
 Event = dict[str, Any]
 _APART_US: Final = 0.001  # two turns of one node in the same microsecond

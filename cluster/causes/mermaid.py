@@ -15,9 +15,9 @@ from cluster.causes.export import Export
 from cluster.causes.sentences import changes_in_words, message_content, reason_of_loss, sentence_of_happening
 from cluster.causes.story import Story
 from cluster.core.types import NodeId, sorted_by_number
-from cluster.escaping import escape_identifier, escape_mermaid
 from cluster.telemetry.events import ProcessChanged
 from cluster.telemetry.turns import GOSSIP, HEARTBEAT, HEARTBEAT_RESPONSE, Happening, SentMessage, Turn
+from cluster.text.escaping import escape_identifier, escape_mermaid
 
 CHARACTERS_MAX: Final = 50_000
 _WORTH_A_LINE: Final = 20  # of what is left out: a line after each few would be half the diagram

@@ -16,8 +16,8 @@ from cluster.causes.export import Export
 from cluster.causes.sentences import reason_of_loss, sentence_of_turn
 from cluster.causes.story import Story
 from cluster.core.types import SECOND, NodeId, sorted_by_number
-from cluster.escaping import escape_identifier, escape_line
 from cluster.telemetry.turns import GOSSIP, SentMessage, Turn
+from cluster.text.escaping import escape_identifier, escape_line
 
 # How ShiViz finds events, hosts and clocks.
 PARSER: Final = r"(?<event>.*)\n(?<host>\S*) (?<clock>{.*})"

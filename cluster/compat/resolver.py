@@ -13,9 +13,9 @@ from pkgutil import resolve_name
 from types import ModuleType
 from typing import Any
 
-from cluster import native
 from cluster.compat import MovedModule, missing_attribute, table
 from cluster.compat.patches import add_keywords, rename_keywords
+from cluster.runtime import native
 
 
 class _ForwardingModule(MovedModule):

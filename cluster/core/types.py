@@ -22,7 +22,7 @@ VALUE_BYTES_MAX = 64 * 1024
 # One frame carries at most this much; a larger length prefix is an attack or a bug, and closes the connection.
 FRAME_BYTES_MAX = 4 * 1024 * 1024
 # Loopback carries 64 KiB datagrams, but a gossip exchange that needs more than this belongs in several rounds.
-# This exceeds the default socket buffers of macOS: call `cluster.platform.allow_datagram_size` on every gossip socket.
+# This exceeds the default socket buffers of macOS: call `cluster.runtime.platform.allow_datagram_size` on every gossip socket.
 DATAGRAM_BYTES_MAX = 16 * 1024
 # Entries per AppendEntries: bounds how long one message can hold a follower's loop.
 APPEND_ENTRIES_MAX = 512

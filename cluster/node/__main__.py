@@ -6,7 +6,7 @@ import sys
 from pathlib import Path
 
 from cluster.node.process import EXIT_USAGE, run
-from cluster.standard_streams import install_lossy_stderr
+from cluster.runtime.standard_streams import install_lossy_stderr
 
 if __name__ == "__main__":
     if len(sys.argv) != 2:

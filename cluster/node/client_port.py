@@ -11,10 +11,10 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from cluster import wire
 from cluster.core.effects import FromClient
 from cluster.core.errors import ProtocolError
 from cluster.core.kv.ops import Acknowledge, Reply, Unwatch, Watch
+from cluster.net import wire
 from cluster.node.inbox import Inbox
 
 INFLIGHT_MAX: Final = 1_024

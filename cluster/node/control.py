@@ -16,11 +16,11 @@ from collections import deque
 from collections.abc import Callable
 from typing import Final, cast
 
-from cluster import wire
+from cluster.clock.monotonic import now_us as true_us
 from cluster.core.errors import ProtocolError
 from cluster.core.types import FRAME_BYTES_MAX, MS, Micros, NodeId
-from cluster.framing import FrameSplitter
-from cluster.monotonic import now_us as true_us
+from cluster.net import wire
+from cluster.net.framing import FrameSplitter
 from cluster.node.failures import NoSupervisor
 from cluster.telemetry.control import (
     Batch,

@@ -9,13 +9,13 @@ import asyncio
 from collections.abc import Callable
 from typing import Final, Protocol, cast
 
-from cluster import wire
 from cluster.core.errors import ProtocolError
 from cluster.core.gossip.messages import GossipMessage
 from cluster.core.types import DATAGRAM_BYTES_MAX, NodeId
+from cluster.net import wire
 from cluster.node.complaints import Complaints
 from cluster.node.listener import Identity
-from cluster.platform import allow_datagram_size
+from cluster.runtime.platform import allow_datagram_size
 
 # Loopback takes datagrams at once; what piles up beyond this is old news by the time it could leave.
 BUFFER_BYTES_MAX: Final = 256 * 1024

@@ -9,10 +9,10 @@ from __future__ import annotations
 import asyncio
 from typing import Final, cast
 
-from cluster import wire
 from cluster.core.errors import ProtocolError
 from cluster.core.types import Dice, NodeId
-from cluster.framing import FrameSplitter
+from cluster.net import wire
+from cluster.net.framing import FrameSplitter
 from cluster.node.complaints import Complaints
 from cluster.node.lane import SendQueue
 from cluster.node.listener import HANDSHAKE_BYTES_MAX, HANDSHAKE_TIMEOUT_S, Identity, send_at_once

@@ -16,6 +16,8 @@ from collections.abc import Callable
 from typing import Any
 
 from cluster.causes.patterns import Pattern
+from cluster.clock.lab_clock import LabClock
+from cluster.clock.monotonic import now_us as true_us
 from cluster.core.clock import FreezeWatch, NodeClock
 from cluster.core.effects import (
     Answer,
@@ -33,9 +35,7 @@ from cluster.core.policy import RaftPolicy
 from cluster.core.raft.ready import Froze, Persist, Persisted, Tick
 from cluster.core.replica import Replica
 from cluster.core.types import MS, Micros, Role
-from cluster.faults import FaultPlan
-from cluster.lab_clock import LabClock
-from cluster.monotonic import now_us as true_us
+from cluster.faults.plan import FaultPlan
 from cluster.node.client_port import ClientPort
 from cluster.node.complaints import Complaints
 from cluster.node.control import ControlLink

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable
 from typing import Any, Final
 
 from cluster.core.types import SECOND, Dice, Micros, NodeId
-from cluster.faults import FaultPlan, LinkFault, NodeFault, decide
+from cluster.faults.plan import FaultPlan, LinkFault, NodeFault, decide
 
 HELD_MESSAGES_MAX: Final = 8_192
 HELD_BYTES_MAX: Final = 32 * 1024 * 1024

@@ -17,12 +17,12 @@ from typing import Final, Protocol, cast
 
 import msgspec
 
-from cluster import wire
 from cluster.core.errors import ProtocolError
 from cluster.core.types import NodeId
-from cluster.framing import FrameSplitter
+from cluster.net import wire
+from cluster.net.framing import FrameSplitter
 from cluster.node.complaints import Complaints
-from cluster.platform import set_connection_option
+from cluster.runtime.platform import set_connection_option
 
 CONNECTIONS_MAX: Final = 512
 # Strangers at the door. Beyond this the oldest is turned away: a peer proves itself within milliseconds, and must not

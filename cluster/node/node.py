@@ -21,11 +21,11 @@ from pathlib import Path
 import msgspec
 
 from cluster.causes.traps import traps
+from cluster.clock.lab_clock import LabClock
+from cluster.clock.monotonic import now_us as true_us
 from cluster.core.errors import CorruptLog, NewerFormat
 from cluster.core.replica import Replica
-from cluster.faults import FaultPlan
-from cluster.lab_clock import LabClock
-from cluster.monotonic import now_us as true_us
+from cluster.faults.plan import FaultPlan
 from cluster.node.complaints import Complaints
 from cluster.node.control import ControlLink, MessageToNode, connect
 from cluster.node.driver import Driver

@@ -10,12 +10,12 @@ import asyncio
 from collections.abc import Callable
 from typing import Any
 
-from cluster import wire
+from cluster.clock.monotonic import now_us as true_us
 from cluster.core.effects import Effect, FromGossip, FromPeer, ReplicaInput, Report, SendGossip, SendPeer
 from cluster.core.raft.ready import Persist, RaftEvent, Tick
 from cluster.core.replica import Replica
 from cluster.core.types import Micros, NodeId
-from cluster.monotonic import now_us as true_us
+from cluster.net import wire
 from cluster.node.transport import Transport
 from cluster.telemetry.changes import Fields, fields_of
 from cluster.telemetry.turn_reports import SENT, LossReport, Note, encode_turn_reports, turn_note

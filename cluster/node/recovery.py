@@ -27,8 +27,8 @@ from cluster.node.failures import StorageFailed
 from cluster.node.recovered import Recovered
 from cluster.node.salvage import Salvaged, salvage
 from cluster.node.segments import Segments
-from cluster.segfiles import segments_in
-from cluster.snapfiles import snapshots_in
+from cluster.storage.segment_files import segments_in
+from cluster.storage.snapshot_files import snapshots_in
 
 
 class Recovery(msgspec.Struct, frozen=True, omit_defaults=True):

@@ -14,13 +14,13 @@ from pathlib import Path
 
 import msgspec
 
-from cluster import segfiles, snapfiles, wal
 from cluster.core.errors import CorruptLog
 from cluster.core.raft.messages import Snapshot
-from cluster.input_files import read_file
-from cluster.input_limits import NODE_FILE_BYTES_MAX
 from cluster.node.recovered import Recovered
 from cluster.node.segments import lock
+from cluster.storage import segment_files, snapshot_files, wal
+from cluster.text.input_files import read_file
+from cluster.text.input_limits import NODE_FILE_BYTES_MAX
 
 
 class Salvaged(msgspec.Struct, frozen=True):
@@ -45,9 +45,9 @@ def salvage(directory: Path) -> Salvaged:
 def _read_damaged_log(directory: Path) -> Salvaged:
     damage: list[CorruptLog] = []
     snapshot = _readable_snapshot(directory, damage)
-    paths = segfiles.segments_in(directory)
+    paths = segment_files.segments_in(directory)
     if snapshot is not None and not paths:
-        damage.append(segfiles.missing_log_error(directory, snapshot))
+        damage.append(segment_files.missing_log_error(directory, snapshot))
     stretches = list(_undamaged_replays(paths, damage))
     last_seen = max([*(replay.last_index for replay, _ in stretches), *map(_last_index_after_damage, damage)])
     best = None
@@ -71,9 +71,9 @@ def _read_damaged_log(directory: Path) -> Salvaged:
 
 def _readable_snapshot(directory: Path, damage: list[CorruptLog]) -> Snapshot | None:
     """The newest that is whole: an older one is left when its successor was just made."""
-    for path in reversed(snapfiles.snapshots_in(directory)):
+    for path in reversed(snapshot_files.snapshots_in(directory)):
         try:
-            return snapfiles.decode(read_file(path, NODE_FILE_BYTES_MAX), str(path))
+            return snapshot_files.decode(read_file(path, NODE_FILE_BYTES_MAX), str(path))
         except CorruptLog as error:
             damage.append(error)
     return None
@@ -85,7 +85,7 @@ def _undamaged_replays(paths: Sequence[Path], damage: list[CorruptLog]) -> Itera
     cut_bytes = 0
     for path in paths:
         try:
-            cut_bytes = segfiles.read_segment(replay, path, last=path == paths[-1]).cut_bytes
+            cut_bytes = segment_files.read_segment(replay, path, last=path == paths[-1]).cut_bytes
         except CorruptLog as error:
             damage.append(error)
             yield replay, 0

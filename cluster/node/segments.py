@@ -20,13 +20,13 @@ from typing import Final
 
 import msgspec
 
-from cluster import segfiles, snapfiles, wal
 from cluster.core.errors import CorruptLog
 from cluster.core.raft.ready import Persist
 from cluster.node.failures import StorageFailed
 from cluster.node.recovered import Recovered
 from cluster.node.tail import Tail
-from cluster.wal_writer import WalWriter
+from cluster.storage import segment_files, snapshot_files, wal
+from cluster.storage.wal_writer import WalWriter
 
 # What a `Persist` and an entry take at most besides the entry's data: headers, hard state, truncation; term, kind, length.
 _RECORD_ROOM: Final = 256
@@ -48,7 +48,7 @@ class Segments:
         self._header: wal.SegmentHeader  # of the tail
         try:
             os.fsync(self._directory_fd)  # names, too: a former life can have died between a rename and this
-            replay, held, snapshot = segfiles.read(directory)
+            replay, held, snapshot = segment_files.read(directory)
             last_term = replay.entries[-1].term if replay.entries else replay.base_term or 0
             origin = wal.Origin(replay.last_index, last_term, replay.hard)
             begins_anew = replay.meet(snapshot, str(directory))  # before anything is changed: it may refuse
@@ -81,12 +81,12 @@ class Segments:
                 # The term first: no snapshot may be of a term that the node has not heard of.
                 term = msgspec.structs.replace(persist, truncate_from=None, entries=(), installed=False, commit=0)
                 self._write([*persists[begin:at], term])
-                snapfiles.save(self._directory, self._directory_fd, persist.snapshot)
+                snapshot_files.save(self._directory, self._directory_fd, persist.snapshot)
                 begin = at
                 last = persist
         self._write(persists[begin:])
         if last is not None and last.snapshot is not None:
-            snapfiles.forget_older(self._directory, last.snapshot.index)
+            snapshot_files.forget_older(self._directory, last.snapshot.index)
             self._forget_segments(last.keep_from)
 
     def _write(self, persists: Sequence[Persist]) -> None:
@@ -112,7 +112,7 @@ class Segments:
             finished = self._header
             self._tail = self._create_segment(tail.number + 1, sequence + 1, len(data))
             tail.close()
-            segfiles.mark_followed(segfiles.path_of(self._directory, tail.number), finished)
+            segment_files.mark_followed(segment_files.path_of(self._directory, tail.number), finished)
         self._last_index_before_segment.setdefault(self._tail.number, origin.last_index)
         self._tail.append(data)
         writer.all_synced()
@@ -120,7 +120,7 @@ class Segments:
     def _forget_segments(self, keep_from: int) -> None:
         """Oldest first, each durably before the next, so that what is left never has a gap."""
         while self._last_index_before_segment.get(self._oldest_segment + 1, keep_from) < keep_from:
-            segfiles.path_of(self._directory, self._oldest_segment).unlink()
+            segment_files.path_of(self._directory, self._oldest_segment).unlink()
             os.fsync(self._directory_fd)
             self._last_index_before_segment.pop(self._oldest_segment, None)
             self._oldest_segment += 1
@@ -147,17 +147,19 @@ class Segments:
         self._tail.close()
         os.close(self._directory_fd)
 
-    def _open_newest_segment(self, replay: wal.Replay, held: Sequence[segfiles.Segment], origin: wal.Origin) -> int:
+    def _open_newest_segment(
+        self, replay: wal.Replay, held: Sequence[segment_files.Segment], origin: wal.Origin
+    ) -> int:
         """Open the newest segment, or the first one ever; returns how many bytes of an unfinished write were zeroed."""
         if not held:
             self._writer = WalWriter(salt=secrets.randbits(32))
             self._tail = self._create_segment(1, 1, 0)
             return 0
         self._writer = WalWriter(replay.salt, replay.sequence, origin)
-        segfiles.mark_all_followed(held)
+        segment_files.mark_all_followed(held)
         newest = held[-1]
         if newest.cut_bytes:
-            segfiles.overwrite(newest.path, bytes(newest.cut_bytes), newest.written)  # Law 2
+            segment_files.overwrite(newest.path, bytes(newest.cut_bytes), newest.written)  # Law 2
         self._header = newest.header
         self._tail = Tail(newest.path, replay.segments, newest.size, newest.written)
         return newest.cut_bytes
@@ -165,13 +167,13 @@ class Segments:
     def _create_segment(self, number: int, first_sequence: int, room_bytes: int) -> Tail:
         """A new segment with room for `room_bytes`, durable with its name. All records before it are durable, too."""
         header = wal.SegmentHeader(number, first_sequence, self._writer.salt)
-        path, self._header = segfiles.create(self._directory, self._directory_fd, header, room_bytes)
+        path, self._header = segment_files.create(self._directory, self._directory_fd, header, room_bytes)
         return Tail(path, number, self._header.length, wal.SEGMENT_HEADER_BYTES)
 
 
 def has_log(directory: Path) -> bool:
     """Whether a node that starts here goes on with one."""
-    return bool(segfiles.segments_in(directory)) or bool(segfiles.segments_in(repaired_log_path(directory)))
+    return bool(segment_files.segments_in(directory)) or bool(segment_files.segments_in(repaired_log_path(directory)))
 
 
 def repaired_log_path(directory: Path) -> Path:

@@ -25,10 +25,10 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Final
 
+from cluster.clock.lab_clock import LabClock
+from cluster.clock.monotonic import now_us as true_us
 from cluster.core.raft.ready import Persist
 from cluster.core.types import Micros
-from cluster.lab_clock import LabClock
-from cluster.monotonic import now_us as true_us
 from cluster.node.segments import Segments
 
 # Persists in one write. Each is bounded by the protocol, so this bounds the write.

@@ -15,8 +15,8 @@ import os
 from pathlib import Path
 from typing import Final
 
-from cluster.platform import DIRECT_WRITE_FLAGS
-from cluster.segfiles import data_sync, write_at
+from cluster.runtime.platform import DIRECT_WRITE_FLAGS
+from cluster.storage.segment_files import data_sync, write_at
 
 # A multiple of every device's sector and of the memory page.
 BLOCK: Final = 4_096

@@ -13,11 +13,11 @@ import errno
 from collections.abc import Iterable, Sequence
 from typing import Any, Protocol
 
-from cluster import wire
 from cluster.core.errors import ProtocolError
 from cluster.core.gossip.messages import GossipMessage
 from cluster.core.types import Dice, Micros, NodeId
-from cluster.framing import Codec
+from cluster.net import wire
+from cluster.net.framing import Codec
 from cluster.node.complaints import Complaints
 from cluster.node.datagrams import Datagrams
 from cluster.node.dialer import Dialer

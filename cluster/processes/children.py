@@ -14,7 +14,7 @@ from collections.abc import Callable
 from typing import Final, cast
 
 from cluster.core.errors import ProtocolError
-from cluster.framing import FrameSplitter
+from cluster.net.framing import FrameSplitter
 from cluster.processes.zygote import REPORTS, REQUESTS, Exited, Kill, Refused, Report, Spawn, Started
 
 ZYGOTE_GONE: Final = "the zygote process exited"

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from cluster.platform import close_all_but
+from cluster.runtime.platform import close_all_but
 
 _TRIES, _RETRY_PAUSE_S = 50, 0.02  # processes below may write their last files while it begins
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import msgspec
 
-from cluster.platform import VM_COUNTERS_FILE
+from cluster.runtime.platform import VM_COUNTERS_FILE
 
 FROM_OUTSIDE = "from outside"  # of signals that nobody here has sent
 LINES_MAX = 10

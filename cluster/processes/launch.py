@@ -11,7 +11,7 @@ import subprocess
 from typing import IO
 
 from cluster.core.errors import EnvironmentFailed
-from cluster.framing import FrameSplitter
+from cluster.net.framing import FrameSplitter
 from cluster.processes import prestart
 
 _LAST_WORDS_BYTES_MAX = 64 * 1024

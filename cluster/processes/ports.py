@@ -15,7 +15,7 @@ from collections.abc import Iterable
 from itertools import islice
 
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.platform import ephemeral_ports
+from cluster.runtime.platform import ephemeral_ports
 
 _LOWEST = 15_000
 _HIGHEST = 65_535

@@ -16,7 +16,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.platform import SOCKET_PATH_BYTES_MAX
+from cluster.runtime.platform import SOCKET_PATH_BYTES_MAX
 
 SOCKET_NAME = "control.sock"
 PID_NAME = "pid"

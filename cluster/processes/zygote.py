@@ -20,13 +20,13 @@ from typing import NoReturn
 
 import msgspec
 
+from cluster.clock.monotonic import now_us
 from cluster.core.errors import ProtocolError
 from cluster.core.types import Micros
-from cluster.framing import Codec, FrameSplitter
-from cluster.monotonic import now_us
-from cluster.platform import SIGCHLD_ON_CONTINUE, close_all_but, die_with_parent
+from cluster.net.framing import Codec, FrameSplitter
 from cluster.processes.limits import refusal
-from cluster.standard_streams import install_lossy_stderr, install_lossy_stdout
+from cluster.runtime.platform import SIGCHLD_ON_CONTINUE, close_all_but, die_with_parent
+from cluster.runtime.standard_streams import install_lossy_stderr, install_lossy_stdout
 
 _LOG_BYTES_MAX = 1024 * 1024
 # By Python itself, in each child, when it first names a host.

@@ -18,10 +18,10 @@ from cluster.causes.reader import Answer, NotReached, Reader, Write
 from cluster.causes.recorded_run import RecordedRun
 from cluster.causes.sentences import message, seconds
 from cluster.causes.traps import is_trap
+from cluster.clock.monotonic import now_us
 from cluster.commands import model
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import MS, SECOND, Micros, NodeId
-from cluster.monotonic import now_us
 from cluster.session.live import LiveSession, LostSupervisor
 from cluster.telemetry.control import Caught, LabSpec, Turns
 from cluster.telemetry.events import CommandDone, Event, FreezeChanged, LabClosed, ProcessChanged

@@ -16,12 +16,12 @@ from typing import BinaryIO
 import msgspec
 
 from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.net.wire import heard_frames, history_frames
 from cluster.session.recorded import MAGIC as MAGIC
 from cluster.session.recorded import behind_history, with_checksum
 from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_json import record
-from cluster.wire import heard_frames, history_frames
 
 JOURNAL_BYTES_MAX = 1024 * 1024 * 1024
 HISTORY_BYTES_MAX = 512 * 1024 * 1024

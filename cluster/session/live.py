@@ -18,12 +18,13 @@ from pathlib import Path
 
 import msgspec
 
+from cluster.clock.monotonic import now_us
 from cluster.commands.grammar import parse
 from cluster.core.errors import EnvironmentFailed, FaultlineError, ProtocolError, UsageError
 from cluster.core.types import NodeId
-from cluster.framed_connection import FramedConnection
-from cluster.framing import HEADER_BYTES
-from cluster.monotonic import now_us
+from cluster.net.connection import FramedConnection
+from cluster.net.framing import HEADER_BYTES
+from cluster.net.wire import CONTROL
 from cluster.processes import launch, rundir
 from cluster.processes.exits import exit_of, last_words
 from cluster.session.opening import STARTUP_ANSWER
@@ -46,7 +47,6 @@ from cluster.telemetry.control import (
 )
 from cluster.telemetry.events import Event, LabClosed
 from cluster.telemetry.view import ClusterView
-from cluster.wire import CONTROL
 
 _OPEN_WITHIN_S = 15.0
 _WELCOME_WITHIN_S = 5.0

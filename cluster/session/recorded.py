@@ -19,11 +19,11 @@ import msgspec
 
 from cluster.core.errors import UNDECODABLE, NewerFormat, ProtocolError, UsageError
 from cluster.core.types import FRAME_BYTES_MAX
-from cluster.framing import HEADER_BYTES
+from cluster.net.framing import HEADER_BYTES
+from cluster.net.wire import CONTROL
 from cluster.telemetry.control import ControlMessage, Heard, History, HistoryLine, Turns
 from cluster.telemetry.events import Event
 from cluster.telemetry.legacy import upgrade_event
-from cluster.wire import CONTROL
 
 VERSION: Final = 1
 MARK: Final = b"FAULTLINE-RECORDING "  # every recording begins with it, whatever its version

@@ -18,14 +18,14 @@ import msgspec
 
 from cluster.core.errors import ProtocolError, UsageError
 from cluster.core.types import FRAME_BYTES_MAX, Micros, NodeId
-from cluster.framing import HEADER_BYTES
-from cluster.input_files import RejectedFile, open_file
-from cluster.input_limits import RECORDING_BYTES_MAX
+from cluster.net.framing import HEADER_BYTES
 from cluster.session.recorded import FRAME_BEGINNING, FrameContent, begin, decode_frame, unknown_types_text
 from cluster.telemetry.chapters import ChapterEventFilter, Outline, outline
 from cluster.telemetry.control import HistoryLine, Turns
 from cluster.telemetry.event_validation import batches_with_wrong_times, nodes_if_plausible
 from cluster.telemetry.events import Event, LabOpened
+from cluster.text.input_files import RejectedFile, open_file
+from cluster.text.input_limits import RECORDING_BYTES_MAX
 
 _SEARCHED_BYTES = 1 << 20
 _BEGIN_BYTES = 8  # more than what the body of a frame is known by

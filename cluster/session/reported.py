@@ -7,9 +7,9 @@ from typing import Final
 
 from cluster.causes.recorded_run import RecordedRun
 from cluster.core.errors import ProtocolError, UsageError
-from cluster.escaping import quote_path
 from cluster.session.recording import Recording
 from cluster.telemetry.events import LabOpened
+from cluster.text.escaping import quote_path
 
 ALL: Final = 1 << 62
 _TEXT_FIELDS: Final = ("role", "vote", "leader")

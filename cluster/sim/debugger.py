@@ -19,7 +19,6 @@ from cluster.causes.sentences import seconds
 from cluster.commands import model
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
-from cluster.escaping import quote_path
 from cluster.sim.blame import blamed, can_blame
 from cluster.sim.comparison import compared
 from cluster.sim.future import Future
@@ -30,6 +29,7 @@ from cluster.sim.repro import repro_of
 from cluster.sim.repro import written as repro_written
 from cluster.sim.setup import Setup, surroundings_of
 from cluster.telemetry.check_names import display_check
+from cluster.text.escaping import quote_path
 
 FUTURES_MAX: Final = 12
 BLAME_HINT: Final = "Run 'blame' to find the step where an injected bug takes effect."

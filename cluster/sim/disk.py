@@ -13,13 +13,13 @@ from collections.abc import Callable
 
 import msgspec
 
-from cluster import wal
 from cluster.core.raft.messages import Snapshot
 from cluster.core.raft.ready import Persist
 from cluster.core.types import Micros, NodeId
 from cluster.sim.dice import SeededDice
 from cluster.sim.stages import Forget, Recovered, Stage
-from cluster.wal_writer import WalWriter
+from cluster.storage import wal
+from cluster.storage.wal_writer import WalWriter
 
 # Small segments, so that logs roll over in the middle of a run.
 SEGMENT_BYTES = 32 * 1024

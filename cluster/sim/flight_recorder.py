@@ -16,6 +16,7 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
+from cluster.net.wire import CONTROL, heard_frames
 from cluster.sim.setup import STEPS_MAX, Setup
 from cluster.sim.stepped_run import SteppedRun
 from cluster.sim.turn_recorder import TurnRecorder
@@ -23,7 +24,6 @@ from cluster.telemetry import events as e
 from cluster.telemetry.control import HistoryLine, Turns
 from cluster.telemetry.turn_reports import LossReport, Note, encode_turn_reports, turn_note
 from cluster.telemetry.turns import FIELDS, NEW_NODE, RECORD, START, LostMessage, Record, SentMessage, Turn, Value
-from cluster.wire import CONTROL, heard_frames
 
 ITEMS_MAX: Final = 10_000  # events, node steps and lost messages
 RECORDING_BYTES_MAX: Final = 8 * 1024 * 1024  # before compression

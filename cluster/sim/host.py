@@ -19,7 +19,7 @@ from cluster.core.errors import FaultlineError, LawBroken
 from cluster.core.raft.ready import Froze, Persist, Persisted, Tick
 from cluster.core.replica import Replica
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.faults import NodeFault
+from cluster.faults.plan import NodeFault
 from cluster.sim.dice import SeededDice
 from cluster.sim.disk import Disk
 from cluster.sim.network import Link

@@ -16,9 +16,9 @@ from cluster.core.effects import FromGossip, FromPeer
 from cluster.core.gossip.messages import GossipMessage
 from cluster.core.raft.messages import Append, RaftMessage
 from cluster.core.types import SECOND, Micros
-from cluster.faults import LinkFault, decide
+from cluster.faults.plan import LinkFault, decide
+from cluster.net.wire import PEER
 from cluster.sim.setup import Surroundings
-from cluster.wire import PEER
 
 if TYPE_CHECKING:
     from cluster.sim.host import Host

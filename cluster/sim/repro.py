@@ -14,8 +14,6 @@ import msgspec
 
 from cluster.check.violation import Violation
 from cluster.core.errors import NewerFormat, UsageError
-from cluster.documents import DocumentError, decode_json
-from cluster.plaintext import NotText, text_of
 from cluster.sim.flight_recorder import record_run
 from cluster.sim.judge import RunListener
 from cluster.sim.overrides import override_of
@@ -23,6 +21,8 @@ from cluster.sim.run import Outcome, run
 from cluster.sim.schedule import schedule_of
 from cluster.sim.script_run import checked_script_lines
 from cluster.sim.setup import Setup, check_setup, surroundings_of
+from cluster.text.documents import DocumentError, decode_json
+from cluster.text.plaintext import NotText, text_of
 
 # Version 2 added scripts; 3 added debugger overrides and runs without a violation; 4 added the revisions and the recording.
 VERSION: Final = 4

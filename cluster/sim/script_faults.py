@@ -10,7 +10,7 @@ import msgspec
 from cluster.commands import display_command, model
 from cluster.commands.roster import Roster
 from cluster.core.errors import UsageError
-from cluster.leases import Lease, describe_ended
+from cluster.faults.leases import Lease, describe_ended
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.script import preconditions
 

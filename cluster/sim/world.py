@@ -17,8 +17,8 @@ from cluster.commands import Command, display_command, model
 from cluster.commands.roster import Roster
 from cluster.core.errors import CorruptLog, LawBroken, UsageError
 from cluster.core.types import MS, SECOND, Micros, NodeId, Role
-from cluster.faults import NodeFault, sides_of
-from cluster.leases import Lease, Leases
+from cluster.faults.leases import Lease, Leases
+from cluster.faults.plan import NodeFault, sides_of
 from cluster.sim.clients import Client, SteadyWriter
 from cluster.sim.dice import SeededDice
 from cluster.sim.eras import HotKeyChooser

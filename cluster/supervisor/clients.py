@@ -6,9 +6,9 @@ import asyncio
 from collections.abc import Callable
 from contextlib import suppress
 
+from cluster.clock.lab_clock import LabClock
 from cluster.core.errors import ProtocolError
 from cluster.core.types import SECOND
-from cluster.lab_clock import LabClock
 from cluster.supervisor.control_connection import ControlConnection
 from cluster.telemetry.control import (
     ControlMessage,

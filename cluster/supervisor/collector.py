@@ -12,12 +12,12 @@ import os
 from collections.abc import Callable
 from typing import Protocol
 
+from cluster.clock.lab_clock import LabClock
+from cluster.clock.monotonic import now_us
 from cluster.core.errors import ProtocolError
 from cluster.core.policy import RaftPolicy
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.faults import FaultPlan, plan_for_node
-from cluster.lab_clock import LabClock
-from cluster.monotonic import now_us
+from cluster.faults.plan import FaultPlan, plan_for_node
 from cluster.supervisor.clients import HearHistory, WorkloadClients
 from cluster.supervisor.control_connection import ConnectionHandler, ControlConnection
 from cluster.supervisor.event_hub import EventHub

@@ -12,9 +12,9 @@ from pathlib import Path
 import msgspec
 
 from cluster.core.errors import UNDECODABLE
-from cluster.input_files import read_file
-from cluster.input_limits import STATE_BYTES_MAX
 from cluster.telemetry.events import Event, LeaderCommit
+from cluster.text.input_files import read_file
+from cluster.text.input_limits import STATE_BYTES_MAX
 
 _FILE = "committed.json"
 

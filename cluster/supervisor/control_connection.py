@@ -13,9 +13,9 @@ from typing import Protocol, cast
 
 from cluster.core.errors import ProtocolError
 from cluster.core.types import FRAME_BYTES_MAX
-from cluster.framing import FrameSplitter
+from cluster.net.framing import FrameSplitter
+from cluster.net.wire import CONTROL
 from cluster.telemetry.control import ControlMessage, Hello
-from cluster.wire import CONTROL
 
 # Nodes, clients and seats are fewer; each connection costs a descriptor.
 CONNECTIONS_MAX = 512

@@ -18,11 +18,11 @@ import msgspec
 
 from cluster.core.errors import UNDECODABLE, EnvironmentFailed, NewerFormat, UsageError
 from cluster.core.types import NODES_MAX, NodeId, sorted_by_number
-from cluster.input_files import RejectedFile, read_file
-from cluster.input_limits import STATE_BYTES_MAX
 from cluster.supervisor.initial_voters import initial_voters_of
 from cluster.supervisor.profiles import NODES_USUAL, nodes_of, voters_of
 from cluster.telemetry.control import LabSpec
+from cluster.text.input_files import RejectedFile, read_file
+from cluster.text.input_limits import STATE_BYTES_MAX
 
 VERSION = 1
 _FILE = "group.json"

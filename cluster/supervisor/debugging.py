@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from cluster.net.wire import CONTROL
 from cluster.supervisor.lab import Lab
 from cluster.supervisor.seats import Seats
 from cluster.telemetry.control import Caught, GoOn, StopAt, Turns
-from cluster.wire import CONTROL
 
 
 def pass_on_turns(lab: Lab, seats: Seats, record: Callable[[bytes], None]) -> None:

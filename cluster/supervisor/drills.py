@@ -10,11 +10,11 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
+from cluster.clock.monotonic import now_us
 from cluster.commands.model import Every, Expect
 from cluster.commands.roster import Roster
 from cluster.core.types import MS, SECOND, Micros
-from cluster.leases import Lease
-from cluster.monotonic import now_us
+from cluster.faults.leases import Lease
 from cluster.supervisor.judges import all_sockets_read
 from cluster.supervisor.lab import Lab
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult

@@ -13,8 +13,8 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from cluster.clock.monotonic import now_us
 from cluster.core.types import NodeId
-from cluster.monotonic import now_us
 from cluster.processes.children import ZYGOTE_GONE, Children
 from cluster.processes.exits import FROM_OUTSIDE, Exit, OutOfMemoryKills, exit_of, last_words, size_of
 from cluster.processes.zygote import Continued, Exited, Refused, Report, Started, Stopped

@@ -11,11 +11,11 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from cluster import segfiles, snapfiles, wal
 from cluster.core.errors import CorruptLog, NewerFormat
 from cluster.core.raft.membership import Membership, decode_membership
 from cluster.core.raft.messages import EntryKind, Snapshot
 from cluster.core.types import NodeId
+from cluster.storage import segment_files, snapshot_files, wal
 
 
 def initial_voters_of(directory: Path, nodes: Sequence[NodeId]) -> tuple[NodeId, ...]:
@@ -36,13 +36,13 @@ def initial_voters_of(directory: Path, nodes: Sequence[NodeId]) -> tuple[NodeId,
 def _read_node_disk(directory: Path) -> tuple[wal.Replay, Snapshot | None] | None:
     log = wal.Replay()
     snapshot = None
-    paths = segfiles.segments_in(directory)
+    paths = segment_files.segments_in(directory)
     try:
         with suppress(CorruptLog):
             for path in paths:
-                segfiles.read_segment(log, path, last=path == paths[-1])
+                segment_files.read_segment(log, path, last=path == paths[-1])
         with suppress(CorruptLog):
-            snapshot = snapfiles.newest(directory)
+            snapshot = snapshot_files.newest(directory)
     except (NewerFormat, OSError):
         return None
     return log, snapshot

@@ -19,9 +19,9 @@ from msgspec.structs import replace
 from cluster.check.availability import GapMeter
 from cluster.check.invariants import Monitors
 from cluster.check.linearizability import LiveChecker
+from cluster.clock.lab_clock import LabClock
+from cluster.clock.monotonic import now_us
 from cluster.core.types import MS, SECOND, Micros
-from cluster.lab_clock import LabClock
-from cluster.monotonic import now_us
 from cluster.telemetry.control import NOT_SWAPPED, RESET, SLOT_PREFIX, Counted, History, HistoryLine
 from cluster.telemetry.events import AckedCounted, Event, LightChanged, OpsCounted
 from cluster.telemetry.hot_keys import hot_key_unused_from

@@ -16,13 +16,13 @@ from pathlib import Path
 import msgspec
 
 from cluster import __version__
+from cluster.clock.lab_clock import PARTS, LabClockSetter
+from cluster.clock.monotonic import now_us
 from cluster.commands.toggles import mistakes_in
 from cluster.core.policy import Policy
 from cluster.core.types import SECOND, Micros, NodeId, Role
-from cluster.faults import sides_of
-from cluster.lab_clock import PARTS, LabClockSetter
-from cluster.leases import Lease, Leases
-from cluster.monotonic import now_us
+from cluster.faults.leases import Lease, Leases
+from cluster.faults.plan import sides_of
 from cluster.processes import ports
 from cluster.processes.children import Children
 from cluster.supervisor import data

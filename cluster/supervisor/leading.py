@@ -10,9 +10,9 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
+from cluster.clock.monotonic import now_us
 from cluster.commands import model
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.monotonic import now_us
 from cluster.supervisor.collector import Collector
 from cluster.supervisor.event_hub import EventHub
 from cluster.telemetry.command_outcome import CommandResult

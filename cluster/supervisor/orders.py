@@ -11,6 +11,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any
 
+from cluster.clock.monotonic import now_us
 from cluster.commands import model
 from cluster.commands.grammar import parse
 from cluster.commands.roster import Roster
@@ -19,8 +20,7 @@ from cluster.commands.verbs import display_command
 from cluster.commands.verbs.lab_time import pace_text
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import NODES_MAX, SECOND, NodeId
-from cluster.leases import Lease, describe_ended
-from cluster.monotonic import now_us
+from cluster.faults.leases import Lease, describe_ended
 from cluster.supervisor.drills import OpenExpectation, repeat
 from cluster.supervisor.lab import Lab, fault_began_event
 from cluster.supervisor.leading import LeaderRequests

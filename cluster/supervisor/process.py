@@ -23,16 +23,16 @@ from typing import BinaryIO
 
 import msgspec
 
-from cluster import lab_clock
+from cluster.clock import lab_clock
+from cluster.clock.monotonic import now_us
 from cluster.core.errors import EnvironmentFailed, ProtocolError, UsageError
-from cluster.monotonic import now_us
 from cluster.processes import ports, rundir
 from cluster.processes.children import ZYGOTE_GONE, Children
 from cluster.processes.limits import THREADS_OF_A_NODE, check_limits, refusal
 from cluster.processes.zygote import fork_zygote
+from cluster.runtime.standard_streams import install_lossy_stderr
 from cluster.session.journal import HistoryFile, Journal
 from cluster.session.opening import STARTUP_ANSWER, read_spec
-from cluster.standard_streams import install_lossy_stderr
 from cluster.supervisor import data, opening
 from cluster.supervisor.collector import Collector
 from cluster.supervisor.debugging import pass_on_turns

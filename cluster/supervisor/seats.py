@@ -15,9 +15,10 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
+from cluster.clock.monotonic import now_us
 from cluster.commands.words import LINE_CHARS_MAX
 from cluster.core.errors import ProtocolError
-from cluster.monotonic import now_us
+from cluster.net.wire import CONTROL, heard_frames
 from cluster.supervisor.control_connection import ConnectionHandler, ControlConnection
 from cluster.supervisor.event_hub import EventHub
 from cluster.telemetry.control import (
@@ -47,7 +48,6 @@ from cluster.telemetry.events import (
     Shadow,
 )
 from cluster.telemetry.view import ClusterView
-from cluster.wire import CONTROL, heard_frames
 
 SEATS_MAX = 16
 _NAME_CHARS_MAX = 40

@@ -10,8 +10,8 @@ import asyncio
 from collections.abc import Awaitable
 from pathlib import Path
 
-from cluster.lab_clock import PARTS
-from cluster.monotonic import now_us
+from cluster.clock.lab_clock import PARTS
+from cluster.clock.monotonic import now_us
 from cluster.processes.children import ZYGOTE_GONE, Children
 from cluster.processes.exits import exit_of, last_words
 from cluster.supervisor.event_hub import EventHub

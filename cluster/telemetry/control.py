@@ -12,7 +12,7 @@ from cluster.core.gossip.messages import GossipMessage
 from cluster.core.policy import ClientPolicy, Policy, RaftPolicy
 from cluster.core.raft.messages import RaftMessage
 from cluster.core.types import Micros, NodeId
-from cluster.faults import FaultPlan
+from cluster.faults.plan import FaultPlan
 from cluster.telemetry.events import Event, NodeEvent
 from cluster.telemetry.view import ClusterView
 

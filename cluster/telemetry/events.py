@@ -11,7 +11,7 @@ import msgspec
 
 from cluster.core.raft.reasons import RoleReason, VoteReason
 from cluster.core.types import Micros, NodeId
-from cluster.faults import FaultPlan
+from cluster.faults.plan import FaultPlan
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.exits import UnexpectedExit as UnexpectedExit
 from cluster.telemetry.group_events import GroupChanged as GroupChanged

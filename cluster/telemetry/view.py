@@ -11,7 +11,7 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.core.types import Micros, NodeId
-from cluster.faults import FaultPlan
+from cluster.faults.plan import FaultPlan
 from cluster.telemetry.events import (
     AckedCounted,
     FaultBegan,

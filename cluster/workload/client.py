@@ -10,11 +10,11 @@ from __future__ import annotations
 import asyncio
 import random
 
+from cluster.clock.monotonic import now_us
 from cluster.core.kv.limits import refusal_reason
 from cluster.core.kv.ops import Cas, Get, Operation, Put, Reply, Scan
 from cluster.core.policy import ClientPolicy
 from cluster.core.types import Micros, NodeId
-from cluster.monotonic import now_us
 from cluster.telemetry.control import (
     CountAcked,
     Counted,

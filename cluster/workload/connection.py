@@ -10,11 +10,11 @@ from __future__ import annotations
 import asyncio
 from typing import Final, cast
 
-from cluster import wire
 from cluster.core.errors import ProtocolError
 from cluster.core.kv.ops import Operation, Reply, Watch
 from cluster.core.types import Micros
-from cluster.framing import FrameSplitter
+from cluster.net import wire
+from cluster.net.framing import FrameSplitter
 from cluster.workload.stream import WatchStream
 
 HOST: Final = "127.0.0.1"

@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Callable
 
+from cluster.clock.monotonic import now_us
 from cluster.core.kv.ops import (
     NO_SESSION,
     Changes,
@@ -27,7 +28,6 @@ from cluster.core.kv.ops import (
 from cluster.core.kv.retries import Retries
 from cluster.core.policy import ClientPolicy
 from cluster.core.types import MS, Micros, NodeId
-from cluster.monotonic import now_us
 from cluster.workload.lab_loop import loop_time_us
 from cluster.workload.route import Route
 

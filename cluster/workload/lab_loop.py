@@ -8,9 +8,9 @@ from __future__ import annotations
 import asyncio
 import selectors
 
+from cluster.clock.lab_clock import LabClock
+from cluster.clock.monotonic import now_us
 from cluster.core.types import SECOND, Micros
-from cluster.lab_clock import LabClock
-from cluster.monotonic import now_us
 
 
 class LabLoop(asyncio.SelectorEventLoop):

@@ -12,9 +12,9 @@ from collections.abc import Callable
 from typing import cast
 
 from cluster.core.errors import ProtocolError
-from cluster.framing import FrameSplitter
+from cluster.net.framing import FrameSplitter
+from cluster.net.wire import CONTROL
 from cluster.telemetry.control import ControlMessage, CountAcked, Hello, MembersChanged, RunOnce, SetRate
-from cluster.wire import CONTROL
 
 MessageToClient = SetRate | CountAcked | RunOnce | MembersChanged
 

@@ -12,7 +12,7 @@ import signal
 
 import msgspec
 
-from cluster.lab_clock import LabClock
+from cluster.clock.lab_clock import LabClock
 from cluster.telemetry.control import WorkloadSpec
 from cluster.workload.client import Client
 from cluster.workload.lab_loop import LabLoop

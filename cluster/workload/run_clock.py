@@ -9,9 +9,9 @@ import asyncio
 import time
 from collections.abc import Callable
 
-from cluster import monotonic
+from cluster.clock import monotonic
+from cluster.clock.lab_clock import LabClock
 from cluster.core.types import Micros
-from cluster.lab_clock import LabClock
 from cluster.workload.lab_loop import LabLoop
 
 LoopFactory = Callable[[], asyncio.AbstractEventLoop]

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 
 import msgspec
 
-from cluster.faults import LinkFault, compose_links
+from cluster.faults.plan import LinkFault, compose_links
 from scenarios.card.parts import Length, Part
 
 Pair = tuple[str, str]  # source, target

@@ -17,8 +17,8 @@ import msgspec
 from cluster.commands.spelling import ON_OFF_WORDS, chosen_of, named
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
-from cluster.documents import DocumentError, TomlSyntaxError, parse_toml
-from cluster.plaintext import look_alike_hint
+from cluster.text.documents import DocumentError, TomlSyntaxError, parse_toml
+from cluster.text.plaintext import look_alike_hint
 from scenarios.card.alerts import Alert, alert_errors, measure_errors
 from scenarios.card.aliases import apply_aliases, restore_key
 from scenarios.card.backends import GROUPS, Backend, backend_errors, replicas, server_count_errors, server_names

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 
-from cluster.input_limits import SPEC_NUMBER_MAX
+from cluster.text.input_limits import SPEC_NUMBER_MAX
 
 
 def number_errors(value: object, key: str = "") -> Iterator[str]:

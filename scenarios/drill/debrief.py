@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-from cluster.escaping import escape_markdown, markdown_code
+from cluster.text.escaping import escape_markdown, markdown_code
 from scenarios.card.model import Card, Drill
 from scenarios.drill.changes import changes
 from scenarios.drill.effects import SAME

@@ -13,8 +13,8 @@ from pathlib import Path
 import msgspec
 
 from cluster.core.errors import NewerFormat, UsageError
-from cluster.input_files import read_json
-from cluster.input_limits import STATE_BYTES_MAX
+from cluster.text.input_files import read_json
+from cluster.text.input_limits import STATE_BYTES_MAX
 from scenarios.card.model import Card
 from scenarios.catalog import beside
 from scenarios.drill.impact import Impact

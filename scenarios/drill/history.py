@@ -15,10 +15,10 @@ from typing import Literal
 import msgspec
 
 from cluster.core.errors import EnvironmentFailed, NewerFormat, UsageError
-from cluster.documents import DocumentError, decode_json
-from cluster.input_files import read_json, read_text
-from cluster.input_limits import DRILL_BYTES_MAX
-from cluster.platform import is_running
+from cluster.runtime.platform import is_running
+from cluster.text.documents import DocumentError, decode_json
+from cluster.text.input_files import read_json, read_text
+from cluster.text.input_limits import DRILL_BYTES_MAX
 from scenarios.card.model import Card
 from scenarios.drill.plan import LEVELS
 from scenarios.drill.scoring import WORTH, Log, Score, scored

@@ -1,6 +1,6 @@
 """An instructor waits for somebody to be on call, and has chosen the incident: whoever sits down learns a seed, and no name.
 
-Law 1: an invitation is encoded in the name of a socket, so it ends with its process (`cluster.platform.named_socket`).
+Law 1: an invitation is encoded in the name of a socket, so it ends with its process (`cluster.runtime.platform.named_socket`).
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from typing import Final
 
 import msgspec
 
-from cluster.platform import named_socket
+from cluster.runtime.platform import named_socket
 from scenarios.drill.seats import names_of_sockets
 
 _NAME: Final = "faultline-on-call-{uid}-{pid}-{seed}-{level}-{batches}"

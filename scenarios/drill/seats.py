@@ -1,6 +1,6 @@
 """Other people at a drill: an instructor, who knows what it is about and may help, and observers, who know what whoever is on call knows.
 
-Law 1: the drill continues while clients come and go, and is no longer listed once its process exits (`cluster.platform.named_socket`).
+Law 1: the drill continues while clients come and go, and is no longer listed once its process exits (`cluster.runtime.platform.named_socket`).
 Law 2: only who is the same user may sit down, and only an instructor is told before the end what it is about.
 """
 
@@ -17,9 +17,9 @@ from typing import Final, Literal
 import msgspec
 
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.framed_connection import FramedConnection
-from cluster.framing import Codec
-from cluster.platform import list_named_sockets, named_socket, named_socket_address, peer_is_same_user
+from cluster.net.connection import FramedConnection
+from cluster.net.framing import Codec
+from cluster.runtime.platform import list_named_sockets, named_socket, named_socket_address, peer_is_same_user
 from scenarios.card.model import Card
 from scenarios.drill.debrief import telltale_sentence
 from scenarios.drill.plan import Plan

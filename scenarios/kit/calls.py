@@ -16,8 +16,8 @@ import msgspec
 
 from cluster.core.errors import FaultlineError, ProtocolError
 from cluster.core.errors import Undecided as Undecided
-from cluster.framed_connection import FramedConnection
-from cluster.framing import Codec
+from cluster.net.connection import FramedConnection
+from cluster.net.framing import Codec
 
 IN_FLIGHT_MAX = 1_000
 _RETRY_S = 0.05

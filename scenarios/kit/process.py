@@ -20,7 +20,7 @@ from typing import Any
 import msgspec
 
 from cluster.core.errors import FaultlineError
-from cluster.framed_connection import FramedConnection
+from cluster.net.connection import FramedConnection
 from cluster.processes.zygote import EXIT_CRASHED
 from cluster.workload.run_clock import loop_with_lab_clock, wall_us
 from scenarios.kit.failpoint import Failpoints

@@ -17,9 +17,9 @@ import struct
 from typing import cast
 
 from cluster.core.errors import ProtocolError
-from cluster.faults import LinkFault, compose_links
-from cluster.framing import HEADER_BYTES, FrameSplitter
-from cluster.platform import set_connection_option
+from cluster.faults.plan import LinkFault, compose_links
+from cluster.net.framing import HEADER_BYTES, FrameSplitter
+from cluster.runtime.platform import set_connection_option
 from cluster.workload.run_clock import now_us
 from scenarios.card.links import STANDS, Pair, Rule
 from scenarios.kit.calls import ANSWERS, CALLS

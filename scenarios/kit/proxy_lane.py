@@ -12,7 +12,7 @@ from collections import deque
 import msgspec
 
 from cluster.core.types import Dice, Micros
-from cluster.faults import LinkFault, decide
+from cluster.faults.plan import LinkFault, decide
 
 WAITING_BYTES_MAX = 256 * 1024
 

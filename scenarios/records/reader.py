@@ -19,9 +19,9 @@ from typing import Any, TypeVar
 import msgspec
 
 from cluster.core.errors import UNDECODABLE, FaultlineError
-from cluster.documents import DocumentError, check_json_structure
-from cluster.input_files import RejectedFile, read_file
-from cluster.input_limits import RUN_FILE_BYTES_MAX, RUN_FILE_LINES_MAX
+from cluster.text.documents import DocumentError, check_json_structure
+from cluster.text.input_files import RejectedFile, read_file
+from cluster.text.input_limits import RUN_FILE_BYTES_MAX, RUN_FILE_LINES_MAX
 from scenarios.lines import GENESIS, LINE_BYTES_MAX, digest
 from scenarios.records.outcome import Evidence
 from scenarios.records.version import check_version

@@ -12,8 +12,8 @@ from typing import Final
 import msgspec
 
 from cluster.core.errors import NewerFormat, UsageError
-from cluster.input_files import read_json
-from cluster.input_limits import STATE_BYTES_MAX
+from cluster.text.input_files import read_json
+from cluster.text.input_limits import STATE_BYTES_MAX
 from scenarios.lines import write_whole
 
 VERSION: Final = 1

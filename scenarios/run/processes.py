@@ -17,8 +17,8 @@ from pathlib import Path
 
 import msgspec
 
-from cluster.framed_connection import FramedConnection
-from cluster.lab_clock import LabClock
+from cluster.clock.lab_clock import LabClock
+from cluster.net.connection import FramedConnection
 from cluster.processes.children import ZYGOTE_GONE, Children
 from cluster.processes.exits import OutOfMemoryKills, exit_of, last_words, size_of
 from cluster.processes.zygote import Continued, Exited, Refused, Report, Started, Stopped

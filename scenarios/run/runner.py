@@ -20,7 +20,7 @@ from typing import Any
 
 import msgspec
 
-from cluster import lab_clock
+from cluster.clock import lab_clock
 from cluster.core.errors import EnvironmentFailed
 from cluster.processes import rundir
 from cluster.processes.cleaner import removed_at_death

@@ -13,14 +13,14 @@ from contextlib import ExitStack
 from itertools import islice
 from pathlib import Path
 
-from cluster import extras
 from cluster.backends.address import read
 from cluster.backends.group import STAND_INS, Group, GroupSpec, Launch, Trace, kind_of
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.faults import LinkFault
+from cluster.faults.plan import LinkFault
 from cluster.processes import ports
 from cluster.processes.zygote import Report
+from cluster.runtime import extras
 from scenarios.card.backends import Backend, needed_backends, options, server_names
 from scenarios.card.links import Pair, Rule
 from scenarios.card.model import holds

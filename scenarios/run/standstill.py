@@ -1,6 +1,6 @@
 """A run that can stand still as a whole. One whose faults are left to somebody does so where each would land, and asks.
 
-Law 1: its time stands with it (`cluster.lab_clock`): no lease, time-out or delay passes, and its records leave that time out.
+Law 1: its time stands with it (`cluster.clock.lab_clock`): no lease, time-out or delay passes, and its records leave that time out.
 Law 2: who stands only because all do has not been paused: no record says so. Whom a fault holds does not go on with the others.
 Law 3: "as it happened" is the card's own step, done by the same code; every other answer is a fault made by hand.
 Law 4: a question that nobody answers is answered with nothing: the run goes on unharmed.
@@ -15,8 +15,8 @@ from collections.abc import Callable
 
 import msgspec
 
-from cluster.lab_clock import PARTS, LabClockSetter
-from cluster.monotonic import now_us
+from cluster.clock.lab_clock import PARTS, LabClockSetter
+from cluster.clock.monotonic import now_us
 from cluster.workload.run_clock import live_by
 from scenarios.faults.log import Step
 from scenarios.faults.timeline import Timeline

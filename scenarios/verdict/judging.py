@@ -17,8 +17,8 @@ from pathlib import Path
 import msgspec
 
 from cluster.core.errors import NewerFormat, UsageError
-from cluster.input_files import read_file, read_json
-from cluster.input_limits import RUN_FILE_BYTES_MAX
+from cluster.text.input_files import read_file, read_json
+from cluster.text.input_limits import RUN_FILE_BYTES_MAX
 from scenarios.catalog import Incident, load
 from scenarios.lines import write_whole
 from scenarios.records import Judgement, Records, RecordsBroken

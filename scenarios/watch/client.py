@@ -14,7 +14,7 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 from cluster.core.errors import EnvironmentFailed, FaultlineError, UsageError
-from cluster.framed_connection import FramedConnection
+from cluster.net.connection import FramedConnection
 from cluster.processes import launch
 from scenarios.watch.messages import ASKS, NEWS, Ask, Judged, News
 from scenarios.watch.request import REPLIES, REQUESTS, Accepted, Refused, RunRequest

@@ -11,7 +11,7 @@ from typing import Any
 
 import msgspec
 
-from cluster.framing import Codec
+from cluster.net.framing import Codec
 from scenarios.card.view import View, Window
 from scenarios.records.outcome import Outcome
 

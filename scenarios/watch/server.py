@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from cluster.core.errors import UsageError
-from cluster.framed_connection import FramedConnection
+from cluster.net.connection import FramedConnection
 from scenarios.lines import now_ns
 from scenarios.watch.messages import ASKS, NEWS, Answered, Ask, Clock, Judged, News, Opened
 from scenarios.watch.tail import Tail

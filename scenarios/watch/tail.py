@@ -14,7 +14,7 @@ from typing import Any
 import msgspec
 
 from cluster.core.errors import UNDECODABLE
-from cluster.input_files import open_file
+from cluster.text.input_files import open_file
 from scenarios.lines import LINE_BYTES_MAX
 from scenarios.watch.messages import LINES_MAX, RecordLines
 

@@ -15,12 +15,12 @@ from tests.architecture.source import Finding, Source
 # Code that is `(input, now, rng) -> work`: the same inputs give the same bytes on every machine.
 PURE = (
     "cluster/core/",
-    "cluster/faults.py",
+    "cluster/faults/plan.py",
     "cluster/commands/",
     "cluster/telemetry/",
-    "cluster/wire.py",
-    "cluster/wal.py",
-    "cluster/leases.py",
+    "cluster/net/wire.py",
+    "cluster/storage/wal.py",
+    "cluster/faults/leases.py",
     "cluster/check/",
     "cluster/causes/",
     "tui/state.py",

@@ -15,7 +15,6 @@ from itertools import groupby
 from pathlib import Path
 from shlex import quote
 
-from cluster import input_limits as limits
 from cluster.commands import VERBS
 from cluster.commands.script import SCRIPT_LINES_MAX
 from cluster.commands.verb import Verb
@@ -27,6 +26,7 @@ from cluster.sim.debugger import Debugger
 from cluster.sim.repro import REPRO_BYTES_MAX
 from cluster.sim.setup import Setup
 from cluster.telemetry.check_names import DISPLAY_NAMES
+from cluster.text import input_limits as limits
 from scenarios.card.model import Card
 from scenarios.catalog import cards
 from scenarios.lines import LINE_BYTES_MAX

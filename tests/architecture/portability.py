@@ -1,4 +1,4 @@
-"""Finds platform checks and Linux-only interfaces, which belong in `cluster/platform.py` alone."""
+"""Finds platform checks and Linux-only interfaces, which belong in `cluster/runtime/platform.py` alone."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from contextlib import suppress
 from tests.architecture.source import Finding, Source
 from tests.macos.linux_only import LINUX_ONLY, LINUX_ONLY_PATH, PSUTIL_PROCESS_METHODS
 
-PLATFORM_MODULE = "cluster/platform.py"
+PLATFORM_MODULE = "cluster/runtime/platform.py"
 # These only tell the user whether the system is supported.
 MAY_NAME_THE_SYSTEM = ("tui/cli/__init__.py", "tui/cli/doctor.py")
 

@@ -16,7 +16,7 @@ SKELETON = (
     "cluster/core/__init__.py",
     "cluster/core/types.py",
     "cluster/core/errors.py",
-    "cluster/faults.py",
+    "cluster/faults/plan.py",
     "cluster/telemetry/__init__.py",
     "cluster/node/__init__.py",
     "cluster/supervisor/__init__.py",

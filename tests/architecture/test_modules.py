@@ -7,14 +7,17 @@ from tests.architecture.modules import lines
 
 def test_modules_are_found_by_the_words_that_they_open_with() -> None:
     modules = [
-        ("cluster/leases.py", '"""Every fault in force, as leases: who asked,\nwhat it does.\n\nLaw 1: nobody."""'),
+        (
+            "cluster/faults/leases.py",
+            '"""Every fault in force, as leases: who asked,\nwhat it does.\n\nLaw 1: nobody."""',
+        ),
         ("tui/frame.py", '"""When the screen is painted."""'),
     ]
     assert list(lines(modules)) == [
-        "cluster/leases.py: Every fault in force, as leases: who asked, what it does.",
+        "cluster/faults/leases.py: Every fault in force, as leases: who asked, what it does.",
         "tui/frame.py: When the screen is painted.",
     ]
     assert list(lines(modules, ["FAULT", "lease"])) == [
-        "cluster/leases.py: Every fault in force, as leases: who asked, what it does."
+        "cluster/faults/leases.py: Every fault in force, as leases: who asked, what it does."
     ]
     assert list(lines(modules, ["nobody"])) == []

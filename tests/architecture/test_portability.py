@@ -1,4 +1,4 @@
-"""Only `cluster/platform.py` depends on the platform, and the check catches each kind of dependency."""
+"""Only `cluster/runtime/platform.py` depends on the platform, and the check catches each kind of dependency."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ PLANTED = [
     "from sys import platform",
     "if platform.system() == 'Darwin': pass",
     "if os.name == 'posix': pass",
-    "from cluster.platform import IS_LINUX",
+    "from cluster.runtime.platform import IS_LINUX",
     "socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)",
     "from socket import SO_PEERCRED",
     "connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 1)",
@@ -37,7 +37,7 @@ PLANTED = [
 PORTABLE = [
     "os.fsync(fd)",
     "connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)",
-    "from cluster.platform import sync_data",
+    "from cluster.runtime.platform import sync_data",
     "version = platform.python_version()",
     "path = '/processes'",
     "fields = text.split('\\0')",

@@ -11,8 +11,8 @@ from pathlib import Path
 import psutil
 import pytest
 
-from cluster import wire
 from cluster.core.types import FRAME_BYTES_MAX
+from cluster.net import wire
 from cluster.processes import rundir
 from cluster.telemetry.control import Ask, Hello
 from cluster.telemetry.events import NodeComplaint, ProcessChanged

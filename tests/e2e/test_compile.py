@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from cluster import native
+from cluster.runtime import native
 
 EACH_THIRD = True  # of the slow tests: what is compiled must not drift away from what is tried every day
 pytestmark = [

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster import segfiles, wal
+from cluster.storage import segment_files, wal
 from tests.cluster.node import disks
 from tests.cluster.node.disks import records_of, zero_from
 from tests.e2e.fronts import faultline
@@ -31,7 +31,7 @@ def live(runtime: Path, data: Path, *more: str, stdin: bytes = b"") -> tuple[int
 
 
 def logs(data: Path) -> list[Path]:
-    return [segfiles.segments_in(data / node)[-1] for node in ("n1", "n2", "n3")]
+    return [segment_files.segments_in(data / node)[-1] for node in ("n1", "n2", "n3")]
 
 
 @pytest.mark.slow

@@ -20,10 +20,10 @@ import click
 import pytest
 from packaging.requirements import Requirement
 
-from cluster import native
+from cluster.runtime import native
 from tests.bootstrap.test_locks import CHECKOUT, PROJECT
 from tests.cluster.backends.etcd.real import needs_etcd
-from tests.cluster.test_farm import Farm
+from tests.cluster.sweep.test_dask_engine import Farm
 from tests.e2e.terminal import Terminal
 from tui.cli import Commands
 

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from cluster import wal
 from cluster.core.errors import CorruptLog
+from cluster.storage import wal
 from tests.e2e import fronts
 
 pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(600)]

@@ -1,6 +1,6 @@
 """Operations whose results differ between Linux and macOS.
 
-Each probe uses the system directly, without `cluster.platform`, as code written for Linux alone would.
+Each probe uses the system directly, without `cluster.runtime.platform`, as code written for Linux alone would.
 """
 
 from __future__ import annotations

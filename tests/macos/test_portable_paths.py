@@ -11,7 +11,7 @@ import pytest
 from tests.macos.interpreter import ROOT
 
 TESTS = (
-    "tests/cluster/test_platform.py",
+    "tests/cluster/runtime/test_platform.py",
     "tests/cluster/processes/test_ports.py::test_the_systems_own_ports",
     "tests/cluster/node/test_transport.py::test_gossip_near_the_datagram_limit_arrives",
     "tests/cluster/node/test_transport.py::test_connection_reset_before_setup_is_not_an_error",

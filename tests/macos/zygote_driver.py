@@ -8,7 +8,7 @@ import sys
 from collections import deque
 from pathlib import Path
 
-from cluster.framing import FrameSplitter
+from cluster.net.framing import FrameSplitter
 from cluster.processes import zygote
 from cluster.processes.zygote import REPORTS, REQUESTS, Continued, Exited, Kill, Refused, Spawn, Started, Stopped
 

@@ -12,12 +12,12 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from cluster import snapfiles, wal
 from cluster.core.kv.image import IMAGE_VERSION
-from cluster.framing import HEADER_BYTES
+from cluster.net.framing import HEADER_BYTES
 from cluster.session import recorded
 from cluster.session.playback import Recording
 from cluster.sim import repro
+from cluster.storage import snapshot_files, wal
 from scenarios.drill import history
 from scenarios.records import version as run_version
 from scenarios.verdict.judging import last_runs
@@ -93,17 +93,17 @@ def later_log(node: Path) -> int:
 def _later_snapshot(node: Path) -> int:
     (file,) = node.glob("snap-*.bin")
     data = bytearray(file.read_bytes())
-    struct.pack_into(">H", data, len(snapfiles.MAGIC), snapfiles.VERSION + 1)
+    struct.pack_into(">H", data, len(snapshot_files.MAGIC), snapshot_files.VERSION + 1)
     file.write_bytes(data)
-    return snapfiles.VERSION
+    return snapshot_files.VERSION
 
 
 def _later_image(node: Path) -> int:
     (file,) = node.glob("snap-*.bin")
-    snapshot = snapfiles.decode(file.read_bytes(), "")
+    snapshot = snapshot_files.decode(file.read_bytes(), "")
     image = msgspec.msgpack.encode([IMAGE_VERSION + 1, *msgspec.msgpack.decode(snapshot.data)[1:]])
     folder = os.open(node, os.O_RDONLY)
-    snapfiles.save(node, folder, msgspec.structs.replace(snapshot, data=image))
+    snapshot_files.save(node, folder, msgspec.structs.replace(snapshot, data=image))
     os.close(folder)
     return IMAGE_VERSION
 

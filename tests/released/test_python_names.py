@@ -10,7 +10,6 @@ from pkgutil import resolve_name
 import msgspec
 import pytest
 
-from cluster import native
 from cluster.commands import Roster, parse
 from cluster.compat import index, module_exists, table
 from cluster.compat.__main__ import render_index
@@ -20,6 +19,7 @@ from cluster.core.policy import RaftPolicy
 from cluster.core.raft.in_flight import Handover
 from cluster.core.raft.machine import Raft
 from cluster.core.raft.ready import Change, Persisted, Tick
+from cluster.runtime import native
 from scenarios.card import view
 from tests.released.samples import RELEASES
 from tests.released.signatures import find_problem, read_names

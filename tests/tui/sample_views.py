@@ -13,7 +13,7 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND, Micros, NodeId
-from cluster.faults import FaultPlan, LinkFault, NodeFault, sides_of
+from cluster.faults.plan import FaultPlan, LinkFault, NodeFault, sides_of
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.view import EMPTY, ClusterView, Sample

@@ -14,12 +14,12 @@ import msgspec
 import pytest
 
 from cluster.core.errors import UsageError
+from cluster.net.wire import CONTROL
 from cluster.session.playback import Playback
 from cluster.session.recorded import MAGIC, with_checksum
 from cluster.session.recording import Recording
 from cluster.telemetry import events as e
 from cluster.telemetry.control import Heard, History, HistoryLine
-from cluster.wire import CONTROL
 from tests.tui.every_screen import SIZES, memory_bytes, played
 from tui.cli import run
 

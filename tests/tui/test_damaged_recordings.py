@@ -10,7 +10,8 @@ import pytest
 
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND
-from cluster.framing import HEADER_BYTES
+from cluster.net.framing import HEADER_BYTES
+from cluster.net.wire import CONTROL
 from cluster.session.journal import Journal
 from cluster.session.recorded import MAGIC
 from cluster.session.recording import Recording
@@ -20,7 +21,6 @@ from cluster.telemetry.control import Heard, HistoryLine
 from cluster.telemetry.events import Event, Heartbeat, NodeState, PeerProgress, RumourLearned
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.view import EMPTY
-from cluster.wire import CONTROL
 from tests.cluster.telemetry.happened import opened, state, up
 from tests.tui.every_screen import SIZES, drawn, memory_bytes
 

@@ -7,8 +7,8 @@ import os
 import platform
 from typing import Any
 
-from cluster import native
-from cluster.platform import cpu_model, describe_system
+from cluster.runtime import native
+from cluster.runtime.platform import cpu_model, describe_system
 
 LIBRARIES = ("textual", "rich", "msgspec", "psutil", "uvloop")
 

@@ -21,9 +21,9 @@ import click
 
 from cluster import __version__
 from cluster.core.errors import EnvironmentFailed, FaultlineError, UsageError
-from cluster.platform import IS_WINDOWS
 from cluster.processes.limits import refusal
-from cluster.standard_streams import install_lossy_stderr, install_lossy_stdout
+from cluster.runtime.platform import IS_WINDOWS
+from cluster.runtime.standard_streams import install_lossy_stderr, install_lossy_stdout
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, USAGE, complain, report_internal_error
 from tui.cli.help_lines import HelpContext
 from tui.cli.typed_commands import as_typed

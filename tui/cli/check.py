@@ -23,10 +23,10 @@ from cluster.check.models import State
 from cluster.check.operations import MODELS, Operations, operations_in_order, operations_of_entries
 from cluster.check.witness import witness
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.input_files import read_input, starts_with
-from cluster.input_limits import HISTORY_BYTES_MAX
-from cluster.plaintext import NotText, seen, text_of
 from cluster.session.recorded import MARK
+from cluster.text.input_files import read_input, starts_with
+from cluster.text.input_limits import HISTORY_BYTES_MAX
+from cluster.text.plaintext import NotText, seen, text_of
 from tui.cli.check_progress import Progress
 from tui.cli.check_report import document, explanation, verdict
 from tui.cli.exits import GOOD, UNKNOWN, USAGE, VIOLATION, complain

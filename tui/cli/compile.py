@@ -7,7 +7,7 @@ import sys
 import click
 import msgspec
 
-from cluster import native
+from cluster.runtime import native
 from tui.cli.exits import GOOD
 
 EPILOG = """\b

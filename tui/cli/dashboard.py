@@ -18,12 +18,12 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from cluster.core.errors import EnvironmentFailed
-from cluster.escaping import quote_path
 from cluster.session.live import LiveSession
 from cluster.session.protocol import Session
 from cluster.telemetry.control import LabSpec
 from cluster.telemetry.script.results import ScriptTracker
 from cluster.telemetry.view import ClusterView
+from cluster.text.escaping import quote_path
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, TRACEBACK_HINT, TRACEBACK_VARIABLE, with_whole_words
 from tui.cli.first_rows import FirstRows
 from tui.cli.garbage import collect_while_quiet

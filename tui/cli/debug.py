@@ -13,9 +13,9 @@ import click
 
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros
-from cluster.input_files import read_script, starts_with
 from cluster.sim.setup import FAULT_ALIASES, FAULTS, STEPS_DEFAULT, Setup, check_setup
 from cluster.telemetry.control import SEED_MAX, LabSpec
+from cluster.text.input_files import read_script, starts_with
 from tui.amounts import Duration
 from tui.cli.debug_lines import answered, drawn_svg
 from tui.cli.debug_live import answer_live

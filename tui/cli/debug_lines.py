@@ -23,9 +23,9 @@ from cluster.causes.export import Export
 from cluster.causes.reader import Answer, Broken, NotReached
 from cluster.causes.story import Story
 from cluster.core.errors import UsageError
-from cluster.input_files import decompress, read_text, too_large
-from cluster.input_limits import SCRIPT_BYTES_MAX
-from cluster.plaintext import NotText, is_read_by_line, text_of
+from cluster.text.input_files import decompress, read_text, too_large
+from cluster.text.input_limits import SCRIPT_BYTES_MAX
+from cluster.text.plaintext import NotText, is_read_by_line, text_of
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, USAGE, VIOLATION, complain
 from tui.cli.help_lines import folded
 from tui.cli.typed_commands import as_typed

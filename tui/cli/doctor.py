@@ -23,10 +23,11 @@ from pathlib import Path
 import click
 import msgspec
 
-from cluster import __version__, extras, native
+from cluster import __version__
 from cluster.core.errors import EnvironmentFailed
-from cluster.platform import IS_LINUX, IS_MACOS, describe_system, sync_to_device
 from cluster.processes.limits import FILES_USUAL
+from cluster.runtime import extras, native
+from cluster.runtime.platform import IS_LINUX, IS_MACOS, describe_system, sync_to_device
 from tui.cli.exits import ENVIRONMENT, GOOD
 from tui.cli.typed_commands import as_typed
 from tui.pace import incident_scale, late_ms

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Literal, get_args
 import click
 
 from cluster.core.errors import UsageError
-from cluster.input_files import read_script
-from cluster.input_limits import DRILL_LINE_CHARS_MAX
+from cluster.text.input_files import read_script
+from cluster.text.input_limits import DRILL_LINE_CHARS_MAX
 from tui.cli.drill_choice import chosen_card
 from tui.cli.exits import GOOD, INTERRUPTED, UNKNOWN, VIOLATION
 from tui.cli.incident import SLUG_IF_ANY, progress, put, read_backends, run_options, runs_dir

@@ -10,8 +10,8 @@ import time
 from collections.abc import Iterable
 
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.plaintext import seen
-from cluster.platform import controlling_terminal
+from cluster.runtime.platform import controlling_terminal
+from cluster.text.plaintext import seen
 from scenarios.catalog import cards, load
 from scenarios.drill.choosing import seed_for
 from scenarios.drill.history import RESTS_S, TakenUp, missed, state_of

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 import click
 
 from cluster.core.errors import UsageError
-from cluster.plaintext import seen
+from cluster.text.plaintext import seen
 from tui.cli.exits import GOOD, USAGE, complain
 from tui.cli.incident import JSON, columns, put
 from tui.cli.places import drills_home

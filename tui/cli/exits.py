@@ -20,7 +20,7 @@ _LINE_CHARS_MAX = 1_000
 
 def complain(text: str, code: int) -> int:
     """`faultline: text` on standard error; returns the code."""
-    from cluster.plaintext import seen
+    from cluster.text.plaintext import seen
     from tui.cli.typed_commands import as_typed
 
     print(

@@ -8,8 +8,8 @@ from contextlib import closing
 import click
 import msgspec
 
-from cluster.escaping import escape_controls
 from cluster.telemetry.events import Event
+from cluster.text.escaping import escape_controls
 
 
 @click.command("export")

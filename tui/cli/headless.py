@@ -14,16 +14,16 @@ import signal
 from collections.abc import Callable
 from contextlib import suppress
 
+from cluster.clock.monotonic import now_us
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.monotonic import now_us
-from cluster.plaintext import seen
 from cluster.session.live import LiveSession, LostSupervisor
 from cluster.telemetry.control import LabSpec
 from cluster.telemetry.report import Reporter
 from cluster.telemetry.script.results import ScriptTracker
 from cluster.telemetry.script.verdict import RunVerdict, derive_verdict
 from cluster.telemetry.view import ClusterView
+from cluster.text.plaintext import seen
 from tui.cli.announcer import Announcer, answers
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, complain
 from tui.cli.script_player import Steps, play

@@ -10,7 +10,7 @@ import os
 import select
 from collections.abc import Callable
 
-from cluster.platform import try_add_reader
+from cluster.runtime.platform import try_add_reader
 
 BYTES_MAX = 4_096  # of one line
 _POLL_INTERVAL_S = 0.02

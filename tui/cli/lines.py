@@ -12,17 +12,17 @@ import signal
 import sys
 from collections.abc import Callable
 
+from cluster.clock.monotonic import now_us
 from cluster.commands import VERBS, verb_at
 from cluster.commands.words import ParseError
 from cluster.core.errors import FaultlineError, UsageError
-from cluster.monotonic import now_us
-from cluster.plaintext import seen
 from cluster.session.live import LiveSession
 from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import CommandDone
 from cluster.telemetry.roster import roster_of
 from cluster.telemetry.script.results import ScriptTracker
 from cluster.telemetry.view import ClusterView
+from cluster.text.plaintext import seen
 from tui.cli.announcer import Announcer, answers
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, UNKNOWN, USAGE
 from tui.cli.input_lines import InputLines

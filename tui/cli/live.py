@@ -14,8 +14,8 @@ from cluster.commands.verbs import VERBS
 from cluster.commands.verbs.drill import EXPECTED_OF_NODES
 from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, SECOND, Micros, NodeId
-from cluster.input_files import read_script
 from cluster.telemetry.control import SEED_MAX, LabSpec
+from cluster.text.input_files import read_script
 from tui.amounts import Duration, OperationsPerSecond, corrected_spelling
 from tui.cli.damaged_log import left_out
 from tui.cli.exits import GOOD, complain

@@ -8,7 +8,7 @@ from pathlib import Path
 import click
 import msgspec
 
-from cluster.escaping import quote_path
+from cluster.text.escaping import quote_path
 from tui.cli.damaged_log import left_out
 from tui.cli.typed_commands import as_typed
 

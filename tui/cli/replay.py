@@ -11,8 +11,8 @@ import click
 
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND
-from cluster.input_files import read_input, starts_with
-from cluster.plaintext import NotText, text_of
+from cluster.text.input_files import read_input, starts_with
+from cluster.text.plaintext import NotText, text_of
 
 if TYPE_CHECKING:
     from cluster.session.playback import Playback
@@ -68,9 +68,9 @@ def command(file: str, theme: str, ascii_only: bool, chapters: bool, lines: bool
 
 def _tell_in_sentences(file: str) -> int:
     """What a seat with `live --lines` would have heard, each sentence with its time."""
-    from cluster.plaintext import seen
     from cluster.telemetry.fold import fold
     from cluster.telemetry.view import EMPTY
+    from cluster.text.plaintext import seen
     from tui.cli.announcer import Announcer
     from tui.select.drawing.spans import duration
     from tui.select.spoken import plain

@@ -5,8 +5,6 @@ from __future__ import annotations
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from cluster.escaping import quote_path
-from cluster.input_files import read_input
 from cluster.session.journal import Journal
 from cluster.session.recorded import MARK
 from cluster.session.recording import Recording
@@ -15,6 +13,8 @@ from cluster.sim.repro import REPRO_BYTES_MAX, SIMULATOR_REVISION, Repro, is_sam
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.events import Event
+from cluster.text.escaping import quote_path
+from cluster.text.input_files import read_input
 
 _RECORDING_HEADER = MARK + b"1\n"  # repro version 4 stores the frames of recording version 1
 

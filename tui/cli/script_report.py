@@ -6,8 +6,8 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from cluster.commands import display_command
-from cluster.plaintext import seen
 from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.text.plaintext import seen
 
 # A label and its text.
 Row = tuple[str, str]

@@ -18,18 +18,18 @@ from typing import Any
 import click
 import msgspec
 
-from cluster import native
 from cluster.commands import toggles
 from cluster.commands.script import ScriptLine
 from cluster.core.types import NodeId
-from cluster.escaping import quote_path
-from cluster.input_files import read_script
 from cluster.processes.limits import check_limits
+from cluster.runtime import native
 from cluster.sim.repro import repro_of, written
 from cluster.sim.script_run import encode_script, parse_simulated_script
 from cluster.sim.setup import FAULT_ALIASES, FAULTS, STEPS_DEFAULT, Setup, check_setup, display_fault_kind
-from cluster.sweep import Engine, Totals, document, in_turn, processes, sweep
+from cluster.sweep.seeds import Engine, Totals, document, in_turn, processes, sweep
 from cluster.telemetry.check_names import display_check
+from cluster.text.escaping import quote_path
+from cluster.text.input_files import read_script
 from tui.amounts import NumberRange, corrected_spelling
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, complain
 from tui.cli.mistakes import list_if_asked
@@ -201,7 +201,7 @@ def _script(path: str, nodes: tuple[NodeId, ...]) -> list[ScriptLine]:
 
 def _engine(address: str, jobs: int) -> Engine:
     if address:
-        from cluster.farm import machines
+        from cluster.sweep.dask_engine import machines
 
         return machines(address)
     if jobs == 1:

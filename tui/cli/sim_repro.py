@@ -9,14 +9,14 @@ from pathlib import Path
 import msgspec
 
 from cluster.commands import display_command
-from cluster.escaping import quote_path
-from cluster.plaintext import seen
 from cluster.sim.repro import SIMULATOR_REVISION, Repro, is_same_run, repro_of, try_replay, written
 from cluster.sim.repro_search import search_for_violation
 from cluster.sim.run import Outcome
 from cluster.sim.setup import display_fault_kind
 from cluster.sim.shrink import shrink
 from cluster.telemetry.check_names import display_check
+from cluster.text.escaping import quote_path
+from cluster.text.plaintext import seen
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION, complain
 from tui.cli.output_files import put_in_place
 from tui.cli.repro_files import describe_divergence, has_usable_recording, load_repro

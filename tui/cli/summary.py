@@ -7,11 +7,11 @@ from typing import Any
 
 from cluster.commands import display_command
 from cluster.core.types import SECOND
-from cluster.plaintext import seen
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.quorum import present_leader
 from cluster.telemetry.view import ClusterView
+from cluster.text.plaintext import seen
 from tui.cli.script_report import Row, format_rows, outcome_label, script_rows
 from tui.select.spoken import plain
 

@@ -17,9 +17,9 @@ from rich.color import Color
 from rich.console import Console, RenderableType
 from rich.terminal_theme import TerminalTheme
 
-from cluster import extras
 from cluster.core.errors import EnvironmentFailed
-from cluster.escaping import escape_line
+from cluster.runtime import extras
+from cluster.text.escaping import escape_line
 
 FONT = "DejaVu Sans Mono"
 PNG_WIDTH = 2_000

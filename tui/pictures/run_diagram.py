@@ -15,7 +15,7 @@ from cluster.causes.diagram import diagram, rows_between
 from cluster.causes.export import Export
 from cluster.causes.story import Story
 from cluster.core.types import sorted_by_number
-from cluster.escaping import escape_xml
+from cluster.text.escaping import escape_xml
 from tui.debug_view import Future
 from tui.palette import THEMES, ThemeStyles
 from tui.select.time.diagram import whole

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from cluster.commands.roster import Pair
 from cluster.core.types import Micros, NodeId
-from cluster.faults import LinkFault
+from cluster.faults.plan import LinkFault
 from cluster.telemetry.events import NodeState, PeerProgress
 from cluster.telemetry.view import ClusterView
 from tui.select.drawing.spans import duration

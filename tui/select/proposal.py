@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from cluster.commands import Roster, parse, resolve
 from cluster.commands.model import Cut, CutShape, Isolate, Throttle
 from cluster.core.types import NodeId, sorted_by_number
-from cluster.faults import FaultPlan, LinkFault, sides_of
+from cluster.faults.plan import FaultPlan, LinkFault, sides_of
 from cluster.telemetry.view import ClusterView
 from tui.state import PreviewLine, UiState, hints
 

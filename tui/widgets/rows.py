@@ -25,7 +25,7 @@ from textual.message import Message
 from textual.strip import Strip
 from textual.widget import Widget
 
-from cluster.plaintext import seen
+from cluster.text.plaintext import seen
 from tui.palette import ThemeStyles
 from tui.select.drawing.glyphs import plain
 from tui.state import Row

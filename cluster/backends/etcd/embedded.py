@@ -24,13 +24,13 @@ from cluster.backends.etcd.policy import policy_of
 from cluster.backends.etcd.port import Refused
 from cluster.backends.etcd.raft_client import RaftKv, url_of
 from cluster.backends.group import Group, GroupSpec, Launch, Trace
+from cluster.clock.monotonic import now_us
 from cluster.commands.roster import resolve
 from cluster.commands.toggles import mistakes_in
 from cluster.core.errors import EnvironmentFailed, ProtocolError
 from cluster.core.policy import Policy
 from cluster.core.types import MS, Micros, NodeId
-from cluster.faults import FaultPlan, LinkFault, compose, sides_of
-from cluster.monotonic import now_us
+from cluster.faults.plan import FaultPlan, LinkFault, compose, sides_of
 from cluster.processes.zygote import Continued, Exited, Report, Started, Stopped
 from cluster.supervisor.collector import Collector
 from cluster.supervisor.control_connection import ConnectionHandler, ControlConnection

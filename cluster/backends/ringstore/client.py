@@ -10,12 +10,12 @@ from collections.abc import Iterable
 from typing import Any, cast
 from urllib.parse import urlsplit
 
-from cluster import wire
 from cluster.backends.ringstore.protocol import REPLY, REQUEST, ClientRequest
 from cluster.core.errors import ProtocolError, UsageError
 from cluster.core.ringstore.messages import Reply, Request, Write
 from cluster.core.types import Micros
-from cluster.framing import FrameSplitter
+from cluster.net import wire
+from cluster.net.framing import FrameSplitter
 
 HOST = "127.0.0.1"
 

@@ -35,8 +35,8 @@ from cluster.core.policy import Policy
 from cluster.core.ringstore.levels import ALL, ONE
 from cluster.core.ringstore.messages import Read
 from cluster.core.types import MS, SECOND, NodeId
-from cluster.faults import FaultPlan, LinkFault, compose
-from cluster.framed_connection import CallbackConnection
+from cluster.faults.plan import FaultPlan, LinkFault, compose
+from cluster.net.connection import CallbackConnection
 from cluster.processes.zygote import Exited, Report
 
 PACKAGES: tuple[str, ...] = ()

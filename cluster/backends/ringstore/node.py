@@ -23,12 +23,12 @@ from cluster.core.ringstore.messages import Message
 from cluster.core.ringstore.ready import Answer, Asked, GaveUp, Heard, Named, Persist, Persisted, Send, Tick, Trace
 from cluster.core.store_node import StoreNode, StoreNodeEffect, StoreNodeInput
 from cluster.core.types import Dice, Micros, NodeId
-from cluster.faults import FaultPlan
+from cluster.faults.plan import FaultPlan
+from cluster.net.wire import Proof
 from cluster.node.complaints import Complaints
 from cluster.node.fault_shim import FaultShim
 from cluster.node.listener import Identity
 from cluster.node.transport import Transport
-from cluster.wire import Proof
 from cluster.workload.run_clock import now_us, wall_us
 
 INBOX_MAX = 8_192

@@ -26,7 +26,7 @@ from cluster.backends.ringstore.protocol import (
     Traced,
 )
 from cluster.backends.ringstore.registry import follow_seed_registry
-from cluster.framed_connection import CallbackConnection
+from cluster.net.connection import CallbackConnection
 from cluster.node.process import loop_factory
 from cluster.processes.zygote import EXIT_CRASHED
 from cluster.workload.run_clock import loop_with_lab_clock, now_us

@@ -10,8 +10,8 @@ from cluster.core.policy import Policy, RingstorePolicy
 from cluster.core.ringstore.messages import Message, Reply, Request
 from cluster.core.ringstore.ring import Member
 from cluster.core.types import Micros, NodeId
-from cluster.faults import FaultPlan
-from cluster.framing import Codec
+from cluster.faults.plan import FaultPlan
+from cluster.net.framing import Codec
 
 # The status with which a node leaves that has found none of its seeds.
 EXIT_NO_SEEDS = 1

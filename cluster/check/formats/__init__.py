@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from cluster.check.formats import jepsen_edn, jepsen_log, jsonl
 from cluster.check.formats.edn import BLANK
 from cluster.check.formats.entry import REMARK, HistoryEntry, Malformed, SkipReasons
-from cluster.input_limits import HISTORY_RECORD_CHARS_MAX
+from cluster.text.input_limits import HISTORY_RECORD_CHARS_MAX
 
 FORMATS: dict[str, Callable[[str, SkipReasons | None], Iterator[HistoryEntry]]] = {
     "jsonl": jsonl.entries,

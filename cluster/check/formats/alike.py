@@ -17,7 +17,7 @@ import msgspec
 from cluster.check.formats.entry import NEMESIS, HistoryEntry
 from cluster.check.formats.records import FIELDS, READS, Records
 from cluster.core.errors import UNDECODABLE
-from cluster.input_limits import HISTORY_RECORD_CHARS_MAX
+from cluster.text.input_limits import HISTORY_RECORD_CHARS_MAX
 
 _PART = 1 << 16  # characters that are read at once
 _PIECE = 1 << 25  # characters that are let go at once; what is smaller is seldom given back by the allocator

@@ -23,7 +23,7 @@ from unicodedata import is_normalized
 import msgspec
 
 from cluster.core.errors import FaultlineError
-from cluster.input_limits import HISTORY_RECORD_CHARS_MAX, HISTORY_VALUE_DIGITS_MAX, NESTING_MAX
+from cluster.text.input_limits import HISTORY_RECORD_CHARS_MAX, HISTORY_VALUE_DIGITS_MAX, NESTING_MAX
 
 DEPTH_MAX = NESTING_MAX
 RECORD_TOO_LONG = f"a record is longer than the limit of {HISTORY_RECORD_CHARS_MAX:,} characters"

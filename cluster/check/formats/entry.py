@@ -15,7 +15,7 @@ import msgspec
 
 from cluster.check.formats.edn import Keyword, Symbol, edn_text
 from cluster.core.errors import FaultlineError
-from cluster.input_limits import NUMBER_DIGITS_MAX
+from cluster.text.input_limits import NUMBER_DIGITS_MAX
 
 KINDS = ("invoke", "ok", "fail", "info")
 NEMESIS = "nemesis"

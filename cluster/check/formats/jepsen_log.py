@@ -32,7 +32,7 @@ from cluster.check.formats.entry import (
     kind_of,
     process_of,
 )
-from cluster.plaintext import undecodable_byte_in
+from cluster.text.plaintext import undecodable_byte_in
 
 _KIND = r":?(?:invoke|ok|fail|info)"
 _NAME = rf"""[^{BLANK}:;"()\[\]{{}}][^{BLANK};"()\[\]{{}}]*"""

@@ -19,9 +19,9 @@ from cluster.check.formats.edn import BLANK, DEPTH_MAX, NUMBER_TOO_LONG, RECORD_
 from cluster.check.formats.entry import REMARK, HistoryEntry, Malformed, SkipReasons
 from cluster.check.formats.records import Records
 from cluster.core.errors import UNDECODABLE
-from cluster.input_limits import HISTORY_RECORD_CHARS_MAX, HISTORY_VALUE_DIGITS_MAX
 from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.history_json import record
+from cluster.text.input_limits import HISTORY_RECORD_CHARS_MAX, HISTORY_VALUE_DIGITS_MAX
 
 _LISTS_AND_FLOATS: frozenset[type] = frozenset((list, dict, float))
 _GAP = re.compile(f"[{BLANK}]*")

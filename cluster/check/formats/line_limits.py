@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cluster.check.formats.edn import RECORD_TOO_LONG
 from cluster.check.formats.entry import Malformed
-from cluster.input_limits import HISTORY_LINES_MAX, HISTORY_RECORD_CHARS_MAX
+from cluster.text.input_limits import HISTORY_LINES_MAX, HISTORY_RECORD_CHARS_MAX
 
 _CHARACTER_BYTES_MAX = 4
 _RECORD_ENDS = (b"\n", b"\r", b"}")

@@ -26,7 +26,7 @@ from cluster.check.formats.entry import (
     process_of,
     whole_of,
 )
-from cluster.input_limits import HISTORY_PREAMBLE_RECORDS_MAX
+from cluster.text.input_limits import HISTORY_PREAMBLE_RECORDS_MAX
 
 FIELDS = frozenset(("type", "process", "f", "value", "key", "index", "time", "node", "error"))
 READS = ("read", "get")

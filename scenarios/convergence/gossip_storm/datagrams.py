@@ -15,7 +15,7 @@ import msgspec
 from cluster.core.errors import UNDECODABLE
 from cluster.core.gossip.messages import GossipMessage
 from cluster.core.types import DATAGRAM_BYTES_MAX, NodeId
-from cluster.platform import allow_datagram_size
+from cluster.runtime.platform import allow_datagram_size
 
 # Of one turn of the loop: clients wait for the rest.
 AT_ONCE_MAX = 64

@@ -14,7 +14,6 @@ from operator import itemgetter
 
 import pytest
 
-from cluster import wal
 from cluster.core.effects import FromGossip, FromPeer
 from cluster.core.raft import machine, replication
 from cluster.core.raft.machine import Raft
@@ -26,6 +25,7 @@ from cluster.sim.host import Host
 from cluster.sim.network import Link
 from cluster.sim.stepped_run import SteppedRun
 from cluster.sim.world import World
+from cluster.storage import wal
 
 
 @dataclass(frozen=True)

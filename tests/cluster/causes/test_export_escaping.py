@@ -12,12 +12,12 @@ from cluster.causes.export_notes import notes_for
 from cluster.causes.mermaid import export_mermaid
 from cluster.causes.shiviz import PARSER, export_shiviz
 from cluster.causes.story import Story
-from cluster.escaping import escape_line
 from cluster.sim.setup import Setup
 from cluster.telemetry.events import LightChanged
 from cluster.telemetry.turns import Happening
+from cluster.text.escaping import escape_line
 from tests.cluster.causes.runs import played
-from tests.cluster.test_escaping import HOSTILE_TEXT, controls_in
+from tests.cluster.text.test_escaping import HOSTILE_TEXT, controls_in
 from tui.pictures.run_diagram import export_svg
 
 TURNS = played(Setup(seed=4, nodes=3, calm=True, faults=(), steps=300))[0].turns

@@ -8,13 +8,13 @@ from typing import Final
 
 import pytest
 
-from cluster import segfiles, wal
 from cluster.core.kv.ops import Put, encode_write
 from cluster.core.raft.membership import Membership
 from cluster.core.raft.messages import Entry, EntryKind, HardState, Snapshot
 from cluster.core.raft.ready import Persist
 from cluster.node.recovered import Recovered
 from cluster.node.segments import Segments
+from cluster.storage import segment_files, wal
 from cluster.telemetry.events import NodeReady
 
 NODES = ("n1", "n2", "n3")
@@ -29,8 +29,8 @@ ENTRIES = tuple(
 
 def small_segments(patch: pytest.MonkeyPatch) -> None:
     """So that a short log has several."""
-    patch.setattr(segfiles, "SEGMENT_BYTES_FIRST", wal.LENGTH_UNIT)
-    patch.setattr(segfiles, "SEGMENT_BYTES_MAX", wal.LENGTH_UNIT)
+    patch.setattr(segment_files, "SEGMENT_BYTES_FIRST", wal.LENGTH_UNIT)
+    patch.setattr(segment_files, "SEGMENT_BYTES_MAX", wal.LENGTH_UNIT)
 
 
 def write(directory: Path, *, snapshot_at: int = 0, count: int = COUNT) -> None:
@@ -49,7 +49,7 @@ def write(directory: Path, *, snapshot_at: int = 0, count: int = COUNT) -> None:
 
 def opened(directory: Path) -> Recovered:
     """What a node that starts there would have, read and not mended. Raises `CorruptLog`."""
-    replay, segments, snapshot = segfiles.read(directory)
+    replay, segments, snapshot = segment_files.read(directory)
     replay.meet(snapshot, str(directory))
     base = replay.first_index - 1, replay.base_term or 0
     cut_bytes = segments[-1].cut_bytes if segments else 0
@@ -121,7 +121,7 @@ def damage(folder: Path, kind: str, dice: random.Random) -> None:
         case "lose a piece":
             path.write_bytes(data[:at] + data[at + length :])
         case "end at a record":
-            path = segfiles.segments_in(folder)[-1]
+            path = segment_files.segments_in(folder)[-1]
             zero_from(path, dice.choice(records_of(path)))
         case "remove":
             path.unlink()

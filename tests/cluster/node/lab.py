@@ -12,11 +12,11 @@ from typing import Any, cast
 
 import msgspec
 
-from cluster import wire
 from cluster.core.policy import Policy
 from cluster.core.types import NodeId
-from cluster.faults import FaultPlan
-from cluster.framing import FrameSplitter
+from cluster.faults.plan import FaultPlan
+from cluster.net import wire
+from cluster.net.framing import FrameSplitter
 from cluster.node.node import Node
 from cluster.telemetry.control import Batch, Hello, NodeOrder, NodeSpec, SetPlan
 from cluster.telemetry.events import NodeState, RoleTaken

@@ -9,10 +9,10 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from cluster import wire
 from cluster.core.types import NodeId
-from cluster.faults import FaultPlan
-from cluster.framing import FrameSplitter
+from cluster.faults.plan import FaultPlan
+from cluster.net import wire
+from cluster.net.framing import FrameSplitter
 from cluster.node import control as control_module
 from cluster.node.control import ControlLink, connect
 from cluster.node.failures import NoSupervisor

@@ -11,12 +11,12 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from cluster import segfiles, wal
 from cluster.check.invariants import Monitors
 from cluster.core.errors import CorruptLog, NewerFormat
 from cluster.node.recovered import Recovered
 from cluster.node.salvage import salvage
 from cluster.node.segments import Segments
+from cluster.storage import segment_files, wal
 from cluster.telemetry.events import LabOpened
 from tests.cluster.check.invariants.stream import opened as lab_opened
 from tests.cluster.node import disks
@@ -32,7 +32,7 @@ def written(tmp_path_factory: pytest.TempPathFactory) -> Path:
         disks.small_segments(patch)
         for node in NODES:
             disks.write(data / node, snapshot_at=40 if node == "n2" else 0)
-    assert [len(segfiles.segments_in(data / node)) for node in NODES] == [3, 2, 3]
+    assert [len(segment_files.segments_in(data / node)) for node in NODES] == [3, 2, 3]
     return data
 
 
@@ -50,7 +50,7 @@ def refusal(directory: Path) -> CorruptLog:
 @pytest.mark.parametrize("node", NODES)
 def test_a_log_cut_at_any_hundredth_is_refused(data: Path, node: str) -> None:
     """A segment is made at its full length: a shorter file is no unfinished write."""
-    path = segfiles.segments_in(data / node)[-1]
+    path = segment_files.segments_in(data / node)[-1]
     whole = path.read_bytes()
     for hundredth in range(100):
         length = len(whole) * hundredth // 100
@@ -63,7 +63,7 @@ def test_a_log_cut_at_any_hundredth_is_refused(data: Path, node: str) -> None:
 
 
 def test_a_node_refuses_a_cut_log_and_names_the_way_to_the_rest(data: Path) -> None:
-    path = segfiles.segments_in(data / "n1")[-1]
+    path = segment_files.segments_in(data / "n1")[-1]
     path.write_bytes(path.read_bytes()[:50_000])
     before = {each.name: each.read_bytes() for each in path.parent.iterdir()}
     with pytest.raises(CorruptLog, match=r"has 50000 bytes, expected 65536; use --damaged") as caught:
@@ -74,14 +74,14 @@ def test_a_node_refuses_a_cut_log_and_names_the_way_to_the_rest(data: Path) -> N
 
 @pytest.mark.parametrize("node", NODES)
 def test_a_missing_last_segment_is_noticed(data: Path, node: str) -> None:
-    *_, before, last = segfiles.segments_in(data / node)
+    *_, before, last = segment_files.segments_in(data / node)
     last.unlink()
     refused = refusal(data / node)
     assert (refused.path, refused.reason) == (str(before), "the next segment is missing")
 
 
 def test_a_snapshot_without_a_log_is_refused(data: Path) -> None:
-    for path in segfiles.segments_in(data / "n2"):
+    for path in segment_files.segments_in(data / "n2"):
         path.unlink()
     refused = refusal(data / "n2")
     assert (Path(refused.path).name, refused.reason) == (
@@ -95,14 +95,14 @@ def test_a_new_segment_that_nothing_was_written_to_may_be_the_last(data: Path, m
     disks.small_segments(monkeypatch)
     for marked in (False, True):
         log = Segments(data / "n1")
-        last = segfiles.segments_in(data / "n1")[-1]
+        last = segment_files.segments_in(data / "n1")[-1]
         header = wal.decode_header(last.read_bytes(), "")
-        replay = segfiles.read(data / "n1")[0]
-        segfiles.create(
+        replay = segment_files.read(data / "n1")[0]
+        segment_files.create(
             data / "n1", log._directory_fd, wal.SegmentHeader(header.number + 1, replay.sequence + 1, header.salt), 0
         )
         if marked:
-            segfiles.mark_followed(last, header)
+            segment_files.mark_followed(last, header)
         log.close()
         log = Segments(data / "n1")
         log.close()
@@ -117,7 +117,8 @@ def test_what_cut_logs_no_longer_hold_is_named_by_whoever_goes_on_with_the_rest(
     """Cut at every hundredth. If all nodes are, only the lab that was here before knows what was committed."""
     before = msgspec.structs.replace(lab_opened(), committed=COUNT - 1, committed_term=ENTRIES[-1].term)
     whole = {
-        segfiles.segments_in(data / node)[-1]: segfiles.segments_in(data / node)[-1].read_bytes() for node in nodes
+        segment_files.segments_in(data / node)[-1]: segment_files.segments_in(data / node)[-1].read_bytes()
+        for node in nodes
     }
     lost = set()
     for hundredth in range(100):
@@ -135,7 +136,7 @@ def test_what_cut_logs_no_longer_hold_is_named_by_whoever_goes_on_with_the_rest(
 
 def test_a_released_log_that_was_cut_is_refused(tmp_path: Path) -> None:
     node = unpacked("data-wal2.tar.gz", tmp_path) / "d" / "n1"
-    (path,) = segfiles.segments_in(node)
+    (path,) = segment_files.segments_in(node)
     whole = path.read_bytes()
     assert opened(node).last[0] > 0
     for hundredth in range(100):
@@ -145,10 +146,10 @@ def test_a_released_log_that_was_cut_is_refused(tmp_path: Path) -> None:
 
 def test_an_older_log_is_marked_when_it_is_opened(data: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     disks.small_segments(monkeypatch)
-    paths = segfiles.segments_in(data / "n1")
+    paths = segment_files.segments_in(data / "n1")
     for path in paths:
         header = wal.decode_header(path.read_bytes(), "")
-        segfiles.overwrite(path, wal.SegmentHeader(header.number, header.first_sequence, header.salt).encode(), 0)
+        segment_files.overwrite(path, wal.SegmentHeader(header.number, header.first_sequence, header.salt).encode(), 0)
     Segments(data / "n1").close()
     assert [wal.decode_header(path.read_bytes(), "").followed for path in paths] == [True, True, False]
     paths[-1].unlink()
@@ -210,7 +211,7 @@ def test_damaged_copies_are_prefixes_or_refused(data: Path, seeds: range) -> Non
 def test_what_a_majority_has_lost_is_named(data: Path) -> None:
     """Emptied from a record on, at its full length: no node alone can tell that from a log that ends there."""
     for node in ("n1", "n3"):
-        path = segfiles.segments_in(data / node)[-1]
+        path = segment_files.segments_in(data / node)[-1]
         zero_from(path, records_of(path)[5])
     held = {node: opened(data / node) for node in NODES}
     ends = [each.last[0] for each in held.values()]

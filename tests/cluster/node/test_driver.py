@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from cluster.clock.lab_clock import PARTS, LabClockSetter
 from cluster.core.effects import Answer, Effect, FromPeer, Order, ReplicaInput, Report, SendGossip, SendPeer
 from cluster.core.errors import NotNow, UsageError
 from cluster.core.gossip.messages import Syn
@@ -16,8 +17,7 @@ from cluster.core.kv.ops import Reply
 from cluster.core.raft.messages import TimeoutNow
 from cluster.core.raft.ready import Froze, Persist, Persisted, RoleChanged, Tick
 from cluster.core.types import MS, SECOND, Micros, Role
-from cluster.faults import FaultPlan, NodeFault
-from cluster.lab_clock import PARTS, LabClockSetter
+from cluster.faults.plan import FaultPlan, NodeFault
 from cluster.node import driver as driver_module
 from cluster.node.complaints import Complaints
 from cluster.node.driver import Driver

@@ -7,7 +7,7 @@ import random
 import pytest
 
 from cluster.core.types import MS, SECOND
-from cluster.faults import FaultPlan, LinkFault, NodeFault
+from cluster.faults.plan import FaultPlan, LinkFault, NodeFault
 from cluster.node import fault_shim
 from cluster.node.fault_shim import FaultShim
 

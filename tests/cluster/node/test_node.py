@@ -14,7 +14,7 @@ from cluster.core.effects import Effect, Order, ReplicaInput
 from cluster.core.errors import UsageError
 from cluster.core.kv.ops import Cas, Get, Put
 from cluster.core.types import MS, SECOND, Micros, NodeId
-from cluster.faults import FaultPlan, LinkFault, NodeFault
+from cluster.faults.plan import FaultPlan, LinkFault, NodeFault
 from cluster.node.node import EXIT_DEFECT, EXIT_ENVIRONMENT, EXIT_GOOD
 from cluster.telemetry.control import NodeOrder
 from cluster.workload.connection import Connection

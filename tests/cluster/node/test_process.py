@@ -10,10 +10,10 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from cluster import wal
 from cluster.core.kv.ops import Get, Put
 from cluster.core.types import MS, SECOND
-from cluster.faults import FaultPlan, NodeFault
+from cluster.faults.plan import FaultPlan, NodeFault
+from cluster.storage import wal
 from cluster.workload.connection import Connection
 from tests.cluster.node.lab import Processes, Supervisor, exit_of, specs
 

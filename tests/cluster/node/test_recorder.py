@@ -9,13 +9,13 @@ from typing import cast
 from cluster.core.effects import FromPeer, SendPeer
 from cluster.core.raft.messages import Append, Appended, RequestVote
 from cluster.core.replica import Replica
-from cluster.faults import FaultPlan, LinkFault
+from cluster.faults.plan import FaultPlan, LinkFault
+from cluster.net.wire import PEER
 from cluster.node.fault_shim import FaultShim
 from cluster.node.recorder import Recorder
 from cluster.node.transport import Transport
 from cluster.telemetry.turn_reports import TurnReport, decode_turn_reports
 from cluster.telemetry.turns import RECORD
-from cluster.wire import PEER
 
 BEAT, ANSWER = Append(1, 0, 0, (), 0, 1), Appended(1, True, 0, 0, 0, 1)
 

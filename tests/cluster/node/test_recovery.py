@@ -7,7 +7,6 @@ from pathlib import Path
 
 import pytest
 
-from cluster import snapfiles
 from cluster.core.errors import CorruptLog, UsageError
 from cluster.core.kv.ops import Put, encode_write
 from cluster.core.kv.store import Store
@@ -17,6 +16,7 @@ from cluster.core.raft.ready import Persist
 from cluster.node.failures import StorageFailed
 from cluster.node.recovery import Recovery, recover
 from cluster.node.segments import Segments
+from cluster.storage import snapshot_files
 
 GROUP = Membership(("n1", "n2", "n3"))
 
@@ -84,7 +84,7 @@ def test_what_cannot_be_recovered_is_refused_and_nothing_is_made(tmp_path: Path)
 
 def test_a_new_cluster_that_cannot_be_made_whole_is_not_there(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The disk is full at the second node: nothing is left of the first, and the next attempt finds the place empty."""
-    held, save, made = survivor(tmp_path / "n3"), snapfiles.save, list[Path]()
+    held, save, made = survivor(tmp_path / "n3"), snapshot_files.save, list[Path]()
 
     def full(directory: Path, directory_fd: int, snapshot: Snapshot) -> None:
         made.append(directory)
@@ -92,7 +92,7 @@ def test_a_new_cluster_that_cannot_be_made_whole_is_not_there(tmp_path: Path, mo
             raise OSError(errno.ENOSPC, "No space left on device")
         save(directory, directory_fd, snapshot)
 
-    monkeypatch.setattr(snapfiles, "save", full)
+    monkeypatch.setattr(snapshot_files, "save", full)
     with pytest.raises(StorageFailed, match=r"/new: No space left on device$"):
         recover(held, tmp_path / "new", 3)
     assert len(made) == 2

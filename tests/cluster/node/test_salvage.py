@@ -6,7 +6,6 @@ from pathlib import Path
 
 import pytest
 
-from cluster import segfiles, snapfiles
 from cluster.core.errors import CorruptLog, UsageError
 from cluster.core.kv.ops import Put, encode_write
 from cluster.core.kv.store import Store
@@ -17,6 +16,7 @@ from cluster.node.log_repair import mend
 from cluster.node.recovery import recover
 from cluster.node.salvage import salvage
 from cluster.node.segments import Segments
+from cluster.storage import segment_files, snapshot_files
 from tests.cluster.node import disks
 from tests.cluster.node.disks import GROUP, records_of
 
@@ -37,7 +37,7 @@ def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
             [Persist(index, HardState(1) if index == 1 else None, None, index, (entry(index),), commit=index - 1)]
         )
     log.close()
-    assert len(segfiles.segments_in(tmp_path / "n1")) == 4
+    assert len(segment_files.segments_in(tmp_path / "n1")) == 4
     return tmp_path / "n1"
 
 
@@ -59,7 +59,7 @@ def flip(path: Path, record: int) -> None:
 
 
 def test_the_part_before_the_damage_is_taken_and_the_rest_is_told(node: Path, tmp_path: Path) -> None:
-    path = segfiles.segments_in(node)[1]
+    path = segment_files.segments_in(node)[1]
     flip(path, 3)
     before = {each.name: each.read_bytes() for each in node.iterdir()}
     with pytest.raises(CorruptLog, match="; use --damaged"):
@@ -79,7 +79,7 @@ def test_the_part_before_the_damage_is_taken_and_the_rest_is_told(node: Path, tm
 
 
 def test_a_cut_log_is_read_up_to_the_cut(node: Path) -> None:
-    path = segfiles.segments_in(node)[-1]
+    path = segment_files.segments_in(node)[-1]
     path.write_bytes(path.read_bytes()[: records_of(path)[4] + 10])
     found = salvage(node)
     assert found.recovered_log.last == (found.last_seen, 1)
@@ -89,17 +89,17 @@ def test_a_cut_log_is_read_up_to_the_cut(node: Path) -> None:
 
 def test_what_lies_behind_the_damage_counts_if_a_snapshot_has_what_is_missing(node: Path) -> None:
     with_snapshot(node, 25)
-    flip(segfiles.segments_in(node)[0], 2)
+    flip(segment_files.segments_in(node)[0], 2)
     found = salvage(node)
     assert (len(found.damage), found.recovered_log.last[0]) == (1, COUNT)
     assert found.recovered_log.base[0] <= 25
-    flip(segfiles.segments_in(node)[2], 6)  # now nothing joins the rest to the snapshot
+    flip(segment_files.segments_in(node)[2], 6)  # now nothing joins the rest to the snapshot
     assert salvage(node).recovered_log.last[0] < salvage(node).last_seen == COUNT
 
 
 def test_a_snapshot_alone_is_something(node: Path) -> None:
     with_snapshot(node, 25)
-    for path in segfiles.segments_in(node):
+    for path in segment_files.segments_in(node):
         path.unlink()
     found = salvage(node)
     assert (found.recovered_log.last, found.recovered_log.entries) == ((25, 1), [])
@@ -108,10 +108,10 @@ def test_a_snapshot_alone_is_something(node: Path) -> None:
 
 def test_a_log_does_without_its_damaged_snapshot_only_if_it_is_whole(node: Path) -> None:
     with_snapshot(node, 25)
-    (path,) = snapfiles.snapshots_in(node)
+    (path,) = snapshot_files.snapshots_in(node)
     path.write_bytes(path.read_bytes()[:-1])
     assert salvage(node).recovered_log.last[0] == COUNT
-    segfiles.segments_in(node)[0].unlink()
+    segment_files.segments_in(node)[0].unlink()
     with pytest.raises(CorruptLog, match="no snapshot covers"):
         salvage(node)
 
@@ -123,7 +123,7 @@ def test_a_whole_log_is_whole_and_one_in_use_is_refused(node: Path, tmp_path: Pa
     with pytest.raises(StorageFailed, match="another process"):
         salvage(node)
     log.close()
-    for path in segfiles.segments_in(node):
+    for path in segment_files.segments_in(node):
         path.write_bytes(b"garbage")
     with pytest.raises(UsageError, match="no log entries"):
         recover(node, tmp_path / "new", 3, damaged=True)
@@ -136,7 +136,7 @@ def test_a_whole_log_is_whole_and_one_in_use_is_refused(node: Path, tmp_path: Pa
 def test_a_mended_log_takes_the_place_of_the_damaged_one(node: Path, snapshot_at: int) -> None:
     if snapshot_at:
         with_snapshot(node, snapshot_at)
-    flip(segfiles.segments_in(node)[-1], 3)
+    flip(segment_files.segments_in(node)[-1], 3)
     before = {each.name: each.read_bytes() for each in node.iterdir()}
     found, kept = mend(node)
     assert kept is not None
@@ -156,7 +156,7 @@ def test_a_mended_log_takes_the_place_of_the_damaged_one(node: Path, snapshot_at
 def test_a_mending_that_was_broken_off_is_finished_by_the_next_start(
     node: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    flip(segfiles.segments_in(node)[1], 3)
+    flip(segment_files.segments_in(node)[1], 3)
     rename = Path.rename
 
     def dies(path: Path, target: Path) -> Path:

@@ -10,14 +10,14 @@ from pathlib import Path
 
 import pytest
 
-from cluster import snapfiles, wal
 from cluster.core.errors import CorruptLog, NewerFormat
 from cluster.core.raft.membership import Membership
 from cluster.core.raft.messages import Entry, HardState, Snapshot
 from cluster.core.raft.ready import Persist
 from cluster.node.failures import StorageFailed
 from cluster.node.segments import Segments
-from cluster.segfiles import SEGMENT_BYTES_FIRST
+from cluster.storage import snapshot_files, wal
+from cluster.storage.segment_files import SEGMENT_BYTES_FIRST
 
 
 def entry(index: int, size: int = 20) -> Persist:
@@ -163,7 +163,7 @@ from pathlib import Path
 from cluster.core.raft.membership import Membership
 from cluster.core.raft.messages import Entry, HardState, Snapshot
 from cluster.core.raft.ready import Persist
-from cluster import snapfiles
+from cluster.storage import snapshot_files as snapfiles
 from cluster.node.segments import Segments
 def entry(index, size):
     data = index.to_bytes(8, "big") + bytes(size)
@@ -268,7 +268,7 @@ def test_a_snapshot_that_came_alone_voids_a_log_that_does_not_reach_it(tmp_path:
     alone = taken(50, 51).snapshot
     assert alone is not None
     descriptor = os.open(tmp_path, os.O_RDONLY)
-    snapfiles.save(tmp_path, descriptor, alone)
+    snapshot_files.save(tmp_path, descriptor, alone)
     os.close(descriptor)
     log = Segments(tmp_path)
     assert (log.recovered.base, log.recovered.entries) == ((50, 50), [])

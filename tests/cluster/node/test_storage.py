@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 
+from cluster.clock.lab_clock import LabClock
+from cluster.clock.monotonic import now_us as true_us
 from cluster.core.raft.messages import Entry, HardState
 from cluster.core.raft.ready import Persist
 from cluster.core.types import MS, SECOND
-from cluster.lab_clock import LabClock
-from cluster.monotonic import now_us as true_us
 from cluster.node import storage as storage_module
 from cluster.node.segments import Segments
 from cluster.node.storage import Storage

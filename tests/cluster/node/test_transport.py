@@ -10,12 +10,12 @@ from contextlib import suppress
 
 import pytest
 
-from cluster import wire
 from cluster.core.effects import FromGossip, FromPeer
 from cluster.core.gossip.messages import Digest, Syn
 from cluster.core.raft.messages import Append, Entry, TimeoutNow
 from cluster.core.types import DATAGRAM_BYTES_MAX, FRAME_BYTES_MAX
-from cluster.faults import FaultPlan, LinkFault
+from cluster.faults.plan import FaultPlan, LinkFault
+from cluster.net import wire
 from cluster.node import lane, listener
 from cluster.node.client_port import ClientPort
 from cluster.node.complaints import Complaints

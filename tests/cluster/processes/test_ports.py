@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from cluster import platform
 from cluster.core.errors import EnvironmentFailed, FaultlineError
 from cluster.processes import ports
+from cluster.runtime import platform
 
 
 def test_a_block_is_one_labs_own_until_it_is_given_back() -> None:

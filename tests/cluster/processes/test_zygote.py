@@ -13,7 +13,7 @@ ROOT = Path(__file__).resolve().parents[3]
 # In a process of its own, which has one thread. A node without a sound spec says so and leaves; the other child waits for a signal.
 _TWO_CHILDREN = """
 import signal, sys
-from cluster.framing import FrameSplitter
+from cluster.net.framing import FrameSplitter
 from cluster.processes.zygote import REPORTS, REQUESTS, Exited, Kill, Spawn, fork_zygote
 
 _, channel = fork_zygote((), sys.argv[1])
@@ -34,7 +34,7 @@ print(end_of("other"))
 # The children are told to stand still before they had any time to run, and then their parent is killed.
 _STOPPED_AT_BIRTH = """
 import os, select, signal, sys
-from cluster.framing import FrameSplitter
+from cluster.net.framing import FrameSplitter
 from cluster.processes.zygote import REPORTS, REQUESTS, Kill, Spawn, Started, Stopped, fork_zygote
 
 os.sched_setaffinity(0, [min(os.sched_getaffinity(0))])  # on one processor the parent goes on first

@@ -9,14 +9,14 @@ import pytest
 
 from cluster.core.errors import FaultlineError, UsageError
 from cluster.core.types import FRAME_BYTES_MAX
-from cluster.faults import FaultPlan, LinkFault
-from cluster.framing import FrameSplitter
+from cluster.faults.plan import FaultPlan, LinkFault
+from cluster.net.framing import FrameSplitter
+from cluster.net.wire import CONTROL, heard_frames
 from cluster.session.journal import MAGIC, HistoryFile, Journal, check_recording_path
 from cluster.session.playback import Recording
 from cluster.session.recorded import with_checksum
 from cluster.telemetry.control import History, HistoryLine, Turns
 from cluster.telemetry.events import Event, Heartbeat, PlanChanged
-from cluster.wire import CONTROL, heard_frames
 from tests.cluster.telemetry.happened import opened
 
 BEATS: list[Event] = [opened(), *(Heartbeat(at, at) for at in range(1, 1_000))]

@@ -12,8 +12,9 @@ from hypothesis import strategies as st
 from cluster.core.errors import UsageError
 from cluster.core.raft.membership import Membership
 from cluster.core.types import SECOND
-from cluster.faults import FaultPlan
-from cluster.framing import HEADER_BYTES
+from cluster.faults.plan import FaultPlan
+from cluster.net.framing import HEADER_BYTES
+from cluster.net.wire import CONTROL
 from cluster.session.journal import MAGIC
 from cluster.session.playback import Playback, Recording
 from cluster.telemetry.control import Heard, History, HistoryLine, SetRate
@@ -21,7 +22,6 @@ from cluster.telemetry.events import Event, Heartbeat, NodeEnlisted, PlanChanged
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.group_events import GroupChanged
 from cluster.telemetry.view import EMPTY, LogLine
-from cluster.wire import CONTROL
 from tests.cluster.telemetry.happened import fault, opened, process, role, state
 
 EVENTS: list[Event] = [

@@ -10,7 +10,7 @@ from cluster.core.types import MS
 from cluster.sim.repro import read, replay, repro_of, written
 from cluster.sim.run import run
 from cluster.sim.setup import Setup
-from cluster.sweep import sweep
+from cluster.sweep.seeds import sweep
 
 # Where each mistake is quickly found: the first seed is known to find it. When the core changes, so do its runs: the seeds after it
 # are tried then, and the known one wants to be written anew.

@@ -15,7 +15,7 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.sim.repro import read, replay, repro_of, written
 from cluster.sim.run import Outcome, run
 from cluster.sim.setup import Setup, check_setup
-from cluster.sweep import CHUNK, Chunk, document, play, processes, sweep
+from cluster.sweep.seeds import CHUNK, Chunk, document, play, processes, sweep
 from tui.cli import run as faultline
 from tui.cli.replay import opened
 
@@ -155,7 +155,7 @@ def test_an_interrupt_while_failures_are_shrunk_leaves_them_as_they_were(monkeyp
     def shrink(_outcome: Outcome, _runs_max: int) -> Outcome:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr("cluster.sweep.shrink", shrink)
+    monkeypatch.setattr("cluster.sweep.seeds.shrink", shrink)
     totals = sweep(FAILING, 0, 3)
     assert totals.interrupted
     assert totals.violating == len(totals.failures) > 0

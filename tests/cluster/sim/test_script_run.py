@@ -14,7 +14,7 @@ from cluster.sim.repro import read, replay, repro_of, written
 from cluster.sim.run import Outcome, run
 from cluster.sim.script_run import checked_script_lines
 from cluster.sim.setup import Setup
-from cluster.sweep import processes, sweep
+from cluster.sweep.seeds import processes, sweep
 from tui.cli import run as faultline
 
 _ALL_UP = "expect n1,n2,n3,n4,n5 up within 1s: after 1.0 s n1,n3,n4,n5 are up, n2 is paused"

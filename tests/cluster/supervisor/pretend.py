@@ -12,7 +12,7 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any, cast
 
-from cluster.monotonic import now_us
+from cluster.clock.monotonic import now_us
 from cluster.processes.children import Children
 from cluster.processes.zygote import Continued, Exited, Report, Started, Stopped
 from cluster.supervisor import opening

@@ -7,8 +7,8 @@ from typing import cast
 
 import pytest
 
+from cluster.clock.monotonic import now_us
 from cluster.core.errors import ProtocolError
-from cluster.monotonic import now_us
 from cluster.supervisor.clients import ClientConnection
 from cluster.supervisor.collector import NodeConnection
 from cluster.supervisor.control_connection import ControlConnection

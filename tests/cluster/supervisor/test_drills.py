@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.monotonic import now_us
+from cluster.clock.monotonic import now_us
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.control import History, HistoryLine
 from cluster.telemetry.events import CommandDone, FaultBegan, FaultEnded, LightChanged

@@ -7,7 +7,7 @@ import signal
 
 import pytest
 
-from cluster.leases import MEMORY_LOST
+from cluster.faults.leases import MEMORY_LOST
 from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import (
     AckedCounted,
@@ -231,8 +231,8 @@ async def test_an_observer_hears_everything_and_commands_nothing(labs: Labs) -> 
     await lab.until(lambda view: set(view.seats) == {"tester", "guest"})
     await lab.order("pause n1 30s")
     await observer.until(lambda view: _process(view, "n1") == "paused")
+    from cluster.net.wire import CONTROL
     from cluster.telemetry.control import Ask
-    from cluster.wire import CONTROL
 
     observer.session._line.send(CONTROL, Ask(1, "heal"))  # past its own refusal, as a dishonest client would
     await lab.until(lambda view: view.last_answer == "observers cannot run commands")

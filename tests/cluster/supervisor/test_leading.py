@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
+from cluster.clock.monotonic import now_us
 from cluster.commands import parse
 from cluster.core.raft.membership import Membership
 from cluster.core.types import SECOND
-from cluster.monotonic import now_us
 from cluster.supervisor import leading
 from cluster.supervisor.leading import LeaderRequests
 from cluster.telemetry.control import Obeyed

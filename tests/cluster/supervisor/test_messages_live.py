@@ -8,7 +8,7 @@ from cluster.causes.merging import Merger
 from cluster.causes.rendering import render
 from cluster.causes.story import Story
 from cluster.causes.why import why_turn
-from cluster.monotonic import now_us
+from cluster.clock.monotonic import now_us
 from cluster.telemetry.control import LabSpec, Turns
 from cluster.telemetry.roster import leader_of
 from cluster.telemetry.view import ClusterView

@@ -9,8 +9,8 @@ from typing import cast
 
 import pytest
 
-from cluster.leases import LEASES_MAX, MEMORY_LOST
-from cluster.monotonic import now_us
+from cluster.clock.monotonic import now_us
+from cluster.faults.leases import LEASES_MAX, MEMORY_LOST
 from cluster.supervisor import orders
 from cluster.supervisor.control_connection import ControlConnection
 from cluster.telemetry.command_outcome import CommandOutcome

@@ -12,8 +12,9 @@ from hypothesis import strategies as st
 from cluster.commands.words import LINE_CHARS_MAX
 from cluster.core.errors import ProtocolError
 from cluster.core.types import FRAME_BYTES_MAX
-from cluster.faults import FaultPlan, LinkFault
-from cluster.framing import FrameSplitter
+from cluster.faults.plan import FaultPlan, LinkFault
+from cluster.net.framing import FrameSplitter
+from cluster.net.wire import CONTROL
 from cluster.supervisor.control_connection import ControlConnection
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.seats import SEATS_MAX, PendingEvents, Seat, Seats
@@ -30,7 +31,6 @@ from cluster.telemetry.control import (
     Welcome,
 )
 from cluster.telemetry.events import CommandDone, Event, Heartbeat, LabClosed, PlanChanged, SeatChanged
-from cluster.wire import CONTROL
 from tests.cluster.telemetry.happened import opened, ops, process, state
 
 

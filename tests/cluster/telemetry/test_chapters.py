@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from cluster.core.types import SECOND
-from cluster.faults import FaultPlan
+from cluster.faults.plan import FaultPlan
 from cluster.telemetry import events as e
 from cluster.telemetry.chapters import ChapterEventFilter, Outline, outline
 from cluster.telemetry.command_outcome import CommandOutcome

@@ -7,7 +7,7 @@ from typing import get_args
 import pytest
 
 from cluster.core.raft.membership import Membership
-from cluster.faults import FaultPlan, LinkFault
+from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.telemetry import events as e
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.fold import RULES, fold, fold_all

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from cluster.faults import FaultPlan, NodeFault
+from cluster.faults.plan import FaultPlan, NodeFault
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.quorum import NO_LEADER, NO_QUORUM, NO_WRITES, QUORUM, Quorum, quorums

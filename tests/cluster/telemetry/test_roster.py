@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from cluster.core.types import NodeId
-from cluster.faults import FaultPlan, LinkFault
+from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.roster import leader_of, roster_of

@@ -8,9 +8,9 @@ from collections.abc import AsyncIterator, Callable
 
 import pytest
 
-from cluster import wire
 from cluster.core.kv.ops import Get, Put, Reply
 from cluster.core.types import MS, SECOND
+from cluster.net import wire
 from cluster.node import client_port
 from cluster.workload.connection import Connection
 from tests.cluster.node.lab import soon

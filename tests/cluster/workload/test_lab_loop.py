@@ -7,9 +7,9 @@ from collections.abc import Coroutine
 
 import pytest
 
+from cluster.clock.lab_clock import PARTS, LabClockSetter
+from cluster.clock.monotonic import now_us
 from cluster.core.types import MS, SECOND
-from cluster.lab_clock import PARTS, LabClockSetter
-from cluster.monotonic import now_us
 from cluster.workload import lab_loop
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.faults import LinkFault
+from cluster.faults.plan import LinkFault
 from scenarios.card.links import (
     ActiveLinkFault,
     AnswerFault,

@@ -20,7 +20,7 @@ from pathlib import Path
 import msgspec
 
 from cluster.core.errors import FaultlineError
-from cluster.framing import FrameSplitter
+from cluster.net.framing import FrameSplitter
 from cluster.processes import launch
 from scenarios.catalog import load
 from scenarios.records.outcome import Outcome

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from cluster.commands import parse
 from cluster.commands.dialect import of_run
-from cluster.faults import LinkFault
+from cluster.faults.plan import LinkFault
 from scenarios.card.faults import Fault
 from scenarios.card.links import Pair, Rule
 from scenarios.faults.links_by_hand import LinksByHand

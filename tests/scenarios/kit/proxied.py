@@ -11,7 +11,7 @@ from typing import Any, cast
 
 from msgspec.structs import replace
 
-from cluster.faults import LinkFault
+from cluster.faults.plan import LinkFault
 from scenarios.card.links import AnswerFault, Rule
 from scenarios.kit.process import Process
 from scenarios.kit.proxy import Proxy

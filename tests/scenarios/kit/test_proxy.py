@@ -16,7 +16,7 @@ from redis.exceptions import ConnectionError as RedisConnectionError
 
 from cluster.backends.redis import embedded
 from cluster.backends.redis.client import RedisPort
-from cluster.faults import LinkFault
+from cluster.faults.plan import LinkFault
 from cluster.processes import ports
 from scenarios.card.links import Rule
 from scenarios.kit.calls import OK, Caller, Undecided, serve

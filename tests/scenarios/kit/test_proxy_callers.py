@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.faults import LinkFault
+from cluster.faults.plan import LinkFault
 from cluster.processes import ports
 from scenarios.card.links import Rule
 from scenarios.kit.proxy_callers import caller_of

@@ -7,7 +7,7 @@ import random
 import hypothesis
 import hypothesis.strategies as st
 
-from cluster.faults import LinkFault
+from cluster.faults.plan import LinkFault
 from scenarios.kit.proxy_lane import WAITING_BYTES_MAX, DelayQueue
 
 HEALTHY = LinkFault("a", "b")

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.input_limits import RUN_FILE_BYTES_MAX, RUN_FILE_LINES_MAX
+from cluster.text.input_limits import RUN_FILE_BYTES_MAX, RUN_FILE_LINES_MAX
 from scenarios.records import Pause, Records, RecordsBroken
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run, write_lines
 

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from cluster import lab_clock
+from cluster.clock import lab_clock
 from cluster.workload import run_clock
 from scenarios.card.faults import Fault
 from scenarios.run import standstill

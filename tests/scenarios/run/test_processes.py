@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from cluster import lab_clock
-from cluster.lab_clock import LabClockSetter
+from cluster.clock import lab_clock
+from cluster.clock.lab_clock import LabClockSetter
 from cluster.processes.zygote import Continued, Report, Stopped
 from scenarios.lines import LineFile
 from scenarios.process_messages import Acting

@@ -9,7 +9,7 @@ from urllib.parse import urlsplit
 import pytest
 
 from cluster.core.errors import UsageError
-from cluster.faults import LinkFault
+from cluster.faults.plan import LinkFault
 from scenarios.card.links import Link, Rule
 from scenarios.process_messages import Order, Route
 from scenarios.records import Params

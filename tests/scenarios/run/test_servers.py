@@ -12,7 +12,7 @@ import pytest
 from cluster.backends.etcd.embedded import RaftGroup
 from cluster.backends.group import KINDS, Group, kind_of
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.faults import LinkFault
+from cluster.faults.plan import LinkFault
 from scenarios.card.backends import Backend
 from scenarios.card.links import Rule
 from scenarios.records import Params
@@ -160,7 +160,7 @@ def test_a_missing_package_comes_with_its_command(
     monkeypatch: pytest.MonkeyPatch, kind: str, missing: str, instead: str
 ) -> None:
     monkeypatch.setattr("importlib.util.find_spec", lambda name: None if name == missing else object())
-    monkeypatch.setattr("cluster.extras.remedy", lambda extra: f"pipx inject {extra}")
+    monkeypatch.setattr("cluster.runtime.extras.remedy", lambda extra: f"pipx inject {extra}")
     with pytest.raises(EnvironmentFailed) as caught:
         check_packages({"bus": Backend(use="x", kind=kind)}, {})
     assert (

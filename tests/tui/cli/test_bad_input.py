@@ -13,12 +13,12 @@ import pytest
 from hypothesis import given, settings
 from msgspec.structs import replace
 
-from cluster.input_limits import DRILL_LINE_CHARS_MAX, MIB
 from cluster.session.recorded import MAGIC
+from cluster.text.input_limits import DRILL_LINE_CHARS_MAX, MIB
 from scenarios.catalog import load
 from scenarios.drill.debrief import postmortem
 from scenarios.drill.scoring import Remark
-from tests.cluster.test_escaping import HOSTILE_TEXT, MARKDOWN, controls_in
+from tests.cluster.text.test_escaping import HOSTILE_TEXT, MARKDOWN, controls_in
 from tests.scenarios.drill.test_history import drill
 from tui.amounts import Duration
 from tui.cli import faultline, run
@@ -50,7 +50,7 @@ OVER_LIMIT_TOML = {
 def private_home(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
-    monkeypatch.setattr("cluster.input_files.PIPE_WRITER_TIMEOUT_S", 0)
+    monkeypatch.setattr("cluster.text.input_files.PIPE_WRITER_TIMEOUT_S", 0)
 
 
 @pytest.fixture(scope="module")

@@ -8,7 +8,7 @@ import pytest
 from cluster.check.formats import read
 from cluster.check.formats.entry import Malformed
 from cluster.check.formats.line_limits import LineLimits
-from cluster.input_limits import HISTORY_RECORD_CHARS_MAX, MIB
+from cluster.text.input_limits import HISTORY_RECORD_CHARS_MAX, MIB
 from tests.tui.cli.test_check import check
 from tui.cli import run
 from tui.cli.exits import ENVIRONMENT, GOOD, USAGE, VIOLATION

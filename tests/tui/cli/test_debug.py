@@ -16,12 +16,12 @@ import msgspec
 import pytest
 
 from cluster.causes.diagram import diagram
+from cluster.net.wire import CONTROL
 from cluster.session.journal import Journal
 from cluster.sim.repro import repro_of, written
 from cluster.sim.run import run as play
 from cluster.sim.setup import Setup
 from cluster.telemetry.control import Turns
-from cluster.wire import CONTROL
 from tests.cluster.causes.reported import BEGAN, events, reports
 from tests.cluster.causes.runs import CUT, leaders, played
 from tests.cluster.telemetry.happened import opened

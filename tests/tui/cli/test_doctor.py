@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from cluster import extras
 from cluster.core.errors import EnvironmentFailed
+from cluster.runtime import extras
 from tui import compiler
 from tui.cli import doctor, incident, run
 from tui.cli.exits import USAGE

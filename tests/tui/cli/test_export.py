@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.faults import FaultPlan, LinkFault
+from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.session.journal import Journal
 from cluster.telemetry.events import Event, PlanChanged
 from tests.cluster.telemetry.happened import opened, state

@@ -11,8 +11,8 @@ from cluster.commands.script import SCRIPT_LINES_MAX, parse_script_lines
 from cluster.commands.verbs import VERBS
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND
-from cluster.input_limits import SCRIPT_BYTES_MAX
 from cluster.session.journal import check_recording_path
+from cluster.text.input_limits import SCRIPT_BYTES_MAX
 from tui.cli import live, run
 from tui.cli.exits import GOOD, USAGE
 

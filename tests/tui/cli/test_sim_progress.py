@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from cluster import native
-from cluster.sweep import Totals
+from cluster.runtime import native
+from cluster.sweep.seeds import Totals
 from tui.cli import sim
 
 

@@ -7,7 +7,7 @@ from itertools import product
 
 import pytest
 
-from cluster import sweep
+from cluster.sweep import seeds as sweep
 from cluster.telemetry.script import expectation
 from tests import known_commands
 from tests.known_scripts import CONDITIONS, KNOWN_SCRIPTS, NODES, TIMINGS, WINDOWS, KnownScript, sample

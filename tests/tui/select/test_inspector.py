@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from cluster.faults import FaultPlan, NodeFault
+from cluster.faults.plan import FaultPlan, NodeFault
 from cluster.telemetry.fold import fold, fold_all
 from cluster.telemetry.view import ClusterView, LogLine
 from tests.tui import sample_raft_gossip as sample

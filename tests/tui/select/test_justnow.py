@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cluster.core.types import MS, SECOND
-from cluster.faults import FaultPlan
+from cluster.faults.plan import FaultPlan
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.view import ClusterView

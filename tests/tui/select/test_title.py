@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from cluster.faults import FaultPlan
+from cluster.faults.plan import FaultPlan
 from cluster.telemetry.view import ClusterView
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.select.reading import lines

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from cluster.core.raft.reasons import VoteReason, VoteRule
-from cluster.faults import FaultPlan, NodeFault
+from cluster.faults.plan import FaultPlan, NodeFault
 from cluster.telemetry.fold import fold, fold_all
 from cluster.telemetry.view import ClusterView
 from tests.tui import sample_raft_gossip as sample

@@ -10,11 +10,11 @@ from typing import Final, cast
 
 import msgspec
 
-from cluster import wire
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.kv.ops import Put
 from cluster.core.types import MS, NodeId
-from cluster.framing import FrameSplitter
+from cluster.net import wire
+from cluster.net.framing import FrameSplitter
 from cluster.node.listener import send_at_once
 from cluster.supervisor.profiles import PROFILES
 from cluster.telemetry.control import Batch, NodeSpec

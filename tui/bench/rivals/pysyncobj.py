@@ -13,8 +13,8 @@ import sys
 from pathlib import Path
 from typing import Any, Final
 
-from cluster import extras
 from cluster.core.errors import EnvironmentFailed
+from cluster.runtime import extras
 from tui.bench.rivals.household import ServerProcesses
 from tui.bench.rivals.rival import LoadResult, cpu_s
 

@@ -18,12 +18,12 @@ from typing import Any
 import click
 import msgspec
 
-from cluster import native
 from cluster.check.formats import read
 from cluster.check.formats.entry import HistoryEntry
 from cluster.check.judge import judge
 from cluster.check.operations import operations_of_entries
-from cluster.platform import max_rss_bytes
+from cluster.runtime import native
+from cluster.runtime.platform import max_rss_bytes
 from tui.bench.histories import GROWING, REGISTER, Load, concurrent_history, drawn, with_late_false_read
 from tui.bench.report import Report, Target, Tell, table
 

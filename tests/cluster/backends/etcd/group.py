@@ -12,7 +12,7 @@ from typing import Any
 
 from cluster.backends.etcd.embedded import RaftGroup, prepare
 from cluster.backends.group import GroupSpec
-from cluster.monotonic import now_us
+from cluster.clock.monotonic import now_us
 from cluster.processes import ports
 from cluster.processes.zygote import Continued, Exited, Started, Stopped
 

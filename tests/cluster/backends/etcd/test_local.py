@@ -14,8 +14,8 @@ import pytest
 
 from cluster.backends.etcd.local import PORTS_EACH, EtcdGroup, Member, prepare
 from cluster.backends.group import GroupSpec, Launch, pid_file
+from cluster.clock.monotonic import now_us
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.monotonic import now_us
 from cluster.processes import ports
 from cluster.processes.zygote import Exited, Started
 from tests.cluster.backends.etcd.group import ROOT

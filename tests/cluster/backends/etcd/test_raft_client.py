@@ -11,7 +11,7 @@ import pytest
 from cluster.backends.etcd.port import Refused
 from cluster.backends.etcd.raft_client import RaftKv, url_of
 from cluster.core.errors import UsageError
-from cluster.faults import LinkFault
+from cluster.faults.plan import LinkFault
 from tests.cluster.backends.etcd.checks import CHECKS
 from tests.cluster.backends.etcd.group import Running
 

@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from cluster import lab_clock
 from cluster.backends.etcd.embedded import prepare
 from cluster.backends.group import GroupSpec
+from cluster.clock import lab_clock
 from cluster.core.types import SECOND
 from cluster.telemetry.events import RoleTaken
 from cluster.workload import run_clock

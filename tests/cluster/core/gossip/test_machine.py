@@ -14,7 +14,7 @@ from cluster.core.gossip.ready import DeleteKey, Forget, Heard, SetKey, Tick
 from cluster.core.gossip.state import GOSSIP_KEYS_MAX, GOSSIP_VALUE_BYTES_MAX
 from cluster.core.policy import GossipPolicy
 from cluster.core.types import MS, NODES_MAX
-from cluster.wire import GossipDatagram, seal
+from cluster.net.wire import GossipDatagram, seal
 from tests.cluster.core.gossip.world import World
 
 POLICY = GossipPolicy()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from cluster.faults import FaultPlan, LinkFault, NodeFault
+from cluster.faults.plan import FaultPlan, LinkFault, NodeFault
 from cluster.telemetry.fold import fold, fold_all
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.select.reading import line_with, lines, style_of, whole

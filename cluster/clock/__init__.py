@@ -1,0 +1,1 @@
+"""Clocks that all processes of a lab share."""

@@ -1,0 +1,1 @@
+"""Active faults: the fault plan that nodes apply, and the leases that give each fault an owner and a deadline."""

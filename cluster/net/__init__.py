@@ -1,0 +1,1 @@
+"""Framing, message encoding and connections between faultline's processes."""

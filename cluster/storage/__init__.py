@@ -1,0 +1,1 @@
+"""On-disk node state: the write-ahead log, its segment files, and snapshot files."""

@@ -1,0 +1,148 @@
+"""Segments of a log as files: `wal-NUMBER.log`, all of which count. Blocking.
+
+Law 1: a segment appears under its name only when it is full of zeros, headed and durable (made under another name, renamed). So a
+       file that is shorter than it was made is damage, never an unfinished write.
+Law 2: a segment is said to be followed only when the next one is there, and before anything is written to that. So a log whose last
+       segment is missing is told from one that ends here.
+Law 3: what earlier programs wrote says neither. Of theirs each segment is at least as long as its number implies, and one that has a
+       successor is marked when the log is next opened.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from cluster.core.errors import CorruptLog
+from cluster.core.raft.messages import Snapshot
+from cluster.runtime.platform import sync_to_device
+from cluster.storage import snapshot_files, wal
+from cluster.text.input_files import read_file
+from cluster.text.input_limits import NODE_FILE_BYTES_MAX
+
+# The first segment is small so that fifty nodes start at once; later ones grow fourfold to the last size.
+SEGMENT_BYTES_FIRST: Final = 256 * 1024
+SEGMENT_BYTES_MAX: Final = 8 * 1024 * 1024
+_NAME: Final = "wal-{:08d}.log"
+_PATTERN: Final = "wal-*.log"
+
+
+class Segment(msgspec.Struct, frozen=True):
+    """One that was read: `written` bytes of `size` are whole records, `cut_bytes` after them belong to an unfinished write."""
+
+    path: Path
+    header: wal.SegmentHeader
+    size: int
+    written: int
+    cut_bytes: int
+
+
+def path_of(directory: Path, number: int) -> Path:
+    """Where segment `number` is, or would be."""
+    return directory / _NAME.format(number)
+
+
+def segments_in(directory: Path) -> list[Path]:
+    """The segments of a log, oldest first."""
+    return sorted(directory.glob(_PATTERN))
+
+
+def read(directory: Path) -> tuple[wal.Replay, list[Segment], Snapshot | None]:
+    """All that a log and its newest snapshot say, not yet brought together; nothing is changed.
+
+    Raises `CorruptLog`, `NewerFormat` or `OSError`.
+    """
+    snapshot = snapshot_files.newest(directory)
+    paths = segments_in(directory)
+    if snapshot is not None and not paths:
+        raise missing_log_error(directory, snapshot)
+    replay = wal.Replay()
+    return replay, [read_segment(replay, path, last=path == paths[-1]) for path in paths], snapshot
+
+
+def missing_log_error(directory: Path, snapshot: Snapshot) -> CorruptLog:
+    """Every log has a segment, and had it before its first snapshot."""
+    return CorruptLog(str(snapshot_files.path_of(directory, snapshot.index)), 0, "this snapshot has no log segments")
+
+
+def read_segment(replay: wal.Replay, path: Path, *, last: bool) -> Segment:
+    """Read one more segment. Raises `CorruptLog`: `replay` then has what stands before the damage."""
+    data = read_file(path, NODE_FILE_BYTES_MAX)
+    header = wal.decode_header(data, str(path))
+    if path.name != _NAME.format(header.number):
+        raise CorruptLog(
+            str(path), 0, f"the header has segment number {header.number}, which does not match the file name"
+        )
+    written = replay.segment(data, str(path), last=last)
+    expected_length = header.length or _length_of(header.number)
+    if len(data) < expected_length or (header.length and len(data) > expected_length):
+        raise CorruptLog(
+            str(path), min(len(data), expected_length), f"the file has {len(data)} bytes, expected {expected_length}"
+        )
+    if last and header.followed:
+        raise CorruptLog(str(path), len(data), "the next segment is missing")
+    return Segment(path, header, len(data), written, len(data[written:].rstrip(b"\x00")))
+
+
+def _length_of(number: int) -> int:
+    return min(SEGMENT_BYTES_MAX, SEGMENT_BYTES_FIRST << 2 * min(number - 1, 9))
+
+
+def create(
+    directory: Path, directory_fd: int, header: wal.SegmentHeader, room_bytes: int
+) -> tuple[Path, wal.SegmentHeader]:
+    """A new segment with room for `room_bytes`, durable with its name; `header` without a length gets one. Raises `OSError`."""
+    units = -(-(room_bytes + wal.SEGMENT_HEADER_BYTES) // wal.LENGTH_UNIT)
+    header = msgspec.structs.replace(header, length=max(_length_of(header.number), units * wal.LENGTH_UNIT))
+    path = path_of(directory, header.number)
+    temporary_path = path.with_suffix(".new")
+    head = header.encode()
+    fd = os.open(temporary_path, os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600)
+    try:
+        write_at(fd, head + bytes(header.length - len(head)), 0)
+        os.fsync(fd)
+    finally:
+        os.close(fd)
+    temporary_path.rename(path)
+    os.fsync(directory_fd)
+    return path, header
+
+
+def mark_followed(path: Path, header: wal.SegmentHeader) -> None:
+    """Law 2, durably. The header lies within one sector, which a disk writes whole or not at all. Raises `OSError`."""
+    overwrite(path, msgspec.structs.replace(header, followed=True).encode(), 0)
+
+
+def mark_all_followed(segments: Sequence[Segment]) -> None:
+    """Law 3: those that have a successor and do not say so."""
+    for segment in segments[:-1]:
+        if not segment.header.followed:
+            mark_followed(segment.path, segment.header)
+
+
+def overwrite(path: Path, data: bytes, offset: int) -> None:
+    """Durably. Raises `OSError`."""
+    fd = os.open(path, os.O_RDWR | os.O_CLOEXEC)
+    try:
+        write_at(fd, data, offset)
+        data_sync(fd)
+    finally:
+        os.close(fd)
+
+
+def write_at(fd: int, data: bytes, offset: int) -> None:
+    """All of it, however many calls that takes. Raises `OSError`."""
+    view = memoryview(data)
+    while view:
+        written = os.pwrite(fd, view, offset)
+        offset += written
+        view = view[written:]
+
+
+def data_sync(fd: int) -> None:
+    """Block until the file's data is on the device."""
+    sync_to_device(fd)

@@ -1,0 +1,87 @@
+"""Snapshots as files: `snap-INDEX.bin`, the newest of which counts. Blocking.
+
+    magic 8 | version 2, 6 zero | body length 8 | CRC-32 of the body 4 | body (msgpack `Snapshot`)        (big-endian)
+
+Law 1: a snapshot appears under its name only when all of it is durable (made under another name, renamed).
+Law 2: a damaged one is refused, never passed over: the log before it is gone, so an older one would not do.
+"""
+
+from __future__ import annotations
+
+import os
+import struct
+import zlib
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from cluster.core.errors import UNDECODABLE, CorruptLog, NewerFormat
+from cluster.core.raft.messages import Snapshot
+from cluster.text.input_files import read_file
+from cluster.text.input_limits import NODE_FILE_BYTES_MAX
+
+MAGIC: Final = b"FAULTSNP"
+VERSION: Final = 1
+_HEADER = struct.Struct(">8sH6xQI")
+_NAME: Final = "snap-{:016d}.bin"
+_PATTERN: Final = "snap-*.bin"
+
+_encode = msgspec.msgpack.Encoder().encode
+_decode: msgspec.msgpack.Decoder[Snapshot] = msgspec.msgpack.Decoder(Snapshot)
+
+
+def path_of(directory: Path, index: int) -> Path:
+    """Where the snapshot up to `index` is, or would be."""
+    return directory / _NAME.format(index)
+
+
+def save(directory: Path, directory_fd: int, snapshot: Snapshot) -> None:
+    """Make it durable, with its name. Raises `OSError`."""
+    path = path_of(directory, snapshot.index)
+    temporary_path = path.with_suffix(".new")
+    body = _encode(snapshot)
+    with open(temporary_path, "wb") as file:
+        file.write(_HEADER.pack(MAGIC, VERSION, len(body), zlib.crc32(body)))
+        file.write(body)
+        file.flush()
+        os.fsync(file.fileno())
+    temporary_path.rename(path)
+    os.fsync(directory_fd)
+
+
+def snapshots_in(directory: Path) -> list[Path]:
+    """The snapshots that have their names, oldest first."""
+    return sorted(directory.glob(_PATTERN))
+
+
+def newest(directory: Path) -> Snapshot | None:
+    """The newest snapshot there is, None without any. Raises `CorruptLog` when it is damaged, or `OSError`."""
+    paths = snapshots_in(directory)
+    return decode(read_file(paths[-1], NODE_FILE_BYTES_MAX), str(paths[-1])) if paths else None
+
+
+def decode(data: bytes, path: str) -> Snapshot:
+    """Raises `CorruptLog` or `NewerFormat`."""
+    if len(data) < _HEADER.size:
+        raise CorruptLog(path, 0, "truncated snapshot header")
+    magic, version, length, crc = _HEADER.unpack_from(data)
+    body = memoryview(data)[_HEADER.size :]
+    if magic == MAGIC and version > VERSION:
+        raise NewerFormat(path, "snapshot", version, VERSION)
+    if magic != MAGIC or version != VERSION:
+        raise CorruptLog(path, 0, f"not a version {VERSION} snapshot")
+    if len(body) != length or zlib.crc32(body) != crc:
+        raise CorruptLog(path, _HEADER.size, "checksum does not match")
+    try:
+        return _decode.decode(body)
+    except UNDECODABLE as error:
+        raise CorruptLog(path, _HEADER.size, f"malformed snapshot: {error}") from error
+
+
+def forget_older(directory: Path, index: int) -> None:
+    """Remove every snapshot that ends before `index`, and what an unfinished `save` has left."""
+    keep = path_of(directory, index)
+    for path in (*directory.glob(_PATTERN), *directory.glob("snap-*.new")):
+        if path != keep:
+            path.unlink(missing_ok=True)

@@ -1,0 +1,124 @@
+"""The engine of many machines: chunks of seeds played by the workers of a dask.distributed scheduler.
+
+Law 1: a worker that dies loses no seed: the scheduler gives its chunks to the others, and the outcome is a function of the seed alone.
+Law 2: scheduler and workers import faultline, and one that cannot is told of in one line. That it is the same version is up to
+       whoever starts them: the trace hash would show it.
+Law 3: without any worker left a sweep ends and says so, rather than wait for ever.
+Law 4: whoever speaks to a scheduler trusts it, and it whoever speaks to it (objects are pickled): keep its port among friends.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator
+from concurrent.futures import CancelledError
+from contextlib import contextmanager
+from functools import partial
+from importlib import metadata
+from typing import TYPE_CHECKING
+
+from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.runtime import extras
+from cluster.sim.run import Outcome
+from cluster.sweep.seeds import Chunk, Engine, in_order, play
+
+if TYPE_CHECKING:
+    from distributed import Client, Future
+
+SCHEME = "dask://"
+# For a scheduler to answer, and for a first worker to be there.
+PATIENCE_S = 15.0
+# How long a chunk waits before somebody looks whether there are workers at all.
+LONELY_S = 15.0
+
+
+def machines(address: str) -> Engine:
+    """Return an engine that runs seeds on the workers of the scheduler at `dask://HOST:PORT`.
+
+    Raises `UsageError` for any other address. The engine raises `EnvironmentFailed` if the package, the scheduler or all workers are
+    missing, or if the scheduler runs another version of distributed.
+    """
+    host, _, port = address.removeprefix(SCHEME).rpartition(":")
+    if not (address.startswith(SCHEME) and host and port.isdecimal()):
+        raise UsageError(f"invalid engine {address!r}: expected {SCHEME}HOST:PORT")
+
+    def engine(chunks: Iterator[Chunk]) -> Iterator[list[Outcome]]:
+        with _scheduler_client(f"tcp://{host}:{port}") as client:
+            yield from in_order(chunks, partial(_SubmittedChunk, client), partial(_worker_thread_count, client))
+
+    return engine
+
+
+class _SubmittedChunk:
+    """A chunk at the scheduler, which waits for workers for ever; `result` does not (Law 3)."""
+
+    def __init__(self, client: Client, chunk: Chunk) -> None:
+        self._client = client
+        # Not pure: with a key made of the chunk one sweep would take another's answers, and a scheduler may outlive a version of faultline.
+        self._future: Future[list[Outcome]] = client.submit(play, chunk, pure=False)
+
+    def result(self) -> list[Outcome]:
+        while True:
+            try:
+                outcomes: list[Outcome] = self._future.result(timeout=LONELY_S)
+            except TimeoutError as error:
+                if not self._client.nthreads():
+                    raise EnvironmentFailed(
+                        "the scheduler has no workers left: they died or cannot import faultline"
+                    ) from error
+            else:
+                return outcomes
+
+
+def _worker_thread_count(client: Client) -> int:
+    """Threads of the workers there are now: they come and go."""
+    threads: dict[str, int] = client.nthreads()
+    return max(1, sum(threads.values()))
+
+
+@contextmanager
+def _scheduler_client(address: str) -> Iterator[Client]:
+    """Closed at the end, and with it what was given out and not yet played."""
+    try:
+        from distributed import Client, KilledWorker
+    except ImportError as error:
+        raise EnvironmentFailed(
+            f"{SCHEME} needs distributed from the 'sweep' extra ({error}): {extras.remedy('sweep', 'distributed')}"
+        ) from error
+    try:
+        _require_same_version(address)
+        with Client(address, timeout=PATIENCE_S, set_as_default=False) as client:
+            client.wait_for_workers(1, timeout=PATIENCE_S)
+            yield client
+    except (ImportError, RuntimeError) as error:
+        if isinstance(error, RuntimeError) and "deserialization" not in str(error):
+            raise
+        cure = "install the same faultline version on that host, or put the checkout on PYTHONPATH"
+        raise EnvironmentFailed(f"the scheduler or a worker at {address} cannot import faultline: {cure}") from error
+    except KilledWorker as error:
+        raise EnvironmentFailed(f"several workers at {address} died while running the same seeds: {error}") from error
+    except (OSError, CancelledError) as error:
+        raise EnvironmentFailed(f"cannot reach a scheduler with workers at {address}: {error}") from error
+
+
+def _require_same_version(address: str) -> None:
+    """Raise `EnvironmentFailed` unless the scheduler runs our version of distributed, whose protocol changes between releases."""
+    ours = metadata.version("distributed")
+    theirs = asyncio.run(_fetch_scheduler_version(address))
+    if theirs != ours:
+        raise EnvironmentFailed(
+            f"dask version mismatch: this client has distributed {ours}, the scheduler at {address} has {theirs}; "
+            "install the same version on the client, the scheduler and the workers"
+        )
+
+
+async def _fetch_scheduler_version(address: str) -> str:
+    """Request the scheduler's version of distributed with a plain RPC: a `Client` of another version can fail while it registers."""
+    from distributed import rpc
+
+    async with rpc(address, timeout=PATIENCE_S) as scheduler:
+        try:
+            versions = await asyncio.wait_for(scheduler.versions(), PATIENCE_S)
+        except TimeoutError:
+            raise TimeoutError(f"no response within {PATIENCE_S:g} s") from None
+    return str(versions["packages"]["distributed"])

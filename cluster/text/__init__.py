@@ -1,0 +1,1 @@
+"""Bounded reading, decoding and escaping of text that comes from users and files."""

@@ -1,0 +1,148 @@
+"""TOML and JSON parsing with limits on nesting, item count and numbers.
+
+The limits are checked by a linear scan before the parser runs. `tomllib` recurses on nested values and needs quadratic time and memory
+for a dotted key, and a JSON document of tiny containers grows more than twentyfold when it is decoded.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from itertools import accumulate
+from typing import Any, TypeVar
+
+import msgspec
+
+from cluster.core.errors import UNDECODABLE, UsageError
+from cluster.text.input_limits import JSON_ITEMS_MAX, NESTING_MAX, NUMBER_DIGITS_MAX, TOML_ITEMS_MAX
+from cluster.text.plaintext import json_error
+
+T = TypeVar("T")
+_TOO_DEEP = f"nested deeper than the limit of {NESTING_MAX} levels"
+_TOO_MANY_DIGITS = f"a number exceeds the limit of {NUMBER_DIGITS_MAX} digits"
+
+# Closing quotes are optional so that an unterminated string is scanned once; the parser reports it.
+_TOML_LEXEME = (
+    r'(?P<string>"""(?:[^"\\]++|\\.|"(?!""))*+"{0,5}'
+    r"|'''(?:[^']++|'(?!''))*+'{0,5}"
+    r'|"(?:[^"\\\n]++|\\.)*+"?'
+    r"|'[^'\n]*+'?)"
+    r"|(?P<comment>#[^\n]*+)|(?P<word>[\w+-]++)|(?P<dot>\.)|(?P<open>[\[{])|(?P<close>[\]}])|(?P<newline>\n)|(?P<other>[^ \t])"
+)
+_JSON_STRING = rb'"(?:[^"\\]++|\\.)*+"?'
+_JSON_NUMBER_CANDIDATE = rb"(?<![\d.])\d++(?:\.\d++)?+[eE]\+?\d++|(?<![\d.])\d{%d,}+" % (NUMBER_DIGITS_MAX + 1)
+_NOT_STRUCTURE = bytes(byte for byte in range(256) if byte not in b'[]{},"')
+_DEPTH_CHANGE = {ord("["): 1, ord("{"): 1, ord("]"): -1, ord("}"): -1}
+
+
+class DocumentError(UsageError):
+    """A document is malformed or exceeds a limit. `line` counts from 1, and is 0 if the position is unknown."""
+
+    def __init__(self, line: int, reason: str) -> None:
+        super().__init__(f"line {line}: {reason}" if line else reason)
+        self.line = line
+        self.reason = reason
+
+    def location(self, name: str) -> str:
+        """Return "NAME:LINE", or just the name if the line is unknown."""
+        return f"{name}:{self.line}" if self.line else name
+
+
+class TomlSyntaxError(DocumentError):
+    """The text is not TOML. `column` is 0 if the document ends inside a value; `line` is then the first line of that statement."""
+
+    def __init__(self, line: int, column: int, reason: str) -> None:
+        super().__init__(line, reason)
+        self.column = column
+
+
+def parse_toml(text: str) -> dict[str, Any]:
+    """Parse a TOML document. Raise `DocumentError`."""
+    import tomllib  # node processes import this module, and read no TOML
+
+    last_statement_line = _scan_toml(text)
+    try:
+        return tomllib.loads(text)
+    except tomllib.TOMLDecodeError as error:
+        # Before Python 3.14 the position is available only as part of the message.
+        reason, _, position = str(error).rpartition(" (at ")
+        line, column = map(int, re.findall(r"\d+", position) or (last_statement_line, 0))
+        raise TomlSyntaxError(line, column, reason) from None
+
+
+def _toml_tokens(text: str) -> Iterator[tuple[str, str, int]]:
+    """Yield the kind, text and line of each token."""
+    line = 1
+    for token in re.finditer(_TOML_LEXEME, text, re.DOTALL):
+        yield token.lastgroup or "", token[0], line
+        line += token[0].count("\n")
+
+
+def _scan_toml(text: str) -> int:
+    """Check the limits, and return the line on which the last statement starts."""
+    depth = 0
+    dots = 0
+    items = 0
+    statement_line = 1
+    previous = "newline"
+    for kind, token, line in _toml_tokens(text):
+        if previous == "newline" and depth == 0 and kind not in ("newline", "comment"):
+            statement_line = line
+        depth = max(0, depth + (kind == "open") - (kind == "close"))
+        dots = dots + (kind == "dot") if kind in ("dot", "word", "string") else 0
+        items += kind in ("word", "string", "open")
+        if depth + dots > NESTING_MAX:
+            raise DocumentError(line, _TOO_DEEP)
+        if items > TOML_ITEMS_MAX:
+            raise DocumentError(line, f"more than the limit of {TOML_ITEMS_MAX:,} keys and values")
+        if (
+            kind == "word"
+            and previous != "dot"
+            and token[0] in "+-0123456789"
+            and len(token.lstrip("+-")) > NUMBER_DIGITS_MAX
+        ):
+            raise DocumentError(line, _TOO_MANY_DIGITS)
+        previous = kind
+    return statement_line
+
+
+def decode_json(text: str, kind: type[T]) -> T:
+    """Decode one JSON document as `kind`, with all limits. Raise `DocumentError`."""
+    if not text or text.isspace():
+        raise DocumentError(0, "the file is empty")
+    data = text.encode()
+    check_json_structure(data)
+    _check_json_numbers(data)
+    try:
+        return msgspec.json.decode(data, type=kind)
+    except UNDECODABLE as error:
+        place, reason = json_error(str(error), text)
+        raise DocumentError(int(place.removeprefix(":") or 0), reason) from None
+
+
+def check_json_structure(data: bytes) -> None:
+    """Check the nesting and the item count of JSON or JSON Lines data. Raise `DocumentError`."""
+    structure = _json_structure(data)
+    brackets = structure.replace(b",", b"")
+    if brackets.find(b"[" * (NESTING_MAX + 1)) >= 0:
+        raise DocumentError(0, _TOO_DEEP)
+    if len(structure) - brackets.count(b"]") - brackets.count(b"}") > JSON_ITEMS_MAX:
+        raise DocumentError(0, f"more than the limit of {JSON_ITEMS_MAX:,} values")
+    if any(depth > NESTING_MAX for depth in accumulate(map(_DEPTH_CHANGE.__getitem__, brackets))):
+        raise DocumentError(0, _TOO_DEEP)
+
+
+def _json_structure(data: bytes) -> bytes:
+    """Return the brackets and commas that are outside strings."""
+    unescaped = data.replace(b"\\\\", b"").replace(b'\\"', b"")
+    # Removing adjacent quotes drops most strings at once, and keeps every other byte on its side of a string boundary.
+    marks = unescaped.translate(None, _NOT_STRUCTURE).replace(b'""', b"")
+    if marks.count(b'"') > JSON_ITEMS_MAX:
+        raise DocumentError(0, f"more than the limit of {JSON_ITEMS_MAX:,} values")
+    return re.sub(rb'"[^"]*+"?', b"", marks)
+
+
+def _check_json_numbers(data: bytes) -> None:
+    for token in re.finditer(b"%s|(%s)" % (_JSON_STRING, _JSON_NUMBER_CANDIDATE), data, re.DOTALL):
+        if token[1] and float(token[1]) >= float(10**NUMBER_DIGITS_MAX):
+            raise DocumentError(data.count(b"\n", 0, token.start()) + 1, _TOO_MANY_DIGITS)

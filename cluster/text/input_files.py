@@ -1,0 +1,205 @@
+"""Bounded reading of files and standard input.
+
+`read_input` is for a file that the user names: it may be a pipe, standard input or gzip data. `read_file` and `open_file` are for files
+that faultline finds by itself or has to seek in: they must be regular files.
+
+Invariant: no function here reads more than its limit, or blocks on a named pipe that has no writer.
+"""
+
+from __future__ import annotations
+
+import errno
+import gzip
+import io
+import os
+import select
+import stat
+import sys
+import zlib
+from collections.abc import Callable, Iterable, Iterator
+from functools import partial
+from itertools import chain
+from pathlib import Path
+from typing import BinaryIO, TypeVar
+
+from cluster.core.errors import UsageError
+from cluster.text.documents import DocumentError, decode_json
+from cluster.text.input_limits import (
+    GZIP_RATIO_EXEMPT_BYTES,
+    GZIP_RATIO_MAX,
+    MIB,
+    PIPE_WRITER_TIMEOUT_S,
+    SCRIPT_BYTES_MAX,
+    format_size,
+)
+from cluster.text.plaintext import GZIP_MAGIC, NotText, text_of
+
+_CHUNK_BYTES = MIB
+_FILE_TYPES = {stat.S_IFDIR: "a directory", stat.S_IFIFO: "a pipe", stat.S_IFCHR: "a device", stat.S_IFBLK: "a device"}
+T = TypeVar("T")
+ChunkInspector = Callable[[bytes], None]
+
+
+class RejectedFile(UsageError, OSError):
+    """A file has the wrong type or exceeds a limit. It is also an `OSError`, so code that handles unreadable files handles it."""
+
+    def __init__(self, name: str, reason: str) -> None:
+        OSError.__init__(self, errno.EINVAL, reason, name)
+        self.reason = reason
+
+    def __str__(self) -> str:
+        return f"{self.filename}: {self.reason}"
+
+
+def input_name(path: str) -> str:
+    """Return the name that messages use for a file argument."""
+    return "standard input" if path == "-" else path
+
+
+def open_file(path: Path | str, bytes_max: int) -> BinaryIO:
+    """Open a regular file of at most `bytes_max` bytes. Raise `RejectedFile` for any other file, or a plain `OSError`."""
+    _check_regular(str(path), os.stat(path), bytes_max)
+    return open(path, "rb", opener=_open_nonblocking)
+
+
+def read_file(path: Path | str, bytes_max: int) -> bytes:
+    """Read a regular file, as a bounded replacement for `Path.read_bytes`. Raise `RejectedFile` or a plain `OSError`."""
+    with open_file(path, bytes_max) as file:
+        return _join(_chunks(file), str(path), bytes_max)
+
+
+def starts_with(path: Path | str, prefix: bytes) -> bool:
+    """Return whether `path` is a readable regular file that starts with `prefix`. A pipe is not opened, so it loses no data."""
+    try:
+        with open_file(path, sys.maxsize) as file:
+            return file.read(len(prefix)) == prefix
+    except (OSError, ValueError):
+        return False
+
+
+def read_input(path: str, bytes_max: int, inspect: ChunkInspector | None = None) -> bytes:
+    """Read a file, a pipe or standard input ("-"), and decompress gzip data. Raise `UsageError` with the input's name.
+
+    `inspect` receives the content in chunks, and may raise to reject the input before all of it is decompressed.
+    """
+    name = input_name(path)
+    try:
+        data = _join(_chunks(sys.stdin.buffer), name, bytes_max) if path == "-" else _read_named(path, bytes_max)
+    except RejectedFile:
+        raise
+    except OSError as error:
+        raise UsageError(f"cannot read {name}: {error.strerror}") from None
+    if inspect is not None and not data.startswith(GZIP_MAGIC):
+        for start in range(0, len(data), _CHUNK_BYTES):
+            inspect(data[start : start + _CHUNK_BYTES])
+    return decompress(data, name, bytes_max, inspect)
+
+
+def read_text(path: str, bytes_max: int) -> str:
+    """Read an input and decode it as text. Raise `UsageError` with the input's name and the line."""
+    return _decode_text(read_input(path, bytes_max), input_name(path))
+
+
+def read_script(path: str) -> tuple[str, str]:
+    """Return the name and the text of a script. Raise `UsageError`."""
+    return input_name(path), read_text(path, SCRIPT_BYTES_MAX)
+
+
+def read_json(path: Path, kind: type[T], bytes_max: int) -> T:
+    """Read a regular file that holds one JSON document. Raise `UsageError` for its content, and `OSError` if it cannot be read."""
+    text = _decode_text(read_file(path, bytes_max), str(path))
+    try:
+        return decode_json(text, kind)
+    except DocumentError as error:
+        raise UsageError(f"{error.location(str(path))}: {error.reason}") from None
+
+
+def decompress(data: bytes, name: str, bytes_max: int, inspect: ChunkInspector | None = None) -> bytes:
+    """Decompress gzip data, and return other data unchanged. Raise `UsageError` if the data is damaged or exceeds a limit."""
+    if len(data) > bytes_max:
+        raise too_large(name, bytes_max)
+    if not data.startswith(GZIP_MAGIC):
+        return data
+    try:
+        return _join(_gzip_chunks(data, name, inspect), name, bytes_max)
+    except (gzip.BadGzipFile, EOFError, zlib.error) as error:
+        raise UsageError(f"{name}: corrupt gzip file ({error})") from None
+
+
+def too_large(name: str, bytes_max: int) -> RejectedFile:
+    """Build the error for an input that exceeds its size limit."""
+    return RejectedFile(name, f"larger than the limit of {format_size(bytes_max)}")
+
+
+def _decode_text(data: bytes, name: str) -> str:
+    try:
+        return text_of(data)
+    except NotText as error:
+        raise UsageError(f"{name}:{error.line}: {error.reason}") from None
+
+
+def _open_nonblocking(path: str, flags: int) -> int:
+    return os.open(path, flags | os.O_NONBLOCK | os.O_NOCTTY)
+
+
+def _check_regular(name: str, status: os.stat_result, bytes_max: int) -> None:
+    if not stat.S_ISREG(status.st_mode):
+        raise RejectedFile(name, f"is {_FILE_TYPES.get(stat.S_IFMT(status.st_mode), 'a socket')}, not a regular file")
+    if status.st_size > bytes_max:
+        raise too_large(name, bytes_max)
+
+
+def _read_named(path: str, bytes_max: int) -> bytes:
+    with open(path, "rb", opener=_open_nonblocking) as file:
+        status = os.fstat(file.fileno())
+        first = b""
+        if stat.S_ISFIFO(status.st_mode):
+            first = _await_writer(file.fileno(), path)
+        elif not (file.isatty() or stat.S_ISSOCK(status.st_mode) or os.path.samestat(status, os.stat(os.devnull))):
+            _check_regular(path, status, bytes_max)
+        os.set_blocking(file.fileno(), True)
+        return _join(chain([first], _chunks(file)), path, bytes_max)
+
+
+def _await_writer(descriptor: int, name: str) -> bytes:
+    """Wait until a pipe has a writer, and return the bytes that had to be read to find out."""
+    if select.select([descriptor], [], [], PIPE_WRITER_TIMEOUT_S)[0]:
+        return b""
+    try:
+        first = os.read(descriptor, 1)
+    except BlockingIOError:  # a writer is connected, and has not written yet
+        return b""
+    if not first:
+        raise RejectedFile(name, f"no process opened this pipe for writing within {PIPE_WRITER_TIMEOUT_S} s")
+    return first
+
+
+def _chunks(file: BinaryIO | gzip.GzipFile) -> Iterator[bytes]:
+    """Read in chunks, because `read(limit)` allocates the whole limit in advance."""
+    for chunk in iter(partial(file.read, _CHUNK_BYTES), b""):
+        yield chunk
+        if len(chunk) < _CHUNK_BYTES:  # end of input: another read from a terminal would wait for a second Ctrl-D
+            return
+
+
+def _gzip_chunks(data: bytes, name: str, inspect: ChunkInspector | None) -> Iterator[bytes]:
+    compressed = io.BytesIO(data)
+    with gzip.GzipFile(fileobj=compressed) as file:
+        for chunk in _chunks(file):
+            if file.tell() > max(GZIP_RATIO_EXEMPT_BYTES, GZIP_RATIO_MAX * compressed.tell()):
+                raise RejectedFile(
+                    name,
+                    f"gzip data expands more than {GZIP_RATIO_MAX}-fold; if you trust the file, decompress it first",
+                )
+            if inspect is not None:
+                inspect(chunk)
+            yield chunk
+
+
+def _join(chunks: Iterable[bytes], name: str, bytes_max: int) -> bytes:
+    joined = io.BytesIO()
+    for chunk in chunks:
+        if joined.tell() + len(chunk) > bytes_max:
+            raise too_large(name, bytes_max)
+        joined.write(chunk)
+    return joined.getvalue()

@@ -1,0 +1,80 @@
+"""The lab's time stands and runs as the supervisor says, for every process, and never falls."""
+
+from __future__ import annotations
+
+import asyncio
+from pathlib import Path
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from cluster.clock.lab_clock import PARTS, LabClock, LabClockSetter, make
+from cluster.clock.monotonic import now_us
+from cluster.core.types import MS, SECOND
+
+S = SECOND
+
+
+def test_without_a_page_it_is_the_clock_of_the_machine() -> None:
+    assert [LabClock().now(at_us) for at_us in (0, 7, 12 * S)] == [0, 7, 12 * S]
+
+
+def test_every_reader_of_the_page_sees_it_stand_and_run(tmp_path: Path) -> None:
+    make(str(tmp_path / "clock"))
+    setter = LabClockSetter(str(tmp_path / "clock"))
+    reader = LabClock(str(tmp_path / "clock"))
+    assert reader.now(5 * S) == 5 * S
+    setter.run(0, 10 * S)
+    assert [reader.now(at_us) for at_us in (10 * S, 17 * S)] == [10 * S, 10 * S]
+    setter.run(PARTS, 24 * S)
+    assert [reader.now(at_us) for at_us in (24 * S, 25 * S)] == [10 * S, 11 * S]
+    setter.run(PARTS // 4, 26 * S)
+    assert (reader.now(30 * S), reader.lasts_us(50 * MS)) == (13 * S, 200 * MS)
+
+
+def test_it_knows_what_time_it_was(tmp_path: Path) -> None:
+    clock = LabClockSetter()
+    for second in range(0, 100, 2):
+        clock.run(0, second * S)
+        clock.run(PARTS, (second + 1) * S)
+    assert [clock.then(at_us) for at_us in (99 * S, 98 * S + 500 * MS, 97 * S + 500 * MS)] == [
+        49 * S,
+        49 * S,
+        48 * S + 500 * MS,
+    ]
+
+
+@given(
+    st.lists(
+        st.tuples(st.integers(0, 3 * S), st.sampled_from([0, PARTS // 10, PARTS // 2, PARTS]), st.booleans()),
+        max_size=200,
+    )
+)
+def test_it_never_falls_for_a_process_that_was_stopped_between_the_machines_clock_and_the_page(
+    steps: list[tuple[int, int, bool]],
+) -> None:
+    clock, true_us, looked_us, last_us = LabClockSetter(), 0, 0, 0
+    for passed_us, speed, stopped in steps:
+        true_us += passed_us
+        if not stopped:
+            looked_us = true_us
+        clock.run(speed, true_us)
+        now = clock.now(looked_us)
+        assert now >= last_us
+        last_us = now
+
+
+async def test_who_waits_for_a_lab_that_stands_waits_on() -> None:
+    clock = LabClockSetter()
+    clock.run(0, now_us())
+    answer: asyncio.Future[str] = asyncio.get_running_loop().create_future()
+    waiting = asyncio.create_task(clock.wait_for(answer, 20 * MS))
+    assert not (await asyncio.wait((waiting,), timeout=0.15))[0], "no time has passed in the lab"
+    answer.set_result("late")
+    assert await waiting == "late"
+
+
+async def test_who_waits_in_vain_is_told() -> None:
+    with pytest.raises(TimeoutError):
+        await LabClock().wait_for(asyncio.get_running_loop().create_future(), 5 * MS)

@@ -1,0 +1,32 @@
+"""What is written to a pipe that somebody else has made non-blocking arrives whole, however slowly it is read."""
+
+from __future__ import annotations
+
+import io
+import os
+import threading
+
+from cluster.runtime.standard_streams import LossyFile
+
+LINES = [f"line {number}\n" for number in range(50_000)]  # a pipe holds a tenth of them
+
+
+def test_a_slow_reader_of_a_pipe_that_does_not_block_hears_everything() -> None:
+    reading, writing = os.pipe()
+    os.set_blocking(writing, False)
+    raw = LossyFile(writing)
+
+    def write() -> None:
+        text = io.TextIOWrapper(io.BufferedWriter(raw), encoding="utf-8")
+        try:
+            text.writelines(LINES)
+            text.flush()
+        finally:
+            os.close(writing)
+
+    writer = threading.Thread(target=write)
+    writer.start()
+    with os.fdopen(reading, encoding="utf-8") as file:
+        assert list(file) == LINES
+    writer.join()
+    assert raw.lost == ""
