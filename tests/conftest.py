@@ -1,9 +1,4 @@
-"""What all tests share: `--all` for the slow ones, a third of them in turn, and how hypothesis looks for counterexamples.
-
-Law 1: a test that takes minutes is marked `slow` and left out, unless `--all`, `-m` or its own id asks for it.
-Law 2: `--third` asks for the slow tests of the incidents of a third (`thirds`), and for those of modules that say
-`EACH_THIRD`; with `--all`, for everything but those of the other thirds. In three days all of them have had their turn.
-"""
+"""Shared test configuration: tier selection (see `tests.tiers`), worker scheduling and Hypothesis settings."""
 
 from __future__ import annotations
 
@@ -15,44 +10,35 @@ import pytest
 from xdist.remote import Producer
 from xdist.scheduler import Scheduling
 
-# Sources are tried, and all that they start, whatever is compiled here; FAULTLINE_NATIVE=1 tries what is compiled instead.
+# Test the sources, in child processes too, even if modules are compiled. FAULTLINE_NATIVE=1 tests the compiled modules.
 os.environ.setdefault("FAULTLINE_NATIVE", "0")
 
-from tests import thirds, workers
+from tests import tiers, workers
 
-# A busy machine is no counterexample, so an example has no deadline of its own; each test has pytest's timeout.
+# A per-example deadline would fail on a busy machine. Each test still has pytest's timeout.
 hypothesis.settings.register_profile("faultline", deadline=None, print_blob=True)
 hypothesis.settings.load_profile("faultline")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--all", action="store_true", help="run the tests marked slow as well")
+    parser.addoption("--exhaustive", action="store_true", help="also run the tests marked exhaustive")
+    parser.addoption("--all", action="store_true", help="also run the tests marked exhaustive or slow")
     parser.addoption(
-        "--third", choices=("0", "1", "2", "today"), help="of the incidents' slow tests a third: this one, or the day's"
+        "--third",
+        choices=("0", "1", "2", "today"),
+        help="also run the exhaustive tests, and the slow tests of a third of the incidents",
     )
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    asked_by_id = tuple(arg for arg in config.args if "::" in arg)
-    everything = bool(config.getoption("--all") or config.getoption("-m"))
-    turn = thirds.turns(config.getoption("--third"))
-    chosen: list[pytest.Item] = []
-    left_out: list[pytest.Item] = []
+    selection = tiers.Selection.from_config(config)
+    selected: list[pytest.Item] = []
+    deselected: list[pytest.Item] = []
     for item in items:
-        has_turn = (
-            True if turn and getattr(getattr(item, "module", None), "EACH_THIRD", False) else turn.get(_slug_of(item))
-        )
-        slow = item.get_closest_marker("slow") is not None and not item.nodeid.startswith(asked_by_id or ("\0",))
-        (left_out if slow and not (everything if has_turn is None else has_turn) else chosen).append(item)
-    if left_out:
-        config.hook.pytest_deselected(items=left_out)
-        items[:] = chosen
-
-
-def _slug_of(item: pytest.Item) -> str:
-    """Of the incident that a test is about; empty when it is about none."""
-    card = item.callspec.params.get("card") if hasattr(item, "callspec") else None
-    return card.slug if card is not None else getattr(getattr(item, "module", None), "SLUG", "")
+        (selected if selection.includes(item) else deselected).append(item)
+    if deselected:
+        config.hook.pytest_deselected(items=deselected)
+        items[:] = selected
 
 
 @pytest.hookimpl(optionalhook=True)
@@ -66,11 +52,11 @@ def pytest_xdist_make_scheduler(config: pytest.Config, log: Producer) -> Schedul
 
 
 def pytest_sessionstart() -> None:
-    workers.give_way()
+    workers.lower_priority_if_cpu_bound()
 
 
 @pytest.fixture(scope="session")
 def shared_path(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The same folder for all workers of a session, for what is made once. Each has one of its own below it."""
+    """A directory that all workers share, for files that are built once per session."""
     base = tmp_path_factory.getbasetemp()
     return base.parent if "PYTEST_XDIST_WORKER" in os.environ else base

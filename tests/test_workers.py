@@ -1,4 +1,4 @@
-"""Every test is run once, by a worker of its kind, and nobody waits while there is work."""
+"""The scheduler runs every test once, on a worker of its kind, and leaves no worker idle while tests remain."""
 
 from __future__ import annotations
 
@@ -8,12 +8,12 @@ from xdist.remote import Producer
 
 from scenarios.catalog import cards
 from tests.scenarios.faultline_runs import ROOT
-from tests.thirds import dealt, turns
-from tests.workers import COMPUTING, FIRST, LABS, ByKind
+from tests.thirds import assign_thirds, select_incidents
+from tests.workers import CPU_WORKERS, FIRST, LABS, ByKind
 
 
 class Worker:
-    """What a scheduler knows of a worker: `given` are the tests that it was told to run, in order."""
+    """A fake xdist worker. `given` lists the tests that it was sent, in order."""
 
     def __init__(self, number: int) -> None:
         self.gateway = SimpleNamespace(id=f"gw{number}")
@@ -43,14 +43,14 @@ def scheduled(workers: list[Worker], tests: list[str]) -> ByKind:
     return scheduler
 
 
-def played(workers: list[Worker], tests: list[str]) -> list[list[str]]:
-    """What each worker ran, when all tests take equally long."""
+def run_all(workers: list[Worker], tests: list[str]) -> list[list[str]]:
+    """Return the tests that each worker runs if all tests take equally long."""
     scheduler = scheduled(workers, tests)
     done = [0 for _ in workers]
     while scheduler.has_pending:
         before = sum(done)
         for i, worker in enumerate(workers):
-            # The last one that it has is begun when there is another, or will be none.
+            # A worker starts its last queued test only once it has another, or is shutting down.
             if done[i] + 1 < len(worker.given) + worker.shutting_down:
                 done[i] += 1
                 scheduler.mark_test_complete(worker, worker.given[done[i] - 1])
@@ -59,24 +59,24 @@ def played(workers: list[Worker], tests: list[str]) -> list[list[str]]:
     return [[tests[i] for i in worker.given] for worker in workers]
 
 
-def test_each_has_tests_of_its_kind_and_the_last_one_those_that_go_alone() -> None:
-    computing, waiting, last = played(
-        [Worker(0), Worker(COMPUTING), Worker(COMPUTING + 1)], [*ALONE, *WAIT, *COMPUTE, FIRST[0]]
+def test_workers_get_tests_of_their_kind() -> None:
+    computing, waiting, last = run_all(
+        [Worker(0), Worker(CPU_WORKERS), Worker(CPU_WORKERS + 1)], [*ALONE, *WAIT, *COMPUTE, FIRST[0]]
     )
     assert computing[:5] == [FIRST[0], *COMPUTE]
     assert set(waiting) <= set(WAIT)
     assert last[-3:] == ALONE
 
 
-def test_each_test_is_run_once_however_many_there_are() -> None:
+def test_each_test_runs_once_for_any_worker_count() -> None:
     everything = [*ALONE, *WAIT, *COMPUTE]
     for count in range(1, 6):
         for first in range(len(everything)):
-            ran = played([Worker(i) for i in range(count)], everything[first:])
+            ran = run_all([Worker(i) for i in range(count)], everything[first:])
             assert sorted(test for tests in ran for test in tests) == sorted(everything[first:])
 
 
-def test_what_is_named_is_there() -> None:
+def test_listed_paths_and_tests_exist() -> None:
     assert all((ROOT / folder).is_dir() for folder in LABS)
     for test in FIRST:
         file, _, name = test.partition("::")
@@ -84,11 +84,13 @@ def test_what_is_named_is_there() -> None:
 
 
 def test_every_incident_has_its_third() -> None:
-    assert set(dealt()) == {card.slug for card in cards()}
-    assert sorted(slug for third in "012" for slug, turn in turns(third).items() if turn) == sorted(dealt())
+    assert set(assign_thirds()) == {card.slug for card in cards()}
+    assert sorted(slug for third in "012" for slug, turn in select_incidents(third).items() if turn) == sorted(
+        assign_thirds()
+    )
 
 
-def test_what_a_crashed_worker_had_in_hand_is_run_by_another() -> None:
+def test_queued_tests_of_crashed_worker_are_reassigned() -> None:
     workers = [Worker(0), Worker(1)]
     scheduler = scheduled(workers, COMPUTE)
     assert scheduler.remove_node(workers[0]) == COMPUTE[workers[0].given[0]]

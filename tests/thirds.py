@@ -1,37 +1,37 @@
-"""The slow tests of incidents in thirds, one a day: each third takes about as long as the others.
-
-Law: runs go on beside each other, as many as there are workers that wait; only those that tolerate no other count in full.
-"""
+"""Divides the incidents into three groups whose slow tests take about equally long. CI runs one group per day."""
 
 from __future__ import annotations
 
 import datetime as dt
 
 from scenarios.catalog import cards, load
-from tests.workers import WAITING
+from tests.workers import WAITING_WORKERS
 
-RUNS = 5  # of each incident, besides its cases: both variants, one without faults, one without a workload, one that something befalls
+# Runs per incident besides its metamorphic cases: both variants, no faults, no workload, and one with an extra fault.
+RUNS = 5
 
 
-def turns(third: str | None) -> dict[str, bool]:
-    """Incident -> whether it is its turn; empty when nobody asked for thirds."""
+def select_incidents(third: str | None) -> dict[str, bool]:
+    """Map each incident's slug to whether it is in `third`. Return an empty dict if `third` is None."""
     if third is None:
         return {}
-    number = dt.date.today().toordinal() % 3 if third == "today" else int(third)  # noqa: DTZ011 - the day here is as good as any
-    return {slug: whose == number for slug, whose in dealt().items()}
+    number = dt.date.today().toordinal() % 3 if third == "today" else int(third)  # noqa: DTZ011 - any time zone will do
+    return {slug: group == number for slug, group in assign_thirds().items()}
 
 
-def dealt() -> dict[str, int]:
-    """Incident -> its third: from the longest on, each goes where there is least so far."""
-    lengths = {card.slug: _length_s(card.slug) for card in cards()}
-    sums, found = [0.0, 0.0, 0.0], {}
-    for slug in sorted(lengths, key=lambda slug: (-lengths[slug], slug)):
-        found[slug] = sums.index(min(sums))
-        sums[found[slug]] += lengths[slug]
-    return found
+def assign_thirds() -> dict[str, int]:
+    """Map each incident's slug to its group. The longest incident goes first, always into the shortest group."""
+    durations = {card.slug: _duration_s(card.slug) for card in cards()}
+    totals = [0.0, 0.0, 0.0]
+    groups = {}
+    for slug in sorted(durations, key=lambda slug: (-durations[slug], slug)):
+        groups[slug] = totals.index(min(totals))
+        totals[groups[slug]] += durations[slug]
+    return groups
 
 
-def _length_s(slug: str) -> float:
+def _duration_s(slug: str) -> float:
+    """Estimate the wall time of an incident's slow tests. Runs overlap, unless the incident must run alone."""
     incident = load(slug)
-    head = incident.card.scenario
-    return head.duration_s * (RUNS + len(incident.play.METAMORPHIC)) / (1 if head.alone else WAITING)
+    scenario = incident.card.scenario
+    return scenario.duration_s * (RUNS + len(incident.play.METAMORPHIC)) / (1 if scenario.alone else WAITING_WORKERS)

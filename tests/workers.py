@@ -1,8 +1,9 @@
-"""Which worker runs which test. Two compute; those beside them have the tests that wait for real processes most of the time.
+"""Assigns tests to xdist workers: one CPU-bound worker per core, and a few for tests that wait for real processes.
 
-Law 1: who computes gives way to who waits: a process that is woken late would be a slower one. So who waits does not help to compute.
-Law 2: runs that tolerate no other beside them are left to one worker: the rest would only wait for it.
-Law 3: a test is given out when it is about to be run, but for one in hand, without which a worker does not begin.
+Invariants:
+- CPU-bound workers run at a lower priority, so that the processes of timing-sensitive tests are scheduled on time.
+- Incidents that must run alone all go to the last worker, because any other worker would only wait for their lock.
+- A worker is sent a test just before it runs it. It holds one more, because xdist does not start a test otherwise.
 """
 
 from __future__ import annotations
@@ -20,17 +21,20 @@ from xdist.workermanage import WorkerController
 
 from scenarios.catalog import cards
 
-COMPUTING = 2
-WAITING = 3
-_YIELDING = 3  # of 19: half the time of who does not yield
-_IN_HAND = 2
+_CORES = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+# Each worker spends several seconds on collection, so more than this gain nothing.
+CPU_WORKERS_MAX = 8
+CPU_WORKERS = max(2, min(CPU_WORKERS_MAX, _CORES))
+WAITING_WORKERS = 3
+_NICENESS = 3  # gives a process half the CPU share of one with niceness 0
+_QUEUED_TESTS = 2
 
-# What takes longest, or makes what others use.
+# The longest tests, and those that build files for others.
 FIRST = (
     "tests/e2e/test_compile.py::test_sweeps_are_the_same_compiled_or_not",
     "tests/architecture/test_static.py::test_mypy_finds_nothing",
 )
-# Whose tests wait more than they compute.
+# Directories whose tests mostly wait for real processes.
 LABS = (
     "tests/cluster/backends/",
     "tests/cluster/node/",
@@ -45,28 +49,28 @@ LABS = (
 class Kind(IntEnum):
     FIRST = 0
     COMPUTES = 1
-    RUNS = 2  # incidents, beside each other
-    ALONE = 3  # those of which only one can run
+    RUNS = 2  # incident runs that can overlap
+    ALONE = 3  # incident runs that must not overlap
     LABS = 4
 
 
-_COMPUTING = (Kind.FIRST, Kind.COMPUTES, Kind.LABS, Kind.RUNS)
-_WAITING = (Kind.RUNS, Kind.LABS)
-_LAST = (Kind.RUNS, Kind.ALONE, Kind.LABS, Kind.FIRST, Kind.COMPUTES)  # whatever is left
+_CPU_WORKER_KINDS = (Kind.FIRST, Kind.COMPUTES, Kind.LABS, Kind.RUNS)
+_WAITING_WORKER_KINDS = (Kind.RUNS, Kind.LABS)
+_LAST_WORKER_KINDS = (Kind.RUNS, Kind.ALONE, Kind.LABS, Kind.FIRST, Kind.COMPUTES)
 
 
 def count(config: pytest.Config) -> int:
-    """As few as will do: each worker begins by looking for the tests. Who names files wants an answer soon."""
+    """Return the number of workers. Given paths, start only two, because each worker must first collect the tests."""
     if config.args_source is pytest.Config.ArgsSource.ARGS:
-        return COMPUTING
+        return 2
     slow = any(config.getoption(name) for name in ("--all", "--third", "-m"))
-    return COMPUTING + (WAITING if slow else 1)
+    return CPU_WORKERS + (WAITING_WORKERS if slow else 1)
 
 
-def give_way() -> None:
-    """Law 1, for this process and all that it starts."""
-    if _number(os.environ.get("PYTEST_XDIST_WORKER", f"gw{COMPUTING}")) < COMPUTING:
-        os.nice(_YIELDING)
+def lower_priority_if_cpu_bound() -> None:
+    """Lower the priority of a CPU-bound worker and of the processes that it starts."""
+    if _number(os.environ.get("PYTEST_XDIST_WORKER", f"gw{CPU_WORKERS}")) < CPU_WORKERS:
+        os.nice(_NICENESS)
 
 
 def _number(worker: str) -> int:
@@ -74,7 +78,7 @@ def _number(worker: str) -> int:
 
 
 def kind(test: str) -> Kind:
-    """By its id, which is all that is known where tests are given out."""
+    """Classify a test by its id, which is all that the scheduler knows about it."""
     if test in FIRST:
         return Kind.FIRST
     if test.startswith(("tests/scenarios/", "tests/macos/test_runs.py::test_pair")):
@@ -88,7 +92,7 @@ def _alone() -> tuple[str, ...]:
 
 
 class ByKind(LoadScheduling):
-    """`pending` is what nobody has been given, sorted by kind."""
+    """An xdist scheduler that gives each worker the tests of its kind. `pending` is sorted by kind."""
 
     def __init__(self, config: pytest.Config, log: Producer) -> None:
         super().__init__(config, log)
@@ -103,7 +107,7 @@ class ByKind(LoadScheduling):
             self.check_schedule(node)
 
     def remove_node(self, node: WorkerController) -> str | None:
-        """Returns the test at which it crashed, if it did; others have the rest."""
+        """Reassign a worker's queued tests. Return the test in which the worker crashed, if any."""
         crashed, *left = self.node2pending.pop(node) or [None]
         self._add(left)
         for other in self.nodes:
@@ -114,20 +118,20 @@ class ByKind(LoadScheduling):
         self.pending = sorted([*self.pending, *tests], key=self._kinds.__getitem__)
 
     def check_schedule(self, node: WorkerController, duration: float = 0) -> None:
-        while not node.shutting_down and len(self.node2pending[node]) < _IN_HAND:
+        while not node.shutting_down and len(self.node2pending[node]) < _QUEUED_TESTS:
             if (at := self._next(node)) is None:
-                node.shutdown()  # after what it has
+                node.shutdown()  # after its queued tests
             else:
                 test = self.pending.pop(at)
                 self.node2pending[node].append(test)
                 node.send_runtest_some([test])
 
     def _next(self, node: WorkerController) -> int | None:
-        """Where in `pending` this worker goes on."""
+        """Return the index in `pending` of the worker's next test."""
         number = _number(node.gateway.id)
-        kinds = _COMPUTING if number < COMPUTING else _WAITING
+        kinds = _CPU_WORKER_KINDS if number < CPU_WORKERS else _WAITING_WORKER_KINDS
         if number == max(_number(other.gateway.id) for other in self.nodes):
-            kinds = (*kinds, *_LAST) if number < COMPUTING else _LAST
+            kinds = (*kinds, *_LAST_WORKER_KINDS) if number < CPU_WORKERS else _LAST_WORKER_KINDS
         for wanted in kinds:
             at = bisect_left(self.pending, wanted, key=self._kinds.__getitem__)
             if at < len(self.pending) and self._kinds[self.pending[at]] == wanted:
