@@ -1,1 +1,1 @@
-"""Incidents of aggregation: many count, and the sum is what matters."""
+"""Aggregation incidents: rate limits and approximate counts that many nodes or clients contribute to."""

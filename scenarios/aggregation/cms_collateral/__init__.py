@@ -1,1 +1,1 @@
-"""A sketch that counts callers together refuses visitors for what heavy callers in their cells have asked for."""
+"""Incident 19: an undersized Count-Min sketch rate-limits visitors that collide with heavy clients."""

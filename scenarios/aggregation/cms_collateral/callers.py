@@ -1,11 +1,15 @@
-"""The callers of a content network's edge: visitors who open a few pages, partners with a contract for many, and abusers.
+"""Clients of the CDN edge: light visitors, partners with a higher quota, and abusers.
 
-Law 1: addresses are the same in every run: which of them share cells of a sketch follows from nothing else.
+The traffic is the same in the broken and fixed variants. IP addresses are identical in every run, because they alone
+determine which clients collide in the sketch. They come from ranges reserved for documentation and benchmarking (RFC
+5737, RFC 2544).
 
-They are of networks that documentation and measurements have for themselves (RFC 5737, RFC 2544): nobody is meant.
-
-Args: `callers` (the workload: `ip`, `kind`, `requests`), `kind` (whose requests this process sends), `part` (the "first" half of each
-caller's, the "second", or "all"), `percent` (how many of them it sends), `lasts_ms`.
+Process args:
+    callers: The workload, with `ip`, `kind` and `requests` for each client.
+    kind: The kind of client that this process simulates.
+    part: Which of each client's requests to send: the "first" half, the "second" half, or "all".
+    percent: The percentage of the workload to send.
+    lasts_ms: The time over which the requests are spread.
 """
 
 from __future__ import annotations
@@ -23,7 +27,7 @@ ABUSERS = "198.51.100."
 
 
 def visitor(number: int) -> str:
-    """198.18.0.1 and on, 250 to a network."""
+    """Return a visitor's IP address, counting up from 198.18.0.1 with 250 addresses per /24."""
     return f"198.18.{number // 250}.{number % 250 + 1}"
 
 
@@ -31,25 +35,25 @@ async def main(process: Process) -> None:
     args = process.args
     traffic = Traffic(process, [EDGE])
     own = [caller for caller in args["callers"] if caller["kind"] == args["kind"]]
-    waiting = _in_turn([(caller["ip"], _requests(caller, args)) for caller in own])
+    batches = _interleave_pipelines([(caller["ip"], _request_ids(caller, args)) for caller in own])
     await process.go()
     process.trace("callers.begin", kind=args["kind"], callers=len(own))
     clock = asyncio.get_running_loop().time
-    began_s = clock()
-    each_s = args["lasts_ms"] / 1_000 / max(1, len(waiting))
+    start_s = clock()
+    interval_s = args["lasts_ms"] / 1_000 / max(1, len(batches))
 
-    async def lane(first: int) -> None:
-        for number in range(first, len(waiting), LANES):
-            await asyncio.sleep(began_s + number * each_s - clock())
-            await traffic.send(EDGE, *waiting[number])
+    async def send_lane(first: int) -> None:
+        for number in range(first, len(batches), LANES):
+            await asyncio.sleep(start_s + number * interval_s - clock())
+            await traffic.send(EDGE, *batches[number])
 
     async with asyncio.TaskGroup() as lanes:
         for first in range(LANES):
-            lanes.create_task(lane(first))
+            lanes.create_task(send_lane(first))
     process.trace("callers.done", kind=args["kind"])
 
 
-def _requests(caller: dict[str, Any], args: dict[str, Any]) -> list[str]:
+def _request_ids(caller: dict[str, Any], args: dict[str, Any]) -> list[str]:
     requests = [
         f"{caller['ip']}-{number}" for number in range(1, round(caller["requests"] * args["percent"] / 100) + 1)
     ]
@@ -57,7 +61,7 @@ def _requests(caller: dict[str, Any], args: dict[str, Any]) -> list[str]:
     return {"first": requests[:half], "second": requests[half:], "all": requests}[args["part"]]
 
 
-def _in_turn(wanted: list[tuple[str, list[str]]]) -> list[tuple[str, list[str]]]:
-    """A pipeline of each caller, then the next one of each."""
-    parts = [(turn, ip, part) for ip, requests in wanted for turn, part in enumerate(pipelines(requests))]
+def _interleave_pipelines(requests_by_ip: list[tuple[str, list[str]]]) -> list[tuple[str, list[str]]]:
+    """Order pipelines round-robin: every client's first pipeline, then every client's second, and so on."""
+    parts = [(turn, ip, part) for ip, requests in requests_by_ip for turn, part in enumerate(pipelines(requests))]
     return [(ip, part) for _, ip, part in sorted(parts, key=lambda one: one[0])]

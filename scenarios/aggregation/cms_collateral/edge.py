@@ -1,7 +1,15 @@
-"""The edge of a content network: a gateway whose limiter is a sketch, and somebody who looks at the sketch, or not.
+"""The CDN edge: a gateway that rate-limits each IP address with a Count-Min sketch.
 
-Args: `service`, `period_ms` (a window of the limit), `look_ms` (how often it tells of its sketch), `visitor` (whose cells it marks).
-Toggles: `sketch`, `update`, `allowlist`, `overflow_monitor`.
+Broken: all clients share a 256x2 sketch, so visitors inherit the counts of heavy clients. Fixed: the sketch is 2048x4,
+partners have exact counters, and an alarm fires when the error bound gets too high.
+
+Process args:
+    service: The upstream process.
+    period_ms: The length of a rate-limit window.
+    look_ms: The interval between trace events that describe the sketch.
+    visitor: The IP address whose counters are highlighted in the view.
+
+Settings: `sketch`, `update`, `allowlist`, `overflow_monitor`.
 """
 
 from __future__ import annotations
@@ -15,9 +23,9 @@ from scenarios.kit.limiter import Limit
 from scenarios.kit.process import Process
 from scenarios.kit.sketch.count_min import CountMin, Shape, positions
 
-LIMIT = 100  # requests of one address in a window
-CONTRACT = 1_000  # of a partner
-ALARM_AT = 80  # who asks for twenty pages must not come to a hundred
+LIMIT = 100  # requests per IP address per window
+CONTRACT = 1_000  # a partner's quota per window
+ALARM_AT = 80  # above this error bound, a visitor with 20 requests could exceed the limit
 LEVELS = 9
 
 
@@ -36,11 +44,11 @@ async def main(process: Process) -> None:
         Limit(LIMIT, args["period_ms"]), lambda ip: CONTRACT if ip.startswith(PARTNERS) else None, settings
     )
 
-    async def look() -> None:
+    async def monitor_sketch() -> None:
         alarmed = False
         while True:
             sketch = limiter.sketch
-            _tell_rows(process, sketch, args["visitor"])
+            _trace_rows(process, sketch, args["visitor"])
             process.trace(
                 "sketch.level", total=sketch.total, fill=round(sketch.fill, 3), error=round(sketch.error_bound, 1)
             )
@@ -49,18 +57,18 @@ async def main(process: Process) -> None:
                 process.trace("sketch.alarm", total=sketch.total, error=round(sketch.error_bound, 1))
             await asyncio.sleep(args["look_ms"] / 1_000)
 
-    process.tasks.create_task(look())
+    process.tasks.create_task(monitor_sketch())
     await gateway.run(process, lambda: limiter)
 
 
-def _tell_rows(process: Process, sketch: CountMin, visitor: str) -> None:
+def _trace_rows(process: Process, sketch: CountMin, visitor: str) -> None:
     for number, (row, marked) in enumerate(zip(sketch.rows, positions(visitor, sketch.shape), strict=True), 1):
         cells = {"levels": "".join(map(level, row)), "marked": [marked]}
         process.trace("sketch.row", row=f"row {number}", stands_at=row[marked], cells=cells)
 
 
 def level(count: int) -> str:
-    """0: nobody was counted there; 1 to 8: up to the limit; 9: whoever has only such cells is refused."""
+    """Map a counter to a heat map level: 0 if unused, 1 to 8 up to the limit, and 9 above it."""
     if count > LIMIT:
         return str(LEVELS)
     return str(-(-count * (LEVELS - 1) // LIMIT))

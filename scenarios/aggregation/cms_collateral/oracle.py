@@ -1,8 +1,10 @@
-"""Judges by what the callers heard, against what each of them asked for: a visitor who was refused though he stayed within the limit, a
-partner who was refused within his contract, an abuser who was let through more often than two windows that meet allow.
+"""Oracle: compare the responses that clients received with each client's quota.
 
-It was a trial only if the partners asked for all that their contracts say, and the visitors came again after that; and if the site's ledger
-tells of each request once that the edge let through.
+Violations: a visitor or partner is rejected within its quota, or an abuser has more requests admitted than two adjacent
+windows allow.
+
+Coverage: the partners sent their whole workload, the visitors returned afterwards, and the origin's ledger has each
+admitted request exactly once.
 """
 
 from __future__ import annotations
@@ -15,7 +17,7 @@ from scenarios.records import Evidence, Judgement, Line, Params, Records, once_e
 
 CLIENTS = ("visitors", "partners", "abusers", "again")
 LIMIT = 100
-WINDOWS = 2  # that may meet while the incident lasts
+WINDOWS = 2  # a run can span two rate-limit windows
 CONTRACT = 1_000
 VISITOR_ASKS_MAX = 20
 ALARM_AT = LIMIT - VISITOR_ASKS_MAX
@@ -25,45 +27,45 @@ def judge(records: Records, params: Params) -> Judgement:
     callers: dict[str, dict[str, Any]] = {caller["ip"]: caller for caller in records.truth()["workload"]}
     histories = {client: records.history(client) for client in CLIENTS}
     history = [line for client in CLIENTS for line in histories[client]]
-    asked = _requests_by_caller(history)
+    sent = _requests_by_caller(history)
     arrived = [
         Line(line.where, {"request": request}) for line in records.ledger("origin") for request in line["requests"]
     ]
-    refusals = [line for line in history if line["type"] == "ok" and line["value"]["refused"]]
-    refused = Counter[str]()
-    for line in refusals:
-        refused[line["value"]["user"]] += line["value"]["refused"]
+    rejections = [line for line in history if line["type"] == "ok" and line["value"]["refused"]]
+    rejected = Counter[str]()
+    for line in rejections:
+        rejected[line["value"]["user"]] += line["value"]["refused"]
     kinds = {
         kind: [ip for ip, caller in callers.items() if caller["kind"] == kind]
         for kind in ("visitor", "partner", "abuser")
     }
 
-    def came(kind: str) -> bool:
-        return bool(kinds[kind]) and all(asked[ip] == callers[ip]["requests"] for ip in kinds[kind])
+    def all_sent(kind: str) -> bool:
+        return bool(kinds[kind]) and all(sent[ip] == callers[ip]["requests"] for ip in kinds[kind])
 
     coverage = {
-        "every partner sent its 300 requests": came("partner"),
+        "every partner sent its 300 requests": all_sent("partner"),
         "the visitors returned after the partner traffic": _came_after(histories["again"], histories["partners"])
-        and came("visitor"),
-        "10 abusers sent 400 requests each": came("abuser"),
+        and all_sent("visitor"),
+        "10 abusers sent 400 requests each": all_sent("abuser"),
         "every admitted request reached the origin exactly once": once_each(history, arrived),
     }
-    cured = {"every abuser was rate-limited": all(refused[ip] for ip in kinds["abuser"])}
+    fix_checks = {"every abuser was rate-limited": all(rejected[ip] for ip in kinds["abuser"])}
     if params.toggles["overflow_monitor"] == "on":
-        cured["the alarm fired when the error bound first exceeded 80"] = _alarmed_in_time(records)
-    violations = (*_refused_without_cause(refusals, callers), *_let_through(arrived, kinds["abuser"]))
+        fix_checks["the alarm fired when the error bound first exceeded 80"] = _alarmed_in_time(records)
+    violations = (*_rejected_within_quota(rejections, callers), *_abusers_over_limit(arrived, kinds["abuser"]))
     metrics: dict[str, int | float] = {
-        f"{kind}s_refused": sum(refused[ip] > 0 for ip in ips) for kind, ips in kinds.items()
+        f"{kind}s_refused": sum(rejected[ip] > 0 for ip in ips) for kind, ips in kinds.items()
     }
-    metrics["pages_refused"] = sum(refused[ip] for ip in kinds["visitor"])
+    metrics["pages_refused"] = sum(rejected[ip] for ip in kinds["visitor"])
     for line in records.trace("edge", "sketch.level")[-1:]:
         metrics |= {"counted": line["total"], "error_bound": line["error"], "fill_percent": round(100 * line["fill"])}
     finished = {"all clients finished": records.all_done()}
-    return Judgement(violations, coverage, metrics, cured, finished)
+    return Judgement(violations, coverage, metrics, fix_checks, finished)
 
 
 def _requests_by_caller(history: list[Line]) -> Counter[str]:
-    """Caller -> how many different requests he sent."""
+    """Count the distinct requests that each IP address sent."""
     requests = {
         (line["value"]["user"], request)
         for line in history
@@ -74,20 +76,20 @@ def _requests_by_caller(history: list[Line]) -> Counter[str]:
 
 
 def _came_after(later: list[Line], earlier: list[Line]) -> bool:
-    """Whether all of these were sent, and there are any, when all of those had been."""
+    """Return whether both histories have requests and all of `later` were sent after all of `earlier`."""
     first, last = ([line["time"] for line in history if line["type"] == "invoke"] for history in (later, earlier))
     return bool(first and last) and min(first) > max(last)
 
 
-def _refused_without_cause(refusals: list[Line], callers: dict[str, dict[str, Any]]) -> Iterator[Evidence]:
-    """One for each caller who was refused without cause, with the first refusal."""
-    told = set[str]()
-    for line in refusals:
+def _rejected_within_quota(rejections: list[Line], callers: dict[str, dict[str, Any]]) -> Iterator[Evidence]:
+    """Yield one violation per client that was rejected within its quota, citing its first rejection."""
+    reported = set[str]()
+    for line in rejections:
         ip = line["value"]["user"]
         kind = callers[ip]["kind"]
         requests = callers[ip]["requests"]
-        if ip not in told and requests <= (CONTRACT if kind == "partner" else LIMIT):
-            told.add(ip)
+        if ip not in reported and requests <= (CONTRACT if kind == "partner" else LIMIT):
+            reported.add(ip)
             yield Evidence(
                 f"{kind}_refused",
                 (line.where, "truth.json"),
@@ -96,11 +98,11 @@ def _refused_without_cause(refusals: list[Line], callers: dict[str, dict[str, An
             )
 
 
-def _let_through(arrived: list[Line], abusers: list[str]) -> Iterator[Evidence]:
-    passed = {ip: list[Line]() for ip in abusers}
+def _abusers_over_limit(arrived: list[Line], abusers: list[str]) -> Iterator[Evidence]:
+    admitted = {ip: list[Line]() for ip in abusers}
     for line in arrived:
-        passed.get(line["request"].rpartition("-")[0], []).append(line)
-    for ip, lines in passed.items():
+        admitted.get(line["request"].rpartition("-")[0], []).append(line)
+    for ip, lines in admitted.items():
         if len(lines) > WINDOWS * LIMIT:
             yield Evidence(
                 "abuser_let_through",

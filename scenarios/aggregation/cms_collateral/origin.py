@@ -1,6 +1,6 @@
-"""The site behind the edge: its ledger says who came through, a line for each pipeline.
+"""The origin server behind the CDN edge. It is the same in both variants.
 
-Law 1: an arrival is in the ledger before anybody hears of it.
+It writes one ledger record per pipeline of requests, before it responds.
 """
 
 from __future__ import annotations
@@ -15,9 +15,9 @@ from scenarios.kit.process import Process
 async def main(process: Process) -> None:
     ledger = Ledger.open(process.ledger_path, process.tasks)
 
-    async def arrive(args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+    async def handle_requests(args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         await ledger.append("served", user=args["user"], requests=args["requests"])
         return OK, {"served": len(args["requests"])}
 
-    await serve(process.socket_of(process.name), {"serve": arrive}, process.tasks)
+    await serve(process.socket_of(process.name), {"serve": handle_requests}, process.tasks)
     await process.for_ever()

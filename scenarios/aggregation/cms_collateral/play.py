@@ -1,4 +1,4 @@
-"""Fifteen hundred visitors, eighty heavy partners and ten abusers, and what must follow from how many cells they share."""
+"""Workload (1,500 visitors, 80 partners, 10 abusers) and metamorphic cases that vary the sketch's collision rate."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from scenarios.model import Metamorphic
 
 
 def workload(_rng: random.Random) -> list[dict[str, Any]]:
-    """Nothing is drawn: who shares cells with whom is the incident."""
+    """Return the clients. The list is not random, because the incident depends on specific hash collisions."""
     partners = [{"ip": f"{PARTNERS}{number}", "kind": "partner", "requests": 300} for number in range(1, 81)]
     abusers = [{"ip": f"{ABUSERS}{number}", "kind": "abuser", "requests": 400} for number in range(1, 11)]
     visitors = [{"ip": visitor(number), "kind": "visitor", "requests": 3 + number * 7 % 18} for number in range(1_500)]
@@ -23,21 +23,30 @@ METAMORPHIC = (
         overrides={"sketch": "256x4"},
         expect="FAIL",
         min_v=10,
-        why="with four rows, a visitor is more likely to have one counter free of heavy clients: fewer are rejected, but some still are",
+        why=(
+            "with four rows, a visitor is more likely to have one counter free of heavy clients: "
+            "fewer are rejected, but some still are"
+        ),
     ),
     Metamorphic(
         name="more rows and conservative update",
         overrides={"sketch": "256x4", "update": "conservative"},
         expect="FAIL",
         min_v=1,
-        why="incrementing only the lowest counters reduces overcounting, so fewer visitors are rejected, but some still are",
+        why=(
+            "incrementing only the lowest counters reduces overcounting, "
+            "so fewer visitors are rejected, but some still are"
+        ),
     ),
     Metamorphic(
         name="exact partner counters only",
         overrides={"allowlist": "exact"},
         expect="FAIL",
         min_v=10,
-        why="exact counters remove half of the sketch's load, but the remaining traffic still averages 83 requests per counter",
+        why=(
+            "exact counters remove half of the sketch's load, "
+            "but the remaining traffic still averages 83 requests per counter"
+        ),
     ),
     Metamorphic(
         name="wider sketch only",

@@ -1,7 +1,9 @@
-"""A limit of requests that is kept by one Count-Min sketch for all callers, and for listed ones by counts of their own.
+"""A fixed-window rate limiter that counts all clients in one Count-Min sketch, with optional exact counters.
 
-Law 1: every request is counted, also one that is refused: a caller passes while his estimate is within his limit.
-Law 2: a window is over for everybody at once, and a new sketch begins; so it does when another size is chosen.
+Invariants:
+- Every request is counted, even a rejected one. A request is admitted while the client's estimate is within its limit.
+- The window ends for all clients at once and resets the sketch. Changing the sketch's shape or update rule also resets
+  it.
 """
 
 from __future__ import annotations
@@ -16,7 +18,12 @@ from scenarios.kit.sketch.count_min import CountMin, Shape
 
 
 class Settings(msgspec.Struct, frozen=True):
-    """`conservative`: how the sketch is updated. `exact`: whether listed callers are counted one by one, and not in the sketch."""
+    """Limiter settings that can change during a run.
+
+    Attributes:
+        conservative: Use conservative update, which increments only the lowest counters.
+        exact: Give allowlisted clients exact counters instead of counting them in the sketch.
+    """
 
     shape: Shape
     conservative: bool
@@ -24,32 +31,32 @@ class Settings(msgspec.Struct, frozen=True):
 
 
 class SketchedWindows:
-    """`listed`: the limit of a caller with whom there is a contract; None of everybody else, whose limit is `limit`."""
+    """The sketch-based limiter. `listed` returns an allowlisted client's quota, or None if `limit` applies."""
 
     def __init__(self, limit: Limit, listed: Callable[[str], int | None], settings: Callable[[], Settings]) -> None:
         self._limit = limit
-        self._listed = listed
+        self._quota_of = listed
         self._settings = settings
         self._until_ms = 0.0
-        self._begin(settings())
+        self._reset(settings())
 
-    def _begin(self, settings: Settings) -> None:
-        self._settings_in_force = settings
+    def _reset(self, settings: Settings) -> None:
+        self._active_settings = settings
         self.sketch = CountMin(settings.shape, conservative=settings.conservative)
         self._exact: Counter[str] = Counter()
 
     async def admit(self, user: str, now_ms: float) -> bool:
         settings = self._settings()
-        is_over = now_ms >= self._until_ms
-        if is_over or (settings.shape, settings.conservative) != (
-            self._settings_in_force.shape,
-            self._settings_in_force.conservative,
+        window_ended = now_ms >= self._until_ms
+        if window_ended or (settings.shape, settings.conservative) != (
+            self._active_settings.shape,
+            self._active_settings.conservative,
         ):
-            self._begin(settings)
-        if is_over:
+            self._reset(settings)
+        if window_ended:
             self._until_ms = now_ms + self._limit.period_ms
-        contract = self._listed(user)
-        if contract is not None and settings.exact:
+        quota = self._quota_of(user)
+        if quota is not None and settings.exact:
             self._exact[user] += 1
-            return self._exact[user] <= contract
-        return self.sketch.add(user) <= (contract or self._limit.requests)
+            return self._exact[user] <= quota
+        return self.sketch.add(user) <= (quota or self._limit.requests)

@@ -1,1 +1,1 @@
-"""Ten shards count their users in sketches of different kinds, and the total that is merged from them is wrong."""
+"""Incident 20: merging incompatible HyperLogLog sketches from ten shards gives a wrong user count."""

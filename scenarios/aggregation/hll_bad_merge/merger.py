@@ -1,9 +1,14 @@
-"""Who publishes the day's users: it fetches the sketches of all shards, and merges them.
+"""The merge job: it fetches every shard's HyperLogLog sketch and publishes the daily user count.
 
-Law 1: its ledger has what it published, or why it did not, before anybody sees it.
-Law 2: what it puts into Redis is gone with the merge, or ten minutes later: the server may be somebody's own.
+Broken: it takes the maximum of each register without checking that the sketches are compatible. Fixed: it merges
+compatible sketches with Redis PFMERGE.
 
-Args: `shards` (the workload). Toggles: `merge`, and `seed`, which says whether the sketches are with Redis already.
+Invariants:
+- The published total, or the reason for rejecting the sketches, is recorded in the ledger before it is shown.
+- Keys written to Redis are deleted by the merge or expire after ten minutes, because the server may be the user's own.
+
+Process args: `shards` (the workload). Settings: `merge`, and `seed`, which determines whether the sketches are already
+in Redis.
 """
 
 from __future__ import annotations
@@ -14,13 +19,13 @@ from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
 from scenarios.kit.sketch.hyperloglog import HyperLogLog, Incompatible, from_bytes, is_dense, merged, zipped
 
-# A string from its hexadecimal digits: clients of this project speak text.
+# Store a binary string given as hex digits, because this project's Redis client only sends text.
 PUT = f"""
 local data = string.gsub(ARGV[1], '%x%x', function(pair) return string.char(tonumber(pair, 16)) end)
 return redis.call('SET', KEYS[1], data, 'PX', {KEPT_MS})
 """
-# The count of all keys but the first, and the string that it is of; or the error's text. What is at the destination of PFMERGE is one more
-# of its sources.
+# Merge KEYS[2..] into KEYS[1] and return the count and the hex-encoded sketch, or the error message. The destination is
+# deleted first because PFMERGE also treats it as a source.
 MERGE = """
 redis.call('DEL', KEYS[1])
 local done = redis.pcall('PFMERGE', unpack(KEYS))
@@ -37,47 +42,47 @@ async def main(process: Process) -> None:
     await process.go()
     try:
         if process.toggle("seed") == "redis":
-            users, parts = await _by_redis(process, shards, []), 0  # nobody but Redis knows them
+            users, parts = await _merge_in_redis(process, shards, []), 0  # per-shard estimates stay in Redis
         else:
-            answers = [await Caller(process.socket_of(shard)).call_until_answered("give") for shard in shards]
-            sketches = [from_bytes(answer.body["sketch"]) for answer in answers]
+            responses = [await Caller(process.socket_of(shard)).call_until_answered("give") for shard in shards]
+            sketches = [from_bytes(response.body["sketch"]) for response in responses]
             parts = sum(sketch.estimate for sketch in sketches)
-            users = await _total(process, shards, sketches)
+            users = await _merge(process, shards, sketches)
     except Incompatible as why:
         await ledger.append("refused", why=str(why), shards=len(shards))
     else:
         await ledger.append("published", users=users, parts=parts, shards=len(shards))
 
 
-async def _total(process: Process, shards: list[str], sketches: list[HyperLogLog]) -> int:
+async def _merge(process: Process, shards: list[str], sketches: list[HyperLogLog]) -> int:
     if not sketches:
         return 0
-    how = process.toggle("merge")
-    if how == "pfmerge":
-        return await _by_redis(process, shards, sketches)
-    if how == "registers":
+    method = process.toggle("merge")
+    if method == "pfmerge":
+        return await _merge_in_redis(process, shards, sketches)
+    if method == "registers":
         total = zipped(sketches)
         for number, sketch in enumerate(sketches, 1):
             tell(process, f"shard {number}", sketch, len(total.registers))
     else:
-        total = merged(sketches, ask_seeds=how == "checked")
+        total = merged(sketches, ask_seeds=method == "checked")
     tell(process, "merged", total)
     return total.estimate
 
 
-async def _by_redis(process: Process, shards: list[str], sketches: list[HyperLogLog]) -> int:
-    """Of sketches that are there, or that are put there as strings. Raises `Incompatible` when Redis refuses them."""
-    from cluster.backends.redis.client import RedisPort  # a quarter of a second that nobody else should pay
+async def _merge_in_redis(process: Process, shards: list[str], sketches: list[HyperLogLog]) -> int:
+    """Upload `sketches`, if any, and return the PFMERGE count. Raise `Incompatible` if Redis rejects a sketch."""
+    from cluster.backends.redis.client import RedisPort  # imported lazily: it takes about 250 ms to load
 
     port = RedisPort(process.backends["redis"][0])
     await port.ping()
     keys = [key_of(process, shard) for shard in shards]
     for key, sketch in zip(keys, sketches, strict=False):
         await port.script(PUT, (key,), sketch.to_bytes().hex())
-    answer = await port.script(MERGE, (key_of(process, "all"), *keys))
-    if isinstance(answer, str):
-        raise Incompatible(f"Redis: {answer}")
-    count, digits = answer
-    if is_dense(string := bytes.fromhex(digits)):  # a small one is packed in another way, and not drawn
+    response = await port.script(MERGE, (key_of(process, "all"), *keys))
+    if isinstance(response, str):
+        raise Incompatible(f"Redis: {response}")
+    count, digits = response
+    if is_dense(string := bytes.fromhex(digits)):  # small sketches use the sparse encoding and are not displayed
         tell(process, "merged", from_bytes(string))
     return int(count)

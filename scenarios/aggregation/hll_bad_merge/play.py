@@ -1,4 +1,4 @@
-"""Sixty thousand users on ten shards, and what must follow from which sketches are merged how."""
+"""Workload (60,000 users on ten shards) and metamorphic cases that vary the seed, precision and merge method."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ USERS = 6_000
 
 
 def workload(_rng: random.Random) -> list[dict[str, Any]]:
-    """Nothing is drawn: what a sketch makes of its users is the incident."""
+    """Return each shard's user range. It is not random, because the incident depends on the resulting estimates."""
     return [{"shard": f"s{number}", "first": (number - 1) * USERS, "users": USERS} for number in range(1, 11)]
 
 
@@ -39,7 +39,10 @@ METAMORPHIC = (
         name="two errors that cancel out",
         overrides={"overlap": "1.67"},
         expect="PASS",
-        why="dropped registers lower the total by 40%, but two thirds of the users are counted twice; the total is correct by coincidence",
+        why=(
+            "dropped registers lower the total by 40%, "
+            "but two thirds of the users are counted twice; the total is correct by coincidence"
+        ),
     ),
     Metamorphic(
         name="merge that checks the headers",

@@ -1,7 +1,13 @@
-"""A shard of an analytics platform: it counts the users that it sees in a HyperLogLog of its own, or has Redis count them.
+"""An analytics shard that counts distinct users in a local HyperLogLog sketch, or in Redis.
 
-Args: `number` (1 to 10), `precision` (mixed: the first two shards still have 13), `seed` (per_shard, common, or redis: PFADD), `look_ms`
-(how often it tells of its sketch).
+Broken: each shard has its own hash seed, and two shards use a lower precision. Fixed: all shards share one seed and one
+precision.
+
+Process args:
+    number: The shard number, 1 to 10.
+    precision: "14", or "mixed", in which the first two shards use 13.
+    seed: "per_shard", "common", or "redis" to count with PFADD.
+    look_ms: The interval between trace events that describe the sketch.
 """
 
 from __future__ import annotations
@@ -17,8 +23,8 @@ from scenarios.kit.sketch.hyperloglog import HyperLogLog
 PRECISION = 14
 OLD_PRECISION = 13
 OLD_SHARDS = 2
-STRETCH = 128  # registers that are told as one
-SHADES_PER_RANK = 2.6  # ten shards merged come to 8 of 9
+STRETCH = 128  # registers per heat map cell
+SHADES_PER_RANK = 2.6  # ten merged shards reach level 8 of 9
 KEPT_MS = 600_000
 COUNT = f"""
 redis.call('PFADD', KEYS[1], unpack(ARGV))
@@ -31,34 +37,34 @@ async def main(process: Process) -> None:
     number = round(args["number"])
     is_old = args["precision"] == "mixed" and number <= OLD_SHARDS
     sketch = HyperLogLog(OLD_PRECISION if is_old else PRECISION, number if args["seed"] == "per_shard" else 0)
-    in_redis = await _in_redis(process) if args["seed"] == "redis" else None
-    given = asyncio.Event()  # from then on whoever merges tells of it
+    add_to_redis = await _connect_redis_counter(process) if args["seed"] == "redis" else None
+    exported = asyncio.Event()  # once set, the merger traces this sketch instead
 
-    async def count(asked: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        if in_redis is not None:
-            await in_redis(asked["users"])
+    async def count(request: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+        if add_to_redis is not None:
+            await add_to_redis(request["users"])
         else:
-            for user in asked["users"]:
+            for user in request["users"]:
                 sketch.add(user)
-        return OK, {"counted": len(asked["users"])}
+        return OK, {"counted": len(request["users"])}
 
-    async def give(_asked: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        given.set()
+    async def export(_request: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+        exported.set()
         tell(process, f"shard {number}", sketch)
         return OK, {"sketch": sketch.to_bytes()}
 
-    async def look() -> None:
-        while in_redis is None and not given.is_set():
+    async def trace_periodically() -> None:
+        while add_to_redis is None and not exported.is_set():
             tell(process, f"shard {number}", sketch)
             await asyncio.sleep(args["look_ms"] / 1_000)
 
-    process.tasks.create_task(look())
-    await serve(process.socket_of(process.name), {"count": count, "give": give}, process.tasks)
+    process.tasks.create_task(trace_periodically())
+    await serve(process.socket_of(process.name), {"count": count, "give": export}, process.tasks)
     await process.for_ever()
 
 
-async def _in_redis(process: Process) -> Callable[[list[str]], Awaitable[Any]]:
-    from cluster.backends.redis.client import RedisPort  # a quarter of a second that nobody else should pay
+async def _connect_redis_counter(process: Process) -> Callable[[list[str]], Awaitable[Any]]:
+    from cluster.backends.redis.client import RedisPort  # imported lazily: it takes about 250 ms to load
 
     port = RedisPort(process.backends["redis"][0])
     await port.ping()
@@ -66,12 +72,12 @@ async def _in_redis(process: Process) -> Callable[[list[str]], Awaitable[Any]]:
 
 
 def key_of(process: Process, name: str) -> str:
-    """Where a sketch lies in Redis."""
+    """Return the Redis key of the named sketch."""
     return f"{process.key_prefix}users:{name}"
 
 
 def tell(process: Process, row: str, sketch: HyperLogLog, used: int | None = None) -> None:
-    """`used`: so many of its registers went into a merge; all, where there was none."""
+    """Trace a sketch as one heat map row. `used` is the number of registers that a merge read (default: all)."""
     ranks = sketch.registers
     levels = [
         min(9, round(SHADES_PER_RANK * sum(ranks[at : at + STRETCH]) / STRETCH)) for at in range(0, len(ranks), STRETCH)

@@ -1,9 +1,12 @@
-"""A day's users, each of whom is seen by one shard, or by several.
+"""The client that sends one day of users to the shards. It is the same in both variants.
 
-Law 1: users have the same names in every run: what a sketch makes of them follows from nothing else.
+User names are identical in every run, because they alone determine the sketches' estimates.
 
-Args: `shards` (the workload: `shard`, and its own users, `users` of them from the number `first`), `shards_max` (so many shards have any),
-`overlap` (how many shards see a user: 1.67 means that two thirds of them are seen by two), `lasts_ms`.
+Process args:
+    shards: The workload. Each `shard` owns `users` consecutive user numbers, starting at `first`.
+    shards_max: The number of shards that receive traffic.
+    overlap: The average number of shards that see a user. With 1.67, two thirds of the users are seen by two.
+    lasts_ms: The time over which the batches are spread.
 """
 
 from __future__ import annotations
@@ -32,17 +35,17 @@ async def main(process: Process) -> None:
     callers = {name: Caller(process.socket_of(name)) for name in names}
     await process.go()
     clock = asyncio.get_running_loop().time
-    began_s = clock()
+    start_s = clock()
     for number, (shard, users) in enumerate(batches):
-        await asyncio.sleep(began_s + number * args["lasts_ms"] / 1_000 / len(batches) - clock())
+        await asyncio.sleep(start_s + number * args["lasts_ms"] / 1_000 / len(batches) - clock())
         index = process.history.invoke("count", {"shard": shard, "users": users})
-        answer = await callers[shard].call_until_answered("count", users=[name_of(user) for user in users])
-        process.history.ok(index, "count", {"shard": shard, **answer.body})
+        response = await callers[shard].call_until_answered("count", users=[name_of(user) for user in users])
+        process.history.ok(index, "count", {"shard": shard, **response.body})
     process.trace("users.done")
 
 
 def _users_seen_by_shard(own: list[range], overlap: str) -> list[list[int]]:
-    """Of each shard, its own users and those of its neighbours that it sees as well."""
+    """Return the users that each shard sees: its own, plus those that overlap from neighboring shards."""
     seen = [list(users) for users in own]
     for number, users in enumerate(own):
         for step in range(1, {"1": 1, "1.67": 2, "3": 3}[overlap]):

@@ -1,1 +1,1 @@
-"""Five gateways count for themselves, and a limit that is enforced five times is five limits."""
+"""Incident 17: five gateways each enforce a rate limit locally, so a user gets five times the limit."""

@@ -1,8 +1,9 @@
-"""One count of a user for all gateways: every request asks Redis.
+"""Rate limiters that call Redis on every request, so all gateways share one count per user (the fixed variant).
 
-Law 1: a count has an end, or its user is locked out for ever. `INCR` and `EXPIRE` in one script cannot be torn apart; in two they can.
+A counter must have a TTL, or its user is eventually locked out for good. A crash can separate `INCR` from `EXPIRE`
+unless both run in one script.
 
-Source: Redis documentation, INCR, "Pattern: Rate limiter", which names the leak.
+Source: Redis documentation, INCR, "Pattern: Rate limiter", which describes the leaked key.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ from collections.abc import Awaitable, Callable
 from scenarios.aggregation.rate_limit_bypass.shared import SharedCounts
 from scenarios.kit.limiter import Limit
 
-# The count, and on the first one the milliseconds that the key shall live.
+# Increment and return the count. The first increment sets a TTL of ARGV[1] ms.
 COUNT = """
 local count = redis.call('INCR', KEYS[1])
 if count == 1 then redis.call('PEXPIRE', KEYS[1], ARGV[1]) end
@@ -20,7 +21,7 @@ return count
 """
 INCR = "return redis.call('INCR', KEYS[1])"
 EXPIRE = "return redis.call('PEXPIRE', KEYS[1], ARGV[1])"
-# The limit, and the milliseconds for which it holds: 1 if the request may pass. By the server's clock, in microseconds.
+# Return 1 if the request is admitted. ARGV: limit, window in ms. Scores are the server's time in microseconds.
 SLIDE = """
 local time = redis.call('TIME')
 local now = time[1] * 1000000 + time[2]
@@ -34,8 +35,10 @@ return 1
 
 
 class CentralCounter:
-    """A fixed window, opened by the user's first request. `counted` is waited for after the first count of a window, wherever that leaves
-    the expiry: `atomic` says whether it is there already.
+    """A fixed-window limiter whose window starts at the user's first request.
+
+    `atomic` returns whether to set the TTL in the same script as the increment. `counted` is a failpoint that is
+    awaited after a window's first increment, and before the separate EXPIRE call if there is one.
     """
 
     def __init__(
@@ -44,21 +47,24 @@ class CentralCounter:
         self._counts = counts
         self._limit = limit
         self._atomic = atomic
-        self._counted = counted
+        self._after_first_increment = counted
 
     async def admit(self, user: str, _now_ms: float) -> bool:
         period_ms = round(self._limit.period_ms)
         atomic = self._atomic()
-        count: int = await self._counts.script(*((COUNT, user, period_ms) if atomic else (INCR, user)))
+        if atomic:
+            count: int = await self._counts.script(COUNT, user, period_ms)
+        else:
+            count = await self._counts.script(INCR, user)
         if count == 1:
-            await self._counted()
+            await self._after_first_increment()
             if not atomic:
                 await self._counts.script(EXPIRE, user, period_ms)
         return count <= self._limit.requests
 
 
 class CentralLog:
-    """A sliding window: the times of what passed, in a sorted set."""
+    """A sliding-window limiter that stores the timestamps of admitted requests in a sorted set."""
 
     def __init__(self, counts: SharedCounts, limit: Limit) -> None:
         self._counts = counts

@@ -1,6 +1,6 @@
-"""The service behind gateways: it serves whatever reaches it, and its ledger says what did.
+"""The service behind the gateways. It serves every request that reaches it, in both variants.
 
-Law 1: an arrival is in the ledger before anybody hears of it, one line for each request.
+It writes one ledger record per request, before it responds.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from scenarios.kit.process import Process
 async def main(process: Process) -> None:
     ledger = Ledger.open(process.ledger_path, process.tasks)
 
-    async def arrive(args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+    async def handle_requests(args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         user = args["user"]
         gateway = args["gateway"]
         requests = args["requests"]
@@ -25,5 +25,5 @@ async def main(process: Process) -> None:
         )
         return OK, {"served": len(requests)}
 
-    await serve(process.socket_of(process.name), {"serve": arrive}, process.tasks)
+    await serve(process.socket_of(process.name), {"serve": handle_requests}, process.tasks)
     await process.for_ever()

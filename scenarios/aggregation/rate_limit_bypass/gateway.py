@@ -1,7 +1,16 @@
-"""One of five gateways, with all the ways to keep a limit of a thousand requests a minute and user.
+"""One of five API gateways that limit each user to 1,000 requests per minute.
 
-Args: `service`, `period_ms`, `lease` (how many requests a gateway buys at once), `sync_ms`, `patience_ms` (with Redis). Toggles: `limiter`,
-`window`, `atomic_expire`, `fail_mode`.
+Broken: each gateway counts locally. Fixed: all gateways share one counter in Redis. The other limiters are used by the
+metamorphic cases.
+
+Process args:
+    service: The upstream process.
+    period_ms: The length of a rate-limit window.
+    lease: The number of requests that the leased limiter reserves at a time.
+    sync_ms: The interval between syncs of the async_sync limiter.
+    patience_ms: The timeout for Redis calls.
+
+Settings: `limiter`, `window`, `atomic_expire`, `fail_mode`.
 """
 
 from __future__ import annotations
@@ -28,7 +37,7 @@ async def main(process: Process) -> None:
     synced = Synced(counts, limit)
     process.tasks.create_task(synced.keep_synced(args["sync_ms"], lambda: process.wall_us() / 1_000))
 
-    def failing(limiter: Limiter) -> Limiter:
+    def with_fail_mode(limiter: Limiter) -> Limiter:
         return Failing(limiter, lambda: process.toggle("fail_mode") == "open")
 
     def atomic() -> bool:
@@ -39,11 +48,11 @@ async def main(process: Process) -> None:
         ("local", "sliding"): SlidingWindows(limit),
         ("local_fifth", "fixed"): FixedWindows(Limit(LIMIT // GATEWAYS, limit.period_ms)),
         ("local_fifth", "sliding"): SlidingWindows(Limit(LIMIT // GATEWAYS, limit.period_ms)),
-        ("central", "fixed"): failing(
+        ("central", "fixed"): with_fail_mode(
             CentralCounter(counts, limit, atomic, lambda: process.failpoint("limit.after_incr"))
         ),
-        ("central", "sliding"): failing(CentralLog(counts, limit)),
-        ("leased", "fixed"): failing(Leased(counts, limit, int(args["lease"]))),
+        ("central", "sliding"): with_fail_mode(CentralLog(counts, limit)),
+        ("leased", "fixed"): with_fail_mode(Leased(counts, limit, int(args["lease"]))),
         ("async_sync", "fixed"): synced,
     }
     await gateway.run(process, lambda: limiters[process.toggle("limiter"), process.toggle("window")])

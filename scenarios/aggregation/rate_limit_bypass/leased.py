@@ -1,7 +1,8 @@
-"""A budget on each gateway, bought from the shared count in pieces: Redis is asked once for `lease` requests, not for each.
+"""A rate limiter that reserves quota from the shared counter in batches, with one Redis call per `lease` requests.
 
-Law 1: what a gateway lets through was counted centrally before; so all of them together never exceed the limit.
-Law 2: what it bought and nobody used ends with the window. Until then no other gateway can have it.
+Invariants:
+- A gateway admits only requests that it has already reserved, so the gateways together never exceed the limit.
+- Unused quota expires with the window. Until then, no other gateway can use it.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ import asyncio
 from scenarios.aggregation.rate_limit_bypass.shared import SharedCounts
 from scenarios.kit.limiter import Limit
 
-# How many, the limit, the life of a window: how many of them there were to be had, and what is left of the window.
+# ARGV: batch size, limit, window in ms. Returns the number of requests granted and the window's remaining ms.
 BUY = """
 local wanted, limit = tonumber(ARGV[1]), tonumber(ARGV[2])
 local sold = redis.call('INCRBY', KEYS[1], wanted)
@@ -21,16 +22,18 @@ return {math.max(0, math.min(wanted, limit - sold + wanted)), redis.call('PTTL',
 
 
 class _Budget:
-    """`until_ms`: the end of the window that it is of. `sold_out`: there is nothing more to be had in it."""
+    """One user's reserved quota. It expires at `until_ms`; `exhausted` means that Redis has no more for this window."""
 
     def __init__(self) -> None:
-        self.buying = asyncio.Lock()
+        self.lock = asyncio.Lock()
         self.left = 0
         self.until_ms = 0.0
-        self.sold_out = False
+        self.exhausted = False
 
 
 class Leased:
+    """A fixed-window limiter that admits requests from a locally reserved budget."""
+
     def __init__(self, counts: SharedCounts, limit: Limit, lease: int) -> None:
         self._counts = counts
         self._limit = limit
@@ -39,19 +42,20 @@ class Leased:
 
     async def admit(self, user: str, now_ms: float) -> bool:
         budget = self._budgets.setdefault(user, _Budget())
-        async with budget.buying:
+        async with budget.lock:
             if now_ms >= budget.until_ms:
                 budget.left = 0
-                budget.sold_out = False
-            if not budget.left and not budget.sold_out:
-                await self._buy(budget, user, now_ms)
+                budget.exhausted = False
+            if not budget.left and not budget.exhausted:
+                await self._reserve(budget, user, now_ms)
             if not budget.left:
                 return False
             budget.left -= 1
             return True
 
-    async def _buy(self, budget: _Budget, user: str, now_ms: float) -> None:
+    async def _reserve(self, budget: _Budget, user: str, now_ms: float) -> None:
         budget.left, left_ms = await self._counts.script(
             BUY, user, self._lease, self._limit.requests, round(self._limit.period_ms)
         )
-        budget.until_ms, budget.sold_out = now_ms + left_ms, budget.left < self._lease
+        budget.until_ms = now_ms + left_ms
+        budget.exhausted = budget.left < self._lease

@@ -1,8 +1,10 @@
-"""Judges by the ledger of the service behind the gateways: more arrivals of one user in any minute than the limit allows; by what the users
-heard: a request refused to somebody who never came near his limit; and by what Redis says of its own keys: a count without an end.
+"""Oracle: check the downstream ledger, the clients' history and the Redis key dump against the rate limit.
 
-It was a trial only if mallory asked each gateway for no more than one gateway allows, all within one window (or, with `timing`
-at_the_edge, on both sides of its end), and if the ledger tells of each request once.
+Violations: a user exceeds the limit within one window, a user who stayed within the limit is rejected, or a counter is
+left without a TTL.
+
+Coverage: mallory stayed below the limit on each gateway and sent everything within one window (or on both sides of a
+boundary, with `timing=at_the_edge`), and the ledger has each admitted request exactly once.
 """
 
 from __future__ import annotations
@@ -16,77 +18,82 @@ from scenarios.records import Evidence, Judgement, Line, Params, Records, once_e
 LIMIT = 1_000
 GATEWAYS = 5
 NO_END = -1
-# Between being let through and arriving there is some time, and not always the same.
+# Check a slightly shorter window, because the delay between admission and arrival varies.
 EVEN = 0.9
 
 
 def judge(records: Records, params: Params) -> Judgement:
     shares = records.truth()["workload"]
-    wanted = {user: sum(share[user] for share in shares) for user in ("mallory", "carol")}
+    totals = {user: sum(share[user] for share in shares) for user in ("mallory", "carol")}
     arrived = records.ledger("downstream")
     history = records.history("users")
     dump = records.ledger("dump")
-    asked, answered = ([line for line in history if line["type"] == kind] for kind in ("invoke", "ok"))
+    sent, responses = ([line for line in history if line["type"] == kind] for kind in ("invoke", "ok"))
     keys = [line for line in dump if line["kind"] == "key"]
     period_ns = float(params.toggles["period_ms"]) * params.scale * 1e6
     coverage = {
-        "mallory sent 999 requests to each of the five gateways": _is_evenly_spread(asked, shares),
-        _MOMENT[params.toggles["timing"]]: _came_when_planned(asked, params.toggles["timing"], period_ns),
+        "mallory sent 999 requests to each of the five gateways": _is_evenly_spread(sent, shares),
+        _TIMING_CONDITIONS[params.toggles["timing"]]: _matches_timing(sent, params.toggles["timing"], period_ns),
         "every admitted request reached the service exactly once": once_each(history, arrived),
     }
     finished = {
-        "all requests were sent and all clients finished": records.all_done() and _sum(asked, wanted) == wanted,
+        "all requests were sent and all clients finished": records.all_done()
+        and _count_requests(sent, totals) == totals,
         "the remaining Redis keys were recorded": [line["keys"] for line in dump if line["kind"] == "dumped"]
         == [len(keys)],
     }
-    refused = {
-        user: sum(line["value"]["refused"] for line in answered if line["value"]["user"] == user) for user in wanted
+    rejected = {
+        user: sum(line["value"]["refused"] for line in responses if line["value"]["user"] == user) for user in totals
     }
-    busiest = {user: _busiest([line for line in arrived if line["user"] == user], EVEN * period_ns) for user in wanted}
-    violations = (*_beyond_limit(busiest), *_refused(answered, wanted), *_keys_without_expiry(keys))
-    cured = {"mallory's excess requests were rejected": refused["mallory"] > 0}
-    if violations and params.toggles["limiter"] == "local":  # nobody counts all of hers, so nobody was to refuse
-        cured = {}
+    busiest = {
+        user: _busiest_window([line for line in arrived if line["user"] == user], EVEN * period_ns) for user in totals
+    }
+    violations = (*_beyond_limit(busiest), *_rejected_within_limit(responses, totals), *_keys_without_expiry(keys))
+    fix_checks = {"mallory's excess requests were rejected": rejected["mallory"] > 0}
+    if violations and params.toggles["limiter"] == "local":  # with local counters, no rejection is expected
+        fix_checks = {}
     metrics: dict[str, int | float] = {}
-    for user in wanted:
-        metrics |= {f"{user}_arrived": sum(line["user"] == user for line in arrived), f"{user}_refused": refused[user]}
-    return Judgement(violations, coverage, metrics, cured, finished)
+    for user in totals:
+        metrics |= {f"{user}_arrived": sum(line["user"] == user for line in arrived), f"{user}_refused": rejected[user]}
+    return Judgement(violations, coverage, metrics, fix_checks, finished)
 
 
-_MOMENT = {
+_TIMING_CONDITIONS = {
     "steady": "all requests were sent within one window",
     "at_the_edge": "requests were sent on both sides of a window boundary",
 }
 
 
-def _is_evenly_spread(asked: list[Line], shares: list[dict[str, Any]]) -> bool:
-    """Of mallory."""
-    found = Counter[str]()
-    for line in asked:
-        found[line["value"]["gateway"]] += len(line["value"]["requests"]) if line["value"]["user"] == "mallory" else 0
+def _is_evenly_spread(sent: list[Line], shares: list[dict[str, Any]]) -> bool:
+    """Return whether mallory sent one request less than the limit to each of the gateways."""
+    per_gateway = Counter[str]()
+    for line in sent:
+        per_gateway[line["value"]["gateway"]] += (
+            len(line["value"]["requests"]) if line["value"]["user"] == "mallory" else 0
+        )
     return (
         len(shares) == GATEWAYS
-        and found == {share["gateway"]: share["mallory"] for share in shares}
-        and set(found.values()) == {LIMIT - 1}
+        and per_gateway == {share["gateway"]: share["mallory"] for share in shares}
+        and set(per_gateway.values()) == {LIMIT - 1}
     )
 
 
-def _came_when_planned(asked: list[Line], timing: str, period_ns: float) -> bool:
-    times = [line["time"] - asked[0]["time"] for line in asked if line["value"]["user"] == "mallory"]
+def _matches_timing(sent: list[Line], timing: str, period_ns: float) -> bool:
+    times = [line["time"] - sent[0]["time"] for line in sent if line["value"]["user"] == "mallory"]
     if timing == "steady":
         return max(times, default=period_ns) < period_ns
     return any(period_ns / 2 < time < period_ns for time in times) and any(time >= period_ns for time in times)
 
 
-def _sum(asked: list[Line], wanted: dict[str, int]) -> dict[str, int]:
+def _count_requests(sent: list[Line], totals: dict[str, int]) -> dict[str, int]:
     return {
-        user: len({request for line in asked if line["value"]["user"] == user for request in line["value"]["requests"]})
-        for user in wanted
+        user: len({request for line in sent if line["value"]["user"] == user for request in line["value"]["requests"]})
+        for user in totals
     }
 
 
-def _busiest(arrived: list[Line], period_ns: float) -> list[Line]:
-    """The arrivals of the stretch of that length which has most of them."""
+def _busiest_window(arrived: list[Line], period_ns: float) -> list[Line]:
+    """Return the arrivals in the window of length `period_ns` that contains the most."""
     first = 0
     best = (0, 0)
     for last, line in enumerate(arrived):
@@ -101,16 +108,19 @@ def _busiest(arrived: list[Line], period_ns: float) -> list[Line]:
 def _beyond_limit(busiest: dict[str, list[Line]]) -> Iterator[Evidence]:
     for user, lines in busiest.items():
         for number, line in enumerate(lines[LIMIT:], LIMIT + 1):
-            text = f"{line['request']}: {line['gateway']} admitted request {number} from {user} in one window (limit {LIMIT})"
+            text = (
+                f"{line['request']}: {line['gateway']} admitted request "
+                f"{number} from {user} in one window (limit {LIMIT})"
+            )
             yield Evidence("over_limit", (line.where,), text, subjects=())
 
 
-def _refused(answered: list[Line], wanted: dict[str, int]) -> Iterator[Evidence]:
-    for line in answered:
+def _rejected_within_limit(responses: list[Line], totals: dict[str, int]) -> Iterator[Evidence]:
+    for line in responses:
         user = line["value"]["user"]
         gateway = line["value"]["gateway"]
-        if wanted[user] <= LIMIT:
-            text = f"{gateway} rejected {user}, who sent only {wanted[user]} requests (limit {LIMIT})"
+        if totals[user] <= LIMIT:
+            text = f"{gateway} rejected {user}, who sent only {totals[user]} requests (limit {LIMIT})"
             yield from (
                 Evidence("refused_within_limit", (line.where,), text, subjects=(gateway,))
                 for _ in range(line["value"]["refused"])

@@ -1,4 +1,4 @@
-"""4 995 requests of one user and 400 of another, and what must follow from where a limit is counted."""
+"""Workload (4,995 requests from mallory, 400 from carol) and metamorphic cases that vary the limiter."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from scenarios.model import Metamorphic
 
 
 def workload(_rng: random.Random) -> list[dict[str, Any]]:
-    """What each gateway is asked for: the report's own 999, and 80 of carol, who stays far below the limit."""
+    """Return the requests per gateway: 999 from mallory, as in the incident report, and 80 from carol."""
     return [{"gateway": f"gw{number}", "mallory": 999, "carol": 80} for number in range(1, 6)]
 
 

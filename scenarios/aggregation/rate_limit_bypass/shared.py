@@ -1,7 +1,8 @@
-"""The counts that all gateways share, on one Redis: who asks, how long he waits, and what he does when nobody answers.
+"""Access to the per-user counters in Redis, with a timeout, a circuit breaker and a fail-open or fail-closed policy.
 
-Law 1: a script is run whole or not at all, as far as the server is concerned; who waited in vain does not know whether it was.
-Law 2: after a silence nobody is asked for a while: each request would have to wait for it (a circuit breaker).
+Invariants:
+- Redis runs a script atomically, but after a timeout the caller cannot know whether it ran.
+- After a failure, calls are skipped for a while, so that requests do not each wait for the timeout.
 """
 
 from __future__ import annotations
@@ -18,33 +19,33 @@ from scenarios.kit.limiter import Limiter
 
 
 class Silent(FaultlineError):
-    """The shared counts cannot be had just now."""
+    """Redis did not respond, or the circuit breaker is open."""
 
 
 class SharedCounts:
-    """`patience_ms`: how long a script may take; after a silence it is as long until the next one is tried."""
+    """A client for the shared counters. `patience_ms` is both the call timeout and the back-off after a failure."""
 
     def __init__(self, port: RedisPort, prefix: str, patience_ms: float) -> None:
         self._port = port
         self._prefix = prefix
-        self._patience_s = patience_ms / 1_000
-        self._silent_until_s = 0.0
+        self._timeout_s = patience_ms / 1_000
+        self._retry_at_s = 0.0
 
     async def script(self, text: str, user: str, *values: int) -> Any:
-        """Of the user's own key. Raises `Silent`."""
+        """Run a Lua script on the user's key. Raise `CountersUnavailable` if Redis cannot be reached."""
         clock = asyncio.get_running_loop().time
-        if clock() < self._silent_until_s:
+        if clock() < self._retry_at_s:
             raise Silent("Redis call skipped: backing off after a recent failure")
         try:
-            async with asyncio.timeout(self._patience_s):
+            async with asyncio.timeout(self._timeout_s):
                 return await self._port.script(text, (f"{self._prefix}rl:{user}",), *values)
         except (Disconnected, OSError, TimeoutError) as error:
-            self._silent_until_s = clock() + self._patience_s
+            self._retry_at_s = clock() + self._timeout_s
             raise Silent(f"no response from Redis: {error}") from None
 
 
 class Failing:
-    """A limiter that needs the shared counts, and what becomes of a request when they cannot be had."""
+    """A wrapper that admits (fail open) or rejects (fail closed) requests when its limiter cannot reach Redis."""
 
     def __init__(self, limiter: Limiter, fails_open: Callable[[], bool]) -> None:
         self._limiter = limiter

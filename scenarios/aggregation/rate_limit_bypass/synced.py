@@ -1,6 +1,7 @@
-"""A count on each gateway, and now and then a word with Redis: what I have counted, and what did the others?
+"""A rate limiter that counts locally and periodically syncs its counts with Redis.
 
-Law 1: a request waits for nobody. The price is the limit itself: what the others let through since the last word is not known.
+Requests never wait for Redis. In exchange the limit can be exceeded, because a gateway does not know what the others
+have admitted since the last sync.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ import msgspec
 from scenarios.aggregation.rate_limit_bypass.shared import SharedCounts, Silent
 from scenarios.kit.limiter import Limit
 
-# What is new here, and the life of a window: the count of all, and what is left of the window.
+# ARGV: new local requests, window in ms. Returns the global count and the window's remaining ms.
 ADD = """
 local count = redis.call('INCRBY', KEYS[1], ARGV[1])
 if count == tonumber(ARGV[1]) then redis.call('PEXPIRE', KEYS[1], ARGV[2]) end
@@ -22,14 +23,16 @@ return {count, redis.call('PTTL', KEYS[1])}
 
 
 class _Count(msgspec.Struct):
-    """`known`: of all gateways, at the last word. `untold`: here, since then."""
+    """One user's count: `known` is the global count at the last sync, `unsynced` the local requests since then."""
 
     until_ms: float
     known: int = 0
-    untold: int = 0
+    unsynced: int = 0
 
 
 class Synced:
+    """A fixed-window limiter that decides from the last synced count plus its own recent requests."""
+
     def __init__(self, counts: SharedCounts, limit: Limit) -> None:
         self._counts = counts
         self._limit = limit
@@ -39,19 +42,20 @@ class Synced:
         count = self._users.get(user)
         if count is None or now_ms >= count.until_ms:
             count = self._users[user] = _Count(now_ms + self._limit.period_ms)
-        if count.known + count.untold >= self._limit.requests:
+        if count.known + count.unsynced >= self._limit.requests:
             return False
-        count.untold += 1
+        count.unsynced += 1
         return True
 
     async def sync(self, now_ms: float) -> None:
-        """One word about each user. Raises `Silent`."""
+        """Push each user's local count and fetch the global one. Raise `CountersUnavailable` on failure."""
         for user, count in tuple(self._users.items()):
             if now_ms >= count.until_ms:
                 continue
-            told = count.untold
-            known, left_ms = await self._counts.script(ADD, user, told, round(self._limit.period_ms))
-            count.known, count.untold, count.until_ms = known, count.untold - told, now_ms + left_ms
+            pushed = count.unsynced
+            count.known, left_ms = await self._counts.script(ADD, user, pushed, round(self._limit.period_ms))
+            count.unsynced -= pushed
+            count.until_ms = now_ms + left_ms
 
     async def keep_synced(self, every_ms: float, now_ms: Callable[[], float]) -> None:
         while True:

@@ -1,10 +1,15 @@
-"""Two users of one API: mallory asks each of the five gateways for almost as much as one user may have, carol for a little.
+"""Two API users: mallory sends just under the limit to each of five gateways, and carol sends light traffic.
 
-Law 1: whoever asks a gateway sends it one pipeline after the other, at a steady pace, and asks all gateways at once.
+The traffic is the same in both variants. Each user sends to all gateways concurrently, one pipeline at a time per
+gateway.
 
-Args: `shares` (the workload: `gateway`, and how many requests `mallory` and `carol` send it), `percent` (how much of it all is sent),
-`lasts_ms`, `carol` (spread, or pinned to `gw2`), `timing`; when it is at_the_edge, mallory opens a window, and sends half of the rest
-`before_ms` before its end, which is `period_ms` after its beginning, and half after it.
+Process args:
+    shares: The workload: the number of requests that `mallory` and `carol` send to each `gateway`.
+    percent: The percentage of the workload to send.
+    lasts_ms: The time over which steady traffic is spread.
+    carol: "spread" over all gateways, or "pinned" to gw2.
+    timing: "steady", or "at_the_edge". In the latter, mallory opens a window of `period_ms` with one request, sends
+        half of the rest `before_ms` before the window ends, and the other half after it ends.
 """
 
 from __future__ import annotations
@@ -15,29 +20,28 @@ from scenarios.kit.process import Process
 from scenarios.kit.traffic import Traffic, pipelines
 
 PINNED_TO = "gw2"
-# Of 999 requests no pipeline is left half full, and five times any number of them is not the limit: a gateway that learns of the others'
-# counts between two pipelines, however quickly, lets one through that is too many.
+# 27 divides 999, so every pipeline is full, but no multiple of 5 * 27 equals the limit. A gateway that syncs only
+# between pipelines therefore admits too many requests, however often it syncs.
 PIPELINE = 27
-Dealt = dict[str, list[str]]  # gateway -> requests
+Dealt = dict[str, list[str]]  # gateway -> request IDs
 
 
 async def main(process: Process) -> None:
     args = process.args
     users = Users(process, Traffic(process, [share["gateway"] for share in args["shares"]]))
     await process.go()
-    async with asyncio.TaskGroup() as asking:
-        asking.create_task(
-            users.steadily(
-                "carol", _pinned(users.dealt("carol")) if args["carol"] == "pinned" else users.dealt("carol")
-            )
-        )
-        mallory = users.around_the_edge if args["timing"] == "at_the_edge" and args["shares"] else users.steadily
-        asking.create_task(mallory("mallory", users.dealt("mallory")))
+    async with asyncio.TaskGroup() as senders:
+        carol_requests = users.dealt("carol")
+        if args["carol"] == "pinned":
+            carol_requests = _pin_to_one_gateway(carol_requests)
+        senders.create_task(users.steadily("carol", carol_requests))
+        send = users.around_the_edge if args["timing"] == "at_the_edge" and args["shares"] else users.steadily
+        senders.create_task(send("mallory", users.dealt("mallory")))
     process.trace("users.done")
 
 
-def _pinned(dealt: Dealt) -> Dealt:
-    return {PINNED_TO: [request for requests in dealt.values() for request in requests]}
+def _pin_to_one_gateway(by_gateway: Dealt) -> Dealt:
+    return {PINNED_TO: [request for requests in by_gateway.values() for request in requests]}
 
 
 class Users:
@@ -53,22 +57,22 @@ class Users:
         }
 
     async def steadily(self, user: str, dealt: Dealt) -> None:
-        """Over the whole time."""
+        """Send the requests at a constant rate over `lasts_ms`."""
         await self._send(user, dealt, self._args["lasts_ms"])
 
     async def around_the_edge(self, user: str, dealt: Dealt) -> None:
-        """As somebody does who knows when a window ends."""
+        """Send half of the requests just before a window boundary and half just after it."""
         clock = asyncio.get_running_loop().time
-        opens = next(iter(dealt))
+        first_gateway = next(iter(dealt))
         opened_s = clock()
-        await self._traffic.send(opens, user, [dealt[opens].pop(0)])
+        await self._traffic.send(first_gateway, user, [dealt[first_gateway].pop(0)])
         ended_s = clock() + self._args["period_ms"] / 1_000
         await asyncio.sleep(opened_s + (self._args["period_ms"] - self._args["before_ms"]) / 1_000 - clock())
         await self._send(user, {gateway: requests[: len(requests) // 2] for gateway, requests in dealt.items()}, 0.0)
         await asyncio.sleep(ended_s - clock())
         await self._send(user, {gateway: requests[len(requests) // 2 :] for gateway, requests in dealt.items()}, 0.0)
 
-    async def _send(self, user: str, dealt: Dealt, lasts_ms: float) -> None:
+    async def _send(self, user: str, by_gateway: Dealt, lasts_ms: float) -> None:
         async with asyncio.TaskGroup() as lanes:
-            for gateway, requests in dealt.items():
+            for gateway, requests in by_gateway.items():
                 lanes.create_task(self._traffic.send_steadily(gateway, user, pipelines(requests, PIPELINE), lasts_ms))

@@ -1,1 +1,1 @@
-"""A bucket that an idle minute fills, and a burst that is a minute long."""
+"""Incident 18: an oversized token bucket fills during an idle minute and admits a burst that overloads a service."""

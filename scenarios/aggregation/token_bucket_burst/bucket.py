@@ -1,8 +1,10 @@
-"""Token buckets: time fills them, requests empty them.
+"""In-memory token buckets: tokens accumulate over time, and each admitted request takes one.
 
-Law 1: the rate bounds the average, the capacity bounds the burst: in any time t no more than `capacity + t / token_ms` requests pass.
-Law 2: a clock that goes back fills nothing, and takes nothing away.
-Law 3: a new bucket is empty. Where it begins full, a restart of the gateway hands out every user's whole capacity once more.
+Invariants:
+- The rate bounds the average and the capacity bounds the burst: at most `capacity + t / token_ms` requests are admitted
+  in any interval t.
+- A clock that moves backwards neither adds nor removes tokens.
+- A new bucket is empty. Otherwise a gateway restart would grant every user another full burst.
 """
 
 from __future__ import annotations
@@ -15,26 +17,26 @@ USERS_MAX = 10_000
 
 
 class Size(msgspec.Struct, frozen=True):
-    """A token every `token_ms`, and never more than `capacity` of them."""
+    """Bucket parameters: one token is added every `token_ms`, up to `capacity`."""
 
     capacity: float
     token_ms: float
 
 
 class Bucket(msgspec.Struct, frozen=True):
-    """`tokens` at `at_ms`."""
+    """A bucket's token count as of `at_ms`."""
 
     tokens: float
     at_ms: float
 
     def filled(self, size: Size, now_ms: float) -> Bucket:
-        """As it is now."""
-        gone_ms = max(0.0, now_ms - self.at_ms)
-        return Bucket(min(size.capacity, self.tokens + gone_ms / size.token_ms), max(now_ms, self.at_ms))
+        """Return the bucket refilled up to `now_ms`."""
+        elapsed_ms = max(0.0, now_ms - self.at_ms)
+        return Bucket(min(size.capacity, self.tokens + elapsed_ms / size.token_ms), max(now_ms, self.at_ms))
 
 
 class TokenBuckets:
-    """One for each user, in this process's memory. `size` is asked for each time: it may be turned while the gateway runs."""
+    """One token bucket per user. `size` is called on every request, because the setting can change during a run."""
 
     def __init__(self, size: Callable[[], Size]) -> None:
         self._size = size
@@ -42,12 +44,12 @@ class TokenBuckets:
 
     async def admit(self, user: str, now_ms: float) -> bool:
         bucket = self._filled(user, now_ms)
-        passes = bucket.tokens >= 1
-        self._buckets[user] = Bucket(bucket.tokens - 1, bucket.at_ms) if passes else bucket
-        return passes
+        admitted = bucket.tokens >= 1
+        self._buckets[user] = Bucket(bucket.tokens - 1, bucket.at_ms) if admitted else bucket
+        return admitted
 
     async def level(self, user: str, now_ms: float) -> float:
-        """How many requests of this user could pass at once."""
+        """Return the number of tokens in the user's bucket."""
         return self._filled(user, now_ms).tokens
 
     def _filled(self, user: str, now_ms: float) -> Bucket:

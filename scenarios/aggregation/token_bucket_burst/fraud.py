@@ -1,9 +1,13 @@
-"""A fraud service that checks one payment after the other, at a rate of its own: what finds its queue full is dropped.
+"""A fraud service that checks payments one at a time at a fixed rate, and drops them when its queue is full.
 
-Law 1: an arrival is in the ledger before anybody hears of it, one line for each request, whatever became of it.
-Law 2: the queue is worked off by the clock, also while nobody asks; a process that was held up has not lost the time.
+It is the same in both variants; only the broken gateway admits enough traffic to overflow it.
 
-Args: `check_ms`, `queue` (how many wait at most), `look_ms` (how often it tells of its queue).
+Invariants:
+- Every request gets one ledger record, queued or dropped, before the response is sent.
+- The queue drains by elapsed time, so it keeps draining while the process is idle or delayed.
+
+Process args: `check_ms` (time per check), `queue` (maximum queue length), `look_ms` (interval between queue length
+trace events).
 """
 
 from __future__ import annotations
@@ -23,39 +27,39 @@ async def main(process: Process) -> None:
     clock = asyncio.get_running_loop().time
     checks = Checks(int(args["queue"]), args["check_ms"] / 1_000, clock())
 
-    async def check(asked: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+    async def check(call: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         now_s = clock()
-        user = asked["user"]
-        gateway = asked["gateway"]
-        kinds = ["queued" if checks.take(request, now_s) else "dropped" for request in asked["requests"]]
-        lines = zip(kinds, asked["requests"], strict=True)
+        user = call["user"]
+        gateway = call["gateway"]
+        kinds = ["queued" if checks.take(request, now_s) else "dropped" for request in call["requests"]]
+        lines = zip(kinds, call["requests"], strict=True)
         await asyncio.gather(
             *(ledger.append(kind, user=user, gateway=gateway, request=request) for kind, request in lines)
         )
         return OK, {"served": kinds.count("queued"), "dropped": kinds.count("dropped")}
 
-    async def tell() -> None:
+    async def trace_queue_length() -> None:
         while True:
             process.trace("fraud.queue", waiting=checks.waiting(clock()))
             await asyncio.sleep(args["look_ms"] / 1_000)
 
-    process.tasks.create_task(tell())
+    process.tasks.create_task(trace_queue_length())
     await serve(process.socket_of(process.name), {"serve": check}, process.tasks)
     await process.for_ever()
 
 
 class Checks:
-    """The queue, and who works it off. Seconds are those of any one clock."""
+    """A bounded queue that completes one check every `check_s`. All times are seconds on the same clock."""
 
     def __init__(self, room: int, check_s: float, now_s: float) -> None:
-        self._room = room
+        self._capacity = room
         self._check_s = check_s
         self._queue: deque[str] = deque()
-        self._done_s = now_s  # when the check that is being made, or the last one, is done
+        self._done_s = now_s  # when the current or most recent check completes
 
     def take(self, request: str, now_s: float) -> bool:
-        """False when there is no room for it."""
-        if self.waiting(now_s) >= self._room:
+        """Enqueue a request. Return False if the queue is full."""
+        if self.waiting(now_s) >= self._capacity:
             return False
         if not self._queue:
             self._done_s = max(self._done_s, now_s) + self._check_s
@@ -63,7 +67,7 @@ class Checks:
         return True
 
     def waiting(self, now_s: float) -> int:
-        """How many are not done yet, the one that is being checked among them."""
+        """Return the number of unfinished checks, including the one in progress."""
         while self._queue and self._done_s <= now_s:
             self._queue.popleft()
             if self._queue:

@@ -1,7 +1,14 @@
-"""A gateway with a token bucket for each user.
+"""A payment API gateway that rate-limits each user with a token bucket.
 
-Args: `service`, `second_ms` (how long a second of the report lasts here), `rate` (tokens in such a second), `user` and `look_ms` (whose
-bucket it tells of, and how often). Toggles: `capacity`, `clock_source`, `store`.
+Broken: the capacity is 6,000, a full minute of tokens. Fixed: the capacity is 200.
+
+Process args:
+    service: The upstream process.
+    second_ms: The real duration of one second of the incident report.
+    rate: The tokens added per report second.
+    user, look_ms: The user whose bucket level is traced, and the interval between trace events.
+
+Settings: `capacity`, `clock_source`, `store`.
 """
 
 from __future__ import annotations
@@ -22,26 +29,26 @@ async def main(process: Process) -> None:
     def size() -> Size:
         return Size(float(process.toggle("capacity")), args["second_ms"] / float(args["rate"]))
 
-    buckets = await _buckets(process, size)
+    buckets = await _open_buckets(process, size)
 
-    def clock(asked: dict[str, Any]) -> float:
-        """What the client says of the time, or this process's own."""
-        return float(asked["at_ms"]) if process.toggle("clock_source") == "client" else process.wall_us() / 1_000
+    def clock(request: dict[str, Any]) -> float:
+        """Return the refill time in ms: the request's timestamp or the gateway's wall clock."""
+        return float(request["at_ms"]) if process.toggle("clock_source") == "client" else process.wall_us() / 1_000
 
-    async def tell() -> None:
+    async def trace_level() -> None:
         while True:
             level = await buckets.level(args["user"], process.wall_us() / 1_000)
             process.trace("bucket.level", user=args["user"], tokens=int(level), capacity=size().capacity)
             await asyncio.sleep(args["look_ms"] / 1_000)
 
-    process.tasks.create_task(tell())
+    process.tasks.create_task(trace_level())
     await gateway.run(process, lambda: buckets, clock)
 
 
-async def _buckets(process: Process, size: Callable[[], Size]) -> TokenBuckets | RedisBuckets:
+async def _open_buckets(process: Process, size: Callable[[], Size]) -> TokenBuckets | RedisBuckets:
     if process.toggle("store") == "local":
         return TokenBuckets(size)
-    from cluster.backends.redis.client import RedisPort  # a quarter of a second that nobody else should pay
+    from cluster.backends.redis.client import RedisPort  # imported lazily: it takes about 250 ms to load
 
     port = RedisPort(process.backends["redis"][0])
     await port.ping()

@@ -1,7 +1,9 @@
-"""Judges by the fraud service's ledger: arrivals beyond a burst of 200 and 100 a second, whatever the gateway was set to; requests that
-were dropped unchecked; and, by what the users heard, refusals of carol, who never came near the rate, beyond one in twenty.
+"""Oracle: check the fraud service's ledger and the clients' history against the intended rate limit.
 
-It was a trial only if mallory asked for nothing for a minute and then for 6 000 at once, and found all in her bucket that a minute saves.
+Violations: arrivals exceed a burst of 200 plus 100 per second (whatever the gateway's settings), a payment is dropped
+unchecked, or more than 5% of carol's steady requests are rejected.
+
+Coverage: mallory was idle for a minute, her bucket refilled, and she then sent 6,000 requests at once.
 """
 
 from __future__ import annotations
@@ -10,25 +12,25 @@ from collections.abc import Iterator
 
 from scenarios.records import Evidence, Judgement, Line, Params, Records, once_each
 
-SECOND_NS = 1e9 / 6  # a second of the report; the run is six times as fast
+SECOND_NS = 1e9 / 6  # one second of the incident report; the run is six times faster
 BURST = 200
 PER_SECOND = 100
 IDLE_SECONDS = 60
 AT_ONCE_SECONDS = 30
-# What was let through over half a second of true time may arrive at one moment, on a busy machine.
+# On a busy machine, requests admitted over half a second of real time (3 report seconds) may arrive together.
 BUNCHED_SECONDS = 3
 REFUSED_SHARE = 0.05
 
 
 def judge(records: Records, params: Params) -> Judgement:
-    wanted = {user["user"]: user for user in records.truth()["workload"]}
+    users = {user["user"]: user for user in records.truth()["workload"]}
     second_ns = SECOND_NS * params.scale
     rate = float(params.toggles["rate"])
     arrived = records.ledger("fraud")
     history = records.history("users")
-    answered = [line for line in history if line["type"] == "ok"]
-    asked = [line for line in history if line["type"] == "invoke" and line["value"]["user"] == "mallory"]
-    burst = _after_the_pause(asked, IDLE_SECONDS * second_ns)
+    responses = [line for line in history if line["type"] == "ok"]
+    sent = [line for line in history if line["type"] == "invoke" and line["value"]["user"] == "mallory"]
+    burst = _after_the_pause(sent, IDLE_SECONDS * second_ns)
     size = sum(len(line["value"]["requests"]) for line in burst)
     coverage = {
         "mallory was idle for a minute": bool(burst),
@@ -38,56 +40,59 @@ def judge(records: Records, params: Params) -> Judgement:
         and _was_full(records, rate, burst[0]["time"]),
         "every admitted request reached the fraud service exactly once": once_each(history, arrived),
     }
-    refused = {
-        user: sum(line["value"]["refused"] for line in answered if line["value"]["user"] == user) for user in wanted
+    rejected = {
+        user: sum(line["value"]["refused"] for line in responses if line["value"]["user"] == user) for user in users
     }
     finished = {"all clients finished": records.all_done()}
-    cured = {"mallory's requests beyond the burst limit were rejected": refused.get("mallory", 0) > 0}
+    fix_checks = {"mallory's requests beyond the burst limit were rejected": rejected.get("mallory", 0) > 0}
     dropped = [line for line in arrived if line["kind"] == "dropped"]
     over = [
         line
-        for user in wanted
+        for user in users
         for line in _arrivals_beyond_burst([line for line in arrived if line["user"] == user], second_ns)
     ]
-    violations = (*map(_burst_evidence, over), *map(_dropped, dropped), *_steady_users_refused(answered, wanted))
+    violations = (*map(_burst_evidence, over), *map(_drop_evidence, dropped), *_steady_users_rejected(responses, users))
     metrics: dict[str, int | float] = {"over_burst": len(over), "dropped": len(dropped)}
-    for user in wanted:
-        metrics |= {f"{user}_arrived": sum(line["user"] == user for line in arrived), f"{user}_refused": refused[user]}
-    return Judgement(violations, coverage, metrics, cured, finished)
+    for user in users:
+        metrics |= {f"{user}_arrived": sum(line["user"] == user for line in arrived), f"{user}_refused": rejected[user]}
+    return Judgement(violations, coverage, metrics, fix_checks, finished)
 
 
-def _after_the_pause(asked: list[Line], idle_ns: float) -> list[Line]:
-    """What mallory asked for after she had been silent for so long."""
-    pauses = [place for place in range(1, len(asked)) if asked[place]["time"] - asked[place - 1]["time"] >= idle_ns]
-    return asked[pauses[0] :] if len(pauses) == 1 else []
+def _after_the_pause(sent: list[Line], idle_ns: float) -> list[Line]:
+    """Return the requests sent after the idle period, or [] unless there was exactly one such period."""
+    pauses = [place for place in range(1, len(sent)) if sent[place]["time"] - sent[place - 1]["time"] >= idle_ns]
+    return sent[pauses[0] :] if len(pauses) == 1 else []
 
 
 def _was_full(records: Records, rate: float, now_ns: int) -> bool:
-    """By the gateway's last word before the burst."""
-    looks = [line for line in records.trace("gateway", "bucket.level") if line["mono_ns"] < now_ns]
-    return bool(looks) and looks[-1]["tokens"] >= 0.95 * min(looks[-1]["capacity"], rate * IDLE_SECONDS)
+    """Return whether the last bucket level traced before `now_ns` was at least 95% of the expected refill."""
+    samples = [line for line in records.trace("gateway", "bucket.level") if line["mono_ns"] < now_ns]
+    return bool(samples) and samples[-1]["tokens"] >= 0.95 * min(samples[-1]["capacity"], rate * IDLE_SECONDS)
 
 
 def _arrivals_beyond_burst(arrived: list[Line], second_ns: float) -> Iterator[Line]:
-    """Arrivals that a bucket of the right size would have refused."""
+    """Yield the arrivals that a correctly sized bucket would have rejected."""
     level = 0.0
     before_ns = 0
-    room = BURST + BUNCHED_SECONDS * PER_SECOND
+    capacity = BURST + BUNCHED_SECONDS * PER_SECOND
     for line in arrived:
         level = max(0.0, level - (line["mono_ns"] - before_ns) / second_ns * PER_SECOND)
         before_ns = line["mono_ns"]
-        if level + 1 > room:
+        if level + 1 > capacity:
             yield line
         else:
             level += 1
 
 
 def _burst_evidence(line: Line) -> Evidence:
-    text = f"{line['request']}: admitted after {line['user']} had used up the allowed burst of {BURST} plus {PER_SECOND} per second"
+    text = (
+        f"{line['request']}: admitted after {line['user']} had used "
+        f"up the allowed burst of {BURST} plus {PER_SECOND} per second"
+    )
     return Evidence("over_burst", (line.where,), text, subjects=())
 
 
-def _dropped(line: Line) -> Evidence:
+def _drop_evidence(line: Line) -> Evidence:
     return Evidence(
         "dropped_unchecked",
         (line.where,),
@@ -96,11 +101,11 @@ def _dropped(line: Line) -> Evidence:
     )
 
 
-def _steady_users_refused(answered: list[Line], wanted: dict[str, dict[str, int]]) -> Iterator[Evidence]:
-    """Beyond what one in twenty allows, of each user who has no burst."""
-    for user in (user for user, intent in wanted.items() if not intent["burst"]):
-        lines = [line for line in answered if line["value"]["user"] == user for _ in range(line["value"]["refused"])]
-        for line in lines[int(wanted[user]["requests"] * REFUSED_SHARE) :]:
+def _steady_users_rejected(responses: list[Line], users: dict[str, dict[str, int]]) -> Iterator[Evidence]:
+    """Yield the rejections beyond the tolerated share for each user that sends no burst."""
+    for user in (user for user, intent in users.items() if not intent["burst"]):
+        lines = [line for line in responses if line["value"]["user"] == user for _ in range(line["value"]["refused"])]
+        for line in lines[int(users[user]["requests"] * REFUSED_SHARE) :]:
             yield Evidence(
                 "refused_below_the_rate",
                 (line.where,),

@@ -1,4 +1,4 @@
-"""A minute without a request and then 6 000 at once, and what must follow from what a bucket may hold."""
+"""Workload (an idle minute, then 6,000 requests at once) and metamorphic cases that vary the token bucket."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from scenarios.model import Metamorphic
 
 
 def workload(_rng: random.Random) -> list[dict[str, Any]]:
-    """In seconds of the report: mallory pays 50 times a second for 12 seconds before the pause, carol 30 times for 84."""
+    """Return the users. In report time, mallory sends 50/s for 12 s before going idle, and carol 30/s for 84 s."""
     return [{"user": "mallory", "requests": 6_600, "burst": 6_000}, {"user": "carol", "requests": 2_520, "burst": 0}]
 
 

@@ -1,6 +1,6 @@
-"""The same buckets in a hash of Redis, so that several gateways, and the next life of one, find them as they were.
+"""Token buckets stored in Redis hashes, so that gateways can share them and they survive a gateway restart.
 
-Law 1: filling and taking are one script. `now` is the caller's, or the server's own clock when the caller has none (`TIME`).
+One script refills the bucket and takes tokens atomically. It uses the caller's timestamp or the Redis clock.
 """
 
 from __future__ import annotations
@@ -11,9 +11,10 @@ from typing import TYPE_CHECKING
 from scenarios.aggregation.token_bucket_burst.bucket import Size
 
 if TYPE_CHECKING:
-    from cluster.backends.redis.client import RedisPort  # its client takes a quarter of a second to load
+    from cluster.backends.redis.client import RedisPort  # imported lazily: it takes about 250 ms to load
 
-# Capacity, milliseconds a token takes, now in milliseconds or 'TIME', how many to take: what was there before, as text, or it would be cut.
+# ARGV: capacity, ms per token, current time in ms or 'TIME', tokens to take. Returns the level before taking, as a
+# string because Redis truncates Lua numbers to integers.
 TAKE = """
 local capacity, token_ms, now = tonumber(ARGV[1]), tonumber(ARGV[2]), tonumber(ARGV[3])
 if not now then
@@ -32,7 +33,7 @@ return string.format('%.17g', tokens)
 
 
 class RedisBuckets:
-    """`server_clock`: whether Redis says what time it is."""
+    """One token bucket per user in Redis. `server_clock` returns whether to refill by the Redis clock."""
 
     def __init__(
         self, port: RedisPort, prefix: str, size: Callable[[], Size], server_clock: Callable[[], bool]

@@ -1,7 +1,11 @@
-"""Two users of a payment API: carol pays steadily all the time, mallory for a while, then not at all, and then all at once.
+"""Two payment API users: carol sends steadily, while mallory sends briefly, goes idle and then sends a burst.
 
-Args: `users` (the workload: `user`, `requests`, and how many of them are a `burst` at the end), `steady_ms` (carol's time), `warm_ms` and
-`idle_ms` (mallory's).
+The traffic is the same in both variants.
+
+Process args:
+    users: The workload: `user`, `requests`, and how many of those form the final `burst`.
+    steady_ms: The duration of carol's traffic.
+    warm_ms, idle_ms: The durations of mallory's initial traffic and of her idle period.
 """
 
 from __future__ import annotations
@@ -18,22 +22,24 @@ STEADY_PIPELINE = 5
 async def main(process: Process) -> None:
     traffic = Traffic(process, [GATEWAY])
     await process.go()
-    async with asyncio.TaskGroup() as paying:
+    async with asyncio.TaskGroup() as senders:
         for user in process.args["users"]:
             requests = [f"{user['user']}-{number:04}" for number in range(1, user["requests"] + 1)]
             if user["burst"]:
-                paying.create_task(
-                    _burst(process, traffic, user["user"], requests[: -user["burst"]], requests[-user["burst"] :])
+                senders.create_task(
+                    _send_with_burst(
+                        process, traffic, user["user"], requests[: -user["burst"]], requests[-user["burst"] :]
+                    )
                 )
             else:
                 steady = pipelines(requests, STEADY_PIPELINE)
-                paying.create_task(traffic.send_steadily(GATEWAY, user["user"], steady, process.args["steady_ms"]))
+                senders.create_task(traffic.send_steadily(GATEWAY, user["user"], steady, process.args["steady_ms"]))
 
 
-async def _burst(process: Process, traffic: Traffic, user: str, first: list[str], then: list[str]) -> None:
-    await traffic.send_steadily(GATEWAY, user, pipelines(first, STEADY_PIPELINE), process.args["warm_ms"])
+async def _send_with_burst(process: Process, traffic: Traffic, user: str, warmup: list[str], burst: list[str]) -> None:
+    await traffic.send_steadily(GATEWAY, user, pipelines(warmup, STEADY_PIPELINE), process.args["warm_ms"])
     await asyncio.sleep(process.args["idle_ms"] / 1_000)
     process.trace("users.burst", user=user)
     async with asyncio.TaskGroup() as sending:
-        for part in pipelines(then):
+        for part in pipelines(burst):
             sending.create_task(traffic.send(GATEWAY, user, part))
