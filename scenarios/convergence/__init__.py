@@ -1,1 +1,1 @@
-"""Replicas that agree in the end, and on what."""
+"""Convergence incidents: eventually consistent replicas that converge too slowly, to a wrong value, or never."""

@@ -1,10 +1,16 @@
-"""A client of the cluster with a map of its own: it asks the node that it believes to own a slot, and follows whoever knows better.
+"""A cluster client that routes requests by a cached slot map and follows MOVED redirects.
 
-Law 1: MOVED corrects the slot that was asked for, and says that the map is old: a whole one comes from some node, drawn at random.
-Law 2: nobody is followed further than `HOPS_MAX` times: two nodes that are both behind may send one in a circle.
+It is the same in both variants; it is redirected for longer when the nodes' maps are stale.
 
-Args: `requests` (the workload: a `slot` each, asked for over and over), `nodes`, `every_ms`, `tell_ms` (how often it says how many of its
-requests were sent on).
+Invariants:
+- A MOVED response corrects the requested slot and triggers a full map refresh from a random node.
+- A request is redirected at most `HOPS_MAX` times, because two stale nodes can redirect to each other.
+
+Process args:
+    requests: The workload, one `slot` each, repeated until the run ends.
+    nodes: The cluster size.
+    every_ms: The interval between requests.
+    tell_ms: The interval between trace events with the redirect rate.
 """
 
 from __future__ import annotations
@@ -19,7 +25,7 @@ from scenarios.kit.calls import OK, Answer, Caller, Undecided, Unreached
 from scenarios.kit.process import Process
 
 HOPS_MAX = 5
-_PATIENCE_MS = 1_000.0
+_TIMEOUT_MS = 1_000.0
 _BACK_OFF_S = 0.05
 
 
@@ -37,10 +43,10 @@ class Client:
         self._nodes = node_names(process.args["nodes"])
         self._cache = SlotCache(self._nodes)
         self._callers = {node: Caller(process.socket_of(node)) for node in self._nodes}
-        self._asked = self._sent_on = 0
+        self._requests = self._redirected = 0
 
     async def work(self) -> None:
-        """For as long as the run lasts."""
+        """Send requests until the run ends."""
         requests = self._process.args["requests"]
         first = self._process.rng.randrange(len(requests))
         for request in cycle(requests[first:] + requests[:first]):
@@ -50,39 +56,39 @@ class Client:
     async def tell(self) -> None:
         while True:
             await asyncio.sleep(self._process.args["tell_ms"] / 1_000)
-            percent = 100 * self._sent_on / self._asked if self._asked else 0.0
-            self._process.trace("redirects", percent=round(percent), asked=self._asked)
-            self._asked = self._sent_on = 0
+            percent = 100 * self._redirected / self._requests if self._requests else 0.0
+            self._process.trace("redirects", percent=round(percent), asked=self._requests)
+            self._requests = self._redirected = 0
 
     async def _get(self, slot: int) -> None:
         history = self._process.history
         hops = 0
         index = history.invoke("get", {"slot": slot})
         node = self._cache.node_of(slot)
-        self._asked += 1
-        while (answer := await self._ask(node, "get", slot=slot)) is None or answer.status != OK:
+        self._requests += 1
+        while (response := await self._call(node, "get", slot=slot)) is None or response.status != OK:
             if hops == HOPS_MAX:
                 history.fail(index, "get", {"slot": slot, "hops": hops})
                 return
             hops += 1
-            if answer is None:  # perhaps it is being restarted
+            if response is None:  # the node may be restarting
                 await asyncio.sleep(_BACK_OFF_S)
             await self._refresh()
-            if answer is not None:
-                self._sent_on += hops == 1
-                self._cache.moved(slot, answer.body["to"])
+            if response is not None:
+                self._redirected += hops == 1
+                self._cache.moved(slot, response.body["to"])
             node = self._cache.node_of(slot)
         history.ok(index, "get", {"slot": slot, "node": node, "hops": hops})
 
     async def _refresh(self) -> None:
-        """Law 1."""
-        answer = await self._ask(self._process.rng.choice(self._nodes), "slots")
-        if answer is not None:
-            self._cache.replace(answer.body["owners"])
+        """Replace the cached map with that of a random node."""
+        response = await self._call(self._process.rng.choice(self._nodes), "slots")
+        if response is not None:
+            self._cache.replace(response.body["owners"])
 
-    async def _ask(self, node: NodeId, method: str, **args: int) -> Answer | None:
-        """None from a node that is down."""
+    async def _call(self, node: NodeId, method: str, **args: int) -> Answer | None:
+        """Call a node. Return None if it is unreachable or times out."""
         try:
-            return await self._callers[node].call(method, _PATIENCE_MS, **args)
+            return await self._callers[node].call(method, _TIMEOUT_MS, **args)
         except (Unreached, Undecided):
             return None

@@ -1,6 +1,6 @@
-"""Gossip between the nodes of the run: datagrams over Unix sockets in its private directory, which nobody else can enter.
+"""The gossip transport: Unix datagram sockets in the run's private directory, which other users cannot access.
 
-Law 1: as over any network a message may be lost: to a node that is down, or that does not keep up.
+As on a real network, messages are lost when the receiver is down or cannot keep up.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from cluster.core.gossip.messages import GossipMessage
 from cluster.core.types import DATAGRAM_BYTES_MAX, NodeId
 from cluster.runtime.platform import allow_datagram_size
 
-# Of one turn of the loop: clients wait for the rest.
+# Datagrams read per event loop iteration, so that client requests are not starved.
 AT_ONCE_MAX = 64
 
 
@@ -31,23 +31,27 @@ _decoder = msgspec.msgpack.Decoder(_Datagram)
 
 
 class Datagrams:
-    """One node's socket. `hear(sender, message)` gets what arrives. `lost`: how many could not be sent."""
+    """One node's gossip socket.
+
+    `hear(sender, message)` is called for each incoming message. `lost` counts the datagrams that could not be sent or
+    decoded.
+    """
 
     def __init__(self, folder: Path, node: NodeId, hear: Callable[[NodeId, GossipMessage], None]) -> None:
         self.lost = 0
         self._folder = folder
         self._node = node
-        self._hear = hear
+        self._on_message = hear
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
         self._socket.setblocking(False)
         allow_datagram_size(self._socket, DATAGRAM_BYTES_MAX)
         path = self._path(node)
-        path.unlink(missing_ok=True)  # a process that was killed leaves its name behind
+        path.unlink(missing_ok=True)  # a killed process leaves its socket file behind
         self._socket.bind(str(path))
         asyncio.get_running_loop().add_reader(self._socket, self._read)
 
     def send(self, to: Iterable[tuple[NodeId, GossipMessage]]) -> None:
-        """What goes to several is made once."""
+        """Send each message to its node. Consecutive sends of the same message are encoded once."""
         last: GossipMessage | None = None
         data = b""
         for node, message in to:
@@ -59,7 +63,7 @@ class Datagrams:
     def _send(self, to: NodeId, data: bytes) -> None:
         try:
             self._socket.sendto(data, str(self._path(to)))
-        except OSError:  # law 1
+        except OSError:  # the receiver is down or its buffer is full
             self.lost += 1
 
     def close(self) -> None:
@@ -80,4 +84,4 @@ class Datagrams:
             except UNDECODABLE:
                 self.lost += 1
                 continue
-            self._hear(datagram.sender, datagram.message)
+            self._on_message(datagram.sender, datagram.message)

@@ -1,8 +1,11 @@
-"""One node of the cluster without its sockets: a slot map that spreads by the product's own gossip. Pure.
+"""The state machine of a cluster node, without I/O: a slot map that is spread by faultline's gossip protocol.
 
-Law 1: who owns a range publishes its epoch as a key of its own; all others hear of it by gossip, and of nothing else.
-Law 2: what a node has heard outlives its process: its map, and what it can tell others of others.
-Law 3: a boost is for a while after news: gossip costs most when it has something to say.
+Invariants:
+- The owner of a range publishes its epoch as one of its gossip keys. Nodes that are not part of a move learn of it only
+  by gossip.
+- The slot map and the gossip state about other nodes survive a restart.
+- The fanout boost lasts for a limited time after the map changes, so extra messages are sent only while there is an
+  update to spread.
 """
 
 from __future__ import annotations
@@ -26,14 +29,14 @@ Sends = list[tuple[NodeId, GossipMessage]]
 
 
 class Spread(msgspec.Struct, frozen=True):
-    """How news travels. `boost_us`: for so long after news a node talks to more others; 0: it does not."""
+    """Gossip settings. `boost_us` is how long the fanout stays raised after a map change; 0 disables the boost."""
 
     policy: GossipPolicy
     boost_us: Micros = 0
 
 
 class Saved(msgspec.Struct, frozen=True, array_like=True):
-    """What a node's disk holds. `heard`: what it can tell of others."""
+    """A node's persistent state. `life` is its generation number, and `heard` its gossip state about other nodes."""
 
     life: int
     claims: tuple[Claim, ...]
@@ -41,12 +44,12 @@ class Saved(msgspec.Struct, frozen=True, array_like=True):
 
 
 def spread_of(toggles: Mapping[str, str], scale: float) -> Spread:
-    """What the card's toggles come to."""
+    """Build the gossip settings from the incident's settings, scaling durations by `scale`."""
     payload = toggles["payload"]
     policy = GossipPolicy(
         interval_us=round(float(toggles["interval_ms"]) * MS * scale),
         fanout=int(toggles["fanout"]),
-        heartbeats=False,  # nobody is suspected here
+        heartbeats=False,  # this incident has no failure detection
         pull=toggles["pull"] == "on",
         random_entries=0 if payload == DELTA else int(payload),
     )
@@ -54,69 +57,69 @@ def spread_of(toggles: Mapping[str, str], scale: float) -> Spread:
 
 
 class Member:
-    """`saved.life` is that of the process before: this one's is the next."""
+    """A node's slot map and gossip state. It starts in generation `saved.life + 1`."""
 
     def __init__(self, node: NodeId, nodes: tuple[NodeId, ...], saved: Saved, spread: Spread, dice: Dice) -> None:
         self.slots = SlotMap(saved.claims)
         self._node = node
-        self._life = saved.life + 1
-        self._spread = spread
-        self._gossip = Gossip(node, nodes, self._life, spread.policy, dice)
+        self._generation = saved.life + 1
+        self._config = spread
+        self._gossip = Gossip(node, nodes, self._generation, spread.policy, dice)
         self._boosted_until: Micros = 0
-        self._gossip.step(Heard(node, Ack2(saved.heard)), 0)  # law 2
+        self._gossip.step(Heard(node, Ack2(saved.heard)), 0)  # restore the saved state of the other nodes
         for range_, claim in enumerate(saved.claims):
             if claim.owner == node and claim.epoch:
-                self._gossip.step(SetKey(_key(range_), str(claim.epoch)), 0)
+                self._gossip.step(SetKey(_range_key(range_), str(claim.epoch)), 0)
 
     def saved(self) -> Saved:
-        return Saved(self._life, self.slots.claims, self._gossip.others())
+        return Saved(self._generation, self.slots.claims, self._gossip.others())
 
     def deadline(self) -> Micros:
         return self._gossip.deadline()
 
     def retune(self, spread: Spread) -> None:
-        self._spread = spread
+        self._config = spread
         self._boosted_until = 0
         self._gossip.retune(spread.policy)
 
     def tick(self, now: Micros) -> Sends:
         if self._boosted_until and now >= self._boosted_until:
             self._boosted_until = 0
-            self._gossip.retune(self._spread.policy)
+            self._gossip.retune(self._config.policy)
         return self._step(Tick(), now)[0]
 
     def heard(self, sender: NodeId, message: GossipMessage, now: Micros) -> tuple[Sends, bool]:
-        """What to send, and whether the map has changed."""
+        """Handle a gossip message. Return the messages to send and whether the slot map changed."""
         return self._step(Heard(sender, message), now)
 
     def assign(self, range_: int, claim: Claim, now: Micros) -> bool:
-        """By whoever moves slots. Whether it was news."""
-        news = self.slots.take(range_, claim)
-        if news:
+        """Apply a slot move from the rollout. Return whether the slot map changed."""
+        changed = self.slots.take(range_, claim)
+        if changed:
             self._boost(now)
             if claim.owner == self._node:
-                self._step(SetKey(_key(range_), str(claim.epoch)), now)
-        return news
+                self._step(SetKey(_range_key(range_), str(claim.epoch)), now)
+        return changed
 
     def _step(self, input: GossipInput, now: Micros) -> tuple[Sends, bool]:
         ready: GossipReady = self._gossip.step(input, now)
-        news = [self.slots.take(*_claim(one.key, one.text, one.origin)) for one in ready.learned]
-        if any(news):
+        changed = [self.slots.take(*_parse_claim(one.key, one.text, one.origin)) for one in ready.learned]
+        if any(changed):
             self._boost(now)
-        return ready.sends, any(news)
+        return ready.sends, any(changed)
 
     def _boost(self, now: Micros) -> None:
-        """Law 3."""
-        if self._spread.boost_us:
+        """Raise the fanout for `boost_us`, or extend a boost that is already active."""
+        if self._config.boost_us:
             if not self._boosted_until:
-                fanout = max(BOOSTED_FANOUT, self._spread.policy.fanout)
-                self._gossip.retune(msgspec.structs.replace(self._spread.policy, fanout=fanout))
-            self._boosted_until = now + self._spread.boost_us
+                fanout = max(BOOSTED_FANOUT, self._config.policy.fanout)
+                self._gossip.retune(msgspec.structs.replace(self._config.policy, fanout=fanout))
+            self._boosted_until = now + self._config.boost_us
 
 
-def _key(range_: int) -> str:
+def _range_key(range_: int) -> str:
     return f"{RUMOUR}/{range_}"
 
 
-def _claim(key: str, epoch: str, owner: NodeId) -> tuple[int, Claim]:
+def _parse_claim(key: str, epoch: str, owner: NodeId) -> tuple[int, Claim]:
     return int(key.partition("/")[2]), Claim(int(epoch), owner)

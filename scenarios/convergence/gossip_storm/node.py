@@ -1,8 +1,12 @@
-"""A node of the cluster as a process: it serves what it believes to own, and sends everybody else on.
+"""A cluster node process: it serves the slots that it believes it owns and redirects other requests with MOVED.
 
-Law 1: what it has learned of the map is on its disk before it goes by it; a later process begins with that.
+Broken: each gossip message carries the entries of two random nodes. Fixed: messages carry the entries that the receiver
+lacks, with push-pull and a temporary fanout boost.
 
-Args: `nodes` (how many there are: `n1`, `n2`, …), `second_ms` (a second of the card, in this run's time).
+The node persists a map change before acting on it, and a restarted node resumes from the saved map.
+
+Process args: `nodes` (the cluster size; nodes are named `n1`, `n2`, …), `second_ms` (the real duration of one second of
+the incident spec).
 """
 
 from __future__ import annotations
@@ -29,7 +33,7 @@ TOGGLES = ("fanout", "boost", "payload", "interval_ms", "pull")
 
 
 def file_of(work: Path, node: NodeId) -> Path:
-    """What a node keeps: a `Saved`, as MessagePack."""
+    """Return the path of a node's state file, which holds a `SavedState` as MessagePack."""
     return work / f"{node}.conf"
 
 
@@ -58,20 +62,20 @@ class Node:
     def __init__(self, process: Process) -> None:
         self._process = process
         nodes = node_names(process.args["nodes"])
-        # As in a cluster that has been running for long: every node owns a range, and everybody knows.
+        # The first start models a long-running cluster: every node owns one range, and all maps agree.
         saved = read_saved(process.work, process.name) or Saved(0, tuple(Claim(0, node) for node in nodes))
-        self._set = self._spread()
-        self._member = Member(process.name, nodes, saved, self._set, process.rng)
+        self._config = self._current_config()
+        self._member = Member(process.name, nodes, saved, self._config, process.rng)
         self._save()
-        self.datagrams = Datagrams(process.work, process.name, self._heard)
+        self.datagrams = Datagrams(process.work, process.name, self._on_gossip)
 
     async def gossip(self) -> None:
-        """For ever."""
+        """Run gossip rounds forever, applying setting changes between rounds."""
         while True:
             await asyncio.sleep(max(0, self._member.deadline() - now_us()) / 1e6)
-            if (spread := self._spread()) != self._set:
-                self._set = spread
-                self._member.retune(spread)
+            if (config := self._current_config()) != self._config:
+                self._config = config
+                self._member.retune(config)
             self.datagrams.send(self._member.tick(now_us()))
 
     async def get(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
@@ -86,17 +90,17 @@ class Node:
             self._save()
         return OK, {}
 
-    def _heard(self, sender: NodeId, message: GossipMessage) -> None:
+    def _on_gossip(self, sender: NodeId, message: GossipMessage) -> None:
         sends, changed = self._member.heard(sender, message, now_us())
         if changed:
             self._save()
         self.datagrams.send(sends)
 
     def _save(self) -> None:
-        """Law 1."""
+        """Write the node's state to disk atomically."""
         write_whole(file_of(self._process.work, self._process.name), msgspec.msgpack.encode(self._member.saved()))
 
-    def _spread(self) -> Spread:
+    def _current_config(self) -> Spread:
         return spread_of(
             {name: self._process.toggle(name) for name in TOGGLES}, self._process.args["second_ms"] / 1_000
         )

@@ -1,8 +1,10 @@
-"""Judges by the maps on the nodes' disks, beside the moves that were really made: how long after the last one every node knew all of them.
+"""Oracle: compare the slot maps on the nodes' disks with the actual moves, and measure the time to converge.
 
-Two seconds are allowed; each second more is a violation, and so is a request that was sent on five times, or found nobody, after that.
-It was a trial only if every node had been restarted, every range had moved, clients were asking, and all nodes ran when it mattered: a
-cluster in parts knows no better, and for another reason.
+Violations: each second that convergence takes beyond two seconds after the last move, and each request after that
+deadline that finds no owner within five hops.
+
+Coverage: every node was restarted, every range moved, the clients sent requests, and all nodes were running after the
+last move. A node that is down has a stale map for a different reason.
 """
 
 from __future__ import annotations
@@ -17,86 +19,92 @@ ROLLOUT = "rollout"
 NODES = tuple(f"n{number}" for number in range(1, 51))
 CLIENTS = ("c1", "c2", "c3", "c4")
 ALLOWED_MS = 2_000
-REQUESTS_MIN = 100  # answered to each client
-SENT_ON_MAX = 0.01  # of the requests of a second: with more, clients notice
+REQUESTS_MIN = 100  # successful responses per client
+SENT_ON_MAX = 0.01  # share of one second's requests; clients notice a higher redirect rate
 
 
 class Look(msgspec.Struct):
-    """The maps of all nodes at one moment."""
+    """The slot maps of all nodes at one point in time."""
 
     at_ns: int
     maps: dict[str, Line]
 
     def old(self, true: list[str]) -> list[Line]:
-        """Those of nodes that do not know the owner of every range."""
+        """Return the maps that differ from the actual owners."""
         return [line for line in self.maps.values() if line["owners"].split() != true]
 
 
 def judge(records: Records, params: Params) -> Judgement:
-    book = records.ledger(ROLLOUT)
-    moves = [line for line in book if line["kind"] == "moved"]
-    maps = [line for line in book if line["kind"] == "map"]
-    true = list(NODES)
+    ledger = records.ledger(ROLLOUT)
+    moves = [line for line in ledger if line["kind"] == "moved"]
+    maps = [line for line in ledger if line["kind"] == "map"]
+    owners = list(NODES)
     for move in sorted(moves, key=lambda line: line["epoch"]):
-        true[move["range"]] = move["owner"]
+        owners[move["range"]] = move["owner"]
     second_ns = 1e9 * params.scale
     last_ns = max((line["mono_ns"] for line in moves), default=0)
-    after = [look for look in _looks(maps) if look.at_ns > last_ns > 0]
-    agreed = next((look for look in after if len(look.maps) == len(NODES) and not look.old(true)), None)
-    until_ns = agreed.at_ns if agreed is not None else max((look.at_ns for look in after), default=last_ns)
-    late = [_late(look, true, second) for second, look in _seconds(after, last_ns, until_ns, second_ns)]
-    asked = [line for client in CLIENTS for line in records.history(client)]
-    lost = list(_lost(asked, last_ns + ALLOWED_MS * 1e6 * params.scale))
-    told = [(line["look"], line["node"]) for line in maps]
+    after = [sample for sample in _group_samples(maps) if sample.at_ns > last_ns > 0]
+    converged = next((sample for sample in after if len(sample.maps) == len(NODES) and not sample.old(owners)), None)
+    until_ns = converged.at_ns if converged is not None else max((sample.at_ns for sample in after), default=last_ns)
+    late = [
+        _stale_map_evidence(sample, owners, second)
+        for second, sample in _overdue_seconds(after, last_ns, until_ns, second_ns)
+    ]
+    history = [line for client in CLIENTS for line in records.history(client)]
+    lost = list(_lost_requests(history, last_ns + ALLOWED_MS * 1e6 * params.scale))
+    sampled = [(line["look"], line["node"]) for line in maps]
     return Judgement(
         (*late, *lost),
         _coverage(records, moves, last_ns, until_ns),
         {
             "converged_s": round((until_ns - last_ns) / second_ns, 2),
             "rounds": round((until_ns - last_ns) / (float(params.toggles["interval_ms"]) * 1e6 * params.scale)),
-            "redirected_s": _redirected_s(asked, last_ns, second_ns),
+            "redirected_s": _redirected_s(history, last_ns, second_ns),
         },
         finished={
-            "the maps converged or missed the deadline": agreed is not None or bool(late),
-            "each map was recorded once per sample": len(told) == len(set(told)),
+            "the maps converged or missed the deadline": converged is not None or bool(late),
+            "each map was recorded once per sample": len(sampled) == len(set(sampled)),
             "each slot move was recorded once": len(moves) == len({line["epoch"] for line in moves}),
         },
     )
 
 
-def _looks(maps: Iterable[Line]) -> list[Look]:
-    """In their order."""
-    looks: dict[int, Look] = {}
+def _group_samples(maps: Iterable[Line]) -> list[Look]:
+    """Group map records into samples, in chronological order."""
+    samples: dict[int, Look] = {}
     for line in maps:
-        looks.setdefault(line["look"], Look(line["mono_ns"], {})).maps[line["node"]] = line
-    return [looks[number] for number in sorted(looks)]
+        samples.setdefault(line["look"], Look(line["mono_ns"], {})).maps[line["node"]] = line
+    return [samples[number] for number in sorted(samples)]
 
 
-def _seconds(after: list[Look], last_ns: int, until_ns: int, second_ns: float) -> Iterator[tuple[int, Look]]:
-    """Each second that was begun beyond what is allowed, with the last look before it."""
+def _overdue_seconds(after: list[Look], last_ns: int, until_ns: int, second_ns: float) -> Iterator[tuple[int, Look]]:
+    """Yield the number of each second started after the deadline, with the last sample taken before it."""
     allowed_ns = ALLOWED_MS * second_ns / 1_000
     second = 0
     while last_ns + allowed_ns + second * second_ns < until_ns:
         due_ns = last_ns + allowed_ns + second * second_ns
         second += 1
-        yield second, [look for look in after if look.at_ns <= due_ns or look is after[0]][-1]
+        yield second, [sample for sample in after if sample.at_ns <= due_ns or sample is after[0]][-1]
 
 
-def _late(look: Look, true: list[str], second: int) -> Evidence:
-    old = look.old(true)
-    count = len(old) + len(NODES) - len(look.maps)
-    said = f"{count} of {len(NODES)} maps {'is' if count == 1 else 'are'} stale or missing"
+def _stale_map_evidence(sample: Look, owners: list[str], second: int) -> Evidence:
+    stale = sample.old(owners)
+    count = len(stale) + len(NODES) - len(sample.maps)
+    summary = f"{count} of {len(NODES)} maps {'is' if count == 1 else 'are'} stale or missing"
     return Evidence(
-        "old_maps", tuple(line.where for line in old[:3]), f"second {second} past the deadline: {said}", subjects=()
+        "old_maps",
+        tuple(line.where for line in stale[:3]),
+        f"second {second} past the deadline: {summary}",
+        subjects=(),
     )
 
 
-def _lost(asked: Iterable[Line], from_ns: float) -> Iterator[Evidence]:
-    begun = dict[tuple[str, int], int]()
-    for line in asked:
+def _lost_requests(history: Iterable[Line], from_ns: float) -> Iterator[Evidence]:
+    invoked_ns = dict[tuple[str, int], int]()
+    for line in history:
         if line["type"] == "invoke":
-            begun[line["process"], line["index"]] = line["time"]
-        elif line["type"] == "fail" and begun.get((line["process"], line["index"]), 0) > from_ns > 0:
+            invoked_ns[line["process"], line["index"]] = line["time"]
+        elif line["type"] == "fail" and invoked_ns.get((line["process"], line["index"]), 0) > from_ns > 0:
             yield Evidence(
                 "lost_request",
                 (line.where,),
@@ -105,29 +113,31 @@ def _lost(asked: Iterable[Line], from_ns: float) -> Iterator[Evidence]:
             )
 
 
-def _redirected_s(asked: Iterable[Line], last_ns: int, second_ns: float) -> int:
-    """Seconds after the last move in which more than one request in a hundred was sent on."""
-    answers: dict[int, list[bool]] = {}
-    for line in asked:
+def _redirected_s(history: Iterable[Line], last_ns: int, second_ns: float) -> int:
+    """Count the seconds after the last move in which more than 1% of the requests were redirected."""
+    by_second: dict[int, list[bool]] = {}
+    for line in history:
         if line["type"] == "ok" and line["time"] > last_ns > 0:
-            answers.setdefault(int((line["time"] - last_ns) / second_ns), []).append(line["value"]["hops"] > 0)
-    return sum(sum(sent_on) > SENT_ON_MAX * len(sent_on) for sent_on in answers.values())
+            by_second.setdefault(int((line["time"] - last_ns) / second_ns), []).append(line["value"]["hops"] > 0)
+    return sum(sum(redirected) > SENT_ON_MAX * len(redirected) for redirected in by_second.values())
 
 
 def _coverage(records: Records, moves: list[Line], last_ns: int, until_ns: int) -> dict[str, bool]:
-    fates: dict[str, list[Line]] = {node: [] for node in NODES}
+    events: dict[str, list[Line]] = {node: [] for node in NODES}
     for line in records.supervisor():
-        if line["process"] in fates and line["mono_ns"] <= until_ns:
-            fates[line["process"]].append(line)
-    answered = {client: sum(line["type"] == "ok" for line in records.history(client)) for client in CLIENTS}
+        if line["process"] in events and line["mono_ns"] <= until_ns:
+            events[line["process"]].append(line)
+    responses = {client: sum(line["type"] == "ok" for line in records.history(client)) for client in CLIENTS}
     return {
         "every node was restarted": all(
-            sum(line["event"] == "started" for line in fate) > 1 for fate in fates.values()
+            sum(line["event"] == "started" for line in node_events) > 1 for node_events in events.values()
         ),
         "every slot range was moved": {line["range"] for line in moves} == set(range(len(NODES))),
         f"each client received at least {REQUESTS_MIN} responses": all(
-            count >= REQUESTS_MIN for count in answered.values()
+            count >= REQUESTS_MIN for count in responses.values()
         ),
         "all nodes were running after the last move": last_ns > 0
-        and all(fate and fate[-1]["event"] in ("started", "continued") for fate in fates.values()),
+        and all(
+            node_events and node_events[-1]["event"] in ("started", "continued") for node_events in events.values()
+        ),
     }

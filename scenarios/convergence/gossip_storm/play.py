@@ -1,4 +1,4 @@
-"""Slots that clients ask for, and what must follow from how much of a message is news."""
+"""Workload (random slots to request) and metamorphic cases that vary the gossip payload, fanout and interval."""
 
 from __future__ import annotations
 

@@ -1,15 +1,20 @@
-"""The rolling restart, and a look at what it does to the map.
+"""The operator's rolling restart, and a monitor that samples every node's slot map.
 
-Before a node is restarted its slots go to the one that was restarted last, and stay there. Whoever runs this knows at any time who owns
-what: each move is in the ledger, and nobody else moves anything. Four times a second the map of every node is read and written down, until
-all are right.
+Before a node is restarted, its slots move permanently to the previously restarted node. Only this process moves slots,
+so it always knows the actual owners. It records every node's map four times per second until all maps are correct. The
+fixed variant also reports the convergence lag (`sli`).
 
-Law 1: maps are read from the nodes' disks: nobody is asked whether it is up to date.
-Law 2: a move is in the ledger once both nodes have it on disk: from then on every map that lacks it is old.
+Invariants:
+- Maps are read from the nodes' disks, so the result does not depend on what the nodes report.
+- A move is recorded in the ledger once both nodes have persisted it. From then on, a map without it is stale.
 
-Args: `nodes`, `restarts` (how many of them are: 0 on a day without a rollout, when the maps are only looked at), `first_ms` (when it
-begins), `every_ms` (from one node to the next, at least), `look_ms` (from look to look), `at_most_ms` (it waits no longer than this for the
-last map).
+Process args:
+    nodes: The cluster size.
+    restarts: The number of nodes to restart. With 0 (a baseline run), the maps are only sampled.
+    first_ms: The start time of the rollout.
+    every_ms: The minimum interval between restarts.
+    look_ms: The interval between samples.
+    at_most_ms: The maximum time to wait for convergence after the last move.
 """
 
 from __future__ import annotations
@@ -39,52 +44,51 @@ class Rollout:
         self._process = process
         self._ledger = ledger
         self._nodes = node_names(process.args["nodes"])
-        self._true = SlotMap(Claim(0, node) for node in self._nodes)
-        self._moved_ns = [0] * len(self._nodes)  # when each range moved last
+        self._actual = SlotMap(Claim(0, node) for node in self._nodes)
+        self._moved_ns = [0] * len(self._nodes)  # time of each range's last move
         self._rolling = True
 
     async def roll(self) -> None:
         args = self._process.args
         await asyncio.sleep(args["first_ms"] / 1_000)
         epochs = count(1)
-        fresh = self._nodes[-1]
+        last_restarted = self._nodes[-1]
         for node in self._nodes[: args["restarts"]]:
             async with asyncio.TaskGroup() as turn:
                 turn.create_task(asyncio.sleep(args["every_ms"] / 1_000))
-                for range_, owner in enumerate(self._true.owners):
+                for range_, owner in enumerate(self._actual.owners):
                     if owner == node:
-                        await self._move(range_, Claim(next(epochs), fresh), node)
+                        await self._move(range_, Claim(next(epochs), last_restarted), node)
                 self._process.trace("restart", node=node)
-            fresh = node
-        await asyncio.sleep(
-            (len(self._nodes) - args["restarts"]) * args["every_ms"] / 1_000
-        )  # a day without a rollout is no shorter
+            last_restarted = node
+        # A baseline run without restarts lasts just as long.
+        await asyncio.sleep((len(self._nodes) - args["restarts"]) * args["every_ms"] / 1_000)
         self._rolling = False
 
     async def _move(self, range_: int, claim: Claim, before: NodeId) -> None:
-        """Law 2. Whoever takes over hears of it first: between the two nobody would serve."""
+        """Move a range and record the move. The new owner is updated first, so that the range is always served."""
         for node in (claim.owner, before):
             caller = Caller(self._process.socket_of(node))
             await caller.call_until_answered("assign", range=range_, epoch=claim.epoch, owner=claim.owner)
             caller.close()
-        self._true.take(range_, claim)
+        self._actual.take(range_, claim)
         self._moved_ns[range_] = now_ns()
         await self._ledger.append("moved", range=range_, epoch=claim.epoch, owner=claim.owner, before=before)
 
     async def look(self) -> None:
-        """Until the last map is right, or it has waited for long enough."""
+        """Sample the maps until all are correct after the rollout, or `at_most_ms` has passed."""
         args = self._process.args
-        for look in count():
+        for sample in count():
             await asyncio.sleep(args["look_ms"] / 1_000)
-            rolling = self._rolling  # before the maps are read: a move may come while they are written down
-            right = await self._read_maps(look)
+            rolling = self._rolling  # read first, because a move may happen while the sample is being recorded
+            correct = await self._read_maps(sample)
             waited_ms = (now_ns() - max(self._moved_ns)) / 1e6
-            if not rolling and (right == len(self._nodes) or waited_ms > args["at_most_ms"]):
+            if not rolling and (correct == len(self._nodes) or waited_ms > args["at_most_ms"]):
                 return
 
-    async def _read_maps(self, look: int) -> int:
-        """How many nodes know the owner of every range."""
-        true = self._true.owners
+    async def _read_maps(self, sample: int) -> int:
+        """Record every node's map and return the number of correct maps."""
+        actual = self._actual.owners
         last_ns = max(self._moved_ns)
         async with asyncio.TaskGroup() as lines:
             maps = {
@@ -92,29 +96,29 @@ class Rollout:
                 for node in self._nodes
                 if (saved := read_saved(self._process.work, node)) is not None
             }
-            unknown = [0] * len(true)  # in how many maps each range is wrong
-            right = 0
+            stale_counts = [0] * len(actual)  # per range, the number of maps with a wrong owner
+            correct = 0
             for node, claims in maps.items():
-                wrong = [range_ for range_, claim in enumerate(claims) if claim.owner != true[range_]]
+                wrong = [range_ for range_, claim in enumerate(claims) if claim.owner != actual[range_]]
                 for range_ in wrong:
-                    unknown[range_] += 1
-                right += not wrong
+                    stale_counts[range_] += 1
+                correct += not wrong
                 owners = " ".join(claim.owner for claim in claims)
                 lines.create_task(
-                    self._ledger.append("map", look=look, node=node, owners=owners, knows=len(true) - len(wrong))
+                    self._ledger.append("map", look=sample, node=node, owners=owners, knows=len(actual) - len(wrong))
                 )
             if last_ns:
                 since_s = round((now_ns() - last_ns) / 1e9, 1)
                 lines.create_task(
-                    self._ledger.append("looked", look=look, right=right, rolling=self._rolling, since_s=since_s)
+                    self._ledger.append("looked", look=sample, right=correct, rolling=self._rolling, since_s=since_s)
                 )
-        self._measure([moved_ns for range_, moved_ns in enumerate(self._moved_ns) if unknown[range_]], last_ns)
-        return right
+        self._trace_lag([moved_ns for range_, moved_ns in enumerate(self._moved_ns) if stale_counts[range_]], last_ns)
+        return correct
 
-    def _measure(self, moved_ns: list[int], last_ns: int) -> None:
-        """How long the oldest move has been under way that some node does not know of: what an operator would watch.
+    def _trace_lag(self, moved_ns: list[int], last_ns: int) -> None:
+        """Trace the convergence lag: the age of the oldest move that has not reached every node.
 
-        A range whose first move is not over has no time yet: both nodes are being told.
+        A range whose first move is still in progress has no timestamp yet and is ignored.
         """
         if last_ns and self._process.toggle("sli") == "on":
             now = now_ns()

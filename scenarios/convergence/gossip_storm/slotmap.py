@@ -1,9 +1,10 @@
-"""Who serves which slots: claims with epochs, as a node holds them, and a client's copy without them. Pure.
+"""Slot ownership, without I/O: a node's map of claims with epochs, and a client's cache of owners.
 
-Law 1: of two claims to a range the one with the greater epoch stands, and of one epoch the greater name: whoever has heard the same claims
-has the same map, in whatever order they came, and however often.
-Law 2: an epoch is given out once, by whoever moves slots; no node makes one.
-Law 3: a client believes whoever answers it: MOVED corrects one slot, and a map that it asks for replaces all of its own.
+Invariants:
+- Of two claims to a range, the higher epoch wins, and the greater owner name breaks ties. Nodes that have received the
+  same claims have the same map, regardless of order or duplicates.
+- Only the rollout assigns epochs, and it uses each one once.
+- A client trusts any node: MOVED corrects one slot, and a fetched map replaces the whole cache.
 """
 
 from __future__ import annotations
@@ -12,18 +13,18 @@ from collections.abc import Iterable
 
 import msgspec
 
-SLOTS_EACH = 20  # in a range: what moves, moves whole
+SLOTS_EACH = 20  # slots per range; a range always moves as a whole
 
 
 class Claim(msgspec.Struct, frozen=True, array_like=True, order=True):
-    """In the order of law 1."""
+    """A claim to own a range. Claims are ordered by epoch, then by owner."""
 
     epoch: int
     owner: str
 
 
 class SlotMap:
-    """One node's. `claims`: range -> the newest that is known; all of them have one from the beginning."""
+    """A node's slot map: the newest known claim for each range. Every range has a claim from the start."""
 
     def __init__(self, claims: Iterable[Claim]) -> None:
         self._claims = list(claims)
@@ -37,7 +38,7 @@ class SlotMap:
         return tuple(claim.owner for claim in self._claims)
 
     def take(self, range_: int, claim: Claim) -> bool:
-        """Whether it was news. A range that does not exist is none."""
+        """Apply a claim and return whether it changed the map. Older claims and unknown ranges are ignored."""
         if not 0 <= range_ < len(self._claims) or claim <= self._claims[range_]:
             return False
         self._claims[range_] = claim
@@ -48,7 +49,7 @@ class SlotMap:
 
 
 class SlotCache:
-    """One client's: slot -> the node that it will ask first."""
+    """A client's routing table: the node to try first for each slot."""
 
     def __init__(self, owners: Iterable[str]) -> None:
         self._nodes: list[str] = []
@@ -61,5 +62,5 @@ class SlotCache:
         self._nodes[slot] = to
 
     def replace(self, owners: Iterable[str]) -> None:
-        """With what some node knows: it may be older."""
+        """Replace the cache with a node's map, even if that map is older."""
         self._nodes = [owner for owner in owners for _ in range(SLOTS_EACH)]

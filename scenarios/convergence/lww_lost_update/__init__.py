@@ -1,1 +1,1 @@
-"""Incident 21."""
+"""Incident 21: last-write-wins conflict resolution silently drops acknowledged profile updates."""

@@ -1,8 +1,10 @@
-"""Judges by what was confirmed, and what lies on the disks: a field that nobody has changed since and that is not what was confirmed; and
-an address that was changed later, by somebody who had read the earlier one, and lost to it.
+"""Oracle: compare acknowledged profile updates with the data on the replicas' disks.
 
-It was a trial only if America's clock was off and the link slow before anybody changed anything, both regions changed each profile at the
-same moment, and Europe changed each address after it had read America's.
+Violations: an acknowledged field is lost although no later write changed it, or an email update loses to the earlier
+value that its writer had read.
+
+Coverage: clock skew and latency were injected before the first write, both regions updated each profile concurrently,
+and Europe updated each email after reading America's update.
 """
 
 from __future__ import annotations
@@ -23,28 +25,32 @@ def judge(records: Records, params: Params) -> Judgement:
     users = [one["user"] for one in records.truth()["workload"]]
     changes = {region: [line for line in records.history(region) if line["f"] == "set"] for region in REGIONS}
     middle, end = ([line for line in records.ledger(name) if line["kind"] == "held"] for name in ("noon", "night"))
-    lost = [*_lost(changes, middle, 1, "lost_field"), *_lost({"europe": changes["europe"]}, end, 2, "lost_later_write")]
-    together = _changed_at_once(changes, TOGETHER_MS * params.scale * 1e6)
+    lost = [
+        *_lost_writes(changes, middle, 1, "lost_field"),
+        *_lost_writes({"europe": changes["europe"]}, end, 2, "lost_later_write"),
+    ]
+    concurrent = _count_concurrent_updates(changes, TOGETHER_MS * params.scale * 1e6)
     followed = sum(_is_of_round(line, "ok", 2) for line in changes["europe"])
-    begun = [line["time"] for lines in changes.values() for line in lines]
-    landed = {
-        line["do"] for line in records.faults() if line["phase"] == "landed" and line["mono_ns"] < min(begun, default=0)
+    times = [line["time"] for lines in changes.values() for line in lines]
+    injected = {
+        line["do"] for line in records.faults() if line["phase"] == "landed" and line["mono_ns"] < min(times, default=0)
     }
     coverage = {
-        "clock skew and latency were injected before the first write": landed >= {"skew", "slow"},
-        "both regions updated every profile concurrently": len(users) > 0 and together == len(users),
+        "clock skew and latency were injected before the first write": injected >= {"skew", "slow"},
+        "both regions updated every profile concurrently": len(users) > 0 and concurrent == len(users),
         "Europe updated every email after reading America's update": len(users) > 0 and followed == len(users),
     }
     finished = {
         "every replica was dumped after each round": {len(middle), len(end)} == {NODES},
-        "all writes were acknowledged before the dumps": _in_time(changes, middle, 1) and _in_time(changes, end, 2),
+        "all writes were acknowledged before the dumps": _acked_before_dump(changes, middle, 1)
+        and _acked_before_dump(changes, end, 2),
     }
     fields = sum(evidence.rule == "lost_field" for evidence in lost)
-    noticed = sum(len(records.trace(f"db{i}", "store.cell.hidden")) for i in range(1, NODES + 1))
+    conflicts = sum(len(records.trace(f"db{i}", "store.cell.hidden")) for i in range(1, NODES + 1))
     metrics: dict[str, int | float] = {
         "lost_fields": fields,
         "lost_later_writes": len(lost) - fields,
-        "conflicts_told": noticed,
+        "conflicts_told": conflicts,
     }
     return Judgement(tuple(lost), coverage, metrics, finished=finished)
 
@@ -53,9 +59,9 @@ def _is_of_round(line: Line, kind: str, round_: int) -> bool:
     return bool(line["type"] == kind and line["value"]["round"] == round_)
 
 
-def _lost(changes: Mapping[str, list[Line]], disks: list[Line], round_: int, rule: str) -> Iterator[Evidence]:
-    """In each round every field that is looked at here has one last writer."""
-    held = _profiles(disks)
+def _lost_writes(changes: Mapping[str, list[Line]], disks: list[Line], round_: int, rule: str) -> Iterator[Evidence]:
+    """Yield a round's acknowledged writes that are missing from the dump. Each field checked has one last writer."""
+    stored = _profiles(disks)
     from_ns = read_from_ns(disks)
     for line in (
         line
@@ -66,18 +72,19 @@ def _lost(changes: Mapping[str, list[Line]], disks: list[Line], round_: int, rul
         user = line["value"]["user"]
         field = line["value"]["field"]
         value = line["value"]["value"]
-        now = held.get(user, {}).get(field)
-        if now != value:
+        current = stored.get(user, {}).get(field)
+        if current != value:
             where = (line.where, *(disk.where for disk in disks[:1]))
             yield Evidence(
                 rule,
                 where,
-                f"{user}: {field} {value} was acknowledged but {'is missing' if now is None else f'is now {now}'}",
+                f"{user}: {field} {value} was acknowledged but "
+                f"{'is missing' if current is None else f'is now {current}'}",
                 subjects=(user,),
             )
 
 
-def _in_time(changes: Mapping[str, list[Line]], disks: list[Line], round_: int) -> bool:
+def _acked_before_dump(changes: Mapping[str, list[Line]], disks: list[Line], round_: int) -> bool:
     from_ns = read_from_ns(disks)
     return all(
         line["time"] < from_ns for lines in changes.values() for line in lines if _is_of_round(line, "ok", round_)
@@ -85,23 +92,23 @@ def _in_time(changes: Mapping[str, list[Line]], disks: list[Line], round_: int) 
 
 
 def _profiles(disks: list[Line]) -> dict[str, dict[str, str]]:
-    """User -> fields, by the newest cell of each column on any disk."""
+    """Return each user's fields, using the newest cell of each column on any replica."""
     newest: dict[tuple[str, str], tuple[int, str]] = {}
     for disk in disks:
         for user, column, stamp, value in disk["cells"]:
             if (stamp, value or "") > newest.get((user, column), (0, "")):
                 newest[user, column] = stamp, value or ""
-    found: dict[str, dict[str, str]] = {}
+    profiles: dict[str, dict[str, str]] = {}
     for (user, column), (_, value) in newest.items():
-        whole = msgspec.json.decode(value or "{}", type=dict[str, str]) if column == WHOLE else {column: value}
-        found.setdefault(user, {}).update(whole)
-    return found
+        fields = msgspec.json.decode(value or "{}", type=dict[str, str]) if column == WHOLE else {column: value}
+        profiles.setdefault(user, {}).update(fields)
+    return profiles
 
 
-def _changed_at_once(changes: Mapping[str, list[Line]], within_ns: float) -> int:
-    """Profiles whose two fields were changed at the same moment."""
-    begun = [
+def _count_concurrent_updates(changes: Mapping[str, list[Line]], within_ns: float) -> int:
+    """Count the profiles that both regions updated within `within_ns` of each other."""
+    times = [
         {line["value"]["user"]: line["time"] for line in changes[region] if _is_of_round(line, "invoke", 1)}
         for region in REGIONS
     ]
-    return sum(abs(at - begun[1][user]) < within_ns for user, at in begun[0].items() if user in begun[1])
+    return sum(abs(at - times[1][user]) < within_ns for user, at in times[0].items() if user in times[1])

@@ -1,4 +1,4 @@
-"""Fifty users of two regions, and what must follow from stamps, and from what a stamp stands for."""
+"""Workload (50 users) and metamorphic cases that vary the timestamp source and the unit of conflict resolution."""
 
 from __future__ import annotations
 
@@ -20,7 +20,10 @@ METAMORPHIC = (
         overrides={"granularity": "column"},
         expect="FAIL",
         min_v=50,
-        why="separate columns preserve both concurrent updates, but Europe's later email update has a lower timestamp and is lost",
+        why=(
+            "separate columns preserve both concurrent updates, "
+            "but Europe's later email update has a lower timestamp and is lost"
+        ),
     ),
     Metamorphic(
         name="per-field columns with hybrid logical clocks",
@@ -39,7 +42,10 @@ METAMORPHIC = (
         name="whole profiles with conditional email updates",
         overrides={"cas": "email"},
         expect="PASS",
-        why="the quorum read across both regions sees America's phone update; a slightly later phone update would still revert the email",
+        why=(
+            "the quorum read across both regions sees America's phone update; "
+            "a slightly later phone update would still revert the email"
+        ),
     ),
     Metamorphic(
         name="per-field columns with conditional email updates",
@@ -52,6 +58,9 @@ METAMORPHIC = (
         overrides={"america": "behind"},
         expect="FAIL",
         min_v=50,
-        why="America's phone updates are lost instead; Europe's later email update now has the higher timestamp and is kept",
+        why=(
+            "America's phone updates are lost instead; "
+            "Europe's later email update now has the higher timestamp and is kept"
+        ),
     ),
 )

@@ -1,9 +1,10 @@
-"""User profiles in the replicated store: an e-mail address and a phone number, as one object or as two columns.
+"""User profiles (email address and phone number) in the last-write-wins store, as one object or as two columns.
 
-Law 1: `row` reads the whole profile, changes a field and writes all of it, as code does that keeps an object under a key; `column` writes
-the field alone.
-Law 2: a conditional update goes through one register of the run's Raft store: it takes effect only if nobody has changed the cell since
-it was read, and its stamp is greater than the one it replaces.
+With `row` granularity (broken), an update reads the profile, changes one field and writes the whole object back. With
+`column` granularity (fixed), it writes only that field.
+
+A conditional update goes through a register in the run's Raft store. It succeeds only if the cell is unchanged since it
+was read, and its timestamp is greater than the one it replaces.
 """
 
 from __future__ import annotations
@@ -18,19 +19,19 @@ from scenarios.kit.store import Store
 
 ROW = "row"
 COLUMN = "column"
-WHOLE = "profile"  # the column that holds an object
+WHOLE = "profile"  # the column that holds the whole profile as JSON
 TIMEOUT_MS = 2_000.0
 
 
 class Register(msgspec.Struct, frozen=True, array_like=True):
-    """What the Raft store holds of a cell: the newest conditional update."""
+    """The latest conditional update of a cell, as stored in the Raft store."""
 
     stamp: int
     value: str
 
 
 class Profiles:
-    """Through one node. `kv` is None in a run without conditional updates."""
+    """Profile access through one coordinator node. `kv` is None in runs without conditional updates."""
 
     def __init__(self, store: Store, node: str, kv: Kv | None) -> None:
         self._store = store
@@ -38,34 +39,34 @@ class Profiles:
         self._kv = kv
 
     async def read(self, user: str, field: str, granularity: str) -> str:
-        """ "" when there is none."""
-        return _field(await self._read(user, LOCAL_QUORUM), field, granularity)
+        """Return the field's value, or "" if it is not set."""
+        return _field_value(await self._read(user, LOCAL_QUORUM), field, granularity)
 
     async def change(self, user: str, field: str, value: str, granularity: str, *, conditional: bool) -> Reply:
-        """Until the store has confirmed it."""
+        """Update a field, retrying until the store acknowledges the write."""
         if conditional:
             return await self._compare_and_set(user, field, value, granularity)
-        held = await self._read(user, LOCAL_QUORUM)
-        column, text = _cell(held, field, value, granularity)
-        return await self._put(user, column, Cell(self._store.stamp(), text, _stamp(held, column)))
+        cells = await self._read(user, LOCAL_QUORUM)
+        column, text = _encode_update(cells, field, value, granularity)
+        return await self._put(user, column, Cell(self._store.stamp(), text, _timestamp_of(cells, column)))
 
     async def _compare_and_set(self, user: str, field: str, value: str, granularity: str) -> Reply:
-        """Law 2. Who finds the register ahead of the store finishes what its writer began, and starts over."""
+        """Update a field conditionally. If the register is ahead of the store, complete that write first and retry."""
         assert self._kv is not None
         while True:
-            held = await self._read(user, QUORUM)
-            column, text = _cell(held, field, value, granularity)
+            cells = await self._read(user, QUORUM)
+            column, text = _encode_update(cells, field, value, granularity)
             key = f"cas/{user}/{column}"
             entry = await self._kv.get(key)
             register = None if entry is None else msgspec.json.decode(entry.value, type=Register)
-            if register is not None and register.stamp > _stamp(held, column):
+            if register is not None and register.stamp > _timestamp_of(cells, column):
                 await self._put(user, column, Cell(register.stamp, register.value))
                 continue
-            stamp = self._store.stamp(after=_stamp(held, column))
+            stamp = self._store.stamp(after=_timestamp_of(cells, column))
             unchanged = Compare(key, "mod", "=", 0 if entry is None else entry.mod_revision)
             update = Put(key, msgspec.json.encode(Register(stamp, text)).decode())
             if (await self._kv.txn((unchanged,), (update,))).succeeded:
-                return await self._put(user, column, Cell(stamp, text, _stamp(held, column)))
+                return await self._put(user, column, Cell(stamp, text, _timestamp_of(cells, column)))
 
     async def _read(self, user: str, level: str) -> dict[str, Cell]:
         while (reply := await self._store.read(self._node, user, level, TIMEOUT_MS)).outcome != "ok":
@@ -73,7 +74,7 @@ class Profiles:
         return reply.cells
 
     async def _put(self, user: str, column: str, cell: Cell) -> Reply:
-        """Under one stamp, however often it is sent."""
+        """Write a cell until it is acknowledged. Every retry uses the same timestamp."""
         values = {column: cell.value}
         over = {column: cell.over}
         while True:
@@ -83,22 +84,22 @@ class Profiles:
             await self._store.back_off()
 
 
-def _cell(held: dict[str, Cell], field: str, value: str, granularity: str) -> tuple[str, str]:
-    """Law 1: the column to be written, and its text."""
+def _encode_update(cells: dict[str, Cell], field: str, value: str, granularity: str) -> tuple[str, str]:
+    """Return the column and value to write for a field update at the given granularity."""
     if granularity == COLUMN:
         return field, value
-    return WHOLE, msgspec.json.encode({**_row_fields(held), field: value}).decode()
+    return WHOLE, msgspec.json.encode({**_row_fields(cells), field: value}).decode()
 
 
-def _field(held: dict[str, Cell], field: str, granularity: str) -> str:
+def _field_value(cells: dict[str, Cell], field: str, granularity: str) -> str:
     if granularity == ROW:
-        return _row_fields(held).get(field, "")
-    return held[field].value or "" if field in held else ""
+        return _row_fields(cells).get(field, "")
+    return cells[field].value or "" if field in cells else ""
 
 
-def _row_fields(held: dict[str, Cell]) -> dict[str, str]:
-    return msgspec.json.decode(held[WHOLE].value or "{}", type=dict[str, str]) if WHOLE in held else {}
+def _row_fields(cells: dict[str, Cell]) -> dict[str, str]:
+    return msgspec.json.decode(cells[WHOLE].value or "{}", type=dict[str, str]) if WHOLE in cells else {}
 
 
-def _stamp(held: dict[str, Cell], column: str) -> int:
-    return held[column].stamp if column in held else 0
+def _timestamp_of(cells: dict[str, Cell], column: str) -> int:
+    return cells[column].stamp if column in cells else 0

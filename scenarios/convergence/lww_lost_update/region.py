@@ -1,8 +1,19 @@
-"""The application of one region. At first the two regions change another field of each profile at the same moment; later both change the
-e-mail address, Europe a second after America and having read what America wrote. After each round Europe's users look at their profiles.
+"""One region's application, which updates user profiles in two rounds.
 
-Args: `users` (the workload), `region`, `node`, `field` (changed at first), `first_ms` and `later_ms` (when the two rounds begin),
-`every_ms`, `behind_ms` (how long Europe waits in the second round), `first_look_ms` and `later_look_ms` (Europe's alone).
+In round 1, the regions update different fields of each profile concurrently. In round 2, both update the email address:
+Europe a second after America, and after reading America's value. Europe reads the profiles back after each round.
+
+Broken: whole profiles are written with skewed wall-clock timestamps. Fixed: each field is a column, clocks are
+synchronized, and email updates are conditional.
+
+Process args:
+    users: The workload.
+    region, node: The region's name and its coordinator node.
+    field: The field that this region updates in round 1.
+    first_ms, later_ms: The start times of the rounds.
+    every_ms: The interval between users.
+    behind_ms: Europe's delay in round 2.
+    first_look_ms, later_look_ms: When Europe reads the profiles back.
 """
 
 from __future__ import annotations
@@ -21,7 +32,7 @@ from scenarios.kit.store import Store
 BACKEND = "db"
 REGISTERS = "kv"
 EUROPE = "eu"
-_LOOK_AGAIN_S = 0.05
+_POLL_S = 0.05
 
 
 async def main(process: Process) -> None:
@@ -30,14 +41,13 @@ async def main(process: Process) -> None:
     kv = await open_kv(process, REGISTERS) if process.toggle("cas") != "none" else None
     region = Region(process, Profiles(store, process.args["node"], kv))
     await process.go()
-    keeping = (
-        process.tasks.create_task(keep_time(process, "timed", partial(setattr, store.stamps, "offset_us")))
-        if clock == NTP
-        else None
-    )
+    clock_sync = None
+    if clock == NTP:
+        set_offset = partial(setattr, store.stamps, "offset_us")
+        clock_sync = process.tasks.create_task(keep_time(process, "timed", set_offset))
     await region.work()
-    if keeping is not None:
-        keeping.cancel()
+    if clock_sync is not None:
+        clock_sync.cancel()
 
 
 class Region:
@@ -48,18 +58,18 @@ class Region:
 
     async def work(self) -> None:
         args = self._process.args
-        began_s = asyncio.get_running_loop().time()
-        async with asyncio.TaskGroup() as changing:
+        start_s = asyncio.get_running_loop().time()
+        async with asyncio.TaskGroup() as updates:
             for round_, start in ((1, "first_ms"), (2, "later_ms")):
                 for number, user in enumerate(args["users"]):
-                    await _until(began_s + (args[start] + number * args["every_ms"]) / 1_000)
-                    changing.create_task(
+                    await _sleep_until(start_s + (args[start] + number * args["every_ms"]) / 1_000)
+                    updates.create_task(
                         self._first_round(user["user"]) if round_ == 1 else self._second_round(user["user"])
                     )
                 if self._region == EUROPE:
-                    await _until(began_s + args["first_look_ms" if round_ == 1 else "later_look_ms"] / 1_000)
+                    await _sleep_until(start_s + args["first_look_ms" if round_ == 1 else "later_look_ms"] / 1_000)
                     for user in args["users"]:
-                        changing.create_task(self._record_what_is_left(user["user"], round_))
+                        updates.create_task(self._read_back(user["user"], round_))
 
     async def _first_round(self, user: str) -> None:
         await self._change(user, self._process.args["field"], f"{self._region}-1", 1)
@@ -67,17 +77,17 @@ class Region:
     async def _second_round(self, user: str) -> None:
         if self._region == EUROPE:
             await asyncio.sleep(self._process.args["behind_ms"] / 1_000)
-            await self._until_read(user, "us-2")
+            await self._wait_for_email(user, "us-2")
         await self._change(user, "email", f"{self._region}-2", 2)
 
-    async def _until_read(self, user: str, address: str) -> None:
+    async def _wait_for_email(self, user: str, address: str) -> None:
         while True:
             if await self._profiles.read(user, "email", self._process.toggle("granularity")) == address:
                 return
-            await asyncio.sleep(_LOOK_AGAIN_S)
+            await asyncio.sleep(_POLL_S)
 
-    async def _record_what_is_left(self, user: str, round_: int) -> None:
-        """What is left of what was confirmed: for the eye; the verdict goes by the disks."""
+    async def _read_back(self, user: str, round_: int) -> None:
+        """Read a profile back for the live view. The oracle uses the replica dumps instead."""
         history = self._process.history
         granularity = self._process.toggle("granularity")
         index = history.invoke("see", {"user": user, "round": round_})
@@ -88,15 +98,15 @@ class Region:
 
     async def _change(self, user: str, field: str, value: str, round_: int) -> None:
         process = self._process
-        what = {"user": user, "field": field, "value": value, "round": round_}
-        index = process.history.invoke("set", what)
+        details = {"user": user, "field": field, "value": value, "round": round_}
+        index = process.history.invoke("set", details)
         conditional = process.toggle("cas") == field
-        asked_us = wall_us()
+        sent_us = wall_us()
         reply = await self._profiles.change(user, field, value, process.toggle("granularity"), conditional=conditional)
-        # For the eye alone: how far the stamp is before or behind the true time at which it can have been made.
-        ahead_us = max(0, reply.stamp - wall_us()) + min(0, reply.stamp - asked_us)
-        process.history.ok(index, "set", {**what, "acks": list(reply.nodes), "ahead_s": round(ahead_us / 1e6, 1)})
+        # For display only: how far the timestamp lies outside the real time interval of the write.
+        ahead_us = max(0, reply.stamp - wall_us()) + min(0, reply.stamp - sent_us)
+        process.history.ok(index, "set", {**details, "acks": list(reply.nodes), "ahead_s": round(ahead_us / 1e6, 1)})
 
 
-async def _until(due_s: float) -> None:
+async def _sleep_until(due_s: float) -> None:
     await asyncio.sleep(max(0.0, due_s - asyncio.get_running_loop().time()))

@@ -1,6 +1,6 @@
-"""The time of day from one place, for clocks that differ: a server that tells its own, and what a client makes of the answer.
+"""A minimal NTP-style time server and its client. The fixed variant uses them to correct clock skew.
 
-Law 1: the server read its clock some time between the question and the answer: half the way is the best guess.
+The client assumes that the server read its clock halfway between the request and the response.
 """
 
 from __future__ import annotations
@@ -23,14 +23,14 @@ async def main(process: Process) -> None:
 
 
 async def offset_us(process: Process, server: Caller) -> int:
-    """How far the process's own clock is ahead of the server's."""
-    asked = process.wall_us()
-    answer = await server.call_until_answered("now")
-    return (asked + process.wall_us()) // 2 - int(answer.body["wall_us"])
+    """Estimate how far the process's clock is ahead of the server's, in microseconds."""
+    sent_us = process.wall_us()
+    response = await server.call_until_answered("now")
+    return (sent_us + process.wall_us()) // 2 - int(response.body["wall_us"])
 
 
 async def keep_time(process: Process, server: str, tell: Any) -> None:
-    """For ever: `tell(offset_us)` after each question."""
+    """Poll the server forever and pass each measured offset to the `tell` callback."""
     caller = Caller(process.socket_of(server))
     while True:
         tell(await offset_us(process, caller))

@@ -1,6 +1,6 @@
-"""An editor's lines to all others, with no server between them: each tells what its own user wrote, and asks the others for theirs.
+"""A peer-to-peer editing session (`topology=p2p`): each editor serves its own operations and polls the others'.
 
-Law 1: it asks for nothing before its own user has written something: the first words of all are written without knowledge of each other.
+An editor starts polling only after its first local edit, so the first edits of all editors are concurrent.
 """
 
 from __future__ import annotations
@@ -19,6 +19,8 @@ from scenarios.kit.process import Process
 
 
 class PeerSession:
+    """A `Session` that exchanges operations directly with the other editors."""
+
     def __init__(self, process: Process) -> None:
         self.changed: Callable[[Operation], None] = lambda _operation: None
         self.dropped: Callable[[], None] = lambda: None
@@ -29,7 +31,7 @@ class PeerSession:
         self._peer = Peer(self._site, len(self._names), draft(process.args["workload"]))
         self._own: list[Request] = []
         self._left: set[int] = set()
-        self._news = asyncio.Condition()
+        self._new_request = asyncio.Condition()
         self._wrote = asyncio.Event()
 
     @property
@@ -42,14 +44,14 @@ class PeerSession:
 
     @property
     def pending(self) -> int:
-        return 0  # there is nobody who could confirm anything
+        return 0  # there is no server to acknowledge edits
 
     @property
     def is_locked(self) -> bool:
         return False
 
     async def open(self) -> None:
-        await serve(self._process.socket_of(self._process.name), {"follow": self._tell}, self._process.tasks)
+        await serve(self._process.socket_of(self._process.name), {"follow": self._handle_follow}, self._process.tasks)
         for name in self._names:
             if name != self._process.name:
                 self._process.tasks.create_task(self._follow(name))
@@ -59,7 +61,7 @@ class PeerSession:
 
     def leave(self) -> None:
         self._add_own_request(self._peer.edit(NOTHING, 0, last=True))
-        self._look_who_left()
+        self._check_settled()
 
     def _add_own_request(self, request: Request) -> None:
         self._own.append(request)
@@ -67,37 +69,37 @@ class PeerSession:
         self._process.tasks.create_task(self._notify_waiters())
 
     async def _notify_waiters(self) -> None:
-        async with self._news:
-            self._news.notify_all()
+        async with self._new_request:
+            self._new_request.notify_all()
 
-    async def _tell(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        """What this editor's user wrote after the first so many operations, as soon as there is something."""
-        async with self._news:
-            await self._news.wait_for(lambda: len(self._own) > args["after"])
+    async def _handle_follow(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+        """Long-poll handler: return the local operations after the first `after`, waiting until there is one."""
+        async with self._new_request:
+            await self._new_request.wait_for(lambda: len(self._own) > args["after"])
         return OK, {"requests": msgspec.to_builtins(self._own[args["after"] :])}
 
     async def _follow(self, name: str) -> None:
         await self._wrote.wait()
         caller = Caller(self._process.socket_of(name))
-        heard = 0
+        received = 0
         while True:
-            answer = await caller.call_until_answered("follow", after=heard)
-            requests = msgspec.convert(answer.body["requests"], list[Request])
-            heard += len(requests)
+            response = await caller.call_until_answered("follow", after=received)
+            requests = msgspec.convert(response.body["requests"], list[Request])
+            received += len(requests)
             for request in requests:
                 for applied, operation in self._peer.hear(request):
                     self._record_received_request(applied)
                     self.changed(operation)
-            self._look_who_left()
+            self._check_settled()
 
     def _record_received_request(self, request: Request) -> None:
-        """`pending`: how many operations of this editor's own its author had not seen."""
+        """Trace a remote operation. `pending` is the number of local operations that its author had not seen."""
         unseen = len(self._own) - request.seen[self._site]
         self._process.trace("text.heard", by=self._names[request.site], keys=request.keys, pending=unseen)
         if request.last:
             self._left.add(request.site)
 
-    def _look_who_left(self) -> None:
+    def _check_settled(self) -> None:
         own = {self._site} if self._own and self._own[-1].last else set()
         if len(self._left | own) == len(self._names):
             self.settled.set()

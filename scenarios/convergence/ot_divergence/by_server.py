@@ -1,9 +1,10 @@
-"""An editor's line to the server that orders all operations.
+"""An editing session through the server that orders all operations (`topology=server`).
 
-Law 1: what is sent is sent until the server has it, and ordered once, however often that is.
-Law 2: an own operation is confirmed when it comes back in the server's order, not when the server says that it has it.
-Law 3: an editor that took something in without transforming it has a text of its own for good. When it has learnt to transform it loads the
-document anew, and its user writes again what the server never had.
+Invariants:
+- A submission is retried until the server accepts it, and the server applies it only once.
+- A local operation is acknowledged when it appears in the server's log, not when the submit call returns.
+- An editor that applied a remote operation without transforming it has diverged permanently. If transformation is then
+  enabled, it reloads the document, and the user retypes the edits that the server never received.
 """
 
 from __future__ import annotations
@@ -22,6 +23,8 @@ from scenarios.kit.process import Process
 
 
 class ServerSession:
+    """A `Session` that submits operations to the document server and follows its log."""
+
     def __init__(self, process: Process, docs: Caller) -> None:
         self.changed: Callable[[Operation], None] = lambda _operation: None
         self.dropped: Callable[[], None] = lambda: None
@@ -30,8 +33,8 @@ class ServerSession:
         self._docs = docs
         self._client = Client(process.name, "")
         self._left: set[str] = set()
-        self._bell = asyncio.Event()
-        self._is_astray = False
+        self._send_wakeup = asyncio.Event()
+        self._has_diverged = False
         self._is_loading = False
 
     @property
@@ -69,10 +72,10 @@ class ServerSession:
         self._client = Client(self._process.name, body["text"], body["revision"], body["number"])
         self._left.update(body["left"])
 
-    async def _load_anew(self) -> None:
-        """Law 3. Nothing is under way, or it would come twice."""
+    async def _reload(self) -> None:
+        """Reload the document after diverging. No submission may be in flight, or it would be applied twice."""
         leaves = self._client.leaves
-        self._is_astray = False
+        self._has_diverged = False
         self._is_loading = True
         self.dropped()
         self._client = Client(self._process.name, self.text, self.revision)
@@ -82,42 +85,42 @@ class ServerSession:
         self.changed(NOTHING)
         if leaves:
             self._client.leave()
-        self._look_who_left()
+        self._check_settled()
 
     def edit(self, operation: Operation, keys: int) -> None:
         self._client.edit(operation, self._policy, keys)
-        self._bell.set()
+        self._send_wakeup.set()
 
     def leave(self) -> None:
         self._client.leave()
-        self._bell.set()
+        self._send_wakeup.set()
 
     async def _send(self) -> None:
         while True:
-            await self._bell.wait()
-            self._bell.clear()
+            await self._send_wakeup.wait()
+            self._send_wakeup.clear()
             while (submission := self._client.submit()) is not None:
                 await self._docs.call_until_answered("submit", submission=msgspec.to_builtins(submission))
 
     async def _follow(self) -> None:
         while True:
-            answer = await self._docs.call_until_answered("follow", after=self._client.revision)
-            for entry in msgspec.convert(answer.body["entries"], list[Entry]):
-                self._hear(entry)
-            self._look_who_left()
-            if self._is_astray and self._policy.transforms and not self._client.is_sending:
-                await self._load_anew()
-            self._bell.set()
+            response = await self._docs.call_until_answered("follow", after=self._client.revision)
+            for entry in msgspec.convert(response.body["entries"], list[Entry]):
+                self._receive(entry)
+            self._check_settled()
+            if self._has_diverged and self._policy.transforms and not self._client.is_sending:
+                await self._reload()
+            self._send_wakeup.set()
 
-    def _hear(self, entry: Entry) -> None:
+    def _receive(self, entry: Entry) -> None:
         if entry.by != self._process.name:
-            self._is_astray |= self._client.pending > 0 and self._policy.echoes and not self._policy.transforms
+            self._has_diverged |= self._client.pending > 0 and self._policy.echoes and not self._policy.transforms
             self._process.trace("text.heard", by=entry.by, keys=entry.keys, pending=self._client.pending)
         operation = self._client.hear(entry, self._policy)
         if entry.last:
             self._left.add(entry.by)
         self.changed(operation)
 
-    def _look_who_left(self) -> None:
+    def _check_settled(self) -> None:
         if self._left >= {*editors(self._process.toggle("edits"))}:
             self.settled.set()

@@ -1,10 +1,11 @@
-"""The server of a shared document: it keeps the one order of all operations, and what is saved.
+"""The document server: it orders all editors' operations and stores the saved document.
 
-Law 1: nobody hears of an operation before it is in the ledger.
-Law 2: with `save` last_wins a saved text takes the place of the document, whatever it is; with revision_checked only one that is the
-document already. Without an order of its own (`topology` p2p) there is nothing to compare it with.
+Broken (`save=last_wins`): any saved text overwrites the document. Fixed (`save=revision_checked`): a save is accepted
+only if it matches the server's text. With `topology=p2p`, the server has no current text to compare with.
 
-Args: `workload` (whose draft is the document at first). Methods: `open`, `submit`, `follow`, `save`, `until_saved`.
+An operation is recorded in the ledger before it is published to followers.
+
+Process args: `workload` (contains the initial draft). RPC methods: `open`, `submit`, `follow`, `save`, `until_saved`.
 """
 
 from __future__ import annotations
@@ -35,14 +36,14 @@ class DocServer:
         self._process = process
         self._ledger = ledger
         self._order = Order(draft(process.args["workload"]))
-        self._published = 0  # law 1: how many entries are in the ledger
+        self._published = 0  # entries that are in the ledger and may be sent to followers
         self._left: set[str] = set()
         self._saved: set[str] = set()
-        self._news = asyncio.Condition()
-        self._show()
+        self._changed = asyncio.Condition()
+        self._trace_text()
 
     async def open(self, args: dict[str, Any]) -> Reply:
-        """The document, the number of an author's last operation in it, and who has left."""
+        """Return the document, the caller's last sequence number, and the editors that have left."""
         order = self._order
         return OK, {
             "text": order.text,
@@ -58,7 +59,7 @@ class DocServer:
             return OK, {}
         revision = self._order.revision
         text = self._order.text
-        self._show()
+        self._trace_text()
         await self._ledger.append(
             "edit", revision=revision, written_for=submission.revision, **msgspec.structs.asdict(entry)
         )
@@ -66,19 +67,19 @@ class DocServer:
             self._left.add(entry.by)
             if self._left >= {*editors(self._process.toggle("edits"))}:
                 await self._ledger.append("settled", revision=revision, text=text)
-        await self._tell(revision)
+        await self._publish(revision)
         return OK, {}
 
-    async def _tell(self, revision: int) -> None:
-        async with self._news:
+    async def _publish(self, revision: int) -> None:
+        async with self._changed:
             self._published = max(self._published, revision)
-            self._news.notify_all()
+            self._changed.notify_all()
 
     async def follow(self, args: dict[str, Any]) -> Reply:
-        """What came after a revision, as soon as there is something."""
+        """Return the entries after a revision, waiting until there is one."""
         after = args["after"]
-        async with self._news:
-            await self._news.wait_for(lambda: self._published > after)
+        async with self._changed:
+            await self._changed.wait_for(lambda: self._published > after)
         return OK, {"entries": msgspec.to_builtins(self._order.entries[after : self._published])}
 
     async def save(self, args: dict[str, Any]) -> Reply:
@@ -87,16 +88,16 @@ class DocServer:
         accepted = self._process.toggle("save") == "last_wins" or text == self._order.text
         kept = text if accepted else self._order.text
         await self._ledger.append("saved" if accepted else "refused", by=by, text=kept)
-        async with self._news:
+        async with self._changed:
             self._saved.add(by)
-            self._news.notify_all()
+            self._changed.notify_all()
         return (OK if accepted else CONFLICT), {}
 
     async def until_saved(self, args: dict[str, Any]) -> Reply:
-        """Until that author has saved, or tried to."""
-        async with self._news:
-            await self._news.wait_for(lambda: args["by"] in self._saved)
+        """Wait until the given editor has attempted to save."""
+        async with self._changed:
+            await self._changed.wait_for(lambda: args["by"] in self._saved)
         return OK, {}
 
-    def _show(self) -> None:
+    def _trace_text(self) -> None:
         self._process.trace("text.shown", text=self._order.text, revision=self._order.revision)

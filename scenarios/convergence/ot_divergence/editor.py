@@ -1,9 +1,16 @@
-"""One person at an editor: writes at a steady pace, leaves, and saves what the editor shows once everybody has left.
+"""A user at an editor, who types at a steady pace and saves the local text once all editors have finished.
 
-Law 1: whoever opens a text that has some of his words already, because his editor was killed, writes those that it does not have.
+Broken: remote operations are applied at their original positions. Fixed (`client_buffer=on`): they are transformed
+against unacknowledged local edits first.
 
-Args: `workload`, `every_ms` (between two words), `begins_ms`, `saves_after` (whom he lets save first; "" for nobody).
-Toggles: `topology`, `client_buffer`, `transform`, `wait_ack`, `edits`.
+After a crash and restart, the user types only the words that are missing from the document.
+
+Process args:
+    workload: The draft and every editor's keystrokes.
+    begins_ms, every_ms: The time of the first word and the interval between words.
+    saves_after: The editor that saves before this one, or "".
+
+Settings: `topology`, `client_buffer`, `transform`, `wait_ack`, `edits`.
 """
 
 from __future__ import annotations
@@ -43,12 +50,12 @@ async def _save(process: Process, text: str, docs: Caller) -> None:
     if process.args["saves_after"]:
         await docs.call_until_answered("until_saved", by=process.args["saves_after"])
     index = process.history.invoke("save", {"text": text})
-    answer = await docs.call_until_answered("save", by=process.name, text=text)
-    (process.history.ok if answer.status == OK else process.history.fail)(index, "save", {"status": answer.status})
+    response = await docs.call_until_answered("save", by=process.name, text=text)
+    (process.history.ok if response.status == OK else process.history.fail)(index, "save", {"status": response.status})
 
 
 class _Word:
-    """A keystroke of the history's `index`. `seen`: its author has it before him since he typed it."""
+    """A keystroke with its history `index`. `seen` is whether it was displayed without waiting for the server."""
 
     def __init__(self, index: int, keystroke: Keystroke, typed_s: float) -> None:
         self.index = index
@@ -62,16 +69,16 @@ class _Word:
 
 
 class Typist:
-    """What was typed and is not in the text yet, and what is in it and not confirmed."""
+    """The simulated user, with the keystrokes that are still queued or unacknowledged."""
 
     def __init__(self, process: Process, session: Session) -> None:
         self._process = process
         self._session = session
         self._plan = plan(process.args["workload"], process.name, process.toggle("edits"))
-        self._typed: deque[_Word] = deque()
-        self._written: deque[_Word] = deque()
+        self._queued: deque[_Word] = deque()
+        self._unacked: deque[_Word] = deque()
         self._inserted: list[str] = []
-        self._caret: int | None = None  # to be looked for
+        self._caret: int | None = None  # None: locate it in the text before the next edit
         self._all_written = asyncio.Event()
         self._all_written.set()
         self._clock = asyncio.get_running_loop().time
@@ -81,7 +88,7 @@ class Typist:
         before = self._session.text
         due_s = self._clock() + args["begins_ms"] / 1_000
         for keystroke in self._plan.keystrokes:
-            if is_done(keystroke, before):  # law 1
+            if is_done(keystroke, before):  # typed before a restart
                 self._inserted.append(keystroke.word)
                 continue
             await asyncio.sleep(due_s - self._clock())
@@ -90,68 +97,68 @@ class Typist:
         await self._all_written.wait()
 
     def type_text(self, text: str) -> None:
-        """Of somebody else at the same keyboard."""
+        """Type words that the person running the incident entered at the keyboard."""
         for word in text.split():
             self.type(Keystroke("insert", word))
 
     def type(self, keystroke: Keystroke) -> None:
         index = self._process.history.invoke("type", {"do": keystroke.do, "word": keystroke.word})
-        self._typed.append(_Word(index, keystroke, self._clock()))
+        self._queued.append(_Word(index, keystroke, self._clock()))
         self._all_written.clear()
-        self._look()
+        self._advance()
 
     def take_back(self) -> None:
-        """What was written and will never be confirmed is to be typed again, in a text that will be another one."""
-        self._typed.extendleft(reversed(self._written))
-        self._written.clear()
+        """Requeue unacknowledged keystrokes, to be typed again after the document is reloaded."""
+        self._queued.extendleft(reversed(self._unacked))
+        self._unacked.clear()
         self._all_written.clear()
         self._caret = None
 
     def follow(self, operation: Operation) -> None:
-        """Somebody else, or the server, did that to the text."""
+        """Adjust the caret for an operation that the session applied to the text, and continue typing."""
         self._caret = None if self._caret is None else moved(self._caret, operation)
-        self._look()
+        self._advance()
 
-    def _look(self) -> None:
+    def _advance(self) -> None:
         session = self._session
-        self._confirm()
-        if self._typed and not session.is_locked:
-            self._write()
-            self._confirm()  # where there is no server, at once
+        self._record_acks()
+        if self._queued and not session.is_locked:
+            self._apply_queued()
+            self._record_acks()  # without a server, edits are acknowledged immediately
         self._process.trace("text.shown", text=session.text, revision=session.revision, pending=session.pending)
 
-    def _confirm(self) -> None:
-        while len(self._written) > self._session.pending:
-            word = self._written.popleft()
+    def _record_acks(self) -> None:
+        while len(self._unacked) > self._session.pending:
+            word = self._unacked.popleft()
             unseen_ms = 0 if word.seen else round((self._clock() - word.typed_s) * 1_000)
             self._process.history.ok(word.index, "type", {**word.value, "unseen_ms": unseen_ms})
 
-    def _write(self) -> None:
-        """All that was typed, as one operation."""
+    def _apply_queued(self) -> None:
+        """Apply all queued keystrokes as one operation."""
         before = self._session.text
-        whole = NOTHING
+        combined = NOTHING
         words = []
         text = before
         caret = self._caret
-        for word in self._typed:
+        for word in self._queued:
             caret = caret_in(text, self._plan, self._inserted) if caret is None else caret
             operation = operation_of(word.keystroke, text, caret)
             if operation is None:
                 self._process.history.fail(word.index, "type", word.value)
                 continue
             text = apply(text, operation)
-            whole = compose(whole, operation)
+            combined = compose(combined, operation)
             caret = moved(caret, operation)
             if word.keystroke.do == "insert":
                 caret += len(word.keystroke.word) + 1
                 self._inserted.append(word.keystroke.word)
             words.append(word)
-        self._typed.clear()
+        self._queued.clear()
         self._all_written.set()
         if words:
-            self._session.edit(whole, len(words))
+            self._session.edit(combined, len(words))
         is_seen = self._session.text != before
         for word in words:
             word.seen = is_seen
-        self._written.extend(words)
+        self._unacked.extend(words)
         self._caret = caret if is_seen else None

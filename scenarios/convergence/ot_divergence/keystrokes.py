@@ -1,7 +1,8 @@
-"""Who types what where, and the operation that it is in the text which he sees. Pure.
+"""Each editor's typing plan, and the conversion of keystrokes into operations. No I/O.
 
-Law 1: a word comes and goes whole, with the blank behind it, as from a phone's keyboard: what is torn apart was torn by somebody else.
-Law 2: people write where their caret is; it goes along with the text around it.
+Invariants:
+- A keystroke inserts or deletes a whole word with its trailing space, so a split word always indicates a conflict.
+- Words are inserted at the caret, which moves with the surrounding text.
 """
 
 from __future__ import annotations
@@ -16,19 +17,19 @@ Workload = Iterable[Mapping[str, str]]
 
 
 def editors(edits: str) -> tuple[str, ...]:
-    """Who takes part. `edits`: the toggle."""
+    """Return the editors that take part for a value of the `edits` setting."""
     return ("alice", "bob", "carol") if edits == "one_word" else ("alice", "bob")
 
 
 class Keystroke(msgspec.Struct, frozen=True):
-    """`do`: "insert" at the caret, or "delete" wherever the word is."""
+    """One word-level edit. `do` is "insert" (at the caret) or "delete" (wherever the word is)."""
 
     do: str
     word: str
 
 
 class Plan(msgspec.Struct, frozen=True):
-    """What somebody types, and where he begins: behind a word; without one at the beginning or the end of the text."""
+    """An editor's keystrokes and starting position: after the word `behind`, or else at the start or end."""
 
     keystrokes: tuple[Keystroke, ...]
     behind: str = ""
@@ -36,12 +37,15 @@ class Plan(msgspec.Struct, frozen=True):
 
 
 def draft(workload: Workload) -> str:
-    """What is there before anybody types."""
+    """Return the initial text of the document."""
     return "".join(f"{item['word']} " for item in workload if item["by"] == "draft")
 
 
 def plan(workload: Workload, author: str, edits: str) -> Plan:
-    """`edits`: the toggle. Around one word alice writes behind the first one of the text, bob deletes it, and carol writes before it."""
+    """Return an author's plan for a value of the `edits` setting.
+
+    With "one_word", alice inserts after the draft's first word, bob deletes that word, and carol inserts before it.
+    """
     own = tuple(Keystroke(item["do"], item["word"]) for item in workload if item["by"] == author)
     if edits == "both_ends":
         return Plan(own, at_end=author == "bob")
@@ -55,7 +59,7 @@ def plan(workload: Workload, author: str, edits: str) -> Plan:
 
 
 def caret_in(text: str, plan: Plan, written: Sequence[str]) -> int:
-    """Behind the last word that he wrote and that is there; where he begins if there is none."""
+    """Return the position after the last written word that is still in the text, or else the starting position."""
     for word in (*reversed(written), plan.behind):
         at = _find(text, word) if word else None
         if at is not None:
@@ -64,7 +68,7 @@ def caret_in(text: str, plan: Plan, written: Sequence[str]) -> int:
 
 
 def operation_of(keystroke: Keystroke, text: str, caret: int) -> Operation | None:
-    """None when the word that is to go is not there."""
+    """Convert a keystroke into an operation. Return None if the word to delete is not in the text."""
     if keystroke.do == "insert":
         return normal((caret, f"{keystroke.word} "))
     at = _find(text, keystroke.word)
@@ -72,11 +76,11 @@ def operation_of(keystroke: Keystroke, text: str, caret: int) -> Operation | Non
 
 
 def is_done(keystroke: Keystroke, text: str) -> bool:
-    """Whether the text is as if it had been typed."""
+    """Return whether the text already reflects the keystroke."""
     return (_find(text, keystroke.word) is None) == (keystroke.do == "delete")
 
 
 def _find(text: str, word: str) -> int | None:
-    """Where it begins, as a word of its own with the blank behind it."""
+    """Return the offset of a whole word followed by a space, or None."""
     at = f" {text}".find(f" {word} ")
     return None if at < 0 else at

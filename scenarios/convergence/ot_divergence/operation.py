@@ -1,14 +1,15 @@
-"""Edits of a text as operations: apply, compose, transform. Pure.
+"""Text operations for operational transformation: apply, compose and transform. No I/O.
 
-An operation goes through a text from its beginning: `3` keeps three characters, `"ab"` inserts, `-2` deletes two, and what is left behind
-the last part is kept. `(3, "ab", -2)` turns "one two" into "oneabwo".
+An operation is a sequence of parts that traverse the text from the start: `3` keeps three characters, `"ab"` inserts,
+and `-2` deletes two. The text after the last part is kept. `(3, "ab", -2)` turns "one two" into "oneabwo".
 
-Law 1 (TP1): whoever applies `a` and then `b` transformed over `a` has the text of whoever applies `b` and then `a` transformed over `b`.
-Law 2: every operation has one form: nothing empty, no two parts of a kind side by side, insertions before deletions.
-Law 3: what reaches beyond the end of a text finds nothing there, as a slice of a string does. Between editors that keep the laws it never
-comes to that.
+Invariants:
+- TP1: applying `a` and then `b` transformed over `a` gives the same text as applying `b` and then `a` transformed over
+  `b`.
+- Operations are normalized: no empty parts, no adjacent parts of the same kind, and inserts before deletes.
+- Parts that extend past the end of the text are clipped, like string slices. Correct editors never produce them.
 
-Source: Ellis and Gibbs, "Concurrency control in groupware systems" (1989), for the idea; the parts are those of Google Wave.
+Source: Ellis and Gibbs, "Concurrency control in groupware systems" (1989). The parts follow Google Wave.
 """
 
 from __future__ import annotations
@@ -22,49 +23,49 @@ NOTHING: Operation = ()
 
 
 def normal(parts: Iterable[Part]) -> Operation:
-    """Law 2."""
-    found: list[Part] = []
+    """Return the normalized operation for a sequence of parts."""
+    result: list[Part] = []
     for part in parts:
         if not part:
             continue
-        last = found[-1] if found else ""
+        last = result[-1] if result else ""
         if isinstance(part, str):
-            _insert(found, part)
+            _insert(result, part)
         elif isinstance(last, int) and (last < 0) == (part < 0):
-            found[-1] = last + part
+            result[-1] = last + part
         else:
-            found.append(part)
-    while found and isinstance(found[-1], int) and found[-1] > 0:
-        found.pop()
-    return tuple(found)
+            result.append(part)
+    while result and isinstance(result[-1], int) and result[-1] > 0:
+        result.pop()
+    return tuple(result)
 
 
-def _insert(found: list[Part], text: str) -> None:
-    deletes = bool(found) and isinstance(found[-1], int) and found[-1] < 0
-    at = len(found) - deletes
-    before = found[at - 1] if at else 0
+def _insert(result: list[Part], text: str) -> None:
+    deletes = bool(result) and isinstance(result[-1], int) and result[-1] < 0
+    at = len(result) - deletes
+    before = result[at - 1] if at else 0
     if isinstance(before, str):
-        found[at - 1] = before + text
+        result[at - 1] = before + text
     else:
-        found.insert(at, text)
+        result.insert(at, text)
 
 
 def apply(text: str, operation: Operation) -> str:
     at = 0
-    found = []
+    result = []
     for part in operation:
         if isinstance(part, str):
-            found.append(part)
+            result.append(part)
             continue
         if part > 0:
-            found.append(text[at : at + part])
+            result.append(text[at : at + part])
         at += abs(part)
-    return "".join(found) + text[at:]
+    return "".join(result) + text[at:]
 
 
 def moved(place: int, operation: Operation) -> int:
-    """Where a place of the text is after it. What is inserted just there comes behind it."""
-    at = 0  # in the text as it becomes
+    """Map a position through an operation. Text inserted exactly at the position ends up after it."""
+    at = 0  # position in the resulting text
     left = place
     for part in operation:
         if isinstance(part, str):
@@ -79,51 +80,52 @@ def moved(place: int, operation: Operation) -> int:
 
 
 def transform(operation: Operation, over: Operation, *, first: bool) -> Operation:
-    """`operation` as it reads once `over` was applied; both were written for the same text.
+    """Rewrite `operation` to apply after `over`. Both must be based on the same text.
 
-    `first`: whose insertion stands in front when both insert at one place. For law 1 exactly one of the two must be.
+    `first` puts this operation's insert first when both insert at the same position. TP1 requires it to be true for
+    exactly one of the two.
     """
-    mine = _Parts(operation)
-    theirs = _Parts(over)
-    found: list[Part] = []
+    mine = _PartCursor(operation)
+    theirs = _PartCursor(over)
+    result: list[Part] = []
     while mine.left:
         if isinstance(theirs.head, str) and not (first and isinstance(mine.head, str)):
-            found.append(theirs.size)
+            result.append(theirs.size)
             theirs.take()
         elif isinstance(mine.head, str):
-            found.append(mine.take())
+            result.append(mine.take())
         else:
             length = min(mine.size, theirs.size)
             part = mine.take(length)
-            stays = theirs.take(length)
-            if isinstance(stays, int) and stays > 0:  # else they deleted it: there is nothing left to keep or to delete
-                found.append(part)
-    return normal(found)
+            their_part = theirs.take(length)
+            if isinstance(their_part, int) and their_part > 0:  # otherwise `over` already deleted these characters
+                result.append(part)
+    return normal(result)
 
 
 def compose(operation: Operation, then: Operation) -> Operation:
-    """One operation that does what the two do, one after the other."""
-    early = _Parts(operation)
-    late = _Parts(then)
-    found: list[Part] = []
+    """Return one operation that is equivalent to `operation` followed by `then`."""
+    early = _PartCursor(operation)
+    late = _PartCursor(then)
+    result: list[Part] = []
     while early.left or late.left:
         if isinstance(early.head, int) and early.head < 0:
-            found.append(early.take())
+            result.append(early.take())
         elif isinstance(late.head, str):
-            found.append(late.take())
+            result.append(late.take())
         else:
             length = min(early.size, late.size)
-            there = early.take(length)
-            done = late.take(length)
-            if isinstance(there, int):
-                found.append(done)
-            elif isinstance(done, int) and done > 0:  # else it was inserted and deleted: nobody will ever see it
-                found.append(there)
-    return normal(found)
+            first_part = early.take(length)
+            second_part = late.take(length)
+            if isinstance(first_part, int):
+                result.append(second_part)
+            elif isinstance(second_part, int) and second_part > 0:  # otherwise the insert and the delete cancel out
+                result.append(first_part)
+    return normal(result)
 
 
-class _Parts:
-    """An operation read piece by piece. Behind its last part everything is kept."""
+class _PartCursor:
+    """A cursor over an operation's parts. After the last part it yields an unbounded keep."""
 
     def __init__(self, operation: Operation) -> None:
         self._parts = operation
@@ -136,11 +138,11 @@ class _Parts:
 
     @property
     def size(self) -> int:
-        """How many characters the present part is about."""
+        """The number of characters that the current part covers."""
         return len(self.head) if isinstance(self.head, str) else abs(self.head)
 
     def take(self, length: int = sys.maxsize) -> Part:
-        """The present part, or so many characters of it."""
+        """Consume and return the current part, or at most `length` characters of it."""
         head = self.head
         length = min(length, self.size)
         taken: Part

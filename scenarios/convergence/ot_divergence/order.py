@@ -1,11 +1,13 @@
-"""The server's order of all operations. Pure.
+"""The server side of operational transformation: a totally ordered log of operations. No I/O.
 
-Law 1: revision n is the text after the first n entries, and every editor gets the same entries in the same order.
-Law 2: an operation that was written for an older revision is transformed over everything that was ordered since. That is all a server
-does, and because of it editors need no more than TP1: nobody ever transforms two operations in two orders.
-Law 3: who sends an operation again is told what became of it, and it is ordered once.
+Invariants:
+- Revision n is the text after the first n entries, and every editor receives the same entries in the same order.
+- An operation based on an older revision is transformed over all later entries. No pair of operations is ever
+  transformed in two different orders, so TP1 is sufficient.
+- A resubmitted operation is applied only once.
 
-Source: Nichols, Curtis, Dixon and Lamping, "High-latency, low-bandwidth windowing in the Jupiter collaboration system" (UIST 1995).
+Source: Nichols, Curtis, Dixon and Lamping, "High-latency, low-bandwidth windowing in the Jupiter collaboration system"
+(UIST 1995).
 """
 
 from __future__ import annotations
@@ -16,7 +18,14 @@ from scenarios.convergence.ot_divergence.operation import Operation, apply, tran
 
 
 class Submission(msgspec.Struct, frozen=True, array_like=True):
-    """`number`: of this author's, from 1. `keys`: how many keystrokes it is made of. `last`: the author has left."""
+    """An operation that an editor sends to the server.
+
+    Attributes:
+        number: The author's sequence number, starting at 1.
+        revision: The revision that the operation is based on.
+        keys: The number of keystrokes in the operation.
+        last: Whether the author has finished editing.
+    """
 
     by: str
     number: int
@@ -27,7 +36,7 @@ class Submission(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Entry(msgspec.Struct, frozen=True, array_like=True):
-    """As everybody hears of it."""
+    """A submission after transformation, as broadcast to all editors."""
 
     by: str
     number: int
@@ -37,6 +46,8 @@ class Entry(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Order:
+    """The server's log of operations and the text that it produces."""
+
     def __init__(self, text: str) -> None:
         self.text = text
         self.entries: list[Entry] = []
@@ -47,7 +58,7 @@ class Order:
         return len(self.entries)
 
     def take(self, submission: Submission) -> Entry | None:
-        """None when it was ordered before."""
+        """Transform and append a submission. Return None if it is a duplicate."""
         known = self._numbers.get(submission.by, 0)
         assert submission.number <= known + 1, "an editor must submit operations in sequence"
         assert submission.revision <= self.revision, "an operation cannot be based on a future revision"
@@ -63,5 +74,5 @@ class Order:
         return entry
 
     def number_of(self, author: str) -> int:
-        """Of the last operation that was taken from an author; 0 before the first."""
+        """Return the sequence number of the author's last accepted operation, or 0."""
         return self._numbers.get(author, 0)

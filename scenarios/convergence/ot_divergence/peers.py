@@ -1,12 +1,15 @@
-"""Editors without a server: each applies its own operations at once and everybody else's as they come. Pure.
+"""Peer-to-peer operational transformation, without I/O. Local operations are applied immediately.
 
-Law 1: an operation is applied after everything that its author had seen, and says what that was: how many operations of each editor.
-Law 2: before that it is transformed over all that its author had not seen, in an order that leads from the one text to the other.
-Law 3: several orders may lead there. That they give the same operation is TP2, and these functions do not have it, nor have any others for
-plain insertions and deletions. Two editors never need it; three keep different texts for ever.
+Invariants:
+- Each operation carries a version vector and is applied only after everything that its author had seen.
+- Before it is applied, it is transformed over all concurrent operations, along a path of reachable document states.
 
-Source: Ressel, Nitsche-Ruhland and Gunzenhäuser, "An integrating, transformation-oriented approach to concurrency control and undo in group
-editors" (CSCW 1996), for the way through the texts in between; Randolph, Boucheneb, Imine and Quintero, arXiv 1302.3292, for law 3.
+Different paths give the same result only if the transformation satisfies TP2. These functions do not, and neither do
+any others for plain inserts and deletes. Two editors never need TP2, but three can diverge permanently.
+
+Sources: Ressel, Nitsche-Ruhland and Gunzenhäuser, "An integrating, transformation-oriented approach to concurrency
+control and undo in group editors" (CSCW 1996), for the path through intermediate states; Randolph, Boucheneb, Imine and
+Quintero, arXiv 1302.3292, for the TP2 result.
 """
 
 from __future__ import annotations
@@ -15,11 +18,11 @@ import msgspec
 
 from scenarios.convergence.ot_divergence.operation import Operation, apply, transform
 
-Seen = tuple[int, ...]  # by editor: how many of its operations
+Seen = tuple[int, ...]  # version vector: the number of operations applied from each editor
 
 
 class Request(msgspec.Struct, frozen=True, array_like=True):
-    """An operation as its author made it, on a text in which he had `seen` that much."""
+    """An untransformed operation from editor `site`, with the version vector `seen` of the text it was written for."""
 
     site: int
     seen: Seen
@@ -29,34 +32,34 @@ class Request(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Peer:
-    """One of `count` editors."""
+    """The replica of editor `site`, one of `count` editors."""
 
     def __init__(self, site: int, count: int, text: str) -> None:
         self.text = text
         self.seen: Seen = (0,) * count
         self._site = site
         self._requests: list[list[Request]] = [[] for _ in range(count)]
-        self._early: list[Request] = []
-        self._known: dict[tuple[int, int, Seen], Operation] = {}
+        self._buffered: list[Request] = []
+        self._transform_cache: dict[tuple[int, int, Seen], Operation] = {}
 
     def edit(self, operation: Operation, keys: int = 1, *, last: bool = False) -> Request:
-        """Returns what all others must get."""
+        """Apply a local operation and return the request to send to all other editors."""
         request = Request(self._site, self.seen, operation, keys, last)
         self._apply(request)
         return request
 
     def hear(self, request: Request) -> list[tuple[Request, Operation]]:
-        """Returns what has been applied now, and as what: nothing, if its author had seen what has not come here yet (law 1)."""
-        self._early.append(request)
+        """Buffer a remote request and apply all that are causally ready. Return each with its transformed operation."""
+        self._buffered.append(request)
         applied: list[tuple[Request, Operation]] = []
-        while (ready := next(filter(self._is_ready, self._early), None)) is not None:
-            self._early.remove(ready)
+        while (ready := next(filter(self._is_ready, self._buffered), None)) is not None:
+            self._buffered.remove(ready)
             applied.append((ready, self._apply(ready)))
         return applied
 
     def _is_ready(self, request: Request) -> bool:
         own = request.seen[request.site] == self.seen[request.site]
-        return own and all(there <= here for there, here in zip(request.seen, self.seen, strict=True))
+        return own and all(required <= applied for required, applied in zip(request.seen, self.seen, strict=True))
 
     def _apply(self, request: Request) -> Operation:
         self._requests[request.site].append(request)
@@ -66,18 +69,18 @@ class Peer:
         return operation
 
     def _transformed_to(self, request: Request, seen: Seen) -> Operation:
-        """Law 2: as the operation reads in a text in which that much was seen."""
+        """Return the request's operation transformed to the document state `seen`."""
         if request.seen == seen:
             return request.operation
         key = (request.site, request.seen[request.site], seen)
-        if key not in self._known:
-            self._known[key] = self._over_last(request, seen)
-        return self._known[key]
+        if key not in self._transform_cache:
+            self._transform_cache[key] = self._transform_last_step(request, seen)
+        return self._transform_cache[key]
 
-    def _over_last(self, request: Request, seen: Seen) -> Operation:
+    def _transform_last_step(self, request: Request, seen: Seen) -> Operation:
         for site, count in enumerate(seen):
             before = _with_seen_changed(seen, site, -1)
-            if count > request.seen[site] and self._is_a_text(before):
+            if count > request.seen[site] and self._is_reachable(before):
                 other = self._requests[site][count - 1]
                 return transform(
                     self._transformed_to(request, before),
@@ -86,10 +89,12 @@ class Peer:
                 )
         raise AssertionError("no transformation path to the requested document state")
 
-    def _is_a_text(self, seen: Seen) -> bool:
-        """Whether an editor can ever have seen just that: of every operation also what its author had seen."""
+    def _is_reachable(self, seen: Seen) -> bool:
+        """Return whether a version vector is causally closed, so that an editor could have been in that state."""
         newest = (self._requests[site][count - 1] for site, count in enumerate(seen) if count)
-        return all(there <= here for request in newest for there, here in zip(request.seen, seen, strict=True))
+        return all(
+            required <= applied for request in newest for required, applied in zip(request.seen, seen, strict=True)
+        )
 
 
 def _with_seen_changed(seen: Seen, site: int, by: int) -> Seen:

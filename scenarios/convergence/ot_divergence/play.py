@@ -1,4 +1,4 @@
-"""A text of 38 words, two people who write 100 words into it and out of it, and what must follow from who transforms what."""
+"""Workload (a 38-word draft and 100 word edits) and metamorphic cases that vary the transformation and topology."""
 
 from __future__ import annotations
 
@@ -8,19 +8,20 @@ from typing import Any
 from scenarios.model import Metamorphic
 
 DRAFT = """
-the night train left late and nobody on board knew why until rain began to hammer against every window while our driver slowed
-down near an old bridge where water had risen over both rails so he stopped"""
+the night train left late and nobody on board knew why until rain began to hammer against every window while our
+driver slowed down near an old bridge where water had risen over both rails so he stopped"""
 ALICE = """
-LOG OF SUNDAY EVENING WRITTEN BY ALICE FOR THE NEXT SHIFT PLEASE READ ALL THIS BEFORE YOU TAKE ANY CALL TWO SIGNALS ARE DARK ONE
-PUMP HAS FAILED AND SPARE PARTS WILL COME ON MONDAY ASK FRED ABOUT HIS KEYS DO NOT LEND MY RADIO THANKS GOOD NIGHT SLEEP WELL"""
+LOG OF SUNDAY EVENING WRITTEN BY ALICE FOR THE NEXT SHIFT PLEASE READ ALL THIS BEFORE YOU TAKE ANY CALL TWO SIGNALS
+ARE DARK ONE PUMP HAS FAILED AND SPARE PARTS WILL COME ON MONDAY ASK FRED ABOUT HIS KEYS DO NOT LEND MY RADIO THANKS
+GOOD NIGHT SLEEP WELL"""
 BOB = """
-flooded a tunnel ahead passengers walked back through mud with lamps singing cold but safe toward some village whose baker opened
-early just for them"""
+flooded a tunnel ahead passengers walked back through mud with lamps singing cold but safe toward some village whose
+baker opened early just for them"""
 CAROL = "Yesterday"
 
 
 def workload(_rng: random.Random) -> list[dict[str, Any]]:
-    """Word by word: the draft; alice's lines before it; bob, who takes its end back and writes another; and one word of carol's."""
+    """Return one item per word: the draft, alice's preface, bob's rewrite of the ending, and carol's single word."""
     draft = DRAFT.split()
     bob = BOB.split()
     revised = [
@@ -41,7 +42,10 @@ METAMORPHIC = (
         name="edits displayed only after acknowledgment",
         overrides={"wait_ack": "on"},
         expect="PASS",
-        why="no copy is ahead of the server's, so remote edits apply correctly, but users see their own typing a second late",
+        why=(
+            "no copy is ahead of the server's, so remote edits apply correctly, "
+            "but users see their own typing a second late"
+        ),
     ),
     Metamorphic(
         name="revision check on save only",
@@ -76,7 +80,10 @@ METAMORPHIC = (
         overrides={"topology": "p2p", "edits": "one_word"},
         expect="FAIL",
         min_v=1,
-        why="inserts on either side of a deleted word collapse to one position; an editor that applies the delete first loses their order",
+        why=(
+            "inserts on either side of a deleted word collapse to one position; "
+            "an editor that applies the delete first loses their order"
+        ),
     ),
     Metamorphic(
         name="three editors around one word, with a server",

@@ -1,4 +1,4 @@
-"""How an editor is connected to the others, whether by a server or from one to the other."""
+"""The interface between an editor and its collaborators, implemented by `by_server` and `by_peers`."""
 
 from __future__ import annotations
 
@@ -10,9 +10,12 @@ from scenarios.convergence.ot_divergence.operation import Operation
 
 
 class Session(Protocol):
-    """`changed` is called with what others, or a confirmation, did to the text; `dropped` when what is pending will never be sent.
+    """An editor's connection to the shared document.
 
-    `settled`: everybody has left, and all that they wrote is here.
+    Attributes:
+        changed: Called with the operation that a remote edit or an acknowledgment applied to the text.
+        dropped: Called when the pending edits are discarded and will never be sent.
+        settled: Set once all editors have left and all their operations have arrived.
     """
 
     changed: Callable[[Operation], None]
@@ -24,19 +27,19 @@ class Session(Protocol):
 
     @property
     def revision(self) -> int:
-        """How many operations are in the text."""
+        """The number of operations applied to the text."""
 
     @property
     def pending(self) -> int:
-        """Own keystrokes that are not confirmed."""
+        """The number of unacknowledged local keystrokes."""
 
     @property
     def is_locked(self) -> bool:
-        """Whether nothing can be written just now."""
+        """Whether local edits are currently blocked."""
 
     async def open(self) -> None: ...
 
     def edit(self, operation: Operation, keys: int) -> None: ...
 
     def leave(self) -> None:
-        """Its user writes no more."""
+        """Announce that the user has finished typing."""

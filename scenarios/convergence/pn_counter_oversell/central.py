@@ -1,7 +1,8 @@
-"""Stock as one number in a Raft store: whoever sells changes it there, and only if nobody else has since it was read.
+"""Stock as a single count in the Raft store, updated by compare-and-set (`inventory=cp`).
 
-Law 1: the number and the order's receipt change in one transaction, so an order that was not answered can be asked for again.
-Law 2: without a majority nothing is sold, and nobody is told how much there is.
+Invariants:
+- The count and the order's receipt change in one transaction, so an order can be retried safely.
+- Without a quorum, a shop can neither sell nor read the stock.
 """
 
 from __future__ import annotations
@@ -12,33 +13,33 @@ from cluster.backends.etcd.port import Compare, Kv, Put
 
 
 class InRaft:
-    """`prefix`: of this run's keys. Its methods raise `Refused` and `Undecided`."""
+    """Inventory in the Raft store, under the run's key `prefix`. Methods may raise `Refused` or `Undecided`."""
 
     def __init__(self, kv: Kv, prefix: str) -> None:
         self._kv = kv
         self._prefix = prefix
         self._stock = f"{prefix}stock"
-        self._looks = 0
+        self._reads = 0
 
     async def stock_up(self, units: int) -> None:
-        """Unless another shop has done it."""
+        """Initialize the stock, unless another shop already has."""
         await self._kv.txn((Compare(self._stock, "create", "=", 0),), (Put(self._stock, str(units)),))
 
     async def sell(self, order: str) -> bool:
         receipt = f"{self._prefix}order/{order}"
         while await self._kv.get(receipt) is None:
-            held = await self._kv.get(self._stock)
-            assert held is not None
-            left = int(held.value) - 1
+            entry = await self._kv.get(self._stock)
+            assert entry is not None
+            left = int(entry.value) - 1
             if left < 0:
                 return False
-            unchanged = Compare(self._stock, "mod", "=", held.mod_revision)
+            unchanged = Compare(self._stock, "mod", "=", entry.mod_revision)
             await self._kv.txn((unchanged,), (Put(self._stock, str(left)), Put(receipt, "sold")))
         return True
 
     async def look(self) -> dict[str, Any]:
-        """Every look is at the newest number there is."""
-        held = await self._kv.get(self._stock)
-        assert held is not None
-        self._looks += 1
-        return {"stock": int(held.value), "may_sell": int(held.value), "exchanges": self._looks}
+        """Return the current stock. Every read is up to date, so each one counts as a sync."""
+        entry = await self._kv.get(self._stock)
+        assert entry is not None
+        self._reads += 1
+        return {"stock": int(entry.value), "may_sell": int(entry.value), "exchanges": self._reads}

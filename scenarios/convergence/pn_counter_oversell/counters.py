@@ -1,12 +1,15 @@
-"""Counters that several replicas change without asking each other, as state-based CRDTs. Pure.
+"""State-based CRDT counters, without I/O: a PN-counter (broken variant) and a bounded counter (fixed variant).
 
-Law 1: every entry of a state is written by one replica alone, and only ever grows. So the merge of two states takes the greater of each
-entry, and the order in which states arrive, and how often, makes no difference.
-Law 2: replicas that have heard the same are equal. A PN-counter promises no more than that: its value has no lower bound.
-Law 3: a bounded counter is never below zero. Each replica takes only what it has rights to, and a right has one owner.
+Invariants:
+- Each entry is written by one replica and only grows. Merging takes the maximum of each entry, so it tolerates
+  reordering and duplicates.
+- Replicas that have received the same updates are equal. A PN-counter guarantees nothing more: it has no lower bound.
+- A bounded counter never goes below zero. A replica decrements only by rights that it holds, and each right has one
+  owner.
 
-Sources: Shapiro, Preguiça, Baquero, Zawirski, "A comprehensive study of Convergent and Commutative Replicated Data Types" (2011), for the
-PN-counter; Balegas et al., "Extending Eventually Consistent Cloud Databases for Enforcing Numeric Invariants" (2015), for the bounded one.
+Sources: Shapiro, Preguiça, Baquero, Zawirski, "A comprehensive study of Convergent and Commutative Replicated Data
+Types" (2011), for the PN-counter; Balegas et al., "Extending Eventually Consistent Cloud Databases for Enforcing
+Numeric Invariants" (2015), for the bounded counter.
 """
 
 from __future__ import annotations
@@ -15,11 +18,11 @@ from typing import Self
 
 import msgspec
 
-Counts = dict[str, int]  # replica -> a number that only grows
+Counts = dict[str, int]  # replica -> grow-only count
 
 
 class PnCounter(msgspec.Struct, frozen=True):
-    """What each replica has added, and what each has taken away."""
+    """A counter that tracks each replica's increments (`added`) and decrements (`taken`)."""
 
     added: Counts = {}
     taken: Counts = {}
@@ -32,7 +35,7 @@ class PnCounter(msgspec.Struct, frozen=True):
         return msgspec.structs.replace(self, added=_with_added_count(self.added, replica, count))
 
     def take(self, replica: str, count: int = 1) -> Self:
-        """Whatever the value is: nobody can know what the other replicas take at the same moment."""
+        """Decrement unconditionally: a replica cannot know about concurrent decrements elsewhere."""
         return msgspec.structs.replace(self, taken=_with_added_count(self.taken, replica, count))
 
     def merge(self, other: Self) -> Self:
@@ -42,9 +45,11 @@ class PnCounter(msgspec.Struct, frozen=True):
 
 
 class BoundedCounter(msgspec.Struct, frozen=True):
-    """`rights`: giver -> receiver -> how many rights to take one he was given in all; what a replica gives itself is new stock.
+    """A counter that stays non-negative by dividing the rights to decrement it among the replicas.
 
-    `taken`: the rights that each replica has used up.
+    Attributes:
+        rights: Giver -> receiver -> total rights transferred. Rights that a replica gives to itself are new stock.
+        taken: The rights that each replica has consumed.
     """
 
     rights: dict[str, Counts] = {}
@@ -55,23 +60,23 @@ class BoundedCounter(msgspec.Struct, frozen=True):
         return sum(given.get(replica, 0) for replica, given in self.rights.items()) - sum(self.taken.values())
 
     def rights_of(self, replica: str) -> int:
-        """How many it may take without asking anybody. A replica that has not heard of everything knows of fewer than it has."""
+        """Return how much a replica may decrement without coordination. Its own stale state can only underestimate."""
         got = sum(given.get(replica, 0) for given in self.rights.values())
         gave = sum(count for receiver, count in self.rights.get(replica, {}).items() if receiver != replica)
         return got - gave - self.taken.get(replica, 0)
 
     def add(self, replica: str, count: int) -> Self:
-        """New stock, and the rights to it."""
+        """Add stock and give the replica the rights to it."""
         return self._give(replica, replica, count)
 
     def take(self, replica: str, count: int = 1) -> Self | None:
-        """None when it has no rights to so many."""
+        """Decrement the counter. Return None if the replica has too few rights."""
         if self.rights_of(replica) < count:
             return None
         return msgspec.structs.replace(self, taken=_with_added_count(self.taken, replica, count))
 
     def transfer(self, giver: str, receiver: str, count: int) -> Self | None:
-        """None when the giver does not have so many. The receiver has them as soon as he hears of it."""
+        """Transfer rights, usable once the receiver merges this state. Return None if the giver has too few."""
         assert giver != receiver
         return self._give(giver, receiver, count) if self.rights_of(giver) >= count else None
 
@@ -94,5 +99,4 @@ def _with_added_count(counts: Counts, replica: str, by: int) -> Counts:
 
 
 def _maximum_by_replica(ours: Counts, theirs: Counts) -> Counts:
-    """Law 1."""
     return {replica: max(ours.get(replica, 0), theirs.get(replica, 0)) for replica in {**ours, **theirs}}

@@ -1,10 +1,15 @@
-"""The customers of both shops. Each wants one unit from the shop of his region. Whoever was sent away, or left without an answer, asks once
-more when the shops have talked to each other. Meanwhile somebody looks at the product's page in both shops.
+"""The customers of both shops, and a monitor that polls the stock shown on each shop's product page.
 
-Law 1: nobody comes back by the clock: he waits until each shop has told the other one all that it knew when the last order was answered.
+Each customer orders one unit from the regional shop. A customer whose order was rejected or had an unknown outcome
+retries once. Retries are not timed: they wait until the shops have synced all earlier sales. The behavior is the same
+in both variants.
 
-Args: `orders` (the workload: `order` and `shop`), `customers` (how many of them come in Europe and in America), `from_ms`, `lasts_ms`,
-`look_ms`, `stay_ms` (how long the pages are looked at when all is sold).
+Process args:
+    orders: The workload, with `order` and `shop`.
+    customers: The number of customers, as "Europe+America".
+    from_ms, lasts_ms: The start and duration of the first attempts.
+    look_ms: The interval between product page reads.
+    stay_ms: How long to keep reading the pages after the last order.
 """
 
 from __future__ import annotations
@@ -17,19 +22,19 @@ from scenarios.kit.calls import OK, Answer, Caller
 from scenarios.kit.process import Process
 
 Order = dict[str, str]
-_LOOK_AGAIN_S = 0.05
+_POLL_S = 0.05
 
 
 async def main(process: Process) -> None:
     customers = Customers(process)
     await process.go()
-    looking = process.tasks.create_task(customers.keep_looking())
+    polling = process.tasks.create_task(customers.keep_looking())
     await customers.come()
     await customers.shops_have_talked()
     await customers.come_back()
     await customers.shops_have_talked()
     await asyncio.sleep(process.args["stay_ms"] / 1_000)
-    looking.cancel()
+    polling.cancel()
     await customers.look()
 
 
@@ -38,41 +43,41 @@ class Customers:
         self._args = process.args
         self._history = process.history
         self._shops = {shop: Caller(process.socket_of(shop)) for shop in SHOPS}
-        self._sent_away: list[Order] = []
+        self._unsuccessful: list[Order] = []
 
     async def come(self) -> None:
-        """Those of one shop evenly over the whole time, whoever is still waiting for his answer."""
+        """Place each shop's orders evenly over `lasts_ms`, without waiting for earlier responses."""
         clock = asyncio.get_running_loop().time
-        began_s = clock() + self._args["from_ms"] / 1_000
+        start_s = clock() + self._args["from_ms"] / 1_000
         async with asyncio.TaskGroup() as buying:
-            for due_s, order in self._due():
-                await asyncio.sleep(began_s + due_s - clock())
+            for due_s, order in self._schedule():
+                await asyncio.sleep(start_s + due_s - clock())
                 buying.create_task(self._buy(order, "first"))
 
-    def _due(self) -> Iterable[tuple[float, Order]]:
-        """Seconds after the first one -> who comes then."""
-        found = []
+    def _schedule(self) -> Iterable[tuple[float, Order]]:
+        """Return (seconds from the start, order) pairs in chronological order."""
+        result = []
         lasts_s = self._args["lasts_ms"] / 1_000
         for shop, count in zip(SHOPS, map(int, self._args["customers"].split("+")), strict=True):
             orders = [order for order in self._args["orders"] if order["shop"] == shop][:count]
-            found += [(lasts_s * i / count, order) for i, order in enumerate(orders)]
-        return sorted(found, key=lambda due: due[0])
+            result += [(lasts_s * i / count, order) for i, order in enumerate(orders)]
+        return sorted(result, key=lambda due: due[0])
 
     async def come_back(self) -> None:
-        """One after the other."""
-        for order in tuple(self._sent_away):
+        """Retry the unsuccessful orders one at a time."""
+        for order in tuple(self._unsuccessful):
             await self._buy(order, "again")
 
-    async def _buy(self, order: Order, time: str) -> None:
-        value = {**order, "time": time}
+    async def _buy(self, order: Order, attempt: str) -> None:
+        value = {**order, "time": attempt}
         index = self._history.invoke("buy", value)
-        answer = await self._shops[order["shop"]].call_until_answered("buy", order=order["order"])
-        if answer.status == OK:
+        response = await self._shops[order["shop"]].call_until_answered("buy", order=order["order"])
+        if response.status == OK:
             self._history.ok(index, "buy", value)
             return
-        self._sent_away.append(order)
-        if answer.status == SOLD_OUT or answer.body["certain"]:
-            self._history.fail(index, "buy", {**value, "status": answer.status})
+        self._unsuccessful.append(order)
+        if response.status == SOLD_OUT or response.body["certain"]:
+            self._history.fail(index, "buy", {**value, "status": response.status})
         else:
             self._history.info(index, "buy", "the shop could not determine the outcome of the order")
 
@@ -82,24 +87,24 @@ class Customers:
             await asyncio.sleep(self._args["look_ms"] / 1_000)
 
     async def look(self) -> dict[str, int]:
-        """At both pages. Shop -> how often it has talked to the other one; those that cannot say what they have are left out."""
-        found = {}
-        for shop, answer in zip(SHOPS, await asyncio.gather(*map(self._look_at, SHOPS)), strict=True):
-            if answer.status == OK:
-                found[shop] = answer.body["exchanges"]
-        return found
+        """Read both product pages and return each shop's sync count, omitting shops that report an error."""
+        result = {}
+        for shop, response in zip(SHOPS, await asyncio.gather(*map(self._read_page, SHOPS)), strict=True):
+            if response.status == OK:
+                result[shop] = response.body["exchanges"]
+        return result
 
-    async def _look_at(self, shop: str) -> Answer:
+    async def _read_page(self, shop: str) -> Answer:
         index = self._history.invoke("look", {"shop": shop})
-        answer = await self._shops[shop].call_until_answered("look")
-        tell = self._history.ok if answer.status == OK else self._history.fail
-        tell(index, "look", {"shop": shop, **answer.body})
-        return answer
+        response = await self._shops[shop].call_until_answered("look")
+        record = self._history.ok if response.status == OK else self._history.fail
+        record(index, "look", {"shop": shop, **response.body})
+        return response
 
     async def shops_have_talked(self) -> None:
-        """Law 1. An exchange may be under way: the one after it tells of everything up to now."""
+        """Wait for two more syncs per shop. The first may already be in progress and miss the latest sales."""
         before = await self.look()
         now = dict[str, int]()
         while any(now.get(shop, 0) < before.get(shop, 0) + 2 for shop in SHOPS):
-            await asyncio.sleep(_LOOK_AGAIN_S)
+            await asyncio.sleep(_POLL_S)
             now = await self.look()

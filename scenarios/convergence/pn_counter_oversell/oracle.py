@@ -1,9 +1,9 @@
-"""Judges by what customers were told, and what the warehouse had: an order that was confirmed and for which there is no unit; a page that
-shows less than none; a page that shows, when the shops have talked, another number than there are; and a customer who was sent away for
-good while units were left.
+"""Oracle: compare the responses that customers received with the warehouse's stock.
 
-It was a trial only if the shops were cut off from each other while every customer came for the first time, and both showed the whole stock
-before.
+Violations: a confirmed order cannot be shipped, a product page shows negative stock, a page shows the wrong stock after
+the shops have synced, or an order is finally rejected while units remain.
+
+Coverage: both shops showed full stock at first, and every first attempt was made during the partition.
 """
 
 from __future__ import annotations
@@ -18,84 +18,86 @@ UNITS = 20
 
 
 def judge(records: Records, params: Params) -> Judgement:
-    wanted = _wanted(records.truth()["workload"], params.toggles["customers"])
+    expected = _expected_orders(records.truth()["workload"], params.toggles["customers"])
     history = records.history("customers")
     packed = records.ledger("warehouse")
-    asked = [line for line in history if (line["type"], line["f"]) == ("invoke", "buy")]
-    pages = {shop: [line for line in history if _is_page(line) and line["value"]["shop"] == shop] for shop in SHOPS}
-    last = _last_answers(history)
+    placed = [line for line in history if (line["type"], line["f"]) == ("invoke", "buy")]
+    pages = {
+        shop: [line for line in history if _is_page_read(line) and line["value"]["shop"] == shop] for shop in SHOPS
+    }
+    last = _last_responses(history)
     confirmed = {order: line for order, line in last.items() if line["type"] == "ok"}
-    first = {line["value"]["order"]: line for line in reversed(asked)}
+    first = {line["value"]["order"]: line for line in reversed(placed)}
     coverage = {
-        "all orders were placed during the partition": len(wanted) > 0
-        and _while_cut(records, list(first.values()))
-        and {order: line["value"]["shop"] for order, line in first.items()} == wanted,
+        "all orders were placed during the partition": len(expected) > 0
+        and _during_partition(records, list(first.values()))
+        and {order: line["value"]["shop"] for order, line in first.items()} == expected,
         "both shops showed full stock before the first order": all(
-            _stock_before_customers(pages[shop], asked) == UNITS for shop in SHOPS
+            _stock_before_customers(pages[shop], placed) == UNITS for shop in SHOPS
         ),
     }
     arrived = Counter(line["order"] for line in packed)
     finished = {
         "every order got a response, and the shops synced afterwards": records.all_done()
-        and last.keys() == wanted.keys(),
+        and last.keys() == expected.keys(),
         "the warehouse received each confirmed order once": arrived == dict.fromkeys(confirmed, 1),
     }
     missing = [line for line in packed if line["kind"] == "missing"]
     left = UNITS - sum(line["kind"] == "packed" for line in packed)
     violations = (*map(_oversold, missing), *_below_zero(pages))
     if all(finished.values()):
-        violations += (*_miscounted(pages, UNITS - len(confirmed)), *_refused_with_stock_left(last, left))
+        violations += (*_miscounted(pages, UNITS - len(confirmed)), *_rejected_with_stock_left(last, left))
     metrics: dict[str, int | float] = {
         "confirmed": len(confirmed),
         "sent_away": len(last) - len(confirmed),
         "units_left": left,
     }
     for shop in SHOPS:
-        metrics[f"{shop}_confirmed"] = sum(wanted.get(order) == shop for order in confirmed)
+        metrics[f"{shop}_confirmed"] = sum(expected.get(order) == shop for order in confirmed)
         metrics[f"{shop}_shows"] = pages[shop][-1]["value"]["stock"] if pages[shop] else 0
-    cured: dict[str, bool] = {}
-    if params.toggles["inventory"] != "pn" and len(wanted) > UNITS:
-        cured["at least one order was rejected"] = len(confirmed) < len(last)
-    return Judgement(violations, coverage, metrics, cured, finished)
+    fix_checks: dict[str, bool] = {}
+    if params.toggles["inventory"] != "pn" and len(expected) > UNITS:
+        fix_checks["at least one order was rejected"] = len(confirmed) < len(last)
+    return Judgement(violations, coverage, metrics, fix_checks, finished)
 
 
-def _wanted(workload: list[dict[str, str]], customers: str) -> dict[str, str]:
-    """Order -> its shop, of so many customers in each ("20+15")."""
-    found = dict[str, str]()
+def _expected_orders(workload: list[dict[str, str]], customers: str) -> dict[str, str]:
+    """Map each expected order to its shop, for a `customers` setting such as "20+15"."""
+    shops = dict[str, str]()
     for shop, count in zip(SHOPS, customers.split("+"), strict=True):
-        found |= {
+        shops |= {
             order["order"]: shop for order in [order for order in workload if order["shop"] == shop][: int(count)]
         }
-    return found
+    return shops
 
 
-def _is_page(line: Line) -> bool:
+def _is_page_read(line: Line) -> bool:
     return bool((line["type"], line["f"]) == ("ok", "look"))
 
 
-def _last_answers(history: list[Line]) -> dict[str, Line]:
-    """Order -> what its customer heard last. An outcome that nobody knows names no order: it is of what was asked under its index."""
+def _last_responses(history: list[Line]) -> dict[str, Line]:
+    """Map each order to its last response. Responses are matched by index, since unknown outcomes name no order."""
     orders: dict[int, str] = {}
-    answers: dict[str, Line] = {}
+    responses: dict[str, Line] = {}
     for line in history:
         if line["f"] != "buy":
             continue
         if line["type"] == "invoke":
             orders[line["index"]] = line["value"]["order"]
         else:
-            answers[orders[line["index"]]] = line
-    return answers
+            responses[orders[line["index"]]] = line
+    return responses
 
 
-def _while_cut(records: Records, asked: list[Line]) -> bool:
-    cuts = {line["phase"]: line["mono_ns"] for line in records.faults() if line["do"] == "cut" and line["on"] != HAND}
-    times = [line["time"] for line in asked]
-    return bool(times) and cuts.get("landed", max(times)) < min(times) and max(times) < cuts.get("ended", 0)
+def _during_partition(records: Records, placed: list[Line]) -> bool:
+    phases = {line["phase"]: line["mono_ns"] for line in records.faults() if line["do"] == "cut" and line["on"] != HAND}
+    times = [line["time"] for line in placed]
+    return bool(times) and phases.get("landed", max(times)) < min(times) and max(times) < phases.get("ended", 0)
 
 
-def _stock_before_customers(pages: list[Line], asked: list[Line]) -> int | None:
-    """What a page showed before the first customer came."""
-    shown = [line["value"]["stock"] for line in pages if asked and line["time"] < asked[0]["time"]]
+def _stock_before_customers(pages: list[Line], placed: list[Line]) -> int | None:
+    """Return the stock that a page last showed before the first order."""
+    shown = [line["value"]["stock"] for line in pages if placed and line["time"] < placed[0]["time"]]
     return shown[-1] if shown else None
 
 
@@ -127,7 +129,7 @@ def _miscounted(pages: dict[str, list[Line]], left: int) -> Iterator[Evidence]:
             )
 
 
-def _refused_with_stock_left(last: dict[str, Line], left: int) -> Iterator[Evidence]:
+def _rejected_with_stock_left(last: dict[str, Line], left: int) -> Iterator[Evidence]:
     for line in [line for line in last.values() if line["type"] != "ok"][: max(0, left)]:
         yield Evidence(
             "sent_away", (line.where,), f"an order was rejected although {left} units remain in stock", subjects=()

@@ -1,4 +1,4 @@
-"""Thirty-five customers and twenty units, and what must follow from who may sell them."""
+"""Workload (orders for 20 units at two shops) and metamorphic cases that vary the counter and its quotas."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ CUSTOMERS = {"europe": 25, "america": 25}
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
-    """All who may come; in the report's case twenty do in Europe and fifteen in America, who want fifteen units more than there are."""
+    """Return all possible orders. By default, 20 are placed in Europe and 15 in America, 15 more than the stock."""
     shops = [shop for shop, count in CUSTOMERS.items() for _ in range(count)]
     return [
         {"order": f"order-{number:03}", "shop": shop}
@@ -25,7 +25,10 @@ METAMORPHIC = (
         base="canonical",
         overrides={"inventory": "cp"},
         expect="PASS",
-        why="Europe has three of five Raft members and sells all 20 units; America has no quorum and sells nothing during the partition",
+        why=(
+            "Europe has three of five Raft members and sells all 20 units; "
+            "America has no quorum and sells nothing during the partition"
+        ),
     ),
     Metamorphic(
         name="single count in Redis",
@@ -75,14 +78,20 @@ METAMORPHIC = (
         overrides={"reclaim": "when_silent"},
         expect="FAIL",
         min_v=15,
-        why="an unreachable shop may still be selling: each shop takes over the other's 10 units, which defeats the quotas",
+        why=(
+            "an unreachable shop may still be selling: "
+            "each shop takes over the other's 10 units, which defeats the quotas"
+        ),
     ),
     Metamorphic(
         name="no local stock check",
         overrides={"customers": "25+25", "local_check": "off"},
         expect="FAIL",
         min_v=30,
-        why="as in the incident report, each region goes below zero on its own, and the merge adds up both regions' sales",
+        why=(
+            "as in the incident report, each region goes below zero on its own, "
+            "and the merge adds up both regions' sales"
+        ),
     ),
     Metamorphic(
         name="crash with each sale persisted",

@@ -1,11 +1,14 @@
-"""Stock as a counter of which each shop has a replica: it sells by what its own replica says, and tells the other shop afterwards.
+"""Stock as a CRDT counter: each shop sells from its own replica and syncs with the other shop afterwards.
 
-Law 1: a sale waits for nobody, unless the shop has no rights left and may ask the other one for some.
-Law 2: what was not answered is told again, and may have arrived all the same. A state can be merged as often as it comes; news that are
-added up cannot.
-Law 3: what a sale takes is on disk before the customer hears of it, or a crash gives the shop units back that it has sold.
+`PnCounterReplica` is the broken variant, and `BoundedCounterReplica` the fixed one.
 
-Toggles: `local_check`, `tells`, `rights_transfer`, `reclaim`, `saves`.
+Invariants:
+- A sale needs no coordination, unless the shop has run out of rights and requests more from its peer.
+- A sync that times out is retried, although it may have been delivered. Merging a state is idempotent; adding up
+  increments (`tells=news`) is not.
+- With `saves=each_sale`, a sale is persisted before the response, so a crash cannot restore sold units.
+
+Settings: `local_check`, `tells`, `rights_transfer`, `reclaim`, `saves`.
 """
 
 from __future__ import annotations
@@ -24,20 +27,20 @@ C = TypeVar("C", PnCounter, BoundedCounter)
 
 
 class Replica(Generic[C]):
-    """One shop's. `exchanges`: how often it and the other shop have told each other what they knew. `first`: before the first order."""
+    """One shop's replica of the counter. `first` is the initial state, and `exchanges` counts completed syncs."""
 
     def __init__(self, process: Process, book: Book, first: C) -> None:
         self.name = process.name
         self.exchanges = 0
         self._process = process
-        self._book = book
+        self._database = book
         self._peer = Caller(process.socket_of(process.args["peer"]))
         self._saved = book.state()
         self.counter: C = first if self._saved is None else msgspec.json.decode(self._saved, type=type(first))
 
     @property
     def methods(self) -> dict[str, Handler]:
-        """What the other shop may ask."""
+        """The RPC handlers for the peer shop."""
         return {"merge": self.merge}
 
     async def keep_exchanging(self) -> None:
@@ -50,42 +53,42 @@ class Replica(Generic[C]):
             await asyncio.sleep(self._process.args["exchange_ms"] / 1_000)
 
     async def merge(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        """The other shop's state, and ours for it."""
+        """Merge the peer's state and respond with the result."""
         self._merge_state(args["state"])
         return OK, self._state()
 
     async def _exchange(self) -> None:
-        self._merge_state((await self._ask("merge", **self._state())).body["state"])
+        self._merge_state((await self._call_peer("merge", **self._state())).body["state"])
 
-    async def _ask(self, method: str, **args: Any) -> Any:
-        """Raises `Undecided` or `Unreached` when the other shop does not answer."""
+    async def _call_peer(self, method: str, **args: Any) -> Any:
+        """Call the peer shop. Raise `Undecided` or `Unreached` if it does not respond."""
         return await self._peer.call(method, self._process.args["patience_ms"], **args)
 
     def _state(self) -> dict[str, Any]:
         return {"state": msgspec.to_builtins(self.counter)}
 
     def _merge_state(self, state: Any) -> None:
-        self._keep(self.counter.merge(msgspec.convert(state, type(self.counter))))
+        self._update_and_save(self.counter.merge(msgspec.convert(state, type(self.counter))))
 
-    def _keep(self, counter: C) -> None:
+    def _update_and_save(self, counter: C) -> None:
         self.counter = counter
         state = msgspec.json.encode(counter)
         if state != self._saved:
-            self._book.keep(state)
+            self._database.keep(state)
             self._saved = state
 
     def _sell(self, order: str, left: C) -> None:
-        """Law 3. `left`: the counter without the unit."""
+        """Adopt the decremented counter `left`, and persist it with the order if `saves=each_sale`."""
         self.counter = left
         if self._process.toggle("saves") == "each_sale":
             self._saved = msgspec.json.encode(left)
-            self._book.confirm(order, self._saved)
+            self._database.confirm(order, self._saved)
 
 
 class Unbounded(Replica[PnCounter]):
-    """A PN-counter: the only bound is what a shop believes is left."""
+    """A replica backed by a PN-counter. Only the shop's local view of the stock limits its sales."""
 
-    _answered = 0  # of what was taken here, as much as the other shop is known to have heard of
+    _acked_sales = 0  # local sales that the peer has acknowledged
 
     async def sell(self, order: str) -> bool:
         if self._process.toggle("local_check") == "on" and self.counter.value <= 0:
@@ -101,21 +104,21 @@ class Unbounded(Replica[PnCounter]):
         return {**super().methods, "add_up": self.add_up}
 
     async def add_up(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        """What the other shop has sold since it was last answered."""
-        self._keep(self.counter.take(args["shop"], args["sold"]))
+        """Apply the peer's unacknowledged sales as an increment. This is not idempotent."""
+        self._update_and_save(self.counter.take(args["shop"], args["sold"]))
         return OK, {}
 
     async def _exchange(self) -> None:
         if self._process.toggle("tells") == "state":
             await super()._exchange()
             return
-        sold = self.counter.taken.get(self.name, 0) - self._answered
-        await self._ask("add_up", shop=self.name, sold=sold)
-        self._answered += sold
+        sold = self.counter.taken.get(self.name, 0) - self._acked_sales
+        await self._call_peer("add_up", shop=self.name, sold=sold)
+        self._acked_sales += sold
 
 
 class Escrow(Replica[BoundedCounter]):
-    """A bounded counter: a shop sells what it has rights to."""
+    """A replica backed by a bounded counter (escrow). The shop sells only units that it has rights to."""
 
     async def sell(self, order: str) -> bool:
         if self.counter.rights_of(self.name) == 0 and self._process.toggle("rights_transfer") == "on":
@@ -134,20 +137,20 @@ class Escrow(Replica[BoundedCounter]):
 
     async def _borrow(self) -> None:
         try:
-            self._merge_state((await self._ask("lend", to=self.name)).body["state"])
-        except (Undecided, Unreached):  # what was lent all the same comes with the next state
+            self._merge_state((await self._call_peer("lend", to=self.name)).body["state"])
+        except (Undecided, Unreached):  # if the transfer did happen, the next sync delivers it
             if self._process.toggle("reclaim") == "when_silent":
                 self._take_over(self._process.args["peer"])
 
-    def _take_over(self, silent: str) -> None:
-        """All rights that it had when it was last heard of, in its own name. It may be alive, and spending them."""
-        taken = self.counter.transfer(silent, self.name, self.counter.rights_of(silent))
+    def _take_over(self, peer: str) -> None:
+        """Take over the peer's last known rights. This is unsafe: the peer may be running and spending them."""
+        taken = self.counter.transfer(peer, self.name, self.counter.rights_of(peer))
         assert taken is not None
-        self._keep(taken)
+        self._update_and_save(taken)
 
     async def lend(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        """Half of our rights, and the last one too. It is on our disk that they are gone before the other shop hears of them."""
+        """Transfer half of the local rights, rounded up, to the peer. The transfer is persisted before the response."""
         lent = self.counter.transfer(self.name, args["to"], (self.counter.rights_of(self.name) + 1) // 2)
         assert lent is not None
-        self._keep(lent)
+        self._update_and_save(lent)
         return OK, self._state()

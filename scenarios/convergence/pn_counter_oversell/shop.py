@@ -1,7 +1,15 @@
-"""The shop of one region: it confirms orders by what it knows of the stock, and hands them to the warehouse when it can be reached.
+"""One region's shop: it confirms orders against its view of the stock and forwards them to the warehouse.
 
-Args: `peer` (the other shop), `split` (how many units are Europe's, and how many America's, to begin with), `exchange_ms` and `patience_ms`
-(with the other shop). Toggles: `inventory`, and those of `replicated.py`.
+Broken: the stock is a PN-counter, so both shops can sell the same units during a partition. Fixed: it is a bounded
+counter, and each shop sells only its own quota.
+
+Process args:
+    peer: The other shop.
+    split: The initial allocation of units, as "Europe+America".
+    exchange_ms: The interval between syncs with the peer.
+    patience_ms: The timeout for calls to the peer or the central store.
+
+Settings: `inventory`, and those listed in `replicated.py`.
 """
 
 from __future__ import annotations
@@ -20,7 +28,7 @@ from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process
 
 SOLD_OUT = 410
-UNAVAILABLE = 503  # nobody can say just now
+UNAVAILABLE = 503  # the central store is unreachable
 SHOPS = ("europe", "america")
 RAFT = "kv"
 REDIS = "redis"
@@ -28,7 +36,7 @@ WAREHOUSE = "warehouse"
 
 
 class Stock(Protocol):
-    """`sell` and `look` raise `Refused` when nobody can say, and `Undecided` when it may have been sold."""
+    """A shop's inventory. Methods raise `Refused` on definite failure and `Undecided` if the outcome is unknown."""
 
     async def sell(self, order: str) -> bool: ...
 
@@ -36,96 +44,96 @@ class Stock(Protocol):
 
 
 class Central(Stock, Protocol):
-    """One number for all shops."""
+    """An inventory with a single count that all shops share."""
 
     async def stock_up(self, units: int) -> None: ...
 
 
 async def main(process: Process) -> None:
-    book = Book(process.work / f"{process.name}.sqlite")
-    stock, methods = await _open(process, book)
-    shop = Shop(process, stock, book)
+    database = Book(process.work / f"{process.name}.sqlite")
+    stock, methods = await _open_inventory(process, database)
+    shop = Shop(process, stock, database)
     await serve(process.socket_of(process.name), {**methods, "buy": shop.buy, "look": shop.look}, process.tasks)
     process.tasks.create_task(shop.hand_over(Caller(process.socket_of(WAREHOUSE))))
     await process.for_ever()
 
 
-async def _open(process: Process, book: Book) -> tuple[Stock, dict[str, Handler]]:
-    """The stock as this run keeps it, and what the other shop may ask of it."""
+async def _open_inventory(process: Process, database: Book) -> tuple[Stock, dict[str, Handler]]:
+    """Open the inventory that the `inventory` setting selects. Return it with its RPC handlers for the peer."""
     args = process.args
     units = dict(zip(SHOPS, map(int, args["split"].split("+")), strict=True))
-    if (central := await _central(process)) is not None:
+    if (central := await _open_central(process)) is not None:
         await central.stock_up(sum(units.values()))
         return central, {}
     replica = (
-        Unbounded(process, book, _with_initial_stock(PnCounter(), units))
+        Unbounded(process, database, _with_initial_stock(PnCounter(), units))
         if process.toggle("inventory") == "pn"
-        else Escrow(process, book, _with_initial_stock(BoundedCounter(), units))
+        else Escrow(process, database, _with_initial_stock(BoundedCounter(), units))
     )
     process.tasks.create_task(replica.keep_exchanging())
     return replica, replica.methods
 
 
-async def _central(process: Process) -> Central | None:
-    """None where each shop has a replica."""
-    patience_ms = process.args["patience_ms"]
+async def _open_central(process: Process) -> Central | None:
+    """Connect to the central inventory. Return None if each shop has its own replica."""
+    timeout_ms = process.args["patience_ms"]
     if process.toggle("inventory") == "cp":
-        return InRaft(await open_kv(process, RAFT, timeout_ms=patience_ms), process.key_prefix)
+        return InRaft(await open_kv(process, RAFT, timeout_ms=timeout_ms), process.key_prefix)
     if process.toggle("inventory") == "redis":
-        # Imported here, in the runs that need it: it takes longer than all else that a shop begins with.
+        # Imported lazily: the Redis client takes longer to load than the rest of the shop.
         from cluster.backends.redis.client import RedisPort
         from scenarios.convergence.pn_counter_oversell.central_redis import InRedis
 
         port = RedisPort(process.backends[REDIS][0])
         await port.ping()
-        return InRedis(port, process.key_prefix, patience_ms)
+        return InRedis(port, process.key_prefix, timeout_ms)
     return None
 
 
 def _with_initial_stock(counter: C, units: dict[str, int]) -> C:
-    """As both shops know it before the first order."""
+    """Return the counter with every shop's initial allocation added."""
     for shop, count in units.items():
         counter = counter.add(shop, count)
     return counter
 
 
 class Shop:
-    """What customers may ask."""
+    """The shop's RPC handlers for customers."""
 
     def __init__(self, process: Process, stock: Stock, book: Book) -> None:
         self._process = process
         self._stock = stock
-        self._book = book
+        self._database = book
         self._confirmed = asyncio.Event()
-        self._confirmed.set()  # by an earlier life, perhaps
+        self._confirmed.set()  # orders from before a restart may still be unsent
 
     async def buy(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         order = args["order"]
         try:
-            sold = self._book.has(order) or await self._stock.sell(order)
+            sold = self._database.has(order) or await self._stock.sell(order)
         except Refused:
             return UNAVAILABLE, {"certain": True}
         except Undecided:
             return UNAVAILABLE, {"certain": False}
         if not sold:
             return SOLD_OUT, {}
-        self._book.confirm(order)
+        self._database.confirm(order)
         self._confirmed.set()
         await self._process.failpoint("shop.before_answer", order=order)
         return OK, {}
 
     async def look(self, _args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        """The product's page."""
+        """Return the stock that the product page shows."""
         try:
             return OK, await self._stock.look()
         except Refused:
             return UNAVAILABLE, {}
 
     async def hand_over(self, warehouse: Caller) -> None:
-        """Every order that was confirmed, until the warehouse has it."""
+        """Forward each confirmed order to the warehouse, retrying until it is acknowledged."""
         while True:
             await self._confirmed.wait()
             self._confirmed.clear()
-            for order in self._book.unsent():
+            for order in self._database.unsent():
                 await warehouse.call_until_answered("pack", order=order, shop=self._process.name)
-                self._book.sent(order)
+                self._database.sent(order)

@@ -1,8 +1,8 @@
-"""The warehouse: twenty units on a shelf, and a ledger of which order got which.
+"""The warehouse: it assigns each physical unit to at most one order. It is the same in both variants.
 
-Law 1: a unit goes to one order, whoever sold it. What was sold and is not there is written down as that.
+The ledger records each order as "packed" with its unit, or as "missing" if the stock has run out.
 
-Args: `units`.
+Process args: `units` (the initial stock).
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ class Warehouse:
         self._ledger = ledger
 
     async def pack(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        """Once for each order, however often a shop hands it over."""
+        """Assign a unit to an order. Repeated requests for the same order are ignored."""
         order = args["order"]
         shop = args["shop"]
         if order not in self._orders:
