@@ -1,1 +1,1 @@
-"""Incident 04."""
+"""Incident 4: an election timeout below the round-trip time causes endless Raft elections during a network flap."""

@@ -1,9 +1,16 @@
-"""A client of a key-value store: writes and now and then reads, at a steady pace, one after the other, each with an exact record.
+"""A client of the Raft key-value store that issues sequential writes and occasional reads at a steady pace.
 
-Law 1: it never waits for good times: what is due is asked, and what is not answered in time is given up as undecided.
-Law 2: every value is written once, so that a reader can tell whose it is.
+The client is the same in both variants; they differ in the cluster's election timeout, heartbeat interval and
+CheckQuorum.
 
-Args: `operations` (of all writers: `writer`, `f` "put" or "get", `key`), `every_ms`, `timeout_ms`.
+Invariants:
+- It keeps sending requests during an outage. A write that times out is recorded with an unknown outcome.
+- Every written value is unique, so each read can be matched to its write.
+
+Process args:
+    operations: The workload of all writers: `writer`, `f` ("put" or "get") and `key`.
+    every_ms: The interval between operations.
+    timeout_ms: The timeout per operation.
 """
 
 from __future__ import annotations
@@ -20,7 +27,7 @@ BACKEND = "kv"
 
 
 async def main(process: Process) -> None:
-    # One attempt has the whole time: on a run whose times are stretched, so are the round trips that a read needs.
+    # Give a single attempt the whole timeout: in a time-scaled run, the round trips of a read are scaled too.
     timeout_ms = process.args["timeout_ms"]
     kv = await open_kv(process, BACKEND, timeout_ms=timeout_ms, attempt_ms=timeout_ms)
     writer = Writer(process, kv)
@@ -29,7 +36,7 @@ async def main(process: Process) -> None:
 
 
 class Writer:
-    """Only its own of the operations."""
+    """Runs the operations that the workload assigns to this process."""
 
     def __init__(self, process: Process, kv: Kv) -> None:
         self._process = process
@@ -43,7 +50,7 @@ class Writer:
         for operation in self._operations:
             await asyncio.sleep(max(0.0, due - loop.time()))
             await (self._put if operation["f"] == "put" else self._get)(operation)
-            # What could not be asked while it waited is not saved up: a burst afterwards would be another workload.
+            # Do not catch up after a slow request: the resulting burst would change the workload.
             due = max(due + self._every_s, loop.time())
 
     async def _put(self, operation: dict[str, Any]) -> None:
@@ -64,11 +71,11 @@ class Writer:
         value = {"key": operation["key"]}
         index = history.invoke("get", value)
         try:
-            held = await self._kv.get(self._key(operation))
+            entry = await self._kv.get(self._key(operation))
         except Refused as error:
             history.fail(index, "get", {**value, "error": str(error)})
         else:
-            history.ok(index, "get", {**value, "value": None if held is None else held.value})
+            history.ok(index, "get", {**value, "value": None if entry is None else entry.value})
 
     def _key(self, operation: dict[str, Any]) -> str:
         return f"{self._process.key_prefix}{operation['key']}"

@@ -1,7 +1,9 @@
-"""Judges by what the writers heard: half seconds of the flap in which no write was answered, once they are more than 1.5 s in all; and
-whether what they heard is linearizable.
+"""Oracle: check the writers' histories for write availability and linearizability.
 
-It was a trial only if the links were bad for as long as they should be, somebody led before, and every writer kept asking.
+Violations: each half second of the network flap without an acknowledged write, if such gaps total more than 1.5 s, and
+any operation that is not linearizable.
+
+Coverage: the flap lasted its full duration, there was a leader before it, and every writer kept sending requests.
 """
 
 from __future__ import annotations
@@ -22,12 +24,12 @@ NODES = ("kv1", "kv2", "kv3", "kv4", "kv5")
 FLAP_MS = 10_000
 WINDOW_MS = 500
 BUDGET_MS = 1_500
-ASKED_MIN = 15  # by each writer in the flap: with one answer in 500 ms at the slowest, it asks twenty times
+ASKED_MIN = 15  # requests per writer during the flap; with a 500 ms timeout, a writer sends at least 20
 DELAYED_MIN = 500
 
 
 class Flap(msgspec.Struct, frozen=True):
-    """When all nodes had bad links, and the records that say so."""
+    """The interval in which all nodes had slow links, and the locations of the fault records that delimit it."""
 
     begin_ns: int
     end_ns: int
@@ -39,57 +41,58 @@ class Flap(msgspec.Struct, frozen=True):
 
 def judge(records: Records, params: Params) -> Judgement:
     history = sorted((line for writer in WRITERS for line in records.history(writer)), key=lambda line: line["time"])
-    flap = _flap(records, params.scale)
-    found = judge_operations(_operations(history))
+    flap = _find_flap(records, params.scale)
+    result = judge_operations(_operations(history))
     coverage = {
         "the network flap lasted 10 s": flap is not None
         and flap.end_ns - flap.begin_ns >= FLAP_MS * params.scale * 1e6 * 0.99,
-        "a leader acknowledged writes before the flap": flap is not None and _led_before(records, history, flap),
+        "a leader acknowledged writes before the flap": flap is not None and _had_leader_before(records, history, flap),
         "every writer kept sending requests": flap is not None
         and all(_requests_during_flap(records, writer, flap) >= ASKED_MIN for writer in WRITERS),
         "at least 500 messages were delayed": flap is not None and _messages_during_flap(records, flap) >= DELAYED_MIN,
-        "the linearizability check was conclusive": not found.undecided,
+        "the linearizability check was conclusive": not result.undecided,
     }
-    violations = [_not_linearizable(one, history) for one in found.findings]
-    if found.verdict != LINEARIZABLE and not violations:
+    violations = [_not_linearizable(one, history) for one in result.findings]
+    if result.verdict != LINEARIZABLE and not violations:
         coverage["the linearizability check was conclusive"] = False
     if flap is None:
         return Judgement(tuple(violations), coverage, {})
     gaps = list(_gaps(history, flap, WINDOW_MS * params.scale * 1e6))
     lost_ns = sum(until.data["time"] - since.data["time"] for since, until in gaps)
     if lost_ns > BUDGET_MS * params.scale * 1e6:
-        violations += [evidence for gap in gaps for evidence in _windows(*gap, flap, WINDOW_MS * params.scale * 1e6)]
+        violations += [
+            evidence for gap in gaps for evidence in _gap_evidence(*gap, flap, WINDOW_MS * params.scale * 1e6)
+        ]
     return Judgement(
         tuple(violations), coverage, {"no_write_s": round(lost_ns / 1e9, 2), **_metrics(records, history, flap)}
     )
 
 
-def _flap(records: Records, scale: float) -> Flap | None:
-    """From the moment when the last node acts by the slow links to that when the last one does not."""
-    slow = [
-        line for line in records.faults() if line["do"] == "slow" and line["on"] != HAND
-    ]  # the card's, not somebody's own
+def _find_flap(records: Records, scale: float) -> Flap | None:
+    """Return the interval between the slow-link fault taking effect on all nodes and ending on all nodes."""
+    # Use only the incident spec's faults, not manually injected ones.
+    slow = [line for line in records.faults() if line["do"] == "slow" and line["on"] != HAND]
     steps = {line["phase"]: line for line in slow if line["ms"] >= FLAP_MS * scale}
     if "landed" not in steps or "ended" not in steps:
         return None
     return Flap(steps["landed"]["mono_ns"], steps["ended"]["mono_ns"], (steps["landed"].where, steps["ended"].where))
 
 
-def _answered(history: list[Line]) -> list[Line]:
+def _acked_writes(history: list[Line]) -> list[Line]:
     return [line for line in history if line["type"] == "ok" and line["f"] == "put"]
 
 
 def _gaps(history: list[Line], flap: Flap, window_ns: float) -> Iterator[tuple[Line, Line]]:
-    """Stretches of the flap, of a window or more, between two answered writes; its own ends count as such."""
+    """Yield the gaps of at least one window between acknowledged writes. The flap's start and end also bound gaps."""
     ends = [Line(where, {"time": at_ns}) for where, at_ns in zip(flap.where, (flap.begin_ns, flap.end_ns), strict=True)]
-    answered = [line for line in _answered(history) if flap.holds(line["time"])]
-    for since, until in pairwise([ends[0], *answered, ends[1]]):
+    acked = [line for line in _acked_writes(history) if flap.holds(line["time"])]
+    for since, until in pairwise([ends[0], *acked, ends[1]]):
         if until["time"] - since["time"] >= window_ns:
             yield since, until
 
 
-def _windows(since: Line, until: Line, flap: Flap, window_ns: float) -> list[Evidence]:
-    """One for every whole window of a gap."""
+def _gap_evidence(since: Line, until: Line, flap: Flap, window_ns: float) -> list[Evidence]:
+    """Return one violation for each full window in a gap."""
     count = int((until["time"] - since["time"]) // window_ns)
     begins_s = [(since["time"] - flap.begin_ns + i * window_ns) / 1e9 for i in range(count)]
     length_s = window_ns / 1e9
@@ -104,13 +107,13 @@ def _windows(since: Line, until: Line, flap: Flap, window_ns: float) -> list[Evi
     ]
 
 
-# ------------------------------------------------------------------------------------------------------------ coverage
+# Coverage and metrics
 
 
-def _led_before(records: Records, history: list[Line], flap: Flap) -> bool:
+def _had_leader_before(records: Records, history: list[Line], flap: Flap) -> bool:
     roles = [line for node in NODES for line in records.trace(node, "raft.role") if line["mono_ns"] < flap.begin_ns]
     return any(line["role"] == "leader" for line in roles) and any(
-        line["time"] < flap.begin_ns for line in _answered(history)
+        line["time"] < flap.begin_ns for line in _acked_writes(history)
     )
 
 
@@ -119,7 +122,7 @@ def _requests_during_flap(records: Records, writer: str, flap: Flap) -> int:
 
 
 def _messages_during_flap(records: Records, flap: Flap) -> int:
-    """Messages that nodes sent in the flap, by their own count: each of them was late."""
+    """Count the messages that the nodes reported sending during the flap. All of them were delayed."""
     total = 0
     for node in NODES:
         counts = [line["sent"] for line in records.trace(node, "raft.state") if flap.holds(line["mono_ns"])]
@@ -131,31 +134,36 @@ def _metrics(records: Records, history: list[Line], flap: Flap) -> dict[str, int
     terms = [
         line["term"] for node in NODES for line in records.trace(node, "raft.state") if flap.holds(line["mono_ns"])
     ]
-    times = [line["time"] for line in _answered(history) if flap.holds(line["time"])]
+    times = [line["time"] for line in _acked_writes(history) if flap.holds(line["time"])]
     longest_ns = max(after - before for before, after in pairwise([flap.begin_ns, *times, flap.end_ns]))
-    raised = max(terms, default=0) - min(terms, default=0)
+    term_increase = max(terms, default=0) - min(terms, default=0)
     return {
         "answered": len(times),
         "longest_gap_ms": round(longest_ns / 1e6),
-        "terms": raised,
+        "terms": term_increase,
         "messages": _messages_during_flap(records, flap),
     }
 
 
-# ------------------------------------------------------------------------------------------------------- linearizability
+# Linearizability
 
 
 def _operations(history: list[Line]) -> Operations:
-    """Of a history in the order of time. Each call is a client of its own: one that is given up leaves its client busy."""
+    """Convert a time-ordered history into checker operations.
+
+    Each call gets its own client ID, because a call that timed out would otherwise leave its client busy forever.
+    """
     try:
         return operations_of_entries([_entry(number, line) for number, line in enumerate(history, 1)], "kv")
     except Malformed as malformed:
         raise RecordsBroken(history[malformed.line - 1].where, malformed.reason) from None
 
 
-def _not_linearizable(found: KeyViolation, history: list[Line]) -> Evidence:
-    where = history[found.operation.line - 1].where
-    return Evidence("not_linearizable", (where,), f"{found.key}: {found.operation!r} is not linearizable", subjects=())
+def _not_linearizable(result: KeyViolation, history: list[Line]) -> Evidence:
+    where = history[result.operation.line - 1].where
+    return Evidence(
+        "not_linearizable", (where,), f"{result.key}: {result.operation!r} is not linearizable", subjects=()
+    )
 
 
 def _entry(number: int, line: Line) -> HistoryEntry:

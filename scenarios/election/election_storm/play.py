@@ -1,4 +1,4 @@
-"""Three writers at a steady pace through a flap, and what must follow from timers and round trips alone."""
+"""Workload (three writers at a steady pace) and metamorphic cases that vary the Raft timeouts and link latency."""
 
 from __future__ import annotations
 
@@ -9,13 +9,13 @@ from scenarios.model import Metamorphic
 
 WRITERS = ("w1", "w2", "w3")
 KEYS = 12
-# Enough for seventeen seconds at one every 50 ms; a writer that waits for answers does fewer.
+# Enough for 17 s at one operation per 50 ms. A writer that waits for slow responses runs fewer.
 PER_WRITER = 340
-READS = 5  # one in so many
+READS = 5  # every fifth operation is a read
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
-    """Every writer's operations, in its order. A value names its writer and its number."""
+    """Return each writer's operations in order. Values contain the writer's name and a sequence number."""
     return [_operation(writer, number, rng) for writer in WRITERS for number in range(1, PER_WRITER + 1)]
 
 
@@ -31,7 +31,10 @@ METAMORPHIC = (
         name="timeouts above the round-trip time, without CheckQuorum",
         overrides={"election_ms": "300", "spread": "wide", "heartbeat": "T/3"},
         expect="PASS",
-        why="each election finishes before the next one starts, and followers tolerate a heartbeat that is two intervals late",
+        why=(
+            "each election finishes before the next one starts, "
+            "and followers tolerate a heartbeat that is two intervals late"
+        ),
     ),
     Metamorphic(
         name="longer timeout, narrow range, heartbeat just below the timeout",

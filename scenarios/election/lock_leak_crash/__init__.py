@@ -1,1 +1,1 @@
-"""A worker dies with five holds in its hands, and nobody is left to give them back."""
+"""Incident 3: a worker crashes while it holds five locks without a TTL, and the reserved stock stays unavailable."""

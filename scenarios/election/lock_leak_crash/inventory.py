@@ -1,10 +1,11 @@
-"""The stock: which units there are, and a ledger of what was held, sold, given up and refused.
+"""The inventory service: it lists unsold units and keeps a ledger of holds, sales, releases and rejections.
 
-Law 1: it writes down what it is told and sells to whoever asks: that a unit is sold once is the hold's business.
-Law 2: a line is durable before its caller hears, and a worker tells it of the end of its own hold before it drops the key: so the times
-in this book lie inside those for which the key was there.
+It is the same in both variants. It records every sale that is requested; only the holds prevent selling a unit twice.
 
-Args: `skus` and `units` of each.
+A record is durable before the response is sent, and a worker reports the end of its hold before deleting the key. Each
+hold's interval in the ledger therefore starts after the key was set and ends before the worker deletes it.
+
+Process args: `skus` (the number of products), `units` (the units per product).
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from scenarios.kit.calls import OK, serve
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
 
-GONE = 409  # it was sold before
+GONE = 409  # the unit is already sold
 ENDS = ("released", "lost", "reaped")
 
 
@@ -29,7 +30,7 @@ async def main(process: Process) -> None:
 
 
 class Inventory:
-    """Its methods are what workers may ask."""
+    """The inventory's RPC handlers for workers."""
 
     def __init__(self, skus: int, units: int, ledger: Ledger) -> None:
         self._unsold = {
@@ -38,34 +39,34 @@ class Inventory:
         self._ledger = ledger
 
     async def stock(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        """What is left to sell, whoever holds it."""
+        """Return a product's unsold units, including those that are held."""
         return OK, {"units": self._unsold[args["sku"]]}
 
     async def held(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        """Somebody has the hold on a unit. 409 when it went while he took it."""
+        """Record a new hold. Respond with 409 if the unit was sold in the meantime."""
         if args["unit"] not in self._unsold[_sku(args["unit"])]:
             return GONE, {}
-        return await self._write("held", args)
+        return await self._record("held", args)
 
     async def sell(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         left = self._unsold[_sku(args["unit"])]
         if args["unit"] in left:
             left.remove(args["unit"])
-        return await self._write("sold", args)
+        return await self._record("sold", args)
 
     async def end(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        """Of a hold, without a sale: how is one of `ENDS`."""
+        """Record that a hold ended without a sale. `how` is one of `ENDS`."""
         assert args["how"] in ENDS
-        return await self._write(args["how"], args)
+        return await self._record(args["how"], args)
 
     async def refuse(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        """Nothing could be held of what a shopper wanted."""
+        """Record that a purchase was rejected because no unit could be held."""
         await self._ledger.append(
             "refused", sku=args["sku"], purchase=args["purchase"], left=len(self._unsold[args["sku"]])
         )
         return OK, {}
 
-    async def _write(self, kind: str, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+    async def _record(self, kind: str, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         await self._ledger.append(kind, unit=args["unit"], owner=args["owner"], purchase=args.get("purchase", ""))
         return OK, {}
 

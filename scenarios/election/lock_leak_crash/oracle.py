@@ -1,11 +1,14 @@
-"""Judges by the stock's ledger, the dump of the lock server's keys, and the parent's word on who was alive.
+"""Oracle: check the inventory's ledger and the Redis key dump against the supervisor's process exits.
 
-Bad is: a unit that at the end is still held by somebody long dead; a shopper who was refused while a unit was so stranded; a unit that
-was sold twice, or in the hands of two living owners at once; a sale that only one side knows of, the stock or the shopper. Long is three
-seconds: until then the holds of the dead may take to expire.
+Violations:
+- A unit is still held at the end by a process that exited more than three seconds earlier (the time allowed for holds
+  to expire).
+- A purchase is rejected while a unit is stranded in that way.
+- A unit is sold twice, or held by two running owners at once.
+- The ledger and the shopper disagree about a sale.
 
-It was a trial only if w1 died with exactly five units in its hands, one checkout took longer than two lives of a hold, and many asked for
-what w1 had held.
+Coverage: w1 exited with exactly five holds, one checkout took more than twice the TTL, and w1's product was requested
+repeatedly afterwards.
 """
 
 from __future__ import annotations
@@ -27,14 +30,14 @@ def judge(records: Records, params: Params) -> Judgement:
     ledger = records.ledger("inventory")
     dump = records.ledger("dump")
     limit_ns = round(LIMIT_NS * params.scale)
-    deaths = _deaths(records)
-    spans = _spans(ledger)
+    deaths = _exit_times(records)
+    spans = _hold_spans(ledger)
     violations = (
         *_stranded(dump, deaths, limit_ns),
-        *_refused(ledger, spans, deaths, limit_ns),
+        *_rejected_for_stranded_unit(ledger, spans, deaths, limit_ns),
         *_sold_twice(ledger),
         *_held_twice(spans, deaths),
-        *_answers_unlike_ledger(records.history("shopper"), ledger),
+        *_mismatched_sales(records.history("shopper"), ledger),
     )
     died_ns = _first_death(records)
     late = [
@@ -54,13 +57,13 @@ def judge(records: Records, params: Params) -> Judgement:
         "refused": sum(line["kind"] == "refused" for line in ledger),
         "keys_at_end": sum(line["kind"] == "key" for line in dump),
     }
-    wanted = {purchase["id"] for purchase in records.truth()["workload"]}
-    finished = {"every purchase has a recorded outcome": wanted <= _outcomes(records.history("shopper")).keys()}
+    expected = {purchase["id"] for purchase in records.truth()["workload"]}
+    finished = {"every purchase has a recorded outcome": expected <= _outcomes(records.history("shopper")).keys()}
     return Judgement(violations, coverage, metrics, finished=finished)
 
 
-class _Span:
-    """One hold, as the ledger has it: from the line `held` to the line that ended it, or for ever."""
+class _HoldSpan:
+    """The interval of one hold in the ledger, from its "held" record to the record that ended it, if any."""
 
     def __init__(self, held: Line) -> None:
         self.held = held
@@ -74,20 +77,20 @@ class _Span:
         return 0 if self.until_ns == _NEVER else self.until_ns - self.from_ns
 
 
-def _spans(ledger: list[Line]) -> list[_Span]:
-    spans: list[_Span] = []
-    standing: dict[tuple[str, str], _Span] = {}
+def _hold_spans(ledger: list[Line]) -> list[_HoldSpan]:
+    spans: list[_HoldSpan] = []
+    active: dict[tuple[str, str], _HoldSpan] = {}
     for line in ledger:
         if line["kind"] == "held":
-            spans.append(_Span(line))
-            standing[line["unit"], line["owner"]] = spans[-1]
-        elif line["kind"] in _ENDS and (line["unit"], line["owner"]) in standing:
-            standing.pop((line["unit"], line["owner"])).until_ns = line["mono_ns"]
+            spans.append(_HoldSpan(line))
+            active[line["unit"], line["owner"]] = spans[-1]
+        elif line["kind"] in _ENDS and (line["unit"], line["owner"]) in active:
+            active.pop((line["unit"], line["owner"])).until_ns = line["mono_ns"]
     return spans
 
 
-def _deaths(records: Records) -> dict[str, int]:
-    """A life (`w1/4711`) -> when its parent reaped it."""
+def _exit_times(records: Records) -> dict[str, int]:
+    """Map each worker process (`w1/4711`) to the time at which the supervisor recorded its exit."""
     return {
         f"{line['process']}/{line['pid']}": line["mono_ns"]
         for line in records.supervisor()
@@ -100,14 +103,14 @@ def _died_ns(owner: str, deaths: dict[str, int]) -> int:
 
 
 def _first_death(records: Records) -> int:
-    """Of the victim, by a fault that landed. `_NEVER` when none did."""
+    """Return the victim's first exit time, or `_NEVER` if no fault was injected into it."""
     hit = any(line["target"] == VICTIM and line["phase"] == "landed" for line in records.faults())
     ends = records.deaths(VICTIM)
     return ends[0] if hit and ends else _NEVER
 
 
 def _units_held_at_death(records: Records, died_ns: int) -> set[str]:
-    """What the victim had taken in its first life, and not sold."""
+    """Return the units that the victim had acquired but not sold before its first exit."""
     taken = {line["unit"] for line in records.trace(VICTIM, "hold.taken") if line["mono_ns"] < died_ns < _NEVER}
     sold = {
         line["unit"] for line in records.ledger("inventory") if line["kind"] == "sold" and line["mono_ns"] < died_ns
@@ -120,7 +123,7 @@ def _units() -> set[str]:
 
 
 def _stranded(dump: list[Line], deaths: dict[str, int], limit_ns: int) -> list[Evidence]:
-    """By the keys: whoever has them died too long ago."""
+    """Return a violation for each remaining hold whose owner exited more than `limit_ns` before the dump."""
     return [
         Evidence(
             "stranded_unit",
@@ -135,8 +138,10 @@ def _stranded(dump: list[Line], deaths: dict[str, int], limit_ns: int) -> list[E
     ]
 
 
-def _refused(ledger: list[Line], spans: list[_Span], deaths: dict[str, int], limit_ns: int) -> list[Evidence]:
-    found = []
+def _rejected_for_stranded_unit(
+    ledger: list[Line], spans: list[_HoldSpan], deaths: dict[str, int], limit_ns: int
+) -> list[Evidence]:
+    violations = []
     for line in ledger:
         if line["kind"] != "refused":
             continue
@@ -145,13 +150,16 @@ def _refused(ledger: list[Line], spans: list[_Span], deaths: dict[str, int], lim
             None,
         )
         if span is not None:
-            text = f"{line['purchase']}: purchase of {line['sku']} rejected while {span.unit} was held by exited process {span.owner}"
-            found.append(Evidence("refused_for_a_stranded_unit", (line.where, span.held.where), text, subjects=()))
-    return found
+            text = (
+                f"{line['purchase']}: purchase of {line['sku']} rejected "
+                f"while {span.unit} was held by exited process {span.owner}"
+            )
+            violations.append(Evidence("refused_for_a_stranded_unit", (line.where, span.held.where), text, subjects=()))
+    return violations
 
 
-def _blocks_shopper(span: _Span, spans: list[_Span], refused: Line, from_ns: int) -> bool:
-    """Whether this hold of somebody dead stood in the shopper's way: nobody had ended it, and nobody had taken the unit since."""
+def _blocks_shopper(span: _HoldSpan, spans: list[_HoldSpan], refused: Line, from_ns: int) -> bool:
+    """Return whether a dead owner's hold blocked a purchase: it had not ended, and the unit was not held again."""
     now_ns = refused["mono_ns"]
     if not span.unit.startswith(f"{refused['sku']}.") or not from_ns < now_ns < span.until_ns:
         return False
@@ -171,45 +179,52 @@ def _sold_twice(ledger: list[Line]) -> list[Evidence]:
     ]
 
 
-def _held_twice(spans: list[_Span], deaths: dict[str, int]) -> list[Evidence]:
-    """Two who both lived and both had not let go."""
-    found = []
+def _held_twice(spans: list[_HoldSpan], deaths: dict[str, int]) -> list[Evidence]:
+    """Return a violation for each hold that began while a running owner still held the same unit."""
+    violations = []
     for i, span in enumerate(spans):
         until_ns = min(span.until_ns, _died_ns(span.owner, deaths))
         for other in spans[i + 1 :]:
             if other.unit == span.unit and other.from_ns < until_ns:
                 text = f"{span.unit}: held by {other.owner} while {span.owner} was running and had not released it"
-                found.append(Evidence("held_twice", (span.held.where, other.held.where), text, subjects=(span.unit,)))
-    return found
+                violations.append(
+                    Evidence("held_twice", (span.held.where, other.held.where), text, subjects=(span.unit,))
+                )
+    return violations
 
 
 def _outcomes(history: list[Line]) -> dict[str, Line]:
-    """Purchase -> what its shopper heard, silence included. Each is asked for once."""
-    asked = {line["index"]: line["value"]["purchase"] for line in history if line["type"] == "invoke"}
-    return {asked[line["index"]]: line for line in history if line["type"] != "invoke" and line["index"] in asked}
+    """Map each purchase to its completion record, including unknown outcomes. Purchases are not retried."""
+    requested = {line["index"]: line["value"]["purchase"] for line in history if line["type"] == "invoke"}
+    return {
+        requested[line["index"]]: line for line in history if line["type"] != "invoke" and line["index"] in requested
+    }
 
 
-def _answers_unlike_ledger(history: list[Line], ledger: list[Line]) -> list[Evidence]:
-    """What shoppers were told against what the stock wrote down. Who has not heard yet may still hear."""
-    asked = {line["value"]["purchase"] for line in history if line["type"] == "invoke"}
-    heard = _outcomes(history)
+def _mismatched_sales(history: list[Line], ledger: list[Line]) -> list[Evidence]:
+    """Compare the shoppers' responses with the ledger's sales. Purchases that are still pending are skipped."""
+    requested = {line["value"]["purchase"] for line in history if line["type"] == "invoke"}
+    outcomes = _outcomes(history)
     sold = {line["purchase"]: line for line in ledger if line["kind"] == "sold"}
-    found = [
+    violations = [
         Evidence(
             "sale_without_a_line",
             (line.where,),
             f"{purchase}: confirmed by the worker, but missing from the ledger",
             subjects=(),
         )
-        for purchase, line in heard.items()
+        for purchase, line in outcomes.items()
         if line["type"] == "ok" and purchase not in sold
     ]
     for purchase, line in sold.items():
-        if purchase not in asked:
-            found.append(
+        if purchase not in requested:
+            violations.append(
                 Evidence("sale_without_a_buyer", (line.where,), f"{purchase}: sold but never requested", subjects=())
             )
-        elif purchase in heard and heard[purchase]["type"] != "ok":
-            text = f"{purchase}: sold, but the shopper received {'an error' if heard[purchase]['type'] == 'fail' else 'no response'}"
-            found.append(Evidence("sale_without_a_buyer", (line.where, heard[purchase].where), text, subjects=()))
-    return found
+        elif purchase in outcomes and outcomes[purchase]["type"] != "ok":
+            received = "an error" if outcomes[purchase]["type"] == "fail" else "no response"
+            text = f"{purchase}: sold, but the shopper received {received}"
+            violations.append(
+                Evidence("sale_without_a_buyer", (line.where, outcomes[purchase].where), text, subjects=())
+            )
+    return violations

@@ -1,6 +1,7 @@
-"""Eighty shoppers for forty units: five of them are with w1 when it dies, twenty want the same thing afterwards, one takes his time.
+"""Workload (80 purchases for 40 units) and metamorphic cases that vary the TTL, heartbeat and crash cleanup.
 
-Times and lengths are in ticks of a tenth of a second, which the run's scale stretches.
+Five purchases are in progress on w1 when it crashes, twenty request the same product afterwards, and one has a long
+checkout. Times and durations are in ticks of 100 ms, multiplied by the run's time scale.
 """
 
 from __future__ import annotations
@@ -14,30 +15,30 @@ UNITS = 5
 HELD_SKU = "sku3"
 LONG_SKU = "sku5"
 CRASH_AT = 10
-# Two while the holds of the dead may still be there, and eighteen long after.
+# Two purchases before the crashed worker's holds can have expired, and 18 well afterwards.
 AFTERWARDS = (15, 25, *(45 + 4 * i for i in range(18)))
 LONG_AT = 20
 LONG_CHECKOUT = 50
 DURING_THE_LONG_ONE = (50, 60)
 OTHERS = 52
 _END = 118
-_LIVING = ("w2", "w3", "w4")
+_SURVIVORS = ("w2", "w3", "w4")
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
-    """Purchases in the order of their times. w1 has no other than the five before it dies, so its fifth hold is the fifth of sku3."""
-    wanted: list[tuple[int, str, str, int]] = [(CRASH_AT, HELD_SKU, "w1", 3)] * UNITS
-    wanted += [(at, HELD_SKU, rng.choice(_LIVING), rng.randint(2, 4)) for at in AFTERWARDS]
-    wanted += [(LONG_AT, LONG_SKU, "w2", LONG_CHECKOUT)]
-    wanted += [(at, LONG_SKU, "w3", 2) for at in DURING_THE_LONG_ONE]
+    """Return the purchases in time order. Before its crash, w1 receives only the five for sku3."""
+    purchases: list[tuple[int, str, str, int]] = [(CRASH_AT, HELD_SKU, "w1", 3)] * UNITS
+    purchases += [(at, HELD_SKU, rng.choice(_SURVIVORS), rng.randint(2, 4)) for at in AFTERWARDS]
+    purchases += [(LONG_AT, LONG_SKU, "w2", LONG_CHECKOUT)]
+    purchases += [(at, LONG_SKU, "w3", 2) for at in DURING_THE_LONG_ONE]
     for _ in range(OTHERS):
         at = rng.randint(0, _END)
-        worker = rng.choice(_LIVING if at < LONG_CHECKOUT else ("w1", *_LIVING))
-        wanted.append((at, f"sku{rng.choice((1, 2, 4, 6, 7, 8))}", worker, rng.randint(2, 4)))
-    wanted.sort(key=lambda purchase: purchase[0])
+        worker = rng.choice(_SURVIVORS if at < LONG_CHECKOUT else ("w1", *_SURVIVORS))
+        purchases.append((at, f"sku{rng.choice((1, 2, 4, 6, 7, 8))}", worker, rng.randint(2, 4)))
+    purchases.sort(key=lambda purchase: purchase[0])
     return [
         {"id": f"p-{number:02}", "at": at, "sku": sku, "worker": worker, "checkout": checkout}
-        for number, (at, sku, worker, checkout) in enumerate(wanted, 1)
+        for number, (at, sku, worker, checkout) in enumerate(purchases, 1)
     ]
 
 
@@ -86,7 +87,10 @@ METAMORPHIC = (
         name="cleanup by other workers",
         overrides={"crash_cleanup": "reaper"},
         expect="PASS",
-        why="other workers release the holds when the owner's lease expires; the TTL applies to the process instead of each key",
+        why=(
+            "other workers release the holds when the owner's lease expires; "
+            "the TTL applies to the process instead of each key"
+        ),
     ),
     Metamorphic(
         name="separate SETNX and EXPIRE",

@@ -1,7 +1,8 @@
-"""Clean-up by the living: each worker says that it lives, and gives back the holds of those who have stopped saying so.
+"""Crash cleanup by peers (`crash_cleanup=reaper`): workers release the holds of any worker whose lease has expired.
 
-Law 1: a hold goes only if its owner's life has ended in the lock server's eyes, and is compared while it goes.
-Law 2: no worker takes a hold before its first beat.
+Invariants:
+- A hold is released only after its owner's lease has expired in Redis, and only if the key still has that owner.
+- A worker acquires its lease before it takes any hold.
 """
 
 from __future__ import annotations
@@ -11,26 +12,26 @@ import asyncio
 from scenarios.election.lock_leak_crash.holds import Holds
 from scenarios.kit.calls import Caller
 
-BEATS = 4  # in the time for which a life is believed in without one
+BEATS = 4  # lease renewals per lease TTL
 
 
 class Reaper:
-    """`life` is `w1/4711`; the owners of its holds begin with it."""
+    """Renews this worker's lease and reaps orphaned holds. `life` (`w1/4711`) is the prefix of its owner tokens."""
 
     def __init__(self, life: str, holds: Holds, inventory: Caller, alive_ms: float) -> None:
         self._life = life
         self._holds = holds
         self._inventory = inventory
-        self._alive_ms = round(alive_ms)
+        self._lease_ms = round(alive_ms)
 
     async def open(self, tasks: asyncio.TaskGroup) -> None:
-        await self._holds.beat(self._life, self._alive_ms)
-        tasks.create_task(self._go_on())
+        await self._holds.beat(self._life, self._lease_ms)
+        tasks.create_task(self._renew_and_reap())
 
-    async def _go_on(self) -> None:
+    async def _renew_and_reap(self) -> None:
         while True:
-            await asyncio.sleep(self._alive_ms / 1_000 / BEATS)
-            await self._holds.beat(self._life, self._alive_ms)
+            await asyncio.sleep(self._lease_ms / 1_000 / BEATS)
+            await self._holds.beat(self._life, self._lease_ms)
             await self._reap()
 
     async def _reap(self) -> None:

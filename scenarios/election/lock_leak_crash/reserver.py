@@ -1,10 +1,15 @@
-"""A reservation worker: it holds a unit for a shopper while he checks out, sells it, and drops the hold.
+"""A checkout worker: it holds a unit during a shopper's checkout, sells it, and releases the hold.
 
-Law 1: an owner is one purchase of one life of one worker (`w1/4711/3`): a worker that was started again is somebody else.
-Law 2: what it knows of its holds it knows in memory: a new life knows nothing of the old one's.
+Broken: holds have no TTL, so they leak when the worker crashes. Fixed: holds have a TTL, are renewed by a heartbeat,
+and are used only if they still carry the worker's owner token.
 
-Args: `ttl_ms`, `tick_ms` (the unit of a checkout's length), `alive_ms` (how long a life is believed in without a beat). Toggles: `ttl`,
-`heartbeat`, `owner_token`, `crash_cleanup`, `atomic`.
+An owner token identifies one purchase in one process (`w1/4711/3`: name, PID, purchase). Holds are tracked only in
+memory, so a restarted worker is a new owner and knows nothing of its earlier holds.
+
+Process args: `ttl_ms` (the hold TTL), `tick_ms` (the unit of checkout durations), `alive_ms` (the worker's lease TTL,
+for the reaper).
+
+Settings: `ttl`, `heartbeat`, `owner_token`, `crash_cleanup`, `atomic`.
 """
 
 from __future__ import annotations
@@ -27,7 +32,7 @@ LOST = 410
 
 async def main(process: Process) -> None:
     holds = await Holds.open(process.backends["redis"][0], process.key_prefix)
-    inventory = Caller(process.socket_of("inventory"))  # connects when it is first needed: servers start in no order
+    inventory = Caller(process.socket_of("inventory"))  # connects lazily, because servers start in any order
     worker = Reserver(process, holds, inventory)
     if process.toggle("crash_cleanup") == "reaper":
         await Reaper(worker.life, holds, inventory, process.args["alive_ms"]).open(process.tasks)
@@ -38,18 +43,18 @@ async def main(process: Process) -> None:
 
 
 class Reserver:
-    """Its method is what shoppers may ask."""
+    """The worker's RPC handler for shoppers, and the holds that it has in progress."""
 
     def __init__(self, process: Process, holds: Holds, inventory: Caller) -> None:
         self._process = process
         self._holds = holds
         self._inventory = inventory
-        self._held: dict[str, tuple[str, asyncio.Task[Any]]] = {}  # unit -> owner and checkout, of what is in progress
+        self._held: dict[str, tuple[str, asyncio.Task[Any]]] = {}  # unit -> (owner token, checkout task)
         self._purchases = 0
         self.life = f"{process.name}/{os.getpid()}"
 
     async def purchase(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        """Hold, wait for the shopper, sell. 409 when there is nothing to hold, 410 when the hold went during the checkout."""
+        """Hold a unit during checkout and sell it. Respond with 409 if none is free, or 410 if the hold was lost."""
         purchase = args["purchase"]
         sku = args["sku"]
         self._purchases += 1
@@ -72,18 +77,17 @@ class Reserver:
                 continue
             if (await self._inventory.call("held", unit=unit, owner=owner, purchase=purchase)).status == OK:
                 return str(unit)
-            await self._holds.drop(
-                unit, self._owner_to_compare(owner)
-            )  # sold between our look at the stock and our hold
+            # The unit was sold between reading the stock and taking the hold.
+            await self._holds.drop(unit, self._owner_to_compare(owner))
         return None
 
     async def _take_hold(self, unit: str, owner: str) -> bool:
         ttl_ms = self._ttl_ms()
-        in_one = self._process.toggle("atomic") == "on"
-        if not await self._holds.take(unit, owner, ttl_ms if in_one else None):
+        atomic = self._process.toggle("atomic") == "on"
+        if not await self._holds.take(unit, owner, ttl_ms if atomic else None):
             return False
         self._process.trace("hold.taken", unit=unit, owner=owner)
-        if not in_one:
+        if not atomic:
             await self._process.failpoint("inv.before_expire", unit=unit, owner=owner)
             if ttl_ms is not None:
                 await self._holds.extend(unit, ttl_ms, self._owner_to_compare(owner))
@@ -102,14 +106,14 @@ class Reserver:
 
     @asynccontextmanager
     async def _extended_hold(self, unit: str, owner: str) -> AsyncIterator[None]:
-        """With `heartbeat` the hold is extended every third of its life for as long as the body runs."""
-        beating = self._process.tasks.create_task(self._beat(unit, owner))
+        """Renew the hold every TTL/3 while the body runs, if `heartbeat` is on."""
+        heartbeat = self._process.tasks.create_task(self._renew_periodically(unit, owner))
         try:
             yield
         finally:
-            beating.cancel()
+            heartbeat.cancel()
 
-    async def _beat(self, unit: str, owner: str) -> None:
+    async def _renew_periodically(self, unit: str, owner: str) -> None:
         while True:
             await asyncio.sleep(self._process.args["ttl_ms"] / 3_000)
             ttl_ms = self._ttl_ms()
@@ -117,14 +121,14 @@ class Reserver:
                 await self._holds.extend(unit, ttl_ms, self._owner_to_compare(owner))
 
     def clean_up_on_term(self) -> None:
-        """What a process does on its way out, if it is asked to leave. Nobody asks with a SIGKILL."""
+        """Install a SIGTERM handler that releases this worker's holds. It cannot help after SIGKILL."""
 
-        def leave() -> None:
-            self._process.tasks.create_task(self._leave())
+        def on_sigterm() -> None:
+            self._process.tasks.create_task(self._release_and_exit())
 
-        asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, leave)
+        asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, on_sigterm)
 
-    async def _leave(self) -> None:
+    async def _release_and_exit(self) -> None:
         held = list(self._held.items())
         for _, (_, checkout) in held:
             checkout.cancel()
@@ -132,11 +136,11 @@ class Reserver:
             await self._inventory.call("end", how="released", unit=unit, owner=owner)
             await self._holds.drop(unit, owner)
         asyncio.get_running_loop().remove_signal_handler(signal.SIGTERM)
-        signal.raise_signal(signal.SIGTERM)  # so that the parent hears what ended it
+        signal.raise_signal(signal.SIGTERM)  # so that the supervisor sees the original signal
 
     def _ttl_ms(self) -> int | None:
         return round(self._process.args["ttl_ms"]) if self._process.toggle("ttl") == "2s" else None
 
     def _owner_to_compare(self, owner: str) -> str | None:
-        """Whom to compare with; nobody without `owner_token`."""
+        """Return the owner token to check, or None if `owner_token` is off."""
         return owner if self._process.toggle("owner_token") == "on" else None

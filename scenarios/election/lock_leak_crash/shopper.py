@@ -1,6 +1,8 @@
-"""All shoppers: each purchase at its time, to its worker, over a connection of its own.
+"""The shoppers: each purchase is sent to its worker at its scheduled time, on its own connection.
 
-Args: `purchases` (id, at, sku, worker, checkout), `tick_ms` (the unit of their times).
+The traffic is the same in both variants.
+
+Process args: `purchases` (each with `id`, `at`, `sku`, `worker` and `checkout`), `tick_ms` (the unit of their times).
 """
 
 from __future__ import annotations
@@ -14,20 +16,22 @@ from scenarios.kit.process import Process
 
 async def main(process: Process) -> None:
     await process.go()
-    began_s = asyncio.get_running_loop().time()
+    start_s = asyncio.get_running_loop().time()
     async with asyncio.TaskGroup() as shoppers:
         for purchase in process.args["purchases"]:
-            shoppers.create_task(_shop(process, purchase, began_s + purchase["at"] * process.args["tick_ms"] / 1_000))
+            shoppers.create_task(
+                _purchase(process, purchase, start_s + purchase["at"] * process.args["tick_ms"] / 1_000)
+            )
     process.trace("shopper.done")
 
 
-async def _shop(process: Process, purchase: dict[str, Any], at_s: float) -> None:
+async def _purchase(process: Process, purchase: dict[str, Any], at_s: float) -> None:
     await asyncio.sleep(at_s - asyncio.get_running_loop().time())
     value = {"purchase": purchase["id"], "sku": purchase["sku"], "worker": purchase["worker"]}
     index = process.history.invoke("purchase", value)
     worker = Caller(process.socket_of(purchase["worker"]))
     try:
-        answer = await worker.call(
+        response = await worker.call(
             "purchase", purchase=purchase["id"], sku=purchase["sku"], checkout=purchase["checkout"]
         )
     except Unreached as error:
@@ -38,7 +42,7 @@ async def _shop(process: Process, purchase: dict[str, Any], at_s: float) -> None
         return
     finally:
         worker.close()
-    if answer.status == OK:
-        process.history.ok(index, "purchase", {**value, **answer.body})
+    if response.status == OK:
+        process.history.ok(index, "purchase", {**value, **response.body})
     else:
-        process.history.fail(index, "purchase", {**value, "status": answer.status})
+        process.history.fail(index, "purchase", {**value, "status": response.status})

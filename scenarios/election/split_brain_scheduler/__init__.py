@@ -1,1 +1,1 @@
-"""A network parts, both sides elect a scheduler, and every job runs twice."""
+"""Incident 1: during a partition, each side elects a scheduler leader, and jobs run twice."""

@@ -1,6 +1,7 @@
-"""Who is on duty, and what has been done: a lock that expires, and a book beside it in the same store, as schedulers use them.
+"""The schedulers' leader lock and job log, which share one store: Redis (broken variant) or Raft (fixed variant).
 
-Law 1: whoever cannot be asked has said nothing: every method raises `FaultlineError` then, and an acquisition may have happened.
+Every method raises `FaultlineError` if the store does not respond. The operation, including an acquisition, may still
+have taken effect.
 """
 
 from __future__ import annotations
@@ -13,15 +14,15 @@ from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process
 
 NAME = "duty"
-# What a store may take for an answer before somebody else is asked.
+# Timeout for a request to the store.
 PATIENCE_MS = 1_000.0
 
 
 class Duty(Protocol):
-    """`owner` is a value of one term of office, never used again."""
+    """A leader lock with a TTL, and a log of completed jobs. `owner` is unique to one leader term."""
 
     async def acquire(self, owner: str, ttl_ms: int) -> int | None:
-        """The token, or None while somebody is on duty."""
+        """Try to acquire the lock. Return the fencing token, or None if the lock is held."""
 
     async def extend(self, owner: str, ttl_ms: int) -> bool: ...
 
@@ -30,19 +31,19 @@ class Duty(Protocol):
     async def holder(self) -> str | None: ...
 
     async def record(self, entry: str) -> None:
-        """Into the book."""
+        """Add an entry to the job log."""
 
     async def recorded(self) -> set[str]:
-        """All of the book."""
+        """Return all entries of the job log."""
 
 
 class KvDuty:
-    """On a consensus store."""
+    """The leader lock and job log in the Raft key-value store."""
 
     def __init__(self, kv: Kv, prefix: str) -> None:
         self._kv = kv
         self._lock = KvLock(kv, prefix)
-        self._book = f"{prefix}done:"
+        self._log_prefix = f"{prefix}done:"
 
     async def acquire(self, owner: str, ttl_ms: int) -> int | None:
         return await self._lock.acquire(NAME, owner, ttl_ms)
@@ -57,17 +58,17 @@ class KvDuty:
         return await self._lock.holder(NAME)
 
     async def record(self, entry: str) -> None:
-        await self._kv.put(f"{self._book}{entry}", "1")
+        await self._kv.put(f"{self._log_prefix}{entry}", "1")
 
     async def recorded(self) -> set[str]:
-        return {held.key.removeprefix(self._book) for held in await self._kv.prefix(self._book)}
+        return {entry.key.removeprefix(self._log_prefix) for entry in await self._kv.prefix(self._log_prefix)}
 
 
 async def open_duty(process: Process, lock: str, *, replicated: bool) -> Duty:
-    """`lock`: redis or raft. `replicated`: what is written to Redis counts only once a replica has it."""
+    """Open the "redis" or "raft" store. With `replicated`, a Redis write counts only once a replica has it."""
     if lock == "raft":
         return KvDuty(await open_kv(process, "kv", timeout_ms=PATIENCE_MS), process.key_prefix)
-    # Imported here: a quarter of a second that only the processes with a Redis should pay.
+    # Imported lazily: the Redis client takes about 250 ms to load.
     from scenarios.election.split_brain_scheduler.redis_duty import RedisDuty
 
     return RedisDuty(process.backends["redis"], process.key_prefix, NAME, replicated=replicated)

@@ -1,11 +1,12 @@
-"""The mailer: it sends a batch of a job to its recipients, whoever asks, and knows what it has sent.
+"""The mail service: it sends batches of email for the schedulers and records what it has sent.
 
-Law 1: it sends what it is told, again if it is told again: that a job runs once is the schedulers' business.
-Law 2: with `fencing` it refuses who comes with an older token than the newest that it has seen. A token may be shown before anything is
-asked for (`fence`): from then on the past is shut out, and what has been sent can be read without racing it.
-Law 3: a line of its book is durable before anybody hears of it, also of those who ask what was sent.
+It does not deduplicate, so a repeated request is sent again. Broken: it accepts requests from any scheduler. Fixed
+(`fencing=on`): it rejects fencing tokens lower than the highest it has seen. A new leader can register its token with
+`fence` and then read `state` without racing the old leader.
 
-Toggle: `fencing`, hot: read at every request.
+A ledger record is durable before it is acknowledged or appears in `state`.
+
+Settings: `fencing`, read on every request.
 """
 
 from __future__ import annotations
@@ -32,37 +33,37 @@ async def main(process: Process) -> None:
 
 
 class Mailer:
-    """Its methods are what schedulers may ask."""
+    """The mail service's RPC handlers for schedulers."""
 
     def __init__(self, ledger: Ledger, *, fencing: Callable[[], bool]) -> None:
         self._ledger = ledger
         self._fencing = fencing
         self._db = sqlite3.connect(":memory:", isolation_level=None)
         self._db.execute(fence.SCHEMA)
-        self._sent: dict[str, list[int]] = {}  # job and slot -> its batches
-        self._began_ns: int | None = None
+        self._sent: dict[str, list[int]] = {}  # "job@slot" -> batches sent
+        self._start_ns: int | None = None
 
     async def began(self, _args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        """From when on slots are counted: since somebody first asked. The same for all."""
-        self._began_ns = self._began_ns or now_ns()
-        return OK, {"mono_ns": self._began_ns}
+        """Return the start time of slot 0, which the first call sets for all schedulers."""
+        self._start_ns = self._start_ns or now_ns()
+        return OK, {"mono_ns": self._start_ns}
 
     async def fence(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        """Nobody with an older token from now on."""
-        seen = self._seen_newer(args["token"])
+        """Register a fencing token, so that lower tokens are rejected from now on."""
+        seen = self._check_token(args["token"])
         if seen is not None:
             return STALE, {"seen": seen}
         await self._ledger.append("fenced", token=args["token"], caller=args["caller"])
         return OK, {}
 
     async def state(self, _args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        """What has been sent: job and slot ("tick@4") -> batches."""
+        """Return the batches sent for each job and slot, with keys such as "tick@4"."""
         return OK, {"sent": self._sent}
 
     async def execute(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        """Send one batch of a job: to recipients `first` to `last`. 412 when the gate has seen a newer token."""
+        """Send one batch to recipients `first` to `last`. Respond with 412 if the fencing token is stale."""
         line = {name: args[name] for name in ("job", "slot", "batch", "first", "last", "token", "caller")}
-        seen = self._seen_newer(args["token"])
+        seen = self._check_token(args["token"])
         if seen is not None:
             await self._ledger.append("rejected", **line, seen=seen)
             return STALE, {"seen": seen}
@@ -70,5 +71,6 @@ class Mailer:
         self._sent.setdefault(f"{args['job']}@{args['slot']}", []).append(args["batch"])
         return OK, {}
 
-    def _seen_newer(self, token: int) -> int | None:
+    def _check_token(self, token: int) -> int | None:
+        """Register a token and return None, or return the higher token that makes it stale."""
         return fence.admit(self._db, RESOURCE, token) if self._fencing() else None

@@ -1,9 +1,9 @@
-"""Judges by the mailer's ledger: somebody who got one mailing of one job and slot more than once, or never, though
-the schedulers' day is over.
+"""Oracle: check the mailer's ledger for email that was sent twice, never sent, or not in the workload.
 
-It was a trial only if s1 stood still for longer than its lock lived, cut off with the smaller side, another was on duty meanwhile, and
-what s1 had in its hand was sent to the mailer afterwards. On Redis two must have been at work at the same time (unless the replica must
-confirm the lock: then it can be nobody's on either side); with a consensus store and a fence the late one must have been turned away.
+Coverage: the network was partitioned, s1 was paused for longer than the lock TTL, another scheduler led meanwhile, and
+s1 sent its pending request after resuming. With Redis, two leaders must have been active at once, unless a replica must
+acknowledge the lock, in which case neither side may get it. With Raft and fencing, the mailer must have rejected s1's
+late request.
 """
 
 from __future__ import annotations
@@ -21,9 +21,9 @@ def judge(records: Records, params: Params) -> Judgement:
     ledger = records.ledger("mailer")
     delivered = [line for line in ledger if line["kind"] == "delivered"]
     rejected = [line for line in ledger if line["kind"] == "rejected"]
-    cured: dict[str, bool] = {}
+    fix_checks: dict[str, bool] = {}
     coverage = {
-        "s1 was paused for longer than the lock TTL": _longest_ms(records)
+        "s1 was paused for longer than the lock TTL": _longest_pause_ms(records)
         > float(params.toggles["ttl_ms"]) * params.scale,
         "the network was partitioned": any(
             line["do"] == "cut" and line["phase"] == "landed" for line in records.faults()
@@ -36,7 +36,7 @@ def judge(records: Records, params: Params) -> Judgement:
     if params.toggles["lock"] == "redis" and params.toggles["replication"] == "async":
         coverage["two leaders were active at the same time"] = _interleaved(delivered)
     if (params.toggles["lock"], params.toggles["fencing"], params.toggles["stop"]) == ("raft", "on", "before_execute"):
-        cured["the mailer rejected s1's request after the pause"] = any(line["caller"] == OLD for line in rejected)
+        fix_checks["the mailer rejected s1's request after the pause"] = any(line["caller"] == OLD for line in rejected)
     over = records.all_done()
     violations = (*_duplicate_mails(delivered), *_missed(jobs, delivered, over=over))
     callers = {line["caller"] for line in delivered}
@@ -44,19 +44,20 @@ def judge(records: Records, params: Params) -> Judgement:
         "mails": sum(line["last"] - line["first"] + 1 for line in delivered),
         "rejections": len(rejected),
         "callers": len(callers),
-        "pause_ms": round(_longest_ms(records), 1),
+        "pause_ms": round(_longest_pause_ms(records), 1),
     }
-    return Judgement(violations, coverage, metrics, cured, {"all schedulers finished": over})
+    return Judgement(violations, coverage, metrics, fix_checks, {"all schedulers finished": over})
 
 
 def _duplicate_mails(delivered: list[Line]) -> list[Evidence]:
-    """One for every mail beyond the first to the same recipient."""
+    """Return one violation for each repeated email to the same recipient."""
     mails = ((key, line) for line in delivered for key in _mails(line))
     return [
         Evidence(
             "mailed_twice",
             (first.where, again.where),
-            f"{key}: sent by {first['caller']} with token {first['token']}, and again by {again['caller']} with token {again['token']}",
+            f"{key}: sent by {first['caller']} with token {first['token']}, "
+            f"and again by {again['caller']} with token {again['token']}",
             subjects=(str(key.slot),),
         )
         for (key, first), (_, again) in repeats(mails, lambda mail: mail[0])
@@ -77,33 +78,33 @@ def _mails(line: Line) -> list[_Mail]:
 
 
 def _missed(jobs: list[dict[str, object]], delivered: list[Line], *, over: bool) -> list[Evidence]:
-    """Before the day is over, what is missing may still come."""
-    wanted = [
+    """Return violations for unexpected email and, once the schedulers have finished (`over`), for missing email."""
+    planned = [
         _Mail(str(job["job"]), int(str(job["slot"])), recipient)
         for job in jobs
         for recipient in range(1, int(str(job["batches"])) * int(str(job["recipients"])) + 1)
     ]
     sent = dict.fromkeys(key for line in delivered for key in _mails(line))
-    missing = [key for key in dict.fromkeys(wanted) if key not in sent]
-    expected = set(wanted)
+    missing = [key for key in dict.fromkeys(planned) if key not in sent]
+    expected = set(planned)
     unexpected = [key for key in sent if key not in expected]
     missed = [
         Evidence("never_mailed", ("truth.json",), f"{key}: never sent", subjects=(str(key.slot),))
         for key in missing
         if over
     ]
-    strange = [
+    extra = [
         Evidence("strange_mail", ("ledger/mailer.jsonl",), f"{key}: not in the workload", subjects=(str(key.slot),))
         for key in unexpected
     ]
-    return [*missed, *strange]
+    return [*missed, *extra]
 
 
 def _pauses_of_old_leader(records: Records) -> list[tuple[int, int]]:
     return [(pause.from_ns, pause.until_ns) for pause in records.pauses(OLD) if pause.until_ns is not None]
 
 
-def _longest_ms(records: Records) -> float:
+def _longest_pause_ms(records: Records) -> float:
     return max(((until - since) / 1e6 for since, until in _pauses_of_old_leader(records)), default=0.0)
 
 
@@ -116,9 +117,8 @@ def _sent_during_pause(records: Records, delivered: list[Line]) -> list[Line]:
 
 
 def _interleaved(delivered: list[Line]) -> bool:
-    """Whether one worked, then another, then the first again: no two terms of office that follow each other look like that."""
-    callers = [
-        line["caller"] for line in delivered if line["caller"] != OLD
-    ]  # s1 wakes and acts once, whoever is on duty
+    """Return whether senders alternated (A, B, A), which consecutive leader terms do not produce."""
+    # Ignore s1: it sends once when it resumes, regardless of the current leader.
+    callers = [line["caller"] for line in delivered if line["caller"] != OLD]
     changes = [caller for i, caller in enumerate(callers) if i == 0 or callers[i - 1] != caller]
     return len(changes) > len(set(changes))

@@ -1,4 +1,8 @@
-"""A tick every second and one campaign, and what must follow: a quorum alone is no cure, nor a token alone, nor either without a look."""
+"""Workload (one email per second and a newsletter) and metamorphic cases that vary the lock store and fencing.
+
+The cases show that neither a consensus lock nor fencing is sufficient alone, and that a new leader must also check what
+was already sent.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +18,7 @@ RECIPIENTS = 100
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
-    """Jobs by the slot in which they are due. The campaign's name is drawn; when it is due is not, nor how many it is for."""
+    """Return the jobs with the slots in which they are due. Only the newsletter's name is random."""
     ticks = [{"job": "tick", "slot": slot, "batches": 1, "recipients": 1} for slot in range(1, TICKS + 1)]
     return [
         *ticks,
@@ -33,7 +37,10 @@ METAMORPHIC = (
         overrides={"lock": "raft"},
         expect="FAIL",
         min_v=1,
-        why="the lock has one holder at a time, but the old leader resumes and sends the slot 4 email without rechecking the lock",
+        why=(
+            "the lock has one holder at a time, "
+            "but the old leader resumes and sends the slot 4 email without rechecking the lock"
+        ),
     ),
     Metamorphic(
         name="fencing with Redis tokens",
@@ -47,7 +54,10 @@ METAMORPHIC = (
         overrides={"replication": "wait1"},
         expect="FAIL",
         min_v=1,
-        why="no leader is elected until the partition heals, so the newsletter is only late; the old leader still repeats the slot 4 email",
+        why=(
+            "no leader is elected until the partition heals, "
+            "so the newsletter is only late; the old leader still repeats the slot 4 email"
+        ),
     ),
     Metamorphic(
         name="longer lock TTL",
@@ -68,12 +78,18 @@ METAMORPHIC = (
         overrides={"lock": "raft", "fencing": "on", "stop": "before_record"},
         expect="FAIL",
         min_v=1,
-        why="the slot 4 email was sent but not logged, so the new leader resends it with a higher token; fencing does not deduplicate",
+        why=(
+            "the slot 4 email was sent but not logged, "
+            "so the new leader resends it with a higher token; fencing does not deduplicate"
+        ),
     ),
     Metamorphic(
         name="Raft lock and fencing, checking what was sent",
         overrides={"lock": "raft", "fencing": "on", "fence_on_acquire": "on", "stop": "before_record"},
         expect="PASS",
-        why="the mailer reports which emails were sent, and rejects older tokens once the new leader registers its token",
+        why=(
+            "the mailer reports which emails were sent, "
+            "and rejects older tokens once the new leader registers its token"
+        ),
     ),
 )

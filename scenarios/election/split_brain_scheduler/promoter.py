@@ -1,9 +1,18 @@
-"""A monitor of a Redis primary: when it and most of its kind take the primary for dead, the replica is promoted.
+"""A Sentinel-style Redis monitor: it promotes the replica when a majority of monitors suspect the primary.
 
-Law 1: it judges by silence alone, and silence is all that it hears of a primary behind a cut: that one lives, and serves its own side.
-Law 2: one of them (`speaks`) tells a former primary that comes back to follow the new one: what it took in meanwhile is thrown away.
+A monitor sees only missing responses, so it cannot distinguish a crashed primary from a partitioned one that still
+serves its side. This creates the broken variant's second primary; the fixed variant does not keep its lock in Redis.
 
-Args: `others` (its kind), `probe_ms`, `timeout_ms` (of the fixed detector), `speaks`. Toggle: `detector` (fixed, phi).
+When the old primary returns, one monitor makes it a replica of the new one, which discards its writes from the
+partition.
+
+Process args:
+    others: The other monitors.
+    probe_ms: The interval between probes.
+    timeout_ms: The timeout of the fixed-timeout detector.
+    speaks: Whether this monitor demotes the old primary.
+
+Settings: `detector`.
 """
 
 from __future__ import annotations
@@ -41,7 +50,7 @@ class Promoter:
         urls = process.backends[PRIMARY]
         self._old = RedisPort(urls[0])
         self._new = RedisPort(urls[1])
-        self._new_at = urlsplit(urls[1])
+        self._new_address = urlsplit(urls[1])
         self._probe_s = args["probe_ms"] / 1_000
         self._others = [Caller(process.socket_of(name)) for name in args["others"]]
         self._detectors = {
@@ -50,7 +59,7 @@ class Promoter:
         self._promoted = False
 
     async def opinion(self, _args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        """What the others ask."""
+        """Report to another monitor whether this one suspects the primary."""
         return OK, {"down": self._is_primary_down()}
 
     async def watch(self) -> None:
@@ -59,10 +68,10 @@ class Promoter:
             if primary is not None:
                 for detector in self._detectors.values():
                     detector.heard(PRIMARY, now_us())
-            if not self._promoted and self._is_primary_down() and await self._most_agree():
+            if not self._promoted and self._is_primary_down() and await self._majority_agrees():
                 await self._promote()
             elif self._promoted and primary and self._process.args["speaks"]:
-                await self._old.follow(str(self._new_at.hostname), int(self._new_at.port or 0))
+                await self._old.follow(str(self._new_address.hostname), int(self._new_address.port or 0))
                 self._process.trace("monitor.demoted")
             await asyncio.sleep(self._probe_s)
 
@@ -71,7 +80,7 @@ class Promoter:
         await self._new.close()
 
     async def _probe(self) -> bool | None:
-        """Whether the old primary says that it is one; None when it says nothing."""
+        """Return whether the old primary reports the primary role, or None if it does not respond."""
         try:
             async with asyncio.timeout(self._probe_s):
                 return await self._old.primary()
@@ -88,9 +97,9 @@ class Promoter:
         detector.check(now_us())
         return not detector.alive(PRIMARY)
 
-    async def _most_agree(self) -> bool:
-        answers = await asyncio.gather(*map(self._ask_opinion, self._others))
-        return 2 * (1 + sum(answers)) > 1 + len(self._others)
+    async def _majority_agrees(self) -> bool:
+        votes = await asyncio.gather(*map(self._ask_opinion, self._others))
+        return 2 * (1 + sum(votes)) > 1 + len(self._others)
 
     async def _ask_opinion(self, other: Caller) -> bool:
         try:

@@ -1,8 +1,9 @@
-"""Duty on a Redis primary with a replica, as many do it: `SET NX PX` there, wherever the primary is just now.
+"""The leader lock and job log on a Redis primary with a replica, using `SET NX PX` (the broken variant).
 
-Law 1: the primary is whoever says of itself that it is one. Of two that say so, each client takes the one that it reaches.
-Law 2: what the primary has written is not yet on its replica, unless `replicated` waits for it (`WAIT`). Even then the primary has it,
-and the only way back is to delete it.
+A client uses the first reachable server that reports the primary role, so two primaries can each grant the lock.
+
+Replication is asynchronous unless `replicated` is set, which uses `WAIT`. If `WAIT` times out, the write still exists
+on the primary and can only be undone by deleting it.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from cluster.core.errors import FaultlineError
 from scenarios.kit.on_redis import EXTEND, RELEASE
 from scenarios.kit.redis_lock import ACQUIRE
 
-# Of one server. Long enough for a busy machine, short against the lock's life.
+# Timeout per server: long enough for a busy machine, but short compared with the lock TTL.
 PATIENCE_S = 0.5
 WAIT_MS = 100
 _RECORD = "return redis.call('sadd', KEYS[1], ARGV[1])"
@@ -27,14 +28,16 @@ T = TypeVar("T")
 
 
 class NoPrimary(FaultlineError):
-    """None of the servers answers that it is one, or the one that was did not finish what it was asked."""
+    """No server reported the primary role and completed the request."""
 
 
 class RedisDuty:
+    """A `LeaderStore` on whichever Redis server is currently the primary."""
+
     def __init__(self, urls: Iterable[str], prefix: str, name: str, *, replicated: bool) -> None:
-        self._ports = [RedisPort(url) for url in urls]  # whoever was the primary last comes first
+        self._ports = [RedisPort(url) for url in urls]  # the most recent primary comes first
         self._keys = (f"{prefix}lock:{name}", f"{prefix}lock:{name}:token")
-        self._book = f"{prefix}done"
+        self._log_key = f"{prefix}done"
         self._replicated = replicated
 
     async def acquire(self, owner: str, ttl_ms: int) -> int | None:
@@ -53,20 +56,20 @@ class RedisDuty:
         return bool(done)
 
     async def holder(self) -> str | None:
-        return await self._ask(lambda port: port.get(self._keys[0]))
+        return await self._on_primary(lambda port: port.get(self._keys[0]))
 
     async def record(self, entry: str) -> None:
-        await self._write(_RECORD, (self._book,), entry)
+        await self._write(_RECORD, (self._log_key,), entry)
 
     async def recorded(self) -> set[str]:
-        return set(await self._ask(lambda port: port.script(_RECORDED, (self._book,))))
+        return set(await self._on_primary(lambda port: port.script(_RECORDED, (self._log_key,))))
 
     async def close(self) -> None:
         for port in self._ports:
             await port.close()
 
     async def _write(self, script: str, keys: tuple[str, ...], *values: str | int) -> tuple[Any, bool]:
-        """What the script returned, and whether that much is safe as is asked for."""
+        """Run a script on the primary. Return its result and whether it met the replication requirement."""
 
         async def write(port: RedisPort) -> tuple[Any, bool]:
             if not self._replicated:
@@ -74,10 +77,10 @@ class RedisDuty:
             result, replicas = await port.script_on_replicas(script, keys, *values, replicas=1, timeout_ms=WAIT_MS)
             return result, replicas >= 1
 
-        return await self._ask(write)
+        return await self._on_primary(write)
 
-    async def _ask(self, do: Callable[[RedisPort], Awaitable[T]]) -> T:
-        """Do it at the primary. It is asked every time whether it is one: a promotion tells nobody."""
+    async def _on_primary(self, do: Callable[[RedisPort], Awaitable[T]]) -> T:
+        """Run `do` on the primary. The role is checked on every call, because clients are not notified of failovers."""
         for port in tuple(self._ports):
             try:
                 async with asyncio.timeout(PATIENCE_S):

@@ -1,12 +1,17 @@
-"""A scheduler: while it is on duty it executes every job at its time, in order, and enters it in the book.
+"""A job scheduler: while it holds the leader lock, it runs each job on time, in order, and logs its completion.
 
-Law 1: it looks whether it is still on duty before every job, and acts at once upon it; what happens between the two it cannot know.
-Law 2: whoever comes on duty makes up for what was not done. What was done it reads in the book, or, with `fence_on_acquire`, from the
-mailer itself, after it has shown it its token.
-Law 3: one of the jobs (`slot`) is due so many slots after the beginning, which the mailer tells to all alike.
+Broken: the lock is in Redis, and a new leader catches up from the job log. Fixed: the lock is a Raft lease, and a new
+leader registers its fencing token with the mailer and asks it what was sent (`fence_on_acquire`).
 
-Args: `jobs` (job, slot, batches, recipients of each), `lock`, `replicated`, `ttl_ms`, `poll_ms`, `slot_ms`, `batch_ms`, `slots` (then it
-goes home). Toggle: `fence_on_acquire`.
+The leader checks the lock immediately before each job, but it can still be paused between the check and the job. Slots
+are counted from a start time that the mailer gives to all schedulers.
+
+Process args:
+    jobs: The workload, each with `job`, `slot`, `batches` and `recipients`.
+    lock, replicated: The lock store and the Redis replication mode.
+    ttl_ms, poll_ms: The lock TTL and the interval between attempts to acquire the lock.
+    slot_ms, batch_ms: The length of a slot and the delay between batches.
+    slots: The number of slots after which the scheduler exits.
 """
 
 from __future__ import annotations
@@ -23,89 +28,88 @@ from scenarios.lines import now_ns
 
 
 async def main(process: Process) -> None:
-    duty = await open_duty(process, process.args["lock"], replicated=process.args["replicated"] == "wait1")
+    store = await open_duty(process, process.args["lock"], replicated=process.args["replicated"] == "wait1")
     mailer = await Caller.connect(process.socket_of("mailer"))
     await process.go()
     began_ns = (await mailer.call("began")).body["mono_ns"]
-    await Scheduler(process, duty, mailer, began_ns).work()
+    await Scheduler(process, store, mailer, began_ns).work()
 
 
 class Scheduler:
     def __init__(self, process: Process, duty: Duty, mailer: Caller, began_ns: int) -> None:
         self._process = process
-        self._duty = duty
+        self._store = duty
         self._mailer = mailer
-        self._began_ns = began_ns
+        self._start_ns = began_ns
         self._ttl_ms = round(process.args["ttl_ms"])
         self._slot_ns = process.args["slot_ms"] * 1e6
         self._jobs: list[dict[str, Any]] = sorted(process.args["jobs"], key=lambda job: (job["slot"], job["job"]))
-        self._over_ns = began_ns + round(process.args["slots"] * self._slot_ns)
+        self._end_ns = began_ns + round(process.args["slots"] * self._slot_ns)
 
     async def work(self) -> None:
-        while now_ns() < self._over_ns:
+        while now_ns() < self._end_ns:
             owner = f"{self._process.name}-{secrets.token_hex(8)}"
             token = await self._try_to_acquire(owner)
             if token is not None:
-                await self._serve(owner, token)
+                await self._run_term(owner, token)
             await asyncio.sleep(self._process.args["poll_ms"] / 1_000)
 
     async def _try_to_acquire(self, owner: str) -> int | None:
         try:
-            return await self._duty.acquire(owner, self._ttl_ms)
+            return await self._store.acquire(owner, self._ttl_ms)
         except FaultlineError:
             return None
 
-    async def _serve(self, owner: str, token: int) -> None:
-        """A term of office."""
+    async def _run_term(self, owner: str, token: int) -> None:
+        """Run one leader term: renew the lock, run jobs, and release the lock."""
         self._process.trace("sched.leading", token=token)
-        keeping = self._process.tasks.create_task(self._extend_lease(owner))
+        renewal = self._process.tasks.create_task(self._extend_lease(owner))
         try:
             await self.lead(owner, token)
         finally:
-            keeping.cancel()
+            renewal.cancel()
             self._process.trace("sched.resigned", token=token)
         try:
-            await self._duty.release(owner)
+            await self._store.release(owner)
         except FaultlineError:
-            pass  # it ends by itself
+            pass  # the lock expires on its own
 
     async def _extend_lease(self, owner: str) -> None:
-        """Extend it, every third of its life. That it was lost is noticed before the next job."""
+        """Renew the lock every TTL/3. A lost lock is detected by the check before the next job."""
         while True:
             await asyncio.sleep(self._ttl_ms / 3_000)
             try:
-                await self._duty.extend(owner, self._ttl_ms)
+                await self._store.extend(owner, self._ttl_ms)
             except FaultlineError:
                 self._process.trace("sched.not_extended")
 
     async def lead(self, owner: str, token: int) -> None:
-        """All jobs from here on, in order. Returns when it is not on duty any more, or the day is over."""
+        """Run the outstanding jobs in order. Return when leadership is lost or the last slot has ended."""
         done = await self._batches_done_before(token)
         if done is None:
             return
         for job in self._jobs:
-            if (missing := set(range(job["batches"])) - done.get(_entry(job), set())) and not await self._run_job(
-                job, missing, owner, token
-            ):
+            missing = set(range(job["batches"])) - done.get(_log_entry(job), set())
+            if missing and not await self._run_job(job, missing, owner, token):
                 return
-        await asyncio.sleep((self._over_ns - now_ns()) / 1e9)
+        await asyncio.sleep((self._end_ns - now_ns()) / 1e9)
 
     async def _batches_done_before(self, token: int) -> dict[str, set[int]] | None:
-        """Job -> batches that were done before us. None when we are the past ourselves."""
+        """Return the batches already sent per job, or None if the token is stale or the job log is unreachable."""
         if self._process.toggle("fence_on_acquire") == "on":
             if (await self._mailer.call("fence", token=token, caller=self._process.name)).status != OK:
                 return None
             return {entry: set(batches) for entry, batches in (await self._mailer.call("state")).body["sent"].items()}
         try:
-            recorded = await self._duty.recorded()
+            recorded = await self._store.recorded()
         except FaultlineError:
             return None
-        return {_entry(job): set(range(job["batches"])) for job in self._jobs if _entry(job) in recorded}
+        return {_log_entry(job): set(range(job["batches"])) for job in self._jobs if _log_entry(job) in recorded}
 
     async def _run_job(self, job: dict[str, Any], batches: set[int], owner: str, token: int) -> bool:
-        """One job, at its time. False when we are not on duty."""
-        await asyncio.sleep((self._began_ns + job["slot"] * self._slot_ns - now_ns()) / 1e9)
-        if not await self._on_duty(owner):
+        """Wait for the job's slot and run it. Return False if leadership is lost or cannot be confirmed."""
+        await asyncio.sleep((self._start_ns + job["slot"] * self._slot_ns - now_ns()) / 1e9)
+        if not await self._is_leader(owner):
             return False
         await self._process.failpoint("sched.after_check_before_execute", job=job["job"], slot=job["slot"])
         for batch in sorted(batches):
@@ -113,19 +117,19 @@ class Scheduler:
                 return False
         await self._process.failpoint("sched.after_execute_before_record", job=job["job"], slot=job["slot"])
         try:
-            await self._duty.record(_entry(job))
+            await self._store.record(_log_entry(job))
         except FaultlineError:
             return False
         return True
 
-    async def _on_duty(self, owner: str) -> bool:
+    async def _is_leader(self, owner: str) -> bool:
         try:
-            return await self._duty.holder() == owner
+            return await self._store.holder() == owner
         except FaultlineError:
             return False
 
     async def _execute(self, job: dict[str, Any], batch: int, token: int) -> bool:
-        """One batch. False when the mailer knows of somebody newer."""
+        """Send one batch. Return False if the mailer rejects the fencing token."""
         if batch:
             await asyncio.sleep(self._process.args["batch_ms"] / 1_000)
         first = batch * job["recipients"] + 1
@@ -138,13 +142,13 @@ class Scheduler:
             "token": token,
         }
         index = self._process.history.invoke("execute", value)
-        answer = await self._mailer.call("execute", caller=self._process.name, **value)
-        if answer.status == OK:
+        response = await self._mailer.call("execute", caller=self._process.name, **value)
+        if response.status == OK:
             self._process.history.ok(index, "execute", value)
             return True
-        self._process.history.fail(index, "execute", {**value, "status": answer.status, **answer.body})
+        self._process.history.fail(index, "execute", {**value, "status": response.status, **response.body})
         return False
 
 
-def _entry(job: dict[str, Any]) -> str:
+def _log_entry(job: dict[str, Any]) -> str:
     return f"{job['job']}@{job['slot']}"

@@ -1,1 +1,1 @@
-"""A lock holder pauses for longer than its lock lives, wakes, and writes."""
+"""Incident 2: a lock holder pauses for longer than the lock TTL, then resumes and repeats another worker's charges."""

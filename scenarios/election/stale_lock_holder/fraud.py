@@ -1,6 +1,8 @@
-"""A fraud check that takes its time, and so opens the window between taking a lock and writing under it.
+"""A slow fraud check, which widens the window between acquiring a lock and writing under it.
 
-Args: `check_ms`.
+It is the same in both variants.
+
+Process args: `check_ms` (the duration of a check).
 """
 
 from __future__ import annotations

@@ -1,8 +1,9 @@
-"""Locks that expire, behind one interface; what they can promise differs, and that is what incidents are about.
+"""A common interface for locks with a TTL, and a factory for the Redis, Redlock and Raft implementations.
 
-Law 1: a token, where a lock has one, grows with every acquisition of the same name: a resource that remembers the newest can refuse
-the past.
-Law 2: extending and releasing compare the owner in the same step, so nobody frees what has become somebody else's.
+Invariants:
+- If a lock provides fencing tokens, the token increases with every acquisition of the same name, so a resource can
+  reject earlier holders.
+- `extend` and `release` compare the owner atomically, so they never affect another owner's lock.
 """
 
 from __future__ import annotations
@@ -16,23 +17,23 @@ from scenarios.kit.process import Process
 
 
 class Lock(Protocol):
-    """`owner` is a value of one acquisition, never used again."""
+    """A named lock with a TTL. `owner` must be unique to one acquisition."""
 
     async def acquire(self, name: str, owner: str, ttl_ms: int) -> int | None:
-        """The token (0 from a lock that has none to give), or None while somebody holds it."""
+        """Try to acquire the lock. Return the fencing token (0 if unsupported), or None if the lock is held."""
 
     async def extend(self, name: str, owner: str, ttl_ms: int) -> bool:
-        """False when it is not ours any more."""
+        """Reset the TTL. Return False if `owner` no longer holds the lock."""
 
     async def release(self, name: str, owner: str) -> bool:
-        """False when it was not ours any more."""
+        """Release the lock. Return False if `owner` no longer held it."""
 
     async def holder(self, name: str) -> str | None:
-        """The owner just now: true when it was read, and perhaps no longer."""
+        """Return the current owner. The result may be outdated by the time it is used."""
 
 
 async def open_lock(kind: str, process: Process) -> Lock:
-    # Imported here, not above: a quarter of a second that only the processes with a Redis lock should pay.
+    # Imported lazily: the Redis client takes about 250 ms to load.
     if kind == "redis":
         from scenarios.kit.redis_lock import RedisLock
 

@@ -1,6 +1,6 @@
-"""Judges by payd's ledger: an order that was charged more than once, or never.
+"""Oracle: check the payment service's ledger for orders that were charged twice, never charged, or unknown.
 
-It was a trial only if every order's lock passed from w1 to w2 and w1's charges were sent after it had stood still.
+Coverage: every order's lock passed from w1 to w2, and w1 sent its charges after its pause.
 """
 
 from __future__ import annotations
@@ -18,21 +18,21 @@ def judge(records: Records, params: Params) -> Judgement:
     charged = [line for line in ledger if line["kind"] == "charged"]
     rejected = [line for line in ledger if line["kind"] == "rejected"]
     late = records.sent_after_pause(OLD)
-    cured: dict[str, bool] = {}
+    fix_checks: dict[str, bool] = {}
     coverage = {
         "every order's lock passed from w1 to w2": bool(orders) and set(orders) == _orders_with_two_holders(records),
         "w1 sent a charge for every order after its pause": bool(orders)
         and set(orders) == {line["value"]["order"] for line in late},
     }
     if params.toggles["fencing"] == "on":
-        turned_away = {line["order"] for line in rejected if line["caller"] == OLD}
-        cured["payd received and rejected every late charge"] = bool(orders) and set(orders) == turned_away
+        fenced = {line["order"] for line in rejected if line["caller"] == OLD}
+        fix_checks["payd received and rejected every late charge"] = bool(orders) and set(orders) == fenced
     finished = {"both workers finished all orders": records.all_done()}
     violations = _violations(
         orders, charged, certain=set(orders) if records.all_done() else _orders_reported_charged(records)
     )
     metrics = {"orders": len(orders), "charges": len(charged), "rejections": len(rejected), "late_charges": len(late)}
-    return Judgement(violations, coverage, metrics | _pause_metric(records), cured, finished)
+    return Judgement(violations, coverage, metrics | _pause_metric(records), fix_checks, finished)
 
 
 def _violations(orders: list[str], charged: list[Line], *, certain: set[str]) -> tuple[Evidence, ...]:
@@ -41,7 +41,7 @@ def _violations(orders: list[str], charged: list[Line], *, certain: set[str]) ->
         Evidence(
             "duplicate_charge",
             (first.where, again.where),
-            f"{first['order']}: charged by {_repeated(first, again)}",
+            f"{first['order']}: charged by {_describe_duplicate(first, again)}",
             subjects=(str(first["order"]),),
         )
         for first, again in repeats(charged, lambda line: line["order"])
@@ -52,7 +52,7 @@ def _violations(orders: list[str], charged: list[Line], *, certain: set[str]) ->
         if order in certain
     ]
     first_of = {line["order"]: line for line in reversed(charged)}
-    strange = [
+    unexpected = [
         Evidence(
             "strange_charge",
             (first_of[order].where,),
@@ -61,23 +61,23 @@ def _violations(orders: list[str], charged: list[Line], *, certain: set[str]) ->
         )
         for order in count.strange
     ]
-    return (*duplicates, *missed, *strange)
+    return (*duplicates, *missed, *unexpected)
 
 
-def _repeated(first: Line, again: Line) -> str:
-    """Who woke early enough was first, and then no fence helps: it turns away whoever is late, and not who does the work once more."""
+def _describe_duplicate(first: Line, again: Line) -> str:
+    """Describe a duplicate charge. Fencing cannot prevent it if the old holder's charge arrived first."""
     if (first["token"] or 0) < (again["token"] or 0):
         return f"{first['caller']}, then by {again['caller']} with a higher token, which fencing accepts"
     return f"{first['caller']}, and again by {again['caller']}"
 
 
 def _orders_reported_charged(records: Records) -> set[str]:
-    """Orders that a worker takes for charged, because payd said so."""
+    """Return the orders whose charge the payment service acknowledged to a worker."""
     return {line["value"]["order"] for worker in (OLD, NEW) for line in records.history(worker) if line["type"] == "ok"}
 
 
 def _orders_with_two_holders(records: Records) -> set[str]:
-    """Orders whose lock w2 got after w1, and before w1 was done with it."""
+    """Return the orders whose lock w2 acquired after w1 did and before w1 could release it."""
     old = {line["order"]: line["mono_ns"] for line in reversed(records.trace(OLD, "lock.acquired"))}
     new = {line["order"]: line["mono_ns"] for line in reversed(records.trace(NEW, "lock.acquired"))}
     lost = {line["order"] for line in records.trace(OLD, "lock.lost")}

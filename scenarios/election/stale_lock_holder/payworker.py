@@ -1,9 +1,15 @@
-"""A worker that charges orders under a lock each: acquire, look, check for fraud, charge, release. It polls until all are charged.
+"""A payment worker that charges each order under its own lock, and retries until all orders are charged.
 
-Law 1: everything it does before the charge is as careful as its toggles say; none of it can know how long the process stood still.
+For each order it acquires the lock, checks the order's status, runs a fraud check, charges, and releases the lock. No
+check before the charge can protect against a pause that follows it. Broken: the payment service accepts the late
+charge. Fixed: the lock comes from Raft, and the payment service rejects the stale fencing token.
 
-Args: `orders` (id and cents), `lock`, `ttl_ms`, `poll_ms`, `watchdog` (extend every third of the TTL), `check_before_write` (ask the
-lock once more just before the charge).
+Process args:
+    orders: The workload, each with `id` and `cents`.
+    lock, ttl_ms: The lock implementation and its TTL.
+    poll_ms: The interval between attempts.
+    watchdog: "on" renews the lock every TTL/3.
+    check_before_write: "on" checks the lock again just before charging.
 """
 
 from __future__ import annotations
@@ -29,7 +35,7 @@ async def main(process: Process) -> None:
 
 
 class Worker:
-    """All orders at once, each by itself."""
+    """Processes all orders concurrently, one task per order."""
 
     def __init__(self, process: Process, lock: Lock, payd: Caller, fraud: Caller) -> None:
         self._process = process
@@ -42,17 +48,17 @@ class Worker:
         self._held = 0
 
     async def work(self) -> None:
-        await asyncio.gather(*map(self._insist, self._orders))
+        await asyncio.gather(*map(self._retry_until_charged, self._orders))
 
-    async def _insist(self, order: dict[str, Any]) -> None:
-        """Without regard to the others: one that holds its lock may wait for those that have none yet."""
+    async def _retry_until_charged(self, order: dict[str, Any]) -> None:
+        """Retry one order until it is charged. Orders retry independently, because a holder may wait for the others."""
         while True:
             if await self._attempt(order):
                 return
             await asyncio.sleep(self._poll_s)
 
     async def _attempt(self, order: dict[str, Any]) -> bool:
-        """One try. True when nothing is left to do for this order."""
+        """Try once to lock and charge an order. Return True if the order is now charged."""
         name = order["id"]
         owner = f"{self._process.name}-{secrets.token_hex(8)}"
         token = await self._lock.acquire(name, owner, self._ttl_ms)
@@ -60,11 +66,11 @@ class Worker:
             return False
         self._record_acquired(name, token)
         try:
-            return await self._charge_under(order, owner, token)
+            return await self._charge_under_lock(order, owner, token)
         finally:
-            freed = await self._lock.release(name, owner)
+            released = await self._lock.release(name, owner)
             self._held -= 1
-            self._process.trace("lock.released" if freed else "lock.lost", order=name, token=token)
+            self._process.trace("lock.released" if released else "lock.lost", order=name, token=token)
 
     def _record_acquired(self, name: str, token: int) -> None:
         self._held += 1
@@ -72,11 +78,11 @@ class Worker:
         if self._held == len(self._orders):
             self._process.trace("worker.holds_all")
 
-    async def _charge_under(self, order: dict[str, Any], owner: str, token: int) -> bool:
+    async def _charge_under_lock(self, order: dict[str, Any], owner: str, token: int) -> bool:
         name = order["id"]
         if (await self._payd.call_until_answered("status", order=name)).body["charged"]:
             return True
-        async with self._lock_extended_meanwhile(name, owner):
+        async with self._watchdog(name, owner):
             await self._fraud.call_until_answered("check", order=name)
             if self._process.args["check_before_write"] == "on" and await self._lock.holder(name) != owner:
                 self._process.trace("worker.gave_up", order=name)
@@ -88,19 +94,19 @@ class Worker:
         value = {"order": order["id"], "cents": order["cents"], "token": token}
         index = self._process.history.invoke("charge", value)
         try:
-            answer = await self._payd.call("charge", caller=self._process.name, request=index, **value)
+            response = await self._payd.call("charge", caller=self._process.name, request=index, **value)
         except (Undecided, Unreached) as error:
             self._process.history.info(index, "charge", str(error))
             return False
-        if answer.status == OK:
+        if response.status == OK:
             self._process.history.ok(index, "charge", value)
             return True
-        self._process.history.fail(index, "charge", {**value, "status": answer.status, **answer.body})
+        self._process.history.fail(index, "charge", {**value, "status": response.status, **response.body})
         return False
 
     @asynccontextmanager
-    async def _lock_extended_meanwhile(self, name: str, owner: str) -> AsyncIterator[None]:
-        """With `watchdog` the lock is extended every third of its life for as long as the body runs."""
+    async def _watchdog(self, name: str, owner: str) -> AsyncIterator[None]:
+        """Renew the lock every TTL/3 while the body runs, if `watchdog` is on."""
         if self._process.args["watchdog"] != "on":
             yield
             return

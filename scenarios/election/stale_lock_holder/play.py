@@ -1,4 +1,4 @@
-"""Ten orders, and what must follow from the mechanism: no longer lock helps, no better one, no second look at it; the gate alone does."""
+"""Workload (ten orders) and metamorphic cases: only fencing helps, not a longer TTL, a better lock or a recheck."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ _FIRST = 1_001
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
-    """Orders with their amounts in cents."""
+    """Return orders with random amounts in cents."""
     return [{"id": f"order-{_FIRST + i}", "cents": rng.randrange(100, 100_000)} for i in range(ORDERS)]
 
 
