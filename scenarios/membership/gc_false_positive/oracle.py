@@ -1,8 +1,9 @@
-"""Judges by disks, histories and the supervisor: a member that was removed although its process lived, and writes that were acknowledged
-and are on no disk.
+"""Oracle: check the disks, the writers' histories and the supervisor's log for false removals and lost writes.
 
-It was a trial only if both pauses were long enough, clients wrote to the nodes that stood still, and a true death was noticed by all; and,
-where a time-out that is shorter than the pause removes nodes, if it did so before one of them woke.
+Violations: a node is removed while its process is running, or an acknowledged write is not on any disk.
+
+Coverage: both pauses were long enough, clients wrote to the paused nodes, and all nodes detected the real crash. If the
+settings remove nodes after a timeout shorter than the pause, a node must have been removed while paused.
 """
 
 from __future__ import annotations
@@ -23,40 +24,44 @@ def judge(records: Records, params: Params) -> Judgement:
     disks = [line for line in audit if line["kind"] == "held"]
     removals = [line for line in audit if line["kind"] == "removal"]
     writes = [line for writer in WRITERS for line in records.history(writer)]
-    held = {cell[0] for disk in disks for cell in disk["cells"]}
-    confirmed = [line for line in writes if line["type"] == "ok"]
+    stored_keys = {cell[0] for disk in disks for cell in disk["cells"]}
+    acked = [line for line in writes if line["type"] == "ok"]
     from_ns = read_from_ns(disks)
-    lost = [line for line in confirmed if line["time"] < from_ns and line["value"]["key"] not in held]
-    false = [line for line in removals if records.lives(line["of"], line["decided_ns"])]
-    violations = [_false_removal(line) for line in false] + [_lost(line, disks) for line in lost]
-    waited = [_writes_during_pauses(records, writes, node) for node in PAUSED]
+    lost = [line for line in acked if line["time"] < from_ns and line["value"]["key"] not in stored_keys]
+    false_removals = [line for line in removals if records.lives(line["of"], line["decided_ns"])]
+    violations = [_false_removal(line) for line in false_removals] + [_lost_write(line, disks) for line in lost]
+    paused_writes = [_writes_during_pauses(records, writes, node) for node in PAUSED]
     coverage = {
         "both nodes were paused for at least 1.3 s": all(
-            _stood_still_ms(records, node) >= PAUSE_MS * params.scale for node in PAUSED
+            _longest_pause_ms(records, node) >= PAUSE_MS * params.scale for node in PAUSED
         ),
-        f"at least {WAITING_MIN} writes were sent to each node during its pause": min(waited) >= WAITING_MIN,
-        "all other nodes detected the real crash within 4 s": _is_death_noticed(records, params.scale),
+        f"at least {WAITING_MIN} writes were sent to each node during its pause": min(paused_writes) >= WAITING_MIN,
+        "all other nodes detected the real crash within 4 s": _crash_was_detected(records, params.scale),
     }
     if _must_remove(params.toggles):
         in_time = any(
             pause.from_ns <= line["decided_ns"] < (pause.until_ns or 0)
-            for line in false
+            for line in false_removals
             for pause in records.pauses(line["of"])
         )
         coverage["a node was removed while it was paused"] = in_time
-    at_the_end = len(disks) == len(SURVIVORS) + 1 and all(line["time"] < from_ns for line in confirmed)
+    at_the_end = len(disks) == len(SURVIVORS) + 1 and all(line["time"] < from_ns for line in acked)
     finished = {"every disk was read at the end": at_the_end}
     metrics: dict[str, int | float] = {
-        "false_removals": len(false),
+        "false_removals": len(false_removals),
         "lost_writes": len(lost),
-        "written": len(confirmed),
+        "written": len(acked),
         "rows_streamed": sum(line["rows"] for node in SURVIVORS for line in records.trace(node, "store.streamed")),
     }
     return Judgement(tuple(violations), coverage, metrics, finished=finished)
 
 
 def _must_remove(toggles: dict[str, str]) -> bool:
-    """On a machine that is too busy the nodes take their own absences for a reason to convict nobody."""
+    """Return whether the settings should remove a paused node.
+
+    On an overloaded machine the removal can fail to happen, because nodes that detect their own pauses do not convict
+    others.
+    """
     by_time = toggles["detector"] == "timeout" and int(toggles["timeout_ms"]) < int(toggles["pause_ms"])
     return by_time and toggles["on_suspect"] == "decommission"
 
@@ -70,7 +75,7 @@ def _false_removal(line: Line) -> Evidence:
     )
 
 
-def _lost(line: Line, disks: list[Line]) -> Evidence:
+def _lost_write(line: Line, disks: list[Line]) -> Evidence:
     where = (line.where, *(disk.where for disk in disks[:1]))
     acks = ", ".join(line["value"]["acks"])
     return Evidence(
@@ -78,16 +83,16 @@ def _lost(line: Line, disks: list[Line]) -> Evidence:
     )
 
 
-def _stood_still_ms(records: Records, node: str) -> float:
+def _longest_pause_ms(records: Records, node: str) -> float:
     return max(((pause.until_ns or pause.from_ns) - pause.from_ns for pause in records.pauses(node)), default=0) / 1e6
 
 
 def _writes_during_pauses(records: Records, writes: list[Line], node: str) -> int:
-    asked = [line["time"] for line in writes if line["type"] == "invoke" and line["value"]["node"] == node]
-    return sum(pause.from_ns <= at < (pause.until_ns or 0) for pause in records.pauses(node) for at in asked)
+    sent_ns = [line["time"] for line in writes if line["type"] == "invoke" and line["value"]["node"] == node]
+    return sum(pause.from_ns <= at < (pause.until_ns or 0) for pause in records.pauses(node) for at in sent_ns)
 
 
-def _is_death_noticed(records: Records, scale: float) -> bool:
+def _crash_was_detected(records: Records, scale: float) -> bool:
     deaths = records.deaths(KILLED, killed=True)
     if not deaths:
         return False

@@ -1,5 +1,4 @@
-"""Three thousand keys, written once each to their owners in turn, and what must follow from pauses, detectors and what is done on a
-suspicion."""
+"""Workload (2,700 keys, each written once) and metamorphic cases that vary the detector and the action it triggers."""
 
 from __future__ import annotations
 
@@ -15,7 +14,7 @@ KEYS = 2_700
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
-    """The owners take turns, so that as many writes wait at a silent one in every run."""
+    """Return keys whose owners rotate, so that the same number of writes queue at a paused node in every run."""
     tokens = even_tokens([f"n{i}" for i in range(1, NODES + 1)])
     placement = Placement({node: Member(1, Standing.NORMAL, "dc1", node, tokens[node]) for node in tokens}, {"": 1})
     first = rng.randrange(1_000_000)
@@ -40,7 +39,10 @@ METAMORPHIC = (
         overrides={"detector": "phi_exponential", "pause_ms": "2500"},
         expect="FAIL",
         min_v=2,
-        why="an accrual detector adapts to observed heartbeat intervals, but it still convicts a node after a long pause",
+        why=(
+            "an accrual detector adapts to observed heartbeat intervals, "
+            "but it still convicts a node after a long pause"
+        ),
     ),
     Metamorphic(
         name="timeout longer than the pause",

@@ -1,9 +1,17 @@
-"""A client that writes every key once, to the node that owns it, at a steady pace.
+"""A client of the ring store that writes each key once, directly to its owner, at a steady pace.
 
-Law 1: it knows the ring from its start, and asks for it again only when an answer is an error: a node that is silent is not one.
-Law 2: of a write without an answer it knows nothing, and says so.
+The client is the same in both variants. In the broken one, the cluster removes a node after a fixed timeout; in the
+fixed one, it uses a phi accrual detector and only marks the node down.
 
-Args: `keys` (the workload), `share` and `of` (which of them are its own), `every_ms`, `patience_ms`.
+Invariants:
+- The ring is cached and refreshed only after a write does not succeed, so writes keep going to a paused node.
+- A write without a response is recorded with an unknown outcome.
+
+Process args:
+    keys: The workload.
+    share, of: This writer takes every `of`-th key, starting at index `share`.
+    every_ms: The interval between writes.
+    patience_ms: The write timeout.
 """
 
 from __future__ import annotations
@@ -23,25 +31,25 @@ async def main(process: Process) -> None:
     writer = Writer(process, Store(process, BACKEND, factor=COPIES))
     await process.go()
     loop = asyncio.get_running_loop()
-    began_s = loop.time()
+    start_s = loop.time()
     async with asyncio.TaskGroup() as writing:
-        for number, one in enumerate(args["keys"][int(args["share"]) :: int(args["of"])]):
-            await asyncio.sleep(max(0.0, began_s + number * args["every_ms"] / 1_000 - loop.time()))
-            writing.create_task(writer.put(one["key"]))
+        for number, item in enumerate(args["keys"][int(args["share"]) :: int(args["of"])]):
+            await asyncio.sleep(max(0.0, start_s + number * args["every_ms"] / 1_000 - loop.time()))
+            writing.create_task(writer.put(item["key"]))
 
 
 class Writer:
     def __init__(self, process: Process, store: Store) -> None:
         self._process = process
         self._store = store
-        self._patience_ms: float = process.args["patience_ms"]
+        self._timeout_ms: float = process.args["patience_ms"]
 
     async def put(self, key: str) -> None:
         history = self._process.history
         store = self._store
         owner = await store.owner(key)
         index = history.invoke("put", {"key": key, "node": owner})
-        reply = await store.write(owner, key, {"v": key}, ONE, store.stamp(), self._patience_ms)
+        reply = await store.write(owner, key, {"v": key}, ONE, store.stamp(), self._timeout_ms)
         if reply.outcome == "ok":
             history.ok(index, "put", {"key": key, "acks": list(reply.nodes)})
             return

@@ -1,4 +1,4 @@
-"""Two hundred keys, half of them written on both sides of an ocean, and what must follow from who compares replicas, and when."""
+"""Workload (200 keys, half written in both datacenters) and metamorphic cases that vary hints, repair and quorums."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ OWN = 50
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
-    """Each data centre writes a hundred shared keys and fifty of its own, in an order that mixes them."""
+    """Return 100 shared keys and 50 keys for each datacenter, shuffled."""
     keys = [{"key": f"shared-{i}", "dcs": ["eu", "us"]} for i in range(SHARED)]
     keys += [{"key": f"{dc}-{i}", "dcs": [dc]} for dc in ("eu", "us") for i in range(OWN)]
     rng.shuffle(keys)
@@ -37,7 +37,10 @@ METAMORPHIC = (
         name="writes at EACH_QUORUM",
         overrides={"write_level": "EACH_QUORUM"},
         expect="PASS",
-        why="writes that cannot reach both datacenters are rejected: nothing diverges, but writes are unavailable for 8 s",
+        why=(
+            "writes that cannot reach both datacenters are rejected: "
+            "nothing diverges, but writes are unavailable for 8 s"
+        ),
     ),
     Metamorphic(
         name="scheduled repair only",

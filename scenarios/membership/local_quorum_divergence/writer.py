@@ -1,10 +1,17 @@
-"""The application of one data centre: it writes its keys in turn, at a steady pace, and reads those that both sides write: each at the
-same moment as the other side does.
+"""One datacenter's application: it writes its keys in rotation and reads the keys that both datacenters write.
 
-Law 1: what is due is asked, whether or not the one before was answered: a writer that waits would leave keys unwritten.
+Both datacenters read each shared key at the same time. Requests are sent on schedule without waiting for earlier
+responses, so that every key is written during the partition.
 
-Args: `keys` (the workload; its own are those whose `dcs` has its name), `dc`, `nodes` (of its data centre, asked in turn), `every_ms`,
-`until_ms`, `read_every_ms`, `reads_until_ms`, `timeout_ms`.
+The application is the same in both variants. The fixed one adds scheduled repair and an inconsistency metric to the
+store.
+
+Process args:
+    keys: The workload. This process writes the keys whose `dcs` contains `dc`.
+    dc, nodes: The datacenter, and its coordinator nodes, used round-robin.
+    every_ms, until_ms: The interval between writes and when they stop.
+    read_every_ms, reads_until_ms: The same for reads.
+    timeout_ms: The request timeout.
 """
 
 from __future__ import annotations
@@ -32,8 +39,8 @@ class Application:
         self._process = process
         self._store = store
         self._dc: str = process.args["dc"]
-        self._keys: list[str] = [one["key"] for one in process.args["keys"] if self._dc in one["dcs"]]
-        self._shared: list[str] = [one["key"] for one in process.args["keys"] if len(one["dcs"]) > 1]
+        self._keys: list[str] = [item["key"] for item in process.args["keys"] if self._dc in item["dcs"]]
+        self._shared: list[str] = [item["key"] for item in process.args["keys"] if len(item["dcs"]) > 1]
         self._nodes = cycle(process.args["nodes"])
         self._timeout_ms: float = process.args["timeout_ms"]
 
@@ -41,7 +48,7 @@ class Application:
         args = self._process.args
         for number, key in zip(range(1, int(args["until_ms"] / args["every_ms"])), cycle(self._keys), strict=False):
             work.create_task(self._put(key, f"{self._dc}-{number}"))
-            await _until(began_s + number * args["every_ms"] / 1_000)
+            await _sleep_until(began_s + number * args["every_ms"] / 1_000)
 
     async def read(self, work: asyncio.TaskGroup, began_s: float) -> None:
         args = self._process.args
@@ -49,19 +56,19 @@ class Application:
             range(1, int(args["reads_until_ms"] / args["read_every_ms"])), cycle(self._shared), strict=False
         ):
             work.create_task(self._get(key))
-            await _until(began_s + number * args["read_every_ms"] / 1_000)
+            await _sleep_until(began_s + number * args["read_every_ms"] / 1_000)
 
     async def _put(self, key: str, value: str) -> None:
         history = self._process.history
-        what = {"key": key, "value": value}
+        details = {"key": key, "value": value}
         stamp = self._store.stamp()
         level = self._process.toggle("write_level")
-        index = history.invoke("put", {**what, "stamp": stamp})
+        index = history.invoke("put", {**details, "stamp": stamp})
         reply = await self._store.write(next(self._nodes), key, {"v": value}, level, stamp, self._timeout_ms)
         if reply.outcome == "ok":
-            history.ok(index, "put", {**what, "acks": list(reply.nodes)})
+            history.ok(index, "put", {**details, "acks": list(reply.nodes)})
         elif reply.outcome == "fail":
-            history.fail(index, "put", {**what, "error": reply.error})
+            history.fail(index, "put", {**details, "error": reply.error})
         else:
             history.info(index, "put", reply.error)
 
@@ -76,5 +83,5 @@ class Application:
             history.fail(index, "get", {"key": key, "error": reply.error})
 
 
-async def _until(due_s: float) -> None:
+async def _sleep_until(due_s: float) -> None:
     await asyncio.sleep(max(0.0, due_s - asyncio.get_running_loop().time()))

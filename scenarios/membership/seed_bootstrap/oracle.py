@@ -1,7 +1,9 @@
-"""Judges by what a client was served: from the moment at which the power is back until 95 % of its probes are answered for a second.
+"""Oracle: measure the outage from the return of power until 95% of the probes succeed for a full second.
 
-Ten seconds are allowed; each second of a longer outage is a violation, and so is a row that is read and is not what was written.
-It was a trial only if all nodes had stopped, most of them came back at once, and the first one long after.
+Violations: each second of an outage that exceeds ten seconds, and any row that returns a value other than the one
+written.
+
+Coverage: all nodes stopped, most restarted together, and the seed db1 restarted much later.
 """
 
 from __future__ import annotations
@@ -19,12 +21,13 @@ TOGETHER_MS = 2_000
 ROWS_MIN = 500
 TOGETHER_MIN = 6
 GAVE_UP_MIN = 6
-SERVED, ROUNDS = 0.95, 4  # of a round's probes, so many rounds: one a quarter of a second
+SERVED = 0.95  # share of a round's probes that must succeed
+ROUNDS = 4  # consecutive successful rounds, at four rounds per second
 NO_SEEDS = 1
 
 
 class Round(msgspec.Struct):
-    """All probes of one moment."""
+    """The probes that were sent at the same time, one per token range."""
 
     at_ns: int
     asked: list[Line]
@@ -37,19 +40,23 @@ class Round(msgspec.Struct):
 
 def judge(records: Records, params: Params) -> Judgement:
     history = records.history(PROBER)
-    told = [(line["index"], line["type"] == "invoke") for line in history]
+    recorded = [(line["index"], line["type"] == "invoke") for line in history]
     filled = sum(line["f"] == "put" and line["type"] == "ok" for line in history)
     power_ns = _power_back_at(records)
-    rounds = [one for one in _rounds(history) if one.at_ns >= power_ns > 0]
-    up = next((i for i in range(len(rounds) - ROUNDS + 1) if all(one.served for one in rounds[i : i + ROUNDS])), None)
-    until_ns = rounds[-1 if up is None else up].at_ns if rounds else power_ns
+    rounds = [round_ for round_ in _group_rounds(history) if round_.at_ns >= power_ns > 0]
+    recovered_at = next(
+        (i for i in range(len(rounds) - ROUNDS + 1) if all(round_.served for round_ in rounds[i : i + ROUNDS])), None
+    )
+    until_ns = rounds[-1 if recovered_at is None else recovered_at].at_ns if rounds else power_ns
     second_ns = 1e9 * params.scale
     outage_s = (until_ns - power_ns) / second_ns
     late = outage_s > ALLOWED_MS / 1_000
     violations = (
         [_unserved_second(rounds, power_ns, second, second_ns) for second in range(int(outage_s))] if late else []
     )
-    violations += [_lost(line) for line in history if line["f"] == "probe" and line["type"] == "ok" and _is_lost(line)]
+    violations += [
+        _lost_row(line) for line in history if line["f"] == "probe" and line["type"] == "ok" and _is_lost(line)
+    ]
     gave_up = sum(line["event"] == "exited" and line["status"] == NO_SEEDS for line in records.supervisor())
     return Judgement(
         tuple(violations),
@@ -57,16 +64,16 @@ def judge(records: Records, params: Params) -> Judgement:
             f"{ROWS_MIN} rows were written before the shutdown": filled >= ROWS_MIN,
             **_coverage(records, params, power_ns, gave_up),
         },
-        {"outage_s": round(outage_s, 2), "gave_up": gave_up, "probes": sum(len(one.asked) for one in rounds)},
+        {"outage_s": round(outage_s, 2), "gave_up": gave_up, "probes": sum(len(round_.asked) for round_ in rounds)},
         finished={
-            "all ranges recovered for 1 s, or the outage exceeded the limit": up is not None or late,
-            "each probe was recorded once": len(told) == len(set(told)),
+            "all ranges recovered for 1 s, or the outage exceeded the limit": recovered_at is not None or late,
+            "each probe was recorded once": len(recorded) == len(set(recorded)),
         },
     )
 
 
 def _power_back_at(records: Records) -> int:
-    """When the first node was there again after all had been stopped; 0: they never were."""
+    """Return the time of the first restart after all nodes stopped, or 0 if they did not all stop."""
     ends = [records.deaths(node)[:1] for node in (SEED, *OTHERS)]
     if not all(ends):
         return 0
@@ -75,12 +82,12 @@ def _power_back_at(records: Records) -> int:
 
 def _coverage(records: Records, params: Params, power_ns: int, gave_up: int) -> dict[str, bool]:
     ms = 1e6 * params.scale
-    second_lives = [at for node in OTHERS for at in records.births(node)[1:2]]
+    restarts_ns = [at for node in OTHERS for at in records.births(node)[1:2]]
     seed_ns = next(iter(records.births(SEED)[1:2]), 0)
     coverage = {
         "all nodes were stopped": power_ns > 0,
         f"at least {TOGETHER_MIN} nodes restarted within 2 s": (
-            sum(at - power_ns <= TOGETHER_MS * ms for at in second_lives) >= TOGETHER_MIN
+            sum(at - power_ns <= TOGETHER_MS * ms for at in restarts_ns) >= TOGETHER_MIN
         ),
         "db1 restarted 24 s after the other nodes": seed_ns - power_ns >= DARK_MS * ms,
     }
@@ -90,25 +97,25 @@ def _coverage(records: Records, params: Params, power_ns: int, gave_up: int) -> 
     return coverage
 
 
-def _rounds(history: list[Line]) -> list[Round]:
-    """In their order."""
+def _group_rounds(history: list[Line]) -> list[Round]:
+    """Group the probes into rounds, in chronological order."""
     rounds: dict[int, Round] = {}
     of_probe: dict[int, Round] = {}
     for line in history:
         if line["f"] != "probe":
             continue
         if line["type"] == "invoke":
-            found = rounds.setdefault(line["value"]["round"], Round(line["time"], []))
-            found.asked.append(line)
-            of_probe[line["index"]] = found
+            round_ = rounds.setdefault(line["value"]["round"], Round(line["time"], []))
+            round_.asked.append(line)
+            of_probe[line["index"]] = round_
         elif line["type"] == "ok" and line["index"] in of_probe:
             of_probe[line["index"]].answered += 1
     return [rounds[number] for number in sorted(rounds)]
 
 
 def _unserved_second(rounds: list[Round], power_ns: int, second: int, second_ns: float) -> Evidence:
-    """One second of an outage, with the first probe in it."""
-    where = [one.asked[0].where for one in rounds if int((one.at_ns - power_ns) / second_ns) == second]
+    """Return the violation for one second of the outage, citing the first probe in it."""
+    where = [round_.asked[0].where for round_ in rounds if int((round_.at_ns - power_ns) / second_ns) == second]
     return Evidence(
         "not_served",
         tuple(where[:1]),
@@ -121,7 +128,7 @@ def _is_lost(line: Line) -> bool:
     return bool(line["value"]["value"] != line["value"]["key"])
 
 
-def _lost(line: Line) -> Evidence:
+def _lost_row(line: Line) -> Evidence:
     return Evidence(
         "lost_row",
         (line.where,),

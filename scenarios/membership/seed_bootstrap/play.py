@@ -1,4 +1,4 @@
-"""Five hundred rows, one key of each range to ask for, and what must follow from whom nodes look for when they start."""
+"""Workload (500 rows, one probe key per token range) and metamorphic cases that vary seed discovery at startup."""
 
 from __future__ import annotations
 
@@ -15,16 +15,16 @@ ROWS = 500
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
-    """`range`: of the first key of each range, its number; the others are only there."""
+    """Return the rows. `range` is the token range's number for the first key in each range, and None for the rest."""
     tokens = even_tokens([f"n{i}" for i in range(1, NODES + 1)], TOKENS)
     placement = Placement({node: Member(1, Standing.NORMAL, tokens=tokens[node]) for node in tokens}, {"": 1})
     first = rng.randrange(1_000_000)
     seen = set()
     rows: list[dict[str, Any]] = []
     for number in range(first, first + ROWS):
-        found = placement.range_of(f"k{number}")
-        rows.append({"key": f"k{number}", "range": None if found in seen else found})
-        seen.add(found)
+        token_range = placement.range_of(f"k{number}")
+        rows.append({"key": f"k{number}", "range": None if token_range in seen else token_range})
+        seen.add(token_range)
     return rows
 
 

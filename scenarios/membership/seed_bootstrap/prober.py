@@ -1,9 +1,16 @@
-"""A client that fills the store, and then asks for one key of each range over and over: who can be served just now?
+"""A client that fills the store and then probes one key in each token range to measure availability.
 
-Law 1: it asks only nodes that answer, as drivers do; where none does, nobody is served, and it says so of every range.
-Law 2: it goes on until every range has been served for two seconds, and for `at_least_ms` in any case.
+The client is the same in both variants. In the broken one, the cluster has a single seed, which starts last; in the
+fixed one, each rack has a seed, and seeds start first.
 
-Args: `rows` (the workload), `every_ms`, `timeout_ms`, `at_least_ms`, `at_most_ms`.
+Like a real driver, it uses only nodes that respond. If none does, it records a failure for every range. It stops once
+all ranges have been available for two seconds.
+
+Process args:
+    rows: The workload.
+    every_ms: The interval between probe rounds.
+    timeout_ms: The request timeout.
+    at_least_ms, at_most_ms: The minimum and maximum duration of probing.
 """
 
 from __future__ import annotations
@@ -37,19 +44,19 @@ class Prober:
         self._served_rounds = 0
 
     async def fill(self) -> None:
-        """All copies of every row."""
+        """Write every row to all of its replicas."""
         keys = iter([row["key"] for row in self._rows])
 
-        async def some() -> None:
+        async def write_remaining() -> None:
             for key in keys:
                 await self._put(key)
 
         async with asyncio.TaskGroup() as filling:
             for _ in range(AT_ONCE):
-                filling.create_task(some())
+                filling.create_task(write_remaining())
 
     async def _put(self, key: str) -> None:
-        """Until all copies are there: on a busy machine a replica may be late, and be taken for dead for a moment."""
+        """Retry a write until all replicas have it. On a busy machine, a replica may be marked down briefly."""
         history = self._process.history
         store = self._store
         index = history.invoke("put", {"key": key})
@@ -66,36 +73,38 @@ class Prober:
     async def probe(self) -> None:
         args = self._process.args
         loop = asyncio.get_running_loop()
-        began_s = loop.time()
+        start_s = loop.time()
         probed = [row for row in self._rows if row["range"] is not None]
         number = 0
         async with asyncio.TaskGroup() as probing:
-            while (past_ms := (loop.time() - began_s) * 1_000) < args["at_most_ms"]:
-                if past_ms >= args["at_least_ms"] and self._served_rounds >= SERVED_ROUNDS:
+            while (elapsed_ms := (loop.time() - start_s) * 1_000) < args["at_most_ms"]:
+                if elapsed_ms >= args["at_least_ms"] and self._served_rounds >= SERVED_ROUNDS:
                     return
-                probing.create_task(self._round(number, probed))
+                probing.create_task(self._probe_round(number, probed))
                 number += 1
-                await asyncio.sleep(max(0.0, began_s + number * args["every_ms"] / 1_000 - loop.time()))
+                await asyncio.sleep(max(0.0, start_s + number * args["every_ms"] / 1_000 - loop.time()))
 
-    async def _round(self, number: int, probed: list[dict[str, Any]]) -> None:
-        """Law 1."""
+    async def _probe_round(self, number: int, probed: list[dict[str, Any]]) -> None:
+        """Probe every range once, spreading the probes over the nodes that respond."""
         history = self._process.history
-        asked = [history.invoke("probe", {"round": number, "range": row["range"], "key": row["key"]}) for row in probed]
+        indexes = [
+            history.invoke("probe", {"round": number, "range": row["range"], "key": row["key"]}) for row in probed
+        ]
         nodes = await self._store.answering(self._timeout_ms / 2)
         if nodes:
-            ranges = enumerate(zip(asked, probed, strict=True))
+            ranges = enumerate(zip(indexes, probed, strict=True))
             served = await asyncio.gather(
-                *(self._ask(index, row["key"], nodes[(number + i) % len(nodes)]) for i, (index, row) in ranges)
+                *(self._probe_key(index, row["key"], nodes[(number + i) % len(nodes)]) for i, (index, row) in ranges)
             )
         else:
             served = [False]
-            for index in asked:
+            for index in indexes:
                 history.fail(index, "probe", {"error": "no node available"})
         self._process.trace("served", ranges=sum(served))
         self._served_rounds = self._served_rounds + 1 if all(served) else 0
 
-    async def _ask(self, index: int, key: str, node: str) -> bool:
-        """Read what was there, and write beside it."""
+    async def _probe_key(self, index: int, key: str, node: str) -> bool:
+        """Read a row and write another column of it, both at QUORUM. Return whether both succeeded."""
         history = self._process.history
         store = self._store
         reply = await store.read(node, key, QUORUM, self._timeout_ms)
