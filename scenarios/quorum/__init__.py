@@ -1,1 +1,1 @@
-"""Consistency and quorums: who must have heard of a write, and who is asked."""
+"""Consistency and quorum incidents: reads that miss an acknowledged write."""

@@ -1,6 +1,8 @@
-"""Judges by what the shop and the customers heard: a cart was opened in an older state than one that had been shown as saved before.
+"""Oracle: compare the cart versions that customers read with the versions acknowledged to the shop.
 
-It was a trial only if carts were saved while the coordinator could reach nobody, and opened while it stood still.
+Violation: a read returns an older version than one that was acknowledged before the read began.
+
+Coverage: carts were written while the coordinator could reach no other replica, and read while it was paused.
 """
 
 from __future__ import annotations
@@ -20,57 +22,60 @@ ASKED_MIN = 60
 def judge(records: Records, params: Params) -> Judgement:
     saves = records.history(SHOP)
     opens = records.history(CUSTOMERS)
-    asked = {line["index"]: line for line in opens if line["type"] == "invoke"}
-    told = [line for line in opens if line["type"] == "ok"]
-    stale = [evidence for line in told for evidence in _stale(asked[line["index"]], line, saves)]
-    alone = sum(
+    invoked = {line["index"]: line for line in opens if line["type"] == "invoke"}
+    completed = [line for line in opens if line["type"] == "ok"]
+    stale = [evidence for line in completed for evidence in _stale_read(invoked[line["index"]], line, saves)]
+    isolated_writes = sum(
         _saved_by_one_replica(records, line)
         for line in saves
         if line["type"] == "invoke" and line["value"]["version"] == 2
     )
-    still = [line for line in asked.values() if _stood_still(records, line["time"])]
+    paused_reads = [line for line in invoked.values() if _coordinator_was_paused(records, line["time"])]
     coverage = {
-        f"at least {SAVED_ALONE_MIN} carts were written while the coordinator could reach no replica": alone
+        f"at least {SAVED_ALONE_MIN} carts were written while the coordinator could reach no replica": isolated_writes
         >= SAVED_ALONE_MIN,
-        f"at least {ASKED_MIN} carts were requested while the coordinator was paused": len(still) >= ASKED_MIN,
+        f"at least {ASKED_MIN} carts were requested while the coordinator was paused": len(paused_reads) >= ASKED_MIN,
     }
-    questions = sum(line["type"] == "invoke" for line in opens)
-    finished = {"every cart was requested exactly once": questions == len(asked) == len(records.truth()["workload"])}
+    requests = sum(line["type"] == "invoke" for line in opens)
+    finished = {"every cart was requested exactly once": requests == len(invoked) == len(records.truth()["workload"])}
     saved = [line for line in saves if line["type"] == "ok" and line["value"]["version"] == 2]
     metrics: dict[str, int | float] = {
         "saved": len(saved),
         "saved_by_one": sum(len(line["value"]["acks"]) == 1 for line in saved),
-        "opened": len(told),
-        "not_opened": len(asked) - len(told),
+        "opened": len(completed),
+        "not_opened": len(invoked) - len(completed),
     }
     return Judgement(tuple(stale), coverage, metrics, finished=finished)
 
 
-def _stale(asked: Line, told: Line, saves: list[Line]) -> Iterator[Evidence]:
-    """Only what had been confirmed before the question counts: what is saved meanwhile may be seen or not."""
-    cart = told["value"]["cart"]
-    seen = told["value"]["version"]
+def _stale_read(invoked: Line, completed: Line, saves: list[Line]) -> Iterator[Evidence]:
+    """Yield a violation if a read missed a write acknowledged before it began. Concurrent writes may be missed."""
+    cart = completed["value"]["cart"]
+    seen = completed["value"]["version"]
     before = [
         line
         for line in saves
-        if line["type"] == "ok" and line["value"]["cart"] == cart and line["time"] < asked["time"]
+        if line["type"] == "ok" and line["value"]["cart"] == cart and line["time"] < invoked["time"]
     ]
     newest = max(before, key=lambda line: line["value"]["version"], default=None)
     if newest is not None and seen < newest["value"]["version"]:
         acks = ", ".join(newest["value"]["acks"])
-        responders = ", ".join(told["value"]["responders"])
-        text = f"{cart}: version {newest['value']['version']} was acknowledged by {acks}, but {responders} returned version {seen}"
-        yield Evidence("stale", (newest.where, asked.where, told.where), text, subjects=(cart,))
+        responders = ", ".join(completed["value"]["responders"])
+        text = (
+            f"{cart}: version {newest['value']['version']} was acknowledged by {acks}, "
+            f"but {responders} returned version {seen}"
+        )
+        yield Evidence("stale", (newest.where, invoked.where, completed.where), text, subjects=(cart,))
 
 
 def _saved_by_one_replica(records: Records, save: Line) -> bool:
-    """The coordinator's link was cut, and the third replica was dead."""
+    """Return whether a write began while the coordinator was partitioned and the third replica was down."""
     cuts = [line for line in records.faults() if line["do"] == "cut" and line["on"] != HAND]
     landed = [line["mono_ns"] for line in cuts if line["phase"] == "landed"]
     ended = [line["mono_ns"] for line in cuts if line["phase"] == "ended"]
-    cut = bool(landed) and landed[0] <= save["time"] < min(ended, default=save["time"] + 1)
-    return cut and not records.lives(THIRD, save["time"])
+    partitioned = bool(landed) and landed[0] <= save["time"] < min(ended, default=save["time"] + 1)
+    return partitioned and not records.lives(THIRD, save["time"])
 
 
-def _stood_still(records: Records, at_ns: int) -> bool:
+def _coordinator_was_paused(records: Records, at_ns: int) -> bool:
     return any(pause.from_ns <= at_ns < (pause.until_ns or at_ns + 1) for pause in records.pauses(COORDINATOR))

@@ -1,4 +1,4 @@
-"""Ninety carts, each saved twice and opened once, and what must follow from how many replicas are asked."""
+"""Workload (90 carts, each written twice and read once) and metamorphic cases that vary W, R, hints and repair."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ CARTS = 90
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
-    """In the order in which they are saved, and opened."""
+    """Return the carts in the order in which they are written and read."""
     names = [f"cart-{number:04d}" for number in rng.sample(range(10_000), CARTS)]
     return [{"cart": name} for name in names]
 

@@ -1,8 +1,12 @@
-"""Customers who open their carts, each once, through one of the replicas that are in good health, in turn.
+"""Customers who each read their cart once, through the healthy replicas in rotation.
 
-Law 1: who is told that the store cannot answer tries again for a while: a page that does not load is no stale cart.
+Both variants read at QUORUM. A failed read is retried until a deadline; an unavailable cart does not count as stale.
 
-Args: `carts` (the workload), `nodes` (whom they ask, in turn), `from_ms` and `every_ms`, `timeout_ms` (of one try), `patience_ms`.
+Process args:
+    carts: The workload.
+    nodes: The coordinator nodes, used round-robin.
+    from_ms, every_ms: The time of the first read and the interval between reads.
+    timeout_ms, patience_ms: The timeout per attempt and the total time allowed per read.
 """
 
 from __future__ import annotations
@@ -32,16 +36,16 @@ class Customers:
     async def come(self) -> None:
         args = self._process.args
         loop = asyncio.get_running_loop()
-        began = loop.time()
+        start_s = loop.time()
         async with asyncio.TaskGroup() as opening:
             for number, cart in enumerate(args["carts"]):
                 await asyncio.sleep(
-                    max(0.0, began + (args["from_ms"] + number * args["every_ms"]) / 1_000 - loop.time())
+                    max(0.0, start_s + (args["from_ms"] + number * args["every_ms"]) / 1_000 - loop.time())
                 )
                 node = self._nodes[number % len(self._nodes)]
-                opening.create_task(self._open(node, cart["cart"], loop.time() + args["patience_ms"] / 1_000))
+                opening.create_task(self._read_cart(node, cart["cart"], loop.time() + args["patience_ms"] / 1_000))
 
-    async def _open(self, node: str, cart: str, until_s: float) -> None:
+    async def _read_cart(self, node: str, cart: str, deadline_s: float) -> None:
         history = self._process.history
         loop = asyncio.get_running_loop()
         index = history.invoke("open", {"cart": cart})
@@ -50,13 +54,13 @@ class Customers:
             if reply.outcome == "ok":
                 history.ok(index, "open", {"cart": cart, "version": _version(reply), "responders": list(reply.nodes)})
                 return
-            if loop.time() > until_s:
+            if loop.time() > deadline_s:
                 history.fail(index, "open", {"cart": cart, "error": reply.error})
                 return
             await self._store.back_off()
 
 
 def _version(reply: Reply) -> int:
-    """0: there is no such cart."""
+    """Return the cart's version, or 0 if the cart does not exist."""
     items = reply.cells.get("items")
     return int(items.value) if items is not None and items.value else 0

@@ -1,9 +1,13 @@
-"""A shop that saves carts: each once while all is well, and once more while a replica is dead and another one out of reach.
+"""A shop that saves each cart twice: first to a healthy cluster, then with one replica down and one unreachable.
 
-Law 1: it shows "saved" when the store says ok, and not before; until then it asks again, under the same stamp.
+The first save uses consistency level ALL. The second uses ONE in the broken variant and QUORUM in the fixed one. A save
+is retried with the same timestamp, and is reported as successful only once the store acknowledges it.
 
-Args: `carts` (the workload), `node` (whom it asks), `from_ms` and `every_ms` (when, and how often, carts are saved again), `patience_ms`
-(when it gives up on all that is not saved), `timeout_ms`.
+Process args:
+    carts: The workload.
+    node: The coordinator node.
+    from_ms, every_ms: The start of the second round of saves and the interval between them.
+    timeout_ms, patience_ms: The timeout per attempt and the deadline for all saves.
 """
 
 from __future__ import annotations
@@ -33,14 +37,14 @@ class Shop:
     async def work(self) -> None:
         args = self._process.args
         loop = asyncio.get_running_loop()
-        began = loop.time()
+        start_s = loop.time()
         try:
-            async with asyncio.timeout_at(began + args["patience_ms"] / 1_000), asyncio.TaskGroup() as saving:
+            async with asyncio.timeout_at(start_s + args["patience_ms"] / 1_000), asyncio.TaskGroup() as saving:
                 for cart in args["carts"]:
                     await self._save(cart["cart"], 1)
                 for number, cart in enumerate(args["carts"]):
                     await asyncio.sleep(
-                        max(0.0, began + (args["from_ms"] + number * args["every_ms"]) / 1_000 - loop.time())
+                        max(0.0, start_s + (args["from_ms"] + number * args["every_ms"]) / 1_000 - loop.time())
                     )
                     saving.create_task(self._save(cart["cart"], 2))
         except TimeoutError:
@@ -48,9 +52,9 @@ class Shop:
 
     async def _save(self, cart: str, version: int) -> None:
         history = self._process.history
-        what = {"cart": cart, "version": version}
+        details = {"cart": cart, "version": version}
         stamp = self._store.stamp()
-        index = history.invoke("save", what)
+        index = history.invoke("save", details)
         try:
             while True:
                 level = ALL if version == 1 else self._process.toggle("write_level")
@@ -58,7 +62,7 @@ class Shop:
                     self._node, cart, {"items": str(version)}, level, stamp, self._timeout_ms
                 )
                 if reply.outcome == "ok":
-                    history.ok(index, "save", {**what, "level": level, "acks": list(reply.nodes)})
+                    history.ok(index, "save", {**details, "level": level, "acks": list(reply.nodes)})
                     return
                 await self._store.back_off()
         except asyncio.CancelledError:

@@ -1,1 +1,1 @@
-"""Incident 11."""
+"""Incident 11: a partitioned follower serves outdated configuration to serializable reads."""

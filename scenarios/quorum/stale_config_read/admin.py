@@ -1,6 +1,8 @@
-"""The operator who changes the configuration: the first version before anything happens, the second while one member is cut off.
+"""The operator, who writes configuration version 1 at the start and version 2 while one member is partitioned.
 
-Args: `second_ms`, when.
+The operator is the same in both variants.
+
+Process args: `second_ms` (when version 2 is written).
 """
 
 from __future__ import annotations
@@ -14,27 +16,27 @@ from scenarios.kit.process import Process
 
 BACKEND = "kv"
 KEY = "config/pool"
-_AGAIN_S = 0.05
+_RETRY_S = 0.05
 
 
 async def main(process: Process) -> None:
     kv = await open_kv(process, BACKEND)
     history = process.history
 
-    async def change(version: int) -> None:
-        """Until it is confirmed: the same value may be written twice."""
+    async def write_version(version: int) -> None:
+        """Write a version, retrying until it is acknowledged. Writing the same value twice is harmless."""
         index = history.invoke("put", {"version": version})
         while True:
             try:
                 revision = await kv.put(process.key_prefix + KEY, str(version))
             except (Refused, Undecided):
-                await asyncio.sleep(_AGAIN_S)
+                await asyncio.sleep(_RETRY_S)
             else:
                 history.ok(index, "put", {"version": version, "revision": revision})
                 return
 
     await process.go()
-    began_s = asyncio.get_running_loop().time()
-    await change(1)
-    await asyncio.sleep(max(0.0, began_s + process.args["second_ms"] / 1_000 - asyncio.get_running_loop().time()))
-    await change(2)
+    start_s = asyncio.get_running_loop().time()
+    await write_version(1)
+    await asyncio.sleep(max(0.0, start_s + process.args["second_ms"] / 1_000 - asyncio.get_running_loop().time()))
+    await write_version(2)

@@ -1,8 +1,13 @@
-"""Services that start one after the other, each with a connection of its own, and read their configuration once.
+"""Services that start one after another and read their configuration once, each on its own connection.
 
-Those of the fifth rack ask the member in their rack first. A service that was told of a revision does not take less for an answer.
+A service first tries the member in its own rack. Broken: it uses a serializable read, which a partitioned member serves
+from stale state. Fixed: it uses a linearizable read. With `read=at_least_told`, a service that was deployed with a
+minimum version rejects older ones.
 
-Args: `services` (the workload), `from_ms`, `every_ms`, `timeout_ms`.
+Process args:
+    services: The workload.
+    from_ms, every_ms: The time of the first start and the interval between starts.
+    timeout_ms: The read timeout.
 """
 
 from __future__ import annotations
@@ -18,20 +23,20 @@ from scenarios.quorum.stale_config_read.admin import BACKEND, KEY
 
 MODES = {"serializable": SERIALIZABLE, "at_least_told": SERIALIZABLE, "lease": LEASE, "linearizable": LINEARIZABLE}
 MEMBERS = 5
-_AGAIN_S = 0.05
+_RETRY_S = 0.05
 
 
 async def main(process: Process) -> None:
     fleet = Fleet(process)
-    # What speaks to the store is loaded now: no service is to wait for that.
+    # Load the store's client modules now, so that the first service does not wait for the import.
     await (await open_kv(process, BACKEND)).close()
     await process.go()
     loop = asyncio.get_running_loop()
-    began_s = loop.time()
+    start_s = loop.time()
     async with asyncio.TaskGroup() as starting:
         for number, service in enumerate(process.args["services"]):
             await asyncio.sleep(
-                max(0.0, began_s + (process.args["from_ms"] + number * process.args["every_ms"]) / 1_000 - loop.time())
+                max(0.0, start_s + (process.args["from_ms"] + number * process.args["every_ms"]) / 1_000 - loop.time())
             )
             starting.create_task(fleet.start(service))
 
@@ -42,31 +47,31 @@ class Fleet:
 
     async def start(self, service: dict[str, Any]) -> None:
         process = self._process
-        reads = process.toggle("read")
-        asks = process.toggle("asks")
-        known = MEMBERS if asks == "nearest" else MEMBERS - 1
+        read_mode = process.toggle("read")
+        endpoints = process.toggle("asks")
+        known = MEMBERS if endpoints == "nearest" else MEMBERS - 1
         first = (service["member"] - 1) % known + 1
-        told = service["told"] if reads == "at_least_told" else 0
-        what = {"service": service["service"], "asks": f"{BACKEND}{first}"}
-        index = process.history.invoke("get", {**what, "rack": service["member"], "told": told})
+        min_version = service["told"] if read_mode == "at_least_told" else 0
+        details = {"service": service["service"], "asks": f"{BACKEND}{first}"}
+        index = process.history.invoke("get", {**details, "rack": service["member"], "told": min_version})
         try:
-            held = await self._read(first, known, MODES[reads], told)
+            entry = await self._read(first, known, MODES[read_mode], min_version)
         except Refused as error:
-            process.history.fail(index, "get", {**what, "error": str(error)})
+            process.history.fail(index, "get", {**details, "error": str(error)})
         else:
-            process.history.ok(index, "get", {**what, "version": 0 if held is None else int(held.value)})
+            process.history.ok(index, "get", {**details, "version": 0 if entry is None else int(entry.value)})
 
-    async def _read(self, first: int, known: int, mode: str, told: int) -> KeyValue | None:
-        """From the next member, when this one has less than the service was told of."""
+    async def _read(self, first: int, known: int, mode: str, min_version: int) -> KeyValue | None:
+        """Read the configuration, moving on to the next member until one returns at least `min_version`."""
         while True:
             kv = await open_kv(
                 self._process, BACKEND, timeout_ms=self._process.args["timeout_ms"], first=first, known=known
             )
             try:
-                held = await kv.get(self._process.key_prefix + KEY, mode)
+                entry = await kv.get(self._process.key_prefix + KEY, mode)
             finally:
                 await kv.close()
-            if held is not None and int(held.value) >= told:
-                return held
+            if entry is not None and int(entry.value) >= min_version:
+                return entry
             first = first % known + 1
-            await asyncio.sleep(_AGAIN_S)
+            await asyncio.sleep(_RETRY_S)

@@ -1,4 +1,4 @@
-"""Fifty services, twenty of them in the rack that is cut off, and what must follow from whom they ask, and how."""
+"""Workload (50 services, 20 in the partitioned member's rack) and metamorphic cases that vary the read mode."""
 
 from __future__ import annotations
 
@@ -13,7 +13,11 @@ TOLD = 10
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
-    """`member`: in whose rack it stands. `told`: the version that whoever deploys it knows of, for half of those in the fifth rack."""
+    """Return the services in startup order.
+
+    `member` is the store member in the service's rack. `told` is its minimum version, which is set for half of the
+    services in rack 5.
+    """
     services = [{"member": 5, "told": 2 if number < TOLD else 0} for number in range(IN_RACK_FIVE)]
     services += [{"member": number % 4 + 1, "told": 0} for number in range(SERVICES - IN_RACK_FIVE)]
     rng.shuffle(services)
@@ -32,7 +36,10 @@ METAMORPHIC = (
         overrides={"read": "at_least_told"},
         expect="FAIL",
         min_v=10,
-        why="a minimum version protects only the services that know which version to expect; the others still accept stale data",
+        why=(
+            "a minimum version protects only the services that know which version to expect; "
+            "the others still accept stale data"
+        ),
     ),
     Metamorphic(
         name="services avoid the partitioned member",
