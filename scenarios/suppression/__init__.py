@@ -1,1 +1,1 @@
-"""Incidents of suppression: what should have been done once, and was done twice or not at all."""
+"""Duplicate suppression incidents: work that should happen exactly once happens twice or not at all."""

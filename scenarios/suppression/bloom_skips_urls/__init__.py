@@ -1,1 +1,1 @@
-"""A crawler's Bloom filter outgrows its size, and new pages are taken for old ones."""
+"""Incident 15: a crawler's Bloom filter outgrows its capacity, and false positives make it skip new pages."""

@@ -1,10 +1,15 @@
-"""A crawler: from hub to hub, each link through the filter, and what is fresh is fetched.
+"""A web crawler: it visits hub pages, checks their links against the Bloom filter, and fetches the new ones.
 
-Law 1: it fetches nothing twice: what it fetches, it has claimed in the exact list first.
-Law 2: it skips what the filter has seen, unless `exact_fallback` tells it to ask the exact list about such a page.
-Law 3: filter and list live in memory: one that hung up before it answered has forgotten the question, and is asked again.
+Broken: it skips every URL that the filter reports as seen. Fixed (`exact_fallback`): it verifies high-value URLs
+against the exact set before skipping them.
 
-Args: `turn` and `turns` (it takes every `turns`-th hub), `polite_ms` between hubs. Toggle: `exact_fallback`.
+Invariants:
+- A URL is claimed in the exact set before it is fetched, so it is never fetched twice.
+- A request that the filter or the exact set drops is retried. Both keep their state in memory, so a restart also
+  discards the request's effect.
+
+Process args: `turn` and `turns` (the crawler takes every `turns`-th hub, starting at `turn`), `polite_ms` (the delay
+between hubs).
 """
 
 from __future__ import annotations
@@ -41,15 +46,15 @@ class Crawler:
 
     async def _visit(self, hub: str) -> None:
         links = (await self._get(hub))["links"]
-        offered = await self._ask_and_record("offer", self._filter, links)
-        doubted = [url for url in offered["seen"] if self._doubts(url)]
+        offered = await self._call_and_record("offer", self._filter, links)
+        to_verify = [url for url in offered["seen"] if self._should_verify(url)]
         claimed = await self._claim_new_urls(offered["fresh"])
-        if doubted:
-            claimed += (await self._ask_and_record("confirm", self._exact, doubted))["new"]
+        if to_verify:
+            claimed += (await self._call_and_record("confirm", self._exact, to_verify))["new"]
         await asyncio.gather(*map(self._get, claimed))
         self._process.trace("crawler.visited", hub=hub, links=len(links), fetched=len(claimed))
 
-    def _doubts(self, url: str) -> bool:
+    def _should_verify(self, url: str) -> bool:
         fallback = self._process.toggle("exact_fallback")
         return fallback == "all_positives" or (fallback == "high_value" and url in self._high_value)
 
@@ -57,10 +62,10 @@ class Crawler:
         new: list[str] = (await self._exact.call_until_answered("claim", urls=fresh)).body["new"]
         return new
 
-    async def _ask_and_record(self, f: str, whom: Caller, urls: list[str]) -> dict[str, Any]:
-        """A question whose answer decides over pages: it is in the history."""
+    async def _call_and_record(self, f: str, service: Caller, urls: list[str]) -> dict[str, Any]:
+        """Call a service and record the call in the history, because its response decides which pages are fetched."""
         index = self._process.history.invoke(f, {"urls": urls})
-        body = (await whom.call_until_answered("claim" if f == "confirm" else f, urls=urls)).body
+        body = (await service.call_until_answered("claim" if f == "confirm" else f, urls=urls)).body
         self._process.history.ok(index, f, body)
         return body
 

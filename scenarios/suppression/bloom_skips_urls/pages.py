@@ -1,16 +1,16 @@
-"""The pages of a site that is crawled: their addresses, and which page links to which.
+"""The crawled site's URLs and link structure.
 
-Law 1: addresses do not depend on a run's seed: which of them a hash takes for each other is then fixed, and a run's figures with it.
+URLs do not depend on the run's seed, so the Bloom filter's collisions and the run's metrics are reproducible.
 """
 
 from __future__ import annotations
 
 from typing import Any
 
-HISTORY = 5_800  # pages that the crawler has been to already
+HISTORY = 5_800  # pages that were crawled before the run
 NEW_ON_A_HUB = 50
 OLD_ON_A_HUB = 25
-BORROWED = 10  # links to pages of the hub before: two crawlers meet there
+BORROWED = 10  # links repeated from the previous hub, so that both crawlers see them
 
 
 def address(number: int) -> str:
@@ -18,15 +18,15 @@ def address(number: int) -> str:
 
 
 def hub_address(number: int) -> str:
-    """A hub lists what is new. It is not deduplicated: one goes there to look for links. The dashboard has room for its whole name."""
+    """Return the URL of a hub, an index page that is never deduplicated. It is short enough for the dashboard."""
     return f"https://site.example/h{number:02}"
 
 
 def hubs(new: list[dict[str, Any]]) -> dict[str, list[str]]:
-    """Hub -> its links: new pages, some of the hub before, and old ones."""
+    """Map each hub to its links: old pages, some of the previous hub's pages, and its own new pages."""
     urls = [page["url"] for page in new]
-    found = {}
+    links = {}
     for number, at in enumerate(range(0, len(urls), NEW_ON_A_HUB)):
         old = [address((number * OLD_ON_A_HUB + i) * 7 % HISTORY) for i in range(OLD_ON_A_HUB)]
-        found[hub_address(number)] = [*old, *urls[max(0, at - BORROWED) : at + NEW_ON_A_HUB]]
-    return found
+        links[hub_address(number)] = [*old, *urls[max(0, at - BORROWED) : at + NEW_ON_A_HUB]]
+    return links

@@ -1,4 +1,4 @@
-"""Two thousand new pages behind 5 800 old ones, and what must follow from a filter's size: the trouble begins where the room ends."""
+"""Workload (2,000 new pages after 5,800 crawled ones) and metamorphic cases that vary filter size and fallback."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ HIGH_VALUE = 100
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
-    """The new pages. Which of them matter most is drawn; their addresses are not (kit/pages.py, law 1)."""
-    dear = set(rng.sample(range(NEW), HIGH_VALUE))
-    return [{"url": address(HISTORY + i), "high_value": i in dear} for i in range(NEW)]
+    """Return the new pages. The choice of high-value pages is random; the URLs are fixed (see `pages.py`)."""
+    high_value = set(rng.sample(range(NEW), HIGH_VALUE))
+    return [{"url": address(HISTORY + i), "high_value": i in high_value} for i in range(NEW)]
 
 
 METAMORPHIC = (
@@ -24,7 +24,10 @@ METAMORPHIC = (
         overrides={"expected_n": "6000"},
         expect="FAIL",
         min_v=1,
-        why="a capacity of 6,000 (1.5 × 4,000) is still below the actual 7,800 URLs, so about 2% of new pages are skipped",
+        why=(
+            "a capacity of 6,000 (1.5 × 4,000) is still below the actual 7,800 URLs, "
+            "so about 2% of new pages are skipped"
+        ),
     ),
     Metamorphic(
         name="monitoring only",
@@ -50,7 +53,10 @@ METAMORPHIC = (
         name="scalable filter with high-value lookups",
         overrides={"autoscale": "on", "exact_fallback": "high_value"},
         expect="PASS",
-        why="a second filter is added at 4,000 entries, which keeps the false positive rate within budget as the data grows",
+        why=(
+            "a second filter is added at 4,000 entries, "
+            "which keeps the false positive rate within budget as the data grows"
+        ),
     ),
     Metamorphic(
         name="correctly sized filter with high-value lookups",

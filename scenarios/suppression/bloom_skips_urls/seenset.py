@@ -1,6 +1,6 @@
-"""The exact list of pages that were crawled: never wrong, and dear enough that a filter stands before it.
+"""The exact set of crawled URLs. It models a store that is accurate but expensive, hence the Bloom filter.
 
-Law 1: looking and adding are one step: an address is new for one crawler only.
+It is the same in both variants. `claim` checks and adds URLs atomically, so a URL is new to only one crawler.
 """
 
 from __future__ import annotations

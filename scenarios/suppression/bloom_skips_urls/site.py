@@ -1,8 +1,8 @@
-"""A web site with pages, hubs that link to them, and a sitemap that says which pages matter most. Its access log is its ledger.
+"""The crawled website: pages, hubs that link to them, and a sitemap that lists the high-value pages.
 
-Law 1: whoever asks is served, and every request is in the log before its answer leaves: what was never asked for is not there.
+It is the same in both variants. Its ledger is the access log, and every request is logged before the response is sent.
 
-Args: `pages` (the new ones: url, high_value).
+Process args: `pages` (the new pages, each with `url` and `high_value`).
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ async def main(process: Process) -> None:
 
 
 class Site:
-    """Its methods are what visitors may ask."""
+    """The website's RPC handlers."""
 
     def __init__(self, new: list[dict[str, Any]], log: Ledger) -> None:
         self._log = log
@@ -36,7 +36,7 @@ class Site:
         return OK, {"hubs": list(self._hubs), "high_value": self._high_value}
 
     async def get(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        """A page with its links."""
+        """Log the request and return the page's links."""
         url = args["url"]
         status = OK if url in self._known or url in self._hubs else NOT_FOUND
         await self._log.append("served", url=url, caller=args["caller"], status=status, hub=url in self._hubs)

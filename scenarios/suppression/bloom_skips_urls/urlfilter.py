@@ -1,10 +1,17 @@
-"""The filter that crawlers share: which of these addresses are certainly new? It remembers them in the same step.
+"""The Bloom filter service that the crawlers share to find URLs that have not been seen before.
 
-Law 1: nobody else is asked between the look and the adding: one address is fresh for one crawler only.
-Law 2: it never says that something new is old for another reason than its bits, and does not know when it errs; how often, it can tell.
+Broken: the filter is sized for 4,000 URLs and is unmonitored. Fixed: it is sized for 12,000, and an alarm fires when
+the estimated false positive rate exceeds 2%.
 
-Args: `expected_n` and `error_rate` (what it is sized for), `autoscale` (grow instead of filling up), `history` (so many pages are in it
-before anybody asks). Toggle: `fpr_monitor` (an alarm at two in a hundred).
+A lookup also adds the URL, atomically, so a URL is new to only one crawler. The filter can estimate its false positive
+rate but cannot identify individual false positives.
+
+Process args:
+    expected_n, error_rate: The capacity and false positive rate that the filter is sized for.
+    autoscale: "on" uses a scalable Bloom filter, which grows when it is full.
+    history: The number of URLs to preload.
+
+Settings: `fpr_monitor`.
 """
 
 from __future__ import annotations
@@ -34,7 +41,7 @@ def _new_filter(args: dict[str, Any]) -> SeenFilter:
 
 
 class UrlFilter:
-    """A Bloom filter with somebody who looks at its level, or not."""
+    """A Bloom filter that traces its fill level and optionally raises a false positive alarm."""
 
     def __init__(self, process: Process, seen: SeenFilter) -> None:
         self._process = process
@@ -43,7 +50,7 @@ class UrlFilter:
         self._alarmed = False
 
     def load(self, count: int) -> None:
-        """What was crawled before this run."""
+        """Preload the first `count` pages, which were crawled before this run."""
         for number in range(count):
             self._add(pages.address(number))
         self._process.trace(
@@ -51,10 +58,10 @@ class UrlFilter:
         )
 
     async def offer(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        """Addresses -> those that were certainly not there, and those that perhaps were."""
+        """Add URLs, and split them into those that are certainly new ("fresh") and possibly known ("seen")."""
         fresh = [url for url in args["urls"] if self._add(url)]
-        taken = set(fresh)
-        return OK, {"fresh": fresh, "seen": [url for url in args["urls"] if url not in taken]}
+        fresh_set = set(fresh)
+        return OK, {"fresh": fresh, "seen": [url for url in args["urls"] if url not in fresh_set]}
 
     def _add(self, url: str) -> bool:
         if not self._seen.add(url):

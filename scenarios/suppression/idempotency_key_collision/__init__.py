@@ -1,1 +1,6 @@
-"""One key for everything that a user does: the second intention is answered with the first one's receipt."""
+"""Incident 16: an idempotency key that is too broad makes distinct payments look like retries, so they are skipped.
+
+The processes come from the kit: `requester` is the batch client, and `payd` the payment service. Broken: the key is
+derived from user and batch. Fixed: it is derived from user, operation and entity, and payd rejects a reused key whose
+request differs.
+"""

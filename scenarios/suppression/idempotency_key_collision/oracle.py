@@ -1,8 +1,9 @@
-"""Judges by what the batch was told against payd's ledger: each intention answered "ok" must have a charge of its own.
+"""Oracle: check that every payment confirmed to the batch client has its own charge in payd's ledger.
 
-Intentions and charges are joined by what a charge itself says (user, amount, recipient), never by the key: the key is what is wrong.
+Payments are matched to charges by user, amount and recipient, never by the idempotency key, because the key is what is
+under test. Double charges, rejected payments and unknown outcomes are also violations.
 
-It was a trial only if six answers were eaten, the six were asked for again, and, with the broad key, 25 intentions shared one.
+Coverage: six responses were dropped and their payments retried. With the broad key, 25 payments reused another's key.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ CLIENT = "batch"
 LOST_ANSWERS = 6
 SHARING = 25
 RETRIES = 3
-Terms = tuple[str, int, str]  # user, cents, recipient
+Terms = tuple[str, int, str]  # (user, cents, recipient)
 
 
 def judge(records: Records, params: Params) -> Judgement:
@@ -24,79 +25,80 @@ def judge(records: Records, params: Params) -> Judgement:
     ledger = records.ledger("payd")
     history = records.history(CLIENT)
     charged = [line for line in ledger if line["kind"] == "charged"]
-    heard = asked([intent["id"] for intent in intents], history, RETRIES)
-    told = heard.told
-    again = _asked_again(history)
-    cured: dict[str, bool] = {}
+    outcomes = asked([intent["id"] for intent in intents], history, RETRIES)
+    confirmed = outcomes.told
+    retried = _retried_intents(history)
+    fix_checks: dict[str, bool] = {}
     coverage = {
-        "six responses were dropped after the charge": len(_recipients_of_lost_answers(records, charged))
+        "six responses were dropped after the charge": len(_recipients_of_lost_responses(records, charged))
         >= LOST_ANSWERS,
-        "those payments were retried": len(again) >= LOST_ANSWERS,
+        "those payments were retried": len(retried) >= LOST_ANSWERS,
     }
     if params.toggles["server_idem"] == "on" and params.toggles["key_ttl_ms"] != "50":
-        replayed = {intent for intent in again if intent in told and told[intent]["value"].get("replayed")}
-        # Under a key that is too wide the memory is what does the harm; elsewhere it is the cure.
-        found = coverage if params.toggles["key"] == "user+batch" else cured
-        found["the retries received stored results"] = len(replayed) >= LOST_ANSWERS
+        replayed = {intent for intent in retried if intent in confirmed and confirmed[intent]["value"].get("replayed")}
+        # With the broad key, replays trigger the bug and count as coverage. Otherwise they are part of the fix.
+        checks = coverage if params.toggles["key"] == "user+batch" else fix_checks
+        checks["the retries received stored results"] = len(replayed) >= LOST_ANSWERS
     if params.toggles["key"] == "user+batch":
-        coverage["25 payments reused an earlier payment's key"] = _sharing(history) >= SHARING
-    violations = _violations(intents, charged, heard)
+        coverage["25 payments reused an earlier payment's key"] = _count_key_collisions(history) >= SHARING
+    violations = _violations(intents, charged, outcomes)
     missing = sum(intent["cents"] for intent in intents) - sum(line["cents"] for line in charged)
     metrics = {
         "intents": len(intents),
-        "told_ok": len(told),
+        "told_ok": len(confirmed),
         "charges": len(charged),
         "missing_cents": missing,
         "replays": sum(line["kind"] == "replayed" for line in ledger),
         "mismatches": sum(line["kind"] == "mismatch" for line in ledger),
     }
-    finished = {"every payment got a response or ran out of retries": not heard.unfinished}
-    return Judgement(violations, coverage, metrics, cured, finished)
+    finished = {"every payment got a response or ran out of retries": not outcomes.unfinished}
+    return Judgement(violations, coverage, metrics, fix_checks, finished)
 
 
-def _terms(of: Any) -> Terms:
-    return of["user"], of["cents"], of["recipient"]
+def _terms(record: Any) -> Terms:
+    return record["user"], record["cents"], record["recipient"]
 
 
-def _violations(intents: list[dict[str, Any]], charged: list[Line], heard: Asked) -> tuple[Evidence, ...]:
-    """Of intentions with the same terms, as many must be charged as were told that they are; which of them does not matter."""
+def _violations(intents: list[dict[str, Any]], charged: list[Line], outcomes: Asked) -> tuple[Evidence, ...]:
+    """Return all violations. Payments with equal terms are interchangeable, so only their counts are compared."""
     charges = Counter(map(_terms, charged))
-    wanted = Counter(map(_terms, intents))
+    expected = Counter(map(_terms, intents))
     lost = []
     left = Counter(charges)
     for intent in intents:
-        if intent["id"] not in heard.told:
+        if intent["id"] not in outcomes.told:
             continue
         left[_terms(intent)] -= 1
         if left[_terms(intent)] < 0:
-            answer = heard.told[intent["id"]]
+            response = outcomes.told[intent["id"]]
             lost.append(
                 Evidence(
                     "silently_lost",
-                    (answer.where,),
-                    f"{_intent_in_words(intent)}: confirmed with receipt {answer['value'].get('receipt')} but not charged",
+                    (response.where,),
+                    f"{_describe_intent(intent)}: "
+                    f"confirmed with receipt {response['value'].get('receipt')} but not charged",
                     subjects=(intent["user"],),
                 )
             )
-    refused = [
+    rejected = [
         Evidence(
             "loudly_refused",
-            (heard.refused[intent["id"]].where,),
-            f"{_intent_in_words(intent)}: rejected because its key was used for another request",
+            (outcomes.refused[intent["id"]].where,),
+            f"{_describe_intent(intent)}: rejected because its key was used for another request",
             subjects=(intent["user"],),
         )
         for intent in intents
-        if intent["id"] in heard.refused
+        if intent["id"] in outcomes.refused
     ]
     unknown = [
         Evidence(
             "outcome_unknown",
-            (heard.given_up[intent["id"]].where,),
-            f"{_intent_in_words(intent)}: outcome unknown after the last retry",
+            (outcomes.given_up[intent["id"]].where,),
+            f"{_describe_intent(intent)}: outcome unknown after the last retry",
             subjects=(intent["user"],),
         )
         for intent in intents
-        if intent["id"] in heard.given_up
+        if intent["id"] in outcomes.given_up
     ]
     doubles = [
         Evidence(
@@ -106,33 +108,33 @@ def _violations(intents: list[dict[str, Any]], charged: list[Line], heard: Asked
             subjects=(terms[0],),
         )
         for terms, count in charges.items()
-        for _ in range(count - wanted[terms])
+        for _ in range(count - expected[terms])
     ]
-    return (*lost, *refused, *unknown, *doubles)
+    return (*lost, *rejected, *unknown, *doubles)
 
 
-def _intent_in_words(intent: dict[str, Any]) -> str:
+def _describe_intent(intent: dict[str, Any]) -> str:
     return f"{intent['id']} ({intent['user']}'s {intent['op']} for {intent['entity']})"
 
 
-def _recipients_of_lost_answers(records: Records, charged: list[Line]) -> set[str]:
-    """Recipients of whom an answer was eaten when a charge was in the ledger already."""
+def _recipients_of_lost_responses(records: Records, charged: list[Line]) -> set[str]:
+    """Return the recipients for which a response was dropped after the charge was recorded."""
     hits = {line["value"]: line["mono_ns"] for line in records.faults() if line["phase"] == "hit"}
     return {
         line["recipient"] for line in charged if line["recipient"] in hits and line["mono_ns"] < hits[line["recipient"]]
     }
 
 
-def _asked_again(history: list[Line]) -> set[str]:
+def _retried_intents(history: list[Line]) -> set[str]:
     sent = Counter(line["value"]["intent"] for line in history if line["type"] == "invoke")
     return {intent for intent, count in sent.items() if count > 1}
 
 
-def _sharing(history: list[Line]) -> int:
-    """Intentions whose key another one had before them."""
+def _count_key_collisions(history: list[Line]) -> int:
+    """Count the payments whose key was first used by a different payment."""
     first: dict[str, str] = {}
     for line in history:
         if line["type"] == "invoke":
             first.setdefault(line["value"]["key"], line["value"]["intent"])
-    users = {line["value"]["intent"]: line["value"]["key"] for line in history if line["type"] == "invoke"}
-    return sum(first[key] != intent for intent, key in users.items())
+    key_by_intent = {line["value"]["intent"]: line["value"]["key"] for line in history if line["type"] == "invoke"}
+    return sum(first[key] != intent for intent, key in key_by_intent.items())

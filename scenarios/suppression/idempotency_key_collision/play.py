@@ -1,4 +1,4 @@
-"""Twenty users with two or three intentions each, and what must follow: every key that is too broad loses, each in its own way."""
+"""Workload (20 users with two or three payments each) and metamorphic cases that vary the idempotency key."""
 
 from __future__ import annotations
 
@@ -15,20 +15,20 @@ LOST_ANSWERS = 6
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
-    """Intentions, each user's in their order. Two flats of one landlord cost the same: only the entity tells them apart."""
-    intents = [intent for user in range(1, USERS + 1) for intent in _of(user, rng)]
+    """Return each user's payments in order. A user's two rent payments differ only in `entity`."""
+    intents = [intent for user in range(1, USERS + 1) for intent in _payments_of(user, rng)]
     return [{"id": f"i-{number:02}", **intent} for number, intent in enumerate(intents, 1)]
 
 
-def _of(user: int, rng: random.Random) -> list[dict[str, Any]]:
-    who = {"user": f"u-{user:02}", "batch": "b-17"}
+def _payments_of(user: int, rng: random.Random) -> list[dict[str, Any]]:
+    common = {"user": f"u-{user:02}", "batch": "b-17"}
     flats = [rng.randrange(100, 500), rng.randrange(500, 900)]
     rents = [
-        {**who, "op": "rent", "entity": f"flat-{flat}", "cents": RENT_CENTS, "recipient": f"landlord-{user:02}"}
+        {**common, "op": "rent", "entity": f"flat-{flat}", "cents": RENT_CENTS, "recipient": f"landlord-{user:02}"}
         for flat in flats[: 2 if user <= WITH_TWO_FLATS else 1]
     ]
     utilities = {
-        **who,
+        **common,
         "op": "utilities",
         "entity": f"meter-{rng.randrange(1_000, 9_999)}",
         "cents": UTILITIES_CENTS,

@@ -1,1 +1,1 @@
-"""An outbox relay dies between publishing and marking; what it publishes again is counted again."""
+"""Incident 14: an outbox relay crashes between publishing and marking, and the consumer applies the duplicates."""

@@ -1,8 +1,9 @@
-"""Judges by the inventory's ledger against the order service's: an event that was counted more than once, or never, though
-all is said and heard.
+"""Oracle: compare the inventory service's ledger with the order service's.
 
-It was a trial only if the relay died with a whole batch between its two steps, the inventory between counting and acknowledging, and what
-was due to come again did come.
+Violations: an event is applied more than once, matches no order, or has not been applied when processing finishes.
+
+Coverage: the relay crashed with a full batch between publishing and marking, the consumer crashed between applying and
+acknowledging, and the expected duplicates were delivered.
 """
 
 from __future__ import annotations
@@ -19,78 +20,80 @@ def judge(records: Records, params: Params) -> Judgement:
     toggles = params.toggles
     placed = {line["event"]: line for line in records.ledger("orders")}
     ledger = records.ledger("inventory")
-    counted = [line for line in ledger if line["kind"] == "decremented"]
+    applied = [line for line in ledger if line["kind"] == "decremented"]
     dropped = [line for line in ledger if line["kind"] == "dropped"]
-    between = records.last_words("relay")
-    wanted = [order["id"] for order in records.truth()["workload"]]
+    last_relay_event = records.last_words("relay")
+    expected = [order["id"] for order in records.truth()["workload"]]
     again = len(ledger) - len({line["event"] for line in ledger})
-    due = (BATCH if toggles["mark"] == "after" else 0) + (1 if toggles["qos"] == "1" else 0)
-    cured: dict[str, bool] = {}
+    expected_duplicates = (BATCH if toggles["mark"] == "after" else 0) + (1 if toggles["qos"] == "1" else 0)
+    fix_checks: dict[str, bool] = {}
     coverage = {
-        "every order was placed once, with its event": bool(wanted) and _orders(placed) == sorted(wanted),
-        "the relay crashed with a full batch between publish and mark": _batch(between) == BATCH,
-        "the consumer crashed between apply and acknowledge": _is(
+        "every order was placed once, with its event": bool(expected) and _order_ids(placed) == sorted(expected),
+        "the relay crashed with a full batch between publish and mark": _interrupted_batch_size(last_relay_event)
+        == BATCH,
+        "the consumer crashed between apply and acknowledge": _is_event(
             records.last_words("inventory"), "inv.after_apply_before_ack"
         ),
-        "the expected duplicates were delivered": again >= due,
+        "the expected duplicates were delivered": again >= expected_duplicates,
     }
     if toggles["consumer_dedup"] == "on" and toggles["dedup_store"] == "same_txn":
-        cured["all duplicates were dropped"] = len(dropped) >= due
+        fix_checks["all duplicates were dropped"] = len(dropped) >= expected_duplicates
     metrics = {
         "events": len(placed),
-        "decrements": len(counted),
+        "decrements": len(applied),
         "dropped": len(dropped),
         "came_again": again,
         "published": sum(line["type"] == "ok" for line in records.history("relay")),
     }
     over = records.all_done()
     finished = {"the relay and the consumer finished processing": over}
-    return Judgement(_violations(placed, counted, over=over), coverage, metrics, cured, finished)
+    return Judgement(_violations(placed, applied, over=over), coverage, metrics, fix_checks, finished)
 
 
-def _violations(placed: dict[str, Line], counted: list[Line], *, over: bool) -> tuple[Evidence, ...]:
-    """Before it is `over`, what was not counted may still come."""
-    count = exactly_once(placed, (line["event"] for line in counted))
+def _violations(placed: dict[str, Line], applied: list[Line], *, over: bool) -> tuple[Evidence, ...]:
+    """Return all violations. Missing events count only once processing has finished (`over`)."""
+    count = exactly_once(placed, (line["event"] for line in applied))
     twice = [
         Evidence(
             "counted_twice",
             (first.where, again.where),
-            f"{_name(placed, first['event'])}: processed as message {first['message']} and again as {again['message']}",
+            f"{_describe_event(placed, first['event'])}: "
+            f"processed as message {first['message']} and again as {again['message']}",
             subjects=(first["event"],),
         )
-        for first, again in repeats(counted, lambda line: line["event"])
+        for first, again in repeats(applied, lambda line: line["event"])
     ]
     never = [
         Evidence(
             "never_counted",
             (placed[event].where,),
-            f"{_name(placed, event)}: the stock was never decremented",
+            f"{_describe_event(placed, event)}: the stock was never decremented",
             subjects=(event,),
         )
         for event in count.missing
         if over
     ]
-    first_of = {line["event"]: line for line in reversed(counted)}
-    strange = [
+    first_of = {line["event"]: line for line in reversed(applied)}
+    unexpected = [
         Evidence("strange_event", (first_of[event].where,), f"{event}: event matches no order", subjects=(event,))
         for event in count.strange
     ]
-    return (*twice, *never, *strange)
+    return (*twice, *never, *unexpected)
 
 
-def _name(placed: dict[str, Line], event: str) -> str:
+def _describe_event(placed: dict[str, Line], event: str) -> str:
     return f"{placed[event]['order']} (event {event})" if event in placed else event
 
 
-def _orders(placed: dict[str, Line]) -> list[str]:
+def _order_ids(placed: dict[str, Line]) -> list[str]:
     counts = Counter(line["order"] for line in placed.values())
     return sorted(counts.elements())
 
 
-def _batch(line: Line | None) -> int:
-    """How many events lay between publishing and marking."""
+def _interrupted_batch_size(line: Line | None) -> int:
+    """Return the number of events that were between publishing and marking at the relay's last trace event."""
     return len(set(line["events"])) if line is not None and line["event"] == "outbox.between_publish_and_mark" else 0
 
 
-def _is(line: Line | None, event: str) -> bool:
+def _is_event(line: Line | None, event: str) -> bool:
     return line is not None and line["event"] == event

@@ -1,6 +1,6 @@
-"""The order service: an order and its event in one transaction, and a ledger of which event belongs to which order.
+"""The order service: it stores each order and its outbox event in one transaction. It is the same in both variants.
 
-Law 1: an order that comes twice is one order with one event.
+Placing an order is idempotent. The ledger records which event belongs to which order.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Fifty orders, two of them word for word what was ordered before, and what must follow: nothing but the consumer makes one of two."""
+"""Workload (50 orders) and metamorphic cases that vary deduplication, QoS, the bus and the relay's step order."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ from scenarios.model import Metamorphic
 
 ORDERS = 50
 BATCH = 5
-EQUAL = {12: 40, 23: 47}  # a customer who buys the same thing a second time
+EQUAL = {12: 40, 23: 47}  # index -> index of a later order with an identical payload
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
-    """One unit each. No two customers alike, but for those who come back."""
+    """Return one-unit orders from distinct customers, except for the repeat purchases in `REPEAT_ORDERS`."""
     customers = [f"customer-{number}" for number in rng.sample(range(1_000, 10_000), ORDERS)]
     for first, again in EQUAL.items():
         customers[again] = customers[first]
@@ -43,7 +43,10 @@ METAMORPHIC = (
         overrides={"qos": "2"},
         expect="FAIL",
         min_v=1,
-        why="the client library acknowledged messages that the application had not processed before the crash, so they are not redelivered",
+        why=(
+            "the client library acknowledged messages that the application "
+            "had not processed before the crash, so they are not redelivered"
+        ),
     ),
     Metamorphic(
         name="in-memory deduplication",
@@ -51,7 +54,10 @@ METAMORPHIC = (
         overrides={"dedup_store": "memory"},
         expect="FAIL",
         min_v=1,
-        why="the five republished events are dropped, but the consumer's crash erases its event IDs, so one event is applied twice",
+        why=(
+            "the five republished events are dropped, "
+            "but the consumer's crash erases its event IDs, so one event is applied twice"
+        ),
     ),
     Metamorphic(
         name="deduplication by payload",

@@ -1,10 +1,13 @@
-"""The outbox's relay: a batch of rows that are not marked, published and marked, again and again until there are none.
+"""The outbox relay: it publishes pending rows in batches and marks them as published, until none are left.
 
-Law 1: between the two steps lies a line at which it may die, and no order of them makes one step of two: first published and then marked
-it says things twice, first marked and then published it says things never.
-Law 2: a message is published when the bus has confirmed it, not when it was sent.
+The relay is the same in both variants, because no order of the two steps is safe against a crash between them.
+Publishing first duplicates the batch, and marking first loses it. A message counts as published only once the bus has
+acknowledged it.
 
-Args: `bus`, `qos`, `mark` (after or before), `batch`, `poll_ms`.
+Process args:
+    bus, qos: The message bus and its quality of service.
+    mark: Mark rows "after" or "before" publishing them.
+    batch, poll_ms: The batch size and the delay between batches.
 """
 
 from __future__ import annotations
@@ -28,12 +31,12 @@ async def main(process: Process) -> None:
         while rows := outbox.pending(args["batch"]):
             await relay.pass_on(rows)
             await asyncio.sleep(args["poll_ms"] / 1_000)
-        # The trade is over; whoever listens need not wait for more.
+        # An end-of-stream marker lets the consumer exit.
         await bus.publish(TOPIC, {"over": True})
 
 
 class Relay:
-    """One batch at a time."""
+    """Publishes and marks one batch at a time, in the configured order."""
 
     def __init__(self, process: Process, outbox: Outbox, bus: Bus) -> None:
         self._process = process

@@ -1,6 +1,6 @@
-"""Customers: every order of the workload, one after the other, at the order service.
+"""The customers: they place the workload's orders with the order service, one at a time, in both variants.
 
-Args: `orders` (id and the order's own words).
+Process args: `orders` (each with an `id` and the order's payload fields).
 """
 
 from __future__ import annotations
@@ -15,6 +15,6 @@ async def main(process: Process) -> None:
     for order in process.args["orders"]:
         body = {name: value for name, value in order.items() if name != "id"}
         index = process.history.invoke("place", {"order": order["id"], **body})
-        answer = await orders.call("place", order=order["id"], body=body)
-        process.history.ok(index, "place", {"order": order["id"], "event": answer.body["event"]})
+        response = await orders.call("place", order=order["id"], body=body)
+        process.history.ok(index, "place", {"order": order["id"], "event": response.body["event"]})
     process.trace("shop.all_placed")

@@ -1,11 +1,19 @@
-"""The stock: one down for every event that comes, or, with deduplication, for every event that has not come before.
+"""The inventory service: it consumes order events and decrements the stock for each one.
 
-Law 1: with `dedup_store` same_txn, "I have seen it" and "one down" are one transaction: neither survives a crash without the other.
-Law 2: an event is acknowledged when its effect is durable, not before: it may come twice, and it cannot be lost.
-Law 3: an effect that a crash kept from being told is told by the next life (`kit/telling.py`).
+Broken: every delivery is applied, including duplicates. Fixed (`consumer_dedup=on`): events that were already processed
+are dropped.
 
-Args: `bus`, `qos`, `stock`, `pick_ms` (an event's worth of work), `dedup_store` same_txn or memory, `dedup_by` event_id or payload.
-Toggle: `consumer_dedup` on or off.
+Invariants:
+- With `dedup_store=same_txn`, the decrement and the deduplication record commit in one transaction.
+- The service acknowledges an event only after its effect is durable, which gives at-least-once delivery.
+- A decrement that committed just before a crash is added to the ledger after the restart.
+
+Process args:
+    bus, qos: The message bus and its quality of service.
+    stock: The initial number of units.
+    pick_ms: The processing time per event.
+    dedup_store: "same_txn" or "memory".
+    dedup_by: "event_id" or "payload".
 """
 
 from __future__ import annotations
@@ -41,23 +49,23 @@ async def main(process: Process) -> None:
         await bus.subscribe(TOPIC)
         await process.go()
         while "over" not in (delivery := await bus.next()).body:
-            await _take(process, stock, ledger, delivery)
+            await _handle_delivery(process, stock, ledger, delivery)
             await bus.ack(delivery)
         await bus.ack(delivery)
 
 
-async def _take(process: Process, stock: Stock, ledger: Ledger, delivery: Delivery) -> None:
+async def _handle_delivery(process: Process, stock: Stock, ledger: Ledger, delivery: Delivery) -> None:
     event = delivery.body["event"]
     process.trace("inv.delivered", of=event, message=delivery.id)
     await asyncio.sleep(process.args["pick_ms"] / 1_000)
-    await stock.take(event, delivery.body["order"], delivery.id, dedup=process.toggle("consumer_dedup") == "on").tell(
-        ledger
-    )
+    dedup = process.toggle("consumer_dedup") == "on"
+    entry = stock.take(event, delivery.body["order"], delivery.id, dedup=dedup)
+    await entry.tell(ledger)
     await process.failpoint("inv.after_apply_before_ack", of=event)
 
 
 class Stock:
-    """What is left, and which events took from it: the key is the event's id or its payload, remembered in the database or only here."""
+    """The stock level and the keys (event IDs or payload hashes) of processed events, in SQLite or in memory."""
 
     def __init__(self, path: Path, units: int, *, by_payload: bool = False, in_memory: bool = False) -> None:
         self._db = open_db(path, telling.SCHEMA, *_SCHEMA)
@@ -66,23 +74,23 @@ class Stock:
         self._seen: set[str] | None = set() if in_memory else None
 
     async def ledger(self, process: Process) -> Ledger:
-        """The process's ledger, with what an earlier life did and could not tell any more."""
+        """Open the process's ledger and append any entries that were committed but not recorded before a crash."""
         return await telling.opened(process, self._db)
 
     def take(self, event: str, order: dict[str, Any], message: str, *, dedup: bool) -> Entry:
-        """One more is taken; or, with `dedup`, nothing is done about an event that was known."""
+        """Decrement the stock for an event. With `dedup`, drop an event that was already processed."""
         key = _fingerprint(order) if self._by_payload else event
         line = {"event": event, "message": message}
         with transaction(self._db):
-            # It is remembered without `dedup` too: whoever turns it on in mid-run has a past to compare with.
-            if not self._is_new(key) and dedup:
+            # Record the key even without `dedup`, so that enabling it during a run recognizes earlier events.
+            if not self._record_key(key) and dedup:
                 return Entry("dropped", line)
             self._db.execute("UPDATE stock SET units = units - 1")
             left = self._db.execute("SELECT units FROM stock").fetchone()[0]
             return telling.enter(self._db, "decremented", {**line, "stock": left})
 
-    def _is_new(self, key: str) -> bool:
-        """Inside the transaction. From now on it is not."""
+    def _record_key(self, key: str) -> bool:
+        """Record a key and return whether it was new. Call this inside the transaction."""
         if self._seen is None:
             return self._db.execute("INSERT OR IGNORE INTO processed VALUES (?)", (key,)).rowcount == 1
         new = key not in self._seen

@@ -1,1 +1,5 @@
-"""An answer is lost, the payment is sent again without an idempotency key, and charged twice."""
+"""Incident 13: a payment is retried without an idempotency key after a lost response, and is charged twice.
+
+The processes come from the kit: `requester` is the checkout client, and `payd` the payment service. Broken: requests
+have no key. Fixed: each payment has one key, which payd locks and stores in the same transaction as the charge.
+"""

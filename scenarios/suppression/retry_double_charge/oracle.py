@@ -1,7 +1,11 @@
-"""Judges by payd's ledger against the list of payments and what the client was told: charged twice, told and not charged, given up.
+"""Oracle: compare payd's ledger with the workload and with the responses that the client received.
 
-It was a trial only if ten answers were eaten after their charge, five second attempts were sent before the first was done, and,
-where keys should cure it, fifteen answers were replays. With a crash: if payd died between a charge and its answer.
+Violations: a payment is charged twice, confirmed without a charge, rejected, or abandoned with an unknown outcome, or a
+charge matches no payment.
+
+Coverage: ten responses were dropped after the charge, and five retries overlapped their first attempt. With the `crash`
+setting, payd must instead have crashed between a charge and its response. With the fix enabled, 15 responses must be
+replays.
 """
 
 from __future__ import annotations
@@ -19,12 +23,12 @@ def judge(records: Records, params: Params) -> Judgement:
     ledger = records.ledger("payd")
     history = records.history(CLIENT)
     charged = [line for line in ledger if line["kind"] == "charged"]
-    heard = asked(payments, history, int(params.toggles["retries"]))
+    outcomes = asked(payments, history, int(params.toggles["retries"]))
     replayed = [line for line in history if line["type"] == "ok" and line["value"].get("replayed")]
-    cured: dict[str, bool] = {}
+    fix_checks: dict[str, bool] = {}
     coverage = _coverage(records, params, ledger, history)
-    if _cured(params):
-        cured["15 responses were replays of stored results"] = len(replayed) >= EATEN + OVERLAPPING
+    if _has_full_fix(params):
+        fix_checks["15 responses were replays of stored results"] = len(replayed) >= EATEN + OVERLAPPING
     metrics = {
         "payments": len(payments),
         "charges": len(charged),
@@ -33,17 +37,17 @@ def judge(records: Records, params: Params) -> Judgement:
         "replayed": len(replayed),
         "told_busy": sum(line["kind"] == "busy" for line in ledger),
     }
-    finished = {"every payment got a response or ran out of retries": not heard.unfinished}
-    return Judgement(_violations(payments, charged, heard), coverage, metrics, cured, finished)
+    finished = {"every payment got a response or ran out of retries": not outcomes.unfinished}
+    return Judgement(_violations(payments, charged, outcomes), coverage, metrics, fix_checks, finished)
 
 
 def _coverage(records: Records, params: Params, ledger: list[Line], history: list[Line]) -> dict[str, bool]:
     charged = [line for line in ledger if line["kind"] == "charged"]
-    if params.toggles["crash"] != "off":  # it takes some of the answers with it that should have been eaten or late
+    if params.toggles["crash"] != "off":  # the crash preempts some of the dropped and delayed responses
         return {"payd crashed after a charge, before responding": bool(records.stranded("payd", CLIENT, "charged"))}
     coverage = {
-        "10 responses were dropped after the charge": len(_payments_of_lost_answers(records, charged)) >= EATEN,
-        "5 payments were still in progress when the client timed out": len(_slow(records, ledger, history))
+        "10 responses were dropped after the charge": len(_payments_with_lost_responses(records, charged)) >= EATEN,
+        "5 payments were still in progress when the client timed out": len(_slow_payments(records, ledger, history))
         >= OVERLAPPING,
     }
     if params.toggles["retries"] != "0":
@@ -52,12 +56,12 @@ def _coverage(records: Records, params: Params, ledger: list[Line], history: lis
     return coverage
 
 
-def _cured(params: Params) -> bool:
-    wanted = {"client_key": "per_payment", "server_idem": "on", "concurrent": "lock", "retries": "3", "crash": "off"}
-    return wanted.items() <= params.toggles.items()
+def _has_full_fix(params: Params) -> bool:
+    required = {"client_key": "per_payment", "server_idem": "on", "concurrent": "lock", "retries": "3", "crash": "off"}
+    return required.items() <= params.toggles.items()
 
 
-def _violations(payments: list[str], charged: list[Line], heard: Asked) -> tuple[Evidence, ...]:
+def _violations(payments: list[str], charged: list[Line], outcomes: Asked) -> tuple[Evidence, ...]:
     count = exactly_once(payments, (line["payment"] for line in charged))
     doubles = [
         Evidence(
@@ -75,44 +79,44 @@ def _violations(payments: list[str], charged: list[Line], heard: Asked) -> tuple
             f"{payment}: confirmed to the client but not charged",
             subjects=(payment,),
         )
-        for payment, line in heard.told.items()
+        for payment, line in outcomes.told.items()
         if payment in count.missing
     ]
     unknown = [
         Evidence(
             "outcome_unknown", (line.where,), f"{payment}: outcome unknown after the last attempt", subjects=(payment,)
         )
-        for payment, line in heard.given_up.items()
+        for payment, line in outcomes.given_up.items()
     ]
-    refused = [
+    rejected = [
         Evidence("refused", (line.where,), f"{payment}: rejected by payd", subjects=(payment,))
-        for payment, line in heard.refused.items()
+        for payment, line in outcomes.refused.items()
     ]
     first_of = {line["payment"]: line for line in reversed(charged)}
-    strange = [
+    unexpected = [
         Evidence(
             "strange_charge", (first_of[payment].where,), f"{payment}: charge matches no order", subjects=(payment,)
         )
         for payment in count.strange
     ]
-    return (*doubles, *phantoms, *unknown, *refused, *strange)
+    return (*doubles, *phantoms, *unknown, *rejected, *unexpected)
 
 
 def _hits(records: Records, do: str) -> dict[str, int]:
-    """Payment -> when the fault hit it."""
+    """Map each payment affected by a fault to the time at which it was affected."""
     return {line["value"]: line["mono_ns"] for line in records.faults() if line["phase"] == "hit" and line["do"] == do}
 
 
-def _payments_of_lost_answers(records: Records, charged: list[Line]) -> set[str]:
-    """Payments of which an answer was eaten when a charge for them was in the ledger already."""
+def _payments_with_lost_responses(records: Records, charged: list[Line]) -> set[str]:
+    """Return the payments for which a response was dropped after the charge was recorded."""
     hits = _hits(records, "drop_response")
     return {line["payment"] for line in charged if line["payment"] in hits and line["mono_ns"] < hits[line["payment"]]}
 
 
-def _slow(records: Records, ledger: list[Line], history: list[Line]) -> dict[str, int]:
-    """Payments whose first attempt was delayed and came to its end only after the client had written down its silence; and when it did."""
+def _slow_payments(records: Records, ledger: list[Line], history: list[Line]) -> dict[str, int]:
+    """Map each delayed payment whose first attempt completed after the client timed out to its completion time."""
     delayed = _hits(records, "delay")
-    silent: dict[int, int] = {line["index"]: line["time"] for line in history if line["type"] == "info"}
+    timed_out_ns: dict[int, int] = {line["index"]: line["time"] for line in history if line["type"] == "info"}
     first: dict[str, int] = {}
     for line in history:
         if line["type"] == "invoke":
@@ -122,17 +126,17 @@ def _slow(records: Records, ledger: list[Line], history: list[Line]) -> dict[str
         for line in ledger
         if line["payment"] in delayed and line["request"] == first.get(line["payment"])
     }
-    return {payment: at for payment, at in ended.items() if silent.get(first[payment], at) < at}
+    return {payment: at for payment, at in ended.items() if timed_out_ns.get(first[payment], at) < at}
 
 
 def _overlapping(records: Records, ledger: list[Line], history: list[Line]) -> set[str]:
-    """Of the delayed ones, those that were sent again before the first attempt came to its end."""
+    """Return the delayed payments that were retried before their first attempt completed."""
     sent: dict[str, list[int]] = {}
     for line in history:
         if line["type"] == "invoke":
             sent.setdefault(line["value"]["intent"], []).append(line["time"])
     return {
         payment
-        for payment, at in _slow(records, ledger, history).items()
+        for payment, at in _slow_payments(records, ledger, history).items()
         if len(sent[payment]) > 1 and sent[payment][1] < at
     }

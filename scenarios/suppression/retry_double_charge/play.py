@@ -1,4 +1,4 @@
-"""Forty payments, and what must follow from the mechanism: a name, a memory, one transaction and a lock are needed, each of them."""
+"""Workload (40 payments) and metamorphic cases that remove one part of the idempotency fix at a time."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ OVERLAPPING = 5
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
-    """Payments with their amounts in cents. Those that are delayed at the service are among the first eight: the others outlast them."""
+    """Return payments with amounts in cents. The delayed ones are among the first eight, so the run outlasts them."""
     return [{"id": f"p-{number:02}", "cents": rng.randrange(100, 100_000)} for number in range(1, PAYMENTS + 1)]
 
 
