@@ -1,1 +1,1 @@
-"""Transfers and bookings over several services: what is promised, decided, and made good."""
+"""Distributed transaction incidents: two-phase commit, sagas and compensation across several services."""

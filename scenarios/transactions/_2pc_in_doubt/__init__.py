@@ -1,1 +1,1 @@
-"""A coordinator dies between the votes and the decision, and what was promised stays locked."""
+"""Incident 5: a two-phase commit coordinator crashes before deciding, and prepared transfers keep their locks."""

@@ -1,11 +1,18 @@
-"""A bank: a participant in transfers that another bank takes part in too, and open for those that it can do alone.
+"""A bank: a participant in cross-bank transfers (2PC or saga) that also handles transfers between its own accounts.
 
-Law 1: between its vote and the outcome it may do neither, and everybody else waits for the account: up to `lock_wait_ms`, then they go.
-Law 2: the ledger has every entry of the bank's own log, in its order, before anybody hears of it; what a kill kept from it follows at
-the next start.
-Law 3: with `heuristic` it breaks law 1: what hears no outcome for so long is aborted, whatever others have done.
+It is the same in both variants; they differ in the coordinator.
 
-Args: `accounts` (how many), `cents` (in each), `lock_scope` (row, table), `lock_wait_ms`, `heuristic` (none, abort), `heuristic_ms`.
+Invariants:
+- After voting yes, the bank neither commits nor aborts until the coordinator decides. Other requests wait for the
+  locked account for up to `lock_wait_ms` and then fail. `heuristic=abort` deliberately breaks this rule.
+- Every entry of the database log is copied to the ledger, in order, before the response is sent. Entries that a crash
+  kept out of the ledger are copied at the next start.
+
+Process args:
+    accounts, cents: The number of accounts and the initial balance of each.
+    lock_scope: "row" or "table".
+    lock_wait_ms: The lock wait timeout.
+    heuristic, heuristic_ms: With "abort", a prepared transfer is aborted after this long without a decision.
 """
 
 from __future__ import annotations
@@ -18,8 +25,8 @@ from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
 from scenarios.transactions._2pc_in_doubt.bankbook import Bankbook, Entry, Outcome, Prepared
 
-NO = 409  # it votes against it, or something else was the outcome before
-BUSY = 423  # somebody holds the account
+NO = 409  # a no vote, or a conflict with an earlier outcome
+BUSY = 423  # the account is locked
 HEURISTIC = "heuristic"
 Reply = tuple[int, dict[str, Any]]
 
@@ -38,35 +45,35 @@ async def main(process: Process) -> None:
 
 
 def account_name(bank: str, number: int) -> str:
-    """`A3`: the third account of banka."""
+    """Return an account's name: `A3` for the third account of banka."""
     return f"{bank[-1].upper()}{number}"
 
 
 def bank_of(account: str) -> str:
-    """`banka` for `A3`."""
+    """Return the bank that holds an account: `banka` for `A3`."""
     return f"bank{account[0].lower()}"
 
 
 class Bank:
-    """Its public methods with `args` are what callers may ask."""
+    """The bank's RPC handlers (the methods that take `args`) and its lock waits."""
 
     def __init__(self, book: Bankbook, ledger: Ledger, lock_wait_s: float) -> None:
         self._book = book
         self._ledger = ledger
         self._lock_wait_s = lock_wait_s
-        self._freed = asyncio.Event()
+        self._unlocked = asyncio.Event()
 
     async def catch_up(self) -> None:
-        """Law 2."""
+        """Copy the log entries that are missing from the ledger after a crash."""
         for entry in self._book.entries(self._ledger.count):
             await self._publish(entry)
 
     async def prepare(self, args: dict[str, Any]) -> Reply:
-        """The vote: 200 is yes. Asked again, it votes the same."""
+        """Vote on a transfer; 200 means yes. A repeated request for a prepared transfer gets the same vote."""
         part = Prepared(args["txn"], args["account"], args["cents"])
         if self._book.state(part.id) == "":
             holder = await self._wait_until_unlocked(part.account)
-            # While it waited, the transfer may have been aborted.
+            # The transfer may have been aborted during the wait.
             if self._book.state(part.id) == "":
                 await self._publish(
                     self._book.refuse(part, "lock", holder=holder) if holder else self._book.prepare(part)
@@ -74,17 +81,17 @@ class Bank:
         return (OK if self._book.state(part.id) == "prepared" else NO), {}
 
     async def resolve(self, args: dict[str, Any]) -> Reply:
-        """The outcome that the coordinator decided; 409 when this bank's was another one already."""
+        """Apply the coordinator's decision. Respond with 409 if this bank already has a different outcome."""
         outcome: Outcome = args["outcome"]
         await self._resolve(args["txn"], outcome, args["caller"])
-        stands = self._book.state(args["txn"])
-        return (OK if (stands == "committed") == (outcome == "commit") else NO), {"state": stands}
+        state = self._book.state(args["txn"])
+        return (OK if (state == "committed") == (outcome == "commit") else NO), {"state": state}
 
     async def in_doubt(self, _args: dict[str, Any]) -> Reply:
         return OK, {"txns": [part.id for part in self._book.in_doubt()]}
 
     async def move(self, args: dict[str, Any]) -> Reply:
-        """Between two accounts of this bank."""
+        """Transfer money between two accounts of this bank."""
         holder = await self._wait_until_unlocked(args["source"], args["target"])
         if holder:
             await self._publish(self._book.gave_up(args["txn"], args["source"], holder))
@@ -94,7 +101,7 @@ class Bank:
         return (OK if entry.kind == "moved" else NO), {}
 
     async def step(self, args: dict[str, Any]) -> Reply:
-        """A step of a saga. Asked again, it answers the same and does nothing."""
+        """Run one saga step. A repeated request has no effect and gets the same response."""
         part = Prepared(args["txn"], args["account"], args["cents"])
         entry = self._book.step(part, args["step"])
         if entry is not None:
@@ -102,7 +109,7 @@ class Bank:
         return (OK if self._book.taken(part.id, args["step"]) else NO), {}
 
     async def give_up(self, after_s: float) -> None:
-        """Law 3."""
+        """Keep aborting transfers that stay in doubt for `after_s`, regardless of the other bank's outcome."""
         since: dict[str, float] = {}
         while True:
             now = asyncio.get_running_loop().time()
@@ -114,20 +121,23 @@ class Bank:
     async def _resolve(self, txn: str, outcome: Outcome, by: str) -> None:
         entry = self._book.resolve(txn, outcome, by)
         if entry is not None:
-            self._freed.set()
-            self._freed = asyncio.Event()
+            self._unlocked.set()
+            self._unlocked = asyncio.Event()
             await self._publish(entry)
 
     async def _wait_until_unlocked(self, *accounts: str) -> str | None:
-        """Wait until nobody holds them; the holder when that took too long. What follows at once is not interrupted."""
+        """Wait until the accounts are unlocked and return None, or return the lock holder on timeout.
+
+        No other task runs between the return and the caller's next `await`, so the accounts stay unlocked until then.
+        """
         try:
             async with asyncio.timeout(self._lock_wait_s):
                 while self._book.holder(*accounts):
-                    await self._freed.wait()
+                    await self._unlocked.wait()
         except TimeoutError:
             return self._book.holder(*accounts)
         return None
 
     async def _publish(self, entry: Entry) -> None:
-        """No `await` between a change and this, so entries keep their order."""
+        """Append an entry to the ledger. Do not `await` between a change and this call, or entries may be reordered."""
         await self._ledger.append(entry.kind, **entry.fields)

@@ -1,8 +1,9 @@
-"""A bank's own database: balances, prepared transfers with the locks that they hold, and a log of what was done.
+"""A bank's SQLite database: balances, prepared transfers and their locks, and a log of all changes.
 
-Law 1: a vote is a promise. What was prepared and its lock are on disk before anybody hears of the vote, and there again after a restart.
-Law 2: what is resolved stays so: the first outcome of a transfer stands, also one that came before the transfer was prepared.
-Law 3: the entry that tells of a change is part of the transaction that makes it, so the log neither lacks one nor has one too many.
+Invariants:
+- A prepared transfer and its lock are durable before the vote is sent, and survive a restart.
+- A transfer's first outcome is final, even if it arrives before the prepare request.
+- Each log entry commits in the same transaction as its change, so the log has exactly one entry per change.
 """
 
 from __future__ import annotations
@@ -15,12 +16,14 @@ import msgspec
 from scenarios.kit.database import open_db, transaction
 from scenarios.lines import now_ns
 
-EVERYTHING = "*"  # the lock of a bank that has only one
+EVERYTHING = "*"  # the lock name for table-level locking
 Outcome = Literal["commit", "abort"]
 _KINDS: dict[Outcome, str] = {"commit": "committed", "abort": "aborted"}
 _SCHEMA = """
 CREATE TABLE IF NOT EXISTS accounts (name TEXT PRIMARY KEY, cents INTEGER NOT NULL CHECK (cents >= 0));
-CREATE TABLE IF NOT EXISTS transfers (id TEXT PRIMARY KEY, account TEXT NOT NULL, cents INTEGER NOT NULL, state TEXT NOT NULL);
+CREATE TABLE IF NOT EXISTS transfers (
+    id TEXT PRIMARY KEY, account TEXT NOT NULL, cents INTEGER NOT NULL, state TEXT NOT NULL
+);
 CREATE TABLE IF NOT EXISTS steps (id TEXT, step TEXT, done INTEGER NOT NULL, PRIMARY KEY (id, step));
 CREATE TABLE IF NOT EXISTS locks (name TEXT PRIMARY KEY, holder TEXT NOT NULL UNIQUE);
 CREATE TABLE IF NOT EXISTS log (seq INTEGER PRIMARY KEY, kind TEXT NOT NULL, fields TEXT NOT NULL);
@@ -28,14 +31,14 @@ CREATE TABLE IF NOT EXISTS log (seq INTEGER PRIMARY KEY, kind TEXT NOT NULL, fie
 
 
 class Entry(msgspec.Struct, frozen=True):
-    """One entry of the log. `fields["at_ns"]` is when the change was made."""
+    """One log entry. `fields["at_ns"]` is the time of the change."""
 
     kind: str
     fields: dict[str, Any]
 
 
 class Prepared(msgspec.Struct, frozen=True):
-    """A transfer's part here: `cents` are added to the account, or taken when they are negative."""
+    """This bank's part of a transfer: a credit of `cents` to `account`, or a debit if `cents` is negative."""
 
     id: str
     account: str
@@ -43,9 +46,13 @@ class Prepared(msgspec.Struct, frozen=True):
 
 
 class Bankbook:
-    """`accounts`: balances in cents, of a bank that is new. `one_lock`: a transfer locks the whole bank instead of its account.
+    """The database of one bank.
 
-    Every change returns its entry; None where there was nothing to change. Nothing here waits: callers ask `holder` first.
+    `accounts` gives the initial balances in cents for a new database. With `one_lock`, a transfer locks the whole bank
+    instead of one account.
+
+    Every change returns its log entry, or None if nothing changed. No method waits for a lock: callers check `holder`
+    first.
     """
 
     def __init__(self, path: str, accounts: Mapping[str, int], *, one_lock: bool = False) -> None:
@@ -60,24 +67,24 @@ class Bankbook:
     def close(self) -> None:
         self._db.close()
 
-    # ---- two-phase commit ---------------------------------------------------------------------------------------
+    # Two-phase commit
 
     def prepare(self, part: Prepared) -> Entry:
-        """The vote: an entry "prepared", or "refused" with the reason."""
+        """Vote on a transfer. Return a "prepared" entry, or a "refused" entry with the reason."""
         with transaction(self._db):
-            if reason := self._objection(part.account, part.cents):
+            if reason := self._rejection_reason(part.account, part.cents):
                 return self._refuse(part, reason)
             self._db.execute("INSERT INTO transfers VALUES (?, ?, ?, 'prepared')", (part.id, part.account, part.cents))
-            self._db.execute("INSERT INTO locks VALUES (?, ?)", (self._lock_of(part.account), part.id))
+            self._db.execute("INSERT INTO locks VALUES (?, ?)", (self._lock_name(part.account), part.id))
             return self._log("prepared", txn=part.id, account=part.account, cents=part.cents)
 
     def refuse(self, part: Prepared, reason: str, **fields: Any) -> Entry:
-        """Vote no, for a reason that the caller knows."""
+        """Vote no, for a reason that the caller supplies."""
         with transaction(self._db):
             return self._refuse(part, reason, **fields)
 
     def resolve(self, txn: str, outcome: Outcome, by: str) -> Entry | None:
-        """Commit or abort. A transfer that is not known here is aborted for good; None when it was resolved before."""
+        """Commit or abort a transfer. An unknown transfer is recorded as aborted. Return None if already resolved."""
         with transaction(self._db):
             if (state := self.state(txn)) not in ("", "prepared"):
                 return None
@@ -92,32 +99,32 @@ class Bankbook:
             return self._log(kind, txn=txn, account=part.account, cents=part.cents, by=by)
 
     def in_doubt(self) -> list[Prepared]:
-        """Promised, and not yet told what became of it."""
+        """Return the transfers that are prepared but not yet resolved."""
         rows = self._db.execute("SELECT id, account, cents FROM transfers WHERE state = 'prepared' ORDER BY id")
         return [Prepared(*row) for row in rows]
 
     def state(self, txn: str) -> str:
-        """One of "prepared", "committed", "aborted", "refused"; "" for a transfer that was never heard of."""
+        """Return "prepared", "committed", "aborted" or "refused", or "" for an unknown transfer."""
         row = self._db.execute("SELECT state FROM transfers WHERE id = ?", (txn,)).fetchone()
         return row[0] if row else ""
 
-    # ---- whatever needs no second bank --------------------------------------------------------------------------
+    # Local transactions
 
     def move(self, txn: str, source: str, target: str, cents: int) -> Entry:
-        """Between two accounts of this bank: an entry "moved" or "refused"."""
+        """Transfer money between two accounts of this bank. Return a "moved" or "refused" entry."""
         with transaction(self._db):
-            if reason := self._objection(source, -cents) or self._objection(target, cents):
+            if reason := self._rejection_reason(source, -cents) or self._rejection_reason(target, cents):
                 return self._log("refused", txn=txn, account=source, cents=-cents, reason=reason)
             for account, change in ((source, -cents), (target, cents)):
                 self._db.execute("UPDATE accounts SET cents = cents + ? WHERE name = ?", (change, account))
             return self._log("moved", txn=txn, source=source, target=target, cents=cents)
 
     def step(self, part: Prepared, step: str) -> Entry | None:
-        """One step of a saga, done for good at once: an entry "stepped" or "refused"; None when it was taken or refused before."""
+        """Commit one saga step. Return a "stepped" or "refused" entry, or None if the step was already attempted."""
         with transaction(self._db):
             if self.taken(part.id, step) is not None:
                 return None
-            reason = self._objection(part.account, part.cents)
+            reason = self._rejection_reason(part.account, part.cents)
             self._db.execute("INSERT INTO steps VALUES (?, ?, ?)", (part.id, step, not reason))
             if reason:
                 return self._log(
@@ -127,37 +134,37 @@ class Bankbook:
             return self._log("stepped", txn=part.id, account=part.account, cents=part.cents, step=step)
 
     def taken(self, txn: str, step: str) -> bool | None:
-        """Whether a saga's step was taken; None when it was never asked for."""
+        """Return whether a saga step was applied, or None if it was never attempted."""
         row = self._db.execute("SELECT done FROM steps WHERE id = ? AND step = ?", (txn, step)).fetchone()
         return bool(row[0]) if row else None
 
     def gave_up(self, txn: str, account: str, holder: str) -> Entry:
-        """Somebody waited for a lock for as long as may be waited."""
+        """Log that a request timed out waiting for the lock held by `holder`."""
         with transaction(self._db):
             return self._log("blocked", txn=txn, account=account, holder=holder)
 
-    # ---- what there is ------------------------------------------------------------------------------------------
+    # Queries
 
     def balance(self, account: str) -> int | None:
         row = self._db.execute("SELECT cents FROM accounts WHERE name = ?", (account,)).fetchone()
         return int(row[0]) if row else None
 
     def holder(self, *accounts: str) -> str | None:
-        """The prepared transfer that locks one of these accounts."""
+        """Return the prepared transfer that locks any of the accounts, or None."""
         for account in accounts:
-            row = self._db.execute("SELECT holder FROM locks WHERE name = ?", (self._lock_of(account),)).fetchone()
+            row = self._db.execute("SELECT holder FROM locks WHERE name = ?", (self._lock_name(account),)).fetchone()
             if row:
                 return str(row[0])
         return None
 
     def entries(self, first: int) -> list[Entry]:
-        """The log from its `first` entry (0 is the oldest) on."""
+        """Return the log entries from index `first` onwards. The oldest has index 0."""
         rows = self._db.execute("SELECT kind, fields FROM log ORDER BY seq LIMIT -1 OFFSET ?", (first,))
         return [Entry(kind, msgspec.json.decode(fields)) for kind, fields in rows]
 
-    # ---- inside a transaction -----------------------------------------------------------------------------------
+    # Helpers that run inside a transaction
 
-    def _objection(self, account: str, change: int) -> str:
+    def _rejection_reason(self, account: str, change: int) -> str:
         balance = self.balance(account)
         if balance is None:
             return "no such account"
@@ -172,7 +179,7 @@ class Bankbook:
     def _part(self, txn: str) -> Prepared:
         return Prepared(*self._db.execute("SELECT id, account, cents FROM transfers WHERE id = ?", (txn,)).fetchone())
 
-    def _lock_of(self, account: str) -> str:
+    def _lock_name(self, account: str) -> str:
         return EVERYTHING if self._one_lock else account
 
     def _log(self, kind: str, **fields: Any) -> Entry:

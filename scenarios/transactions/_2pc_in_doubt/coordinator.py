@@ -1,13 +1,21 @@
-"""A coordinator of transfers between two banks, alone or one of several of which one leads.
+"""The transaction coordinator for transfers between two banks.
 
-Law 1: it takes in transfers only while it leads; what it has begun it brings to its end in any case.
-Law 2: while it leads, it looks again and again for what somebody began who is gone, its own earlier life included.
+Broken: a single coordinator keeps its decisions in a local file, so transfers stay in doubt while it is down. Fixed:
+decisions are stored in Raft, and a standby takes over when the leader's lease expires.
 
-Law 3: it waits for one node of the replicated store no longer than for its own lease: one that stands still would hold up every decision,
-and each of them may be asked for twice.
+Invariants:
+- A coordinator accepts transfers only while it leads, but always completes those that it has started.
+- The leader periodically recovers transfers that a crashed coordinator left open, including its own from before a
+  restart.
+- A request to the Raft store times out after one lease period, because a paused node would otherwise delay every
+  decision. Such requests are safe to retry.
 
-Args: `banks`, `protocol` (two-phase, saga), `coordinator` (single, raft: several stand ready), `coord_log` (local, replicated),
-`lease_ms` (of the leadership), `sweep_ms`.
+Process args:
+    banks: The participants.
+    protocol: "two-phase" or "saga".
+    coordinator: "single", or "raft" for leader election with a standby.
+    coord_log: "local" or "replicated".
+    lease_ms, sweep_ms: The leader lease and the interval between recovery sweeps.
 """
 
 from __future__ import annotations
@@ -33,20 +41,20 @@ async def main(process: Process) -> None:
     replicated = (args["coordinator"], args["coord_log"]) != ("single", "local")
     kv = await open_kv(process, "kv", timeout_ms=args["lease_ms"]) if replicated else None
     banks = {bank: Caller(process.socket_of(bank)) for bank in args["banks"]}
-    transfers = _saga(process, kv, banks) if args["protocol"] == "saga" else _two_phase(process, kv, banks)
+    transfers = _build_saga(process, kv, banks) if args["protocol"] == "saga" else _build_two_phase(process, kv, banks)
     coordinator = Coordinator(transfers, _leadership(process, kv))
     process.tasks.create_task(coordinator.sweep_for_ever(args["sweep_ms"] / 1_000))
     await serve(process.socket_of(process.name), {"transfer": coordinator.transfer}, process.tasks)
     await process.for_ever()
 
 
-def _two_phase(process: Process, kv: Kv | None, banks: dict[str, Caller]) -> TwoPhase:
+def _build_two_phase(process: Process, kv: Kv | None, banks: dict[str, Caller]) -> TwoPhase:
     if kv is not None and process.args["coord_log"] == "replicated":
         return TwoPhase(process, ReplicatedDecisions(kv, process.key_prefix), banks)
     return TwoPhase(process, LocalDecisions(process.work / f"{process.name}.decisions"), banks)
 
 
-def _saga(process: Process, kv: Kv | None, banks: dict[str, Caller]) -> TransferSaga:
+def _build_saga(process: Process, kv: Kv | None, banks: dict[str, Caller]) -> TransferSaga:
     if kv is not None and process.args["coord_log"] == "replicated":
         return TransferSaga(process, ReplicatedSagaLog(kv, process.key_prefix), banks)
     return TransferSaga(process, LocalSagaLog(process.work / f"{process.name}.sagas"), banks)
@@ -63,14 +71,14 @@ def _leadership(process: Process, kv: Kv | None) -> Leadership:
 
 
 class Coordinator:
-    """`transfer` is what callers may ask."""
+    """The coordinator's RPC handler and recovery loop."""
 
     def __init__(self, transfers: TwoPhase | TransferSaga, leadership: Leadership) -> None:
         self._transfers = transfers
         self._leadership = leadership
 
     async def transfer(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        """200 committed, 409 aborted, 421 ask another."""
+        """Run a transfer. Respond with 200 if committed, 409 if aborted, or 421 if this is not the leader."""
         if not self._leadership.held:
             return NOT_LEADER, {}
         return (OK if await self._transfers.transfer(args["txn"], args["parts"]) else ABORTED), {}

@@ -1,8 +1,10 @@
-"""Where a coordinator's decisions live: in its own file, or in a replicated store that survives it.
+"""The coordinator's decision log: a local file (broken variant) or the replicated store (fixed variant).
 
-Law 1: the first decision about a transfer stands, whoever made it: `decide` returns what stands, which is not always what was wanted.
-Law 2: it is durable before anybody hears of it: fsync in the file, a majority in the store.
-Law 3: what is not decided may be decided to abort by anybody who can look (presumed abort); with a file only its owner can.
+Invariants:
+- The first decision for a transfer is final. `decide` returns that decision, which may differ from the requested one.
+- A decision is durable before it is returned: fsynced to the file, or committed by a quorum.
+- Any coordinator with access to the log may abort an undecided transfer (presumed abort). Only its owner has access to
+  a local file.
 """
 
 from __future__ import annotations
@@ -24,18 +26,18 @@ _RETRY_S = 0.05
 
 class Decisions(Protocol):
     async def decide(self, txn: str, wanted: Outcome) -> Outcome:
-        """What stands. It returns when that is durable, however long it takes."""
+        """Propose an outcome and return the final decision, waiting as long as needed for it to be durable."""
 
 
 class LocalDecisions:
-    """A file of one line each. Half a line was promised to nobody: it is cut off."""
+    """A file with one decision per line. An incomplete last line was never acknowledged and is truncated."""
 
     def __init__(self, path: Path) -> None:
         content = path.read_bytes() if path.exists() else b""
-        whole = content[: content.rfind(b"\n") + 1]
-        if len(whole) < len(content):
-            os.truncate(path, len(whole))
-        lines = (msgspec.json.decode(line) for line in whole.splitlines())
+        complete = content[: content.rfind(b"\n") + 1]
+        if len(complete) < len(content):
+            os.truncate(path, len(complete))
+        lines = (msgspec.json.decode(line) for line in complete.splitlines())
         self._known: dict[str, Outcome] = {line["txn"]: line["outcome"] for line in lines}
         self._file = LineFile(path)
 
@@ -48,7 +50,7 @@ class LocalDecisions:
 
 
 class ReplicatedDecisions:
-    """A key for each transfer, written if it is not there: of two coordinators one is the first, and both learn which."""
+    """One key per transfer, created only if absent, so competing coordinators agree on the first decision."""
 
     def __init__(self, kv: Kv, prefix: str) -> None:
         self._kv = kv
@@ -61,9 +63,9 @@ class ReplicatedDecisions:
             try:
                 if (await self._kv.txn((absent,), (Put(key, wanted),))).succeeded:
                     return wanted
-                held = await self._kv.get(key)
-                assert held is not None
-                return "commit" if held.value == "commit" else "abort"
+                entry = await self._kv.get(key)
+                assert entry is not None
+                return "commit" if entry.value == "commit" else "abort"
             except (Refused, Undecided):
-                # Asking again is safe: if ours was written after all, it is what we find.
+                # Retrying is safe: if the earlier write succeeded, the retry reads it back.
                 await asyncio.sleep(_RETRY_S)

@@ -1,12 +1,13 @@
-"""Which of several coordinators is the one: whoever holds a key in the replicated store, and renews it.
+"""Leader election among coordinators, with a lease key in the replicated store.
 
-Law 1: the holder writes the key anew all the time; who sees it unchanged for a lease's length, by its own clock, takes it by
-compare-and-set. No clock is compared with another, and no server counts a time to live.
-Law 2: a holder that could not renew for a lease's length has stepped down by itself.
-Law 3: it spares work and no more. Two may believe that they lead for a moment: what must not be done twice is decided elsewhere, by
-compare-and-set as well.
+Invariants:
+- The leader keeps rewriting the key. A standby that sees it unchanged for a full lease, by its own clock, takes it with
+  compare-and-set. Clocks are never compared, and the server keeps no TTL.
+- A leader that cannot renew for a full lease steps down on its own.
+- Leadership only avoids duplicate work. Two coordinators may briefly both act as leader, so decisions are protected by
+  their own compare-and-set.
 
-Source: the lease lock of Kubernetes' client library does it like this.
+Source: the lease lock in the Kubernetes client library.
 """
 
 from __future__ import annotations
@@ -27,13 +28,13 @@ class Leadership(Protocol):
 
 
 class Alone:
-    """There is nobody else."""
+    """The leadership of a single coordinator, which always leads."""
 
     held = True
 
 
 class LeaseLeadership:
-    """Run `contend` in the task group of its process. `tell` hears of every time that this one became the leader."""
+    """Lease-based leadership. Run `contend` as a task. `tell` is called each time this process becomes the leader."""
 
     def __init__(
         self, kv: Kv, key: str, lease_ms: float, tell: Callable[[], None], clock_ns: Callable[[], int] = now_ns
@@ -41,12 +42,12 @@ class LeaseLeadership:
         self._kv = kv
         self._key = key
         self._lease_ns = lease_ms * 1e6
-        self._tell = tell
+        self._on_elected = tell
         self._clock_ns = clock_ns
-        self._life = secrets.token_hex(8)  # its second life is somebody else
-        self._beats = 0
-        self._seen = 0  # the key's revision when it was last looked at
-        self._since_ns = clock_ns()  # and when it was first seen to be this one
+        self._candidate_id = secrets.token_hex(8)  # random, so that a restarted process is a different candidate
+        self._renewals = 0
+        self._seen_revision = 0  # the key's last observed revision
+        self._since_ns = clock_ns()  # when that revision was first observed
         self._renewed_ns: int | None = None
 
     @property
@@ -59,27 +60,28 @@ class LeaseLeadership:
             await asyncio.sleep(self._lease_ns / 8e9)
 
     async def turn(self) -> None:
-        """Look once; renew, or take what nobody renews."""
-        began_ns = self._clock_ns()
+        """Read the lease once, and renew it or take it over if it is free or expired."""
+        start_ns = self._clock_ns()
         try:
-            held = await self._kv.get(self._key)
-            revision = held.mod_revision if held else 0
-            ours = held is not None and held.value.partition("/")[0] == self._life
-            if revision != self._seen:
-                self._seen, self._since_ns = revision, self._clock_ns()
-            if ours or not held or self._clock_ns() - self._since_ns >= self._lease_ns:
-                await self._renew_claim(revision, began_ns)
+            entry = await self._kv.get(self._key)
+            revision = entry.mod_revision if entry else 0
+            ours = entry is not None and entry.value.partition("/")[0] == self._candidate_id
+            if revision != self._seen_revision:
+                self._seen_revision = revision
+                self._since_ns = self._clock_ns()
+            if ours or not entry or self._clock_ns() - self._since_ns >= self._lease_ns:
+                await self._renew_claim(revision, start_ns)
             elif not ours:
                 self._renewed_ns = None
         except (Refused, Undecided):
-            return  # law 2 sees to the rest
+            return  # leadership lapses on its own if renewals keep failing
 
-    async def _renew_claim(self, revision: int, began_ns: int) -> None:
-        self._beats += 1
+    async def _renew_claim(self, revision: int, start_ns: int) -> None:
+        self._renewals += 1
         unchanged = Compare(self._key, "mod", "=", revision)
-        if (await self._kv.txn((unchanged,), (Put(self._key, f"{self._life}/{self._beats}"),))).succeeded:
-            # From before it was asked: the others count from after it was written.
+        if (await self._kv.txn((unchanged,), (Put(self._key, f"{self._candidate_id}/{self._renewals}"),))).succeeded:
+            # Count the lease from before the request, since standbys count it from after the write.
             was_held = self.held
-            self._renewed_ns = began_ns
+            self._renewed_ns = start_ns
             if not was_held:
-                self._tell()
+                self._on_elected()

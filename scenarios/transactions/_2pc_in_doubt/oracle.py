@@ -1,12 +1,16 @@
-"""Judges by the two banks' ledgers, the customers' histories, and the parent's word on when the coordinator died.
+"""Oracle: check the banks' ledgers against the customers' history and the coordinator's crash time.
 
-In doubt: a transfer that a bank promised, and had not heard the outcome of two seconds (at scale 1) later. Torn: committed at one bank
-and not at the other. Sum: whenever no transfer is open, or none but those that are too late, the balances add up to what they were. Word:
-what a customer was told is what happened. Strange: nothing happened that nobody asked for, and nothing twice. What was open for less than
-the two seconds when the run ended is none of these yet.
+Violations, by rule name:
+- in_doubt: a prepared transfer has no outcome after two seconds (at time scale 1).
+- torn: a transfer is committed at one bank but not at the other.
+- sum: the total balance has changed while no transfer is open, or at the end with only overdue ones open.
+- word: the outcome reported to a customer differs from the ledgers.
+- strange: a change matches no request, or was applied twice.
 
-It was a trial only if five transfers (or the one that was asked for) were open at the moment at which the coordinator died, and transfers
-went on when it was back.
+Transfers that had been open for less than two seconds when the run ended are exempt.
+
+Coverage: five transfers (or one, with `kill_point=one_in_doubt`) were open when the coordinator crashed, and transfers
+resumed after its restart.
 """
 
 from __future__ import annotations
@@ -25,12 +29,12 @@ _CHANGES = ("committed", "stepped")
 
 
 class _Part:
-    """What one bank's ledger says of one transfer."""
+    """One bank's ledger records for one transfer."""
 
     def __init__(self) -> None:
         self.prepared: Line | None = None
-        self.end: Line | None = None  # the first of: committed, aborted, refused
-        self.steps: list[Line] = []  # of a saga, those that were taken
+        self.end: Line | None = None  # the first committed, aborted or refused record
+        self.steps: list[Line] = []  # the saga steps that were applied
 
     def add(self, line: Line) -> None:
         if line["kind"] == "prepared":
@@ -42,7 +46,7 @@ class _Part:
 
     @property
     def cents(self) -> int:
-        """What it came to here."""
+        """The net balance change at this bank."""
         ends = [self.end] if self.end is not None and self.end["kind"] == "committed" else []
         return sum(line["cents"] for line in (*ends, *self.steps))
 
@@ -53,40 +57,40 @@ Book = dict[str, _Part]
 def judge(records: Records, params: Params) -> Judgement:
     ledgers = {bank: records.ledger(bank) for bank in BANKS}
     lines = sorted((line for ledger in ledgers.values() for line in ledger), key=lambda line: line["at_ns"])
-    books = {bank: _book(ledger) for bank, ledger in ledgers.items()}
-    wanted = {item["id"]: item for item in records.truth()["workload"]}
+    books = {bank: _parts_by_transfer(ledger) for bank, ledger in ledgers.items()}
+    requests = {item["id"]: item for item in records.truth()["workload"]}
     outcomes = [line for line in records.history("payer") if line["type"] in ("ok", "fail")]
     limit_ns = LIMIT_MS * 1_000_000 * params.scale
-    young_ns = records.ended_ns() - limit_ns  # what began later may still end in time
+    cutoff_ns = records.ended_ns() - limit_ns  # a transfer opened after this time is not overdue yet
     violations = (
-        *_in_doubt(books, limit_ns, young_ns),
-        *_half_done_transfers(books),
-        *_first_wrong_sum(lines, young_ns),
-        *_answers_not_kept(books, lines, outcomes, young_ns),
-        *_unrequested_changes(lines, wanted),
+        *_in_doubt(books, limit_ns, cutoff_ns),
+        *_torn_transfers(books),
+        *_first_wrong_sum(lines, cutoff_ns),
+        *_misreported_outcomes(books, lines, outcomes, cutoff_ns),
+        *_unrequested_changes(lines, requests),
     )
-    died, back = _death(records)
-    wanted_open = WANTED.get(params.toggles["kill_point"], WANTED_ELSE)
+    died, restarted = _crash_and_restart_times(records)
+    required_open = WANTED.get(params.toggles["kill_point"], WANTED_ELSE)
     coverage = {
-        f"{wanted_open} or more transfers were open at the coordinator crash": len(_open_at(books, died))
-        >= wanted_open,
+        f"{required_open} or more transfers were open at the coordinator crash": len(_open_at(books, died))
+        >= required_open,
         "transfers succeeded before the crash": any(
             line["kind"] in _CHANGES and died and line["at_ns"] < died for line in lines
         ),
         "transfers resumed after the coordinator restarted": any(
-            line["kind"] in _CHANGES and back and line["at_ns"] > back for line in lines
+            line["kind"] in _CHANGES and restarted and line["at_ns"] > restarted for line in lines
         ),
         "a bank rejected an invalid transfer": any(
             line["kind"] == "refused" and line["reason"] != "lock" for line in lines
         ),
     }
     finished = {
-        "no transfer was interrupted by the end of the run": max(_left_open(lines).values(), default=0) <= young_ns
+        "no transfer was interrupted by the end of the run": max(_left_open(lines).values(), default=0) <= cutoff_ns
     }
     return Judgement(violations, coverage, _metrics(books, lines, outcomes), finished=finished)
 
 
-def _book(ledger: Iterable[Line]) -> Book:
+def _parts_by_transfer(ledger: Iterable[Line]) -> Book:
     book: Book = {}
     for line in ledger:
         if line["kind"] in ("prepared", "committed", "aborted", "refused", "stepped"):
@@ -94,58 +98,59 @@ def _book(ledger: Iterable[Line]) -> Book:
     return book
 
 
-def _death(records: Records) -> tuple[int | None, int | None]:
-    """When the coordinator was killed and when it was there again, in nanoseconds."""
-    lives = [
+def _crash_and_restart_times(records: Records) -> tuple[int | None, int | None]:
+    """Return the times in nanoseconds at which the coordinator was killed and restarted."""
+    events = [
         line
         for line in records.supervisor()
         if line["process"] == COORDINATOR and line["event"] in ("started", "exited")
     ]
-    died = next((line["mono_ns"] for line in lives if line["event"] == "exited" and line["status"] < 0), None)
-    back = next(
-        (line["mono_ns"] for line in lives if line["event"] == "started" and died and line["mono_ns"] > died), None
+    died = next((line["mono_ns"] for line in events if line["event"] == "exited" and line["status"] < 0), None)
+    restarted = next(
+        (line["mono_ns"] for line in events if line["event"] == "started" and died and line["mono_ns"] > died), None
     )
-    return died, back
+    return died, restarted
 
 
 def _open_at(books: dict[str, Book], moment_ns: int | None) -> set[str]:
-    """Transfers that both banks had promised, or the first step of which was taken, and that were not over at both."""
+    """Return the transfers that were prepared at both banks, or had begun as a saga, but were not finished at both."""
 
     def before(line: Line | None) -> bool:
         return line is not None and moment_ns is not None and line["at_ns"] < moment_ns
 
     source, target = (books[bank] for bank in BANKS)
-    promised = {
+    prepared = {
         txn for txn in source.keys() & target.keys() if before(source[txn].prepared) and before(target[txn].prepared)
     }
-    half = {txn for txn in promised if not (before(source[txn].end) and before(target[txn].end))}
-    taken = {txn for txn, part in source.items() if sum(map(before, part.steps)) == 1}
-    given = {txn for txn, part in target.items() if any(map(before, part.steps))}
-    return half | (taken - given)
+    unresolved = {txn for txn in prepared if not (before(source[txn].end) and before(target[txn].end))}
+    debited = {txn for txn, part in source.items() if sum(map(before, part.steps)) == 1}
+    credited = {txn for txn, part in target.items() if any(map(before, part.steps))}
+    return unresolved | (debited - credited)
 
 
-# ---------------------------------------------------------------------------------------------------------- violations
+# Violations
 
 
-def _in_doubt(books: dict[str, Book], limit_ns: float, young_ns: float) -> Iterator[Evidence]:
-    """One for each transfer, with every bank that waited too long."""
+def _in_doubt(books: dict[str, Book], limit_ns: float, cutoff_ns: float) -> Iterator[Evidence]:
+    """Yield one violation per transfer that stayed prepared too long, listing each affected bank."""
     waited: dict[str, list[tuple[str, _Part]]] = {}
     for bank, book in books.items():
         for txn, part in book.items():
-            if part.prepared is not None and (
-                part.prepared["at_ns"] <= young_ns if part.end is None else _wait_ns(part) > limit_ns
-            ):
+            if part.prepared is None:
+                continue
+            overdue = part.prepared["at_ns"] <= cutoff_ns if part.end is None else _wait_ns(part) > limit_ns
+            if overdue:
                 waited.setdefault(txn, []).append((bank, part))
     for txn, parts in waited.items():
-        time = (
+        durations = (
             f"for {_wait_ns(part) / 1e9:.1f} s" if part.end is not None else "until the end of the run"
             for _, part in parts
         )
-        said = ", ".join(f"at {bank} {how_long}" for (bank, _), how_long in zip(parts, time, strict=True))
+        details = ", ".join(f"at {bank} {how_long}" for (bank, _), how_long in zip(parts, durations, strict=True))
         yield Evidence(
             "in_doubt",
             _where(line for _, part in parts for line in (part.prepared, part.end)),
-            f"{txn}: locked {said}",
+            f"{txn}: locked {details}",
             subjects=(),
         )
 
@@ -155,24 +160,24 @@ def _wait_ns(part: _Part) -> int:
     return int(part.end["at_ns"] - part.prepared["at_ns"]) if part.end is not None else 0
 
 
-def _half_done_transfers(books: dict[str, Book]) -> Iterator[Evidence]:
+def _torn_transfers(books: dict[str, Book]) -> Iterator[Evidence]:
     source, target = (books[bank] for bank in BANKS)
     for txn in source:
         ends = [part.end for part in (source[txn], target.get(txn, _Part())) if part.end is not None]
         if len(ends) == len(BANKS) and len({line["kind"] == "committed" for line in ends}) == len(BANKS):
-            said = [f"{line['kind']} at {bank} by {line.get('by')}" for bank, line in zip(BANKS, ends, strict=True)]
-            yield Evidence("torn", _where(ends), f"{txn}: {', '.join(said)}", subjects=())
+            details = [f"{line['kind']} at {bank} by {line.get('by')}" for bank, line in zip(BANKS, ends, strict=True)]
+            yield Evidence("torn", _where(ends), f"{txn}: {', '.join(details)}", subjects=())
 
 
-def _first_wrong_sum(lines: list[Line], young_ns: float) -> Iterator[Evidence]:
-    """The first moment at which nothing is open and the sum is wrong, or else the end."""
+def _first_wrong_sum(lines: list[Line], cutoff_ns: float) -> Iterator[Evidence]:
+    """Yield a violation for the first wrong total while no transfer is open, or else at the end of the run."""
     total = sum(sum(line["accounts"].values()) for line in lines if line["kind"] == "opened")
     change = 0
     open_now = dict[tuple[str, str], int]()
     for number, line in enumerate(lines):
         change += line["cents"] if line["kind"] in _CHANGES else 0
         _update_open(open_now, line)
-        at_end = number == len(lines) - 1 and all(since_ns <= young_ns for since_ns in open_now.values())
+        at_end = number == len(lines) - 1 and all(since_ns <= cutoff_ns for since_ns in open_now.values())
         if change and (at_end or not open_now):
             what = f"total balance is {abs(change)} cents {'below' if change < 0 else 'above'} the initial {total}"
             yield Evidence(
@@ -185,7 +190,7 @@ def _first_wrong_sum(lines: list[Line], young_ns: float) -> Iterator[Evidence]:
 
 
 def _left_open(lines: list[Line]) -> dict[tuple[str, str], int]:
-    """What was never closed, and since when."""
+    """Map each transfer part that was never closed to the time at which it was opened."""
     open_now: dict[tuple[str, str], int] = {}
     for line in lines:
         _update_open(open_now, line)
@@ -193,7 +198,7 @@ def _left_open(lines: list[Line]) -> dict[tuple[str, str], int]:
 
 
 def _update_open(open_now: dict[tuple[str, str], int], line: Line) -> None:
-    """A promise is open until its outcome at the same bank, a saga from its first step to its second."""
+    """Track open transfers: from prepare to outcome at each bank, or from a saga's first step to its second."""
     match line["kind"]:
         case "prepared":
             open_now[line["txn"], line.where.partition(":")[0]] = line["at_ns"]
@@ -205,40 +210,41 @@ def _update_open(open_now: dict[tuple[str, str], int], line: Line) -> None:
             open_now.pop((line["txn"], ""), None)
 
 
-def _answers_not_kept(
-    books: dict[str, Book], lines: list[Line], outcomes: list[Line], young_ns: float
+def _misreported_outcomes(
+    books: dict[str, Book], lines: list[Line], outcomes: list[Line], cutoff_ns: float
 ) -> Iterator[Evidence]:
-    """A customer was told yes and it did not happen at both ends, or no and something is left of it."""
-    open_now = {txn for (txn, _), since_ns in _left_open(lines).items() if since_ns > young_ns}
+    """Yield transfers reported as successful but not fully applied, or reported as failed but partly applied."""
+    open_now = {txn for (txn, _), since_ns in _left_open(lines).items() if since_ns > cutoff_ns}
     moved = {line["txn"] for line in lines if line["kind"] == "moved"}
     for line in outcomes:
         transfer = line["value"]
-        told = line["type"] == "ok"
-        if transfer["id"] in open_now:  # the decision is on its way
+        succeeded = line["type"] == "ok"
+        if transfer["id"] in open_now:  # the decision is still being delivered
             continue
         if line["f"] == "move":
-            kept = (transfer["id"] in moved) == told
+            matches = (transfer["id"] in moved) == succeeded
         else:
-            cents = transfer["cents"] if told else 0
-            kept = [books[bank].get(transfer["id"], _Part()).cents for bank in BANKS] == [-cents, cents]
-        if not kept:
+            cents = transfer["cents"] if succeeded else 0
+            matches = [books[bank].get(transfer["id"], _Part()).cents for bank in BANKS] == [-cents, cents]
+        if not matches:
             yield Evidence(
                 "word",
                 (line.where,),
-                f"{transfer['id']}: reported as {'successful' if told else 'failed'}, but the bank ledgers disagree",
+                f"{transfer['id']}: reported as {'successful' if succeeded else 'failed'}, "
+                "but the bank ledgers disagree",
                 subjects=(),
             )
 
 
-def _unrequested_changes(lines: list[Line], wanted: dict[str, dict[str, object]]) -> Iterator[Evidence]:
-    """What nobody asked for, with other amounts or accounts than asked for, or twice."""
+def _unrequested_changes(lines: list[Line], requests: dict[str, dict[str, object]]) -> Iterator[Evidence]:
+    """Yield the changes that match no request, differ from their request, or were applied twice."""
     seen: Counter[tuple[str, ...]] = Counter()
     for line in lines:
         if line["kind"] not in (*_CHANGES, "moved"):
             continue
-        asked = wanted.get(line["txn"])
+        request = requests.get(line["txn"])
         seen[line["txn"], line["kind"], str(line.get("step")), line.where.partition(":")[0]] += 1
-        if asked is None or not _as_asked(line, asked):
+        if request is None or not _matches_request(line, request):
             yield Evidence(
                 "strange", (line.where,), f"{line['txn']}: {line['kind']} without a matching request", subjects=()
             )
@@ -246,11 +252,11 @@ def _unrequested_changes(lines: list[Line], wanted: dict[str, dict[str, object]]
             yield Evidence("strange", (line.where,), f"{line['txn']}: {line['kind']} twice", subjects=())
 
 
-def _as_asked(line: Line, asked: dict[str, object]) -> bool:
+def _matches_request(line: Line, request: dict[str, object]) -> bool:
     if line["kind"] == "moved":
-        return all(line[name] == asked[name] for name in ("source", "target", "cents"))
+        return all(line[name] == request[name] for name in ("source", "target", "cents"))
     here = "source" if line["cents"] < 0 or line.get("step") == "give_back" else "target"
-    return (line["account"], abs(line["cents"])) == (asked[here], asked["cents"])
+    return (line["account"], abs(line["cents"])) == (request[here], request["cents"])
 
 
 def _where(lines: Iterable[Line | None]) -> tuple[str, ...]:

@@ -1,9 +1,14 @@
-"""The banks' customers: transfers between the banks through whoever coordinates, and moves inside a bank at its own counter.
+"""The banks' customers: cross-bank transfers go to the coordinator, and local ones directly to the bank.
 
-Law 1: each is sent once. What certainly was not taken in (nobody there, or not the leader) is tried elsewhere until `patience_ms` are over;
-what was sent and not answered is unknown, and stays so.
+The traffic is the same in both variants. A transfer that was definitely not accepted (the coordinator is unreachable or
+not the leader) is retried on the other coordinators. One that was sent but got no response is recorded with an unknown
+outcome and never retried.
 
-Args: `transfers` (in order, each with `id`, `source`, `target`, `cents`), `every_ms` (between two of them), `coordinators`, `patience_ms`.
+Process args:
+    transfers: The workload in order, each with `id`, `source`, `target` and `cents`.
+    every_ms: The interval between transfers.
+    coordinators: The coordinators to try.
+    patience_ms: How long to keep looking for a leader.
 """
 
 from __future__ import annotations
@@ -16,7 +21,7 @@ from scenarios.kit.process import Process
 from scenarios.transactions._2pc_in_doubt.bank import bank_of
 from scenarios.transactions._2pc_in_doubt.coordinator import NOT_LEADER
 
-_PAUSE_S = 0.05
+_RETRY_S = 0.05
 
 
 async def main(process: Process) -> None:
@@ -29,32 +34,32 @@ class Payer:
     def __init__(self, process: Process) -> None:
         self._process = process
         self._peers: dict[str, Caller] = {}
-        self._coordinators: list[str] = list(process.args["coordinators"])  # the one that answered last comes first
+        self._coordinators: list[str] = list(process.args["coordinators"])  # the most recent leader comes first
 
     async def pay(self) -> None:
-        """All of them, each at its time; until each has an outcome."""
+        """Send every transfer on schedule and wait for all outcomes."""
         clock = asyncio.get_running_loop().time
         every_s = self._process.args["every_ms"] / 1_000
-        began_s = clock()
+        start_s = clock()
         async with asyncio.TaskGroup() as tasks:
             for number, transfer in enumerate(self._process.args["transfers"]):
-                await asyncio.sleep(began_s + number * every_s - clock())
+                await asyncio.sleep(start_s + number * every_s - clock())
                 tasks.create_task(self._pay(transfer))
 
     async def _pay(self, transfer: dict[str, Any]) -> None:
-        inside = bank_of(transfer["source"]) == bank_of(transfer["target"])
-        f = "move" if inside else "transfer"
+        is_local = bank_of(transfer["source"]) == bank_of(transfer["target"])
+        f = "move" if is_local else "transfer"
         history = self._process.history
         index = history.invoke(f, transfer)
         try:
-            answer = await (self._move(transfer) if inside else self._transfer(transfer))
+            response = await (self._move(transfer) if is_local else self._transfer(transfer))
         except Undecided as error:
             history.info(index, f, str(error))
             return
-        if answer is not None and answer.status == OK:
+        if response is not None and response.status == OK:
             history.ok(index, f, transfer)
         else:
-            history.fail(index, f, {**transfer, "status": answer.status if answer else None})
+            history.fail(index, f, {**transfer, "status": response.status if response else None})
 
     async def _move(self, transfer: dict[str, Any]) -> Answer | None:
         fields = {name: transfer[name] for name in ("source", "target", "cents")}
@@ -64,7 +69,7 @@ class Payer:
             return None
 
     async def _transfer(self, transfer: dict[str, Any]) -> Answer | None:
-        """None when nobody took it in."""
+        """Send a cross-bank transfer to the leader. Return None if no coordinator accepted it in time."""
         source = transfer["source"]
         target = transfer["target"]
         cents = transfer["cents"]
@@ -73,25 +78,25 @@ class Payer:
             for account, change in ((source, -cents), (target, cents))
         }
         clock = asyncio.get_running_loop().time
-        ends_s = clock() + self._process.args["patience_ms"] / 1_000
-        while clock() < ends_s:
+        deadline_s = clock() + self._process.args["patience_ms"] / 1_000
+        while clock() < deadline_s:
             for name in tuple(self._coordinators):
-                answer = await self._ask(name, transfer["id"], parts)
-                if answer is not None:
-                    return answer
-            await asyncio.sleep(_PAUSE_S)
+                response = await self._try_coordinator(name, transfer["id"], parts)
+                if response is not None:
+                    return response
+            await asyncio.sleep(_RETRY_S)
         return None
 
-    async def _ask(self, coordinator: str, txn: str, parts: dict[str, Any]) -> Answer | None:
-        """None when it certainly was not taken in there."""
+    async def _try_coordinator(self, coordinator: str, txn: str, parts: dict[str, Any]) -> Answer | None:
+        """Send a transfer to one coordinator. Return None if it was definitely not accepted."""
         try:
-            answer = await self._peer(coordinator).call("transfer", txn=txn, parts=parts)
+            response = await self._peer(coordinator).call("transfer", txn=txn, parts=parts)
         except Unreached:
             return None
-        if answer.status == NOT_LEADER:
+        if response.status == NOT_LEADER:
             return None
         self._coordinators.sort(key=lambda name: name != coordinator)
-        return answer
+        return response
 
     def _peer(self, name: str) -> Caller:
         if name not in self._peers:

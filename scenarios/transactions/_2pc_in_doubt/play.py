@@ -1,4 +1,4 @@
-"""Customers of two banks, and what must follow from the mechanism: who may decide, and where the decision is written."""
+"""Workload (transfers at two banks) and metamorphic cases that vary the coordinator, its log and the crash point."""
 
 from __future__ import annotations
 
@@ -9,38 +9,38 @@ from typing import Any
 from scenarios.model import Metamorphic
 
 ACCOUNTS = 10
-ROUNDS = 46  # of ten each, five from bank to bank and five inside a bank
+ROUNDS = 46  # ten transfers each: five between the banks and five within one bank
 IN_DOUBT = 5
 _CENTS_MAX = 100
-_TOO_MUCH = 1_000_000
-_NOBODY = 99
+_OVERDRAFT_CENTS = 1_000_000
+_UNKNOWN_ACCOUNT = 99
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
-    """Transfers from A to B, each followed by a move inside one of the banks, in the order in which they are sent.
+    """Return transfers from bank A to bank B in sending order, each followed by a transfer within one bank.
 
-    Any five transfers that follow each other from the first on are between different accounts, so that five can be in doubt at once.
-    One in twenty is refused by a bank: too much money, or no such account.
+    Each consecutive group of five cross-bank transfers uses distinct accounts, so five can be in doubt at once. One in
+    twenty is invalid, because of insufficient funds or an unknown account.
     """
-    found = []
+    transfers = []
     for number, (source, target) in zip(range(ROUNDS * IN_DOUBT), _pairs(rng), strict=False):
         cents = rng.randrange(1, _CENTS_MAX)
         if number % 40 == 20:
-            cents = _TOO_MUCH
+            cents = _OVERDRAFT_CENTS
         if number % 40 == 39:
-            target = f"B{_NOBODY}"
-        found.append({"id": f"t{number + 1}", "source": source, "target": target, "cents": cents})
+            target = f"B{_UNKNOWN_ACCOUNT}"
+        transfers.append({"id": f"t{number + 1}", "source": source, "target": target, "cents": cents})
         bank = "AB"[number % 2]
-        here, there = rng.sample(range(1, ACCOUNTS + 1), 2)
-        found.append(
+        from_account, to_account = rng.sample(range(1, ACCOUNTS + 1), 2)
+        transfers.append(
             {
                 "id": f"m{number + 1}",
-                "source": f"{bank}{here}",
-                "target": f"{bank}{there}",
+                "source": f"{bank}{from_account}",
+                "target": f"{bank}{to_account}",
                 "cents": rng.randrange(1, _CENTS_MAX),
             }
         )
-    return found
+    return transfers
 
 
 def _pairs(rng: random.Random) -> Iterator[tuple[str, str]]:
@@ -55,7 +55,10 @@ METAMORPHIC = (
         name="saga instead of 2PC",
         overrides={"protocol": "saga"},
         expect="PASS",
-        why="no account stays locked: debited money is in transit until the coordinator restarts, and other payments continue",
+        why=(
+            "no account stays locked: debited money is in transit "
+            "until the coordinator restarts, and other payments continue"
+        ),
     ),
     Metamorphic(
         name="replicated log without a standby",

@@ -1,8 +1,11 @@
-"""The same transfer as a saga: take the money, give it, and give it back if it cannot be given. No locks, no votes.
+"""Cross-bank transfers as sagas (`protocol=saga`): debit, then credit, and reverse the debit if the credit fails.
 
-Law 1: a saga is in the log before its first step and leaves it after its last: who reads the log finds what was begun.
-Law 2: every step is known by the saga and its name, so a bank that is asked twice does it once; going on is beginning again.
-Law 3: in between the money is nowhere. It comes to somewhere in the end; nobody was promised a moment at which all is in order.
+There are no locks or votes. Between the steps, the money is in neither account; the total is only eventually
+consistent.
+
+Invariants:
+- A saga is logged before its first step and removed after its last, so the log lists every unfinished saga.
+- Banks deduplicate steps by saga and step name, so a saga is resumed by running it again from the start.
 
 Source: Garcia-Molina and Salem, "Sagas" (1987).
 """
@@ -22,7 +25,7 @@ from scenarios.kit.process import Process
 from scenarios.lines import LineFile
 
 _RETRY_S = 0.05
-Parts = dict[str, dict[str, Any]]  # bank -> account and cents, which are negative where it is taken
+Parts = dict[str, dict[str, Any]]  # bank -> account and cents (negative for the debit)
 
 
 class SagaLog(Protocol):
@@ -31,11 +34,11 @@ class SagaLog(Protocol):
     async def end(self, txn: str) -> None: ...
 
     async def open(self) -> dict[str, Parts]:
-        """Those that were begun and have not ended."""
+        """Return the sagas that have begun but not ended."""
 
 
 class LocalSagaLog:
-    """A file: a line when a saga begins, another when it ends."""
+    """A saga log in a local file, with one line when a saga begins and one when it ends."""
 
     def __init__(self, path: Path) -> None:
         content = path.read_bytes() if path.exists() else b""
@@ -64,7 +67,7 @@ class LocalSagaLog:
 
 
 class ReplicatedSagaLog:
-    """A key for each saga that is open."""
+    """A saga log in the replicated store, with one key per open saga."""
 
     def __init__(self, kv: Kv, prefix: str) -> None:
         self._kv = kv
@@ -75,7 +78,7 @@ class ReplicatedSagaLog:
             try:
                 await self._kv.put(self._prefix + txn, msgspec.json.encode(parts).decode())
             except (Refused, Undecided):
-                await asyncio.sleep(_RETRY_S)  # written twice is written
+                await asyncio.sleep(_RETRY_S)  # the write is idempotent
             else:
                 return
 
@@ -91,45 +94,45 @@ class ReplicatedSagaLog:
     async def open(self) -> dict[str, Parts]:
         while True:
             try:
-                held = await self._kv.prefix(self._prefix)
+                entries = await self._kv.prefix(self._prefix)
             except Refused:
                 await asyncio.sleep(_RETRY_S)
             else:
-                return {item.key.removeprefix(self._prefix): msgspec.json.decode(item.value) for item in held}
+                return {item.key.removeprefix(self._prefix): msgspec.json.decode(item.value) for item in entries}
 
 
 class TransferSaga:
-    """Has the same face as `TwoPhase`."""
+    """Runs transfers as sagas, with the same interface as `TwoPhaseCommit`."""
 
     def __init__(self, process: Process, log: SagaLog, banks: Mapping[str, Caller]) -> None:
         self._process = process
         self._log = log
         self._banks = banks
-        self._busy: set[str] = set()
+        self._in_progress: set[str] = set()
 
     async def transfer(self, txn: str, parts: Parts) -> bool:
         await self._log.begin(txn, parts)
-        return await self._go_on(txn, parts)
+        return await self._run(txn, parts)
 
     async def sweep(self) -> None:
-        """Go on with what somebody began who is gone."""
-        orphans = {txn: parts for txn, parts in (await self._log.open()).items() if txn not in self._busy}
-        await asyncio.gather(*(self._go_on(txn, parts) for txn, parts in orphans.items()))
+        """Resume the sagas that a crashed coordinator left open."""
+        orphans = {txn: parts for txn, parts in (await self._log.open()).items() if txn not in self._in_progress}
+        await asyncio.gather(*(self._run(txn, parts) for txn, parts in orphans.items()))
 
-    async def _go_on(self, txn: str, parts: Parts) -> bool:
-        self._busy.add(txn)
+    async def _run(self, txn: str, parts: Parts) -> bool:
+        self._in_progress.add(txn)
         try:
-            (giver, giving), (taker, taking) = sorted(parts.items(), key=lambda part: part[1]["cents"])
-            done = await self._step(giver, txn, "take", giving)
+            (source, debit), (target, credit) = sorted(parts.items(), key=lambda part: part[1]["cents"])
+            done = await self._step(source, txn, "take", debit)
             if done:
                 await self._process.failpoint("saga.money_nowhere", txn=txn)
-                done = await self._step(taker, txn, "give", taking)
+                done = await self._step(target, txn, "give", credit)
                 if not done:
-                    back = await self._step(giver, txn, "give_back", {**giving, "cents": -giving["cents"]})
-                    assert back, "reversing a debit cannot fail"
+                    refunded = await self._step(source, txn, "give_back", {**debit, "cents": -debit["cents"]})
+                    assert refunded, "reversing a debit cannot fail"
             await self._log.end(txn)
         finally:
-            self._busy.discard(txn)
+            self._in_progress.discard(txn)
         return done
 
     async def _step(self, bank: str, txn: str, step: str, part: dict[str, Any]) -> bool:

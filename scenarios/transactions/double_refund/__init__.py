@@ -1,1 +1,6 @@
-"""The refund service dies between its effect and its answer, is asked again, and refunds twice."""
+"""Incident 7: the refund service crashes between commit and response, and the orchestrator's retry refunds twice.
+
+The processes come from the kit: `requester` is the saga orchestrator, and `payd` the refund service. Broken: retries
+are not deduplicated. Fixed: each refund has a stable idempotency key, which is stored in the same transaction as the
+refund.
+"""

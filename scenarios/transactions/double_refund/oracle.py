@@ -1,6 +1,6 @@
-"""Judges by the refund service's ledger against the cancelled orders: each of the two refunds of an order exactly once, and confirmed.
+"""Oracle: check in the refund service's ledger that both refunds of each order were issued once and confirmed.
 
-It was a trial only if the service died three times with a refund committed that nobody had been told of.
+Coverage: the service crashed three times after committing a refund and before responding.
 """
 
 from __future__ import annotations
@@ -11,58 +11,54 @@ from scenarios.records import Asked, Evidence, Judgement, Line, Params, Records,
 SERVICE = "refundd"
 CLIENT = "sagad"
 DEATHS = 3
-SILENCES = {"off": 0, "on": 30}  # that the orchestrator puts up with
+SILENCES = {"off": 0, "on": 30}  # retries that the orchestrator makes, by `retry` setting
 
 
 def judge(records: Records, params: Params) -> Judgement:
-    wanted = [intent["id"] for intent in records.truth()["workload"]]
+    expected = [intent["id"] for intent in records.truth()["workload"]]
     ledger = records.ledger(SERVICE)
     history = records.history(CLIENT)
     refunded = [line for line in ledger if line["kind"] == "refunded"]
-    heard = asked(wanted, history, SILENCES[params.toggles["retry"]])
+    outcomes = asked(expected, history, SILENCES[params.toggles["retry"]])
     replayed = [line for line in ledger if line["kind"] == "replayed"]
-    stranded = {_refund_in_words(line) for line in records.stranded(SERVICE, CLIENT, "refunded")}
-    cured: dict[str, bool] = {}
+    stranded = {_refund_id(line) for line in records.stranded(SERVICE, CLIENT, "refunded")}
+    fix_checks: dict[str, bool] = {}
     coverage = {"refundd crashed three times between commit and response": len(stranded) >= DEATHS}
-    if {
-        "idempotency": "on",
-        "key": "saga+step+kind",
-        "store": "same_txn",
-        "retry": "on",
-    }.items() <= params.toggles.items():
-        again = {_refund_in_words(line) for line in replayed}
-        cured["each interrupted refund was retried and returned its stored result"] = (
+    full_fix = {"idempotency": "on", "key": "saga+step+kind", "store": "same_txn", "retry": "on"}
+    if full_fix.items() <= params.toggles.items():
+        again = {_refund_id(line) for line in replayed}
+        fix_checks["each interrupted refund was retried and returned its stored result"] = (
             bool(stranded) and stranded <= again
         )
     metrics = {
-        "refunds_wanted": len(wanted),
+        "refunds_wanted": len(expected),
         "refunds": len(refunded),
         "refunded_cents": sum(line["cents"] for line in refunded),
         "silences": sum(line["type"] == "info" for line in history),
         "replayed": len(replayed),
     }
-    finished = {"every refund got a response or was abandoned": not heard.unfinished}
-    return Judgement(_violations(wanted, refunded, heard), coverage, metrics, cured, finished)
+    finished = {"every refund got a response or was abandoned": not outcomes.unfinished}
+    return Judgement(_violations(expected, refunded, outcomes), coverage, metrics, fix_checks, finished)
 
 
-def _refund_in_words(line: Line) -> str:
+def _refund_id(line: Line) -> str:
     return f"{line['order']}/{line['what']}"
 
 
-def _violations(wanted: list[str], refunded: list[Line], heard: Asked) -> tuple[Evidence, ...]:
-    count = exactly_once(wanted, map(_refund_in_words, refunded))
+def _violations(expected: list[str], refunded: list[Line], outcomes: Asked) -> tuple[Evidence, ...]:
+    count = exactly_once(expected, map(_refund_id, refunded))
     doubles = [
         Evidence(
             "double_refund",
             (first.where, again.where),
-            f"{_refund_in_words(first)}: refunded for request {first['request']} and again for request {again['request']}",
+            f"{_refund_id(first)}: refunded for request {first['request']} and again for request {again['request']}",
             subjects=(),
         )
-        for first, again in repeats(refunded, _refund_in_words)
+        for first, again in repeats(refunded, _refund_id)
     ]
     missing = [
         Evidence("missing_refund", (line.where,), f"{name}: confirmed but never refunded", subjects=())
-        for name, line in heard.told.items()
+        for name, line in outcomes.told.items()
         if name in count.missing
     ]
     unknown = [
@@ -72,15 +68,15 @@ def _violations(wanted: list[str], refunded: list[Line], heard: Asked) -> tuple[
             f"{name}: outcome unknown; the orchestrator gave up without a response",
             subjects=(),
         )
-        for name, line in heard.given_up.items()
+        for name, line in outcomes.given_up.items()
     ]
-    refused = [
+    rejected = [
         Evidence("refused", (line.where,), f"{name}: refund request rejected", subjects=())
-        for name, line in heard.refused.items()
+        for name, line in outcomes.refused.items()
     ]
-    first_of = {_refund_in_words(line): line for line in reversed(refunded)}
-    strange = [
+    first_of = {_refund_id(line): line for line in reversed(refunded)}
+    unexpected = [
         Evidence("strange_refund", (first_of[name].where,), f"{name}: refunded but not in the workload", subjects=())
         for name in count.strange
     ]
-    return (*doubles, *missing, *unknown, *refused, *strange)
+    return (*doubles, *missing, *unknown, *rejected, *unexpected)

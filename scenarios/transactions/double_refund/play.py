@@ -1,4 +1,4 @@
-"""Twenty cancelled orders with two refunds each, and what must follow: only a key of its own, kept with the effect, makes it once."""
+"""Workload (20 cancelled orders with two refunds each) and metamorphic cases that vary the key and its storage."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ DEATHS = 3
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
-    """The steps of each saga in their order: goods, then shipping. Orders come in any order."""
+    """Return the refunds of each saga, goods before shipping, with the orders shuffled."""
     orders = [f"order-{1_001 + number}" for number in range(ORDERS)]
     rng.shuffle(orders)
     return [

@@ -1,1 +1,1 @@
-"""A journey in which the hotel says no, and nobody gives the flight back."""
+"""Incident 6: the hotel step of a travel booking saga fails, and the flight is never refunded."""

@@ -1,8 +1,9 @@
-"""Travellers: one booking after the other at a steady pace, said on the bus; then the agency looks on until all is settled.
+"""The travel agency: it publishes booking requests at a steady pace, then waits until all bookings are settled.
 
-Law 1: it only says what is wanted. That something comes of it is the business of those who listen.
+It is the same in both variants. It only publishes requests; the subscribers are responsible for completing them.
 
-Args: `bookings` (id and cents), `every_ms`, `look_ms`.
+Process args: `bookings` (each with `id` and `cents`), `every_ms` (the interval between requests), `look_ms` (the
+interval between status polls).
 """
 
 from __future__ import annotations
@@ -32,8 +33,8 @@ async def main(process: Process) -> None:
         process.trace("agent.settled")
 
 
-async def _are_all_settled(flight: Caller, hotel: Caller, wanted: int) -> bool:
-    """Every room is given or refused, and as many tickets stand as rooms."""
+async def _are_all_settled(flight: Caller, hotel: Caller, booking_count: int) -> bool:
+    """Return whether the hotel has handled every booking and the number of valid tickets equals that of rooms."""
     rooms = (await hotel.call_until_answered("status")).body
     tickets = (await flight.call_until_answered("status")).body
-    return bool(rooms["taken"] + rooms["refused"] == wanted and tickets["taken"] == rooms["taken"])
+    return bool(rooms["taken"] + rooms["refused"] == booking_count and tickets["taken"] == rooms["taken"])

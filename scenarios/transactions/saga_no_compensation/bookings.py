@@ -1,8 +1,10 @@
-"""Places of a service that sells them: on sqlite, numbered, each booking with one outcome, or without `once` with as many as are asked.
+"""A SQLite store of numbered places (seats or rooms), used by the airline and the hotel.
 
-Law 1: an outcome, the place that it takes and the entry that tells of it are one transaction.
-Law 2: with `once`, who asks again hears what was said first; a booking that was cancelled stays so.
-Law 3: a place is somebody's until he gives it back: who comes gets the lowest number that is free.
+Invariants:
+- A booking's outcome, its place and its ledger entry commit in one transaction.
+- With `once`, a repeated request gets the existing outcome, and a cancelled booking stays cancelled. Without it, each
+  request books another place.
+- A place stays assigned until it is cancelled. A new booking gets the lowest free number.
 """
 
 from __future__ import annotations
@@ -15,36 +17,42 @@ from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
 from scenarios.kit.telling import Entry
 
-_SCHEMA = "CREATE TABLE IF NOT EXISTS bookings (id INTEGER PRIMARY KEY, booking TEXT NOT NULL, state TEXT NOT NULL, place INTEGER)"
-_FREE = """
+_SCHEMA = (
+    "CREATE TABLE IF NOT EXISTS bookings"
+    " (id INTEGER PRIMARY KEY, booking TEXT NOT NULL, state TEXT NOT NULL, place INTEGER)"
+)
+_LOWEST_FREE_PLACE = """
 WITH RECURSIVE numbers (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers)
 SELECT n FROM numbers WHERE n NOT IN (SELECT place FROM bookings WHERE state = 'booked') LIMIT 1
 """
 
 
 class Bookings:
-    """`places`: how many there are; None for as many as anybody wants. Entries are "booked", "refused", "cancelled" or "repeated"."""
+    """One service's bookings. `places` is the capacity, or None for unlimited.
+
+    Changes return a ledger entry of kind "booked", "refused", "cancelled" or "repeated".
+    """
 
     def __init__(self, path: Path, places: int | None = None) -> None:
         self._db = open_db(path, _SCHEMA, telling.SCHEMA)
         self._places = places
 
     async def ledger(self, process: Process) -> Ledger:
-        """The process's ledger, with what an earlier life did and could not tell any more."""
+        """Open the process's ledger and append any entries that were committed but not recorded before a crash."""
         return await telling.opened(process, self._db)
 
     def book(self, booking: str, *, once: bool) -> tuple[Entry, bool]:
-        """What is to be told, and whether the booking has a place."""
+        """Book a place. Return the ledger entry and whether the booking has a place."""
         with transaction(self._db):
             state = self._state(booking)
             if state is not None and once:
                 return Entry("repeated", {"booking": booking}), state == "booked"
             if self._places is not None and self.taken() >= self._places:
-                return self._enter(booking, "refused", None), False
-            return self._enter(booking, "booked", self._db.execute(_FREE).fetchone()[0]), True
+                return self._insert(booking, "refused", None), False
+            return self._insert(booking, "booked", self._db.execute(_LOWEST_FREE_PLACE).fetchone()[0]), True
 
     def cancel(self, booking: str) -> Entry:
-        """Give back the places that it has; a second time there is none to give."""
+        """Release all places of a booking. Cancelling again has no effect."""
         with transaction(self._db):
             rows = self._db.execute(
                 "SELECT place FROM bookings WHERE booking = ? AND state = 'booked' ORDER BY id", (booking,)
@@ -65,7 +73,7 @@ class Bookings:
     def close(self) -> None:
         self._db.close()
 
-    def _enter(self, booking: str, state: str, place: int | None) -> Entry:
+    def _insert(self, booking: str, state: str, place: int | None) -> Entry:
         self._db.execute("INSERT INTO bookings (booking, state, place) VALUES (?, ?, ?)", (booking, state, place))
         return telling.enter(self._db, state, {"booking": booking, "place": place})
 

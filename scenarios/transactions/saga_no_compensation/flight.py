@@ -1,6 +1,7 @@
-"""The airline: takes the money at payd, then writes the ticket; and gives a ticket back. It has places for everybody.
+"""The airline: it charges the customer through payd, issues tickets and cancels them. It never runs out of seats.
 
-In a choreography it hears of requests and says what it has booked.
+Broken (choreography): it subscribes to booking requests and publishes an event for each booked flight. Fixed: the
+orchestrator calls it, and repeated steps are idempotent.
 """
 
 from __future__ import annotations

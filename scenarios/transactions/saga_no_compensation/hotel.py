@@ -1,8 +1,9 @@
-"""The hotel: a room while there is one, else a proper no.
+"""The hotel: it assigns rooms until it is full, then rejects bookings.
 
-In a choreography it hears of booked flights, and says so when it has no room.
+Broken (choreography): it subscribes to booked flights and publishes an event for each rejection. Fixed: the
+orchestrator calls it, and repeated steps are idempotent.
 
-Args: `rooms`.
+Process args: `rooms` (the capacity).
 """
 
 from __future__ import annotations

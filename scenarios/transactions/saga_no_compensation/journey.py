@@ -1,7 +1,7 @@
-"""What the services of a journey share: the words on the bus, how they listen, and how they pay.
+"""Code that the booking saga's services share: bus topics, the subscriber loop and payment calls.
 
-Law 1: with `style` choreography every service hears of what concerns it and says what it did; with an orchestrator nobody listens but
-that one, and services are called.
+With `style=choreography` (broken), each service subscribes to events and publishes its results. With
+`style=orchestrator` (fixed), only the orchestrator subscribes, and it calls the services directly.
 """
 
 from __future__ import annotations
@@ -18,12 +18,12 @@ REQUESTED = "booking.requested"
 FLIGHT_BOOKED = "flight.booked"
 ROOM_REFUSED = "room.refused"
 
-FULL = 409  # no place is left
+FULL = 409  # no place is available
 
 
 @asynccontextmanager
 async def open_journey_bus(process: Process) -> AsyncIterator[Bus]:
-    """As the toggles `bus`, `delivery` and `ack` have it."""
+    """Open the message bus as configured by the `bus`, `delivery` and `ack` settings."""
     qos = 0 if process.toggle("delivery") == "qos0" else 1
     async with open_bus(process, process.toggle("bus"), qos=qos, acks_itself=process.toggle("ack") == "before") as bus:
         yield bus
@@ -34,12 +34,12 @@ def is_choreography(process: Process) -> bool:
 
 
 def once(process: Process) -> bool:
-    """Whether a step that is asked for twice is done once."""
+    """Return whether repeated steps are deduplicated."""
     return process.toggle("idempotent_steps") == "on"
 
 
 async def listen(process: Process, bus: Bus, topic: str, handle: Callable[[dict[str, Any]], Awaitable[None]]) -> None:
-    """Handle what comes, one after the other, and acknowledge each when it is handled. For ever."""
+    """Subscribe to a topic and handle its messages forever, one at a time, acknowledging each afterwards."""
     await bus.subscribe(topic)
     process.ready()
     while True:
@@ -49,9 +49,9 @@ async def listen(process: Process, bus: Bus, topic: str, handle: Callable[[dict[
 
 
 async def move_money(process: Process, payd: Caller, method: str, booking: dict[str, Any]) -> None:
-    """Charge or refund, until payd has answered. The key makes a second asking the same as the first, where payd looks at it."""
+    """Charge or refund a booking, retrying until payd responds. The idempotency key is the same on every retry."""
     value = {"order": booking["id"], "cents": booking["cents"], "key": f"{booking['id']}/{method}"}
     index = process.history.invoke(method, value)
-    answer = await payd.call_until_answered(method, token=0, caller=process.name, request=index, **value)
-    assert answer.status == OK, f"{method} of {booking['id']}: {answer.status}"
+    response = await payd.call_until_answered(method, token=0, caller=process.name, request=index, **value)
+    assert response.status == OK, f"{method} of {booking['id']}: {response.status}"
     process.history.ok(index, method, value)

@@ -1,8 +1,10 @@
-"""Judges by the ledgers of payd, the airline and the hotel: who is charged though there is no room, refunded with a ticket, or has twice
-what was asked for once (a charge, a refund, a ticket, a room); and the seat or room that two have.
+"""Oracle: check each booking across the ledgers of payd, the airline and the hotel.
 
-It was a trial only if the hotel refused exactly those that it has no room for, all while the compensator was dead, and the other listener
-died with a failure known and nothing undone.
+Violations: a customer is charged without a room, is refunded but keeps a ticket, or has a room without a paid flight; a
+charge, refund, ticket or room is duplicated; or a seat or room is assigned to two bookings.
+
+Coverage: the hotel rejected exactly the bookings beyond its capacity, all while the compensator was down, and `coord`
+crashed between a rejection and its compensation.
 """
 
 from __future__ import annotations
@@ -14,12 +16,12 @@ from dataclasses import dataclass, field
 from scenarios.records import Evidence, Judgement, Line, Params, Records
 
 ROOMS = 18
-GRACE_S = 5.0  # from the last fault to the end
+GRACE_S = 5.0  # time allowed for sagas to finish after the last fault
 
 
 @dataclass
 class Booking:
-    """One booking in three ledgers."""
+    """One booking's records from the three ledgers."""
 
     charged: list[Line] = field(default_factory=list)
     refunded: list[Line] = field(default_factory=list)
@@ -40,19 +42,19 @@ _KINDS = {
 
 
 def judge(records: Records, params: Params) -> Judgement:
-    wanted = [booking["id"] for booking in records.truth()["workload"]]
+    expected = [booking["id"] for booking in records.truth()["workload"]]
     bookings = _bookings(records)
-    refusals = [line for found in bookings.values() for line in found.refused]
-    refused = {booking for booking, found in bookings.items() if found.refused}
+    rejections = [line for recorded in bookings.values() for line in recorded.refused]
+    rejected = {booking for booking, recorded in bookings.items() if recorded.refused}
     settled = bool(records.trace("agent", "agent.settled"))
-    answered = {booking for booking, found in bookings.items() if found.roomed or found.refused}
+    handled = {booking for booking, recorded in bookings.items() if recorded.roomed or recorded.refused}
     coverage = {
-        "every booking was requested": bool(wanted) and set(wanted) == _requested_bookings(records),
-        "the hotel rejected exactly the bookings beyond its capacity": bool(refused)
-        and len(refused) == len(answered) - ROOMS,
-        "every rejection happened while the compensator was down": bool(refusals)
-        and _all_during_death(records, "comp", refusals),
-        "coord crashed between a rejection and its compensation": _died_between(records, bookings),
+        "every booking was requested": bool(expected) and set(expected) == _requested_bookings(records),
+        "the hotel rejected exactly the bookings beyond its capacity": bool(rejected)
+        and len(rejected) == len(handled) - ROOMS,
+        "every rejection happened while the compensator was down": bool(rejections)
+        and _all_while_down(records, "comp", rejections),
+        "coord crashed between a rejection and its compensation": _crashed_before_compensation(records, bookings),
         "all sagas finished, or had 5 s to finish after the last fault": settled
         or _grace_s(records) >= GRACE_S * params.scale,
     }
@@ -62,60 +64,63 @@ def judge(records: Records, params: Params) -> Judgement:
             last is not None and last["event"] == "comp.refunded_not_cancelled"
         )
     metrics: dict[str, int | float] = {
-        "bookings": len(wanted),
-        "refusals": len(refused),
-        "refunds": sum(len(found.refunded) for found in bookings.values()),
+        "bookings": len(expected),
+        "refusals": len(rejected),
+        "refunds": sum(len(recorded.refunded) for recorded in bookings.values()),
         "tries": len(records.trace("coord", "saga.compensating")),
     }
-    finished = {"the hotel responded to every booking": set(wanted) <= answered}
-    return Judgement((*_violations(wanted, bookings), *_shared_places(records)), coverage, metrics, finished=finished)
+    finished = {"the hotel responded to every booking": set(expected) <= handled}
+    return Judgement((*_violations(expected, bookings), *_shared_places(records)), coverage, metrics, finished=finished)
 
 
 def _bookings(records: Records) -> dict[str, Booking]:
     bookings: dict[str, Booking] = {}
     for ledger, name in (("payd", "order"), ("flight", "booking"), ("hotel", "booking")):
         for line in records.ledger(ledger):
-            found = bookings.setdefault(line[name], Booking())
+            recorded = bookings.setdefault(line[name], Booking())
             if (ledger, line["kind"]) in _KINDS:
-                getattr(found, _KINDS[ledger, line["kind"]]).append(line)
+                getattr(recorded, _KINDS[ledger, line["kind"]]).append(line)
     return bookings
 
 
-def _violations(wanted: list[str], bookings: dict[str, Booking]) -> Iterator[Evidence]:
-    """Of a booking that the hotel has not heard of yet, nothing is wrong yet but what was done twice."""
-    for booking, found in bookings.items():
-        if booking not in wanted:
+def _violations(expected: list[str], bookings: dict[str, Booking]) -> Iterator[Evidence]:
+    """Yield each booking's violations. A paid flight is not a violation while the hotel has yet to respond."""
+    for booking, recorded in bookings.items():
+        if booking not in expected:
             yield Evidence(
                 "strange_booking",
-                tuple(line.where for line in _lines_of_booking(found)),
+                tuple(line.where for line in _lines_of_booking(recorded)),
                 f"{booking}: not in the workload",
                 subjects=(booking,),
             )
             continue
-        paid = len(found.charged) - len(found.refunded)
-        tickets = len(found.ticketed) - len(found.cancelled)
-        if paid > 0 and found.refused and not found.roomed:
+        paid = len(recorded.charged) - len(recorded.refunded)
+        tickets = len(recorded.ticketed) - len(recorded.cancelled)
+        if paid > 0 and recorded.refused and not recorded.roomed:
             yield _evidence(
-                "charged_without_room", booking, found, f"{booking}: charged for a flight, no room, {_refunds(found)}"
+                "charged_without_room",
+                booking,
+                recorded,
+                f"{booking}: charged for a flight, no room, {_describe_refunds(recorded)}",
             )
-        if found.refunded and tickets > 0:
+        if recorded.refunded and tickets > 0:
             yield _evidence(
-                "refunded_with_ticket", booking, found, f"{booking}: refunded, but the ticket is still valid"
+                "refunded_with_ticket", booking, recorded, f"{booking}: refunded, but the ticket is still valid"
             )
         for rule, what, lines in (
-            ("refunded_twice", "refunded", found.refunded),
-            ("charged_twice", "charged", found.charged),
-            ("two_tickets", "ticket issued", found.ticketed),
-            ("two_rooms", "room booked", found.roomed),
+            ("refunded_twice", "refunded", recorded.refunded),
+            ("charged_twice", "charged", recorded.charged),
+            ("two_tickets", "ticket issued", recorded.ticketed),
+            ("two_rooms", "room booked", recorded.roomed),
         ):
             if len(lines) > 1:
-                yield _evidence(rule, booking, found, f"{booking}: {what} {len(lines)} times")
-        if found.roomed and (paid < 1 or tickets < 1):
-            yield _evidence("room_without_flight", booking, found, f"{booking}: room booked without a paid flight")
+                yield _evidence(rule, booking, recorded, f"{booking}: {what} {len(lines)} times")
+        if recorded.roomed and (paid < 1 or tickets < 1):
+            yield _evidence("room_without_flight", booking, recorded, f"{booking}: room booked without a paid flight")
 
 
 def _shared_places(records: Records) -> Iterator[Evidence]:
-    """One seat or room that two have at a time, and a room that the hotel has not. What is cancelled may be given away again."""
+    """Yield places that two bookings hold at once, and nonexistent rooms. A cancelled place may be reassigned."""
     for service, thing in (("flight", "seat"), ("hotel", "room")):
         holders: dict[int, Line] = {}
         for line in records.ledger(service):
@@ -136,34 +141,48 @@ def _shared_places(records: Records) -> Iterator[Evidence]:
                     )
 
 
-def _evidence(rule: str, booking: str, found: Booking, text: str) -> Evidence:
-    return Evidence(rule, tuple(line.where for line in _lines_of_booking(found)), text, subjects=(booking,))
+def _evidence(rule: str, booking: str, recorded: Booking, text: str) -> Evidence:
+    return Evidence(rule, tuple(line.where for line in _lines_of_booking(recorded)), text, subjects=(booking,))
 
 
-def _refunds(found: Booking) -> str:
-    return "no refund" if not found.refunded else f"{len(found.charged)} charges and {len(found.refunded)} refunds"
+def _describe_refunds(recorded: Booking) -> str:
+    return (
+        "no refund"
+        if not recorded.refunded
+        else f"{len(recorded.charged)} charges and {len(recorded.refunded)} refunds"
+    )
 
 
-def _lines_of_booking(found: Booking) -> list[Line]:
-    return [*found.charged, *found.ticketed, *found.roomed, *found.refused, *found.refunded, *found.cancelled]
+def _lines_of_booking(recorded: Booking) -> list[Line]:
+    return [
+        *recorded.charged,
+        *recorded.ticketed,
+        *recorded.roomed,
+        *recorded.refused,
+        *recorded.refunded,
+        *recorded.cancelled,
+    ]
 
 
-# ------------------------------------------------------------------------------------------------------------ coverage
+# Coverage
 
 
 def _requested_bookings(records: Records) -> set[str]:
     return {line["value"]["id"] for line in records.history("agent") if line["type"] == "ok" and line["f"] == "request"}
 
 
-def _all_during_death(records: Records, process: str, lines: list[Line]) -> bool:
-    """Between its first death and its second life. The ledger's time is of the line's writing, which is after the effect."""
+def _all_while_down(records: Records, process: str, lines: list[Line]) -> bool:
+    """Return whether all records fall between the process's first kill and its restart.
+
+    A record's timestamp is the time at which it was written, which is after its effect.
+    """
     deaths = records.deaths(process, killed=True)
     births = records.births(process)
     return bool(deaths) and len(births) > 1 and all(deaths[0] < line["mono_ns"] < births[1] for line in lines)
 
 
-def _died_between(records: Records, bookings: dict[str, Booking]) -> bool:
-    """Of the failure that coord knew last: the hotel had refused before its death, and no refund was before it."""
+def _crashed_before_compensation(records: Records, bookings: dict[str, Booking]) -> bool:
+    """Return whether `coord` crashed after the last rejection that it saw and before that booking's refund."""
     deaths = records.deaths("coord", killed=True)
     known = [
         line
@@ -172,17 +191,17 @@ def _died_between(records: Records, bookings: dict[str, Booking]) -> bool:
     ]
     if not known:
         return False
-    found = bookings.get(known[-1]["booking"], Booking())
-    before = Counter(line["kind"] for line in _lines_of_booking(found) if line["mono_ns"] < deaths[0])
+    recorded = bookings.get(known[-1]["booking"], Booking())
+    before = Counter(line["kind"] for line in _lines_of_booking(recorded) if line["mono_ns"] < deaths[0])
     return before["refused"] > 0 and before["refunded"] == 0
 
 
 def _grace_s(records: Records) -> float:
-    """From the last time that a fault was undone to the first process that was told to leave."""
-    undone = [line["mono_ns"] for line in records.faults() if line.get("phase") == "ended"]
+    """Return the seconds from the end of the last fault to the next process exit."""
+    healed_ns = [line["mono_ns"] for line in records.faults() if line.get("phase") == "ended"]
     ends = [
         line["mono_ns"]
         for line in records.supervisor()
-        if undone and line["event"] == "exited" and line["mono_ns"] > undone[-1]
+        if healed_ns and line["event"] == "exited" and line["mono_ns"] > healed_ns[-1]
     ]
-    return (min(ends) - undone[-1]) / 1e9 if ends else 0.0
+    return (min(ends) - healed_ns[-1]) / 1e9 if ends else 0.0

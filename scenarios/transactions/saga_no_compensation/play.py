@@ -1,4 +1,4 @@
-"""Thirty bookings for eighteen rooms, and what must follow: a compensation needs an owner who outlives its messenger."""
+"""Workload (30 bookings for 18 rooms) and metamorphic cases that vary how compensations are delivered and retried."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _PERSISTENT = {"compensation": "on", "delivery": "qos1-persistent"}
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
-    """With the flight's price in cents."""
+    """Return the bookings, each with a flight price in cents."""
     return [{"id": f"booking-{i:02}", "cents": rng.randrange(5_000, 60_000)} for i in range(1, BOOKINGS + 1)]
 
 
@@ -38,7 +38,9 @@ METAMORPHIC = (
         name="persistent session without a handler crash",
         overrides=_PERSISTENT,
         expect="PASS",
-        why="the broker retains the missed events, and early acknowledgment is harmless while the handler keeps running",
+        why=(
+            "the broker retains the missed events, and early acknowledgment is harmless while the handler keeps running"
+        ),
     ),
     Metamorphic(
         name="acknowledge before handling",

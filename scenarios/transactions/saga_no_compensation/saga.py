@@ -1,8 +1,9 @@
-"""A saga as a pure machine: steps forward until one is refused, then the undoing of those that were done, last one first.
+"""A saga state machine, without I/O: run steps until one is rejected, then compensate in reverse order.
 
-Law 1: what to do next follows from the plan and the saga's state alone, so whoever reads the state from the log can go on.
-Law 2: an undoing is asked for until it is confirmed; only who orders it may give up (`stuck`), and then it shows.
-Law 3: every change of state is one version.
+Invariants:
+- The next action depends only on the plan and the saga's state, so any orchestrator can resume from the log.
+- A compensation stays pending until it is confirmed, or until the orchestrator abandons it and marks the saga `stuck`.
+- Every state change increments the version.
 
 Source: Garcia-Molina and Salem, "Sagas" (1987): backward recovery.
 """
@@ -18,14 +19,14 @@ OVER: tuple[Phase, ...] = ("done", "undone", "stuck")
 
 
 class Step(msgspec.Struct, frozen=True):
-    """`undo`: what takes it back; empty when nothing does."""
+    """One step of a plan. `undo` names its compensation, or is empty if it has none."""
 
     name: str
     undo: str = ""
 
 
 class Saga(msgspec.Struct, frozen=True):
-    """`at`: how many of the plan's steps stand. `args` go to every step."""
+    """A saga's state. `at` counts the steps that are done and not compensated; `args` are passed to every step."""
 
     id: str
     args: dict[str, Any]
@@ -38,37 +39,37 @@ Plan = tuple[Step, ...]
 
 
 def next_action(plan: Plan, saga: Saga) -> str | None:
-    """The name of a step or of an undoing; None when it is over."""
+    """Return the name of the next step or compensation, or None if the saga has ended."""
     if saga.phase == "forward":
         return plan[saga.at].name
     return plan[saga.at - 1].undo if saga.phase == "undoing" else None
 
 
 def went_well(plan: Plan, saga: Saga) -> Saga:
-    """The action was confirmed."""
+    """Return the state after the current step or compensation is confirmed."""
     if saga.phase == "forward":
         at = saga.at + 1
-        return _next(saga, at, "done" if at == len(plan) else "forward")
-    assert saga.phase == "undoing", f"nothing was to be done for {saga.id}"
-    return _backwards(plan, saga, saga.at - 1)
+        return _transition(saga, at, "done" if at == len(plan) else "forward")
+    assert saga.phase == "undoing", f"saga {saga.id} has no pending action"
+    return _next_compensation(plan, saga, saga.at - 1)
 
 
 def was_refused(plan: Plan, saga: Saga) -> Saga:
-    """The step said no, and has had no effect."""
-    assert saga.phase == "forward", "an undoing is not refused"
-    return _backwards(plan, saga, saga.at)
+    """Return the state after the current step is rejected without effect."""
+    assert saga.phase == "forward", "a compensation cannot be rejected"
+    return _next_compensation(plan, saga, saga.at)
 
 
 def given_up(saga: Saga) -> Saga:
-    """Nobody will ask again."""
-    return _next(saga, saga.at, "stuck")
+    """Return the state after the orchestrator stops retrying a compensation."""
+    return _transition(saga, saga.at, "stuck")
 
 
-def _backwards(plan: Plan, saga: Saga, at: int) -> Saga:
+def _next_compensation(plan: Plan, saga: Saga, at: int) -> Saga:
     while at and not plan[at - 1].undo:
         at -= 1
-    return _next(saga, at, "undoing" if at else "undone")
+    return _transition(saga, at, "undoing" if at else "undone")
 
 
-def _next(saga: Saga, at: int, phase: Phase) -> Saga:
+def _transition(saga: Saga, at: int, phase: Phase) -> Saga:
     return msgspec.structs.replace(saga, at=at, phase=phase, version=saga.version + 1)

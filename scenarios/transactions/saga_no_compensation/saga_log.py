@@ -1,7 +1,8 @@
-"""Where an orchestrator writes down its sagas: a key each in a replicated store, one transaction a step.
+"""The orchestrator's saga log (fixed variant): one key per saga in the replicated store, one transaction per step.
 
-Law 1: a state is written only over the version before it: of two orchestrators one is refused (`Overtaken`) and stops there.
-Law 2: a write whose outcome is not known is read back before anything follows from it.
+Invariants:
+- A state only replaces its previous version. Of two competing orchestrators, one gets `SagaConflict` and stops.
+- A write with an unknown outcome is retried or read back before the saga continues.
 """
 
 from __future__ import annotations
@@ -18,18 +19,18 @@ _RETRY_S = 0.05
 
 
 class Overtaken(FaultlineError):
-    """Somebody else has gone on with this saga."""
+    """Another orchestrator has already advanced this saga."""
 
 
 class SagaLog:
-    """`prefix` keeps runs on a shared store apart. The key's version is the saga's, plus one for its beginning."""
+    """Saga states under `prefix`, which separates runs on a shared store. A key's version is the saga's plus one."""
 
     def __init__(self, kv: Kv, prefix: str) -> None:
         self._kv = kv
         self._prefix = f"{prefix}saga/"
 
     async def begin(self, saga: Saga) -> bool:
-        """Whether it is new: a request that comes twice begins one saga."""
+        """Log a new saga and return True. Return False if it exists, so a duplicate request starts nothing."""
         assert saga.version == 0
         try:
             await self.write(saga)
@@ -38,32 +39,32 @@ class SagaLog:
         return True
 
     async def write(self, saga: Saga) -> None:
-        """Returns when it is durable, however long that takes."""
+        """Write the saga's next state, retrying until it is durable. Raise `SagaConflict` if the version is taken."""
         key = self._prefix + saga.id
         text = msgspec.json.encode(saga).decode()
-        before = Compare(key, "version", "=", saga.version)
+        version_matches = Compare(key, "version", "=", saga.version)
         may_be_ours = False
         while True:
             try:
-                if (await self._kv.txn((before,), (Put(key, text),))).succeeded:
+                if (await self._kv.txn((version_matches,), (Put(key, text),))).succeeded:
                     return
-                held = await self._kv.get(key)
-                if may_be_ours and held is not None and held.value == text:
-                    return  # it was written, and we had not heard
+                stored = await self._kv.get(key)
+                if may_be_ours and stored is not None and stored.value == text:
+                    return  # an earlier attempt succeeded, but its response was lost
                 raise Overtaken(f"saga {saga.id} was updated by another writer (expected version {saga.version})")
             except Refused:
-                pass  # nothing happened: once more
+                pass  # the write had no effect, so retry
             except Undecided:
                 may_be_ours = True
             await asyncio.sleep(_RETRY_S)
 
     async def unfinished(self) -> list[Saga]:
-        """What a new life has to go on with."""
+        """Return the sagas to resume after a restart."""
         while True:
             try:
-                held = await self._kv.prefix(self._prefix)
+                stored = await self._kv.prefix(self._prefix)
             except Refused:
                 await asyncio.sleep(_RETRY_S)
             else:
-                sagas = (msgspec.json.decode(item.value, type=Saga) for item in held)
+                sagas = (msgspec.json.decode(item.value, type=Saga) for item in stored)
                 return [saga for saga in sagas if saga.phase not in OVER]

@@ -1,10 +1,12 @@
-"""Whoever has an eye on the whole journey: an orchestrator that owns it, or, in a choreography, a listener that only takes notes.
+"""The saga coordinator: an orchestrator in the fixed variant, and a passive observer in the broken choreography.
 
-Law 1: a request is acknowledged when its saga is in the log; from there on it does not depend on anybody's memory.
-Law 2: a new life goes on with every saga that the log has not seen the end of.
-Law 3: with `retry_until_confirmed` an undoing is asked for until its answer is there; without, once, and the saga is stuck.
+Invariants of the orchestrator:
+- With `ack=after`, a request is acknowledged only once its saga is in the log, so a crash cannot lose it.
+- After a restart, every unfinished saga in the log is resumed.
+- With `retry_until_confirmed`, a compensation is retried until it is confirmed. Otherwise it is tried once, and a
+  failure leaves the saga stuck.
 
-Args: `patience_ms` (for one asking), `retry_ms`.
+Process args: `patience_ms` (the timeout per compensation attempt), `retry_ms` (the delay between attempts).
 """
 
 from __future__ import annotations
@@ -43,12 +45,12 @@ async def main(process: Process) -> None:
 
 
 async def _wait_at_failure_point(process: Process, booking: str) -> None:
-    """A room was refused, and that is known here."""
+    """Hit the failpoint between learning of a rejected room and compensating the flight."""
     await process.failpoint("saga.after_fail_before_compensate", booking=booking)
 
 
 class Orchestrator:
-    """Any number of sagas at a time, each by itself."""
+    """Runs sagas concurrently, one task per saga."""
 
     def __init__(self, process: Process, log: SagaLog) -> None:
         self._process = process
@@ -79,20 +81,20 @@ class Orchestrator:
             self._process.trace(f"saga.{saga.phase}", booking=saga.id)
 
     def _plan(self, saga: Saga) -> Plan:
-        """What is being undone already is undone to its end, whatever was set since."""
-        undoes = saga.phase == "undoing" or self._process.toggle("compensation") == "on"
-        return (Step("flight", "undo_flight" if undoes else ""), Step("room"))
+        """Return the saga's plan. A compensation in progress completes even if the setting is turned off."""
+        compensates = saga.phase == "undoing" or self._process.toggle("compensation") == "on"
+        return (Step("flight", "undo_flight" if compensates else ""), Step("room"))
 
     async def _perform(self, saga: Saga, action: str) -> Saga:
         name, method = _CALLS[action]
         if saga.phase == "undoing":
             return went_well(self._plan(saga), saga) if await self._compensate(saga, name, method) else given_up(saga)
-        answer = await self._services[name].call_until_answered(method, **saga.args)
-        plan = self._plan(saga)  # asked now: compensation may have been turned on since the step began
-        return was_refused(plan, saga) if answer.status == journey.FULL else went_well(plan, saga)
+        response = await self._services[name].call_until_answered(method, **saga.args)
+        plan = self._plan(saga)  # read after the call, since compensation may have been enabled meanwhile
+        return was_refused(plan, saga) if response.status == journey.FULL else went_well(plan, saga)
 
     async def _compensate(self, saga: Saga, name: str, method: str) -> bool:
-        """Whether it was confirmed."""
+        """Request a compensation and return whether it was confirmed."""
         tries = 0
         while True:
             tries += 1

@@ -1,6 +1,7 @@
-"""The flight's compensator: gives the money back, then the ticket. It has no memory of its own: what is asked twice is asked twice.
+"""The flight compensator: it refunds the payment, then cancels the ticket.
 
-In a choreography it hears of refused rooms, and with `compensation` off does nothing about them.
+It is stateless, so it forwards a repeated request again. Broken (choreography): it subscribes to room rejections and
+ignores them while `compensation` is off. Fixed: the orchestrator calls it until the compensation is confirmed.
 """
 
 from __future__ import annotations
