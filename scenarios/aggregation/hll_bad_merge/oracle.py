@@ -20,9 +20,8 @@ def judge(records: Records, params: Params) -> Judgement:
         shard["shard"]: range(shard["first"], shard["first"] + shard["users"]) for shard in records.truth()["workload"]
     }
     history = records.history("users")
-    merges = (
-        records.ledger("merger") if records.births("merger") else []
-    )  # the merger starts after all users are counted
+    # The merger starts after all users are counted.
+    merges = records.ledger("merger") if records.births("merger") else []
     sent = {line["index"]: line["value"] for line in history if line["type"] == "invoke"}
     counted: dict[str, set[int]] = {shard: set() for shard in expected}
     for line in history:

@@ -1,4 +1,4 @@
-"""The incident for real: who is refused follows from who shares cells with whom, and from nothing else."""
+"""End-to-end runs of the cms-collateral incident."""
 
 from __future__ import annotations
 
@@ -13,17 +13,17 @@ SLUG = "cms-collateral"
 
 
 @pytest.mark.slow
-def test_pair_refuses_one_visitor_in_eight_and_then_only_abusers(real_runs: RealRuns) -> None:
+def test_broken_rejects_one_visitor_in_eight_and_fixed_only_abusers(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
     broken, canonical = pair["broken"]["metrics"], pair["canonical"]["metrics"]
-    # Which of two requests comes first moves a few: visitors come while abusers do.
+    # The count varies slightly, because visitor and abuser requests interleave.
     assert 180 <= broken["visitors_refused"] <= 205
     assert (broken["abusers_refused"], canonical["abusers_refused"]) == (10, 10)
     assert (canonical["visitors_refused"], canonical["partners_refused"]) == (0, 0)
 
 
 @pytest.mark.slow
-def test_each_measure_alone_refuses_fewer(real_runs: RealRuns) -> None:
+def test_each_mitigation_alone_reduces_rejections(real_runs: RealRuns) -> None:
     broken = real_runs.outcome(SLUG, "broken").metrics["visitors_refused"]
     refused = {
         key: outcome["metrics"]["visitors_refused"] for key, outcome in outcomes_by_overrides(real_runs, SLUG).items()

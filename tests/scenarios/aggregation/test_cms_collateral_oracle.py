@@ -1,4 +1,4 @@
-"""The oracle of incident 19 over records written by hand."""
+"""Unit tests of the cms-collateral oracle on synthetic records."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ PARTNER, ABUSER, ANN, BOB = (caller["ip"] for caller in CALLERS)
 
 
 class Books:
-    """What each client sent, a caller's requests as one pipeline, and what of it arrived."""
+    """The clients' histories, with one pipeline per caller, and the origin's ledger."""
 
     def __init__(self) -> None:
         self.histories: dict[str, Lines] = {name: [] for name in ("visitors", "partners", "abusers", "again")}
@@ -43,7 +43,7 @@ class Books:
 def books(
     *, ann: int = 0, bob: int = 0, partner: int = 0, abuser: int = 300, asked: int = 300, again_at: int = 30
 ) -> Books:
-    """Of each so many requests refused; the partner `asked` for so many."""
+    """Build records with the given rejection counts. `asked` is the partner's request count."""
     found = Books()
     found.send("visitors", 10, ANN, 6)
     found.send("visitors", 10, BOB, 1)
@@ -67,23 +67,23 @@ def run(root: Path, told: Books, *, error: float = 60.0, alarm: int | None = Non
     return judged(root)
 
 
-def test_abusers_are_refused_and_nobody_else(tmp_path: Path) -> None:
+def test_rejecting_only_abusers_passes(tmp_path: Path) -> None:
     outcome = run(tmp_path, books())
     assert outcome.verdict == "PASS", outcome
     assert (outcome.metrics["abusers_refused"], outcome.metrics["visitors_refused"]) == (1, 0)
 
 
-def test_a_visitor_counts_once_however_often_he_was_refused(tmp_path: Path) -> None:
+def test_visitor_rejected_repeatedly_counts_once(tmp_path: Path) -> None:
     outcome = run(tmp_path, books(ann=6, bob=1))
     assert (outcome.verdict, outcome.violations.by_rule) == ("FAIL", {"visitor_refused": 2})
     assert outcome.metrics["pages_refused"] == 7
 
 
-def test_a_partner_may_ask_for_what_his_contract_says(tmp_path: Path) -> None:
+def test_partner_may_use_its_full_quota(tmp_path: Path) -> None:
     assert run(tmp_path, books(partner=1)).violations.by_rule == {"partner_refused": 1}
 
 
-def test_an_abuser_may_have_what_two_windows_that_meet_allow(tmp_path: Path) -> None:
+def test_abuser_may_use_the_quota_of_two_adjacent_windows(tmp_path: Path) -> None:
     assert run(tmp_path / "within", books(abuser=200)).verdict == "PASS"
     assert run(tmp_path / "beyond", books(abuser=199)).violations.by_rule == {"abuser_let_through": 1}
     assert run(tmp_path / "no limit", books(abuser=0)).verdict == "FAIL"
@@ -92,7 +92,7 @@ def test_an_abuser_may_have_what_two_windows_that_meet_allow(tmp_path: Path) -> 
 @pytest.mark.parametrize(
     ("error", "alarm", "verdict"), [(60, None, "PASS"), (60, 200, "VACUOUS"), (90, 200, "PASS"), (90, None, "VACUOUS")]
 )
-def test_an_alarm_comes_when_there_is_cause_and_else_not(
+def test_alarm_must_fire_only_above_the_threshold(
     tmp_path: Path, error: float, alarm: int | None, verdict: str
 ) -> None:
     assert run(tmp_path, books(), error=error, alarm=alarm).verdict == verdict
@@ -103,11 +103,11 @@ def test_an_alarm_comes_when_there_is_cause_and_else_not(
     [(books(asked=0), True), (books(again_at=15), True), (books(), False)],
     ids=["no partners", "too early", "not at its end"],
 )
-def test_what_was_no_trial_proves_nothing(tmp_path: Path, told: Books, done: bool) -> None:
+def test_run_with_unmet_coverage_is_vacuous(tmp_path: Path, told: Books, done: bool) -> None:
     assert run(tmp_path, told, done=done).verdict == "VACUOUS"
 
 
-def test_a_ledger_that_tells_things_twice_or_not_at_all_proves_nothing(tmp_path: Path) -> None:
+def test_duplicate_or_missing_ledger_records_are_vacuous(tmp_path: Path) -> None:
     for name, change in {
         "twice": lambda lines: lines * 2,
         "not": lambda _lines: [],

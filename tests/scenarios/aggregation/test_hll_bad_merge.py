@@ -1,4 +1,4 @@
-"""The incident for real: names and hashes are fixed, so that every run publishes the same numbers."""
+"""End-to-end runs of hll-bad-merge. User names and hashes are fixed, so every run publishes the same totals."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ SLUG = "hll-bad-merge"
 
 
 @pytest.mark.slow
-def test_pair_publishes_two_fifths_too_little_and_then_the_right_total(real_runs: RealRuns) -> None:
+def test_broken_total_is_40_percent_low_and_fixed_is_correct(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
     broken, canonical = pair["broken"]["metrics"], pair["canonical"]["metrics"]
     assert broken["percent_off"] == -41.3
@@ -22,7 +22,7 @@ def test_pair_publishes_two_fifths_too_little_and_then_the_right_total(real_runs
 
 
 @pytest.mark.slow
-def test_seeds_alone_make_the_total_too_high_and_never_too_low(real_runs: RealRuns) -> None:
+def test_different_seeds_only_inflate_the_total(real_runs: RealRuns) -> None:
     off = {
         key: outcome["metrics"].get("percent_off") for key, outcome in outcomes_by_overrides(real_runs, SLUG).items()
     }

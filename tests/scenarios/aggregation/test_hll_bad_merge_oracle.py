@@ -1,4 +1,4 @@
-"""The oracle of incident 20 over records written by hand."""
+"""Unit tests of the hll-bad-merge oracle on synthetic records."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def run(
     shards: int = 10,
     done: bool = True,
 ) -> Outcome:
-    """`shared`: so many users of each shard are seen by the next one as well. Without a ledger nobody began to merge."""
+    """Build a run in which `shared` users per shard overlap with the next. No ledger means that no merge started."""
     history = Lines()
     for number, shard in enumerate(SHARDS[:shards]):
         users = [*range(shard["first"], shard["first"] + 6_000)]
@@ -47,26 +47,26 @@ def run(
 
 
 @pytest.mark.parametrize(("variant", "within", "beyond"), [("canonical", 1_460, 1_470), ("broken", 2_060, 2_070)])
-def test_a_total_may_be_off_by_three_errors_of_the_smallest_sketch(
+def test_tolerance_is_three_standard_errors_of_the_smallest_sketch(
     tmp_path: Path, variant: str, within: int, beyond: int
 ) -> None:
     for off, verdict in ((0, "PASS"), (within, "PASS"), (-within, "PASS"), (beyond, "FAIL"), (-beyond, "FAIL")):
         assert run(tmp_path / str(off), published(60_000 + off), variant=variant).verdict == verdict, off
 
 
-def test_two_fifths_too_low_is_wrong_and_told_with_its_line(tmp_path: Path) -> None:
+def test_low_total_is_reported_with_its_record(tmp_path: Path) -> None:
     outcome = run(tmp_path, published(35_739), variant="broken")
     assert (outcome.verdict, outcome.violations.by_rule) == ("FAIL", {"wrong_total": 1})
     assert outcome.metrics["percent_off"] == -40.4
     assert outcome.violations.evidence[0].records[0] == "ledger/merger.jsonl:1"
 
 
-def test_a_user_who_is_seen_twice_is_one(tmp_path: Path) -> None:
+def test_user_seen_by_two_shards_counts_once(tmp_path: Path) -> None:
     assert run(tmp_path / "one", published(60_000), shared=3_000).verdict == "PASS"
     assert run(tmp_path / "two", published(90_000), shared=3_000).verdict == "FAIL"
 
 
-def test_a_refusal_is_right_only_where_there_is_cause(tmp_path: Path) -> None:
+def test_merge_may_be_rejected_only_for_incompatible_sketches(tmp_path: Path) -> None:
     assert run(tmp_path / "cause", REFUSED, variant="broken").verdict == "PASS"
     assert run(tmp_path / "none", REFUSED).verdict == "VACUOUS"
 
@@ -88,5 +88,5 @@ def test_a_refusal_is_right_only_where_there_is_cause(tmp_path: Path) -> None:
         "its time ran out before the merge",
     ],
 )
-def test_what_was_no_trial_proves_nothing(tmp_path: Path, ledger: Lines | None, shards: int, done: bool) -> None:
+def test_run_with_unmet_coverage_is_vacuous(tmp_path: Path, ledger: Lines | None, shards: int, done: bool) -> None:
     assert run(tmp_path, ledger, shards=shards, done=done).verdict == "VACUOUS"

@@ -1,4 +1,4 @@
-"""Our sketches as strings of Valkey and of redis-server: they are counted there as here, and merged as here, whatever their hash."""
+"""Compatibility of serialized HyperLogLog sketches with Valkey and Redis."""
 
 from __future__ import annotations
 
@@ -46,22 +46,22 @@ async def by_redis(port: RedisPort, *sketches: HyperLogLog) -> str | list[int | 
     return await port.script(MERGE, tuple(keys))
 
 
-async def test_redis_counts_and_merges_our_strings_as_we_do(port: RedisPort) -> None:
+async def test_redis_counts_and_merges_our_sketches_identically(port: RedisPort) -> None:
     parts = [sketch(USERS[:8_000]), sketch(USERS[4_000:])]
     count, digits = await by_redis(port, *parts)
     total = merged(parts)
     assert from_bytes(bytes.fromhex(digits)).registers == total.registers
-    assert abs(count - total.estimate) <= 1  # the last bit of a float
+    assert abs(count - total.estimate) <= 1  # floating-point rounding
     assert abs((await by_redis(port, parts[0]))[0] - parts[0].estimate) <= 1
 
 
-async def test_redis_merges_different_seeds_in_silence_and_refuses_another_size(port: RedisPort) -> None:
+async def test_redis_merges_different_seeds_but_rejects_different_sizes(port: RedisPort) -> None:
     count, _ = await by_redis(port, sketch(USERS, seed=1), sketch(USERS, seed=2))
     assert count > 1.9 * len(USERS)
     assert "not a valid HyperLogLog" in await by_redis(port, sketch(USERS), sketch(USERS, precision=13))
 
 
-async def test_we_read_what_redis_has_counted_itself(port: RedisPort) -> None:
+async def test_sketch_built_by_redis_can_be_decoded(port: RedisPort) -> None:
     for number in BOTH:
         for at in range(0, 8_000, 500):
             await port.script(
@@ -72,7 +72,7 @@ async def test_we_read_what_redis_has_counted_itself(port: RedisPort) -> None:
     assert abs(from_bytes(bytes.fromhex(digits)).estimate - count) <= 1
 
 
-async def test_nothing_stays_in_redis_for_ever(port: RedisPort) -> None:
+async def test_all_redis_keys_expire(port: RedisPort) -> None:
     await by_redis(port, sketch(USERS[:10]), sketch(USERS[10:20]))
     await port.script(COUNT, ("faultline:own",), *USERS[:10])
     keys = await port.keys("faultline:")

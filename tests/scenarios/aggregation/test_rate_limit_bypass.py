@@ -1,4 +1,4 @@
-"""The incident for real: the report's own 4995 arrive, and then exactly the limit."""
+"""End-to-end runs of the rate-limit-bypass incident."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ SLUG = "rate-limit-bypass"
 
 
 @pytest.mark.slow
-def test_pair_lets_4995_through_and_then_1000(real_runs: RealRuns) -> None:
+def test_broken_admits_4995_and_fixed_admits_1000(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
     broken, canonical = pair["broken"]["metrics"], pair["canonical"]["metrics"]
     assert broken == {"mallory_arrived": 4_995, "mallory_refused": 0, "carol_arrived": 400, "carol_refused": 0}
@@ -21,7 +21,7 @@ def test_pair_lets_4995_through_and_then_1000(real_runs: RealRuns) -> None:
 
 
 @pytest.mark.slow
-def test_each_limiter_errs_in_its_own_way(real_runs: RealRuns) -> None:
+def test_each_limiter_has_its_own_failure_mode(real_runs: RealRuns) -> None:
     outcomes = outcomes_by_overrides(real_runs, SLUG)
     rules = {name: set(outcome["violations"]["by_rule"]) for name, outcome in outcomes.items()}
     assert outcomes["limiter=leased"]["metrics"]["mallory_arrived"] == 1_000

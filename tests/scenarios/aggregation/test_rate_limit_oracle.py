@@ -1,4 +1,4 @@
-"""The oracle of incident 17 over records written by hand."""
+"""Unit tests of the rate-limit-bypass oracle on synthetic records."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ Lines = list[dict[str, Any]]
 
 
 def sent(admits: Callable[[str, int], bool], at_s: Callable[[int], float] = lambda _number: 1.0) -> tuple[Lines, Lines]:
-    """History and ledger. What one user sends to one gateway at one moment is one pipeline; `admits` goes by user and number."""
+    """Build a history and a ledger, with one pipeline per user, gateway and time. `admits` takes user and number."""
     pipelines: dict[tuple[str, str, int], list[int]] = {}
     for user, count in {"mallory": 4_995, "carol": 400}.items():
         for number in range(count):
@@ -85,19 +85,19 @@ def test_every_arrival_above_the_limit_is_one_violation(tmp_path: Path) -> None:
     assert "request 1001 from mallory" in outcome.violations.evidence[0].text
 
 
-def test_only_who_counts_all_of_hers_is_asked_whether_mallory_was_refused(tmp_path: Path) -> None:
+def test_rejection_is_required_only_with_a_shared_counter(tmp_path: Path) -> None:
     everything = sent(lambda _user, _number: True)
     local = run(tmp_path / "local", *everything, changed={"limiter": "local"})
     assert (local.verdict, set(local.coverage.values())) == ("FAIL", {True})
     assert run(tmp_path / "central", *everything).conditions()["mallory's excess requests were rejected"] is False
 
 
-def test_who_stays_below_the_limit_is_never_refused(tmp_path: Path) -> None:
+def test_user_below_the_limit_must_not_be_rejected(tmp_path: Path) -> None:
     outcome = run(tmp_path, *sent(lambda user, number: number < (200 if user == "carol" else 1_000)))
     assert outcome.violations.by_rule == {"refused_within_limit": 200}
 
 
-def test_a_count_without_an_end_is_one(tmp_path: Path) -> None:
+def test_counter_without_ttl_is_a_violation(tmp_path: Path) -> None:
     outcome = run(tmp_path, *sent(limited), keys(900, -1))
     assert (outcome.verdict, outcome.violations.by_rule) == ("FAIL", {"count_without_end": 1})
     assert outcome.violations.evidence[0].records == ("ledger/dump.jsonl:2",)
@@ -110,22 +110,22 @@ def at_the_edge(number: int) -> float:
     return 1.0 if number == 0 else 6.0 if number < 2_500 else 7.5
 
 
-def test_a_limit_holds_in_every_stretch_of_time_not_in_windows(tmp_path: Path) -> None:
+def test_limit_is_checked_over_a_sliding_window(tmp_path: Path) -> None:
     history, ledger = sent(lambda user, number: limited(user, number) or 2_500 <= number < 3_500, at_the_edge)
     outcome = run(tmp_path, history, ledger, changed=EDGE)
     assert outcome.violations.by_rule == {"over_limit": 999}  # the first one was more than a window before the last
 
 
-def test_what_comes_a_window_later_is_no_violation(tmp_path: Path) -> None:
+def test_requests_one_window_later_are_allowed(tmp_path: Path) -> None:
     history, ledger = sent(
         lambda user, number: limited(user, number) or 2_500 <= number < 3_500, lambda n: 1.0 if n < 2_500 else 7.5
     )
     outcome = run(tmp_path, history, ledger, changed=EDGE)
     assert outcome.violations.count == 0
-    assert outcome.verdict == "VACUOUS"  # nothing came just before the end of the window
+    assert outcome.verdict == "VACUOUS"  # no request was sent just before the boundary
 
 
-def test_books_that_cannot_be_true_prove_nothing(tmp_path: Path) -> None:
+def test_inconsistent_records_are_vacuous(tmp_path: Path) -> None:
     history, ledger = sent(limited)
     for name, records in {
         "an arrival that was never let through": (history, [*ledger, {**ledger[0], "request": "mallory-4000"}]),
@@ -138,7 +138,7 @@ def test_books_that_cannot_be_true_prove_nothing(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("dump", "done"), [([], True), (keys(900)[:1], True), (keys(900) * 2, True), (None, False)])
-def test_a_run_that_did_not_come_to_its_end_proves_nothing(tmp_path: Path, dump: Lines | None, done: bool) -> None:
+def test_unfinished_run_is_inconclusive(tmp_path: Path, dump: Lines | None, done: bool) -> None:
     assert run(tmp_path, *sent(limited), dump, done=done).verdict == "VACUOUS"
 
 
@@ -149,9 +149,9 @@ def test_a_lost_pipeline_is_unknown_and_no_violation(tmp_path: Path) -> None:
     assert run(tmp_path / "gone", [history[0], lost, *history[2:]], ledger[1:]).verdict == "PASS"
 
 
-def test_a_limiter_that_never_refused_proves_nothing(tmp_path: Path) -> None:
+def test_limiter_that_never_rejected_is_inconclusive(tmp_path: Path) -> None:
     outcome = run(tmp_path, *sent(lambda user, number: user == "carol" or number % 5 == 0))
-    assert outcome.verdict == "PASS"  # less than the limit was let through, and the rest refused
+    assert outcome.verdict == "PASS"  # fewer than the limit were admitted, and the rest rejected
     history, ledger = sent(limited)
     silent = [{**line, "value": {**line["value"], "refused": 0}} if line["type"] == "ok" else line for line in history]
     assert run(tmp_path / "silent", silent, ledger).verdict == "VACUOUS"

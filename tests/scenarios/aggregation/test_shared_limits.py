@@ -1,4 +1,4 @@
-"""Gateways that share a limit by way of a real Redis: what all of them let through together."""
+"""Rate limiters that share a counter in a real Redis server."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ KINDS: dict[str, Callable[[SharedCounts], Limiter]] = {
 
 
 @pytest.mark.parametrize("kind", list(KINDS))
-async def test_five_gateways_together_let_exactly_the_limit_through(port: RedisPort, kind: str) -> None:
+async def test_five_gateways_together_admit_exactly_the_limit(port: RedisPort, kind: str) -> None:
     gateways = [KINDS[kind](SharedCounts(port, "run:", 20_000.0)) for _ in range(5)]
 
     async def lane(gateway: Limiter) -> int:
@@ -49,22 +49,21 @@ async def test_five_gateways_together_let_exactly_the_limit_through(port: RedisP
     assert 0 < await port.left_ms("run:rl:ann") <= LIMIT.period_ms
 
 
-async def test_a_budget_is_bought_once_and_ends_with_its_window(port: RedisPort) -> None:
+async def test_leased_budget_is_reserved_once_and_expires_with_its_window(port: RedisPort) -> None:
     first, second = (Leased(SharedCounts(port, "run:", 20_000.0), LIMIT, 60) for _ in range(2))
     assert all([await first.admit("ann", 0.0) for _ in range(10)])
     assert await port.get("run:rl:ann") == "60"
-    assert (
-        sum([await second.admit("ann", 0.0) for _ in range(60)]) == 40
-    )  # what is left of the limit, not what it asked for
+    # The remaining quota, not the requested lease size.
+    assert sum([await second.admit("ann", 0.0) for _ in range(60)]) == 40
     assert await port.get("run:rl:ann") == "120"
     assert not await second.admit("ann", 1.0)
-    assert await port.get("run:rl:ann") == "120"  # sold out is sold out: nobody is asked again
+    assert await port.get("run:rl:ann") == "120"  # an exhausted budget makes no more Redis calls
     await port.remove(["run:rl:ann"])
     assert await first.admit("ann", LIMIT.period_ms + 1)
-    assert await port.get("run:rl:ann") == "60"  # the fifty of before are not worth anything in this window
+    assert await port.get("run:rl:ann") == "60"  # the previous window's budget has expired
 
 
-async def test_counts_that_are_told_now_and_then_know_of_the_others_too_late(port: RedisPort) -> None:
+async def test_periodic_sync_exceeds_the_limit(port: RedisPort) -> None:
     gateways = [Synced(SharedCounts(port, "run:", 20_000.0), LIMIT) for _ in range(5)]
     let_through = 0
     for _ in range(10):
@@ -72,11 +71,11 @@ async def test_counts_that_are_told_now_and_then_know_of_the_others_too_late(por
             let_through += sum([await gateway.admit("ann", 0.0) for _ in range(15)])
         for gateway in (*gateways, *gateways):
             await gateway.sync(0.0)
-    assert let_through == 150  # 75, and then as many again: each knew of 75, and had room for 25
+    assert let_through == 150  # 75 twice: each gateway knew of 75 and had room for 25 more
     assert await port.get("run:rl:ann") == "150"
 
 
-async def test_between_two_calls_a_count_has_no_end_and_in_one_script_it_has(port: RedisPort) -> None:
+async def test_only_the_atomic_script_sets_the_ttl_with_the_first_increment(port: RedisPort) -> None:
     left = list[int]()
 
     async def look() -> None:
@@ -91,7 +90,7 @@ async def test_between_two_calls_a_count_has_no_end_and_in_one_script_it_has(por
 
 
 @pytest.mark.parametrize("fails_open", [True, False])
-async def test_a_silent_redis_is_waited_for_once(fails_open: bool) -> None:
+async def test_unresponsive_redis_costs_only_one_timeout(fails_open: bool) -> None:
     asked = list[str]()
 
     class Deaf:

@@ -1,4 +1,4 @@
-"""The limiter of incident 19: who shares cells shares their counts, and a window ends for all."""
+"""The Count-Min sketch limiter of cms-collateral: collisions, exact counters and windows."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ async def passed(limiter: SketchedWindows, user: str, count: int, now_ms: float 
     return sum([await limiter.admit(user, now_ms) for _ in range(count)])
 
 
-async def test_who_shares_a_cell_is_refused_for_what_another_one_asked() -> None:
+async def test_colliding_client_is_rejected_for_another_clients_requests() -> None:
     narrow = SketchedWindows(Limit(3, 100.0), contract, lambda: ONE_CELL)
     assert await passed(narrow, "partner", 4) == 4
     assert await passed(narrow, "visitor", 1) == 0
@@ -31,7 +31,7 @@ async def test_who_shares_a_cell_is_refused_for_what_another_one_asked() -> None
     assert await passed(wide, "visitor", 9) == 3
 
 
-async def test_a_partner_who_is_counted_exactly_is_in_nobodys_cell() -> None:
+async def test_exactly_counted_partner_stays_out_of_the_sketch() -> None:
     exact = SketchedWindows(Limit(3, 100.0), contract, lambda: msgspec.structs.replace(ONE_CELL, exact=True))
     assert await passed(exact, "partner", 9) == 5
     assert await passed(exact, "visitor", 9) == 3
@@ -44,7 +44,7 @@ async def test_a_window_begins_with_the_first_request_and_ends_for_all() -> None
     assert await passed(limiter, "bob", 4, 150.0) == 3
 
 
-async def test_another_size_begins_empty_and_the_window_goes_on() -> None:
+async def test_resizing_resets_the_sketch_but_not_the_window() -> None:
     settings = [ONE_CELL]
     limiter = SketchedWindows(Limit(3, 100.0), contract, lambda: settings[-1])
     await passed(limiter, "ann", 9, 50.0)
@@ -55,7 +55,7 @@ async def test_another_size_begins_empty_and_the_window_goes_on() -> None:
     assert await passed(limiter, "bob", 1, 150.0) == 1
 
 
-def test_levels_tell_nothing_from_little_and_the_limit_from_what_is_above_it() -> None:
+def test_heat_levels_distinguish_zero_and_over_limit() -> None:
     assert [level(count) for count in (0, 1, LIMIT // 2, LIMIT, LIMIT + 1, 10 * LIMIT)] == [
         "0",
         "1",
@@ -67,7 +67,7 @@ def test_levels_tell_nothing_from_little_and_the_limit_from_what_is_above_it() -
 
 
 def refused(shape: Shape, *, with_partners: bool = True) -> int:
-    """Visitors of the workload who are refused when all others have come before them."""
+    """Return the visitors that are rejected when all other traffic arrives first."""
     sketch, callers = CountMin(shape), workload(None)
     for caller in callers:
         if caller["kind"] != "partner" or with_partners:
@@ -76,9 +76,12 @@ def refused(shape: Shape, *, with_partners: bool = True) -> int:
     return sum(sketch.estimate(caller["ip"]) > LIMIT for caller in callers if caller["kind"] == "visitor")
 
 
-def test_the_addresses_meet_as_often_as_chance_expects() -> None:
-    """Nothing is chosen so that more would be refused: half of 512 cells in two rows are above the limit, or a quarter of all visitors less
-    those who come before it is full."""
+def test_collision_rate_matches_chance() -> None:
+    """The addresses are not chosen to inflate the number of rejections.
+
+    Half of the 512 counters in two rows exceed the limit, which affects a quarter of the visitors, less those that
+    arrive before the sketch fills.
+    """
     assert 150 <= refused(Shape(256, 2)) <= 350
     assert refused(Shape(256, 4)) < 60
     assert refused(Shape(2_048, 4)) == 0

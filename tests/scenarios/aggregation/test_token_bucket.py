@@ -1,4 +1,4 @@
-"""Token buckets: in memory over times that hypothesis draws, the same in a real Redis; and the queue of the fraud service."""
+"""Token buckets in memory (property-based) and in a real Redis server, and the fraud service's queue."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ SIZE = Size(capacity=5.0, token_ms=10.0)
 TIMES = st.lists(st.integers(0, 400), max_size=80).map(sorted)
 
 
-async def test_an_idle_time_fills_it_up_to_its_capacity_and_no_further() -> None:
+async def test_idle_time_refills_up_to_capacity() -> None:
     buckets = TokenBuckets(lambda: SIZE)
-    assert not await buckets.admit("ann", 0.0)  # a new one is empty
+    assert not await buckets.admit("ann", 0.0)  # a new bucket is empty
     assert await buckets.level("ann", 49.0) == pytest.approx(4.9)
     assert [await buckets.admit("ann", 6_000.0) for _ in range(7)] == [True] * 5 + [False] * 2
     assert await buckets.admit("ann", 6_010.0)
@@ -25,7 +25,7 @@ async def test_an_idle_time_fills_it_up_to_its_capacity_and_no_further() -> None
 
 
 @hypothesis.given(TIMES)
-async def test_no_stretch_has_more_than_the_capacity_and_what_its_time_brings(times: list[int]) -> None:
+async def test_admissions_never_exceed_capacity_plus_refill(times: list[int]) -> None:
     buckets = TokenBuckets(lambda: SIZE)
     passed = [at for at in times if await buckets.admit("ann", float(at))]
     for first, begin in enumerate(passed):
@@ -34,7 +34,7 @@ async def test_no_stretch_has_more_than_the_capacity_and_what_its_time_brings(ti
 
 
 @hypothesis.given(st.lists(st.integers(-500, 500), max_size=30))
-def test_a_clock_that_goes_back_fills_nothing_and_takes_nothing(times: list[int]) -> None:
+def test_backward_clock_does_not_change_the_level(times: list[int]) -> None:
     bucket = Bucket(2.0, 0.0)
     for at in times:
         after = bucket.filled(SIZE, float(at))
@@ -43,7 +43,7 @@ def test_a_clock_that_goes_back_fills_nothing_and_takes_nothing(times: list[int]
         bucket = after
 
 
-async def test_a_capacity_that_is_turned_down_holds_at_once() -> None:
+async def test_reduced_capacity_applies_immediately() -> None:
     size = [Size(100.0, 10.0)]
     buckets = TokenBuckets(lambda: size[0])
     await buckets.admit("ann", 0.0)
@@ -53,7 +53,7 @@ async def test_a_capacity_that_is_turned_down_holds_at_once() -> None:
 
 
 @pytest.mark.processes
-async def test_redis_keeps_the_same_buckets(port: RedisPort) -> None:
+async def test_redis_buckets_match_in_memory_buckets(port: RedisPort) -> None:
     here, there = TokenBuckets(lambda: SIZE), RedisBuckets(port, "run:", lambda: SIZE, lambda: False)
     for at in (0.0, 4.0, 10.5, 11.0, 30.0, 29.0, 31.0, 31.0, 31.0, 90.0, *[100.0] * 6, 104.0, 110.25):
         assert await there.admit("ann", at) is await here.admit("ann", at), at
@@ -62,12 +62,12 @@ async def test_redis_keeps_the_same_buckets(port: RedisPort) -> None:
 
 
 @pytest.mark.processes
-async def test_by_redis_own_clock_nobody_can_state_a_time(port: RedisPort) -> None:
+async def test_redis_clock_ignores_the_callers_timestamp(port: RedisPort) -> None:
     buckets = RedisBuckets(port, "run:", lambda: Size(5.0, 3_600_000.0), lambda: True)
     assert [await buckets.admit("ann", at) for at in (0.0, 1e12, 1e15)] == [False] * 3
 
 
-def test_checks_are_made_one_after_the_other_and_a_full_queue_drops() -> None:
+def test_checks_run_sequentially_and_full_queue_drops() -> None:
     checks = Checks(room=3, check_s=1.0, now_s=0.0)
     assert [checks.take(f"r{number}", 10.0) for number in range(4)] == [True, True, True, False]
     assert [checks.waiting(at) for at in (10.9, 11.0, 12.5, 13.0, 99.0)] == [3, 2, 1, 0, 0]

@@ -1,4 +1,4 @@
-"""The incident for real: a minute's worth of requests arrives at once, and then one burst of the right size."""
+"""End-to-end runs of the token-bucket-burst incident."""
 
 from __future__ import annotations
 
@@ -13,20 +13,20 @@ SLUG = "token-bucket-burst"
 
 
 @pytest.mark.slow
-def test_pair_lets_6000_through_at_once_and_then_200(real_runs: RealRuns) -> None:
+def test_broken_admits_a_burst_of_6000_and_fixed_200(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
     broken, canonical = pair["broken"], pair["canonical"]
     assert broken["violations"]["by_rule"].keys() == {"over_burst", "dropped_unchecked"}
     # All but a handful: the very first requests of a user find an empty bucket.
     assert broken["metrics"]["mallory_arrived"] >= 6_550
     assert broken["metrics"]["dropped"] >= 2_000
-    # 600 before the pause, a burst of 200, and 100 a second for as long as mallory goes on asking.
+    # 600 before the pause, a burst of 200, and 100 per second while mallory keeps sending.
     assert 750 <= canonical["metrics"]["mallory_arrived"] <= 4_000
     assert canonical["metrics"]["dropped"] == 0
 
 
 @pytest.mark.slow
-def test_what_follows_from_the_mechanism_does_follow(real_runs: RealRuns) -> None:
+def test_metamorphic_cases_have_expected_outcomes(real_runs: RealRuns) -> None:
     rules = {
         key: set(outcome["violations"]["by_rule"]) for key, outcome in outcomes_by_overrides(real_runs, SLUG).items()
     }

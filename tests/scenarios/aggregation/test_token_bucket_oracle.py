@@ -1,4 +1,4 @@
-"""The oracle of incident 18 over records written by hand."""
+"""Unit tests of the token-bucket-burst oracle on synthetic records."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from tests.scenarios.hand_made import judged, run_dir
 from tests.scenarios.run_dirs import write_ending, write_lines
 
 USERS = [{"user": "mallory", "requests": 6_600, "burst": 6_000}, {"user": "carol", "requests": 2_520, "burst": 0}]
-SECOND = 1_000_000_000 / 6  # a sixth of one
+SECOND = 1_000_000_000 / 6  # one report second, in real nanoseconds
 Lines = list[dict[str, Any]]
 
 
 class Books:
-    """History and ledger, request by request: `send` says when, how many, and how many of them were let through and then dropped."""
+    """Builds a history and a ledger. `send` takes the time and the numbers sent, admitted and dropped."""
 
     def __init__(self) -> None:
         self.history, self.ledger = Lines(), Lines()
@@ -47,7 +47,7 @@ class Books:
 
 
 def books(burst: int = 200, dropped: int = 0, refused_to_carol: int = 0, asked: int = 6_000, idle_s: int = 61) -> Books:
-    """Seconds of the report. After 12 of them mallory pauses; of her burst so many are let through, and so many of those dropped."""
+    """Build records in which mallory pauses after 12 report seconds, then sends a partly admitted burst."""
     found = Books()
     for second in range(100, 184):
         refused = min(30, max(0, refused_to_carol - 30 * (second - 100)))
@@ -81,17 +81,17 @@ def test_a_burst_of_the_right_size_passes(tmp_path: Path) -> None:
 
 def test_arrivals_beyond_the_burst_are_counted_each(tmp_path: Path) -> None:
     outcome = run(tmp_path, books(burst=6_000), level=6_000, capacity=6_000)
-    # Of 6 000 at one moment 500 are allowed: 200, and what half a second of true time may bring late.
+    # Of 6,000 simultaneous arrivals, 500 are allowed: a burst of 200, plus half a real second of delayed requests.
     assert (outcome.verdict, outcome.violations.by_rule) == ("FAIL", {"over_burst": 5_500})
     assert run(tmp_path / "just", books(burst=500)).violations.count == 0
     assert run(tmp_path / "one", books(burst=501)).violations.by_rule == {"over_burst": 1}
 
 
-def test_what_was_dropped_was_not_checked(tmp_path: Path) -> None:
+def test_dropped_request_is_a_violation(tmp_path: Path) -> None:
     assert run(tmp_path, books(dropped=3)).violations.by_rule == {"dropped_unchecked": 3}
 
 
-def test_carol_may_be_refused_once_in_twenty(tmp_path: Path) -> None:
+def test_five_percent_of_steady_requests_may_be_rejected(tmp_path: Path) -> None:
     assert run(tmp_path / "within", books(refused_to_carol=126)).verdict == "PASS"
     assert run(tmp_path / "beyond", books(refused_to_carol=128)).violations.by_rule == {"refused_below_the_rate": 2}
 
@@ -106,11 +106,11 @@ def test_carol_may_be_refused_once_in_twenty(tmp_path: Path) -> None:
     ],
     ids=["no pause", "no burst", "the bucket was not full", "not at its end"],
 )
-def test_what_was_no_trial_proves_nothing(tmp_path: Path, told: Books, level: float, done: bool) -> None:
+def test_run_with_unmet_coverage_is_vacuous(tmp_path: Path, told: Books, level: float, done: bool) -> None:
     assert run(tmp_path, told, level=level, done=done).verdict == "VACUOUS"
 
 
-def test_a_ledger_that_tells_things_twice_or_not_at_all_proves_nothing(tmp_path: Path) -> None:
+def test_duplicate_or_missing_ledger_records_are_vacuous(tmp_path: Path) -> None:
     for name, change in {
         "twice": lambda lines: lines * 2,
         "not": lambda _lines: [],

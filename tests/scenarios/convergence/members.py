@@ -1,4 +1,4 @@
-"""The nodes of incident 24 on a network in memory: rounds in virtual time, every message at once where it is to go."""
+"""The gossip-storm nodes on an in-memory network, with virtual time and instant delivery."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ Make = Callable[[str, tuple[str, ...], Saved, Spread, random.Random], Member]
 
 
 class Members:
-    """`count` nodes that agree at first. `make` may build them with a mistake."""
+    """A cluster of `count` nodes whose maps initially agree. `make` can build nodes with an injected bug."""
 
     def __init__(self, count: int, toggles: dict[str, str], seed: int = 1, make: Make = Member) -> None:
         self.names, self.spread, self.now = node_names(count), spread_of(toggles, 1.0), 0
@@ -32,11 +32,11 @@ class Members:
         return self._make(name, self.names, saved, self.spread, random.Random(self._dice.randrange(1 << 30)))
 
     def restart(self, name: str) -> None:
-        """With what is on its disk."""
+        """Restart a node from its saved state."""
         self.nodes[name] = self._member(name, self.nodes[name].saved())
 
     def move(self, range_: int, to: str) -> None:
-        """As the rollout does it: who takes over is told, then who had it."""
+        """Move a range as the rollout does: update the new owner first, then the old one."""
         self._epoch += 1
         claim = Claim(self._epoch, to)
         for name in (to, self.true[range_]):
@@ -62,7 +62,7 @@ class Members:
 
     @property
     def right(self) -> int:
-        """How many know the owner of every range."""
+        """Count the nodes whose maps are correct."""
         return sum(list(member.slots.owners) == self.true for member in self.nodes.values())
 
     def rounds_until_all_know(self, limit: int) -> int:
@@ -73,7 +73,7 @@ class Members:
         return limit
 
     def roll(self, every_ms: int = 160) -> None:
-        """Every node in turn gives its ranges to the one that was restarted last, and is restarted."""
+        """Restart each node in turn, after moving its ranges to the previously restarted node."""
         fresh = self.names[-1]
         for name in self.names:
             for range_, owner in enumerate(self.true):

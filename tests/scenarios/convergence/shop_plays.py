@@ -1,6 +1,6 @@
-"""Three replicas of a counter that add, take, pass on rights, and hear of each other's states: late, twice, in any order, or never.
+"""Random traces for three counter replicas that add, take, transfer rights and merge each other's states.
 
-A play is a list of steps; the same one can be given to counters that are right, and to counters with a mistake in them.
+States may arrive late, twice, out of order or never. The same trace can drive correct and buggy counters.
 """
 
 from __future__ import annotations
@@ -13,11 +13,11 @@ import hypothesis.strategies as st
 import msgspec
 
 REPLICAS = ("ann", "bob", "cid")
-OLD = 3  # a hearing of so many is of what was told at some time, and not of what the other one knows now
+OLD = 3  # a merge step with this count delivers an earlier state instead of the current one
 
 
 class Step(msgspec.Struct, frozen=True):
-    """`who` does it: "add" or "take" so many, "give" them to the other one, or "hear" him."""
+    """One action by replica `who`: "add", "take", "give" rights to the other replica, or "hear" (merge) its state."""
 
     who: str
     other: str
@@ -33,13 +33,11 @@ def _plays(
 
 
 PLAYS = _plays(REPLICAS, ("add", "take", "give", "hear"), 4, (0, 20))
-DUETS = _plays(
-    REPLICAS[:2], ("take", "give", "hear"), 1, (8, 12)
-)  # few things can happen, so that a mistake is met soon
+DUETS = _plays(REPLICAS[:2], ("take", "give", "hear"), 1, (8, 12))  # a small state space finds bugs quickly
 
 
 def states(first: Any, play: list[Step]) -> Iterator[Any]:
-    """Every state that any replica comes to, each of which is told to the others."""
+    """Return every state that any replica reaches during the trace."""
     told = [first]
     replicas = dict.fromkeys(REPLICAS, first)
     yield first
@@ -64,7 +62,7 @@ def _after(counter: Any, step: Step, heard: Any) -> Any:
 
 
 def merged(found: list[Any]) -> Any:
-    """What whoever has heard of everything knows."""
+    """Return the merge of all states."""
     whole = found[0]
     for state in found[1:]:
         whole = whole.merge(state)
@@ -72,7 +70,7 @@ def merged(found: list[Any]) -> Any:
 
 
 def broken_laws(found: list[Any]) -> set[str]:
-    """Of a merge, by the states of a play."""
+    """Return the merge properties that the trace's states violate."""
     laws = set()
     triples = list(zip(found, found[::-1], found[len(found) // 2 :] + found[: len(found) // 2], strict=True))
     if any(a.merge(b) != b.merge(a) for a, b, _ in triples):

@@ -1,4 +1,4 @@
-"""Replicated counters, whatever is delivered when; and the known mistakes, each of which the same tests find."""
+"""Property tests of the CRDT counters under arbitrary delivery, and checks that they catch injected bugs."""
 
 from __future__ import annotations
 
@@ -12,21 +12,19 @@ from msgspec.structs import replace
 from scenarios.convergence.pn_counter_oversell.counters import BoundedCounter, PnCounter
 from tests.scenarios.convergence.shop_plays import DUETS, PLAYS, REPLICAS, Step, broken_laws, merged, states
 
-# Any counterexample will do: making it small takes a hundred times as long as finding it.
+# Skip shrinking: any counterexample will do, and shrinking takes a hundred times longer than finding one.
 FOUND = hypothesis.settings(database=None, derandomize=True, max_examples=5_000, phases=[hypothesis.Phase.generate])
 
 
 @pytest.mark.parametrize("kind", [PnCounter, BoundedCounter])
 @hypothesis.given(play=PLAYS)
-def test_the_order_in_which_states_arrive_and_how_often_makes_no_difference(kind: Any, play: list[Step]) -> None:
+def test_merge_tolerates_reordering_and_duplicates(kind: Any, play: list[Step]) -> None:
     assert broken_laws(list(states(kind(), play))) == set()
 
 
 @pytest.mark.parametrize("kind", [PnCounter, BoundedCounter])
 @hypothesis.given(play=PLAYS, dice=st.randoms(use_true_random=False))
-def test_replicas_that_have_heard_the_same_are_equal_and_nothing_is_lost(
-    kind: Any, play: list[Step], dice: Any
-) -> None:
+def test_replicas_converge_without_losing_updates(kind: Any, play: list[Step], dice: Any) -> None:
     found = list(states(kind(), play))
     again = [*found, *dice.choices(found, k=5)]
     dice.shuffle(again)
@@ -36,24 +34,24 @@ def test_replicas_that_have_heard_the_same_are_equal_and_nothing_is_lost(
 
 
 @hypothesis.given(play=PLAYS)
-def test_a_bounded_counter_is_never_below_zero_whoever_has_heard_what(play: list[Step]) -> None:
+def test_bounded_counter_never_goes_below_zero(play: list[Step]) -> None:
     assert not overdrawn(BoundedCounter(), play)
 
 
 @hypothesis.given(play=PLAYS)
-def test_rights_are_neither_made_nor_lost_on_their_way(play: list[Step]) -> None:
+def test_transfers_conserve_rights(play: list[Step]) -> None:
     whole = merged(list(states(BoundedCounter(), play)))
     assert sum(map(whole.rights_of, REPLICAS)) == whole.value
 
 
 def overdrawn(first: Any, play: list[Step]) -> bool:
-    """Whether any replica's own state is below zero, or more was taken in all than there ever was, by the word of the play."""
+    """Return whether any replica went below zero, or the trace took more than it added."""
     found = list(states(first, play))
     there = first.value + sum(step.count for step in play if step.do == "add")
     return any(state.value < 0 for state in found) or sum(merged(found).taken.values()) > there
 
 
-def test_a_pn_counter_has_no_bound_and_no_replica_sees_it_coming() -> None:
+def test_pn_counter_goes_negative_only_after_the_merge() -> None:
     both = PnCounter().add("europe", 20)
     europe, america = both.take("europe", 20), both.take("america", 15)
     assert (europe.value, america.value, europe.merge(america).value) == (0, 5, -15)
@@ -71,11 +69,11 @@ def test_rights_are_spent_by_their_owner_and_can_be_passed_on() -> None:
     assert (europe.rights_of("europe"), europe.rights_of("america"), europe.value) == (4, 6, 10)
 
 
-# ------------------------------------------------------------------------------------------------------- known mistakes
+# Injected bugs
 
 
 class Adds(PnCounter, frozen=True):
-    """Takes what it hears for news, each time."""
+    """Adds each received state instead of taking the maximum."""
 
     def merge(self, other: PnCounter) -> Any:
         return replace(
@@ -92,12 +90,12 @@ class LastWins(PnCounter, frozen=True):
 
 
 @pytest.mark.parametrize(("mistake", "law"), [(Adds, "idempotent"), (LastWins, "commutative")])
-def test_a_merge_with_a_mistake_breaks_a_law(mistake: Any, law: str) -> None:
+def test_buggy_merge_violates_a_property(mistake: Any, law: str) -> None:
     hypothesis.find(DUETS, lambda play: law in broken_laws(list(states(mistake(), play))), settings=FOUND)
 
 
 class TakesWhatIsLeft(BoundedCounter, frozen=True):
-    """Looks at the value, and not at whose it is."""
+    """Checks the total value instead of its own rights."""
 
     def take(self, replica: str, count: int = 1) -> Any:
         return (
@@ -108,7 +106,7 @@ class TakesWhatIsLeft(BoundedCounter, frozen=True):
 
 
 class KeepsWhatItGives(BoundedCounter, frozen=True):
-    """Lends its rights, and goes on spending them."""
+    """Keeps spending the rights that it has transferred."""
 
     def rights_of(self, replica: str) -> int:
         return super().rights_of(replica) + sum(
@@ -117,7 +115,7 @@ class KeepsWhatItGives(BoundedCounter, frozen=True):
 
 
 class WritesForOthers(BoundedCounter, frozen=True):
-    """Enters what it gives as the receiver's own, who may be writing there at the same moment."""
+    """Records a transfer in the receiver's entry, which the receiver may be updating concurrently."""
 
     def transfer(self, giver: str, receiver: str, count: int) -> Any:
         if self.rights_of(giver) < count:
@@ -127,5 +125,5 @@ class WritesForOthers(BoundedCounter, frozen=True):
 
 
 @pytest.mark.parametrize("mistake", [PnCounter, TakesWhatIsLeft, KeepsWhatItGives, WritesForOthers])
-def test_a_bound_that_is_not_kept_by_rights_is_broken(mistake: Any) -> None:
+def test_buggy_rights_accounting_violates_the_bound(mistake: Any) -> None:
     hypothesis.find(DUETS, lambda play: overdrawn(mistake().add("ann", 1), play), settings=FOUND)

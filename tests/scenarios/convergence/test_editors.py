@@ -1,7 +1,4 @@
-"""Editors of one text over lines that deliver when they like: by a server's order, and without one.
-
-Nothing here waits: a test says who writes and whose line delivers next.
-"""
+"""Operational transformation with and without a server. Each test controls the order of edits and deliveries."""
 
 from __future__ import annotations
 
@@ -23,7 +20,7 @@ TEXT = "one two"
 
 
 class Office:
-    """A server and its editors. What is under way to the server waits in `sent`; what a client has not heard is in the order."""
+    """A server and its editors. `sent` holds undelivered submissions, and the server's log undelivered entries."""
 
     def __init__(self, text: str = TEXT, policy: Policy = RIGHT) -> None:
         self.policy = policy
@@ -51,7 +48,7 @@ class Office:
             self._send(name)
 
     def settle(self) -> dict[str, str]:
-        """Deliver all that is under way. Returns what everybody has then."""
+        """Deliver all pending messages and return every participant's text."""
         while self.sent or any(client.revision < self.order.revision for client in self.clients.values()):
             for name in NAMES:
                 self.arrive(name)
@@ -60,7 +57,7 @@ class Office:
 
 
 def played(data: st.DataObject, policy: Policy = RIGHT) -> Office:
-    """Any edits, any delivery."""
+    """Run an arbitrary sequence of edits and deliveries."""
     office = Office(data.draw(st.text("abcdef", max_size=6)), policy)
     for _ in range(data.draw(st.integers(0, 12))):
         name, what = data.draw(st.sampled_from(NAMES)), data.draw(st.sampled_from(["write", "arrive", "hear"]))
@@ -72,14 +69,14 @@ def played(data: st.DataObject, policy: Policy = RIGHT) -> Office:
 
 
 @given(st.data(), st.booleans())
-def test_whatever_is_written_and_however_it_is_delivered_all_have_one_text(data: st.DataObject, echoes: bool) -> None:
+def test_texts_converge_under_any_edits_and_delivery_order(data: st.DataObject, echoes: bool) -> None:
     office = played(data, Policy(echoes=echoes))
     assert len({*office.settle().values()}) == 1
     assert not any(client.pending for client in office.clients.values())
 
 
 def one_pending(policy: Policy) -> dict[str, str]:
-    """ "abc": alice writes X in front, and bob's deletion of the last letter comes before she has heard of her own."""
+    """In "abc", alice prepends X and receives bob's deletion of the last letter before her own acknowledgment."""
     office = Office("abc", policy)
     office.write("bob", (2, -1))
     office.write("alice", ("X",))
@@ -87,15 +84,15 @@ def one_pending(policy: Policy) -> dict[str, str]:
     return office.settle()
 
 
-def test_an_operation_that_is_not_transformed_lands_as_many_characters_off_as_were_pending() -> None:
+def test_untransformed_operation_is_offset_by_the_pending_edits() -> None:
     assert one_pending(RIGHT) == {"server": "Xab", "alice": "Xab", "bob": "Xab", "carol": "Xab"}
     assert one_pending(Policy(transforms=False)) == {"server": "Xab", "alice": "Xac", "bob": "Xab", "carol": "Xab"}
     assert one_pending(Policy(transforms=False, echoes=False))["alice"] == "Xab"  # nothing was pending in her text
 
 
 @pytest.mark.parametrize("transforms", [False, True])
-def test_what_is_written_without_an_echo_means_the_text_that_its_author_saw(transforms: bool) -> None:
-    """Also when he hears of another's before it is sent."""
+def test_edit_without_local_echo_keeps_its_base_revision(transforms: bool) -> None:
+    """This holds even if a remote operation arrives before the edit is sent."""
     office = Office("abc", Policy(transforms=transforms, echoes=False))
     office.write("bob", ("XY",))
     office.arrive("bob")
@@ -111,7 +108,7 @@ def both_in_front(policy: Policy) -> dict[str, str]:
     return office.settle()
 
 
-def test_who_puts_his_own_insertion_first_has_another_text_than_the_server() -> None:
+def test_naive_tie_break_diverges_from_the_server() -> None:
     assert {*both_in_front(RIGHT).values()} == {"AB"}
     assert both_in_front(Policy(breaks_ties=False)) == {"server": "AB", "alice": "AB", "bob": "BA", "carol": "AB"}
 
@@ -125,20 +122,19 @@ def all_have_one_text(policy: Policy, data: st.DataObject) -> None:
 @pytest.mark.parametrize(
     "policy", [Policy(transforms=False), Policy(breaks_ties=False)], ids=["pending ignored", "own first"]
 )
-def test_the_property_finds_each_known_mistake(policy: Policy) -> None:
-    """It would be worth nothing if it held for everything."""
+def test_convergence_property_catches_each_injected_bug(policy: Policy) -> None:
     with pytest.raises(AssertionError):
         all_have_one_text(policy)
 
 
-def test_what_is_sent_twice_is_ordered_once() -> None:
+def test_duplicate_submission_is_applied_once() -> None:
     order, submission = Order("ab"), Submission("alice", 1, 0, ("X",), 1)
     assert order.take(submission) is not None
     assert order.take(submission) is None
     assert (order.text, order.revision, order.number_of("alice")) == ("Xab", 1, 1)
 
 
-def test_while_one_is_under_way_all_that_is_written_becomes_one_operation() -> None:
+def test_edits_are_composed_while_an_operation_is_in_flight() -> None:
     client = Client("alice", "ab")
     for word in ("x", "y", "z"):
         client.edit((len(client.text) - 2, word), RIGHT)
@@ -151,18 +147,18 @@ def test_while_one_is_under_way_all_that_is_written_becomes_one_operation() -> N
     assert client.submit() == Submission("alice", 2, 1, (1, "yz"), 2)
 
 
-def test_somebody_who_leaves_says_so_with_his_last_words() -> None:
+def test_final_submission_announces_that_the_editor_left() -> None:
     client = Client("alice", "")
     client.edit(("x",), RIGHT)
     client.leave()
     assert client.submit() == Submission("alice", 1, 0, ("x",), 1, last=True)
 
 
-# ---- without a server ------------------------------------------------------------------------------------------------
+# Peer-to-peer editing
 
 
 def spread(peers: list[Peer], requests: list[Request], orders: tuple[tuple[int, ...], ...]) -> list[str]:
-    """Each peer hears the others' requests in an order of its own."""
+    """Deliver the other peers' requests to each peer in its own order."""
     for peer, order in zip(peers, orders, strict=True):
         for number in order:
             peer.hear(requests[number])
@@ -184,11 +180,11 @@ def test_two_editors_need_no_server(data: st.DataObject) -> None:
     assert peers[0].text == peers[1].text
 
 
-AROUND_A = ((1, "X"), (-1,), ("Z",))  # of "abc": behind the first letter, without it, before it
+AROUND_A = ((1, "X"), (-1,), ("Z",))  # in "abc": insert after "a", delete "a", insert before "a"
 
 
-def test_three_editors_around_one_letter_keep_two_texts() -> None:
-    """The missing TP2, in whatever order they hear of each other, unless both hear of the third before the other."""
+def test_three_peers_editing_around_one_letter_diverge() -> None:
+    """TP2 does not hold, so they diverge in any delivery order, unless both receive the third edit first."""
     others = [[*permutations({0, 1, 2} - {site})] for site in range(3)]
     found = {}
     for orders in product(*others):
@@ -198,7 +194,7 @@ def test_three_editors_around_one_letter_keep_two_texts() -> None:
     assert {orders[:2] for orders, texts in found.items() if len({*texts}) == 1} == {((2, 1), (2, 0))}
 
 
-def test_the_same_three_edits_in_a_servers_order_end_with_one_text() -> None:
+def test_same_three_edits_converge_with_a_server() -> None:
     for order in permutations(NAMES):
         office = Office("abc")
         for name, operation in zip(NAMES, AROUND_A, strict=True):
@@ -208,7 +204,7 @@ def test_the_same_three_edits_in_a_servers_order_end_with_one_text() -> None:
         assert len({*office.settle().values()}) == 1
 
 
-def test_a_request_waits_for_all_that_its_author_had_seen() -> None:
+def test_request_waits_for_its_causal_dependencies() -> None:
     alice, bob, carol = (Peer(site, 3, "") for site in range(3))
     first = alice.edit(("a",))
     bob.hear(first)

@@ -1,4 +1,4 @@
-"""The processes of incident 24 in one: a small cluster, a client, and a rollout that moves every range."""
+"""The gossip-storm processes in one event loop: a small cluster, a client, and a rollout that moves every range."""
 
 from __future__ import annotations
 
@@ -29,8 +29,8 @@ class Living(Lived):
         await asyncio.get_running_loop().create_future()
 
 
-async def test_a_rollout_ends_when_every_map_is_right_and_clients_are_sent_on(tmp_path: Path) -> None:
-    requests = [{"slot": number % (NODES * 20)} for number in range(NODES * 200)]  # for longer than the moves take
+async def test_rollout_redirects_clients_and_ends_when_all_maps_are_correct(tmp_path: Path) -> None:
+    requests = [{"slot": number % (NODES * 20)} for number in range(NODES * 200)]  # outlasts the moves
     try:
         async with asyncio.timeout(30), asyncio.TaskGroup() as tasks:
             for name in node.node_names(NODES):
@@ -55,7 +55,7 @@ async def test_a_rollout_ends_when_every_map_is_right_and_clients_are_sent_on(tm
     assert not any(line["type"] == "fail" for line in told)
 
 
-async def test_without_a_rollout_nothing_moves_and_the_maps_are_looked_at_for_as_long(tmp_path: Path) -> None:
+async def test_baseline_run_moves_nothing_and_samples_just_as_long(tmp_path: Path) -> None:
     try:
         async with asyncio.timeout(30), asyncio.TaskGroup() as tasks:
             for name in node.node_names(NODES):
@@ -74,7 +74,7 @@ async def test_without_a_rollout_nothing_moves_and_the_maps_are_looked_at_for_as
     assert lasted_s >= (TIMES["first_ms"] + NODES * TIMES["every_ms"]) / 1_000
 
 
-async def test_a_move_that_has_just_begun_is_not_as_old_as_the_machine(tmp_path: Path) -> None:
+async def test_move_in_progress_does_not_inflate_the_lag(tmp_path: Path) -> None:
     async with asyncio.TaskGroup() as tasks:
         rolling = Living("rollout", tmp_path, TIMES, tasks)
         measuring = rollout.Rollout(cast(Any, rolling), cast(Any, None))

@@ -1,4 +1,4 @@
-"""The slot map of incident 24: epochs, what survives a restart, clients' caches, and how fast news travels; each with its mistakes."""
+"""The gossip-storm slot map: epochs, restarts, client caches and convergence speed, with injected bugs."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def after(news: list[tuple[int, Claim]], kind: type[SlotMap] = SlotMap) -> tuple
 
 
 @given(st.lists(heard), st.randoms(use_true_random=False))
-def test_who_has_heard_the_same_has_the_same_map(news: list[tuple[int, Claim]], dice) -> None:
+def test_same_claims_produce_the_same_map(news: list[tuple[int, Claim]], dice) -> None:
     again = [*news, *dice.sample(news, len(news) // 2)]
     dice.shuffle(again)
     assert after(again) == after(news)
@@ -54,13 +54,13 @@ class FirstOfAnEpochWins(SlotMap):
 
 
 @pytest.mark.parametrize("mistake", [LastHeardWins, FirstOfAnEpochWins])
-def test_a_map_with_a_mistake_depends_on_the_order(mistake: type[SlotMap]) -> None:
+def test_buggy_map_depends_on_delivery_order(mistake: type[SlotMap]) -> None:
     claims = [Claim(epoch, owner) for epoch, owner in product((1, 2), ("n2", "n3"))]
     assert len({after([(0, claim) for claim in order], mistake) for order in permutations(claims)}) > 1
     assert len({after([(0, claim) for claim in order]) for order in permutations(claims)}) == 1
 
 
-def test_a_range_that_does_not_exist_is_no_news() -> None:
+def test_claim_to_unknown_range_is_ignored() -> None:
     slots = SlotMap(FIRST)
     assert not slots.take(RANGES, Claim(9, "n1"))
     assert not slots.take(-1, Claim(9, "n1"))
@@ -75,18 +75,18 @@ def test_a_client_is_corrected_slot_by_slot_and_by_whole_maps() -> None:
     assert {cache.node_of(slot) for slot in range(2 * SLOTS_EACH)} == {"n2"}
 
 
-# ---- how news travels -------------------------------------------------------------------------------------------------
+# Convergence speed
 
 
 def rounds(seed: int, **changed: str) -> int:
-    """After one range of fifty nodes has moved, and all of them were restarted meanwhile."""
+    """Count the rounds to converge after one range moves in a 50-node cluster whose nodes all restart."""
     members = Members(50, {**BROKEN, **changed}, seed)
     members.run_ms(500)
     members.roll(every_ms=20)
     return members.rounds_until_all_know(limit=400)
 
 
-def test_what_a_message_carries_decides_and_not_to_how_many_it_goes() -> None:
+def test_payload_matters_more_than_fanout() -> None:
     few, six, all_of_them, lacking = (
         median(rounds(seed, **changed) for seed in range(3))
         for changed in ({}, {"fanout": "6"}, {"payload": "50"}, {"payload": "delta"})
@@ -97,7 +97,7 @@ def test_what_a_message_carries_decides_and_not_to_how_many_it_goes() -> None:
     assert lacking < 15
 
 
-def test_a_node_that_is_restarted_has_forgotten_nothing() -> None:
+def test_restarted_node_keeps_its_state() -> None:
     members = Members(5, CANONICAL)
     members.move(0, "n3")
     members.run_ms(1_000)
@@ -111,14 +111,14 @@ FOUNDED = tuple(Claim(0, name) for name in node_names(5))
 
 
 class Forgets(Member):
-    """It begins with the map that the cluster was founded with."""
+    """Restarts with the cluster's initial map."""
 
     def saved(self) -> Saved:
         return Saved(super().saved().life, FOUNDED)
 
 
 class Silent(Member):
-    """It does not say again what it owns: whoever was down at first never hears of it."""
+    """Does not republish its ranges after a restart, so nodes that were down never learn of them."""
 
     def __init__(self, node, nodes, saved, spread, dice) -> None:
         super().__init__(node, nodes, Saved(saved.life, FOUNDED), spread, dice)
@@ -127,15 +127,15 @@ class Silent(Member):
 
 
 @pytest.mark.parametrize("mistake", [Forgets, Silent])
-def test_a_node_with_a_mistake_is_found(mistake: type[Member]) -> None:
+def test_buggy_node_is_detected(mistake: type[Member]) -> None:
     for make, agree in ((mistake, False), (Member, True)):
         members = Members(5, CANONICAL, make=make)
         members.move(0, "n3")
-        members.restart("n3")  # nobody else has heard yet
+        members.restart("n3")  # before any other node has learned of the move
         assert (members.rounds_until_all_know(limit=50) < 50) == agree
 
 
-def test_a_boost_talks_more_for_a_while_after_news() -> None:
+def test_boost_raises_fanout_temporarily_after_a_change() -> None:
     members = Members(20, {**CANONICAL, "boost": "on"})
 
     def sent_in_a_second() -> int:

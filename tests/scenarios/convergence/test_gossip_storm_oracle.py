@@ -1,4 +1,4 @@
-"""The oracle of incident 24 over records written by hand."""
+"""Unit tests of the gossip-storm oracle on synthetic records."""
 
 from __future__ import annotations
 
@@ -12,16 +12,17 @@ from tests.scenarios.hand_made import judged, run_dir
 S = 1_000_000_000
 NODES = [f"n{number}" for number in range(1, 51)]
 CLIENTS = ("c1", "c2", "c3", "c4")
+# Every range moved to the previous node; the first node's range moved twice.
 TRUE = [
     NODES[-2],
     *NODES[:-1],
-]  # every range has moved to the node before; the first one's to the last, and from there on
+]
 LAST_S = 10.0
 REAL = {"true": TRUE, "old": [NODES[0], *TRUE[1:]]}
 
 
 def ledger(agree_s: float | None, until_s: float = 28.0, behind: str = "n7", moves: int = 51) -> list[dict]:
-    """The maps of all nodes each quarter of a second; `behind` has an old one until `agree_s` after the last move."""
+    """Build map samples every 250 ms. `behind` stays stale until `agree_s` after the last move."""
     ranges = [
         (0, NODES[-1]),
         *((number, NODES[number - 1]) for number in range(1, 49)),
@@ -58,7 +59,7 @@ def fates(restarted: int = 50, down: str = "") -> list[dict]:
 
 
 def history(answers: int = 100, lost_s: float = 0.0) -> list[dict]:
-    """`lost_s`: when after the last move a request is begun that finds nobody."""
+    """Build a client history. `lost_s` is the time after the last move of a request that finds no owner."""
     lines: list[dict] = []
     for index in range(1, answers + 2):
         lost = index > answers
@@ -96,17 +97,17 @@ def test_two_seconds_are_allowed(tmp_path: Path, agree_s: float, verdict: str) -
     assert run(tmp_path, ledger(agree_s)).verdict == verdict
 
 
-def test_maps_that_never_agree_are_too_late_for_as_long_as_somebody_looked(tmp_path: Path) -> None:
+def test_maps_that_never_converge_are_late_until_the_last_sample(tmp_path: Path) -> None:
     assert run(tmp_path / "long", ledger(None, until_s=12)).violations.count == 10
     assert run(tmp_path / "short", ledger(None, until_s=1)).verdict == "VACUOUS"
 
 
-def test_a_map_that_is_the_same_everywhere_and_old_is_not_right(tmp_path: Path) -> None:
+def test_identical_but_stale_maps_are_not_converged(tmp_path: Path) -> None:
     book = [{**line, "owners": " ".join(REAL["old"])} if line["kind"] == "map" else line for line in ledger(6)]
     assert run(tmp_path, book).verdict == "FAIL"
 
 
-def test_a_request_that_finds_nobody_counts_once_the_maps_should_be_right(tmp_path: Path) -> None:
+def test_lost_request_counts_only_after_the_deadline(tmp_path: Path) -> None:
     assert run(tmp_path / "late", ledger(1), asked=history(lost_s=2.5)).violations.by_rule == {"lost_request": 1}
     assert run(tmp_path / "early", ledger(1), asked=history(lost_s=1.5)).verdict == "PASS"
 
@@ -128,13 +129,13 @@ def test_a_request_that_finds_nobody_counts_once_the_maps_should_be_right(tmp_pa
         "no records",
     ],
 )
-def test_another_course_proves_nothing(
+def test_run_with_unmet_coverage_is_vacuous(
     tmp_path: Path, parent: list[dict] | None, book: list[dict], asked: list[dict] | None
 ) -> None:
     assert run(tmp_path, book, parent, asked).verdict == "VACUOUS"
 
 
-def test_records_that_are_told_twice_or_lack_a_node_do_not_pass(tmp_path: Path) -> None:
+def test_duplicate_or_incomplete_records_do_not_pass(tmp_path: Path) -> None:
     whole = ledger(1)
     assert run(tmp_path / "whole", whole).verdict == "PASS"
     assert run(tmp_path / "twice", [line for line in whole for _ in range(2)]).verdict == "VACUOUS"

@@ -1,4 +1,4 @@
-"""The oracle of incident 21 over records written by hand."""
+"""Unit tests of the lww-lost-update oracle on synthetic records."""
 
 from __future__ import annotations
 
@@ -48,11 +48,11 @@ def run(root: Path, noon: list[dict], night: list[dict], late: int = 0, faults: 
     return judged(run_dir(root, "lww-lost-update", "broken", {}, USERS, **records))
 
 
-def test_all_that_was_confirmed_is_there(tmp_path: Path) -> None:
+def test_run_with_all_acked_writes_stored_passes(tmp_path: Path) -> None:
     assert run(tmp_path, disks(columns("eu-1")), disks(columns("eu-2"))).verdict == "PASS"
 
 
-def test_a_field_that_the_whole_profile_took_away_is_lost(tmp_path: Path) -> None:
+def test_field_overwritten_by_a_whole_profile_is_lost(tmp_path: Path) -> None:
     rows = [[user, "profile", 7, json.dumps({"phone": "us-1"})] for user in ("ann", "bob")]
     rows.append(["bob", "profile", 3, json.dumps({"email": "eu-1"})])
     outcome = run(tmp_path, disks(rows), disks(columns("eu-2")))
@@ -60,14 +60,14 @@ def test_a_field_that_the_whole_profile_took_away_is_lost(tmp_path: Path) -> Non
     assert "ann: email eu-1 was acknowledged but is missing" in str(outcome.violations)
 
 
-def test_a_later_address_that_lost_to_the_one_it_followed(tmp_path: Path) -> None:
+def test_later_email_that_lost_to_an_earlier_one_is_a_violation(tmp_path: Path) -> None:
     outcome = run(tmp_path, disks(columns("eu-1")), disks(columns("us-2")))
     assert (outcome.metrics["lost_fields"], outcome.metrics["lost_later_writes"]) == (0, 2)
     assert "email eu-2 was acknowledged but is now us-2" in str(outcome.violations)
 
 
-def test_what_was_confirmed_after_the_disks_were_read_is_late_and_not_lost(tmp_path: Path) -> None:
-    """Of the first round one is; until then nothing was."""
+def test_write_acked_after_the_dump_is_not_reported_lost(tmp_path: Path) -> None:
+    """One first-round write is acknowledged late; nothing was lost before that."""
     outcome = run(tmp_path, disks([], from_ns=1_500), disks(columns("eu-2")))
     assert outcome.metrics["lost_fields"] == 2
     outcome = run(tmp_path / "earlier", disks([], from_ns=500), disks(columns("eu-2")))
@@ -75,11 +75,11 @@ def test_what_was_confirmed_after_the_disks_were_read_is_late_and_not_lost(tmp_p
 
 
 @pytest.mark.parametrize(("late", "nodes"), [(400_000_000, 6), (0, 5)])
-def test_changes_at_other_moments_or_an_unread_disk_prove_nothing(tmp_path: Path, late: int, nodes: int) -> None:
+def test_sequential_updates_or_a_missing_dump_are_inconclusive(tmp_path: Path, late: int, nodes: int) -> None:
     assert run(tmp_path, disks(columns("eu-1")), disks(columns("eu-2"), nodes), late).verdict == "VACUOUS"
 
 
 @pytest.mark.parametrize("faults", [[], FAULTS[:1], FAULTS[1:], [FAULTS[0], {**FAULTS[1], "mono_ns": 1_500}]])
-def test_fields_that_are_lost_without_the_faults_prove_nothing(tmp_path: Path, faults: list[dict]) -> None:
-    """Two writes of one object collide on a quick link as well, now and then."""
+def test_lost_fields_without_the_faults_are_inconclusive(tmp_path: Path, faults: list[dict]) -> None:
+    """Concurrent writes to one object occasionally collide on a fast link too."""
     assert run(tmp_path, disks(columns("nothing")), disks(columns("eu-2")), faults=faults).verdict == "VACUOUS"

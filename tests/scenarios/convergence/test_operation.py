@@ -1,4 +1,4 @@
-"""Operations upon a text: their laws over any text and any operations, and that a mistake in the functions breaks them."""
+"""Property tests of text operations: transform, compose and normal form."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ texts = st.text("abcdefgh", max_size=8)
 
 @st.composite
 def operations(draw, text: str):
-    """Any operation upon this text."""
+    """Generate an arbitrary operation on a text."""
     left, parts = len(text), []
     for _ in range(draw(st.integers(0, 4))):
         kept, deleted = draw(st.integers(0, left)), draw(st.integers(0, left))
@@ -26,46 +26,47 @@ def operations(draw, text: str):
 
 @st.composite
 def concurrent(draw):
-    """A text and two operations that were both written for it."""
+    """Generate a text and two concurrent operations on it."""
     text = draw(texts)
     return text, draw(operations(text)), draw(operations(text))
 
 
 @st.composite
 def consecutive(draw):
-    """A text, an operation upon it, and one upon what came of it."""
+    """Generate a text and two consecutive operations on it."""
     text = draw(texts)
     operation = draw(operations(text))
     return text, operation, draw(operations(apply(text, operation)))
 
 
 def ends(text: str, one, other, *, first: bool = True, second: bool = False) -> tuple[str, str]:
-    """The text by both ways. `first`, `second`: who of the two claims to stand in front at the same place."""
+    """Return the texts from both application orders. `first` and `second` are each operation's tie-break flag."""
     by_one = apply(apply(text, one), transform(other, one, first=second))
     by_other = apply(apply(text, other), transform(one, other, first=first))
     return by_one, by_other
 
 
 @given(concurrent())
-def test_both_ways_lead_to_one_text(found) -> None:
+def test_transform_satisfies_tp1(found) -> None:
     one_way, other_way = ends(*found)
     assert one_way == other_way
 
 
 @pytest.mark.parametrize("claims", [True, False])
-def test_two_that_both_stand_in_front_or_both_behind_end_with_two_texts(claims: bool) -> None:
+def test_inconsistent_tie_break_diverges(claims: bool) -> None:
     assert len({*ends("ab", (1, "X"), (1, "Y"), first=claims, second=claims)}) == 2
-    assert len({*ends("ab", (1, "X"), (2, "Y"), first=claims, second=claims)}) == 1  # other places need no rule
+    # different positions need no tie-break
+    assert len({*ends("ab", (1, "X"), (2, "Y"), first=claims, second=claims)}) == 1
 
 
 @given(consecutive())
-def test_composed_they_do_what_both_do(found) -> None:
+def test_compose_equals_sequential_application(found) -> None:
     text, operation, then = found
     assert apply(text, compose(operation, then)) == apply(apply(text, operation), then)
 
 
 @given(consecutive())
-def test_an_operation_has_one_form(found) -> None:
+def test_normal_form_is_unique(found) -> None:
     _text, operation, then = found
     for one in (operation, compose(operation, then), transform(operation, operation, first=True)):
         assert normal(one) == one
@@ -83,24 +84,24 @@ def test_an_operation_has_one_form(found) -> None:
         ((-2, 1, "x"), (-2, 1, "x")),
     ],
 )
-def test_forms(parts, form) -> None:
+def test_normal_form_examples(parts, form) -> None:
     assert normal(parts) == form
 
 
 @given(consecutive(), st.integers(0, 8))
-def test_a_place_goes_along_with_the_text_around_it(found, place: int) -> None:
+def test_position_moves_with_the_surrounding_text(found, place: int) -> None:
     text, operation, _ = found
     place = min(place, len(text))
     mark = normal((place, "|"))
     assert apply(apply(text, mark), transform(operation, mark, first=False)).index("|") == moved(place, operation)
 
 
-def test_what_reaches_beyond_the_end_finds_nothing_there() -> None:
+def test_parts_beyond_the_end_are_clipped() -> None:
     assert apply("ab", (5, "X", -3)) == "abX"
 
 
 def test_plain_insertions_and_deletions_have_tp1_and_not_tp2() -> None:
-    """Of every three edits of "abc" by three editors: a third operation must not notice in which order the two others were heard."""
+    """For three concurrent edits of "abc", TP2 requires the third to be independent of the other two's order."""
 
     def edits(letter: str):
         return [*(normal((at, letter)) for at in range(4)), *(normal((at, -1)) for at in range(3))]

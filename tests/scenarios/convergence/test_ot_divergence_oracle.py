@@ -1,4 +1,4 @@
-"""The oracle of incident 23 over records written by hand."""
+"""Unit tests of the ot-divergence oracle on synthetic records."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def book(server: str = RIGHT, saved: str = RIGHT, kind: str = "saved") -> list[d
 def run(
     root: Path, alice: str = RIGHT, bob: str = RIGHT, docs: list[dict[str, Any]] | None = None, **changed: Any
 ) -> Outcome:
-    """`changed`: other records than those of a run in which all went well."""
+    """Build a passing run, with the records in `changed` replaced."""
     records = {
         "faults": [{"do": "slow", "target": "alice | docs", "mono_ns": 500}],
         "phases": [{"phase": "ending", "mono_ns": 9_999, "done": True}],
@@ -57,12 +57,12 @@ def run(
     return judged(run_dir(root, "ot-divergence", "canonical", {}, WORKLOAD, **{**records, **changed}))
 
 
-def test_one_text_that_has_every_word(tmp_path: Path) -> None:
+def test_identical_complete_texts_pass(tmp_path: Path) -> None:
     outcome = run(tmp_path)
     assert (outcome.verdict, outcome.metrics["texts"]) == ("PASS", 1), outcome
 
 
-def test_a_text_for_each_is_told_by_where_they_part(tmp_path: Path) -> None:
+def test_diverged_texts_are_reported_at_the_first_difference(tmp_path: Path) -> None:
     outcome = run(tmp_path, alice="A oneb ", bob="A on b e ")
     assert (outcome.verdict, outcome.violations.by_rule) == ("FAIL", {"diverged": 2})
     assert [found.text for found in outcome.violations.evidence] == [
@@ -71,7 +71,7 @@ def test_a_text_for_each_is_told_by_where_they_part(tmp_path: Path) -> None:
     ]
 
 
-def test_texts_that_part_after_the_end_of_one(tmp_path: Path) -> None:
+def test_text_that_is_a_prefix_of_another_is_diverged(tmp_path: Path) -> None:
     assert "at character 8, alice has 'A one b more '" in str(run(tmp_path, alice="A one b more ").violations.evidence)
 
 
@@ -84,7 +84,7 @@ def test_texts_that_part_after_the_end_of_one(tmp_path: Path) -> None:
         ("A one b A ", "word_twice"),
     ],
 )
-def test_words_of_what_was_saved(tmp_path: Path, saved: str, rule: str) -> None:
+def test_wrong_words_in_the_saved_text_are_violations(tmp_path: Path, saved: str, rule: str) -> None:
     assert run(tmp_path, docs=book(saved=saved)).violations.by_rule == {rule: 1}
 
 
@@ -117,10 +117,10 @@ def test_words_of_what_was_saved(tmp_path: Path, saved: str, rule: str) -> None:
         "a save is missing",
     ],
 )
-def test_what_was_no_trial_proves_nothing(tmp_path: Path, changed: dict[str, Any]) -> None:
+def test_run_with_unmet_coverage_is_vacuous(tmp_path: Path, changed: dict[str, Any]) -> None:
     assert run(tmp_path, **changed).verdict == "VACUOUS"
 
 
-def test_texts_that_differ_before_all_have_left_are_late_and_not_wrong(tmp_path: Path) -> None:
+def test_differences_before_all_editors_finish_are_not_violations(tmp_path: Path) -> None:
     phases = [{"phase": "ending", "mono_ns": 9_999, "done": False}]
     assert run(tmp_path, alice="A one ", phases=phases).violations.count == 0

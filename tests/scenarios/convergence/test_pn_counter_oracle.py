@@ -1,4 +1,4 @@
-"""The oracle of incident 22 over records written by hand."""
+"""Unit tests of the pn-counter-oversell oracle on synthetic records."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def packed(orders: list[str], units: int = 20) -> Lines:
 
 
 def first(europe: int, america: int) -> list[str]:
-    """So many orders of each shop."""
+    """Return the given number of orders from each shop."""
     return [f"{shop}-{number}" for shop, count in zip(SHOPS, (europe, america), strict=True) for number in range(count)]
 
 
@@ -71,22 +71,22 @@ def run(root: Path, sold: list[str], shown: tuple[int, int], variant: str = "can
     return judged(run_dir(root, "pn-counter-oversell", variant, {}, WORKLOAD, **records))
 
 
-def test_what_is_sold_and_there_is_well(tmp_path: Path) -> None:
+def test_sales_within_stock_pass(tmp_path: Path) -> None:
     outcome = run(tmp_path, first(10, 10), (0, 0))
     assert (outcome.verdict, outcome.metrics["sent_away"]) == ("PASS", 15)
 
 
-def test_each_order_without_a_unit_is_one_too_many(tmp_path: Path) -> None:
+def test_each_order_without_a_unit_is_a_violation(tmp_path: Path) -> None:
     outcome = run(tmp_path, first(20, 15), (-15, -15), "broken")
     assert (outcome.verdict, outcome.violations.by_rule) == ("FAIL", {"oversold": 15, "below_zero": 2})
     assert outcome.metrics["europe_shows"] == -15
 
 
-def test_a_page_that_counts_some_orders_twice(tmp_path: Path) -> None:
+def test_page_that_counts_orders_twice_is_a_violation(tmp_path: Path) -> None:
     assert run(tmp_path, first(10, 10), (0, -4)).violations.by_rule == {"below_zero": 1, "miscounted": 1}
 
 
-def test_customers_who_were_sent_away_from_units_that_are_left(tmp_path: Path) -> None:
+def test_rejection_with_stock_left_is_a_violation(tmp_path: Path) -> None:
     assert run(tmp_path, first(10, 7), (3, 3)).violations.by_rule == {"sent_away": 3}
 
 
@@ -109,11 +109,11 @@ def test_customers_who_were_sent_away_from_units_that_are_left(tmp_path: Path) -
         },
     ],
 )
-def test_what_was_no_trial_or_has_no_end_proves_nothing(tmp_path: Path, changed: dict[str, Lines]) -> None:
+def test_uncovered_or_unfinished_run_is_inconclusive(tmp_path: Path, changed: dict[str, Lines]) -> None:
     assert run(tmp_path, first(10, 10), (0, 0), **changed).verdict == "VACUOUS"
 
 
-def test_a_bound_that_nobody_met_proves_nothing(tmp_path: Path) -> None:
+def test_bound_that_was_never_reached_is_inconclusive(tmp_path: Path) -> None:
     whole = packed(first(20, 15), 35)
     assert (
         run(tmp_path, first(20, 15), (-15, -15), ledger_warehouse=whole).conditions()["at least one order was rejected"]

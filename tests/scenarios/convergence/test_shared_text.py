@@ -1,4 +1,4 @@
-"""A document server and its editors in one process, over real sockets: who writes, leaves and saves, and what is in the records then."""
+"""A document server and its editors in one process, over real sockets."""
 
 from __future__ import annotations
 
@@ -23,11 +23,11 @@ from tests.scenarios.run_dirs import write_lines
 
 WORDS = workload(random.Random(1))
 ARGS = {"workload": WORDS, "begins_ms": 0, "every_ms": 0}
-EDITORS = {"alice": "bob", "bob": "", "carol": ""}  # and whom each lets save first
+EDITORS = {"alice": "bob", "bob": "", "carol": ""}  # editor -> the editor that saves before it
 
 
 class Member(Lived):
-    """Writes its records where a run has them. `learns`: the hot toggle is turned when something came while own words were under way."""
+    """A process stub that writes run records. With `learns`, it enables transformation at the first conflict."""
 
     learns = False
 
@@ -44,7 +44,7 @@ class Member(Lived):
             and event == "text.shown"
             and any(said == "text.heard" and more["pending"] for said, more in self.traced)
         ):
-            self.toggles["client_buffer"] = "on"  # for everybody
+            self.toggles["client_buffer"] = "on"  # shared by all editors
 
     async def go(self) -> None:
         pass
@@ -54,7 +54,7 @@ class Member(Lived):
 
 
 async def played(root: Path, variant: str = "canonical", **changed: str) -> Path:
-    """All of them until everybody has saved. Returns a run directory without a fault."""
+    """Run all editors until they have saved. Return a run directory without faults."""
     run_dir(root, "ot-divergence", variant, changed, WORDS)
     toggles = json.loads((root / "params.json").read_bytes())["toggles"]
     names = [name for name in EDITORS if name != "carol" or toggles["edits"] == "one_word"]
@@ -91,13 +91,13 @@ async def test_all_have_one_text_and_save_it(tmp_path: Path, changed: dict[str, 
     assert len({line["text"] for line in saves}) == 1
     outcome = judged(tmp_path)
     assert (outcome.metrics["texts"], outcome.violations.count) == (1, 0), outcome
-    assert outcome.verdict == "VACUOUS"  # no line was slow
+    assert outcome.verdict == "VACUOUS"  # no latency was injected
 
 
-async def test_editors_that_learn_to_transform_load_the_document_anew_and_lose_nothing(
+async def test_enabling_transformation_reloads_the_document_without_loss(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Both send their first word for the first revision, so one of them hears of the other's before his own is confirmed."""
+    """Both first edits are based on the first revision, so one editor receives the other's before its own ack."""
     monkeypatch.setattr(Member, "learns", True)
     saves = saved(await played(tmp_path, "broken"))
     assert len({line["text"] for line in saves}) == 1
@@ -106,14 +106,14 @@ async def test_editors_that_learn_to_transform_load_the_document_anew_and_lose_n
     assert "text.loaded" in traces
 
 
-async def test_an_editor_that_comes_back_writes_what_the_text_does_not_have(tmp_path: Path) -> None:
+async def test_restarted_editor_types_only_the_missing_words(tmp_path: Path) -> None:
     run_dir(tmp_path, "ot-divergence", "canonical", {}, WORDS)
     toggles = json.loads((tmp_path / "params.json").read_bytes())["toggles"]
     with pytest.RaisesGroup(Over):
         async with asyncio.TaskGroup() as tasks, asyncio.timeout(30):
             await docserver.main(cast(Process, Member(tmp_path, "docs", tasks, toggles)))
             docs = Caller(str(tmp_path / "docs.sock"))
-            first = Submission("alice", 1, 0, ("LOG OF ",), 2)  # of her first life
+            first = Submission("alice", 1, 0, ("LOG OF ",), 2)  # sent before the restart
             await docs.call_until_answered("submit", submission=msgspec.to_builtins(first))
             async with asyncio.TaskGroup() as writing:
                 for name in ("alice", "bob"):

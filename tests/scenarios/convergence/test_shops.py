@@ -1,4 +1,4 @@
-"""Two shops over real sockets in this process: what each sells, what they tell each other, and what is on their disks."""
+"""Two shops in one process, over real sockets: sales, syncing and persistence."""
 
 from __future__ import annotations
 
@@ -34,14 +34,14 @@ class Known(Lived):
         self.alone = False
 
     async def for_ever(self) -> None:
-        """It serves as long as its tasks do."""
+        """Keep serving while the process's tasks run."""
 
     def socket_of(self, process: str) -> str:
         return super().socket_of("nobody" if self.alone and process in SHOPS and process != self.name else process)
 
 
 async def town(root: Path, inventory: str, then: Town, *, cut: bool = False, **changed: str) -> None:
-    """Both shops and the warehouse, and whatever happens then. Shops talk to each other when they open, and with `cut` never."""
+    """Run both shops and the warehouse. The shops sync at startup, unless `cut` is set."""
     with pytest.RaisesGroup(Over):
         async with asyncio.TaskGroup() as tasks:
             toggles = {**TOGGLES, "inventory": inventory, **changed}
@@ -57,7 +57,7 @@ async def town(root: Path, inventory: str, then: Town, *, cut: bool = False, **c
 
 
 async def sells(caller: Caller, name: str, customers: int) -> int:
-    """How many of so many customers get what they want."""
+    """Place orders and return how many are confirmed."""
     answers = [await caller.call("buy", order=f"{name}-{number}") for number in range(customers)]
     assert {answer.status for answer in answers} <= {OK, SOLD_OUT}
     return sum(answer.status == OK for answer in answers)
@@ -68,24 +68,24 @@ async def stock(callers: dict[str, Caller]) -> list[int]:
 
 
 async def talk(callers: dict[str, Caller]) -> None:
-    """Europe's state goes to America, and America's to Europe."""
+    """Sync the shops in both directions."""
     first = await callers["europe"].call("merge", state={})
     answer = await callers["america"].call("merge", state=first.body["state"])
     await callers["europe"].call("merge", state=answer.body["state"])
 
 
-async def test_each_shop_sells_what_it_believes_is_left(tmp_path: Path) -> None:
+async def test_each_shop_sells_by_its_local_replica(tmp_path: Path) -> None:
     async def then(callers: dict[str, Caller]) -> None:
         assert [await sells(callers[name], name, 25 - 10 * i) for i, name in enumerate(SHOPS)] == [20, 15]
         assert await stock(callers) == [0, 5]
-        for _ in range(3):  # told again, it is the same
+        for _ in range(3):  # repeated syncs change nothing
             await talk(callers)
             assert await stock(callers) == [-15, -15]
 
     await town(tmp_path, "pn", then)
 
 
-async def test_a_shop_sells_its_own_units_and_those_that_it_is_lent(tmp_path: Path) -> None:
+async def test_shop_sells_its_own_and_transferred_rights(tmp_path: Path) -> None:
     async def then(callers: dict[str, Caller]) -> None:
         assert await sells(callers["europe"], "europe", 25) == 20
         assert await sells(callers["america"], "america", 5) == 0
@@ -95,7 +95,7 @@ async def test_a_shop_sells_its_own_units_and_those_that_it_is_lent(tmp_path: Pa
     await town(tmp_path, "bounded", then)
 
 
-async def test_without_loans_units_are_left_that_somebody_wanted(tmp_path: Path) -> None:
+async def test_without_rights_transfer_units_stay_unsold(tmp_path: Path) -> None:
     async def then(callers: dict[str, Caller]) -> None:
         assert [await sells(callers[name], name, 25 - 20 * i) for i, name in enumerate(SHOPS)] == [10, 5]
         await talk(callers)
@@ -104,12 +104,12 @@ async def test_without_loans_units_are_left_that_somebody_wanted(tmp_path: Path)
     await town(tmp_path, "bounded", then, rights_transfer="off")
 
 
-async def test_a_shop_opens_again_with_the_units_that_it_had_left(tmp_path: Path) -> None:
+async def test_restarted_shop_keeps_its_remaining_units(tmp_path: Path) -> None:
     async def first(callers: dict[str, Caller]) -> None:
         assert await sells(callers["europe"], "europe", 8) == 8
 
     async def second(callers: dict[str, Caller]) -> None:
-        assert await sells(callers["europe"], "europe", 12) == 10  # eight of them have theirs already
+        assert await sells(callers["europe"], "europe", 12) == 10  # eight of these orders are already confirmed
 
     await town(tmp_path / "one", "bounded", first, rights_transfer="off")
     (tmp_path / "one" / "ledger" / "warehouse.jsonl").unlink()
@@ -117,9 +117,7 @@ async def test_a_shop_opens_again_with_the_units_that_it_had_left(tmp_path: Path
 
 
 @pytest.mark.parametrize(("reclaim", "sold"), [("never", [10, 10]), ("when_silent", [20, 15])])
-async def test_units_of_a_silent_shop_that_are_taken_over_are_sold_twice(
-    tmp_path: Path, reclaim: str, sold: list[int]
-) -> None:
+async def test_reclaiming_an_unreachable_shops_rights_oversells(tmp_path: Path, reclaim: str, sold: list[int]) -> None:
     async def then(callers: dict[str, Caller]) -> None:
         assert [await sells(callers[name], name, 20 - 5 * i) for i, name in enumerate(SHOPS)] == sold
         await talk(callers)
@@ -128,7 +126,7 @@ async def test_units_of_a_silent_shop_that_are_taken_over_are_sold_twice(
     await town(tmp_path, "bounded", then, cut=True, reclaim=reclaim)
 
 
-async def test_units_that_were_not_written_down_as_taken_are_sold_again_after_a_crash(tmp_path: Path) -> None:
+async def test_unpersisted_sales_are_repeated_after_a_crash(tmp_path: Path) -> None:
     async def then(callers: dict[str, Caller]) -> None:
         found.append(await sells(callers["europe"], f"life-{len(found)}", 12))
 
@@ -138,7 +136,7 @@ async def test_units_that_were_not_written_down_as_taken_are_sold_again_after_a_
     assert found == [10, 10]
 
 
-async def test_news_that_are_told_again_are_counted_again(tmp_path: Path) -> None:
+async def test_retransmitted_increments_are_counted_twice(tmp_path: Path) -> None:
     async def then(callers: dict[str, Caller]) -> None:
         for _ in range(2):
             await callers["america"].call("add_up", shop="europe", sold=3)
@@ -147,7 +145,7 @@ async def test_news_that_are_told_again_are_counted_again(tmp_path: Path) -> Non
     await town(tmp_path, "pn", then, tells="news")
 
 
-async def test_the_warehouse_gives_a_unit_to_an_order_once_and_says_what_it_lacks(tmp_path: Path) -> None:
+async def test_warehouse_packs_each_order_once_and_records_shortages(tmp_path: Path) -> None:
     async def then(_callers: dict[str, Caller]) -> None:
         stores = Caller(str(tmp_path / "warehouse.sock"))
         for number in (*range(22), 3, 21):
@@ -159,7 +157,7 @@ async def test_the_warehouse_gives_a_unit_to_an_order_once_and_says_what_it_lack
     assert len({line["unit"] for line in lines[:20]}) == 20
 
 
-async def test_one_number_is_sold_once_even_when_the_answer_was_lost() -> None:
+async def test_raft_inventory_sells_once_despite_a_lost_response() -> None:
     kv = MemoryKv()
     shops = [InRaft(kv, "run:") for _ in SHOPS]
     for one in shops:
@@ -171,7 +169,7 @@ async def test_one_number_is_sold_once_even_when_the_answer_was_lost() -> None:
 
 
 @pytest.mark.processes
-async def test_one_number_on_a_redis_is_sold_once_as_well(port: RedisPort) -> None:
+async def test_redis_inventory_sells_each_order_once(port: RedisPort) -> None:
     shops = [InRedis(port, "run:", 20_000.0) for _ in SHOPS]
     for one in shops:
         await one.stock_up(3)
@@ -180,7 +178,7 @@ async def test_one_number_on_a_redis_is_sold_once_as_well(port: RedisPort) -> No
 
 
 async def three_of_four(left: Any, right: Any) -> None:
-    """The first of them was sold already."""
+    """Place four orders for three units. The first order is already sold."""
     assert [await left.sell("a"), await right.sell("b"), await left.sell("c"), await right.sell("d")] == [
         True,
         True,
@@ -191,7 +189,7 @@ async def three_of_four(left: Any, right: Any) -> None:
 
 
 @pytest.mark.parametrize("ask", ["sell", "look"])
-async def test_who_cannot_reach_redis_is_told_so_in_time(ask: str) -> None:
+async def test_unreachable_redis_fails_within_the_timeout(ask: str) -> None:
     class Deaf:
         async def script(self, *_values: Any) -> None:
             await asyncio.get_running_loop().create_future()

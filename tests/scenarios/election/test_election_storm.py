@@ -1,4 +1,4 @@
-"""The incident for real, beyond what holds of every incident: a race of terms, then none; and an end of it by hand."""
+"""End-to-end runs of the election-storm incident."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(300)]
 SLUG = "election-storm"
 
 
-def test_terms_race_for_ten_seconds_and_then_nobody_calls_an_election(real_runs: RealRuns) -> None:
+def test_broken_terms_rise_for_ten_seconds_and_fixed_has_no_election(real_runs: RealRuns) -> None:
     broken, canonical = (real_runs.outcome(SLUG, variant) for variant in ("broken", "canonical"))
     assert set(broken.violations.by_rule) == {"no_write"}
     assert broken.metrics["terms"] > 50
@@ -29,8 +29,8 @@ def test_terms_race_for_ten_seconds_and_then_nobody_calls_an_election(real_runs:
         assert len({line["pid"] for line in started if line["process"] in ("kv1", "kv2", "kv3", "kv4", "kv5")}) == 5
 
 
-async def test_timers_that_are_set_right_by_hand_end_the_storm(tmp_path: Path) -> None:
-    """The drill's right action, while the flap goes on: other timers, node by node as each hears of them."""
+async def test_fixing_the_timeouts_manually_ends_the_storm(tmp_path: Path) -> None:
+    """Apply the drill's fix during the flap. Each node adopts the new timeouts as it receives them."""
     session = await RunSession.open(RunRequest(SLUG, RunOptions("broken", seed=5), str(tmp_path)))
     run = await watch(session, lambda run: any(fault.do == "slow" and fault.ms == 10_000 for fault in run.faults))
     for order in ("set election_ms 300", "set spread wide", "set heartbeat T/3"):

@@ -1,4 +1,4 @@
-"""The oracle of the election storm, over records written by hand: every kind of violation, every way of proving nothing."""
+"""Unit tests of the election-storm oracle on synthetic records."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from scenarios.verdict.judging import Outcome, judge
 from tests.scenarios.run_dirs import write_lines
 
 MS = 1_000_000
-BEGIN, END = 3_000, 13_000  # of the flap, ms
+BEGIN, END = 3_000, 13_000  # the flap, in ms
 TOGGLES = {
     "election_ms": "100",
     "spread": "narrow",
@@ -29,7 +29,7 @@ STEADY = [*range(1_000, 14_000, 100)]
 def call(
     writer: str, number: int, at_ms: float, f: str = "put", value: str | None = None, end: str = "ok"
 ) -> list[dict[str, Any]]:
-    """One call and what came of it, 40 ms later."""
+    """Build one call and its outcome 40 ms later."""
     asked = {"key": f"{writer}.k", **({"value": value or f"{writer}-{number}"} if f == "put" else {})}
     told = {**asked, "value": value or f"{writer}-{number}"} if end != "info" else {"error": "timeout"}
     head = {"index": number, "process": writer, "f": f}
@@ -50,7 +50,7 @@ def storm_run(
     slow: bool = True,
     more: list[dict[str, Any]] | None = None,
 ) -> Path:
-    """Every writer asks at `asked`; what is also in `answered` is answered. `more`: lines of w1's history besides."""
+    """Build a run with requests at `asked`, acknowledged if also in `answered`. `more` extends w1's history."""
     root.mkdir(parents=True, exist_ok=True)
     params = {"slug": "election-storm", "variant": "broken", "toggles": TOGGLES, "seed": 1, "scale": 1.0}
     (root / "params.json").write_bytes(msgspec.json.encode(params))
@@ -82,14 +82,14 @@ def but(first: int, last: int) -> list[int]:
     return [at for at in STEADY if not first <= at < last]
 
 
-def test_writes_that_are_answered_all_the_time_pass(tmp_path: Path) -> None:
+def test_continuously_acked_writes_pass(tmp_path: Path) -> None:
     outcome = judged(storm_run(tmp_path))
     assert (outcome.verdict, outcome.violations.count) == ("PASS", 0)
     assert all(outcome.coverage.values())
     assert outcome.metrics["no_write_s"] == 0
 
 
-def test_ten_seconds_without_an_answer_are_twenty_half_seconds(tmp_path: Path) -> None:
+def test_ten_second_outage_is_twenty_violations(tmp_path: Path) -> None:
     outcome = judged(storm_run(tmp_path, but(BEGIN - 100, END + 100)))
     assert (outcome.verdict, outcome.violations.by_rule) == ("FAIL", {"no_write": 20})
     assert outcome.metrics["longest_gap_ms"] == 10_000
@@ -97,20 +97,20 @@ def test_ten_seconds_without_an_answer_are_twenty_half_seconds(tmp_path: Path) -
 
 
 @pytest.mark.parametrize(("until", "verdict", "count"), [(4_400, "PASS", 0), (4_500, "FAIL", 3), (5_000, "FAIL", 4)])
-def test_a_second_and_a_half_is_allowed_and_no_more(tmp_path: Path, until: int, verdict: str, count: int) -> None:
-    """From the beginning of the flap to the answer of the write that was asked for at `until`."""
+def test_outage_budget_is_one_and_a_half_seconds(tmp_path: Path, until: int, verdict: str, count: int) -> None:
+    """The gap runs from the start of the flap to the acknowledgment of the write sent at `until`."""
     outcome = judged(storm_run(tmp_path, but(BEGIN - 40, until)))
     assert (outcome.verdict, outcome.violations.count) == (verdict, count)
 
 
-def test_a_gap_below_half_a_second_is_none(tmp_path: Path) -> None:
+def test_gap_below_half_a_second_is_ignored(tmp_path: Path) -> None:
     asked = [*range(1_000, 14_000, 10)]
     shorter, longer = [at for at in asked if at % 490 < 10], [at for at in asked if at % 510 < 10]
     assert judged(storm_run(tmp_path / "a", shorter, asked=asked)).metrics["no_write_s"] == 0
     assert judged(storm_run(tmp_path / "b", longer, asked=asked)).violations.count >= 18
 
 
-def test_a_value_that_nobody_wrote_is_no_matter_of_time(tmp_path: Path) -> None:
+def test_read_of_an_unwritten_value_is_not_linearizable(tmp_path: Path) -> None:
     outcome = judged(storm_run(tmp_path, more=call("w1", 900, 2_050, "get", "w1-nobody")))
     assert (outcome.verdict, outcome.violations.by_rule) == ("FAIL", {"not_linearizable": 1})
     ((where,),) = (evidence.records for evidence in outcome.violations.evidence)
@@ -119,13 +119,13 @@ def test_a_value_that_nobody_wrote_is_no_matter_of_time(tmp_path: Path) -> None:
     assert b"w1-nobody" in b"".join((tmp_path / file).read_bytes().splitlines()[int(number) - 1 : int(number) + 2])
 
 
-def test_a_read_of_the_past_is_no_matter_of_time(tmp_path: Path) -> None:
+def test_stale_read_is_not_linearizable(tmp_path: Path) -> None:
     outcome = judged(storm_run(tmp_path, more=call("w1", 900, 12_950, "get", "w1-3")))
     assert outcome.violations.by_rule == {"not_linearizable": 1}
 
 
-def test_a_history_with_a_line_gone_is_told_from_one_that_is_whole(tmp_path: Path) -> None:
-    """Without the write, its value comes from nowhere."""
+def test_missing_history_record_is_detected(tmp_path: Path) -> None:
+    """Without the write, the value that was read has no source."""
     storm_run(tmp_path, more=call("w1", 900, 2_050, "get", "w1-10"))
     assert judged(tmp_path).verdict == "PASS"
     file = tmp_path / "history" / "w1.jsonl"
@@ -134,7 +134,7 @@ def test_a_history_with_a_line_gone_is_told_from_one_that_is_whole(tmp_path: Pat
     assert judged(tmp_path).violations.by_rule == {"not_linearizable": 1}
 
 
-def test_a_line_told_twice_is_no_history_and_the_order_in_the_file_is_no_matter(tmp_path: Path) -> None:
+def test_duplicate_record_is_malformed_and_file_order_is_ignored(tmp_path: Path) -> None:
     file = storm_run(tmp_path) / "history" / "w1.jsonl"
     lines = file.read_bytes().splitlines(keepends=True)
     file.write_bytes(b"".join(reversed(lines)))
@@ -155,7 +155,7 @@ def test_a_line_told_twice_is_no_history_and_the_order_in_the_file_is_no_matter(
         ({"sent": 499}, "at least 500 messages were delayed"),
     ],
 )
-def test_what_was_no_trial_is_vacuous(tmp_path: Path, changed: dict[str, Any], why: str) -> None:
+def test_run_with_unmet_coverage_is_vacuous(tmp_path: Path, changed: dict[str, Any], why: str) -> None:
     outcome = judged(storm_run(tmp_path, **changed))
     assert outcome.verdict == "VACUOUS"
     assert not outcome.conditions()[why]

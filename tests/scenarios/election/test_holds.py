@@ -1,4 +1,4 @@
-"""Holds against a real server: one taker, lives that end or do not, and whose they are; and what the living give back for the dead."""
+"""Stock holds and the reaper, against a real Redis server."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class Over(Exception):
     pass
 
 
-async def test_one_takes_and_without_a_life_it_has_no_end(port: RedisPort) -> None:
+async def test_hold_is_exclusive_and_never_expires_without_a_ttl(port: RedisPort) -> None:
     holds = Holds(port, "run:")
     assert await holds.take("sku3.u1", "w1/1/1", None)
     assert not await holds.take("sku3.u1", "w2/2/1", LONG_MS)
@@ -35,7 +35,7 @@ async def test_one_takes_and_without_a_life_it_has_no_end(port: RedisPort) -> No
     assert await Holds(port, "another run:").held() == []
 
 
-async def test_with_an_owner_only_his_own_moves_and_without_anybodys_does(port: RedisPort) -> None:
+async def test_owner_check_protects_other_workers_holds(port: RedisPort) -> None:
     holds = Holds(port, "run:")
     await holds.take("sku3.u1", "w1/1/1", None)
     assert not await holds.extend("sku3.u1", LONG_MS, "w2/2/1")
@@ -48,7 +48,7 @@ async def test_with_an_owner_only_his_own_moves_and_without_anybodys_does(port: 
     assert not await holds.extend("sku3.u1", LONG_MS, None)
 
 
-async def test_a_hold_with_a_life_ends_by_itself(port: RedisPort) -> None:
+async def test_hold_with_a_ttl_expires(port: RedisPort) -> None:
     holds = Holds(port, "run:")
     assert await holds.take("sku3.u1", "w1/1/1", 1)
     async with asyncio.timeout(20):
@@ -57,7 +57,7 @@ async def test_a_hold_with_a_life_ends_by_itself(port: RedisPort) -> None:
     assert await holds.owner_of("sku3.u1") == "w2/2/1"
 
 
-async def test_the_living_give_back_what_the_dead_held_and_nothing_else(port: RedisPort, tmp_path: Path) -> None:
+async def test_reaper_releases_only_dead_workers_holds(port: RedisPort, tmp_path: Path) -> None:
     holds = Holds(port, "run:")
     told: asyncio.Queue[dict[str, Any]] = asyncio.Queue()
 
@@ -65,7 +65,7 @@ async def test_the_living_give_back_what_the_dead_held_and_nothing_else(port: Re
         told.put_nowait(args)
         return OK, {}
 
-    await holds.take("sku3.u1", "w1/1/7", None)  # of a life that never had a beat
+    await holds.take("sku3.u1", "w1/1/7", None)  # this owner never had a lease
     await holds.take("sku3.u2", "w2/2/1", None)
     await holds.take("sku3.u3", "w3/3/1", None)
     await holds.beat("w3/3", LONG_MS)

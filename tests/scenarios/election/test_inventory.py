@@ -1,4 +1,4 @@
-"""The stock sells to whoever asks, writes it all down, and says when a unit went while somebody took it."""
+"""The inventory service of lock-leak-crash."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ class Over(Exception):
     pass
 
 
-async def test_what_it_is_told_is_in_the_book_and_what_is_sold_is_not_offered(tmp_path: Path) -> None:
+async def test_requests_are_recorded_and_sold_units_are_not_offered(tmp_path: Path) -> None:
     with pytest.RaisesGroup(Over):
         async with asyncio.TaskGroup() as tasks:
             stock = Inventory(1, 2, Ledger.open(tmp_path / "ledger" / "inventory.jsonl", tasks))

@@ -1,4 +1,4 @@
-"""The writer over a store that answers, refuses or keeps silent as it is told: each has its record, and none is asked twice."""
+"""The election-storm writer against a fake store that responds, rejects or times out."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from scenarios.records import Records
 
 
 class Store:
-    """Raises what is put into `errors`, in turn; None is an answer."""
+    """A fake store that raises the exceptions in `errors` in order. None means success."""
 
     def __init__(self, *errors: Exception | None) -> None:
         self.errors = list(errors)

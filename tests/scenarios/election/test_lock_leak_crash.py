@@ -1,4 +1,4 @@
-"""The incident for real: five units are stranded and shoppers refused, then none."""
+"""End-to-end runs of the lock-leak-crash incident."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ SLUG = "lock-leak-crash"
 
 
 @pytest.mark.slow
-def test_pair_strands_five_units_and_then_none(real_runs: RealRuns) -> None:
+def test_broken_strands_five_units_and_fixed_none(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
     broken, canonical = pair["broken"], pair["canonical"]
     assert (broken["verdict"], canonical["verdict"], canonical["violations"]["count"]) == ("FAIL", "PASS", 0)
@@ -23,7 +23,7 @@ def test_pair_strands_five_units_and_then_none(real_runs: RealRuns) -> None:
 
 
 @pytest.mark.slow
-def test_what_follows_from_the_mechanism_does_follow(real_runs: RealRuns) -> None:
+def test_metamorphic_cases_have_expected_outcomes(real_runs: RealRuns) -> None:
     cases = real_runs.cases(SLUG)
     rules = {name: case["outcome"]["violations"]["by_rule"] for name, case in cases.items()}
     assert rules["TTL without a heartbeat"] == {"sold_twice": 1, "held_twice": 1}

@@ -1,4 +1,4 @@
-"""The oracle of the leaked locks, over records written by hand: each kind of violation, each way of proving nothing."""
+"""Unit tests of the lock-leak-crash oracle on synthetic records."""
 
 from __future__ import annotations
 
@@ -55,9 +55,10 @@ def leak_run(
     hit: bool = True,
     dumped: bool = True,
 ) -> Path:
-    """`heard`: purchase -> the type of its outcome, "" for none; of `told` it is "ok".
+    """Build a run in which w1 crashes at 1 s with five holds, and w2 has a 5 s checkout.
 
-    w1 died at one second with five units, w2 had a checkout of five seconds; `more` lines of the stock besides.
+    `heard` maps purchases to outcome types ("" for none); those in `told` are "ok". `more` extends the inventory's
+    ledger.
     """
     outcomes = dict.fromkeys(told, "ok") | (heard or {})
     params = {"slug": "lock-leak-crash", "variant": "canonical", "toggles": CANONICAL, "seed": 1, "scale": 1.0}
@@ -103,48 +104,48 @@ def judged(run_dir: Path) -> Outcome:
     return judge(load("lock-leak-crash"), run_dir, 1.0)
 
 
-def test_units_that_are_free_again_pass_and_refusals_right_after_the_crash_do_too(tmp_path: Path) -> None:
+def test_released_units_and_rejections_just_after_the_crash_pass(tmp_path: Path) -> None:
     again = [line(4 * S, "held", "sku3.u1", f"{LIVE}/2", "p-7"), line(5 * S, "sold", "sku3.u1", f"{LIVE}/2", "p-7")]
     outcome = judged(leak_run(tmp_path, [refused(2 * S), *again], told=("p-6", "p-7")))
     assert (outcome.verdict, outcome.violations.count) == ("PASS", 0)
     assert (outcome.metrics["sold"], outcome.metrics["refused"]) == (2, 1)
 
 
-def test_a_key_of_somebody_long_dead_is_a_violation_and_one_of_the_living_is_not(tmp_path: Path) -> None:
+def test_leftover_key_is_a_violation_only_if_its_owner_exited(tmp_path: Path) -> None:
     outcome = judged(leak_run(tmp_path, keys=[key("sku3.u1", f"{DEAD}/1"), key("sku5.u2", f"{LIVE}/9")]))
     assert (outcome.verdict, outcome.violations.by_rule) == ("FAIL", {"stranded_unit": 1})
     assert outcome.violations.evidence[0].records == ("ledger/dump.jsonl:1",)
 
 
-def test_a_refusal_counts_while_a_unit_is_stranded_and_not_after_all_are_taken(tmp_path: Path) -> None:
+def test_rejection_counts_only_while_a_unit_is_stranded(tmp_path: Path) -> None:
     taken = [line(6 * S + i, "held", f"sku3.u{i}", f"{LIVE}/{i + 1}") for i in range(1, 6)]
     outcome = judged(leak_run(tmp_path, [refused(3 * S), refused(5 * S), *taken, refused(7 * S)]))
     assert outcome.violations.by_rule == {"refused_for_a_stranded_unit": 1}
 
 
-def test_a_unit_that_was_reaped_strands_nobody(tmp_path: Path) -> None:
+def test_reaped_unit_is_not_stranded(tmp_path: Path) -> None:
     reaped = [line(2 * S, "reaped", f"sku3.u{i}", f"{DEAD}/{i}") for i in range(1, 6)]
     assert judged(leak_run(tmp_path, [*reaped, refused(5 * S)])).verdict == "PASS"
 
 
-def test_two_living_owners_and_two_sales_are_a_violation_each(tmp_path: Path) -> None:
+def test_double_hold_and_double_sale_are_violations(tmp_path: Path) -> None:
     other = [line(4 * S, "held", "sku5.u1", "w3/33/1", "p-7"), line(5 * S, "sold", "sku5.u1", "w3/33/1", "p-7")]
     outcome = judged(leak_run(tmp_path, other, told=("p-6", "p-7")))
     assert outcome.violations.by_rule == {"sold_twice": 1, "held_twice": 1}
 
 
 @pytest.mark.parametrize(("kind", "verdict"), [("fail", "FAIL"), ("info", "FAIL"), ("", "VACUOUS")])
-def test_a_sale_of_which_its_shopper_does_not_know(tmp_path: Path, kind: str, verdict: str) -> None:
+def test_sale_not_confirmed_to_the_shopper_is_a_violation(tmp_path: Path, kind: str, verdict: str) -> None:
     outcome = judged(leak_run(tmp_path, told=(), heard={"p-6": kind}))
     assert (outcome.verdict, outcome.violations.by_rule) == (verdict, {"sale_without_a_buyer": 1} if kind else {})
     assert outcome.conditions()["every purchase has a recorded outcome"] is bool(kind)
 
 
-def test_a_sale_that_nobody_asked_for(tmp_path: Path) -> None:
+def test_unrequested_sale_is_a_violation(tmp_path: Path) -> None:
     assert judged(leak_run(tmp_path, told=())).violations.by_rule == {"sale_without_a_buyer": 1}
 
 
-def test_a_sale_that_is_gone_from_the_book_is_found_by_what_the_shopper_heard(tmp_path: Path) -> None:
+def test_confirmed_sale_missing_from_the_ledger_is_a_violation(tmp_path: Path) -> None:
     outcome = judged(leak_run(tmp_path, told=("p-6", "p-8")))
     assert outcome.violations.by_rule == {"sale_without_a_line": 1}
 
@@ -162,5 +163,5 @@ def test_a_sale_that_is_gone_from_the_book_is_found_by_what_the_shopper_heard(tm
     ],
     ids=["no fault", "four units", "six units", "four seconds", "never ended", "nine asked", "no dump"],
 )
-def test_what_was_no_trial_is_vacuous(tmp_path: Path, changed: dict[str, Any]) -> None:
+def test_run_with_unmet_coverage_is_vacuous(tmp_path: Path, changed: dict[str, Any]) -> None:
     assert judged(leak_run(tmp_path, **changed)).verdict == "VACUOUS"

@@ -1,4 +1,4 @@
-"""The mailer sends what it is told, refuses the past once it was shown the present, and knows what it has sent."""
+"""The mail service of split-brain-scheduler: fencing and its record of sent batches."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def batch(number: int, token: int) -> dict[str, Any]:
     }
 
 
-async def test_a_shown_token_shuts_out_the_past_and_the_same_one_passes_again(tmp_path: Path) -> None:
+async def test_fence_rejects_lower_tokens_and_accepts_equal_ones(tmp_path: Path) -> None:
     fencing = True
     with pytest.RaisesGroup(Over):
         async with asyncio.TaskGroup() as tasks:
@@ -56,8 +56,8 @@ async def test_a_shown_token_shuts_out_the_past_and_the_same_one_passes_again(tm
     ]
 
 
-async def test_what_is_not_durable_is_not_said_to_be_sent(tmp_path: Path) -> None:
-    """A ledger that nobody writes out: whoever asks meanwhile must not take over what a crash would take back."""
+async def test_batch_is_not_reported_sent_until_durable(tmp_path: Path) -> None:
+    """The ledger is never flushed here. A new leader must not rely on a record that a crash could lose."""
     mailer = Mailer(Ledger(tmp_path / "ledger" / "mailer.jsonl"), fencing=lambda: False)
     sending = asyncio.create_task(mailer.execute(batch(0, token=1)))
     await asyncio.sleep(0)

@@ -1,4 +1,4 @@
-"""A worker that charges under locks."""
+"""The payment worker of stale-lock-holder."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ ORDERS = [{"id": f"order-{number}", "cents": 1} for number in range(3)]
 
 
 class Locks:
-    """Free, but for one that is not to be had at first."""
+    """Fake locks that are all free, except for one that is unavailable at first."""
 
     def __init__(self) -> None:
         self.asked: list[str] = []
@@ -37,7 +37,7 @@ class Answers:
 
 
 class HeldBack(Lived):
-    """Whoever is about to charge waits for all others, as under the fault of incident 02."""
+    """Blocks each charge until all others are ready, like the incident's failpoint."""
 
     def __init__(self, *args: Any) -> None:
         super().__init__(*args)
@@ -47,7 +47,7 @@ class HeldBack(Lived):
         await self.all_there.wait()
 
 
-async def test_who_has_no_lock_yet_does_not_wait_for_those_that_have_one(tmp_path: Path) -> None:
+async def test_order_without_a_lock_retries_independently_of_the_others(tmp_path: Path) -> None:
     async with asyncio.TaskGroup() as tasks:
         args = {"orders": ORDERS, "ttl_ms": 1_000.0, "poll_ms": 1.0, "watchdog": "off", "check_before_write": "off"}
         process, locks = HeldBack(tmp_path, args, tasks), Locks()

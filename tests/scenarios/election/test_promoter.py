@@ -1,4 +1,4 @@
-"""Monitors of a real primary and its replica: one alone promotes nobody, two do, and who comes back is told to follow."""
+"""Redis monitors against a real primary and replica: majority promotion and demotion of the old primary."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ async def _is_primary(url: str) -> bool:
 
 
 @pytest.mark.parametrize("detector", ["fixed", "phi"])
-async def test_silence_is_enough_for_two_and_who_comes_back_must_follow(
+async def test_two_monitors_promote_the_replica_and_demote_the_returning_primary(
     tmp_path: Path, pair: Pair, detector: str
 ) -> None:
     primary, replica = pair.group.urls
@@ -76,7 +76,7 @@ async def test_silence_is_enough_for_two_and_who_comes_back_must_follow(
 
     with pytest.RaisesGroup(Over):
         async with asyncio.timeout(30), asyncio.TaskGroup() as tasks:
-            await serve(process.socket_of("m2"), {"opinion": opinion}, tasks)  # m3 is not there at all
+            await serve(process.socket_of("m2"), {"opinion": opinion}, tasks)  # m3 is not running
             promoter = Promoter(cast(Process, process))
             watching = tasks.create_task(promoter.watch())
             pair.processes[0].send_signal(signal.SIGSTOP)

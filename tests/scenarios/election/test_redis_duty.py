@@ -1,4 +1,4 @@
-"""Duty on a primary and its replica, for real: one at a time while there is one primary, two with the same token once there are two."""
+"""The leader lock on a real Redis primary and replica, including split brain."""
 
 from __future__ import annotations
 
@@ -39,8 +39,9 @@ async def duty() -> AsyncIterator[Callable[..., RedisDuty]]:
         await one.close()
 
 
-async def test_one_is_on_duty_and_the_book_is_everybodys(urls: tuple[str, ...], duty: Callable[..., RedisDuty]) -> None:
-    first, second = duty(*urls), duty(*reversed(urls))  # whoever is asked first: the replica says that it is none
+async def test_lock_is_exclusive_and_job_log_is_shared(urls: tuple[str, ...], duty: Callable[..., RedisDuty]) -> None:
+    # the order of servers does not matter, since the replica reports its role
+    first, second = duty(*urls), duty(*reversed(urls))
     assert await first.acquire("s1", LONG_MS) == 1
     assert await second.acquire("s2", LONG_MS) is None
     assert await second.holder() == "s1"
@@ -53,7 +54,7 @@ async def test_one_is_on_duty_and_the_book_is_everybodys(urls: tuple[str, ...], 
 
 
 async def test_two_primaries_hand_out_the_same_token(urls: tuple[str, ...], duty: Callable[..., RedisDuty]) -> None:
-    # Until the replica has it, it is nobody's: so that what follows is about the cut and not about the lag.
+    # Wait for replication, so that the rest of the test depends on the partition and not on lag.
     assert await duty(*urls, replicated=True).acquire("s1", 1) == 1
     replica = RedisPort(urls[1])
     await replica.promote()
@@ -62,15 +63,13 @@ async def test_two_primaries_hand_out_the_same_token(urls: tuple[str, ...], duty
     tokens = []
     for side, owner in ((here, "s2"), (there, "s3")):
         while (token := await side.acquire(owner, LONG_MS)) is None:
-            pass  # the first one's millisecond
+            pass  # wait out the first holder's 1 ms TTL
         tokens.append(token)
     assert tokens == [2, 2]
     assert (await here.holder(), await there.holder()) == ("s2", "s3")
 
 
-async def test_what_must_be_replicated_and_is_not_is_given_back(
-    urls: tuple[str, ...], duty: Callable[..., RedisDuty]
-) -> None:
+async def test_lock_is_released_if_replication_times_out(urls: tuple[str, ...], duty: Callable[..., RedisDuty]) -> None:
     replica = RedisPort(urls[1])
     await replica.promote()
     await replica.close()
@@ -79,6 +78,6 @@ async def test_what_must_be_replicated_and_is_not_is_given_back(
     assert await careful.holder() is None
 
 
-async def test_nobody_who_is_a_primary_is_no_answer(duty: Callable[..., RedisDuty]) -> None:
+async def test_request_fails_without_a_primary(duty: Callable[..., RedisDuty]) -> None:
     with pytest.raises(NoPrimary):
         await duty(NOBODY).acquire("s1", LONG_MS)

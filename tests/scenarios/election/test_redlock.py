@@ -24,7 +24,7 @@ LONG_MS = 600_000
 
 @pytest.fixture
 def processes() -> list[subprocess.Popen[bytes]]:
-    """Of the servers, in their order."""
+    """The server processes, in order."""
     return []
 
 
@@ -67,7 +67,7 @@ async def test_one_holder_at_a_time(locks: list[RedisLock]) -> None:
     assert await lock.holder("order-1") is None
 
 
-async def test_a_minority_is_not_the_lock_and_is_given_back(locks: list[RedisLock]) -> None:
+async def test_minority_grant_fails_and_is_released(locks: list[RedisLock]) -> None:
     for taken in locks[:2]:
         await taken.acquire("order-1", "w1", LONG_MS)
     lock = Redlock(locks)
@@ -78,13 +78,13 @@ async def test_a_minority_is_not_the_lock_and_is_given_back(locks: list[RedisLoc
     assert await lock.acquire("order-1", "w2", LONG_MS) == NO_TOKEN
 
 
-async def test_a_life_that_is_used_up_by_the_asking_is_none(locks: list[RedisLock]) -> None:
+async def test_acquisition_fails_if_it_uses_up_the_ttl(locks: list[RedisLock]) -> None:
     lock = Redlock(locks)
-    assert await lock.acquire("order-1", "w1", 2) is None  # the drift alone is as long
+    assert await lock.acquire("order-1", "w1", 2) is None  # the drift allowance alone exceeds this TTL
 
 
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGSTOP])
-async def test_it_goes_on_without_a_minority(
+async def test_lock_works_with_a_minority_down(
     how: signal.Signals,
     locks: list[RedisLock],
     servers: list[embedded.Server],
@@ -97,7 +97,7 @@ async def test_it_goes_on_without_a_minority(
     assert await early.holder("order-1") == "w1"
     assert await early.acquire("order-1", "w2", LONG_MS) is None
     assert await early.release("order-1", "w1")
-    if how is signal.SIGKILL:  # a new client waits for one that stands still as long as for one that is far away
+    if how is signal.SIGKILL:  # a new client would wait the full connect timeout for a paused server
         late = await Redlock.open([server.url for server in servers], "run:")
         assert await late.acquire("order-1", "w2", LONG_MS) == NO_TOKEN
         await late.close()

@@ -1,4 +1,4 @@
-"""A scheduler on duty: every job in order and in the book; it looks before each, leaves when it is the past, and makes up for the rest."""
+"""The scheduler as leader: job order, the job log, catching up, and stepping down."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from scenarios.kit.process import Process
 from scenarios.lines import now_ns
 from scenarios.records import Records
 
-# All of them are due already, and the day is over: nothing here waits for a time.
+# All jobs are already due and the last slot has ended, so no test sleeps.
 JOBS = [
     {"job": "tick", "slot": 0, "batches": 1, "recipients": 1},
     {"job": "letter", "slot": 0, "batches": 3, "recipients": 10},
@@ -28,7 +28,7 @@ JOBS = [
 
 
 class PlainDuty:
-    """A lock and a book in memory. `silent`: it answers nobody."""
+    """An in-memory leader lock and job log. With `silent`, it does not respond."""
 
     def __init__(self, holder: str) -> None:
         self.on_duty: str | None = holder
@@ -56,7 +56,7 @@ class DirectMailer:
 
 
 class SomeProcess:
-    """`at`: failpoint -> what happens there, once."""
+    """A process stub. `at` maps failpoints to actions that run once."""
 
     name = "s2"
 
@@ -84,7 +84,7 @@ class Scene:
         self.scheduler = Scheduler(cast(Process, self.process), cast(Any, self.duty), caller, now_ns())
 
     async def others(self, job: str, batch: int, token: int = 1) -> None:
-        """What another scheduler had done before."""
+        """Record the batches that another scheduler sent earlier."""
         line = {"job": job, "slot": 0, "batch": batch, "first": 1, "last": 1, "token": token, "caller": "s1"}
         await self.mailer.execute(line)
 
@@ -109,22 +109,23 @@ async def scene(root: Path, fence_on_acquire: str = "on") -> AsyncIterator[Scene
 ALL = [("s2", "letter", 0), ("s2", "letter", 1), ("s2", "letter", 2), ("s2", "tick", 0)]
 
 
-async def test_every_job_once_and_in_the_book(tmp_path: Path) -> None:
+async def test_every_job_runs_once_and_is_logged(tmp_path: Path) -> None:
     async with scene(tmp_path) as it:
         await it.scheduler.lead("me", token=2)
         assert it.sent == ALL
         assert it.duty.book == {"letter@0", "tick@0"}
 
 
-async def test_the_book_knows_jobs_and_the_mailer_knows_batches(tmp_path: Path) -> None:
+async def test_job_log_tracks_jobs_and_mailer_tracks_batches(tmp_path: Path) -> None:
     async with scene(tmp_path / "book", fence_on_acquire="off") as it:
         await it.others("letter", 0)
         it.duty.book.add("tick@0")
         await it.scheduler.lead("me", token=2)
+        # The first batch is resent, because the job log lists only complete jobs.
         assert it.sent == [
             ("s1", "letter", 0),
             *ALL[:3],
-        ]  # the first batch again: in the book there is only what is whole
+        ]
     async with scene(tmp_path / "mailer") as it:
         await it.others("letter", 0)
         await it.others("tick", 0)
@@ -132,25 +133,25 @@ async def test_the_book_knows_jobs_and_the_mailer_knows_batches(tmp_path: Path) 
         assert it.sent == [("s1", "letter", 0), ("s1", "tick", 0), *ALL[1:3]]
 
 
-async def test_who_comes_with_an_older_token_does_nothing(tmp_path: Path) -> None:
+async def test_leader_with_a_stale_token_sends_nothing(tmp_path: Path) -> None:
     async with scene(tmp_path) as it:
         await it.mailer.fence({"token": 7, "caller": "s3"})
         await it.scheduler.lead("me", token=2)
         assert it.sent == []
 
 
-async def test_who_becomes_the_past_in_the_middle_goes_at_the_first_refusal(tmp_path: Path) -> None:
+async def test_leader_fenced_mid_job_stops_at_the_first_rejection(tmp_path: Path) -> None:
     async with scene(tmp_path) as it:
         fence = it.mailer.fence({"token": 7, "caller": "s3"})
         it.process.at["sched.after_check_before_execute"] = lambda: asyncio.ensure_future(fence)
         await it.scheduler.lead("me", token=2)
-        assert it.sent in ([], ALL[:1])  # its first batch and the newer token are under way at once
+        assert it.sent in ([], ALL[:1])  # its first batch races with the newer token
         assert it.duty.book == set()
         assert [line["type"] for line in Records(tmp_path).history("s2")][-1] == "fail"
 
 
 @pytest.mark.parametrize("happens", ["another", "nobody answers"])
-async def test_it_looks_before_every_job(tmp_path: Path, happens: str) -> None:
+async def test_lock_is_checked_before_every_job(tmp_path: Path, happens: str) -> None:
     async with scene(tmp_path) as it:
 
         def lose() -> None:

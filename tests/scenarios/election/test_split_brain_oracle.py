@@ -1,4 +1,4 @@
-"""The oracle of the split brain, over records written by hand: each kind of violation, each way of proving nothing."""
+"""Unit tests of the split-brain-scheduler oracle on synthetic records."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def brain_run(
     sent_ns: int = 11 * S,
     done: bool = True,
 ) -> Path:
-    """s1 stands still from the fourth second on, and sends what it has in its hand when it wakes."""
+    """Build a run in which s1 is paused at 4 s and sends its pending request when it resumes."""
     params = {"slug": "split-brain-scheduler", "variant": "canonical", "toggles": toggles, "seed": 1, "scale": 1.0}
     root.mkdir(parents=True, exist_ok=True)
     (root / "params.json").write_bytes(msgspec.json.encode(params))
@@ -98,7 +98,7 @@ def test_one_leader_after_the_other_passes(tmp_path: Path) -> None:
     assert (outcome.metrics["mails"], outcome.metrics["rejections"], outcome.metrics["callers"]) == (22, 1, 2)
 
 
-def test_every_mail_beyond_the_first_is_a_violation_with_both_lines(tmp_path: Path) -> None:
+def test_each_duplicate_email_is_a_violation_citing_both_records(tmp_path: Path) -> None:
     both = [
         *BY_S1,
         *BY_S3,
@@ -112,18 +112,18 @@ def test_every_mail_beyond_the_first_is_a_violation_with_both_lines(tmp_path: Pa
     assert outcome.violations.evidence[0].records == ("ledger/mailer.jsonl:2", "ledger/mailer.jsonl:5")
 
 
-def test_with_a_lock_that_is_nobodys_the_late_one_alone_is_a_trial(tmp_path: Path) -> None:
+def test_with_wait1_the_late_request_alone_satisfies_coverage(tmp_path: Path) -> None:
     late = [*BY_S1, mail(11 * S, "s1", "tick", 2), *({**line, "mono_ns": line["mono_ns"] + 10 * S} for line in BY_S3)]
     outcome = judged(brain_run(tmp_path, late, toggles={**BROKEN, "replication": "wait1"}))
     assert (outcome.verdict, outcome.violations.by_rule) == ("FAIL", {"mailed_twice": 1})
 
 
-def test_what_was_never_sent_and_what_nobody_wanted_are_violations_too(tmp_path: Path) -> None:
+def test_missing_and_unexpected_email_are_violations(tmp_path: Path) -> None:
     outcome = judged(brain_run(tmp_path, [*BY_S1, *BY_S3[:2], mail(9 * S, "s3", "tick", 9, token=7), LATE]))
     assert outcome.violations.by_rule == {"never_mailed": 10, "strange_mail": 1}
 
 
-def test_what_is_not_sent_yet_is_not_missed_and_proves_nothing(tmp_path: Path) -> None:
+def test_unsent_email_in_an_unfinished_run_is_inconclusive(tmp_path: Path) -> None:
     outcome = judged(brain_run(tmp_path / "late", [*BY_S1, *BY_S3[:2], LATE], done=False))
     assert (outcome.verdict, outcome.violations.count, outcome.conditions()["all schedulers finished"]) == (
         "VACUOUS",
@@ -144,11 +144,12 @@ def test_what_is_not_sent_yet_is_not_missed_and_proves_nothing(tmp_path: Path) -
         {"ledger": [{**line, "caller": "s1"} for line in GOOD]},
         {"sent_ns": 3 * S},
         {"ledger": GOOD[:-1]},
-        {"toggles": BROKEN},  # nobody was interleaved with anybody
+        {"toggles": BROKEN},  # no two leaders alternated
+        # Only s1 interleaved, once.
         {
             "toggles": BROKEN,
             "ledger": [*BY_S1, mail(8 * S, "s2", "tick", 2), LATE, mail(12 * S, "s2", "tick", 5)],
-        },  # but s1, once
+        },
     ],
     ids=[
         "short pause",
@@ -160,5 +161,5 @@ def test_what_is_not_sent_yet_is_not_missed_and_proves_nothing(tmp_path: Path) -
         "a stale holder alone",
     ],
 )
-def test_what_was_no_trial_is_vacuous(tmp_path: Path, changed: dict[str, Any]) -> None:
+def test_run_with_unmet_coverage_is_vacuous(tmp_path: Path, changed: dict[str, Any]) -> None:
     assert judged(brain_run(tmp_path, **changed)).verdict == "VACUOUS"

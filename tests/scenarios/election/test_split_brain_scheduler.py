@@ -1,4 +1,4 @@
-"""The incident for real: a campaign reaches everybody twice, then once."""
+"""End-to-end runs of the split-brain-scheduler incident."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(400)]
 SLUG = "split-brain-scheduler"
 
 
-def test_pair_mails_the_campaign_twice_and_then_once(real_runs: RealRuns) -> None:
+def test_broken_sends_the_newsletter_twice_and_fixed_once(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
     broken, canonical = pair["broken"], pair["canonical"]
     assert (broken["verdict"], canonical["verdict"], canonical["violations"]["count"]) == ("FAIL", "PASS", 0)
@@ -20,7 +20,7 @@ def test_pair_mails_the_campaign_twice_and_then_once(real_runs: RealRuns) -> Non
     assert canonical["metrics"]["rejections"] >= 1
 
 
-def test_what_follows_from_the_mechanism_does_follow(real_runs: RealRuns) -> None:
+def test_metamorphic_cases_have_expected_outcomes(real_runs: RealRuns) -> None:
     cases = real_runs.cases(SLUG)
     rules = {name: case["outcome"]["violations"]["by_rule"] for name, case in cases.items()}
     assert rules["Raft lock without fencing"] == {"mailed_twice": 1}

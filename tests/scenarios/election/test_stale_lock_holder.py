@@ -1,4 +1,4 @@
-"""The incident for real: broken it fails by ten, cured it passes, and it leaves nothing behind."""
+"""End-to-end runs of the stale-lock-holder incident, including backends and process cleanup."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ pytestmark = [pytest.mark.processes, pytest.mark.timeout(180)]
 SLUG = "stale-lock-holder"
 
 
-def test_pair_shows_ten_double_charges_and_then_none(real_runs: RealRuns) -> None:
+def test_broken_has_ten_double_charges_and_fixed_none(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
     broken, canonical = pair["broken"], pair["canonical"]
     assert (broken["verdict"], broken["violations"]["by_rule"]) == ("FAIL", {"duplicate_charge": 10})
@@ -41,10 +41,10 @@ def test_pair_shows_ten_double_charges_and_then_none(real_runs: RealRuns) -> Non
         (("w1", None), ("w2", None), "o1: charged by w1, and again by w2"),
     ],
 )
-def test_a_double_charge_says_whether_a_fence_would_have_helped(
+def test_double_charge_evidence_says_whether_fencing_would_help(
     first: tuple[str, int], again: tuple[str, int], said: str
 ) -> None:
-    """A pause that is over before the next holder charges is no matter of stale tokens."""
+    """If the pause ends before the next holder charges, no token is stale."""
     charged = [
         Line(f"ledger/payd.jsonl:{at}", {"order": "o1", "caller": who, "token": token})
         for at, (who, token) in enumerate((first, again), 1)
@@ -53,7 +53,7 @@ def test_a_double_charge_says_whether_a_fence_would_have_helped(
 
 
 @pytest.mark.slow
-def test_the_commands_about_several_runs_say_what_came_of_them(tmp_path: Path) -> None:
+def test_multi_run_commands_report_their_results(tmp_path: Path) -> None:
     code, pair = faultline("pair", SLUG, "--runs", tmp_path)
     assert (code, pair["good"], pair["same_faults"]) == (0, True, True)
     assert pair["broken"]["seed"] == pair["canonical"]["seed"] != 0
@@ -65,7 +65,7 @@ def test_the_commands_about_several_runs_say_what_came_of_them(tmp_path: Path) -
 
 @pytest.mark.slow
 @needs_etcd
-def test_the_lock_on_an_etcd_that_was_given_does_as_our_own_does(tmp_path: Path) -> None:
+def test_external_etcd_lock_behaves_like_the_built_in_one(tmp_path: Path) -> None:
     with etcd_running(tmp_path) as url:
         for fencing, verdict, code, charges in (("off", "FAIL", 1, 20), ("on", "PASS", 0, 10)):
             settings = ("--set", "lock=raft", "--set", f"fencing={fencing}", "--set", "ttl_ms=2000")
@@ -75,7 +75,7 @@ def test_the_lock_on_an_etcd_that_was_given_does_as_our_own_does(tmp_path: Path)
             assert all(outcome["coverage"].values())
 
 
-def test_a_server_that_does_not_answer_is_the_environments_fault(tmp_path: Path) -> None:
+def test_unresponsive_server_is_an_environment_failure(tmp_path: Path) -> None:
     code, outcome = faultline("run", SLUG, "--backend", "redis=redis://127.0.0.1:1/0", "--runs", tmp_path)
     assert (code, outcome["verdict"]) == (4, "ERROR")
     assert "127.0.0.1:1: connection refused" in outcome["why"]
@@ -91,18 +91,17 @@ ON_ETCD = ("--set", "lock=raft", "--backend", "kv=etcd")
         (signal.SIGKILL, (), 4),
         (signal.SIGTERM, (), 4),
         (signal.SIGINT, (), 4),
-        # three members of an etcd, and the proxies between them, in the place of the Redis server
+        # three etcd members and their proxies replace the Redis server
         pytest.param(signal.SIGKILL, ON_ETCD, 9, marks=needs_etcd),
     ],
 )
-def test_a_runner_that_is_ended_leaves_nothing_behind(
+def test_terminated_runner_leaves_nothing_behind(
     tmp_path: Path, signum: signal.Signals, options: tuple[str, ...], least: int
 ) -> None:
     environment = {name: value for name, value in os.environ.items() if name != "XDG_RUNTIME_DIR"}
     with ExitStack() as stack:
-        base = stack.enter_context(
-            tempfile.TemporaryDirectory(prefix="fl-", dir="/tmp")
-        )  # a short path: there are sockets in it
+        # A short path, because it holds Unix sockets.
+        base = stack.enter_context(tempfile.TemporaryDirectory(prefix="fl-", dir="/tmp"))
         runner = subprocess.Popen(
             [sys.executable, "-P", "-m", "tests.scenarios.until_stopped", str(tmp_path / "runs"), *options],
             cwd=ROOT,

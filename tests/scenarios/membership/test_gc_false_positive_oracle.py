@@ -1,4 +1,4 @@
-"""The oracle of incident 08 over records written by hand."""
+"""Unit tests of the gc-false-positive oracle on synthetic records."""
 
 from __future__ import annotations
 
@@ -56,28 +56,28 @@ def run(
     return judged(run_dir(root, "gc-false-positive", "broken", changed, [], **records))
 
 
-def test_nothing_lost_and_nobody_removed_who_lived(tmp_path: Path) -> None:
+def test_run_without_lost_writes_or_false_removals_passes(tmp_path: Path) -> None:
     assert run(tmp_path, removed=(("db6", 20),)).verdict == "PASS"
 
 
-def test_a_removal_of_a_living_process_and_writes_on_no_disk(tmp_path: Path) -> None:
+def test_false_removal_and_lost_writes_are_violations(tmp_path: Path) -> None:
     outcome = run(tmp_path, lost=("db3-1", "db5-2"), removed=(("db3", 6.1),))
     assert (outcome.verdict, outcome.metrics["false_removals"], outcome.metrics["lost_writes"]) == ("FAIL", 1, 2)
     assert "db1 removed db3" in str(outcome.violations)
 
 
-def test_a_write_that_was_confirmed_after_the_disks_were_read_is_late_and_not_lost(tmp_path: Path) -> None:
+def test_write_acked_after_the_dump_is_not_reported_lost(tmp_path: Path) -> None:
     outcome = run(tmp_path, lost=("db5-2",), read_s=11)
     assert (outcome.verdict, outcome.metrics["lost_writes"]) == ("VACUOUS", 0)
 
 
 @pytest.mark.parametrize("changes", [{"pause_s": 1.2}, {"count": 19}])
-def test_a_short_pause_or_few_writes_prove_nothing(tmp_path: Path, changes: dict) -> None:
+def test_short_pause_or_few_writes_are_inconclusive(tmp_path: Path, changes: dict) -> None:
     assert run(tmp_path, **changes).verdict == "VACUOUS"
 
 
 @pytest.mark.parametrize(("removed_s", "verdict"), [(6.1, "FAIL"), (6.5, "VACUOUS"), (None, "VACUOUS")])
-def test_a_time_out_below_the_pause_that_removes_nobody_in_time_proves_nothing(
+def test_short_timeout_without_a_timely_removal_is_inconclusive(
     tmp_path: Path, removed_s: float | None, verdict: str
 ) -> None:
     removed = () if removed_s is None else (("db3", removed_s),)

@@ -1,4 +1,4 @@
-"""The oracle of incident 10 over records written by hand."""
+"""Unit tests of the local-quorum-divergence oracle on synthetic records."""
 
 from __future__ import annotations
 
@@ -35,32 +35,32 @@ def run(root: Path, held: list[dict], keys: list[str] = KEYS, **toggles: str):
     return judged(run_dir(root, "local-quorum-divergence", "broken", toggles, [], **records))
 
 
-def test_a_key_whose_newest_cell_differs_is_apart(tmp_path: Path) -> None:
+def test_key_whose_newest_cell_differs_is_diverged(tmp_path: Path) -> None:
     outcome = run(tmp_path, disks({"a": (5, "x"), "b": (5, "x"), "c": (5, "x")}, {"a": (5, "x"), "b": (6, "y")}))
     assert (outcome.verdict, outcome.violations.count) == ("FAIL", 2)
     assert "b: x in eu, y in us" in str(outcome.violations)
     assert "c: x in eu, None in us" in str(outcome.violations)
 
 
-def test_one_replica_that_lags_behind_its_own_side_is_no_difference(tmp_path: Path) -> None:
+def test_lagging_replica_within_a_datacenter_is_not_divergence(tmp_path: Path) -> None:
     held = disks({"a": (6, "y")}, {"a": (6, "y")})
     held[1]["cells"] = [["a", "v", 5, "x"]]
     assert run(tmp_path, held).verdict == "PASS"
 
 
-def test_it_was_no_trial_when_little_was_written_alone(tmp_path: Path) -> None:
+def test_few_writes_during_the_partition_are_inconclusive(tmp_path: Path) -> None:
     assert run(tmp_path, disks({}, {}), KEYS[:139]).verdict == "VACUOUS"
 
 
-def test_a_disk_that_nobody_read_leaves_the_verdict_open(tmp_path: Path) -> None:
+def test_missing_dump_is_inconclusive(tmp_path: Path) -> None:
     assert run(tmp_path, disks({"a": (5, "x")}, {"a": (5, "x")}, nodes=5)).verdict == "VACUOUS"
 
 
 @pytest.mark.parametrize("changes", [{"from_ns": 10**9}, {"nodes": 3}], ids=["written just now", "one side unread"])
-def test_what_may_still_come_together_is_not_apart(tmp_path: Path, changes: dict[str, int]) -> None:
+def test_key_that_may_still_be_repaired_is_not_diverged(tmp_path: Path, changes: dict[str, int]) -> None:
     outcome = run(tmp_path, disks(dict.fromkeys(KEYS, (5, "x")), {}, **changes))
     assert (outcome.verdict, outcome.violations.count) == ("VACUOUS", 0)
 
 
-def test_a_measure_that_told_of_nothing_is_no_cure(tmp_path: Path) -> None:
+def test_metric_that_reported_nothing_does_not_confirm_the_fix(tmp_path: Path) -> None:
     assert run(tmp_path, disks({}, {}), inconsistency_metric="on").verdict == "VACUOUS"

@@ -1,4 +1,4 @@
-"""The oracle of incident 09 over records written by hand."""
+"""Unit tests of the seed-bootstrap oracle on synthetic records."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ POWER_S, RANGES = 10.0, 20
 
 
 def supervisor(dark_s: float = 24, gave_up: int = 8, together: int = 8) -> list[dict]:
-    """All stop a second before the power is back, the first comes after `dark_s`, and so many others within two seconds."""
+    """Build a supervisor log: all nodes stop, some restart within 2 s, and the seed restarts after `dark_s`."""
     lines: list[dict] = []
     for number, node in enumerate(NODES):
         back_s = POWER_S + (dark_s if node == "db1" else 0 if number <= together else 3)
@@ -29,7 +29,7 @@ def supervisor(dark_s: float = 24, gave_up: int = 8, together: int = 8) -> list[
 
 
 def history(outage_s: float, served: int = RANGES, rows: int = 500, lost: int = 0, until_s: float = 30) -> list[dict]:
-    """`served`: how many of the ranges once the outage is over; `lost`: so many answers without the value."""
+    """Build probes in which `served` ranges recover after the outage, and `lost` responses lack their value."""
     lines: list[dict] = []
 
     def call(f: str, at_s: float, value: dict, kind: str, answer: dict) -> None:
@@ -75,7 +75,7 @@ def test_nineteen_of_twenty_ranges_are_enough_and_eighteen_are_not(tmp_path: Pat
     assert run(tmp_path / "18", history(3, served=18)).violations.by_rule == {"not_served": 29}
 
 
-def test_a_row_that_is_gone_is_no_recovery(tmp_path: Path) -> None:
+def test_lost_row_is_a_violation(tmp_path: Path) -> None:
     outcome = run(tmp_path, history(3, lost=1, until_s=5))
     assert (outcome.verdict, outcome.violations.by_rule) == ("FAIL", {"lost_row": 8})
 
@@ -90,7 +90,7 @@ def test_a_row_that_is_gone_is_no_recovery(tmp_path: Path) -> None:
     ],
     ids=["the first came too early", "few gave up", "few were there", "nobody was stopped"],
 )
-def test_another_course_proves_nothing(tmp_path: Path, parent: list[dict]) -> None:
+def test_run_with_unmet_coverage_is_vacuous(tmp_path: Path, parent: list[dict]) -> None:
     assert run(tmp_path, history(27), parent).verdict == "VACUOUS"
 
 
@@ -99,11 +99,11 @@ def test_without_a_stop_there_is_no_outage_to_count(tmp_path: Path) -> None:
     assert (outcome.verdict, outcome.violations.count, outcome.metrics["outage_s"]) == ("VACUOUS", 0, 0)
 
 
-def test_who_need_not_give_up_is_not_asked_to(tmp_path: Path) -> None:
+def test_nodes_must_exit_only_if_configured_to(tmp_path: Path) -> None:
     assert run(tmp_path, history(25), supervisor(gave_up=0), on_no_seed="wait").verdict == "FAIL"
 
 
-def test_records_that_lack_something_do_not_pass(tmp_path: Path) -> None:
+def test_incomplete_records_do_not_pass(tmp_path: Path) -> None:
     whole = history(3)
     assert run(tmp_path / "few rows", history(3, rows=499)).verdict == "VACUOUS"
     assert run(tmp_path / "too short", history(3, until_s=3.5)).verdict == "VACUOUS"

@@ -1,4 +1,4 @@
-"""The oracle of incident 12 over records written by hand."""
+"""Unit tests of the one-quorum-stale oracle on synthetic records."""
 
 from __future__ import annotations
 
@@ -17,9 +17,8 @@ STOOD_STILL = [
     {"process": "db1", "event": "stopped", "mono_ns": 10_000},
     {"process": "db1", "event": "continued", "mono_ns": 20_000},
 ]
-BACK = [
-    {"process": "db3", "event": "started", "mono_ns": 800}
-]  # its first life is not in these records: it was dead before
+# Its first run is omitted, because it had already crashed.
+BACK = [{"process": "db3", "event": "started", "mono_ns": 800}]
 
 
 def saved(index: int, at: int, cart: str, version: int, acks: list[str]) -> list[dict]:
@@ -66,15 +65,15 @@ def test_the_newest_version_everywhere_is_a_pass(tmp_path: Path) -> None:
     assert run(tmp_path, lambda number: 2).verdict == "PASS"
 
 
-def test_what_is_saved_while_a_cart_is_opened_may_be_seen_or_not(tmp_path: Path) -> None:
+def test_write_concurrent_with_a_read_may_be_missed(tmp_path: Path) -> None:
     outcome = run(tmp_path, lambda number: 1, second_save_at=11_000)
     assert outcome.violations.count == 0
 
 
 @pytest.mark.parametrize("changes", [{"second_save_at": 6_000}, {"carts_opened": 59}])
-def test_without_the_trouble_or_the_questions_it_was_no_trial(tmp_path: Path, changes: dict) -> None:
+def test_run_without_faults_or_reads_is_inconclusive(tmp_path: Path, changes: dict) -> None:
     assert run(tmp_path, lambda number: 2, **changes).verdict == "VACUOUS"
 
 
-def test_it_was_no_trial_when_the_third_replica_was_there(tmp_path: Path) -> None:
+def test_run_with_the_third_replica_up_is_inconclusive(tmp_path: Path) -> None:
     assert run(tmp_path, lambda number: 2, supervisor=[*STOOD_STILL, *BACK]).verdict == "VACUOUS"

@@ -1,4 +1,4 @@
-"""The oracle of incident 11 over records written by hand."""
+"""Unit tests of the stale-config-read oracle on synthetic records."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def run(root: Path, version_of, confirmed: int = 4_000, asked: int = 10_000, ser
     )
 
 
-def test_a_start_with_less_than_was_confirmed_before_is_stale(tmp_path: Path) -> None:
+def test_read_older_than_a_committed_version_is_stale(tmp_path: Path) -> None:
     outcome = run(tmp_path, lambda number: 1 if number < 3 else 2)
     assert (outcome.verdict, outcome.violations.count) == ("FAIL", 3)
     assert "svc-0 (first endpoint kv5) started with version 1 after version 2 was committed" in str(outcome.violations)
@@ -53,5 +53,5 @@ def test_the_newest_version_is_a_pass(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("changes", [{"confirmed": 500}, {"confirmed": 6_000}, {"asked": 2_000}, {"services": 19}])
-def test_without_the_cut_the_death_or_the_services_it_was_no_trial(tmp_path: Path, changes: dict) -> None:
+def test_run_without_partition_crash_or_services_is_inconclusive(tmp_path: Path, changes: dict) -> None:
     assert run(tmp_path, lambda number: 2, **changes).verdict == "VACUOUS"

@@ -1,4 +1,4 @@
-"""The incident for real: one new page in ten is never asked for, then next to none."""
+"""End-to-end runs of the bloom-skips-urls incident."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ SLUG = "bloom-skips-urls"
 
 
 @pytest.mark.slow
-def test_pair_shows_one_page_in_ten_skipped_and_then_none_of_high_value(real_runs: RealRuns) -> None:
+def test_broken_skips_one_page_in_ten_and_fixed_no_high_value_page(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
     broken, canonical = pair["broken"], pair["canonical"]
     assert (broken["verdict"], canonical["verdict"], canonical["violations"]["count"]) == ("FAIL", "PASS", 0)
-    # Which crawler is ahead moves the 202 of one crawler alone by a few.
+    # A single crawler would skip 202. With two, the count varies slightly with their interleaving.
     assert 190 <= broken["metrics"]["skipped"] <= 215
     assert broken["metrics"]["bits"] == 38_341
     assert broken["metrics"]["error_at_start_percent"] == 5.14
@@ -26,8 +26,8 @@ def test_pair_shows_one_page_in_ten_skipped_and_then_none_of_high_value(real_run
 
 
 @pytest.mark.slow
-def test_what_follows_from_the_mechanism_does_follow(real_runs: RealRuns) -> None:
+def test_metamorphic_cases_have_expected_outcomes(real_runs: RealRuns) -> None:
     cases = real_runs.cases(SLUG)
-    # With the 4 649th of the 5 800 pages that were there before; 16 of them had set no bit.
+    # The alarm fires at the 4,649th of 5,800 preloaded pages, 16 of which had set no new bit.
     assert cases["monitoring only"]["outcome"]["metrics"]["alarm_at_entries"] == 4_633
     assert cases["exact lookup for every positive"]["outcome"]["metrics"]["skipped"] == 0

@@ -1,4 +1,4 @@
-"""The oracle of the broad keys, over records written by hand: each kind of violation, each way of proving nothing."""
+"""Unit tests of the idempotency-key-collision oracle on synthetic records."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def charge(intent: dict[str, Any], at: int) -> dict[str, Any]:
 
 
 def story(key: str) -> tuple[Lines, Lines, Lines]:
-    """Ledger, history and faults of a batch whose keys are made of the fields in `key`; six first answers are lost."""
+    """Build the ledger, history and faults of a batch keyed by the fields in `key`, with six lost responses."""
     ledger: Lines = []
     history: Lines = []
     faults: Lines = []
@@ -78,7 +78,7 @@ def _with(line: dict[str, Any], **value: Any) -> dict[str, Any]:
 
 
 def _refused(lines: Lines) -> Lines:
-    """The first answer becomes a 422."""
+    """Turn the first response into a 422."""
     at = next(number for number, line in enumerate(lines) if line["type"] == "ok")
     return [
         *lines[:at],
@@ -101,7 +101,7 @@ def _refused(lines: Lines) -> Lines:
     ],
     ids=["deleted", "doubled", "refused", "reordered", "another amount"],
 )
-def test_every_change_of_a_cured_run_is_noticed(tmp_path: Path, mutate: Any, by_rule: dict[str, int]) -> None:
+def test_every_mutation_of_a_fixed_run_is_detected(tmp_path: Path, mutate: Any, by_rule: dict[str, int]) -> None:
     found = outcome(tmp_path, *mutate(*story("user op entity")), variant="canonical")
     assert found.violations.by_rule == by_rule
     assert found.verdict == ("FAIL" if by_rule else "PASS")
@@ -110,7 +110,7 @@ def test_every_change_of_a_cured_run_is_noticed(tmp_path: Path, mutate: Any, by_
 @pytest.mark.parametrize(
     ("silences", "verdict", "by_rule"), [(0, "VACUOUS", {}), (3, "VACUOUS", {}), (4, "FAIL", {"outcome_unknown": 1})]
 )
-def test_an_intention_is_lost_to_its_client_once_it_gives_up(
+def test_abandoned_payment_has_an_unknown_outcome(
     tmp_path: Path, silences: int, verdict: str, by_rule: dict[str, int]
 ) -> None:
     ledger, history, faults = story("user op entity")
@@ -136,5 +136,5 @@ def test_an_intention_is_lost_to_its_client_once_it_gives_up(
     ],
     ids=["none eaten", "eaten too early", "not asked again", "not from memory", "no key shared"],
 )
-def test_what_was_no_trial_is_vacuous(tmp_path: Path, mutate: Any) -> None:
+def test_run_with_unmet_coverage_is_vacuous(tmp_path: Path, mutate: Any) -> None:
     assert outcome(tmp_path, *mutate(*story("user batch"))).verdict == "VACUOUS"

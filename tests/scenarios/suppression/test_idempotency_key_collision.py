@@ -1,4 +1,4 @@
-"""The incident for real: 25 payments are reported and never made, then none; and a broad key loses in its own way."""
+"""End-to-end runs of the idempotency-key-collision incident."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ SLUG = "idempotency-key-collision"
 
 
 @pytest.mark.slow
-def test_pair_loses_twenty_five_payments_and_then_none(real_runs: RealRuns) -> None:
+def test_broken_loses_25_payments_and_fixed_none(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
     broken, canonical = pair["broken"], pair["canonical"]
     assert broken["violations"]["by_rule"] == {"silently_lost": 25}
@@ -25,7 +25,7 @@ def test_pair_loses_twenty_five_payments_and_then_none(real_runs: RealRuns) -> N
 
 
 @pytest.mark.slow
-def test_what_follows_from_the_mechanism_does_follow(real_runs: RealRuns) -> None:
+def test_metamorphic_cases_have_expected_outcomes(real_runs: RealRuns) -> None:
     cases = real_runs.cases(SLUG)
     rules = {name: case["outcome"]["violations"]["by_rule"] for name, case in cases.items()}
     assert rules["key from user, amount and recipient"] == {"silently_lost": 5}

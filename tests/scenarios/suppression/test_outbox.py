@@ -1,4 +1,4 @@
-"""An order and its event are there together or not at all; a batch is what is not marked; the stock counts as its toggles say."""
+"""The transactional outbox and the inventory service's deduplication."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from scenarios.suppression.outbox_double_publish.stockkeeper import Stock
 BODY = {"customer": "customer-1", "sku": "sku-7", "units": 1}
 
 
-def test_an_order_that_comes_twice_has_one_event(tmp_path: Path) -> None:
+def test_repeated_order_has_one_event(tmp_path: Path) -> None:
     with closing(Outbox(tmp_path / "db")) as outbox:
         assert outbox.place("order-1", BODY, "e1").line == {"order": "order-1", "event": "e1", **BODY}
         again = outbox.place("order-1", BODY, "e2")
@@ -21,7 +21,7 @@ def test_an_order_that_comes_twice_has_one_event(tmp_path: Path) -> None:
         assert [(row.event, row.body) for row in outbox.pending(5)] == [("e1", BODY)]
 
 
-def test_a_batch_is_the_oldest_that_are_not_marked_and_the_next_life_sees_the_same(tmp_path: Path) -> None:
+def test_batch_is_the_oldest_unmarked_rows_even_after_a_restart(tmp_path: Path) -> None:
     with closing(Outbox(tmp_path / "db")) as outbox:
         for number in range(7):
             outbox.place(f"order-{number}", BODY, f"e{number}")
@@ -43,30 +43,30 @@ def test_a_batch_is_the_oldest_that_are_not_marked_and_the_next_life_sees_the_sa
         (True, {"in_memory": True}, [9, None, 8]),
     ],
 )
-def test_what_the_stock_takes_for_the_same_event(
+def test_deduplication_key_determines_what_is_a_duplicate(
     tmp_path: Path, dedup: bool, options: dict[str, bool], left: list[int | None]
 ) -> None:
-    """One event, the same once more, and another order with the same content."""
+    """Deliver an event, its duplicate, and a different order with the same payload."""
     with closing(Stock(tmp_path / "db", 10, **options)) as stock:
         assert [_left(stock, event, dedup=dedup) for event in ("e1", "e1", "e2")] == left
 
 
 @pytest.mark.parametrize(("in_memory", "left"), [(False, None), (True, 8)])
-def test_what_a_second_life_remembers(tmp_path: Path, in_memory: bool, left: int | None) -> None:
+def test_deduplication_state_after_a_restart(tmp_path: Path, in_memory: bool, left: int | None) -> None:
     with closing(Stock(tmp_path / "db", 10, in_memory=in_memory)) as stock:
         _left(stock, "e1", dedup=True)
     with closing(Stock(tmp_path / "db", 10, in_memory=in_memory)) as stock:
         assert _left(stock, "e1", dedup=True) == left
 
 
-def test_who_begins_to_deduplicate_has_a_past_to_compare_with(tmp_path: Path) -> None:
+def test_enabling_deduplication_recognizes_earlier_events(tmp_path: Path) -> None:
     with closing(Stock(tmp_path / "db", 10)) as stock:
         assert _left(stock, "e1", dedup=False) == 9
         assert _left(stock, "e1", dedup=True) is None
 
 
 def _left(stock: Stock, event: str, *, dedup: bool) -> int | None:
-    """In stock after one more event; None when it was dropped."""
+    """Apply an event and return the remaining stock, or None if the event was dropped."""
     entry = stock.take(event, BODY, "m-1", dedup=dedup)
     assert (entry.kind == "dropped") == (entry.row == 0)
     return entry.line.get("stock")

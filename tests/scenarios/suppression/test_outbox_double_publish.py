@@ -1,4 +1,4 @@
-"""The incident for real: six units too many, then none; on our brokers and on real ones."""
+"""End-to-end runs of the outbox-double-publish incident, on built-in and real brokers."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ SLUG = "outbox-double-publish"
 
 
 @pytest.mark.slow
-def test_pair_shows_six_units_too_many_and_then_none(real_runs: RealRuns) -> None:
+def test_broken_applies_six_duplicates_and_fixed_none(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
     broken, canonical = pair["broken"], pair["canonical"]
     assert (broken["verdict"], broken["violations"]["by_rule"]) == ("FAIL", {"counted_twice": 6})
@@ -33,7 +33,7 @@ def test_mosquitto_shows_the_same(tmp_path: Path) -> None:
         )
         rules = outcome["violations"]["by_rule"]
         assert (code, rules["counted_twice"]) == (1, 5)
-        assert rules["never_counted"] >= 1  # what the dead client library held
+        assert rules["never_counted"] >= 1  # messages buffered in the crashed client library
 
 
 @pytest.mark.slow
@@ -48,7 +48,7 @@ def test_redis_shows_the_same(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 @pytest.mark.timeout(400)
-def test_what_follows_from_the_mechanism_does_follow(real_runs: RealRuns) -> None:
+def test_metamorphic_cases_have_expected_outcomes(real_runs: RealRuns) -> None:
     found = {name: case["outcome"]["violations"]["by_rule"] for name, case in real_runs.cases(SLUG).items()}
     assert found["QoS 2"]["counted_twice"] == 5
     assert found["in-memory deduplication"] == {"counted_twice": 1}

@@ -1,4 +1,4 @@
-"""The oracle of the outbox, over records written by hand: each kind of violation, each way of proving nothing."""
+"""Unit tests of the outbox-double-publish oracle on synthetic records."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def outbox_run(
     wanted: int = 7,
     done: bool = True,
 ) -> Path:
-    """The relay dies at 100 and the inventory at 200, each after its last word."""
+    """Build a run in which the relay crashes at 100 and the inventory at 200, each after its last trace event."""
     params = {
         "slug": "outbox-double-publish",
         "variant": "broken",
@@ -86,7 +86,7 @@ def judged(run_dir: Path) -> Outcome:
     return judge(load("outbox-double-publish"), run_dir, 1.0)
 
 
-def test_a_batch_and_one_counted_twice_are_six_with_their_lines(tmp_path: Path) -> None:
+def test_six_duplicates_are_reported_with_their_records(tmp_path: Path) -> None:
     outcome = judged(outbox_run(tmp_path, TWICE))
     assert (outcome.verdict, outcome.violations.by_rule) == ("FAIL", {"counted_twice": 6})
     assert outcome.violations.evidence[0].records == ("ledger/inventory.jsonl:1", "ledger/inventory.jsonl:6")
@@ -114,7 +114,7 @@ def test_a_changed_ledger_is_a_changed_verdict(
     assert (outcome.verdict, outcome.violations.by_rule) == ("FAIL" if rules else "PASS", rules)
 
 
-def test_what_is_not_counted_yet_is_not_lost_and_proves_nothing(tmp_path: Path) -> None:
+def test_unapplied_event_in_an_unfinished_run_is_inconclusive(tmp_path: Path) -> None:
     outcome = judged(outbox_run(tmp_path / "late", CURED[:-1], toggles={"consumer_dedup": "on"}, done=False))
     assert (outcome.verdict, outcome.violations.count) == ("VACUOUS", 0)
     assert outcome.conditions()["the relay and the consumer finished processing"] is False
@@ -140,15 +140,15 @@ def test_what_is_not_counted_yet_is_not_lost_and_proves_nothing(tmp_path: Path) 
         "nothing to do",
     ],
 )
-def test_what_was_no_trial_is_vacuous(tmp_path: Path, changed: dict[str, Any]) -> None:
+def test_run_with_unmet_coverage_is_vacuous(tmp_path: Path, changed: dict[str, Any]) -> None:
     assert judged(outbox_run(tmp_path, TWICE, **changed)).verdict == "VACUOUS"
 
 
-def test_what_did_not_come_again_tried_nobody(tmp_path: Path) -> None:
+def test_run_without_redelivery_is_inconclusive(tmp_path: Path) -> None:
     once = [("decremented", event) for event in EVENTS]
     assert judged(outbox_run(tmp_path / "broken", once)).verdict == "VACUOUS"
     assert judged(outbox_run(tmp_path / "canonical", once, toggles={"consumer_dedup": "on"})).verdict == "VACUOUS"
-    # Of QoS 2 nothing is due but the batch; marked first, nothing but what the consumer had not acknowledged.
+    # With QoS 2, only the batch is redelivered. With mark-first, only the consumer's unacknowledged event is.
     assert judged(outbox_run(tmp_path / "qos2", [*TWICE[:11], TWICE[12]], toggles={"qos": "2"})).verdict == "FAIL"
     assert (
         judged(outbox_run(tmp_path / "before", [*once, ("decremented", "e6")], toggles={"mark": "before"})).verdict

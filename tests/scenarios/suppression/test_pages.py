@@ -18,5 +18,5 @@ def test_every_new_page_is_linked_and_neighbours_share_links() -> None:
     assert hubs([]) == {}
 
 
-def test_the_picture_has_room_for_the_whole_address_of_a_hub() -> None:
+def test_hub_url_fits_in_the_view() -> None:
     assert max(map(len, hubs([{"url": address(HISTORY + i)} for i in range(2_000)]))) <= NAME_CELLS_MAX

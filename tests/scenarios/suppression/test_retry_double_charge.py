@@ -1,4 +1,4 @@
-"""The incident for real: fifteen customers are charged twice, then none; each part of the cure is needed."""
+"""End-to-end runs of the retry-double-charge incident."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ SLUG = "retry-double-charge"
 
 
 @pytest.mark.slow
-def test_pair_charges_fifteen_twice_and_then_none(real_runs: RealRuns) -> None:
+def test_broken_charges_fifteen_twice_and_fixed_none(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
     broken, canonical = pair["broken"], pair["canonical"]
     assert broken["violations"]["by_rule"] == {"double_charge": 15}
@@ -25,7 +25,7 @@ def test_pair_charges_fifteen_twice_and_then_none(real_runs: RealRuns) -> None:
 
 
 @pytest.mark.slow
-def test_what_follows_from_the_mechanism_does_follow(real_runs: RealRuns) -> None:
+def test_metamorphic_cases_have_expected_outcomes(real_runs: RealRuns) -> None:
     cases = real_runs.cases(SLUG)
     rules = {name: case["outcome"]["violations"]["by_rule"] for name, case in cases.items()}
     assert rules["check then insert"] == rules["unique constraint in a separate transaction"] == {"double_charge": 5}

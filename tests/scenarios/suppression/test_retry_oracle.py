@@ -1,4 +1,4 @@
-"""The oracle of the double charges, over records written by hand: each kind of violation, each way of proving nothing."""
+"""Unit tests of the retry-double-charge oracle on synthetic records."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.scenarios.hand_made import Lines, judged, run_dir
 PAYMENTS = [f"p-{number:02}" for number in range(1, 41)]
 EATEN = [f"p-{number:02}" for number in range(3, 40, 4)]
 SLOW = ["p-01", "p-02", "p-04", "p-06", "p-08"]
-FIRST, AGAIN = 10_000, 20_000  # moments: of a first attempt, of a second
+FIRST, AGAIN = 10_000, 20_000  # times of the first and second attempts
 
 
 def charge(payment: str, request: int, at: int) -> dict[str, Any]:
@@ -32,7 +32,7 @@ def asked(index: int, at: int, kind: str, payment: str, **value: Any) -> dict[st
 
 
 def hits() -> Lines:
-    """Answers are eaten a little after the charge; slow ones are delayed at once."""
+    """Build fault records: responses are dropped just after the charge, and slow requests are delayed on arrival."""
     eaten = [
         {"step": 0, "do": "drop_response", "phase": "hit", "value": payment, "mono_ns": FIRST + 500}
         for payment in EATEN
@@ -41,7 +41,7 @@ def hits() -> Lines:
 
 
 def story(*, cured: bool) -> tuple[Lines, Lines]:
-    """Ledger and history: first attempts of all, silence for fifteen, which are asked for again; `cured`: those are replays."""
+    """Build a ledger and a history in which 15 payments time out and are retried. With `cured`, retries are replays."""
     ledger: Lines = []
     history: Lines = []
     for number, payment in enumerate(PAYMENTS, 1):
@@ -88,11 +88,11 @@ def test_replays_pass(tmp_path: Path) -> None:
         ),
         (lambda ledger, history: ([*ledger, ledger[0]], history), {"double_charge": 1}),
         (lambda ledger, history: ([*ledger, charge("p-99", 200, 1)], history), {"strange_charge": 1}),
-        (lambda ledger, history: (list(reversed(ledger)), history), {}),  # in another order it is the same money
+        (lambda ledger, history: (list(reversed(ledger)), history), {}),  # ledger order does not matter
     ],
     ids=["deleted", "doubled", "strange", "reordered"],
 )
-def test_every_change_of_a_cured_run_is_noticed(tmp_path: Path, mutate: Any, by_rule: dict[str, int]) -> None:
+def test_every_mutation_of_a_fixed_run_is_detected(tmp_path: Path, mutate: Any, by_rule: dict[str, int]) -> None:
     found = outcome(tmp_path, *mutate(*story(cured=True)), variant="canonical")
     assert found.violations.by_rule == by_rule
     assert found.verdict == ("FAIL" if by_rule else "PASS")
@@ -110,19 +110,20 @@ def _silences(count: int) -> Lines:
 
 
 @pytest.mark.parametrize("silences", [0, 3])
-def test_a_payment_that_is_still_asked_for_is_not_wrong_and_proves_nothing(tmp_path: Path, silences: int) -> None:
+def test_payment_still_being_retried_is_inconclusive(tmp_path: Path, silences: int) -> None:
     ledger, history = story(cured=True)
     found = outcome(tmp_path / "cured", ledger, _unanswered(history) + _silences(silences), variant="canonical")
     assert (found.verdict, found.violations.count, found.conditions()[UNFINISHED]) == ("VACUOUS", 0, False)
     ledger, history = story(cured=False)
     found = outcome(tmp_path / "broken", ledger, _unanswered(history) + _silences(silences), retries="3")
+    # Ending early does not excuse a violation.
     assert (found.verdict, found.violations.by_rule) == (
         "FAIL",
         {"double_charge": 15},
-    )  # that it ended too soon excuses nothing
+    )
 
 
-def test_who_gave_up_will_never_know(tmp_path: Path) -> None:
+def test_abandoned_payment_has_an_unknown_outcome(tmp_path: Path) -> None:
     ledger, history = story(cured=True)
     found = outcome(tmp_path, ledger, _unanswered(history) + _silences(4), variant="canonical")
     assert (found.verdict, found.violations.by_rule, found.conditions()[UNFINISHED]) == (
@@ -132,7 +133,7 @@ def test_who_gave_up_will_never_know(tmp_path: Path) -> None:
     )
 
 
-def test_to_be_told_to_wait_is_no_answer_and_to_be_told_no_is_one(tmp_path: Path) -> None:
+def test_busy_response_is_not_final_but_a_rejection_is(tmp_path: Path) -> None:
     ledger, history = story(cured=True)
     for status, verdict in ((409, "VACUOUS"), (422, "FAIL")):
         told = asked(5, AGAIN, "fail", "p-05", status=status)
@@ -147,35 +148,35 @@ def _without(do: str) -> Lines:
 
 
 @pytest.mark.parametrize("faults", [[], _without("drop_response"), _without("delay"), hits()[1:]])
-def test_without_its_faults_it_proves_nothing(tmp_path: Path, faults: Lines) -> None:
+def test_run_without_faults_is_inconclusive(tmp_path: Path, faults: Lines) -> None:
     assert outcome(tmp_path, *story(cured=False), faults=faults).verdict == "VACUOUS"
 
 
-def test_answers_that_were_eaten_before_the_charge_prove_nothing(tmp_path: Path) -> None:
+def test_responses_dropped_before_the_charge_are_inconclusive(tmp_path: Path) -> None:
     early = [{**line, "mono_ns": FIRST} if line["do"] == "drop_response" else line for line in hits()]
     assert outcome(tmp_path, *story(cured=False), faults=early).verdict == "VACUOUS"
 
 
-def test_attempts_that_did_not_overlap_prove_nothing(tmp_path: Path) -> None:
+def test_attempts_without_overlap_are_inconclusive(tmp_path: Path) -> None:
     ledger, history = story(cured=False)
     ledger = [{**line, "mono_ns": FIRST + 700} if line["mono_ns"] == AGAIN + 500 else line for line in ledger]
     assert outcome(tmp_path, ledger, history).verdict == "VACUOUS"
 
 
-def test_a_cure_without_replays_was_not_tried(tmp_path: Path) -> None:
+def test_fix_without_replays_is_inconclusive(tmp_path: Path) -> None:
     ledger, history = story(cured=True)
     history = [{**line, "value": {**line["value"], "replayed": False}} for line in history]
     assert outcome(tmp_path, ledger, history, variant="canonical").verdict == "VACUOUS"
 
 
 @pytest.mark.parametrize(("silent", "verdict"), [(True, "PASS"), (False, "VACUOUS")])
-def test_a_crash_counts_if_nobody_had_heard(tmp_path: Path, silent: bool, verdict: str) -> None:
+def test_crash_counts_only_before_the_response(tmp_path: Path, silent: bool, verdict: str) -> None:
     ledger = [charge(payment, number, number) for number, payment in enumerate(PAYMENTS, 1)]
     oks = [asked(number, 100 + number, "ok", payment) for number, payment in enumerate(PAYMENTS, 1)]
     history = [asked(3, 3, "info", "p-03"), *oks] if silent else oks
     dead = [{"mono_ns": 3, "event": "exited", "process": "payd", "status": -9}]  # between the third line and the fourth
     workload = [{"id": payment, "cents": 1} for payment in PAYMENTS]
-    # The ledger's own stamps are its sequence here: see `run_dirs.write_ledger`.
+    # Here, the ledger's timestamps are its sequence numbers: see `run_dirs.write_ledger`.
     ledger = [{**line, "mono_ns": number} for number, line in enumerate(ledger)]
     root = run_dir(
         tmp_path,

@@ -1,4 +1,4 @@
-"""Run directories of 2pc-in-doubt, written by hand: times in milliseconds, the coordinator dead from 1000 to 9000."""
+"""Synthetic run directories for 2pc-in-doubt. Times are in ms; the coordinator is down from 1000 to 9000."""
 
 from __future__ import annotations
 
@@ -44,12 +44,12 @@ def _line(kind: str, txn: str, at_ms: float, sign: int) -> dict[str, Any]:
 
 
 def both(line: Any, *args: Any, **more: Any) -> dict[str, list[dict[str, Any]]]:
-    """The same line at either bank, at the same time."""
+    """Build the same record for both banks, at the same time."""
     return {bank: [line(*args, sign, **more)] for bank, sign in (("banka", -1), ("bankb", 1))}
 
 
 def resolved(at_ms: float, kind: str = "aborted") -> dict[str, list[dict[str, Any]]]:
-    """Five transfers, promised at 900 and resolved then; one that came before, one that came after, and one that was refused."""
+    """Build five transfers prepared at 900 and later resolved, plus an earlier, a later and a rejected one."""
     lines: dict[str, list[dict[str, Any]]] = {"banka": [], "bankb": []}
     for bank, sign in (("banka", -1), ("bankb", 1)):
         lines[bank] += [prepared("t8", 100, sign), ended("t8", 101, sign, "committed")]
@@ -68,7 +68,7 @@ def judged(
     kill_point: str = "all_votes_yes",
     end_ms: float = 20_000,
 ) -> Judgement:
-    """`told`: transfer -> what its customer heard. `end_ms`: when the runner ended the run."""
+    """Run the oracle. `told` maps transfers to the customers' outcomes, and `end_ms` is the end of the run."""
     params = Params("2pc-in-doubt", "broken", {"protocol": "two-phase", "kill_point": kill_point}, 1, scale)
     root.mkdir(parents=True, exist_ok=True)
     (root / "params.json").write_bytes(msgspec.json.encode(params))
@@ -90,7 +90,7 @@ def judged(
 
 
 def rules(judgement: Judgement) -> dict[str, int]:
-    """Rule -> violations."""
+    """Return the violations by rule."""
     found: dict[str, int] = {}
     for evidence in judgement.violations:
         found[evidence.rule] = found.get(evidence.rule, 0) + 1

@@ -1,4 +1,4 @@
-"""What each variant and each half of the cure does is told apart by the rules that it breaks, not by FAIL alone."""
+"""End-to-end runs of 2pc-in-doubt, which check the specific rules that each variant violates."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ SLUG = "2pc-in-doubt"
 IN_DOUBT = 5
 
 
-def test_until_the_coordinator_is_back_nobody_pays_and_few_move(real_runs: RealRuns) -> None:
+def test_coordinator_outage_blocks_transfers_and_most_local_moves(real_runs: RealRuns) -> None:
     broken, canonical = (real_runs.pair(SLUG)[variant] for variant in ("broken", "canonical"))
     assert broken["violations"]["by_rule"].keys() == {"in_doubt"}
     assert broken["metrics"]["longest_in_doubt_ms"] > 8_000
@@ -29,7 +29,7 @@ def test_until_the_coordinator_is_back_nobody_pays_and_few_move(real_runs: RealR
     assert canonical["metrics"]["committed"] > 2 * broken["metrics"]["committed"]
 
 
-def test_wrong_guesses_tear_and_keep_nobody_waiting(real_runs: RealRuns) -> None:
+def test_wrong_guesses_tear_transfers_without_blocking(real_runs: RealRuns) -> None:
     rules = {name: case["outcome"]["violations"]["by_rule"] for name, case in real_runs.cases(SLUG).items()}
     assert rules["heuristic abort after the decision"] == {"torn": IN_DOUBT, "sum": 1}
     assert rules["standby without the log, crash after the decision"] == {"torn": IN_DOUBT, "sum": 1}
@@ -37,8 +37,8 @@ def test_wrong_guesses_tear_and_keep_nobody_waiting(real_runs: RealRuns) -> None
     assert rules["replicated log without a standby"].keys() == rules["shorter lock wait timeout"].keys() == {"in_doubt"}
 
 
-async def test_a_leader_of_the_store_that_stands_still_holds_up_no_decision_for_long(tmp_path: Path) -> None:
-    """Once the transfers of the dead coordinator are settled, the store's own leader stands still for longer than one may be in doubt."""
+async def test_paused_raft_leader_does_not_delay_decisions_for_long(tmp_path: Path) -> None:
+    """After the crashed coordinator's transfers are resolved, the Raft leader pauses beyond the in-doubt limit."""
     session = await RunSession.open(RunRequest(SLUG, RunOptions("canonical", seed=5), str(tmp_path)))
     run = await watch(session, lambda run: sum(mark.event == "txn.settled" for mark in run.marks) >= IN_DOUBT)
     roles = [line for node in ("kv1", "kv2", "kv3") for line in Records(session.run_dir).trace(node, "raft.role")]
@@ -51,7 +51,7 @@ async def test_a_leader_of_the_store_that_stands_still_holds_up_no_decision_for_
 
 
 @needs_etcd
-def test_decisions_in_an_etcd_that_is_installed_are_found_as_soon(tmp_path: Path) -> None:
+def test_recovery_is_as_fast_with_decisions_in_etcd(tmp_path: Path) -> None:
     code, outcome = faultline("run", SLUG, "--variant", "canonical", "--backend", "kv=etcd", "--runs", tmp_path)
     assert (code, outcome["verdict"]) == (0, "PASS"), outcome
     assert all(outcome["coverage"].values())

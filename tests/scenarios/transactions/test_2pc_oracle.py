@@ -1,4 +1,4 @@
-"""The oracle over records with known violations: each rule goes red for what it is there for, and for nothing else."""
+"""Unit tests of the 2pc-in-doubt oracle on synthetic records."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def test_five_in_doubt_for_eight_seconds_are_five_violations(tmp_path: Path) -> 
     assert judgement.metrics["longest_in_doubt_ms"] == 8_100
 
 
-def test_what_is_settled_in_time_is_none(tmp_path: Path) -> None:
+def test_transfers_resolved_in_time_pass(tmp_path: Path) -> None:
     judgement = judged(tmp_path, resolved(2_900))
     assert rules(judgement) == {}
     assert all(judgement.coverage.values())
@@ -46,9 +46,7 @@ CUT_SHORT = "no transfer was interrupted by the end of the run"
 
 
 @pytest.mark.parametrize(("end_ms", "found"), [(11_701, {"in_doubt": 1}), (11_700, {"in_doubt": 1}), (11_699, {})])
-def test_a_promise_without_an_outcome_is_one_once_it_is_too_late(
-    tmp_path: Path, end_ms: float, found: dict[str, int]
-) -> None:
+def test_unresolved_transfer_is_a_violation_once_overdue(tmp_path: Path, end_ms: float, found: dict[str, int]) -> None:
     lines = resolved(1_500)
     lines["banka"].append(prepared("t9", 9_700, -1))
     judgement = judged(tmp_path, lines, end_ms=end_ms)
@@ -59,7 +57,7 @@ def test_a_promise_without_an_outcome_is_one_once_it_is_too_late(
 def test_a_commit_that_is_on_its_way_when_the_run_ends_is_not_missing(
     tmp_path: Path, end_ms: float, found: dict[str, int]
 ) -> None:
-    """Decided, told to the customer and to one bank: the other one hears of it a moment later, if it may."""
+    """The customer and one bank have the decision, and the other bank would receive it a moment later."""
     lines = resolved(1_500)
     lines["banka"] += [prepared("t9", 9_700, -1), ended("t9", 9_750, -1, "committed")]
     lines["bankb"].append(prepared("t9", 9_700, 1))
@@ -96,7 +94,7 @@ def test_between_two_commits_nothing_is_missing_yet(tmp_path: Path) -> None:
     ("told", "broken"),
     [({"t1": "ok"}, 1), ({"t1": "fail"}, 0), ({"t1": "info"}, 0), ({"t6": "fail"}, 1), ({"t6": "ok"}, 0)],
 )
-def test_a_customer_is_told_what_happened(tmp_path: Path, told: dict[str, str], broken: int) -> None:
+def test_reported_outcome_must_match_the_ledgers(tmp_path: Path, told: dict[str, str], broken: int) -> None:
     assert rules(judged(tmp_path, resolved(1_500), told)).get("word", 0) == broken
 
 
@@ -104,18 +102,18 @@ def test_a_customer_is_told_what_happened(tmp_path: Path, told: dict[str, str], 
     ("bank", "line"),
     [
         ("banka", ended("t6", 9_502, -1, "committed")),  # twice
-        ("banka", ended("t99", 9_502, -1, "committed")),  # nobody asked
+        ("banka", ended("t99", 9_502, -1, "committed")),  # never requested
         ("banka", {**ended("t9", 9_502, -1, "committed"), "account": "A2"}),  # another account
-        ("banka", {**ended("t9", 9_502, -1, "committed"), "cents": -CENTS - 1}),  # another sum
+        ("banka", {**ended("t9", 9_502, -1, "committed"), "cents": -CENTS - 1}),  # another amount
     ],
 )
-def test_what_nobody_asked_for_is_strange(tmp_path: Path, bank: str, line: dict[str, Any]) -> None:
+def test_unrequested_change_is_a_violation(tmp_path: Path, bank: str, line: dict[str, Any]) -> None:
     lines = resolved(1_500)
     lines[bank].append(line)
     assert rules(judged(tmp_path, lines))["strange"] == 1
 
 
-def test_without_transfers_before_it_is_no_trial(tmp_path: Path) -> None:
+def test_run_without_transfers_before_the_crash_is_inconclusive(tmp_path: Path) -> None:
     lines = {bank: [line for line in ledger if line["txn"] != "t8"] for bank, ledger in resolved(9_000).items()}
     assert not judged(tmp_path, lines).coverage["transfers succeeded before the crash"]
 
@@ -134,7 +132,7 @@ def test_a_saga_may_be_half_done_for_a_while_and_no_longer(tmp_path: Path) -> No
     assert lacking.violations[0].text.endswith("at the end of the run")
 
 
-def test_a_debit_that_is_given_back_leaves_nothing(tmp_path: Path) -> None:
+def test_reversed_debit_leaves_no_violation(tmp_path: Path) -> None:
     lines = resolved(1_500)
     lines["banka"] += [stepped("t9", 9_700, -1, "take"), stepped("t9", 9_800, 1, "give_back")]
     lines["bankb"].append(refused("t9", 9_750, 1))
@@ -142,7 +140,7 @@ def test_a_debit_that_is_given_back_leaves_nothing(tmp_path: Path) -> None:
     assert rules(judged(tmp_path, lines, {"t9": "ok"})) == {"word": 1}
 
 
-def test_four_in_doubt_are_no_trial(tmp_path: Path) -> None:
+def test_four_open_transfers_are_inconclusive(tmp_path: Path) -> None:
     lines = resolved(9_000)
     for bank in lines:
         lines[bank] = [line for line in lines[bank] if line["txn"] != "t1"]
@@ -152,11 +150,11 @@ def test_four_in_doubt_are_no_trial(tmp_path: Path) -> None:
     ]
 
 
-def test_without_transfers_after_it_was_back_it_is_no_trial(tmp_path: Path) -> None:
+def test_run_without_transfers_after_the_restart_is_inconclusive(tmp_path: Path) -> None:
     lines = {bank: [line for line in ledger if line["txn"] != "t6"] for bank, ledger in resolved(9_000).items()}
     assert not judged(tmp_path, lines).coverage["transfers resumed after the coordinator restarted"]
 
 
-def test_nothing_at_all_is_no_trial(tmp_path: Path) -> None:
+def test_empty_run_is_inconclusive(tmp_path: Path) -> None:
     judgement = judged(tmp_path, both(prepared, "t1", BACK + 1))
     assert not any(judgement.coverage.values())

@@ -1,4 +1,4 @@
-"""A bank over its book and its ledger: who waits for whom, what a kill kept from the ledger, and what giving up does."""
+"""The bank service: lock waits, ledger recovery after a crash, and heuristic aborts."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def kinds(root: Path) -> list[tuple[str, str | None]]:
     return [(line["kind"], line.get("txn")) for line in Records(root).ledger("banka")]
 
 
-async def test_who_waits_for_an_account_gets_it_when_it_is_free(tmp_path: Path) -> None:
+async def test_waiter_gets_the_account_when_it_is_unlocked(tmp_path: Path) -> None:
     async with a_bank(tmp_path) as (bank, book):
         assert (await bank.prepare(prepare("t1")))[0] == OK
         second = asyncio.create_task(bank.prepare(prepare("t2")))
@@ -62,17 +62,17 @@ async def test_who_waits_for_an_account_gets_it_when_it_is_free(tmp_path: Path) 
     ]
 
 
-async def test_who_waits_too_long_goes(tmp_path: Path) -> None:
+async def test_lock_wait_times_out(tmp_path: Path) -> None:
     async with a_bank(tmp_path, SOON_S) as (bank, _):
         await bank.prepare(prepare("t1"))
         assert (await bank.prepare(prepare("t2")))[0] == NO
         assert await bank.move({"txn": "m1", "source": "A1", "target": "A2", "cents": 5}) == (BUSY, {"holder": "t1"})
-        assert (await bank.prepare(prepare("t2")))[0] == NO  # asked again, it votes the same
+        assert (await bank.prepare(prepare("t2")))[0] == NO  # a repeated request gets the same vote
         assert (await bank.in_doubt({}))[1] == {"txns": ["t1"]}
     assert kinds(tmp_path) == [("opened", None), ("prepared", "t1"), ("refused", "t2"), ("blocked", "m1")]
 
 
-async def test_what_was_aborted_while_it_waited_is_not_promised(tmp_path: Path) -> None:
+async def test_transfer_aborted_while_waiting_is_not_prepared(tmp_path: Path) -> None:
     async with a_bank(tmp_path) as (bank, book):
         await bank.prepare(prepare("t1"))
         late = asyncio.create_task(bank.prepare(prepare("t2")))
@@ -83,21 +83,21 @@ async def test_what_was_aborted_while_it_waited_is_not_promised(tmp_path: Path) 
         assert book.in_doubt() == []
 
 
-async def test_entries_that_a_kill_kept_from_the_ledger_follow(tmp_path: Path) -> None:
+async def test_entries_missing_after_a_crash_are_copied_to_the_ledger(tmp_path: Path) -> None:
     async with a_bank(tmp_path) as (bank, book):
         await bank.prepare(prepare("t1"))
-        book.resolve("t1", "commit", "c1")  # and killed before it could say so
+        book.resolve("t1", "commit", "c1")  # the bank crashes before writing its ledger
     assert kinds(tmp_path) == [("opened", None), ("prepared", "t1")]
     async with a_bank(tmp_path) as (bank, _):
         await bank.prepare(prepare("t2"))
     assert kinds(tmp_path) == [("opened", None), ("prepared", "t1"), ("committed", "t1"), ("prepared", "t2")]
 
 
-async def test_a_bank_that_gives_up_contradicts_who_decided_otherwise(tmp_path: Path) -> None:
+async def test_heuristic_abort_contradicts_a_commit_decision(tmp_path: Path) -> None:
     async with a_bank(tmp_path) as (bank, book):
         await bank.prepare(prepare("t1"))
         giving_up = asyncio.create_task(bank.give_up(SOON_S))
-        # It gets the account when the bank has given up.
+        # The waiter gets the account after the heuristic abort.
         assert (await bank.prepare(prepare("t2")))[0] == OK
         giving_up.cancel()
         assert await bank.resolve({"txn": "t1", "outcome": "commit", "caller": "c1"}) == (NO, {"state": "aborted"})
@@ -105,7 +105,7 @@ async def test_a_bank_that_gives_up_contradicts_who_decided_otherwise(tmp_path: 
         assert book.balance("A1") == 100
 
 
-async def test_a_step_that_is_asked_for_twice_answers_the_same(tmp_path: Path) -> None:
+async def test_repeated_saga_step_gets_the_same_response(tmp_path: Path) -> None:
     async with a_bank(tmp_path) as (bank, book):
         part = Prepared("t1", "A1", -60)
         asked = {"txn": part.id, "account": part.account, "cents": part.cents, "step": "take"}

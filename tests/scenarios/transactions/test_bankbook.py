@@ -1,4 +1,4 @@
-"""A promise survives the bank, a lock is one transfer's, the first outcome stands, and the log has exactly what was done."""
+"""The bank's database: durable prepares, exclusive locks, final outcomes and the change log."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def book(tmp_path: Path) -> Iterator[Bankbook]:
     opened.close()
 
 
-def test_a_promise_and_its_lock_are_there_again_after_a_restart(book: Bankbook, tmp_path: Path) -> None:
+def test_prepared_transfer_and_its_lock_survive_a_restart(book: Bankbook, tmp_path: Path) -> None:
     book.prepare(Prepared("t1", "A1", -30))
     book.close()
     again = Bankbook(str(tmp_path / "a.sqlite"), ACCOUNTS)
@@ -32,7 +32,7 @@ def test_a_promise_and_its_lock_are_there_again_after_a_restart(book: Bankbook, 
     again.close()
 
 
-def test_a_promise_moves_no_money_and_an_abort_leaves_none_moved(book: Bankbook) -> None:
+def test_prepare_and_abort_move_no_money(book: Bankbook) -> None:
     book.prepare(Prepared("t1", "A1", -30))
     assert book.balance("A1") == 100
     book.resolve("t1", "abort", "c1")
@@ -43,21 +43,21 @@ def test_the_database_itself_gives_a_lock_to_one_transfer(book: Bankbook) -> Non
     book.prepare(Prepared("t1", "A1", -30))
     with pytest.raises(sqlite3.IntegrityError):
         book.prepare(Prepared("t2", "A1", -30))
-    assert book.state("t2") == ""  # and nothing is left of the try
+    assert book.state("t2") == ""  # the failed attempt left no state
     assert [entry.kind for entry in book.entries(0)] == ["opened", "prepared"]
 
 
 @pytest.mark.parametrize(
     ("first", "second", "stands"), [("abort", "commit", "aborted"), ("commit", "abort", "committed")]
 )
-def test_the_first_outcome_stands(book: Bankbook, first: str, second: str, stands: str) -> None:
+def test_first_outcome_is_final(book: Bankbook, first: str, second: str, stands: str) -> None:
     book.prepare(Prepared("t1", "A1", -30))
     assert book.resolve("t1", first, "c1") is not None  # type: ignore[arg-type]
     assert book.resolve("t1", second, "c2") is None  # type: ignore[arg-type]
     assert book.state("t1") == stands
 
 
-def test_what_was_aborted_before_it_came_is_aborted(book: Bankbook) -> None:
+def test_abort_before_prepare_is_final(book: Bankbook) -> None:
     book.resolve("t1", "abort", "c2")
     assert book.state("t1") == "aborted"
     assert book.holder("A1") is None
@@ -71,7 +71,7 @@ def test_a_vote_can_be_no(book: Bankbook, part: Prepared, reason: str) -> None:
     assert (book.state("t1"), book.holder("A1"), book.in_doubt()) == ("refused", None, [])
 
 
-def test_with_one_lock_a_promise_locks_the_whole_bank(tmp_path: Path) -> None:
+def test_table_lock_blocks_the_whole_bank(tmp_path: Path) -> None:
     book = Bankbook(str(tmp_path / "one.sqlite"), ACCOUNTS, one_lock=True)
     book.prepare(Prepared("t1", "A1", -30))
     assert book.holder("A2") == "t1"

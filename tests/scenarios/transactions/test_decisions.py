@@ -1,4 +1,4 @@
-"""The first decision stands, whoever looks, whatever they wanted, and whatever became of the answer."""
+"""The local and replicated decision logs: the first decision is final."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from scenarios.transactions._2pc_in_doubt.decisions import LocalDecisions, Repli
 from tests.scenarios.memory_kv import MemoryKv
 
 
-async def test_a_file_keeps_the_first_decision_over_its_owners_death(tmp_path: Path) -> None:
+async def test_local_log_keeps_the_first_decision_across_a_restart(tmp_path: Path) -> None:
     path = tmp_path / "c1.decisions"
     first = LocalDecisions(path)
     assert await first.decide("t1", "commit") == "commit"
@@ -22,7 +22,7 @@ async def test_a_file_keeps_the_first_decision_over_its_owners_death(tmp_path: P
     assert await LocalDecisions(path).decide("t2", "commit") == "abort"
 
 
-async def test_of_two_coordinators_one_is_the_first_and_both_learn_which() -> None:
+async def test_competing_coordinators_agree_on_the_first_decision() -> None:
     kv = MemoryKv()
     old, new = ReplicatedDecisions(kv, "run:"), ReplicatedDecisions(kv, "run:")
     assert await new.decide("t1", "abort") == "abort"
@@ -31,7 +31,7 @@ async def test_of_two_coordinators_one_is_the_first_and_both_learn_which() -> No
     assert await ReplicatedDecisions(kv, "other:").decide("t1", "commit") == "commit"
 
 
-async def test_a_lost_answer_is_asked_for_again() -> None:
+async def test_lost_response_is_retried() -> None:
     kv = MemoryKv()
     kv.lost_answers = 2
     assert await ReplicatedDecisions(kv, "").decide("t1", "commit") == "commit"

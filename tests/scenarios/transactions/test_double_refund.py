@@ -1,4 +1,4 @@
-"""The incident for real: three deaths, three double refunds, then none; and what is not remembered with the effect does not help."""
+"""End-to-end runs of the double-refund incident."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ SLUG = "double-refund"
 
 
 @pytest.mark.slow
-def test_pair_refunds_three_twice_and_then_none(real_runs: RealRuns) -> None:
+def test_broken_duplicates_three_refunds_and_fixed_none(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
     broken, canonical = pair["broken"], pair["canonical"]
     assert broken["violations"]["by_rule"] == {"double_refund": 3}
@@ -21,7 +21,7 @@ def test_pair_refunds_three_twice_and_then_none(real_runs: RealRuns) -> None:
 
 
 @pytest.mark.slow
-def test_what_follows_from_the_mechanism_does_follow(real_runs: RealRuns) -> None:
+def test_metamorphic_cases_have_expected_outcomes(real_runs: RealRuns) -> None:
     cases = real_runs.cases(SLUG)
     rules = {name: case["outcome"]["violations"]["by_rule"] for name, case in cases.items()}
     assert rules["order ID as the key"] == {"missing_refund": 20}

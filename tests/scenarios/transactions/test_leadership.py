@@ -1,4 +1,4 @@
-"""One leads, and goes on leading while it renews; who is silent for a lease's length is followed by one other, and knows it."""
+"""Lease-based leader election among coordinators."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ LEASE_MS = 1_000
 
 
 class Scene:
-    """Contenders over one store and one clock, whose turns are taken by hand."""
+    """Candidates that share one store and one clock, and that the test steps manually."""
 
     def __init__(self) -> None:
         self.kv = MemoryKv()
@@ -34,24 +34,24 @@ async def test_the_first_leads_while_it_renews() -> None:
     assert scene.told == ["one"]
 
 
-async def test_who_is_silent_for_a_lease_is_followed_and_not_sooner() -> None:
+async def test_standby_takes_over_only_after_a_full_lease() -> None:
     scene = Scene()
     one, other = scene.contender("one"), scene.contender("other")
     await one.turn()
-    await other.turn()  # from now on it counts
+    await other.turn()  # the standby's timer starts here
     scene.now_ms = LEASE_MS - 1
     await other.turn()
     assert not other.held
     scene.now_ms = LEASE_MS
-    assert not one.held  # by itself, before the other may
+    assert not one.held  # it steps down before the standby can take over
     await other.turn()
     assert other.held
-    await one.turn()  # it wakes up
+    await one.turn()  # the old leader resumes
     assert (one.held, other.held) == (False, True)
     assert scene.told == ["one", "other"]
 
 
-async def test_of_two_who_see_it_free_one_gets_it() -> None:
+async def test_only_one_of_two_candidates_acquires_a_free_lease() -> None:
     scene = Scene()
     contenders = [scene.contender(name) for name in "abc"]
     await asyncio.gather(*(contender.turn() for contender in contenders))
@@ -59,7 +59,7 @@ async def test_of_two_who_see_it_free_one_gets_it() -> None:
     assert len(scene.told) == 1
 
 
-async def test_a_second_life_is_somebody_else() -> None:
+async def test_restarted_process_is_a_new_candidate() -> None:
     scene = Scene()
     await scene.contender("one").turn()
     again = scene.contender("one")
@@ -67,7 +67,7 @@ async def test_a_second_life_is_somebody_else() -> None:
     assert not again.held
 
 
-async def test_a_renewal_whose_answer_is_lost_is_none() -> None:
+async def test_renewal_with_a_lost_response_does_not_count() -> None:
     scene = Scene()
     one = scene.contender("one")
     await one.turn()

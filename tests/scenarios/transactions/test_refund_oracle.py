@@ -1,4 +1,4 @@
-"""The oracle of the double refunds, over records written by hand: each kind of violation, each way of proving nothing."""
+"""Unit tests of the double-refund oracle on synthetic records."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from scenarios.verdict.judging import Outcome
 from tests.scenarios.hand_made import Lines, judged, run_dir
 
 STEPS = load("double-refund").play.workload(random.Random(7))
-DYING = (4, 9, 14)  # the service dies behind the refunds of these steps
+DYING = (4, 9, 14)  # the service crashes after the refunds of these steps
 
 
 def line_of(kind: str, step: dict[str, Any], request: int) -> dict[str, Any]:
@@ -21,7 +21,7 @@ def line_of(kind: str, step: dict[str, Any], request: int) -> dict[str, Any]:
 
 
 def story(*, cured: bool) -> tuple[Lines, Lines, Lines]:
-    """Ledger, history and the parent's log. A moment is a line of the ledger; a death comes just before the next one."""
+    """Build a ledger, history and supervisor log. Time is the ledger position; crashes fall between records."""
     ledger: Lines = []
     history: Lines = []
     deaths: Lines = []
@@ -46,7 +46,7 @@ def outcome(
     return judged(run_dir(root, "double-refund", variant, changed, STEPS, **records))
 
 
-def test_each_death_is_a_second_refund(tmp_path: Path) -> None:
+def test_each_crash_causes_a_double_refund(tmp_path: Path) -> None:
     found = outcome(tmp_path, *story(cured=False))
     assert (found.verdict, found.violations.by_rule) == ("FAIL", {"double_refund": 3})
 
@@ -75,7 +75,7 @@ def test_replays_in_the_same_places_pass(tmp_path: Path) -> None:
     ],
     ids=["deleted", "doubled", "strange"],
 )
-def test_every_change_of_a_cured_run_is_noticed(tmp_path: Path, mutate: Any, by_rule: dict[str, int]) -> None:
+def test_every_mutation_of_a_fixed_run_is_detected(tmp_path: Path, mutate: Any, by_rule: dict[str, int]) -> None:
     found = outcome(tmp_path, *mutate(*story(cured=True)), variant="canonical")
     assert (found.verdict, found.violations.by_rule) == ("FAIL", by_rule)
 
@@ -85,14 +85,14 @@ def _unanswered(history: Lines) -> Lines:
 
 
 @pytest.mark.parametrize("refunded", [True, False])
-def test_a_refund_that_is_still_asked_for_is_not_wrong_and_proves_nothing(tmp_path: Path, refunded: bool) -> None:
+def test_refund_still_being_retried_is_inconclusive(tmp_path: Path, refunded: bool) -> None:
     ledger, history, deaths = story(cured=True)
     found = outcome(tmp_path, ledger if refunded else ledger[1:], _unanswered(history), deaths, "canonical")
     assert (found.verdict, found.violations.count) == ("VACUOUS", 0)
     assert found.conditions()["every refund got a response or was abandoned"] is False
 
 
-def test_who_asks_once_and_hears_nothing_does_not_know(tmp_path: Path) -> None:
+def test_lost_response_without_a_retry_is_an_unknown_outcome(tmp_path: Path) -> None:
     ledger, history, deaths = story(cured=False)
     silence = {"index": 0, "time": 1, "type": "info", "value": {"error": "gone"}}
     found = outcome(tmp_path, ledger, [*_unanswered(history), silence], deaths, retry="off")
@@ -114,12 +114,12 @@ def test_who_asks_once_and_hears_nothing_does_not_know(tmp_path: Path) -> None:
     ids=["no deaths", "two deaths", "the client had heard", "died elsewhere"],
 )
 @pytest.mark.parametrize("cured", [True, False])
-def test_what_was_no_trial_is_vacuous(tmp_path: Path, mutate: Any, cured: bool) -> None:
+def test_run_with_unmet_coverage_is_vacuous(tmp_path: Path, mutate: Any, cured: bool) -> None:
     found = outcome(tmp_path, *mutate(*story(cured=cured)), variant="canonical" if cured else "broken")
     assert found.verdict == "VACUOUS"
 
 
-def test_a_cure_whose_replays_are_missing_was_not_tried(tmp_path: Path) -> None:
+def test_fix_without_replays_is_inconclusive(tmp_path: Path) -> None:
     ledger, history, deaths = story(cured=True)
     assert (
         outcome(tmp_path, [line for line in ledger if line["kind"] == "refunded"], history, deaths, "canonical").verdict

@@ -1,4 +1,4 @@
-"""A saga goes forward until it is refused, and back over what was done; its log lets one writer go on."""
+"""The saga state machine, the saga log and the bookings store."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ PLAN = (Step("flight", "undo_flight"), Step("mail"), Step("room", "undo_room"), 
 
 
 def played(plan: Plan, refused: str = "") -> tuple[list[str], Saga]:
-    """What is asked for, in order, and how it ends."""
+    """Run a saga and return its actions in order, and how it ends."""
     saga, actions = Saga("s", {}), []
     while (action := next_action(plan, saga)) is not None:
         actions.append(action)
@@ -39,7 +39,7 @@ def played(plan: Plan, refused: str = "") -> tuple[list[str], Saga]:
     return actions, saga
 
 
-def test_all_steps_and_it_is_done() -> None:
+def test_saga_is_done_after_all_steps() -> None:
     assert played(PLAN)[0] == ["flight", "mail", "room", "car"]
     assert played(PLAN)[1].phase == "done"
 
@@ -49,31 +49,31 @@ def test_all_steps_and_it_is_done() -> None:
     [
         ("flight", ["flight"]),
         ("mail", ["flight", "mail", "undo_flight"]),
-        ("room", ["flight", "mail", "room", "undo_flight"]),  # nothing takes back a mail
+        ("room", ["flight", "mail", "room", "undo_flight"]),  # an email has no compensation
         ("car", ["flight", "mail", "room", "car", "undo_room", "undo_flight"]),
     ],
 )
-def test_what_was_done_is_undone_last_one_first(refused: str, actions: list[str]) -> None:
+def test_completed_steps_are_compensated_in_reverse_order(refused: str, actions: list[str]) -> None:
     said, saga = played(PLAN, refused)
     assert said == actions
     assert saga.phase == "undone"
     assert saga.version == len(actions)
 
 
-def test_a_plan_without_undoing_has_nothing_to_go_back_over() -> None:
+def test_plan_without_compensations_ends_immediately() -> None:
     assert played((Step("flight"), Step("room")), "room") == (
         ["flight", "room"],
         Saga("s", {}, at=0, phase="undone", version=2),
     )
 
 
-def test_who_gives_up_shows_it() -> None:
+def test_abandoned_saga_is_stuck() -> None:
     saga = given_up(was_refused(PLAN, went_well(PLAN, Saga("s", {}))))
     assert (saga.phase, next_action(PLAN, saga)) == ("stuck", None)
 
 
 @given(undoes=st.lists(st.booleans(), min_size=1, max_size=6), refused=st.integers(0, 6))
-def test_every_step_that_stood_is_undone_once_and_no_other(undoes: list[bool], refused: int) -> None:
+def test_exactly_the_completed_steps_are_compensated_once(undoes: list[bool], refused: int) -> None:
     plan = tuple(Step(f"s{i}", f"u{i}" if undo else "") for i, undo in enumerate(undoes))
     actions, saga = played(plan, f"s{refused}")
     stood = min(refused, len(plan))
@@ -84,7 +84,7 @@ def test_every_step_that_stood_is_undone_once_and_no_other(undoes: list[bool], r
     assert saga.phase in OVER
 
 
-# ----------------------------------------------------------------------------------------------------------------- log
+# Saga log
 
 
 @pytest.fixture
@@ -99,23 +99,23 @@ async def kv(tmp_path: Path) -> AsyncIterator[Kv]:
 
 @pytest.mark.processes
 @pytest.mark.timeout(120)
-async def test_a_log_has_one_writer_for_each_state_and_tells_a_new_life_what_is_open(kv: Kv) -> None:
+async def test_log_accepts_one_writer_per_version_and_lists_unfinished_sagas(kv: Kv) -> None:
     log = SagaLog(kv, "run:")
     first, second = Saga("b1", {"id": "b1"}), Saga("b2", {"id": "b2"})
     assert await log.begin(first)
     assert await log.begin(second)
-    assert not await log.begin(first)  # a request that comes twice
+    assert not await log.begin(first)  # a duplicate request
     forward = went_well(PLAN, first)
     await log.write(forward)
     with pytest.raises(Overtaken):
-        await log.write(was_refused(PLAN, first))  # somebody who still believes in the state before
+        await log.write(was_refused(PLAN, first))  # a writer with a stale state
     assert await log.unfinished() == [forward, second]
     await log.write(given_up(second))
     assert await log.unfinished() == [forward]
     assert await SagaLog(kv, "another run:").unfinished() == []
 
 
-# ------------------------------------------------------------------------------------------------------------ bookings
+# Bookings
 
 
 def _book(service: Bookings, booking: str, *, once: bool = True) -> tuple[str, bool]:
@@ -123,18 +123,18 @@ def _book(service: Bookings, booking: str, *, once: bool = True) -> tuple[str, b
     return entry.kind, has_place
 
 
-def test_places_are_counted_and_who_asks_again_hears_the_same(tmp_path: Path) -> None:
+def test_capacity_is_enforced_and_repeats_get_the_same_outcome(tmp_path: Path) -> None:
     with closing(Bookings(tmp_path / "db", 1)) as hotel:
         assert _book(hotel, "b1") == ("booked", True)
         assert _book(hotel, "b2") == ("refused", False)
         assert _book(hotel, "b1") == ("repeated", True)
         assert _book(hotel, "b2") == ("repeated", False)
         assert (hotel.cancel("b1").kind, hotel.cancel("b1").kind) == ("cancelled", "repeated")
-        assert _book(hotel, "b1") == ("repeated", False)  # what was cancelled stays so
+        assert _book(hotel, "b1") == ("repeated", False)  # a cancelled booking stays cancelled
         assert (hotel.taken(), hotel.refused()) == (0, 1)
 
 
-def test_without_once_every_asking_is_another_booking(tmp_path: Path) -> None:
+def test_without_idempotency_each_request_books_again(tmp_path: Path) -> None:
     with closing(Bookings(tmp_path / "db")) as flight:
         assert [_book(flight, "b1", once=False) for _ in range(2)] == [("booked", True)] * 2
         assert flight.taken() == 2
@@ -142,7 +142,7 @@ def test_without_once_every_asking_is_another_booking(tmp_path: Path) -> None:
         assert flight.taken() == 0
 
 
-def test_a_place_is_one_bookings_until_it_is_given_back(tmp_path: Path) -> None:
+def test_place_is_exclusive_until_cancelled(tmp_path: Path) -> None:
     with closing(Bookings(tmp_path / "db")) as flight:
         assert [flight.book(name, once=True)[0].line["place"] for name in ("b1", "b2", "b3")] == [1, 2, 3]
         flight.cancel("b2")

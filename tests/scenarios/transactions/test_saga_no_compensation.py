@@ -1,4 +1,4 @@
-"""The incident for real: twelve travellers without a room or their money, then none."""
+"""End-to-end runs of the saga-no-compensation incident."""
 
 from __future__ import annotations
 
@@ -17,12 +17,12 @@ SLUG = "saga-no-compensation"
 
 
 @pytest.mark.slow
-def test_pair_shows_twelve_open_lanes_and_then_none(real_runs: RealRuns) -> None:
+def test_broken_leaves_twelve_sagas_open_and_fixed_none(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
     broken, canonical = pair["broken"], pair["canonical"]
     assert (broken["verdict"], broken["violations"]["by_rule"]) == ("FAIL", {"charged_without_room": 12})
     assert (canonical["verdict"], canonical["violations"]["count"], canonical["metrics"]["refunds"]) == ("PASS", 0, 12)
-    assert canonical["metrics"]["tries"] > 12  # it was asked more than once
+    assert canonical["metrics"]["tries"] > 12  # some compensations were retried
 
 
 @pytest.mark.slow
@@ -54,11 +54,10 @@ def test_redis_shows_the_same(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 @pytest.mark.timeout(500)
-def test_what_follows_from_the_mechanism_does_follow(real_runs: RealRuns) -> None:
+def test_metamorphic_cases_have_expected_outcomes(real_runs: RealRuns) -> None:
     found = {name: case["outcome"]["violations"]["by_rule"] for name, case in real_runs.cases(SLUG).items()}
     assert found["compensation with QoS 0"] == {"charged_without_room": 12}
-    assert (
-        found["acknowledge before handling"]["refunded_with_ticket"] == 1
-    )  # the one in hand, beside those in its library's
+    # The message being handled, plus those buffered in the client library.
+    assert found["acknowledge before handling"]["refunded_with_ticket"] == 1
     assert found["acknowledge after handling, not idempotent"] == {"refunded_twice": 1}
     assert found["orchestrator without retries"] == {"charged_without_room": 12}

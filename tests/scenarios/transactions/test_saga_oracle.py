@@ -1,4 +1,4 @@
-"""The oracle of the journey, over records written by hand: each kind of violation, each way of proving nothing."""
+"""Unit tests of the saga-no-compensation oracle on synthetic records."""
 
 from __future__ import annotations
 
@@ -43,7 +43,10 @@ def saga_run(
     refunds_at: int = 1_000,
     places: dict[str, int] | None = None,
 ) -> Path:
-    """Rooms are refused at 400; comp is dead from `comp[0]` to `comp[1]`, coord at `coord`; the run ends `end_s` after that."""
+    """Build a run with room rejections at 400.
+
+    comp is down from `comp[0]` to `comp[1]`, coord crashes at `coord`, and the run ends `end_s` later.
+    """
     root.mkdir(parents=True, exist_ok=True)
     chosen = {"handler_crash": "none", "compensation": "off"} | (toggles or {})
     params = {"slug": "saga-no-compensation", "variant": "broken", "toggles": chosen, "seed": 1, "scale": 1.0}
@@ -80,7 +83,7 @@ def saga_run(
             for where, kind, booking in lines
             if where == ledger
         ]
-        for line in mine:  # everybody's own place, unless the test says otherwise
+        for line in mine:  # each booking gets its own place unless the test overrides it
             place = (places or {}).get(line[name], BOOKINGS.index(line[name]) + 1) if line[name] in BOOKINGS else 99
             line |= {"place": place, "places": [place]}
         write_ledger(root / "ledger" / f"{ledger}.jsonl", mine)
@@ -91,7 +94,7 @@ def judged(run_dir: Path) -> Outcome:
     return judge(load("saga-no-compensation"), run_dir, 1.0)
 
 
-def test_a_refusal_without_a_refund_is_a_violation_with_its_lane(tmp_path: Path) -> None:
+def test_rejection_without_a_refund_is_a_violation(tmp_path: Path) -> None:
     outcome = judged(saga_run(tmp_path, BROKEN))
     assert (outcome.verdict, outcome.violations.by_rule) == ("FAIL", {"charged_without_room": 2})
     assert outcome.violations.evidence[0].records == (
@@ -101,7 +104,7 @@ def test_a_refusal_without_a_refund_is_a_violation_with_its_lane(tmp_path: Path)
     )
 
 
-def test_lanes_that_are_closed_pass(tmp_path: Path) -> None:
+def test_compensated_sagas_pass(tmp_path: Path) -> None:
     outcome = judged(saga_run(tmp_path, CURED))
     assert (outcome.verdict, outcome.violations.count, outcome.metrics["refunds"]) == ("PASS", 0, 2)
 
@@ -117,10 +120,11 @@ def test_lanes_that_are_closed_pass(tmp_path: Path) -> None:
         ([*CURED, ("payd", "refunded", LUCKY[0])], {"refunded_with_ticket": 1, "room_without_flight": 1}),
         ([line for line in CURED if line != ("flight", "booked", LUCKY[0])], {"room_without_flight": 1}),
         ([*CURED, ("payd", "charged", "booking-99")], {"strange_booking": 1}),
+        # Requested twice, applied once.
         (
             [*CURED, ("payd", "replayed", UNLUCKY[0]), ("flight", "repeated", UNLUCKY[0])],
             {},
-        ),  # asked twice and done once
+        ),
         ([*CURED, ("hotel", "booked", LUCKY[0])], {"two_rooms": 1, "room_shared": 1}),
         ([*CURED, ("flight", "booked", LUCKY[0])], {"two_tickets": 1, "seat_shared": 1}),
         (list(reversed(CURED)), {}),
@@ -142,21 +146,21 @@ def test_a_changed_ledger_is_a_changed_verdict(tmp_path: Path, lines: Lines, rul
                 ("hotel", "refused", LUCKY[0]),
             ]
         },
-        {"comp": (410, 900)},  # it lived when rooms were refused
+        {"comp": (410, 900)},  # comp was running during the rejections
         {"comp": (100, 390)},
-        {"known": LUCKY[0]},  # coord knew of no failure
+        {"known": LUCKY[0]},  # coord saw no rejection
         {"coord": 440},
-        {"lines": CURED, "refunds_at": 300},  # it was undone before coord died
+        {"lines": CURED, "refunds_at": 300},  # compensated before coord crashed
         {"end_s": 4.0},
-        {"toggles": {"handler_crash": "once", "compensation": "on"}},  # and it did not die a second time
+        {"toggles": {"handler_crash": "once", "compensation": "on"}},  # the second crash did not happen
     ],
 )
-def test_what_was_no_trial_is_vacuous(tmp_path: Path, changed: dict[str, Any]) -> None:
+def test_run_with_unmet_coverage_is_vacuous(tmp_path: Path, changed: dict[str, Any]) -> None:
     lines = changed.pop("lines", BROKEN)
     assert judged(saga_run(tmp_path, lines, **changed)).verdict == "VACUOUS"
 
 
-def test_a_booking_that_the_hotel_has_not_heard_of_is_not_wrong_and_proves_nothing(tmp_path: Path) -> None:
+def test_booking_not_yet_handled_by_the_hotel_is_inconclusive(tmp_path: Path) -> None:
     for name, unheard in (
         ("asked", []),
         ("charged", [("payd", "charged", UNLUCKY[1]), ("flight", "booked", UNLUCKY[1])]),
@@ -166,7 +170,7 @@ def test_a_booking_that_the_hotel_has_not_heard_of_is_not_wrong_and_proves_nothi
         assert outcome.conditions()["the hotel responded to every booking"] is False
 
 
-def test_a_room_or_a_seat_is_one_travellers_until_he_gives_it_back(tmp_path: Path) -> None:
+def test_room_or_seat_is_exclusive_until_cancelled(tmp_path: Path) -> None:
     rooms = judged(saga_run(tmp_path / "two", CURED, places={LUCKY[0]: 2}))  # the second traveller's
     assert rooms.violations.by_rule == {"room_shared": 1, "seat_shared": 1}
     assert rooms.violations.evidence[0].text == "seat 2: assigned to both booking-01 and booking-02"
@@ -184,5 +188,5 @@ def test_a_room_or_a_seat_is_one_travellers_until_he_gives_it_back(tmp_path: Pat
     assert judged(seat_of).violations.count == 0
 
 
-def test_what_is_settled_need_not_wait_for_the_end(tmp_path: Path) -> None:
+def test_settled_run_needs_no_grace_period(tmp_path: Path) -> None:
     assert judged(saga_run(tmp_path, CURED, end_s=0.5, settled=True)).verdict == "PASS"

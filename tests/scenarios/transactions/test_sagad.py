@@ -1,4 +1,4 @@
-"""The orchestrator over services that are really called: it asks until it is answered, gives up when told to, goes on from the log."""
+"""The saga orchestrator against stub services over real sockets: retries, giving up and resuming."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class Over(Exception):
 
 
 class Log:
-    """In memory; `over` rings when a saga is."""
+    """An in-memory saga log. `over` is set when a saga ends."""
 
     def __init__(self, *sagas: Saga) -> None:
         self.sagas = {saga.id: saga for saga in sagas}
@@ -45,7 +45,10 @@ class Log:
 
 
 class World:
-    """Services that note what they are asked; `rooms` is what the hotel says, `comp_comes_at` the try at which the compensator listens."""
+    """Stub services that record their calls.
+
+    `rooms` is the hotel's response, and `comp_comes_at` the attempt at which the compensator starts listening.
+    """
 
     def __init__(
         self, folder: Path, tasks: asyncio.TaskGroup, *, rooms: int = OK, comp_comes_at: int = 1, **toggles: str
@@ -87,7 +90,7 @@ class World:
 
 
 async def played(folder: Path, *sagas: Saga, **world: Any) -> tuple[World, Log]:
-    """Until the saga is over: one that is asked for now, or the one that is in the log."""
+    """Run a new saga, or the one already in the log, until it ends."""
     log = Log(*sagas)
     found: list[World] = []
     with pytest.RaisesGroup(Over):
@@ -108,15 +111,15 @@ async def test_a_saga_that_goes_well_is_done(tmp_path: Path) -> None:
     assert "saga.after_fail_before_compensate" not in world.traced
 
 
-async def test_an_undoing_is_asked_for_until_it_is_confirmed(tmp_path: Path) -> None:
+async def test_compensation_is_retried_until_confirmed(tmp_path: Path) -> None:
     world, log = await played(tmp_path, rooms=journey.FULL, comp_comes_at=3)
     assert world.asked == ["flight", "hotel", "comp"]
-    assert world.traced.count("saga.compensating") >= 3  # nobody was there
+    assert world.traced.count("saga.compensating") >= 3  # the compensator was down
     assert world.traced.index("saga.after_fail_before_compensate") < world.traced.index("saga.compensating")
     assert log.sagas["b1"].phase == "undone"
 
 
-async def test_who_asks_once_is_stuck(tmp_path: Path) -> None:
+async def test_saga_is_stuck_without_retries(tmp_path: Path) -> None:
     world, log = await played(tmp_path, rooms=journey.FULL, comp_comes_at=0, retry_until_confirmed="off")
     assert (world.asked, log.sagas["b1"].phase) == (["flight", "hotel"], "stuck")
 
@@ -133,6 +136,8 @@ async def test_without_compensation_there_is_nothing_to_undo(tmp_path: Path) -> 
         (Saga("b1", BOOKING, at=1, phase="undoing", version=2), ["comp"], "undone"),
     ],
 )
-async def test_a_new_life_goes_on_where_the_log_is(tmp_path: Path, saga: Saga, asked: list[str], phase: str) -> None:
+async def test_restarted_orchestrator_resumes_from_the_log(
+    tmp_path: Path, saga: Saga, asked: list[str], phase: str
+) -> None:
     world, log = await played(tmp_path, saga)
     assert (world.asked, log.sagas["b1"].phase) == (asked, phase)

@@ -1,4 +1,4 @@
-"""The saga over two real banks: the money arrives or is back, each step once, wherever the coordinator dies."""
+"""Transfer sagas across two real banks, with coordinator crashes."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ TOO_MUCH = {"banka": {"account": "A1", "cents": -300}, "bankb": {"account": "B1"
     ("parts", "done", "balances"),
     [(PARTS, True, (70, 130)), (NOBODY, False, (100, 100)), (TOO_MUCH, False, (100, 100))],
 )
-async def test_the_money_arrives_or_is_back(tmp_path: Path, parts: Any, done: bool, balances: tuple[int, int]) -> None:
+async def test_money_is_credited_or_refunded(tmp_path: Path, parts: Any, done: bool, balances: tuple[int, int]) -> None:
     async with two_banks(tmp_path) as scene:
         log = LocalSagaLog(tmp_path / "log")
         assert await TransferSaga(SomeProcess(), log, scene.peers).transfer("t1", parts) is done  # type: ignore[arg-type]
@@ -28,7 +28,7 @@ async def test_the_money_arrives_or_is_back(tmp_path: Path, parts: Any, done: bo
 
 
 @pytest.mark.parametrize("replicated", [True, False])
-async def test_who_comes_after_goes_on_and_does_nothing_twice(tmp_path: Path, replicated: bool) -> None:
+async def test_successor_resumes_without_repeating_steps(tmp_path: Path, replicated: bool) -> None:
     kv = MemoryKv()
 
     def log() -> Any:
@@ -38,7 +38,7 @@ async def test_who_comes_after_goes_on_and_does_nothing_twice(tmp_path: Path, re
         with pytest.raises(Killed):
             await TransferSaga(SomeProcess({"saga.money_nowhere": die}), log(), scene.peers).transfer("t1", PARTS)  # type: ignore[arg-type]
         assert scene.balances() == (70, 100)
-        assert scene.books["banka"].holder("A1") is None  # nobody waits
+        assert scene.books["banka"].holder("A1") is None  # no account is locked
         assert await log().open() == {"t1": PARTS}
         after = TransferSaga(SomeProcess(), log(), scene.peers)  # type: ignore[arg-type]
         await after.sweep()

@@ -1,4 +1,4 @@
-"""Two-phase commit over two real banks: both or neither, wherever the coordinator dies and whoever comes after it."""
+"""Two-phase commit across two real banks, with coordinator crashes and recovery."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ async def test_one_no_is_enough(tmp_path: Path, parts: Any) -> None:
         assert [book.in_doubt() for book in scene.books.values()] == [[], []]
 
 
-async def test_a_vote_that_never_came_is_no_and_its_promise_is_taken_back(tmp_path: Path) -> None:
+async def test_missing_vote_counts_as_no_and_the_prepare_is_aborted(tmp_path: Path) -> None:
     async with two_banks(tmp_path) as scene:
         deaf = scene.peers["bankb"]
 
@@ -51,7 +51,7 @@ async def test_a_vote_that_never_came_is_no_and_its_promise_is_taken_back(tmp_pa
 
 
 class _After:
-    """Decisions, and something that happens before each."""
+    """A decision log that runs a hook before each decision."""
 
     def __init__(self, decisions: Any, happens: Any) -> None:
         self._decisions, self._happens = decisions, happens
@@ -66,10 +66,10 @@ class _After:
     [("txn.all_votes_yes", "aborted", (100, 100)), ("txn.first_bank_told", "committed", (70, 130))],
 )
 @pytest.mark.parametrize("replicated", [True, False])
-async def test_who_comes_after_a_dead_coordinator_finds_what_stands(
+async def test_successor_recovers_the_logged_decision(
     tmp_path: Path, at: str, stands: str, balances: tuple[int, int], replicated: bool
 ) -> None:
-    """With the file it is the dead one itself that comes again."""
+    """With a local log, the successor is the restarted coordinator itself."""
     kv = MemoryKv()
 
     def decisions() -> Any:
@@ -84,8 +84,8 @@ async def test_who_comes_after_a_dead_coordinator_finds_what_stands(
         assert scene.balances() == balances
 
 
-async def test_a_stand_in_without_the_log_tears_what_was_decided(tmp_path: Path) -> None:
-    """The planted mistake: presumed abort by somebody who cannot know."""
+async def test_standby_without_the_log_tears_a_decided_transfer(tmp_path: Path) -> None:
+    """The injected bug: presuming abort without access to the decision log."""
     async with two_banks(tmp_path) as scene:
         with pytest.raises(Killed):
             await coordinator(
@@ -96,7 +96,7 @@ async def test_a_stand_in_without_the_log_tears_what_was_decided(tmp_path: Path)
         assert sum(balance or 0 for balance in scene.balances()) == 170
 
 
-async def test_one_that_was_only_slow_hears_what_the_other_decided(tmp_path: Path) -> None:
+async def test_slow_coordinator_adopts_the_other_ones_decision(tmp_path: Path) -> None:
     kv = MemoryKv()
     async with two_banks(tmp_path) as scene:
         other = coordinator(scene, ReplicatedDecisions(kv, ""))
@@ -105,7 +105,7 @@ async def test_one_that_was_only_slow_hears_what_the_other_decided(tmp_path: Pat
         assert scene.states("t1") == ("aborted", "aborted")
 
 
-async def test_a_sweep_leaves_alone_what_is_under_way_here(tmp_path: Path) -> None:
+async def test_sweep_skips_transfers_in_progress(tmp_path: Path) -> None:
     async with two_banks(tmp_path) as scene:
         process = SomeProcess()
         one = coordinator(scene, LocalDecisions(tmp_path / "log"), process)

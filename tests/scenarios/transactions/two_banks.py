@@ -1,4 +1,4 @@
-"""Two real banks in this process, called directly, and a process that is none: its failpoints are functions, its trace a list."""
+"""Two real in-process banks, and a process stub whose failpoints are functions and whose trace is a list."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ PARTS = {"banka": {"account": "A1", "cents": -30}, "bankb": {"account": "B1", "c
 
 
 class Killed(Exception):
-    """At a failpoint: nothing that comes after it in this coordinator happens."""
+    """Raised at a failpoint to simulate a coordinator crash."""
 
 
 class DirectCaller:
-    """A `Caller` without a connection. `deaf`: it is asked and acts, and no answer comes back."""
+    """A `Caller` without a connection. With `deaf`, requests take effect but their responses are lost."""
 
     def __init__(self, bank: Bank) -> None:
         self._bank = bank
@@ -38,7 +38,7 @@ class DirectCaller:
 
 
 class SomeProcess:
-    """`at`: failpoint -> what happens there."""
+    """A process stub. `at` maps failpoints to actions."""
 
     name = "c1"
 
@@ -76,7 +76,7 @@ class Scene:
         return tuple(book.state(txn) for book in self.books.values())
 
     def balances(self) -> tuple[int | None, ...]:
-        """Of A1 and B1."""
+        """Return the balances of A1 and B1."""
         return self.books["banka"].balance("A1"), self.books["bankb"].balance("B1")
 
 
