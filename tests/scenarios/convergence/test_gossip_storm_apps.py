@@ -79,5 +79,5 @@ async def test_move_in_progress_does_not_inflate_the_lag(tmp_path: Path) -> None
         rolling = Living("rollout", tmp_path, TIMES, tasks)
         measuring = rollout.Rollout(cast(Any, rolling), cast(Any, None))
         for moved_ns in ([0], [0, now_ns() - 1_000_000_000]):
-            measuring._measure(moved_ns, now_ns())
+            measuring._trace_lag(moved_ns, now_ns())
     assert [round(fields["behind_s"]) for _, fields in rolling.traced] == [0, 1]
