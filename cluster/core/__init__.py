@@ -1,6 +1,19 @@
-"""Pure protocol machines.
+"""The distributed protocols, as deterministic state machines without I/O.
 
-Law 1: no clock, socket, disk, log call, global randomness or asyncio anywhere below this package.
-Law 2: time is an argument (`now`, integer microseconds) and so is randomness (`dice`).
-Law 3: a machine returns work; a runtime does it.
+Node processes and the simulator run this same code. Start with `replica`, which combines the first four packages:
+
+    raft/       leader election, log replication, membership changes and snapshots
+    kv/         the etcd-style key-value store that Raft replicates
+    gossip/     Scuttlebutt gossip
+    detect/     phi accrual failure detection
+    ringstore/  a leaderless Cassandra-style store; `ringstore_node` combines it with gossip and failure detection
+
+`effects` defines a replica's inputs and outputs, and `policy` its settings and injected bugs.
+
+Invariants:
+- No code in this package uses a clock, socket, disk, logger, global random state or asyncio.
+- Time (`now`, in integer microseconds) and the random number generator are passed in as arguments.
+- A state machine returns effects, such as sends and disk writes. The runtime that drives it performs them.
+
+Citations: a bare "§5.2" refers to the Raft paper (Ongaro & Ousterhout 2014), "thesis §9.6" to Ongaro's thesis (2014).
 """

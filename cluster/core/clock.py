@@ -1,11 +1,12 @@
-"""What time a node believes it is, and how it notices that it was frozen. True time comes in as an argument.
+"""A node's local clock with injected skew and drift, and detection of process pauses.
 
-Law 1: protocol time never falls and never stands still. A clock that is set back has measured no span: time goes on from
-       where it stood, so that every timer armed before the step still fires when it would have.
-Law 2: a clock that is set forward makes all of the node believe that so much time has passed at once.
-Law 3: drift leaves its residue: a clock that ran fast stays ahead when it runs true again (nothing here disciplines
-       it).
-Law 4: freezes are found on the true clock, before anything that queued up meanwhile is looked at.
+The caller passes in true time. "Protocol time" is the monotonic time that the node's state machines see.
+
+Invariants:
+- Protocol time never decreases or stops. A backward step does not affect it, so running timers fire on schedule.
+- A forward step advances protocol time by the full amount at once.
+- The offset that drift has accumulated remains after the drift ends. Nothing here disciplines the clock.
+- Pauses are detected on the true clock, before any input that was queued during the pause is processed.
 """
 
 from __future__ import annotations
@@ -19,32 +20,32 @@ _DRIFT_MAX: Final = 100.0
 
 
 class NodeClock:
-    """Protocol time, and what the node's clock shows, from true time by skew and drift."""
+    """Converts true time to a node's protocol time and clock offset by applying skew and drift."""
 
     def __init__(self, now_us: Micros) -> None:
         self._skew_us: Micros = 0
         self._drift = 1.0
-        # Up to true time `_since_us` drift has gained `_gained_us`, and steps forward have added `_stepped_us`.
+        # `_gained_us` is the drift accumulated up to true time `_since_us`; `_stepped_us` is the sum of forward steps.
         self._since_us = now_us
         self._gained_us: Micros = 0
         self._stepped_us: Micros = 0
 
     def now(self, true_now_us: Micros) -> Micros:
-        """Protocol time, µs. Never below what was returned before."""
+        """Return the protocol time, which never decreases."""
         return true_now_us + self._drifted_us(true_now_us) + self._stepped_us
 
     def until(self, deadline_us: Micros, true_now_us: Micros) -> Micros:
-        """True µs from now until protocol time reaches `deadline_us`; 0 when it has."""
+        """Return the true time that remains until protocol time reaches `deadline_us`, or 0 if it has passed."""
         left_us = deadline_us - self.now(true_now_us)
         # Rounded up: a timer that fires a microsecond early would only have to be armed again.
         return 0 if left_us <= 0 else int(left_us / self._drift) + 1
 
     def offset_us(self, true_now_us: Micros) -> Micros:
-        """How far what the clock shows is ahead of true time: skew, and what drift has added up to."""
+        """Return how far the node's clock is ahead of true time: skew plus accumulated drift."""
         return self._drifted_us(true_now_us) + self._skew_us
 
     def set_fault(self, skew_us: Micros, drift: float, true_now_us: Micros) -> None:
-        """Step the clock by the change of skew; from now on it runs `drift` times as fast as the true one."""
+        """Step the clock by the change in skew, and run it at `drift` times the true rate from this point."""
         self._gained_us = self._drifted_us(true_now_us)
         self._since_us = true_now_us
         self._stepped_us += max(0, skew_us - self._skew_us)
@@ -59,9 +60,9 @@ class NodeClock:
 
 
 class FreezeWatch:
-    """Finds the gaps that SIGSTOP, a long collection or a suspended laptop leave between two turns of the loop.
+    """Detects process pauses (SIGSTOP, long garbage collection, system suspend) from gaps in the event loop.
 
-    Someone must call `turn` at least every `interval_us`. A busy machine makes that late by some tens of ms, which stays
+    Call `tick` at least every `interval_us`. On a busy machine the call is late by tens of milliseconds, which stays
     below the threshold.
     """
 
@@ -71,12 +72,12 @@ class FreezeWatch:
         self.interval_us: Micros = max(1_000, threshold_us // 3)
 
     def gap_us(self, now_us: Micros) -> Micros:
-        """The length of the gap that ends now, or 0 when it is no freeze. Changes nothing."""
+        """Return the time since the last tick if it exceeds the threshold, otherwise 0."""
         gap_us = now_us - self._last_us
         return gap_us if gap_us > self._threshold_us else 0
 
     def turn(self, now_us: Micros) -> Micros:
-        """The same, and the next gap is counted from here."""
+        """Record a tick, and return the length of the pause that it ends (0 if there was none)."""
         gap_us = self.gap_us(now_us)
         self._last_us = now_us
         return gap_us

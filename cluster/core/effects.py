@@ -1,15 +1,15 @@
-"""Inputs and effects of a whole node's stack: what `Replica.handle(input, now)` takes and returns.
+"""The inputs that `Replica.handle` accepts and the effects that it returns.
 
-Law 1: a runtime performs effects in the order given; `Persist` may finish later, and then comes back as `Persisted`.
-Law 2: an effect is data; nothing here knows what a socket or a disk is.
-Law 3: every type here is a value: nothing refers back, so the collector of cycles need not know of any (`gc=False`).
+A runtime performs effects in order. A `Persist` may complete asynchronously; the runtime then passes in `Persisted`.
+All types are plain data without reference cycles, so they opt out of garbage collector tracking (`gc=False`).
+The class names of the inputs are stored in recordings, so do not rename them.
 """
 
 from __future__ import annotations
 
 import msgspec
 
-# What the machines report is defined beside them; here it joins the one vocabulary.
+# Events are defined next to the state machines that emit them, and re-exported here.
 from cluster.core.detect.ready import ShadowConvicted as ShadowConvicted
 from cluster.core.detect.ready import VerdictChanged as VerdictChanged
 from cluster.core.gossip.messages import GossipMessage
@@ -19,7 +19,7 @@ from cluster.core.raft.messages import RaftMessage
 from cluster.core.raft.ready import Change, Froze, Persist, Persisted, RaftEvent, Received, Tick
 from cluster.core.types import NodeId
 
-# A Raft message from an authenticated peer: Raft takes it as it is.
+# A Raft message from an authenticated peer, passed to Raft unchanged.
 FromPeer = Received
 
 
@@ -31,9 +31,9 @@ class FromGossip(msgspec.Struct, frozen=True, gc=False):
 
 
 class FromClient(msgspec.Struct, frozen=True, gc=False):
-    """A client's request; `token` is the runtime's own name for where the answer goes.
+    """A client request. The runtime chooses `token` and uses it to route the reply.
 
-    `Acknowledge` and `Unwatch` come with the token of the watch that they are about, and have no answer of their own.
+    `Acknowledge` and `Unwatch` carry the token of the watch that they refer to, and get no reply of their own.
     """
 
     token: int
@@ -41,15 +41,16 @@ class FromClient(msgspec.Struct, frozen=True, gc=False):
 
 
 class FromClients(msgspec.Struct, frozen=True, gc=False):
-    """Requests that arrived together: their writes become one proposal, their reads share one confirmation."""
+    """A batch of client requests. Its writes form one proposal, and its reads share ReadIndex rounds."""
 
     requests: tuple[FromClient, ...]
 
 
 class Order(msgspec.Struct, frozen=True, gc=False):
-    """An operator's wish that the protocols themselves carry out: `transfer` (argument: node), `rumour` (text),
+    """An operator command for the protocols. One that cannot be carried out raises `UsageError`.
 
-    `add`, `learn`, `remove` (nodes), `replace` (old node, new node). One that cannot be done now raises `UsageError`.
+    Verbs and their arguments: `transfer` (node), `rumour` (text), `add`, `learn` and `remove` (nodes), and `replace`
+    (old node, new node).
     """
 
     verb: str
@@ -60,7 +61,7 @@ GROUP_VERBS = ("add", "learn", "remove", "replace")
 
 
 def change_of(order: Order) -> Change:
-    """The change of the group that an order with one of `GROUP_VERBS` asks for."""
+    """Convert an order whose verb is in `MEMBERSHIP_VERBS` to a Raft membership change."""
     nodes = tuple(order.argument.split())
     match order.verb:
         case "learn":
@@ -73,7 +74,7 @@ def change_of(order: Order) -> Change:
 
 
 class Met(msgspec.Struct, frozen=True, gc=False):
-    """These nodes exist, too: to be gossiped with and watched. Whether they vote is the group's own business."""
+    """Introduces new nodes to gossip and failure detection. It does not change Raft membership."""
 
     nodes: tuple[NodeId, ...]
 
@@ -92,7 +93,7 @@ class SendGossip(msgspec.Struct, frozen=True, gc=False):
 
 
 class Answer(msgspec.Struct, frozen=True, gc=False):
-    """`more`: others follow under the same token (a watch)."""
+    """A reply to a client. `more` is set when further replies follow under the same token, as for a watch."""
 
     token: int
     reply: Reply
@@ -100,7 +101,7 @@ class Answer(msgspec.Struct, frozen=True, gc=False):
 
 
 class Marked(msgspec.Struct, frozen=True, gc=False):
-    """Everything up to `index` is applied here; `digest` chains all of it (state-machine safety, §5.4.3)."""
+    """The digest of all entries applied up to `index`, for checking state machine safety (§5.4.3)."""
 
     index: int
     term: int
@@ -108,7 +109,7 @@ class Marked(msgspec.Struct, frozen=True, gc=False):
 
 
 class LeaderCommitted(msgspec.Struct, frozen=True, gc=False):
-    """A leader's commit index rose, in its own term."""
+    """A leader advanced its commit index in its own term."""
 
     index: int
     term: int
@@ -118,7 +119,7 @@ ReplicaEvent = RaftEvent | VerdictChanged | ShadowConvicted | RumourHeard | Mark
 
 
 class Report(msgspec.Struct, frozen=True, gc=False):
-    """Something a monitor or a person wants to know at once."""
+    """An event to send to telemetry immediately."""
 
     event: ReplicaEvent
 

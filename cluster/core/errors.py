@@ -1,7 +1,8 @@
-"""Whose fault an error is, and whether the outcome of the operation is definite.
+"""The exceptions that faultline raises, classified by who is at fault and whether the outcome is definite.
 
-`definite=True`: the operation certainly had no effect and never will. `definite=False`: it may have happened, or may yet.
-A client that treats an indefinite error as a failure loses the right to call its history a history (Jepsen's `:info`).
+After a definite error the operation has had no effect and never will. After an indefinite one (`OutcomeUnknown`) it
+may have taken effect, or may do so later. A client must record that as unknown (Jepsen's `:info`): recording it as a
+failure makes the history invalid.
 """
 
 from __future__ import annotations
@@ -10,24 +11,24 @@ from typing import Final
 
 import msgspec
 
-# What msgspec raises for bytes that are no message of ours: of another shape, of no text (it lets Python's own error pass), too deep.
+# Errors that msgspec raises for invalid input: wrong structure, invalid UTF-8, or excessive nesting.
 UNDECODABLE: Final = (msgspec.DecodeError, UnicodeDecodeError, RecursionError)
 
 
 class FaultlineError(Exception):
-    """Root of everything faultline raises on purpose."""
+    """Base class of all errors that faultline raises deliberately."""
 
 
 class ProtocolError(FaultlineError):
-    """The other side sent what no correct peer sends; the connection is closed and counted."""
+    """A peer sent data that violates the protocol. The receiver closes the connection and counts the error."""
 
 
 class Undecided(FaultlineError):
-    """An operation may have had its effect or not, or may have it yet: there was no answer."""
+    """No response arrived, so the operation may or may not have taken effect, and may still do so."""
 
 
 class CorruptLog(FaultlineError):
-    """The write-ahead log is damaged in its middle: refused, with the offset, never guessed at."""
+    """The write-ahead log is corrupt before its end. It is rejected instead of being repaired by guesswork."""
 
     def __init__(self, path: str, offset: int, reason: str) -> None:
         super().__init__(f"{path}: corrupt record at offset {offset}: {reason}")
@@ -37,15 +38,15 @@ class CorruptLog(FaultlineError):
 
 
 class UsageError(FaultlineError):
-    """What the operator asked for cannot be understood or done; the text is the one line they read."""
+    """The operator's request is invalid or cannot be carried out. The message is shown as one line."""
 
 
 class NotNow(UsageError):
-    """What was asked for can be done, but not at this moment: whoever asks again soon may well get it."""
+    """The request is valid but cannot be carried out at the moment. A retry may succeed."""
 
 
 class NewerFormat(UsageError):
-    """A stored file is of a later form than this program reads. Nothing is wrong with it: it must not be taken for damage."""
+    """A stored file has a newer format version than this program reads. It must not be treated as corrupt."""
 
     def __init__(self, where: str, what: str, version: int, known: int) -> None:
         super().__init__(
@@ -54,7 +55,12 @@ class NewerFormat(UsageError):
 
 
 class LawBroken(FaultlineError):
-    """A machine caught itself breaking a law that no input may make it break; it stops rather than go on with a lie."""
+    """A state machine detected a violation of one of its own invariants, and stops.
+
+    Attributes:
+        law: The invariant's name. Names appear in recordings and JSON output, so do not reword them.
+        evidence: The values that show the violation.
+    """
 
     def __init__(self, law: str, evidence: str) -> None:
         super().__init__(f"{law}: {evidence}")
@@ -63,4 +69,4 @@ class LawBroken(FaultlineError):
 
 
 class EnvironmentFailed(FaultlineError):
-    """The machine, not the user and not the cluster, is at fault; the text is the one line to read."""
+    """The host environment failed, through no fault of the user or the cluster. The message is shown as one line."""

@@ -1,8 +1,9 @@
-"""One node's whole stack behind `handle(input, now) -> effects`: Raft, the key-value store, gossip, failure detection.
+"""A complete Raft node: Raft, the key-value store, gossip and failure detection behind `Replica.handle`.
 
-Law 1: an answer of "ok" is given only for what is committed and applied here; "fail" only for what certainly never happened.
-Law 2: a write whose leader lost its office before committing it is "unknown", even if it later turns out to be lost.
-Law 3: the machines below never see each other; only this file carries facts from one to another.
+Invariants:
+- A write gets "ok" only after it is committed and applied locally, and "fail" only if it definitely had no effect.
+- A write gets "unknown" if its leader steps down before committing it, even if the entry is later discarded.
+- The component state machines never call each other. Only this module passes data between them.
 """
 
 from __future__ import annotations
@@ -73,15 +74,23 @@ from cluster.core.raft.ready import (
 from cluster.core.types import PENDING_PROPOSALS_MAX, Dice, Micros, NodeId, Role, sorted_by_number
 from cluster.core.waiting import Proposals, WaitingRead
 
-# A node keeps its newest rumours; one more supersedes the oldest under the same key.
+# Rumours rotate through this many gossip keys per node, so a new one overwrites the oldest.
 RUMOURS_MAX = 8
 RUMOUR_CHARS_MAX = 200
-# Where a leader gossips the term it leads, so that nodes without a vote can point clients to it.
+# The gossip key under which a leader publishes its term, so that non-voters can redirect clients to it.
 LEADER_KEY = "raft/leader"
 
 
 class Replica:
-    """One node. `members` are all nodes, `voters` the founders of the Raft group; `hard` and what follows come from its disk."""
+    """The state machine of one node.
+
+    `members` lists all nodes, and `voters` the initial Raft voters. `generation` is the gossip generation. `hard`,
+    `entries`, `snapshot` and `base` are the state recovered from disk (see `Raft`).
+
+    Attributes:
+        raft: None on an observer, until it receives its first Raft message.
+        due_us: The time at which the next `Tick` is due.
+    """
 
     def __init__(
         self,
@@ -107,32 +116,33 @@ class Replica:
         self.gossip = Gossip(node, self.members, generation, policy.gossip, dice)
         self.detector = Detector(policy.detect, [member for member in self.members if member != node])
         self._proposals = Proposals()
-        self._reads: dict[int, WaitingRead] = {}  # context -> read, while Raft confirms it
-        self._confirmed: deque[tuple[int, WaitingRead]] = deque()  # (index to wait for, read), indexes rising
-        self._context = self._rumours = 0
+        self._reads: dict[int, WaitingRead] = {}  # reads that await ReadIndex confirmation, by context
+        self._confirmed: deque[tuple[int, WaitingRead]] = deque()  # (read index, read), in index order
+        self._last_read_context = 0
+        self._rumours_started = 0
         self._lease_clock = LeaseClock()
         self._watches = Watches()
         self._compaction = Compaction(policy.raft.snapshot_every, snapshot)
-        self._others_due_us: Micros = 0  # when gossip or detector want a `Tick`
-        self.due_us: Micros = 0  # when anyone does
+        self._gossip_or_detector_due_us: Micros = 0  # the earlier of the gossip and failure detector deadlines
+        self.due_us: Micros = 0
 
     def retune(self, policy: RaftPolicy) -> None:
-        """Raft goes by another policy from now on, but for what is fixed when a log is opened (snapshots)."""
+        """Replace the Raft policy at runtime. The snapshot interval keeps its initial value."""
         self._policy = policy
         if self.raft is not None:
             self.raft.retune(policy)
 
     def handle(self, input: ReplicaInput, now: Micros) -> list[Effect]:
-        """Take one input at time `now` (µs) and return the effects it causes, to be performed in order."""
+        """Process one input and return its effects, which the caller must perform in order."""
         effects: list[Effect] = []
         INPUTS[type(input)](self, input, now, effects)
-        self.due_us = self._others_due_us
+        self.due_us = self._gossip_or_detector_due_us
         if self.raft is not None and self.raft.due_us < self.due_us:
             self.due_us = self.raft.due_us
         return effects
 
     def deadline(self) -> Micros:
-        """When the next `Tick` is due; 0 before the first."""
+        """Return the time at which the next `Tick` is due, or 0 before the first input."""
         return self.due_us
 
     # ---- for telemetry ---------------------------------------------------------------------------------------
@@ -157,7 +167,7 @@ class Replica:
 
     @property
     def leader_hint(self) -> NodeId | None:
-        """Whom a client should ask: whom Raft follows here, or who gossips that it leads the highest term."""
+        """The node to redirect clients to: the known Raft leader or, on a non-voter, the newest leader in gossip."""
         if self.raft is not None and (self.raft.leader is not None or self.raft.config.votes(self.node)):
             return self.raft.leader
         claims = ((self.gossip.keys_of(member).get(LEADER_KEY, ""), member) for member in self.members)
@@ -168,51 +178,54 @@ class Replica:
 
     def _on_tick(self, input: Tick, now: Micros, effects: list[Effect]) -> None:
         if self.raft is not None and now >= self.raft.due_us:
-            self._step(input, now, effects)
-        # On any tick: reads that keep a leader talking put off its heartbeats, and must not put off what is due.
-        self._expire(now, effects)
+            self._step_raft(input, now, effects)
+        # Check on every tick: a stream of reads keeps postponing Raft's heartbeat timer, and must not delay expiry.
+        self._propose_expiry(now, effects)
         if now >= self.gossip.deadline():
-            self._carry_out_gossip(self.gossip.step(GossipTick(), now), now, effects)
+            self._process_gossip_ready(self.gossip.step(GossipTick(), now), now, effects)
         if self._watches:
-            _notify(self._watches.advance(self.store), effects)  # who catches up with a long past does it in portions
+            # A watcher that is far behind catches up by a limited amount per tick.
+            _add_watch_replies(self._watches.advance(self.store), effects)
         self._check_detector(now, effects)
 
     def _on_gossip(self, input: FromGossip, now: Micros, effects: list[Effect]) -> None:
-        self._carry_out_gossip(self.gossip.step(Heard(input.sender, input.message), now), now, effects)
+        self._process_gossip_ready(self.gossip.step(Heard(input.sender, input.message), now), now, effects)
 
     def _on_order(self, input: Order, now: Micros, effects: list[Effect]) -> None:
         if input.verb == "transfer":
-            self._order_raft(Transfer(input.argument), now, effects)
+            self._submit_to_raft(Transfer(input.argument), now, effects)
         elif input.verb in GROUP_VERBS:
-            self._order_raft(change_of(input), now, effects)
+            self._submit_to_raft(change_of(input), now, effects)
         elif input.verb == "rumour":
-            key = f"{RUMOUR}/{self._rumours % RUMOURS_MAX}"
-            self._rumours += 1
-            self._carry_out_gossip(self.gossip.step(SetKey(key, input.argument[:RUMOUR_CHARS_MAX]), now), now, effects)
+            key = f"{RUMOUR}/{self._rumours_started % RUMOURS_MAX}"
+            self._rumours_started += 1
+            self._process_gossip_ready(
+                self.gossip.step(SetKey(key, input.argument[:RUMOUR_CHARS_MAX]), now), now, effects
+            )
 
-    def _order_raft(self, wish: Change | Transfer, now: Micros, effects: list[Effect]) -> None:
-        """Raises `UsageError` with the reason when it cannot be done, `NotNow` when it may be possible later, or elsewhere."""
+    def _submit_to_raft(self, request: Change | Transfer, now: Micros, effects: list[Effect]) -> None:
+        """Submit an operator request to Raft. Raise `UsageError` or `TemporarilyUnavailable` if it is rejected."""
         if self.raft is None:
             raise NotNow("not leader")
-        self.raft.check(wish)
-        self._step(wish, now, effects)
+        self.raft.check(request)
+        self._step_raft(request, now, effects)
 
-    def _on_met(self, input: Met, now: Micros, effects: list[Effect]) -> None:
+    def _on_new_nodes(self, input: Met, now: Micros, effects: list[Effect]) -> None:
         new = [node for node in input.nodes if node not in self.members]
         self.members = tuple(sorted_by_number({*self.members, *new}))
         self.gossip.introduce(new)
         self.detector.watch(new, now)
-        self._update_others_due()
+        self._refresh_deadline()
 
-    def _on_froze(self, input: Froze, now: Micros, effects: list[Effect]) -> None:
+    def _on_pause(self, input: Froze, now: Micros, effects: list[Effect]) -> None:
         self.detector.froze(input.gap_us, now)
-        self._update_others_due()
-        self._step(input, now, effects)
+        self._refresh_deadline()
+        self._step_raft(input, now, effects)
 
     # ---- clients ---------------------------------------------------------------------------------------------
 
     def _serve_clients(self, requests: Sequence[FromClient], now: Micros, effects: list[Effect]) -> None:
-        """Writes of one batch become one proposal; reads follow, so that they share one confirmation."""
+        """Propose a batch's writes as one proposal, then start its reads."""
         if self.raft is None:
             effects.extend(Answer(request.token, self._fail("not a voter")) for request in requests)
             return
@@ -229,7 +242,7 @@ class Replica:
             elif isinstance(operation, READS):
                 reads.append((request.token, operation))
             elif isinstance(operation, WATCH_ORDERS):
-                self._tell_watcher(request.token, operation, effects)
+                self._handle_watch_request(request.token, operation, effects)
             else:
                 writes.append((request.token, self._lease_clock.stamped(operation, now, self.store)))
         if writes:
@@ -243,7 +256,7 @@ class Replica:
             effects.append(Answer(token, self._fail("overloaded")))
         if room > 0:
             tokens, batch = zip(*writes[:room], strict=True)
-            self._step(Propose(batch), now, effects, tokens)
+            self._step_raft(Propose(batch), now, effects, tokens)
 
     def _read(self, read: WaitingRead, now: Micros, effects: list[Effect]) -> None:
         token, operation = read
@@ -252,69 +265,72 @@ class Replica:
         elif self.reads_waiting >= PENDING_PROPOSALS_MAX:
             effects.append(Answer(token, self._fail("overloaded")))
         else:
-            self._context += 1
-            self._reads[self._context] = read
-            self._step(AskRead(self._context, getattr(operation, "mode", "") == LEASE), now, effects)
+            self._last_read_context += 1
+            self._reads[self._last_read_context] = read
+            self._step_raft(AskRead(self._last_read_context, getattr(operation, "mode", "") == LEASE), now, effects)
 
     def _fail(self, error: str) -> Reply:
         return Reply("fail", error=error, leader=self.leader_hint)
 
     # ---- Raft ------------------------------------------------------------------------------------------------
 
-    def _step(self, input: RaftInput, now: Micros, effects: list[Effect], tokens: Sequence[int] = ()) -> None:
-        """Step Raft and carry out its `Ready`. `tokens` are the clients of a proposal, one per command."""
+    def _step_raft(self, input: RaftInput, now: Micros, effects: list[Effect], tokens: Sequence[int] = ()) -> None:
+        """Step Raft and process its `Ready`. For a proposal, `tokens` holds one client token per command."""
         raft = self.raft
         if raft is None:
             if type(input) is not FromPeer:
                 return
-            raft = self.raft = self._create_raft()  # a leader has made this node a member
-        led = raft.state.role is Role.LEADER
+            raft = self.raft = self._create_raft()  # a leader has added this observer to the cluster
+        was_leader = raft.state.role is Role.LEADER
         ready = raft.step(input, now)
-        leads = raft.state.role is Role.LEADER
+        is_leader = raft.state.role is Role.LEADER
         _add_raft_effects(ready, effects)
-        if led and not leads:
-            self._abandon_proposals(effects)  # first: what this step applies may have taken their place in the log
+        if was_leader and not is_leader:
+            # This must come first: entries applied in this step may have replaced the proposals in the log.
+            self._abandon_proposals(effects)
         if tokens:
-            self._settle_proposals(ready, tokens, effects)
+            self._track_proposals(ready, tokens, effects)
         if ready.snapshot is not None:
             self.store = Store.load(ready.snapshot.data)
             self._compaction.reset_after_snapshot(ready.snapshot.index, len(ready.snapshot.data))
         if ready.committed:
             self._apply(ready, effects)
         if ready.reads or self._confirmed:
-            self._settle_reads(ready, now, effects)
-        if led or leads:
-            self._report_leadership(raft, ready, led, now, effects)
+            self._serve_confirmed_reads(ready, now, effects)
+        if was_leader or is_leader:
+            self._report_leadership(raft, ready, was_leader, now, effects)
         if self._compaction.due and raft.may_compact(self.store.applied):
             self._compact(now, effects)
 
-    def _report_leadership(self, raft: Raft, ready: Ready, led: bool, now: Micros, effects: list[Effect]) -> None:
-        """This node leads, or did until this step."""
-        leads = raft.state.role is Role.LEADER
-        if leads and ready.leader_commit:
+    def _report_leadership(
+        self, raft: Raft, ready: Ready, was_leader: bool, now: Micros, effects: list[Effect]
+    ) -> None:
+        """Report commit progress and changes of leadership. The node is the leader, or was before this step."""
+        is_leader = raft.state.role is Role.LEADER
+        if is_leader and ready.leader_commit:
             effects.append(Report(LeaderCommitted(ready.leader_commit, raft.term)))
-        if led is not leads:
-            self._announce_leadership(str(raft.term) if leads else "", now, effects)
+        if was_leader is not is_leader:
+            self._announce_leadership(str(raft.term) if is_leader else "", now, effects)
 
     def _announce_leadership(self, term: str, now: Micros, effects: list[Effect]) -> None:
-        """This node leads `term` from now on, or no more (""): everyone may know."""
+        """Gossip the term that this node leads, or "" after it steps down, and restart the lease clock."""
         self._lease_clock.restart()
-        self._carry_out_gossip(self.gossip.step(SetKey(LEADER_KEY, term), now), now, effects)
+        self._process_gossip_ready(self.gossip.step(SetKey(LEADER_KEY, term), now), now, effects)
 
     def _compact(self, now: Micros, effects: list[Effect]) -> None:
-        """The store as it is now stands for the log so far."""
+        """Snapshot the store and let Raft compact its log."""
         data = self.store.dump()
         self._compaction.reset_after_snapshot(self.store.applied, len(data))
-        self._step(Compact(self.store.applied, data), now, effects)
+        self._step_raft(Compact(self.store.applied, data), now, effects)
 
-    def _settle_proposals(self, ready: Ready, tokens: Sequence[int], effects: list[Effect]) -> None:
+    def _track_proposals(self, ready: Ready, tokens: Sequence[int], effects: list[Effect]) -> None:
         if ready.accepted is not None:
             self._proposals.add(ready.accepted[0], tokens)
         elif ready.refused:
             effects.extend(Answer(token, self._fail(ready.refused)) for token in tokens)
 
     def _apply(self, ready: Ready, effects: list[Effect]) -> None:
-        """Apply committed entries in order, answering the clients that wait for them."""
+        """Apply committed entries in order, and reply to the clients that wait for them."""
         marks: list[tuple[int, int, int]] = []
         replies = self.store.apply_all(ready.committed_first, ready.committed, marks)
         if self._proposals:
@@ -323,14 +339,14 @@ class Replica:
             effects += [Report(Marked(*mark)) for mark in marks]
         self._compaction.applied(ready.committed, self.store.applied)
         if self._watches:
-            _notify(self._watches.advance(self.store), effects)
+            _add_watch_replies(self._watches.advance(self.store), effects)
 
     def _abandon_proposals(self, effects: list[Effect]) -> None:
-        """Leadership is lost: the next leader may hold these entries and commit them, or may not (Law 2)."""
+        """Reply "unknown" to pending writes after losing leadership, because the next leader may still commit them."""
         reply = Reply("unknown", error="leadership lost before commit", leader=self.leader_hint)
         effects.extend(Answer(token, reply) for token in self._proposals.abandon_all())
 
-    def _settle_reads(self, ready: Ready, now: Micros, effects: list[Effect]) -> None:
+    def _serve_confirmed_reads(self, ready: Ready, now: Micros, effects: list[Effect]) -> None:
         for outcome in ready.reads:
             read = self._reads.pop(outcome.context)
             if isinstance(outcome, ReadReady):
@@ -341,25 +357,25 @@ class Replica:
             _, (token, operation) = self._confirmed.popleft()
             effects.append(Answer(token, self.store.read(operation, self._lease_clock.read(now, self.store))))
 
-    def _expire(self, now: Micros, effects: list[Effect]) -> None:
-        """A leader puts the time into the log when a lease or a session is due."""
+    def _propose_expiry(self, now: Micros, effects: list[Effect]) -> None:
+        """On the leader, propose a timestamp entry when a lease or session is due to expire."""
         if self.role is Role.LEADER and (entry := self._lease_clock.expiry(now, self.store)) is not None:
-            self._step(Propose((entry,)), now, effects)
+            self._step_raft(Propose((entry,)), now, effects)
 
     # ---- watches ---------------------------------------------------------------------------------------------
 
-    def _tell_watcher(self, token: int, order: WatchOrder, effects: list[Effect]) -> None:
+    def _handle_watch_request(self, token: int, order: WatchOrder, effects: list[Effect]) -> None:
         if isinstance(order, Watch):
-            _notify([self._watches.open(token, order, self.store)], effects)
+            _add_watch_replies([self._watches.open(token, order, self.store)], effects)
         elif isinstance(order, Acknowledge):
             self._watches.acknowledge(token, order.batches)
         else:
-            _notify(self._watches.close(token, self.store), effects)
-        _notify(self._watches.advance(self.store), effects)
+            _add_watch_replies(self._watches.close(token, self.store), effects)
+        _add_watch_replies(self._watches.advance(self.store), effects)
 
     # ---- gossip and detection --------------------------------------------------------------------------------
 
-    def _carry_out_gossip(self, ready: GossipReady, now: Micros, effects: list[Effect]) -> None:
+    def _process_gossip_ready(self, ready: GossipReady, now: Micros, effects: list[Effect]) -> None:
         effects += [SendGossip(to, message) for to, message in ready.sends]
         for subject in ready.evidence:
             self.detector.heard(subject, now)
@@ -367,44 +383,44 @@ class Replica:
         self._check_detector(now, effects)
 
     def _check_detector(self, now: Micros, effects: list[Effect]) -> None:
-        """Ask the detectors when something is due; whom they convict, gossip seldom picks as a partner."""
+        """Run the failure detector if it is due, and mark convicted nodes as unreachable in gossip."""
         if now >= self.detector.deadline():
             verdicts = self.detector.check(now)
             effects += [Report(verdict) for verdict in verdicts]
             if any(isinstance(verdict, VerdictChanged) for verdict in verdicts):
                 self.gossip.set_unreachable([m for m in self.members if m != self.node and not self.detector.alive(m)])
-        self._update_others_due()
+        self._refresh_deadline()
 
-    def _update_others_due(self) -> None:
-        """Whatever touches gossip or detector ends here."""
+    def _refresh_deadline(self) -> None:
+        """Refresh the cached deadline. Call this after every change to gossip or the failure detector."""
         due_us = self.gossip.deadline()
         detector_due_us = self.detector.deadline()
-        self._others_due_us = due_us if due_us < detector_due_us else detector_due_us
+        self._gossip_or_detector_due_us = due_us if due_us < detector_due_us else detector_due_us
 
 
 def _add_raft_effects(ready: Ready, effects: list[Effect]) -> None:
-    """What others are to do: the disk, the peers, those who watch."""
+    """Append the disk write, messages and events of `ready` to `effects`."""
     if ready.persist is not None:
         effects.append(ready.persist)
     for to, message in ready.sends:
-        effects.append(SendPeer(to, message))  # mostly one: a comprehension costs a call more
-    # Before what is applied: a log is cut first and filled and applied after, and is so told.
+        effects.append(SendPeer(to, message))  # usually one message, so a comprehension would be slower
+    # Report Raft events before apply events, so that a truncation is reported before the entries that follow it.
     if ready.events:
         effects += [Report(event) for event in ready.events]
 
 
-def _notify(notices: list[WatchReply], effects: list[Effect]) -> None:
+def _add_watch_replies(notices: list[WatchReply], effects: list[Effect]) -> None:
     effects.extend(Answer(notice.token, notice.reply, notice.more) for notice in notices)
 
 
 INPUTS: dict[type, Callable[[Replica, Any, Micros, list[Effect]], None]] = {
     Tick: Replica._on_tick,
-    FromPeer: Replica._step,
+    FromPeer: Replica._step_raft,
     FromGossip: Replica._on_gossip,
     FromClient: lambda replica, request, now, effects: replica._serve_clients((request,), now, effects),
-    FromClients: lambda replica, together, now, effects: replica._serve_clients(together.requests, now, effects),
-    Persisted: Replica._step,
+    FromClients: lambda replica, batch, now, effects: replica._serve_clients(batch.requests, now, effects),
+    Persisted: Replica._step_raft,
     Order: Replica._on_order,
-    Met: Replica._on_met,
-    Froze: Replica._on_froze,
+    Met: Replica._on_new_nodes,
+    Froze: Replica._on_pause,
 }

@@ -1,8 +1,9 @@
-"""One node of a replicated store behind `handle(input, now, wall) -> effects`: the store, gossip, failure detection.
+"""A complete ring store node: the store, gossip and failure detection behind `RingStoreNode.handle`.
 
-Law 1: the machines below never see each other; only this file carries facts from one to another.
-Law 2: after a freeze the detector hears of it before anything that queued up meanwhile.
-Law 3: with seeds it first looks for the others (`shadow`); until it has found them it serves and gossips nothing.
+Invariants:
+- The component state machines never call each other. Only this module passes data between them.
+- After a pause, the failure detector is notified before any input that was queued during the pause.
+- A node that uses seeds neither serves requests nor gossips until it has finished the shadow round (see `shadow`).
 """
 
 from __future__ import annotations
@@ -32,13 +33,15 @@ from cluster.core.types import Dice, Micros, NodeId
 
 StoreNodeInput = store.Tick | store.Heard | store.Asked | store.Persisted | store.Named | FromGossip | Froze
 StoreNodeEffect = store.Send | store.Persist | store.Answer | store.Trace | store.GaveUp | SendGossip | VerdictChanged
-_member = msgspec.json.Decoder(Member)
+_member_decoder = msgspec.json.Decoder(Member)
 
 
 class StoreNode:
-    """`ring`: the nodes that it knows from its card or its disk, itself among them; `life` rises with every start.
+    """The state machine of one ring store node.
 
-    `seeds`: whom it must find before it serves; () until a registry names some (`Named`). None: it goes by its ring.
+    `ring` holds the members known from the incident spec or from disk, including this node. `life` is the generation
+    number, which increases on every start. `seeds` are the nodes to contact in the shadow round: pass () to wait for a
+    registry to supply them (`SeedsDiscovered`), or None to skip the shadow round and trust `ring`.
     """
 
     def __init__(
@@ -57,34 +60,33 @@ class StoreNode:
         self.gossip = Gossip(node, ring, life, policy.gossip, dice)
         self.detector = Detector(policy.detect, [member for member in ring if member != node])
         self._others = tuple(member for member in ring if member != node)
-        self._ring_entries_seen: dict[
-            tuple[NodeId, str], str
-        ] = {}  # what others gossip of the ring, as far as the store has been told
+        # The gossiped ring entries that were already passed to the store, by (author, key).
+        self._ring_entries_seen: dict[tuple[NodeId, str], str] = {}
         self._own_member_text = msgspec.json.encode(ring[node]).decode()
         self._shadow = None if seeds is None else ShadowRound(node, ring, seeds, policy.ringstore)
 
     def deadline(self) -> Micros:
-        """When the next `Tick` is due; 0 before the first."""
+        """Return the time at which the next `Tick` is due, or 0 before the first input."""
         if self._shadow is not None:
             return self._shadow.deadline()
         return min(self.store.deadline(), self.gossip.deadline(), self.detector.deadline())
 
     def handle(self, input: StoreNodeInput, now: Micros, wall: Micros) -> list[StoreNodeEffect]:
-        """Take one input; the effects are to be performed in order."""
+        """Process one input and return its effects, which the caller must perform in order."""
         effects: list[StoreNodeEffect] = []
         if self._shadow is None:
             _INPUTS[type(input)](self, input, now, wall, effects)
         else:
-            self._in_shadow(self._shadow, input, now, wall, effects)
+            self._handle_in_shadow_round(self._shadow, input, now, wall, effects)
         return effects
 
     def alive(self, node: NodeId) -> bool:
         return node == self.node or self.detector.alive(node)
 
-    def _in_shadow(
+    def _handle_in_shadow_round(
         self, shadow: ShadowRound, input: StoreNodeInput, now: Micros, wall: Micros, effects: list[StoreNodeEffect]
     ) -> None:
-        """Law 3."""
+        """Process an input during the shadow round, and start serving once the round succeeds."""
         match input:
             case store.Tick():
                 effects += shadow.tick(now)
@@ -98,16 +100,16 @@ class StoreNode:
                 pass
         if shadow.up:
             self._shadow = None
-            self._to_store(store.RingHeard(tuple(shadow.found.items())), now, wall, effects)
+            self._step_store(store.RingHeard(tuple(shadow.found.items())), now, wall, effects)
             self._tick(store.Tick(), now, wall, effects)
 
     # ---- inputs -------------------------------------------------------------------------------------------------
 
-    def _to_store(self, input: store.StoreInput, now: Micros, wall: Micros, effects: list[StoreNodeEffect]) -> None:
+    def _step_store(self, input: store.StoreInput, now: Micros, wall: Micros, effects: list[StoreNodeEffect]) -> None:
         for effect in self.store.step(input, now, wall):
             if isinstance(effect, store.Publish):
                 text = msgspec.json.encode(effect.member).decode()
-                self._carry_out_gossip(self.gossip.step(SetKey(effect.key, text), now), now, wall, effects)
+                self._process_gossip_ready(self.gossip.step(SetKey(effect.key, text), now), now, wall, effects)
             else:
                 effects.append(effect)
 
@@ -115,32 +117,38 @@ class StoreNode:
         if now >= self.gossip.deadline():
             if (self.node, RING) not in self._ring_entries_seen:
                 self._ring_entries_seen[self.node, RING] = self._own_member_text
-                self._carry_out_gossip(self.gossip.step(SetKey(RING, self._own_member_text), now), now, wall, effects)
-            self._carry_out_gossip(self.gossip.step(GossipTick(), now), now, wall, effects)
+                self._process_gossip_ready(
+                    self.gossip.step(SetKey(RING, self._own_member_text), now), now, wall, effects
+                )
+            self._process_gossip_ready(self.gossip.step(GossipTick(), now), now, wall, effects)
         self._check_detector(now, wall, effects)
         if now >= self.store.deadline():
-            self._to_store(input, now, wall, effects)
+            self._step_store(input, now, wall, effects)
 
     def _on_gossip(self, input: FromGossip, now: Micros, wall: Micros, effects: list[StoreNodeEffect]) -> None:
-        self._carry_out_gossip(self.gossip.step(Heard(input.sender, input.message), now), now, wall, effects)
+        self._process_gossip_ready(self.gossip.step(Heard(input.sender, input.message), now), now, wall, effects)
 
-    def _on_froze(self, input: Froze, now: Micros, wall: Micros, effects: list[StoreNodeEffect]) -> None:
+    def _on_pause(self, input: Froze, now: Micros, wall: Micros, effects: list[StoreNodeEffect]) -> None:
         self.detector.froze(input.gap_us, now)
 
-    def _on_seeds_named(self, input: store.Named, now: Micros, wall: Micros, effects: list[StoreNodeEffect]) -> None:
-        """Whoever serves has found the others."""
+    def _on_seeds_discovered(
+        self, input: store.Named, now: Micros, wall: Micros, effects: list[StoreNodeEffect]
+    ) -> None:
+        """Ignore new seeds, which matter only during the shadow round."""
 
     # ---- gossip and detection -----------------------------------------------------------------------------------
 
-    def _carry_out_gossip(self, ready: GossipReady, now: Micros, wall: Micros, effects: list[StoreNodeEffect]) -> None:
+    def _process_gossip_ready(
+        self, ready: GossipReady, now: Micros, wall: Micros, effects: list[StoreNodeEffect]
+    ) -> None:
         effects += [SendGossip(to, message) for to, message in ready.sends]
         for subject in ready.evidence:
             self.detector.heard(subject, now)
-        self._look_at_ring(now, wall, effects)
+        self._sync_ring_from_gossip(now, wall, effects)
         self._check_detector(now, wall, effects)
 
     def _check_detector(self, now: Micros, wall: Micros, effects: list[StoreNodeEffect]) -> None:
-        """Whom the detector convicts is asked no more, by the store and mostly by gossip."""
+        """Run the failure detector if it is due, and pass changed suspicions to gossip and the store."""
         if now < self.detector.deadline():
             return
         verdicts = [verdict for verdict in self.detector.check(now) if isinstance(verdict, VerdictChanged)]
@@ -148,36 +156,38 @@ class StoreNode:
             effects += verdicts
             dead = frozenset(node for node in self._others if not self.detector.alive(node))
             self.gossip.set_unreachable(dead)
-            self._to_store(store.SuspicionsChanged(dead), now, wall, effects)
+            self._step_store(store.SuspicionsChanged(dead), now, wall, effects)
 
-    def _look_at_ring(self, now: Micros, wall: Micros, effects: list[StoreNodeEffect]) -> None:
-        """What is news of the ring, in what others gossip."""
+    def _sync_ring_from_gossip(self, now: Micros, wall: Micros, effects: list[StoreNodeEffect]) -> None:
+        """Pass new ring entries from other nodes' gossip state to the store."""
         for author in self._others:
             for key, text in self.gossip.keys_of(author).items():
-                if self._ring_entries_seen.get((author, key)) != text and self._may_speak_for_ring(author, key):
+                if self._ring_entries_seen.get((author, key)) != text and self._accepts_ring_entry(author, key):
                     self._ring_entries_seen[author, key] = text
-                    for input in self._ring_news(author, key, text):
-                        self._to_store(input, now, wall, effects)
+                    for input in self._decode_ring_entry(author, key, text):
+                        self._step_store(input, now, wall, effects)
 
-    def _may_speak_for_ring(self, author: NodeId, key: str) -> bool:
-        """Of others only a member may speak. What it said while it was out counts once it is back, or its ring would stay another one.
+    def _accepts_ring_entry(self, author: NodeId, key: str) -> bool:
+        """Return whether to accept the ring entry that `author` gossips under `key`.
 
-        A node that is out believes anybody about itself: whom it takes for a member may be out of date.
+        Only a current member may announce a removal. A non-member's announcement is accepted once it rejoins; otherwise
+        the views of the ring would never converge. A node that is not serving accepts its own removal from any author,
+        because its list of members may be stale.
         """
         member = self.store.placement.ring[author].standing in (Standing.NORMAL, Standing.LEAVING)
         return member or not key.startswith(GONE) or (key == f"{GONE}/{self.node}" and not self.store.serves)
 
-    def _ring_news(self, author: NodeId, key: str, text: str) -> Iterator[store.StoreInput]:
-        what, _, node = key.partition("/")
-        if what not in (RING, GONE, GOT):
+    def _decode_ring_entry(self, author: NodeId, key: str, text: str) -> Iterator[store.StoreInput]:
+        kind, _, node = key.partition("/")
+        if kind not in (RING, GONE, GOT):
             return
         try:
-            member = _member.decode(text)
+            member = _member_decoder.decode(text)
         except UNDECODABLE:
-            return  # nobody of ours says that
-        if what == RING:
+            return  # a correct node never gossips a malformed entry
+        if kind == RING:
             yield store.RingHeard(((author, member),))
-        elif what == GOT:
+        elif kind == GOT:
             yield store.GainFetched(author, node, member.epoch)
         else:
             yield store.RingHeard(((node, member),))
@@ -185,10 +195,10 @@ class StoreNode:
 
 _INPUTS: dict[type[StoreNodeInput], Callable[[StoreNode, Any, Micros, Micros, list[StoreNodeEffect]], None]] = {
     store.Tick: StoreNode._tick,
-    store.Heard: StoreNode._to_store,
-    store.Asked: StoreNode._to_store,
-    store.Persisted: StoreNode._to_store,
-    store.Named: StoreNode._on_seeds_named,
+    store.Heard: StoreNode._step_store,
+    store.Asked: StoreNode._step_store,
+    store.Persisted: StoreNode._step_store,
+    store.Named: StoreNode._on_seeds_discovered,
     FromGossip: StoreNode._on_gossip,
-    Froze: StoreNode._on_froze,
+    Froze: StoreNode._on_pause,
 }

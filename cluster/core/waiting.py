@@ -1,4 +1,4 @@
-"""Clients that a replica owes an answer."""
+"""Tracks client writes that a leader has appended to its log and not yet replied to."""
 
 from __future__ import annotations
 
@@ -7,45 +7,45 @@ from collections.abc import Iterable, Sequence
 
 from cluster.core.kv.ops import Read, Reply
 
-# Only a replica told to apply before commit meets this: an older entry was applied at that index, then cut off.
+# Occurs only with the injected bug `apply_before_commit`: an entry was applied at that index and then truncated.
 SKIPPED = Reply("unknown", error="another entry was applied in its place")
 
 Token = int
-# A linearizable read that waits for confirmation.
+# A linearizable read that is waiting for ReadIndex confirmation.
 WaitingRead = tuple[Token, Read]
 
 
 class Proposals:
-    """Writes in the log, as runs: what was proposed together lies together in the log. All are of the present reign.
+    """Maps log indexes to the clients that wait for them, during one leader term.
 
-    Law: indexes rise, and each token is handed out once.
+    Each batch is stored as one run of consecutive indexes. Runs are in index order, and each token is returned once.
     """
 
     __slots__ = ("_count", "_runs")
 
     def __init__(self) -> None:
-        self._runs: deque[tuple[int, Sequence[Token]]] = deque()  # (index of the first, tokens)
+        self._runs: deque[tuple[int, Sequence[Token]]] = deque()  # (first index, tokens)
         self._count = 0
 
     def __len__(self) -> int:
         return self._count
 
     def add(self, first: int, tokens: Sequence[Token]) -> None:
-        """The entries from `first` on are what these clients wait for."""
+        """Register one waiting client for each consecutive entry, starting at index `first`."""
         self._runs.append((first, tokens))
         self._count += len(tokens)
 
     def settle(self, first: int, replies: Sequence[Reply]) -> Iterable[tuple[Token, Reply]]:
-        """The entries from `first` on were applied, with these replies: who is to hear which."""
+        """Remove the clients whose entries were applied, and pair each with its reply. `replies` starts at `first`."""
         runs = self._runs
-        if runs and runs[0][0] == first and len(runs[0][1]) == len(replies):  # by far the most frequent
+        if runs and runs[0][0] == first and len(runs[0][1]) == len(replies):  # fast path: exactly one run
             tokens = runs.popleft()[1]
             self._count -= len(tokens)
             return zip(tokens, replies, strict=True)
-        return self._settle_some(first, replies)
+        return self._resolve_unaligned(first, replies)
 
-    def _settle_some(self, first: int, replies: Sequence[Reply]) -> list[tuple[Token, Reply]]:
-        """Runs may begin before what was applied, end after it, or lie beyond it."""
+    def _resolve_unaligned(self, first: int, replies: Sequence[Reply]) -> list[tuple[Token, Reply]]:
+        """Handle the general case, in which runs do not align with the applied range."""
         runs = self._runs
         end = first + len(replies)
         settled: list[tuple[Token, Reply]] = []
@@ -61,7 +61,7 @@ class Proposals:
         return settled
 
     def abandon_all(self) -> list[Token]:
-        """The reign is over: all who wait, oldest first."""
+        """Remove and return all waiting clients, oldest first. Called when leadership is lost."""
         tokens = [token for _, some in self._runs for token in some]
         self._runs.clear()
         self._count = 0

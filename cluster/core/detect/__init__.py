@@ -1,1 +1,1 @@
-"""Failure detection: arrival windows and the verdicts drawn from them."""
+"""Phi accrual failure detection (Hayashibara 2004). Start with `detector`; `phi` and `window` hold the arithmetic."""

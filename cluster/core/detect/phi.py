@@ -1,12 +1,15 @@
-"""φ = −log₁₀ P(silence ≥ t) in three forms, and the silence at which each reaches a threshold.
+"""The suspicion level φ = −log₁₀ P(silence ≥ t), and the silence at which it reaches a threshold.
 
-Law 1: φ is finite, never negative, and never falls as the silence grows, at any extreme.
-Law 2: decisions are whole numbers: the threshold is solved for once, rounded, and scaled by the window; a platform's libm can
-shift a displayed tenth but never a verdict.
+Algorithms (the `form` argument):
+    normal     The exact tail of the normal distribution (Hayashibara 2004, §IV-C).
+    akka       The logistic approximation of that tail, as used by Akka and Pekko.
+    cassandra  The exponential distribution, as used by Cassandra's FailureDetector.
+    timeout    A fixed timeout. Its displayed φ rises linearly and reaches the threshold when the timeout expires.
 
-Forms: "normal" is the exact tail of Hayashibara 2004 §IV-C; "akka" the logistic fit to it that Akka and Pekko use; "cassandra" the
-exponential of Cassandra's FailureDetector. The fourth verdict, "timeout", has no φ of its own: it is shown as the fraction of
-its time that has passed, scaled to reach the threshold when it fires.
+Invariants:
+- φ is finite, non-negative and non-decreasing in the silence, even for extreme inputs.
+- Convictions use integer arithmetic: the threshold is converted once to a rounded score, which is then scaled by the
+  window's statistics. Differences in a platform's libm can change a displayed tenth, but not a verdict.
 """
 
 from __future__ import annotations
@@ -23,21 +26,21 @@ PHI_TENTHS_MAX = 999
 SCORE_UNIT = 10_000
 _SCORE_MAX = 1_000.0
 _LN10 = log(10)
-# Beyond this erfc comes near the smallest float; its asymptotic series is exact to ten digits from here on.
+# Above this, erfc approaches the smallest float, and its asymptotic series is accurate to ten digits.
 _ERFC_DIRECT_MAX = 25.0
 
 
 def akka(y: float) -> float:
-    """Logistic fit of the normal tail at `y` = (silence − mean − pause) / deviation."""
+    """Return φ by the logistic approximation, for `y` = (silence − mean − pause) / standard deviation."""
     y = max(-_SCORE_MAX, min(_SCORE_MAX, y))
     x = y * (1.5976 + 0.070566 * y * y)
-    # −log₁₀(e/(1+e)) with e = exp(−x), written so that neither side overflows nor loses the small one.
+    # −log₁₀(e/(1+e)) with e = exp(−x), rearranged to avoid overflow and loss of precision.
     softplus = x + log1p(exp(-x)) if x > 0 else log1p(exp(max(x, -745.0)))
     return softplus / _LN10
 
 
 def normal(y: float) -> float:
-    """Exact normal tail at `y` = (silence − mean − pause) / deviation."""
+    """Return φ by the exact normal tail, for `y` = (silence − mean − pause) / standard deviation."""
     z = max(-_SCORE_MAX, min(_SCORE_MAX, y)) / sqrt(2)
     if z <= _ERFC_DIRECT_MAX:
         return max(0.0, -log(erfc(z) / 2) / _LN10)
@@ -47,7 +50,7 @@ def normal(y: float) -> float:
 
 
 def cassandra(ratio: float) -> float:
-    """Exponential tail at `ratio` = silence / mean."""
+    """Return φ by the exponential tail, for `ratio` = silence / mean."""
     return max(0.0, ratio) / _LN10
 
 
@@ -56,7 +59,7 @@ FORMS: dict[str, Callable[[float], float]] = {"akka": akka, "normal": normal, "c
 
 @lru_cache(maxsize=64)
 def score_at(form: str, threshold: float) -> int:
-    """The smallest score (in `SCORE_UNIT`) at which `form` reaches `threshold`: solved once, then only multiplied."""
+    """Return the smallest score, in `SCORE_UNIT`, at which the algorithm `form` reaches `threshold`."""
     phi = FORMS[form]
     low = -10 * SCORE_UNIT
     high = int(_SCORE_MAX) * SCORE_UNIT
@@ -72,14 +75,14 @@ def score_at(form: str, threshold: float) -> int:
 def patience_us(
     form: str, threshold: float, mean_us: Micros, std_us: Micros, pause_us: Micros, timeout_us: Micros
 ) -> Micros:
-    """Silence at which the verdict `form` convicts, at least 1 µs. Whole-number arithmetic only (Law 2)."""
+    """Return the silence after which the algorithm `form` convicts a node. The result is at least 1 µs."""
     return patiences_us(threshold, mean_us, std_us, pause_us, timeout_us)[DETECTORS.index(form)]
 
 
 def patiences_us(
     threshold: float, mean_us: Micros, std_us: Micros, pause_us: Micros, timeout_us: Micros
 ) -> list[Micros]:
-    """The same for every verdict, in the order of `DETECTORS`. Asked for with every piece of evidence."""
+    """Return the silence after which each algorithm convicts, in the order of `DETECTORS`. Runs on every heartbeat."""
     akka_score, normal_score, cassandra_score = _scores(threshold)
     learned_us = mean_us + pause_us
     return [
@@ -104,7 +107,7 @@ def phi_tenths(
     pause_us: Micros,
     timeout_us: Micros,
 ) -> int:
-    """φ now in whole tenths, 0…999, for screens and traces. `std_us` at least 1."""
+    """Return φ in tenths (0 to 999), for display and traces. `std_us` must be at least 1."""
     if form == "timeout":
         tenths = int(threshold * 10) * silence_us // max(1, timeout_us)
     elif form == "cassandra":

@@ -1,7 +1,4 @@
-"""What a detector reports.
-
-Law 1: a verdict changes by silence (convicted) or by evidence (cleared), never by a recomputed average.
-"""
+"""The events and per-node status that the failure detector reports."""
 
 from __future__ import annotations
 
@@ -11,7 +8,7 @@ from cluster.core.types import Micros, NodeId
 
 
 class VerdictChanged(msgspec.Struct, frozen=True):
-    """The deciding detector convicted or cleared `subject`. `silence_us` is how long nothing advanced."""
+    """The deciding algorithm convicted `subject` or marked it up again, after `silence_us` without a heartbeat."""
 
     subject: NodeId
     convicted: bool
@@ -21,7 +18,7 @@ class VerdictChanged(msgspec.Struct, frozen=True):
 
 
 class ShadowConvicted(msgspec.Struct, frozen=True):
-    """A detector that does not decide would have convicted now."""
+    """An algorithm that runs only for comparison would have convicted `subject`."""
 
     subject: NodeId
     detector: str
@@ -29,10 +26,11 @@ class ShadowConvicted(msgspec.Struct, frozen=True):
 
 
 class Opinion(msgspec.Struct, frozen=True):
-    """What the decider thinks of one subject now.
+    """The deciding algorithm's current assessment of one node.
 
-    `phi_tenths` is φ in tenths, 0…999; -1 while there is no evidence. `countdown_us`: silence still needed until conviction
-    (0: convicted; -1: not counting yet).
+    Attributes:
+        phi_tenths: φ in tenths (0 to 999), or -1 before the first heartbeat.
+        countdown_us: The further silence that would convict the node: 0 if it is convicted, -1 if not counting yet.
     """
 
     subject: NodeId

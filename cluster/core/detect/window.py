@@ -1,6 +1,6 @@
-"""The arrival window: intervals between evidence of one subject, and their mean and deviation (Hayashibara 2004, §IV).
+"""A sliding window of heartbeat intervals, with their mean and standard deviation (Hayashibara 2004, §IV).
 
-Law 1: whole microseconds and whole sums: equal inputs give equal statistics on every platform, and nothing drifts.
+All sums are integers, so the statistics are identical on every platform and accumulate no rounding error.
 """
 
 from __future__ import annotations
@@ -10,15 +10,15 @@ from math import isqrt
 
 from cluster.core.types import Micros
 
-# An interval this many first estimates long is an outage, not a rhythm: learning it would blind the detector (Cassandra's
-# `MAX_INTERVAL`, 2 s beside its 1 s heartbeats; wider here, because several hops lie between us and the owner).
+# An interval longer than this multiple of the first estimate is an outage, and would desensitize the detector.
+# Cassandra's `MAX_INTERVAL` is 2 s for 1 s heartbeats; ours is wider because heartbeats are relayed over several hops.
 ABSURD_FIRST_ESTIMATES = 10
 
 
 class Window:
-    """At most `size` intervals. Before any was measured it holds the first estimate: the interval, plus and minus a quarter."""
+    """The last `size` intervals. The window is seeded with two samples: the first estimate plus and minus 25%."""
 
-    __slots__ = ("_absurd_us", "_intervals", "_size", "_squares", "_sum", "dropped", "mean_us", "std_us")
+    __slots__ = ("_interval_max_us", "_intervals", "_size", "_squares", "_sum", "dropped", "mean_us", "std_us")
 
     def __init__(self, size: int, first_estimate_us: Micros) -> None:
         assert size >= 2
@@ -26,7 +26,7 @@ class Window:
         self._size = size
         self._intervals: deque[Micros] = deque()
         self._sum = self._squares = 0
-        self._absurd_us = ABSURD_FIRST_ESTIMATES * first_estimate_us
+        self._interval_max_us = ABSURD_FIRST_ESTIMATES * first_estimate_us
         self.dropped = 0
         self.mean_us = self.std_us = 0
         spread = first_estimate_us // 4
@@ -37,8 +37,8 @@ class Window:
         return len(self._intervals)
 
     def add(self, interval_us: Micros) -> None:
-        """Take one interval, unless it is absurd (counted in `dropped`); the oldest leaves when the window is full."""
-        if not 0 <= interval_us <= self._absurd_us:
+        """Add an interval, evicting the oldest if the window is full. Outliers are only counted, in `dropped`."""
+        if not 0 <= interval_us <= self._interval_max_us:
             self.dropped += 1
             return
         intervals = self._intervals
@@ -51,5 +51,5 @@ class Window:
         self._squares += interval_us * interval_us
         count = len(intervals)
         self.mean_us = self._sum // count
-        # n·Σx² − (Σx)² is never negative in whole numbers (Cauchy–Schwarz), which floats cannot promise.
+        # With integers, n·Σx² − (Σx)² is never negative (Cauchy–Schwarz). With floats, rounding could make it so.
         self.std_us = isqrt(count * self._squares - self._sum * self._sum) // count

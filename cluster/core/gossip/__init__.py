@@ -1,1 +1,1 @@
-"""Scuttlebutt anti-entropy gossip (van Renesse et al. 2008), in the form Cassandra and chitchat gave it."""
+"""Scuttlebutt anti-entropy gossip (van Renesse et al. 2008), following Cassandra and chitchat. Start with `machine`."""

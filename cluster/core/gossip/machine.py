@@ -1,9 +1,10 @@
-"""Scuttlebutt gossip: SYN(digests) -> ACK(digests, deltas) -> ACK2(deltas), one round per interval.
+"""The gossip state machine. In each round it starts a SYN, ACK, ACK2 exchange with a few random peers.
 
-Law 1: only the owner writes its state; everyone else relays it, version by version.
-Law 2: hearing of a node for the first time says that it once lived, not that it lives: evidence is an *advance*.
-Law 3: a message's deltas fit the MTU, its digests fit beside them, and what was left out comes in a later round.
-Law 4: nothing is done per key unless that key is news; what did not change since it was last sent is sent from a cache.
+Invariants:
+- Only a node itself modifies its state. Other nodes relay that state in version order.
+- First learning of a node does not show that it is alive. Only an *advance* of its generation or heartbeat does.
+- A message's deltas fit the MTU, and its digests fit in the rest of the datagram. The remainder waits for later rounds.
+- Per-key work is done only for new keys. Digests and heartbeat deltas are cached while the state is unchanged.
 """
 
 from __future__ import annotations
@@ -18,32 +19,36 @@ from cluster.core.policy import GossipPolicy
 from cluster.core.types import DATAGRAM_BYTES_MAX, NODES_MAX, Dice, Micros, NodeId
 
 NODE_ID_BYTES_MAX = 16
-# Encoded upper bounds: a name, integers of nine bytes, and what frames them.
+# Upper bounds on encoded sizes: a node name, integers of nine bytes, and framing.
 DIGEST_BYTES_MAX = NODE_ID_BYTES_MAX + 40
 DELTA_HEAD_BYTES_MAX = NODE_ID_BYTES_MAX + 64
 KEY_FRAME_BYTES_MAX = 24
 ENVELOPE_BYTES_MAX = 256
-# Cassandra refuses generations more than a year of seconds ahead: a corrupt one would outrank the true node for ever.
+# As in Cassandra, reject a generation that is over a year ahead: a corrupt one would permanently outrank the real node.
 GENERATION_LEAP_MAX = 365 * 24 * 3_600
-# Keys named so, or below it ("rumour/7"), are reported when they are learned.
+# Keys with this name or prefix ("rumour/7") produce an event when they are first received.
 RUMOUR = "rumour"
 
 
 def expected_rounds(nodes: int, fanout: int) -> float:
-    """Rounds until all of `nodes` know, push only: log₁₊f N + (1/f)·ln N (Pittel 1987). Push-pull needs fewer."""
+    """Estimate the rounds that push-only gossip needs to reach all nodes: log₁₊f N + (1/f)·ln N (Pittel 1987).
+
+    Push-pull gossip needs fewer.
+    """
     return 0.0 if nodes < 2 else log(nodes, 1 + fanout) + log(nodes) / fanout
 
 
 def floor_rounds(nodes: int, fanout: int) -> int:
-    """Fewest rounds possible: everyone who knows tells `fanout` who do not."""
+    """Return the minimum rounds to reach all nodes, which assumes that no message goes to an informed node."""
     return 0 if nodes < 2 else ceil(log(nodes, 1 + fanout) - 1e-9)
 
 
 class Gossip:
-    """One node's gossip. `members` are the peers it is introduced to; others are learned from them.
+    """The gossip state machine of one node.
 
-    `generation` rises with every start of the node (an epoch, or seconds; never finer). `seeds` are contacted now and then
-    even when nobody drew them, so that islands meet.
+    `members` are the initial peers; others are discovered through gossip. `generation` must increase on every restart:
+    use a counter or a time in seconds, nothing finer. `seeds` are occasionally contacted in addition to the sampled
+    peers, so that disconnected groups of nodes find each other.
     """
 
     def __init__(
@@ -61,32 +66,32 @@ class Gossip:
         )
         self.node = node
         self.rounds = 0
-        self.refused = 0  # generations, names and nodes not admitted
+        self.refused = 0  # how often a node or generation was rejected
         self._policy = policy
-        self._dice = dice
+        self._rng = dice
         self._own_state = EndpointState(node, generation)
         self._known: dict[NodeId, EndpointState] = {node: self._own_state}
         self._members = [member for member in dict.fromkeys(members) if member != node]
         self._seeds = [seed for seed in dict.fromkeys(seeds) if seed != node]
         self._unreachable: frozenset[NodeId] = frozenset()
-        self._removed: dict[NodeId, tuple[int, Micros]] = {}  # forgotten node -> (generation, until)
+        self._removed: dict[NodeId, tuple[int, Micros]] = {}  # removed node -> (generation, end of quarantine)
         self._live: list[NodeId] = []
         self._dead: list[NodeId] = []
-        self._sort_peers()
+        self._classify_peers()
         self._next_us: Micros = 0
 
     # ---- read-only --------------------------------------------------------------------------------------------------
 
     def deadline(self) -> Micros:
-        """When the next round is due."""
+        """Return the time at which the next round is due."""
         return self._next_us
 
     def nodes(self) -> list[NodeId]:
-        """Everyone ever heard of and not forgotten, this node first."""
+        """Return all known nodes, starting with this one."""
         return list(self._known)
 
     def generation_of(self, node: NodeId) -> int:
-        """0 while nothing is known."""
+        """Return the generation of `node`, or 0 if the node is unknown."""
         known = self._known.get(node)
         return known.generation if known else 0
 
@@ -99,18 +104,18 @@ class Gossip:
         return known.max_version if known else 0
 
     def keys_of(self, node: NodeId) -> dict[str, str]:
-        """Living keys of `node` as known here, in the order in which they were written."""
+        """Return the keys and values of `node` in write order, without tombstones."""
         known = self._known.get(node)
         return {entry.key: entry.value for entry in known.keys.values() if not entry.deleted} if known else {}
 
     def others(self) -> tuple[Delta, ...]:
-        """All that is known of everybody else, for a disk: a machine that hears it as an `Ack2` knows as much."""
+        """Return the full state of all other nodes, to be saved. Passing it back in an `Ack2` restores it."""
         return tuple([known.full_delta() for known in self._known.values() if known is not self._own_state])
 
-    # ---- the one mutator --------------------------------------------------------------------------------------------
+    # ---- inputs -----------------------------------------------------------------------------------------------------
 
     def step(self, input: GossipInput, now: Micros) -> GossipReady:
-        """Advance by one input. `SetKey` raises `UsageError` past the bounds; nothing else raises."""
+        """Process one input. Only `SetKey` can fail: it raises `UsageError` if a size or count limit is exceeded."""
         ready = GossipReady()
         if isinstance(input, Heard):
             self._on_message(input.sender, input.message, now, ready)
@@ -125,21 +130,21 @@ class Gossip:
         return ready
 
     def introduce(self, nodes: Iterable[NodeId]) -> None:
-        """More peers, as if they had been among `members` from the start."""
+        """Add `nodes` as peers, as if they had been among the initial `members`."""
         self._members += [node for node in dict.fromkeys(nodes) if node != self.node and node not in self._members]
-        self._sort_peers()
+        self._classify_peers()
 
     def retune(self, policy: GossipPolicy) -> None:
-        """Another policy from the next round on. Its messages are no larger than those of the first one."""
+        """Replace the policy from the next round on. The MTU must not increase."""
         assert policy.mtu_bytes <= self._policy.mtu_bytes
         self._policy = policy
 
     def set_unreachable(self, nodes: Iterable[NodeId]) -> None:
-        """Whom the failure detector has convicted: they are tried seldom instead of often."""
+        """Set the nodes that the failure detector has convicted, which are contacted less often."""
         unreachable = frozenset(nodes)
         if unreachable != self._unreachable:
             self._unreachable = unreachable
-            self._sort_peers()
+            self._classify_peers()
 
     # ---- a round ----------------------------------------------------------------------------------------------------
 
@@ -148,8 +153,8 @@ class Gossip:
             return
         interval = self._policy.interval_us
         if self.rounds == 0:
-            # Nodes forked together would otherwise all speak in the same millisecond for ever.
-            self._next_us = now + 1 + self._dice.randrange(interval)
+            # Add jitter, or nodes that start together would always gossip in the same millisecond.
+            self._next_us = now + 1 + self._rng.randrange(interval)
         else:
             self._next_us = max(self._next_us + interval, now + interval // 2)
         self.rounds += 1
@@ -160,39 +165,39 @@ class Gossip:
                 known.collect(now)
         if self._removed:
             self._removed = {node: entry for node, entry in self._removed.items() if entry[1] > now}
-        ready.sends.extend(self._told_to(self._targets()))
+        ready.sends.extend(self._build_round_messages(self._pick_targets()))
 
-    def _told_to(self, targets: list[NodeId]) -> list[tuple[NodeId, GossipMessage]]:
-        """The same for all; but what is drawn at random is drawn for each, as in Redis Cluster."""
+    def _build_round_messages(self, targets: list[NodeId]) -> list[tuple[NodeId, GossipMessage]]:
+        """Build each target's opening message: a shared SYN, or a separately sampled `Push` as in Redis Cluster."""
         if 0 < self._policy.random_entries < len(self._known):
             return [(target, self._push_message(pull=self._policy.pull)) for target in targets]
         message = self._push_message(pull=self._policy.pull) if self._policy.random_entries else Syn(self._digests())
         return [(target, message) for target in targets]
 
-    def _targets(self) -> list[NodeId]:
-        """Fan-out live nodes, perhaps one unreachable, perhaps a seed (Cassandra's Gossiper.run)."""
+    def _pick_targets(self) -> list[NodeId]:
+        """Pick `fanout` live peers, and sometimes an unreachable peer and a seed, as Cassandra's Gossiper does."""
         live = self._live
         dead = self._dead
-        dice = self._dice
-        targets = dice.sample(live, min(self._policy.fanout, len(live)))
-        if dead and dice.random() < len(dead) / (len(live) + 1):
-            targets.append(dead[dice.randrange(len(dead))])
+        rng = self._rng
+        targets = rng.sample(live, min(self._policy.fanout, len(live)))
+        if dead and rng.random() < len(dead) / (len(live) + 1):
+            targets.append(dead[rng.randrange(len(dead))])
         seeds = self._seeds
         if seeds and not any(seed in targets for seed in seeds):
             peers = len(live) + len(dead)
-            if not peers or dice.random() < len(seeds) / peers:
-                targets.append(seeds[dice.randrange(len(seeds))])
+            if not peers or rng.random() < len(seeds) / peers:
+                targets.append(seeds[rng.randrange(len(seeds))])
         return targets
 
-    def _sort_peers(self) -> None:
+    def _classify_peers(self) -> None:
         peers = sorted({*self._members, *self._known} - {self.node})
         self._live = [peer for peer in peers if peer not in self._unreachable]
         self._dead = [peer for peer in peers if peer in self._unreachable]
 
     def _push_message(self, *, pull: bool) -> Push:
-        """The mistake `random_entries`."""
-        drawn = self._dice.sample(list(self._known), min(self._policy.random_entries, len(self._known)))
-        return Push(self._pack_deltas([(self._known[node], None) for node in drawn]), pull)
+        """Build a message with the state of random nodes (the injected bug `random_entries`)."""
+        sampled = self._rng.sample(list(self._known), min(self._policy.random_entries, len(self._known)))
+        return Push(self._pack_deltas([(self._known[node], None) for node in sampled]), pull)
 
     def _digests(self) -> tuple[Digest, ...]:
         return tuple([known.digest() for known in self._known.values()])
@@ -201,10 +206,10 @@ class Gossip:
 
     def _on_message(self, sender: NodeId, message: GossipMessage, now: Micros, ready: GossipReady) -> None:
         if isinstance(message, Syn):
-            asks, offers = self._compare(message.digests, now)
+            requests, offers = self._compare_digests(message.digests, now)
             deltas = self._pack_deltas(offers) if self._policy.pull else ()
-            if asks or deltas:
-                ready.sends.append((sender, Ack(tuple(asks), deltas)))
+            if requests or deltas:
+                ready.sends.append((sender, Ack(tuple(requests), deltas)))
         elif isinstance(message, Ack):
             self._merge(sender, message.deltas, now, ready)
             deltas = self._pack_deltas(self._offers_for_digests(message.digests))
@@ -215,31 +220,34 @@ class Gossip:
             if isinstance(message, Push) and message.pull:
                 ready.sends.append((sender, self._push_message(pull=False)))
 
-    def _compare(
+    def _compare_digests(
         self, digests: tuple[Digest, ...], now: Micros
     ) -> tuple[list[Digest], list[tuple[EndpointState, Digest | None]]]:
-        """What to ask of the sender of `digests`, and what to offer: (state, where the sender stands; None: nowhere)."""
-        known_of = self._known
-        asks: list[Digest] = []
+        """Compare a peer's digests with the local state, and return (digests to request, states to offer).
+
+        Each offer pairs a local state with the peer's digest of it, or with None if the peer needs the whole state.
+        """
+        states = self._known
+        requests: list[Digest] = []
         offers: list[tuple[EndpointState, Digest | None]] = []
         for digest in digests[:NODES_MAX]:
-            known = known_of.get(digest.node)
+            known = states.get(digest.node)
             if known is None or digest.generation > known.generation:
-                if self._admits(digest.node, digest.generation, now):
-                    asks.append(Digest(digest.node, 0, 0, 0))
+                if self._accepts(digest.node, digest.generation, now):
+                    requests.append(Digest(digest.node, 0, 0, 0))
             elif digest.generation < known.generation:
                 offers.append((known, None))
             else:
                 ahead = digest.heartbeat - known.heartbeat
                 behind = digest.max_version - known.max_version
                 if (ahead > 0 or behind > 0) and known is not self._own_state:
-                    asks.append(known.digest())
+                    requests.append(known.digest())
                 if ahead < 0 or behind < 0:
                     offers.append((known, digest))
-        if len(digests) < len(known_of) or any(digest.node not in known_of for digest in digests):
-            told = {digest.node for digest in digests}
-            offers.extend((known, None) for node, known in known_of.items() if node not in told)
-        return asks, offers
+        if len(digests) < len(states) or any(digest.node not in states for digest in digests):
+            mentioned = {digest.node for digest in digests}
+            offers.extend((known, None) for node, known in states.items() if node not in mentioned)
+        return requests, offers
 
     def _offers_for_digests(self, digests: tuple[Digest, ...]) -> list[tuple[EndpointState, Digest | None]]:
         offers: list[tuple[EndpointState, Digest | None]] = []
@@ -250,7 +258,7 @@ class Gossip:
         return offers
 
     def _pack_deltas(self, offers: list[tuple[EndpointState, Digest | None]]) -> tuple[Delta, ...]:
-        """Deltas within the MTU: every node's heartbeat first (evidence must not starve behind keys), then keys in rank order."""
+        """Build deltas within the MTU. Heartbeats take priority over keys, so keys cannot starve failure detection."""
         budget = self._policy.mtu_bytes
         room = max(1, budget // DELTA_HEAD_BYTES_MAX)
         if len(offers) > room or any(
@@ -259,7 +267,7 @@ class Gossip:
             offers = sorted(offers, key=_offer_rank)[:room]
         budget -= len(offers) * DELTA_HEAD_BYTES_MAX
         deltas: list[Delta] = []
-        spent = False  # at least one key goes out in any case, so that a small MTU slows but never stops
+        spent = False  # at least one key is always sent, so that a small MTU cannot stop progress
         for known, receiver in offers:
             start = 0 if receiver is None else known.start_for(receiver)
             if start >= known.max_version:
@@ -285,17 +293,17 @@ class Gossip:
 
     def _merge(self, sender: NodeId, deltas: tuple[Delta, ...], now: Micros, ready: GossipReady) -> None:
         own = self._own_state
-        known_of = self._known
+        states = self._known
         for delta in deltas[:NODES_MAX]:
-            known = known_of.get(delta.node)
+            known = states.get(delta.node)
             if known is own:
-                continue  # Law 1
+                continue  # only this node modifies its own state
             if known is None or delta.generation > known.generation:
-                if not self._admits(delta.node, delta.generation, now):
+                if not self._accepts(delta.node, delta.generation, now):
                     continue
                 if known is not None:
                     ready.evidence.append(delta.node)
-                known = self._replace(delta)
+                known = self._start_generation(delta)
             elif delta.generation < known.generation:
                 continue
             elif delta.heartbeat > known.heartbeat:
@@ -306,26 +314,26 @@ class Gossip:
                     sender, delta.node, known.merge(delta, now + self._policy.tombstone_grace_us), ready
                 )
 
-    def _replace(self, delta: Delta) -> EndpointState:
+    def _start_generation(self, delta: Delta) -> EndpointState:
         newcomer = delta.node not in self._known
         known = self._known[delta.node] = EndpointState(delta.node, delta.generation, delta.heartbeat)
         known.gc_version = delta.gc_version
         if newcomer:
-            self._sort_peers()
+            self._classify_peers()
         return known
 
-    def _admits(self, node: NodeId, generation: int, now: Micros) -> bool:
-        """Whether to take in an unknown node, or a new generation of a known one. Refusals are counted."""
+    def _accepts(self, node: NodeId, generation: int, now: Micros) -> bool:
+        """Return whether to accept an unknown node or a new generation of a known one. Count rejections."""
         known = self._known.get(node)
         base = known.generation if known else self._own_state.generation
         removed = self._removed.get(node)
-        zombie = removed is not None and generation <= removed[0] and now < removed[1]
+        quarantined = removed is not None and generation <= removed[0] and now < removed[1]
         full = known is None and len(self._known) >= NODES_MAX
-        named = 0 < len(node.encode()) <= NODE_ID_BYTES_MAX
+        valid_name = 0 < len(node.encode()) <= NODE_ID_BYTES_MAX
         admitted = (
             known is not self._own_state
-            and named
-            and not zombie
+            and valid_name
+            and not quarantined
             and not full
             and generation <= base + GENERATION_LEAP_MAX
         )
@@ -343,16 +351,16 @@ class Gossip:
             self._removed[input.node] = (generation, now + self._policy.tombstone_grace_us)
         if known is not None:
             del self._known[input.node]
-        self._sort_peers()
+        self._classify_peers()
 
-    def _report_rumours(self, teller: NodeId, origin: NodeId, news: list[KeyValue], ready: GossipReady) -> None:
-        for entry in news:
+    def _report_rumours(self, teller: NodeId, origin: NodeId, new_keys: list[KeyValue], ready: GossipReady) -> None:
+        for entry in new_keys:
             if not entry.deleted and entry.key.partition("/")[0] == RUMOUR:
                 ready.learned.append(RumourHeard(entry.key, origin, entry.version, teller, entry.value))
 
 
 def _offer_rank(offer: tuple[EndpointState, Digest | None]) -> tuple[bool, int, int]:
-    """Unknown nodes first, then the stalest keys, then the stalest heartbeats."""
+    """Return the sort key of an offer: unknown nodes first, then the stalest keys, then the stalest heartbeats."""
     known, digest = offer
     if digest is None:
         return (False, -known.max_version, -known.heartbeat)
@@ -364,7 +372,10 @@ def _last_version(known: EndpointState) -> int:
 
 
 def _keys_within_budget(entries: list[KeyValue], budget: int, spent: bool) -> tuple[tuple[KeyValue, ...], int]:
-    """The head of `entries` that fits into `budget` bytes, and its cost; one entry always fits unless something was `spent`."""
+    """Return the longest prefix of `entries` that fits in `budget` bytes, and its size.
+
+    Unless a key was already sent (`spent`), the first entry is included regardless of its size.
+    """
     cost = 0
     for count, entry in enumerate(entries):
         size = len(entry.key.encode()) + len(entry.value.encode()) + KEY_FRAME_BYTES_MAX

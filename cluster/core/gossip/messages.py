@@ -1,6 +1,6 @@
-"""The three-message Scuttlebutt exchange: SYN(digests) -> ACK(digests, deltas) -> ACK2(deltas).
+"""The messages of a Scuttlebutt exchange: SYN(digests) -> ACK(digests, deltas) -> ACK2(deltas).
 
-Law 1: every type here is a value: nothing refers back, so the collector of cycles need not know of any (`gc=False`).
+All types are plain data without reference cycles, so they opt out of garbage collector tracking (`gc=False`).
 """
 
 from __future__ import annotations
@@ -11,9 +11,9 @@ from cluster.core.types import NodeId
 
 
 class Digest(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """How much the sender knows of `node`: its generation, heartbeat and highest key version.
+    """A summary of the sender's state for `node`: generation, heartbeat and highest key version.
 
-    `gc_version`: tombstones up to here are gone at the sender, so it need not be reset for their sake again.
+    The sender has purged tombstones up to `gc_version`, so it needs no further reset on their account.
     """
 
     node: NodeId
@@ -33,11 +33,12 @@ class KeyValue(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class Delta(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """News of one node, keys in rising version order so that a delta cut at the MTU is still legal.
+    """An update to one node's state. Keys are in version order, so a delta that is truncated at the MTU is still valid.
 
-    `gc_version`: tombstones up to here are gone at the sender; a receiver behind it is reset, not merged.
-    `from_version`: the keys continue from there; a receiver that knows less would get a gap, and takes only the heartbeat.
-    `max_version`: the sender's own; reached by this delta unless `truncated`.
+    Attributes:
+        gc_version: The sender has purged tombstones up to this version. A receiver that is behind it resets its state.
+        from_version: The keys follow this version. A receiver that is behind it applies only the heartbeat.
+        max_version: The sender's highest version, which this delta reaches unless it is `truncated`.
     """
 
     node: NodeId
@@ -64,7 +65,7 @@ class Ack2(msgspec.Struct, frozen=True, array_like=True, tag="g2", gc=False):
 
 
 class Push(msgspec.Struct, frozen=True, array_like=True, tag="gp", gc=False):
-    """News for whoever has no need of it, as like as not: nobody asked what the receiver knows. `pull`: it is to send as much back."""
+    """Deltas sent without a digest exchange (the injected bug `random_entries`). `pull` requests a `Push` in return."""
 
     deltas: tuple[Delta, ...]
     pull: bool = False

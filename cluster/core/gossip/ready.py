@@ -1,7 +1,4 @@
-"""Inputs of the gossip machine and the work it hands out.
-
-Law 1: `sends` go out in order; `evidence` feeds the failure detector; `learned` is reported.
-"""
+"""The inputs of `Gossip.step`, and the `GossipReady` that it returns."""
 
 from __future__ import annotations
 
@@ -12,7 +9,7 @@ from cluster.core.types import NodeId
 
 
 class Tick(msgspec.Struct, frozen=True):
-    """Time has passed. Starts a round once `deadline()` is reached; harmless at any other time."""
+    """Starts a round if `Gossip.deadline()` has been reached. It is harmless at any other time."""
 
 
 class Heard(msgspec.Struct, frozen=True):
@@ -23,20 +20,20 @@ class Heard(msgspec.Struct, frozen=True):
 
 
 class SetKey(msgspec.Struct, frozen=True):
-    """Publish an application key of this node. Refused (`UsageError`) past the bounds of `state`."""
+    """Publishes an application key of this node. Exceeding the limits in `state` raises `UsageError`."""
 
     key: str
     value: str
 
 
 class DeleteKey(msgspec.Struct, frozen=True):
-    """Bury an application key of this node: a tombstone for the grace period, then nothing."""
+    """Deletes an application key of this node. Its tombstone is purged after the grace period."""
 
     key: str
 
 
 class Forget(msgspec.Struct, frozen=True):
-    """`node` left for good: drop it, and do not let its old state back in through a peer that has not heard (a zombie)."""
+    """Removes `node`, and quarantines its generation so that a peer with stale state cannot reintroduce it."""
 
     node: NodeId
 
@@ -45,7 +42,7 @@ GossipInput = Tick | Heard | SetKey | DeleteKey | Forget
 
 
 class RumourHeard(msgspec.Struct, frozen=True):
-    """This node learned version `version` of rumour `key` of `origin` from `teller` (itself, if it is the origin)."""
+    """This node received a version of `origin`'s rumour `key` from `teller`. At the origin, `teller` is the origin."""
 
     key: str
     origin: NodeId
@@ -55,7 +52,13 @@ class RumourHeard(msgspec.Struct, frozen=True):
 
 
 class GossipReady(msgspec.Struct):
-    """One step's work. `evidence`: nodes whose generation or heartbeat advanced (never one heard of for the first time)."""
+    """The work that results from one step.
+
+    Attributes:
+        sends: The messages to send, in order.
+        evidence: Input for the failure detector: already known nodes whose generation or heartbeat advanced.
+        learned: Newly received rumours, for telemetry.
+    """
 
     sends: list[tuple[NodeId, GossipMessage]] = msgspec.field(default_factory=list)
     evidence: list[NodeId] = msgspec.field(default_factory=list)

@@ -1,9 +1,10 @@
-"""The leader's clock for leases and sessions, and how it gets into the log.
+"""The leader's clock for lease and session expiry, whose readings are replicated through the log.
 
-Law 1: a command that depends on time carries the clock's reading at which it was proposed; applying it looks at no clock.
-Law 2: the clock of a new leader goes on from what is applied: between reigns time stands still, and no election costs a lease.
-Law 3: a leap of the node's clock is no time of a lease: nobody could have renewed it meanwhile.
-Law 4: an entry that only tells the time is proposed when something is due, never for its own sake.
+Invariants:
+- A time-dependent command carries the time at which it was proposed. Applying it reads no clock.
+- A new leader's clock resumes from the last applied time, so an election never causes a lease to expire.
+- A jump in the node's clock does not count as lease time, because no client could renew a lease during it.
+- An entry that carries only a timestamp is proposed only when a lease or session is due to expire.
 """
 
 from __future__ import annotations
@@ -13,10 +14,10 @@ from typing import Protocol
 from cluster.core.kv.ops import Stamped, Timed, encode_write
 from cluster.core.types import MS, SECOND, Micros
 
-# A proposal of the time that was refused, as it is during a transfer of leadership, is made again after this.
+# Retry interval for a timestamp proposal that was rejected, for example during a leadership transfer.
 ASK_AGAIN_US: Micros = 200 * MS
-# A leader looks at its clock with every heartbeat and every round of gossip, several times a second. After more than this the
-# node stood still, or its clock was set forward.
+# A leader reads its clock on every heartbeat and gossip round, several times per second. A longer gap than this means
+# that the process was paused or that its clock was stepped forward.
 LEAP_US: Micros = 2 * SECOND
 
 
@@ -27,7 +28,7 @@ class TimedStore(Protocol):
 
 
 class LeaseClock:
-    """One node's, for as long as it leads. `now` is the node's clock, `store` what it has applied."""
+    """Derives lease time from the node's clock (`now`) and the last applied timestamp while the node is the leader."""
 
     def __init__(self) -> None:
         self._offset_us: Micros | None = None
@@ -35,7 +36,7 @@ class LeaseClock:
         self._proposed_us: Micros = 0
 
     def read(self, now: Micros, store: TimedStore) -> Micros:
-        """Never behind what is applied."""
+        """Return the lease time, which is never earlier than the last applied timestamp."""
         if self._offset_us is not None and now - self._last_read_us > LEAP_US:
             self._offset_us -= now - self._last_read_us
         self._last_read_us = now
@@ -44,11 +45,11 @@ class LeaseClock:
         return now + self._offset_us
 
     def stamped(self, write: Timed, now: Micros, store: TimedStore) -> bytes:
-        """A client's write that depends on time, as the data of a log entry."""
+        """Encode a time-dependent write and the lease time as the data of a log entry."""
         return encode_write(Stamped(self.read(now, store), write))
 
     def expiry(self, now: Micros, store: TimedStore) -> bytes | None:
-        """The entry that makes what is due expire, once for each time that something is."""
+        """Return a timestamp entry that expires the due leases and sessions, or None if none needs proposing."""
         at_us = self.read(now, store)
         due_us = store.due_us()
         if due_us is None or due_us > at_us or store.time_us < self._proposed_us > at_us - ASK_AGAIN_US:
@@ -57,6 +58,6 @@ class LeaseClock:
         return encode_write(Stamped(at_us))
 
     def restart(self) -> None:
-        """A reign began or ended here."""
+        """Reset the clock. Called when this node gains or loses leadership."""
         self._offset_us = None
         self._proposed_us = 0

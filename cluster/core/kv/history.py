@@ -1,10 +1,12 @@
-"""Every change since the last compaction, in order, each beside what it replaced: past views and watches are read from it.
+"""The change history since the last compaction, which serves historical reads and watches.
 
-Law 1: one change of a key per revision, revisions never fall; a change is known for ever by its number, which starts at 0.
-Law 2: the value of a key at revision r is what its first change after r replaced, or its present one if there is none.
-Law 3: after `compact(r)` views from r on and changes after r are still exact; what is older is gone, never half there.
+Each change is stored with the value that it replaced. There is no index by key: a write costs two list appends, and a
+historical read scans the changes after its revision.
 
-Nothing is indexed: a write costs two appends, and whoever asks for the past walks through what happened since.
+Invariants:
+- Revisions never decrease, and a key changes at most once per revision. Changes have permanent numbers, starting at 0.
+- A key's value at revision r is the value that its first change after r replaced or, if none exists, its current value.
+- After `compact(r)`, reads at r or later and changes after r remain exact. Older ones are entirely unavailable.
 """
 
 from __future__ import annotations
@@ -17,7 +19,7 @@ from operator import attrgetter
 from cluster.core.kv import span
 from cluster.core.kv.ops import KeyValue
 
-# Characters that a change is reckoned at besides its value: its key, its numbers and what Python needs to hold them.
+# Estimated size of a change apart from its value, in characters: key, integers and Python object overhead.
 CHANGE_CHARS = 160
 _revision = attrgetter("mod_revision")
 _key = attrgetter("key")
@@ -26,7 +28,14 @@ _version = attrgetter("version")
 
 
 class ChangeHistory:
-    """`changes[i]` has number `dropped + i`, and replaced `replaced[i]` (None: the key did not exist)."""
+    """The retained changes, in order.
+
+    Attributes:
+        changes: `changes[i]` is change number `dropped + i`.
+        replaced: `replaced[i]` is the previous state of that key, or None if the key did not exist.
+        compacted: The revision of the last compaction.
+        dropped: The number of changes that compaction has discarded.
+    """
 
     __slots__ = ("changes", "compacted", "dropped", "replaced")
 
@@ -38,28 +47,29 @@ class ChangeHistory:
 
     @property
     def end(self) -> int:
-        """The number that the next change will have."""
+        """The number of the next change."""
         return self.dropped + len(self.changes)
 
     def number_after(self, revision: int) -> int:
-        """The number of the first change after `revision`."""
+        """Return the number of the first change after `revision`."""
         return self.dropped + bisect_right(self.changes, revision, key=_revision)
 
     def replaced_since(self, revision: int, first: str, end: str | None) -> dict[str, KeyValue | None]:
-        """What the keys of a range that changed after `revision` were then (Law 2)."""
-        then: dict[str, KeyValue | None] = {}
+        """Return the state at `revision` of each key in [first, end) that has changed since."""
+        previous: dict[str, KeyValue | None] = {}
         for position in range(self.number_after(revision) - self.dropped, len(self.changes)):
             key = self.changes[position].key
-            if span.holds(first, end, key) and key not in then:
-                then[key] = self.replaced[position]
-        return then
+            if span.holds(first, end, key) and key not in previous:
+                previous[key] = self.replaced[position]
+        return previous
 
     def values_before_changes(self) -> dict[str, KeyValue | None]:
-        """What every key that changed at all was before. Of many changes the first counts, so it is set last."""
+        """Return the state of each changed key before its first retained change."""
+        # Iterate in reverse, so that the earliest change of each key is inserted last and wins.
         return dict(zip(map(_key, reversed(self.changes)), reversed(self.replaced), strict=True))
 
     def compact(self, revision: int) -> int:
-        """Drop what happened up to `revision`; the weight of what nobody can read any more."""
+        """Discard the changes up to `revision`, and return the estimated size that this frees."""
         count = self.number_after(revision) - self.dropped
         freed = weights(list(filter(None, self.replaced[:count])))
         freed += weights(list(filterfalse(_version, self.changes[:count])))
@@ -69,10 +79,10 @@ class ChangeHistory:
         return freed
 
     def middle_revision(self) -> int:
-        """The revision up to which one half of the changes happened."""
+        """Return the revision of the median change."""
         return self.changes[len(self.changes) // 2].mod_revision if self.changes else self.compacted
 
 
 def weights(some: Sequence[KeyValue]) -> int:
-    """What these take together."""
+    """Estimate the total size of key-value records in characters."""
     return sum(map(len, map(_value, some))) + CHANGE_CHARS * len(some)

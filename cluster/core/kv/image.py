@@ -1,8 +1,9 @@
-"""The whole state machine as bytes: what a snapshot holds, and what a replica that fell far behind begins from.
+"""The serialized form ("image") of the key-value store, which is the payload of a Raft snapshot.
 
-Law 1: equal states give equal bytes, on every machine and under every hash seed: everything is listed in order.
-Law 2: bytes from elsewhere are untrusted: whatever is no image raises `ProtocolError`, and leaves no half-made store behind.
-Law 3: the version comes first. An image of another version is refused, never guessed at.
+Invariants:
+- Equal states encode to equal bytes on every machine and with every hash seed, because all collections are ordered.
+- Input is untrusted. An invalid image raises `ProtocolError` and never yields a partially restored store.
+- The format version comes first, and an image of any other version is rejected.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from cluster.core.kv.sessions import Session, reply_chars
 from cluster.core.types import Micros
 
 IMAGE_VERSION = 1
-# More than any store may become, were all its characters outside the basic plane; a longer image is an attack or a bug.
+# Larger than any valid store, even with four bytes per character. A larger image indicates an attack or a bug.
 IMAGE_BYTES_MAX = 512 * 1024 * 1024
 
 
@@ -34,7 +35,7 @@ class Counters(msgspec.Struct, frozen=True, array_like=True):
 
 
 class LeaseImage(msgspec.Struct, frozen=True, array_like=True):
-    """Which keys are bound to it, the keys say."""
+    """A serialized lease. Its keys are not listed, because each key records its own lease."""
 
     lease: int
     ttl_us: Micros
@@ -42,7 +43,7 @@ class LeaseImage(msgspec.Struct, frozen=True, array_like=True):
 
 
 class SessionImage(msgspec.Struct, frozen=True, array_like=True):
-    """`replies` rise by sequence."""
+    """A serialized client session. `replies` is sorted by sequence number."""
 
     session: int
     active_us: Micros
@@ -60,7 +61,7 @@ class SessionImage(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Image(msgspec.Struct, frozen=True, array_like=True):
-    """`base` is what there was at the last compaction, by key; `changes` is what happened since."""
+    """A serialized store: the keys as of the last compaction (`base`, sorted), and all later `changes`."""
 
     version: int
     counters: Counters
@@ -70,12 +71,12 @@ class Image(msgspec.Struct, frozen=True, array_like=True):
     sessions: tuple[SessionImage, ...]
 
 
-class _Head(msgspec.Struct, frozen=True, array_like=True):
+class _Header(msgspec.Struct, frozen=True, array_like=True):
     version: int
 
 
 _encode = msgspec.msgpack.Encoder().encode
-_head_decoder = msgspec.msgpack.Decoder(_Head)
+_header_decoder = msgspec.msgpack.Decoder(_Header)
 _image_decoder = msgspec.msgpack.Decoder(Image)
 
 
@@ -84,11 +85,11 @@ def to_bytes(image: Image) -> bytes:
 
 
 def from_bytes(data: bytes | bytearray | memoryview) -> Image:
-    """Raises `ProtocolError` for what is no image of this version, or none that a store can be in; `NewerFormat`."""
+    """Decode and validate an image. Raise `ProtocolError` if it is invalid, or `NewerFormat` for a later version."""
     if len(data) > IMAGE_BYTES_MAX:
         raise ProtocolError(f"image of {len(data)} bytes exceeds the limit of {IMAGE_BYTES_MAX}")
     try:
-        version = _head_decoder.decode(data).version
+        version = _header_decoder.decode(data).version
         if version > IMAGE_VERSION:
             raise NewerFormat("a snapshot", "store image", version, IMAGE_VERSION)
         if version != IMAGE_VERSION:
@@ -101,7 +102,7 @@ def from_bytes(data: bytes | bytearray | memoryview) -> Image:
 
 
 def _check_consistency(image: Image) -> None:
-    """What the store itself would not notice while it becomes this image."""
+    """Check the invariants that the store does not check itself while it restores the image."""
     counters = image.counters
     if (
         min(msgspec.structs.astuple(counters)) < 0
@@ -112,28 +113,29 @@ def _check_consistency(image: Image) -> None:
     if counters.revision != (image.changes[-1].mod_revision if image.changes else counters.compacted):
         raise ProtocolError("malformed image: its revision is not that of its last change")
     if not (
-        _is_rising(held.key for held in image.base)
-        and all(_has_possible_revisions(held, counters.compacted) for held in image.base)
+        _is_increasing(held.key for held in image.base)
+        and all(_has_valid_revisions(held, counters.compacted) for held in image.base)
     ):
         raise ProtocolError("malformed image: its keys are out of order or have impossible revisions")
     if not (
-        _is_rising(lease.lease for lease in image.leases) and _is_rising(session.session for session in image.sessions)
+        _is_increasing(lease.lease for lease in image.leases)
+        and _is_increasing(session.session for session in image.sessions)
     ):
         raise ProtocolError("malformed image: its leases or sessions are out of order")
-    if not all(_is_possible_session(session, counters) for session in image.sessions):
+    if not all(_is_valid_session(session, counters) for session in image.sessions):
         raise ProtocolError("malformed image: invalid session state")
 
 
-def _is_rising(numbers: Iterable[int] | Iterable[str]) -> bool:
+def _is_increasing(numbers: Iterable[int] | Iterable[str]) -> bool:
     listed = list(numbers)
     return all(one < other for one, other in pairwise(listed))  # type: ignore[operator]
 
 
-def _has_possible_revisions(held: KeyValue, compacted: int) -> bool:
+def _has_valid_revisions(held: KeyValue, compacted: int) -> bool:
     return 1 <= held.create_revision <= held.mod_revision <= compacted and 1 <= held.version <= held.mod_revision
 
 
-def _is_possible_session(session: SessionImage, counters: Counters) -> bool:
+def _is_valid_session(session: SessionImage, counters: Counters) -> bool:
     sequences = [sequence for sequence, _ in session.replies]
     if (
         session.active_index > counters.applied
@@ -141,4 +143,4 @@ def _is_possible_session(session: SessionImage, counters: Counters) -> bool:
         or len(sequences) > SESSION_WINDOW
     ):
         return False
-    return _is_rising(sequences) and (not sequences or sequences[0] >= session.unanswered)
+    return _is_increasing(sequences) and (not sequences or sequences[0] >= session.unanswered)

@@ -1,7 +1,8 @@
-"""Keys and values under one global revision, with their past, bound to leases: what all writes and reads come down to.
+"""Multi-version key-value storage with one global revision, a change history and lease attachment.
 
-Law 1: a key changes at most once under one revision, and every change is in the history beside what it replaced.
-Law 2: memory is bounded: the older half of the past goes when there is much of it, and a full store refuses what would grow it.
+Invariants:
+- A key changes at most once per revision, and the history records each change with the value that it replaced.
+- Memory is bounded. When the history grows too large, its older half is compacted. A full store rejects puts.
 """
 
 from __future__ import annotations
@@ -17,16 +18,19 @@ from cluster.core.kv.leases import Leases
 from cluster.core.kv.ops import COMPACTED, FUTURE, NO_LEASE, NO_SPACE, KeyValue, Page, Range, Reply
 from cluster.core.types import FRAME_BYTES_MAX
 
-# What a read returns must fit into one frame, even if every character takes three bytes.
+# The result of a read must fit in one frame, even at three bytes per character.
 REPLY_CHARS_MAX: Final = FRAME_BYTES_MAX // 4
-# Characters in all values, present and past, with `CHANGE_CHARS` for each: beyond it nothing is written any more (etcd's quota).
+# The quota, as in etcd: the size of all current and historical values, plus `CHANGE_CHARS` for each.
 STORE_CHARS_MAX: Final = 64 * 1024 * 1024
-# Of these, how many the past may take before its older half goes: some 25 000 small writes.
+# The size at which the older half of the history is compacted: about 25,000 small writes.
 HISTORY_CHARS_MAX: Final = 4 * 1024 * 1024
 
 
 class Keyspace:
-    """`revision` counts the writes that changed something. A reply here is always definite."""
+    """The keys, their history and their leases. `revision` counts the writes that changed something.
+
+    Replies from this class are always "ok" or "fail", never "unknown".
+    """
 
     __slots__ = ("_chars_max", "_items", "_sorted_keys", "_weight", "_weight_due", "history", "leases", "revision")
 
@@ -35,11 +39,11 @@ class Keyspace:
         self.history = ChangeHistory()
         self.leases = Leases()
         self._items: dict[str, KeyValue] = {}
-        # Keys in order, for ranges; None until a range needs it, then kept up to date.
+        # Built by the first range operation, and maintained from then on.
         self._sorted_keys: list[str] | None = None
         self._chars_max = chars_max
-        self._weight = 0
-        self._weight_due = min(HISTORY_CHARS_MAX, chars_max)  # when to look whether there is too much of a past
+        self._weight = 0  # the estimated size of all values, in characters
+        self._weight_due = min(HISTORY_CHARS_MAX, chars_max)  # the size that triggers the next automatic compaction
 
     def __len__(self) -> int:
         return len(self._items)
@@ -53,23 +57,23 @@ class Keyspace:
         return self._items.get(key)
 
     def get(self, key: str, revision: int = 0) -> Reply:
-        """The value of `key` (None: there is none), at the present revision or a past one."""
+        """Read `key` at `revision` (0 for the latest). The reply's value is None if the key does not exist."""
         if reason := self.unreadable(revision):
             return self.fail(reason)
-        held = self._items.get(key)
+        item = self._items.get(key)
         if 0 < revision < self.revision:
-            held = self.history.replaced_since(revision, *span.of_key(key)).get(key, held)
-        return Reply("ok", None if held is None else held.value, self.revision)
+            item = self.history.replaced_since(revision, *span.of_key(key)).get(key, item)
+        return Reply("ok", None if item is None else item.value, self.revision)
 
     def keys(self, first: str, end: str | None) -> list[str]:
-        """The keys in a range that exist now, in order."""
+        """Return the existing keys in [first, end), sorted."""
         if self._sorted_keys is None:
             self._sorted_keys = sorted(self._items)
         start, stop = span.slice_of(self._sorted_keys, first, end)
         return self._sorted_keys[start:stop]
 
     def scan(self, prefix: str, limit: int) -> Reply:
-        """Keys with `prefix` and their values, in key order, at most `limit`; a failure when they exceed `REPLY_CHARS_MAX`."""
+        """Read up to `limit` keys with `prefix`, in key order. Fail if the result exceeds `REPLY_CHARS_MAX`."""
         found: list[tuple[str, str]] = []
         size = 0
         for key in self.keys(*span.of_prefix(prefix))[: max(0, limit)]:
@@ -80,23 +84,24 @@ class Keyspace:
         return Reply("ok", None, self.revision, items=tuple(found))
 
     def page(self, asked: Range, chars_max: int) -> Reply:
-        """A page of a range that can be read: as many keys as the limits allow."""
+        """Read as much of a range as its limit and `chars_max` allow. The caller must check the revision first."""
         keys = self.keys(asked.first, asked.end)
-        then = {}
+        previous = {}
         if 0 < asked.revision < self.revision:
-            then = self.history.replaced_since(asked.revision, asked.first, asked.end)
-            keys = sorted({**dict.fromkeys(keys), **then})
-        held = [found for key in keys if (found := then[key] if key in then else self._items[key]) is not None]
+            previous = self.history.replaced_since(asked.revision, asked.first, asked.end)
+            keys = sorted({**dict.fromkeys(keys), **previous})
+        candidates = [previous[key] if key in previous else self._items[key] for key in keys]
+        existing = [item for item in candidates if item is not None]
         page: list[KeyValue] = []
-        for item in held[: asked.limit]:
+        for item in existing[: asked.limit]:
             chars_max -= len(item.key) + len(item.value)
             if chars_max < 0:
                 break
             page.append(item)
-        return Reply("ok", None, self.revision, body=Page(tuple(page), len(page) < len(held), len(held)))
+        return Reply("ok", None, self.revision, body=Page(tuple(page), len(page) < len(existing), len(existing)))
 
     def unreadable(self, revision: int) -> str:
-        """Why the store cannot be read as of `revision` (0 is now), or ""."""
+        """Return the reason why `revision` (0 for the latest) cannot be read, or "" if it can."""
         if revision > self.revision:
             return FUTURE
         return COMPACTED if 0 < revision < self.history.compacted else ""
@@ -104,99 +109,99 @@ class Keyspace:
     # ---- changes ----------------------------------------------------------------------------------------------------
 
     def write(self, key: str, value: str, lease: int, revision: int) -> None:
-        """Set `key` under `revision`. Whether that may be, and the lease is there, was asked before (`refusal`)."""
-        held = self._items.get(key)
-        if held is None:
+        """Set `key` at `revision`. The caller must check the quota and the lease first, with `write_error`."""
+        item = self._items.get(key)
+        if item is None:
             changed = KeyValue(key, value, revision, revision, 1, lease)
             if self._sorted_keys is not None:
                 insort(self._sorted_keys, key)
         else:
-            changed = KeyValue(key, value, held.create_revision, revision, held.version + 1, lease)
-            if held.lease:
-                self.leases.release(held.lease, key)
+            changed = KeyValue(key, value, item.create_revision, revision, item.version + 1, lease)
+            if item.lease:
+                self.leases.release(item.lease, key)
         if lease:
             self.leases.bind(lease, key)
         self._items[key] = changed
         self.revision = revision
         history = self.history
         history.changes.append(changed)
-        history.replaced.append(held)
+        history.replaced.append(item)
         self._weight += len(value) + CHANGE_CHARS
 
     def remove(self, key: str, revision: int) -> bool:
-        """Delete `key` under `revision`; False, and no change, when there is none."""
-        held = self._items.pop(key, None)
-        if held is None:
+        """Delete `key` at `revision`. Return False, changing nothing, if it does not exist."""
+        item = self._items.pop(key, None)
+        if item is None:
             return False
         if self._sorted_keys is not None:
             del self._sorted_keys[bisect_left(self._sorted_keys, key)]
-        if held.lease:
-            self.leases.release(held.lease, key)
+        if item.lease:
+            self.leases.release(item.lease, key)
         self.revision = revision
         self.history.changes.append(KeyValue(key, "", 0, revision, 0))
-        self.history.replaced.append(held)
+        self.history.replaced.append(item)
         self._weight += CHANGE_CHARS
         return True
 
     def _remove_all(self, keys: list[str]) -> int:
-        """Delete keys under one revision; how many there were."""
+        """Delete `keys` in one revision, and return how many of them existed."""
         revision = self.revision + 1
         return sum([self.remove(key, revision) for key in keys])
 
     def refusal(self, lease: int) -> str:
-        """Why nothing bound to `lease` (0: to none) can be written now, or ""."""
+        """Return the reason to reject a put with `lease` (0 for none), or "". This may compact the history."""
         if lease and lease not in self.leases:
             return NO_LEASE
         return NO_SPACE if self._weight > self._weight_due and not self._make_room() else ""
 
     def _make_room(self) -> bool:
-        """Drop the older half of the past; all of it when that is not enough. Whether anything may be written."""
-        self._forget(self.history.middle_revision())
+        """Compact the older half of the history, or all of it if necessary. Return whether the quota is met."""
+        self._compact_history(self.history.middle_revision())
         if self._weight > self._chars_max:
-            self._forget(self.revision)
+            self._compact_history(self.revision)
         self._weight_due = min(self._weight + HISTORY_CHARS_MAX // 2, self._chars_max)
         return self._weight <= self._chars_max
 
-    def _forget(self, revision: int) -> None:
+    def _compact_history(self, revision: int) -> None:
         self._weight -= self.history.compact(revision)
 
-    # ---- from an image ----------------------------------------------------------------------------------------------
+    # ---- snapshots --------------------------------------------------------------------------------------------------
 
     def base(self) -> list[KeyValue]:
-        """What there was at the last compaction, by key: with the changes since, the whole state."""
-        then = {**self._items, **self.history.values_before_changes()}
-        return [held for held in map(then.__getitem__, sorted(then)) if held is not None]
+        """Return the keys as of the last compaction, sorted. Together with the history they form the whole state."""
+        previous = {**self._items, **self.history.values_before_changes()}
+        return [item for item in map(previous.__getitem__, sorted(previous)) if item is not None]
 
     def replay(self, base: Sequence[KeyValue], changes: Sequence[KeyValue]) -> None:
-        """Become what `base` and the changes after it make. Raises `ProtocolError` when they contradict each other."""
-        items = {held.key: held for held in base}
+        """Restore the keys and history from `base` and later `changes`. Raise `ProtocolError` if they conflict."""
+        items = {item.key: item for item in base}
         before = self.history.compacted
         for change in changes:
-            held = items.pop(change.key, None)
-            if not (before <= change.mod_revision <= self.revision and _can_be_next_change(change, held)):
+            item = items.pop(change.key, None)
+            if not (before <= change.mod_revision <= self.revision and _is_valid_next_change(change, item)):
                 raise ProtocolError(
                     f"malformed image: invalid change of {change.key!r} at revision {change.mod_revision}"
                 )
             before = change.mod_revision
             self.history.changes.append(change)
-            self.history.replaced.append(held)
+            self.history.replaced.append(item)
             if change.version:
                 items[change.key] = change
         self._items = items
         self._weight = weights(base) + weights(changes)
-        for held in items.values():
-            if held.lease:
-                if held.lease not in self.leases:
-                    raise ProtocolError(f"malformed image: key {held.key!r} refers to an unknown lease")
-                self.leases.bind(held.lease, held.key)
+        for item in items.values():
+            if item.lease:
+                if item.lease not in self.leases:
+                    raise ProtocolError(f"malformed image: key {item.key!r} refers to an unknown lease")
+                self.leases.bind(item.lease, item.key)
 
 
-def _can_be_next_change(change: KeyValue, held: KeyValue | None) -> bool:
-    """Whether this can be the next change of a key that was `held`."""
-    if held is None:
+def _is_valid_next_change(change: KeyValue, item: KeyValue | None) -> bool:
+    """Return whether `change` is a valid successor of a key's previous state (None if the key did not exist)."""
+    if item is None:
         return change.version == 1 and change.create_revision == change.mod_revision
-    if change.mod_revision <= held.mod_revision:
+    if change.mod_revision <= item.mod_revision:
         return False
     if not change.version:
         return change == KeyValue(change.key, "", 0, change.mod_revision, 0)
-    return (change.version, change.create_revision) == (held.version + 1, held.create_revision)
+    return (change.version, change.create_revision) == (item.version + 1, item.create_revision)

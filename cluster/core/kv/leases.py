@@ -1,8 +1,9 @@
-"""Leases: keys that go when their owner no longer says that it lives.
+"""Leases: time-to-live handles whose attached keys are deleted unless a client keeps renewing them.
 
-Law 1: time is the leader's, read when it proposed and carried in the log; no replica looks at a clock of its own.
-Law 2: a lease never expires early: while nobody leads, its time stands still, as with etcd.
-Law 3: leases that are due expire in the order of their deadlines, then of their ids.
+Invariants:
+- Lease time is read by the leader and recorded in the log. Replicas never use their own clocks.
+- A lease never expires early. As in etcd, time without a leader does not count against it.
+- Leases expire in order of deadline, then of id.
 """
 
 from __future__ import annotations
@@ -11,12 +12,12 @@ import msgspec
 
 from cluster.core.types import Micros
 
-# Each costs every replica memory for as long as somebody keeps it alive.
+# Every lease uses memory on every replica for as long as it is renewed.
 LEASES_MAX = 4_096
 
 
 class Lease(msgspec.Struct):
-    """`keys` are those bound to it, as the keys of a dictionary."""
+    """A lease and its attached keys. `keys` is used as an ordered set."""
 
     ttl_us: Micros
     deadline_us: Micros
@@ -24,13 +25,13 @@ class Lease(msgspec.Struct):
 
 
 class Leases:
-    """By id. Who binds a key to a lease has made sure that the lease is there."""
+    """All leases, by id. The caller must check that a lease exists before it attaches a key."""
 
     __slots__ = ("_earliest_us", "_leases")
 
     def __init__(self) -> None:
         self._leases: dict[int, Lease] = {}
-        self._earliest_us: Micros | None = None  # no deadline is earlier; it may be that none is so early
+        self._earliest_us: Micros | None = None  # a lower bound on the earliest deadline
 
     def __contains__(self, lease: int) -> bool:
         return lease in self._leases
@@ -39,7 +40,7 @@ class Leases:
         return len(self._leases)
 
     def items(self) -> list[tuple[int, Lease]]:
-        """All of them, by id."""
+        """Return all leases, sorted by id."""
         return sorted(self._leases.items())
 
     def find(self, lease: int) -> Lease | None:
@@ -51,33 +52,35 @@ class Leases:
         return granted
 
     def renew(self, lease: int, now_us: Micros) -> Lease | None:
-        """From now on it has its whole time again; None when it is gone."""
-        held = self._leases.get(lease)
-        if held is not None:
-            held.deadline_us = now_us + held.ttl_us
-        return held
+        """Reset a lease to its full TTL and return it, or return None if it does not exist."""
+        record = self._leases.get(lease)
+        if record is not None:
+            record.deadline_us = now_us + record.ttl_us
+        return record
 
     def end(self, lease: int) -> list[str]:
-        """Take a lease away; the keys that go with it, in order."""
+        """Remove a lease and return its keys, sorted, for the caller to delete."""
         return sorted(self._leases.pop(lease).keys)
 
     def bind(self, lease: int, key: str) -> None:
         self._leases[lease].keys[key] = None
 
     def release(self, lease: int, key: str) -> None:
-        """`key` was overwritten or deleted. Its lease may itself be ending."""
-        if held := self._leases.get(lease):
-            held.keys.pop(key, None)
+        """Detach a key that was overwritten or deleted. The lease may already have been removed."""
+        if record := self._leases.get(lease):
+            record.keys.pop(key, None)
 
     def due(self, now_us: Micros) -> list[int]:
-        """Whose time is over (Law 3)."""
+        """Return the ids of the expired leases, sorted by deadline and then by id."""
         if self._earliest_us is None or now_us < self._earliest_us:
             return []
-        over = sorted((held.deadline_us, lease) for lease, held in self._leases.items() if held.deadline_us <= now_us)
-        return [lease for _, lease in over]
+        expired = sorted(
+            (record.deadline_us, lease) for lease, record in self._leases.items() if record.deadline_us <= now_us
+        )
+        return [lease for _, lease in expired]
 
     def earliest_us(self, now_us: Micros) -> Micros | None:
-        """The next deadline, exact once `now_us` has reached what it was last thought to be."""
+        """Return a lower bound on the next deadline. It is recomputed exactly whenever `now_us` reaches it."""
         if self._earliest_us is not None and self._earliest_us <= now_us:
-            self._earliest_us = min((held.deadline_us for held in self._leases.values()), default=None)
+            self._earliest_us = min((record.deadline_us for record in self._leases.values()), default=None)
         return self._earliest_us

@@ -1,6 +1,7 @@
-"""What is refused before it costs anything: at the client port, before a leader proposes it, and again when it is applied.
+"""Size limits and validation of key-value operations.
 
-Law: a reason depends on the operation alone, so that whoever asks gets the same one.
+An operation is validated at the client port, before the leader proposes it, and again when it is applied. The result
+depends only on the operation, so all three checks agree. Each check returns an error message, or "" for valid input.
 """
 
 from __future__ import annotations
@@ -39,18 +40,18 @@ from cluster.core.kv.ops import (
 )
 from cluster.core.types import KEY_BYTES_MAX, SECOND, VALUE_BYTES_MAX, Micros
 
-# As many steps as etcd's default; and all their bytes must fit beside other entries into one message to a follower.
+# The step limit is etcd's default. The byte limit lets a transaction share an AppendEntries with other entries.
 TXN_STEPS_MAX = 128
 TXN_BYTES_MAX = 512 * 1024
 RANGE_KEYS_MAX = 10_000
-# A shorter lease could not be kept alive over an election; a longer one is a key without a lease.
+# A shorter lease could not be renewed across an election. For longer lifetimes, use a key without a lease.
 LEASE_TTL_MIN_US: Micros = SECOND // 10
 LEASE_TTL_MAX_US: Micros = 24 * 3_600 * SECOND
-# Writes of one session that may wait for an answer at a time: so many answers are kept for it at most.
+# Maximum outstanding writes per session, and therefore the maximum number of cached replies.
 SESSION_WINDOW = 128
-# Counters beyond this are no counters, and their sums must fit into an image.
+# Upper bound on revisions, ids and times, so that their sums still fit in a snapshot's integers.
 _COUNT_MAX = 1 << 62
-# No character takes more than four bytes.
+# A character takes at most four bytes in UTF-8.
 _SHORT_KEY = KEY_BYTES_MAX // 4
 _SHORT_VALUE = VALUE_BYTES_MAX // 4
 _TARGETS = ("value", "version", "create", "mod", "lease")
@@ -58,19 +59,19 @@ _RELATIONS = ("=", "!=", "<", ">")
 
 
 def is_short(put: Put) -> bool:
-    """Nothing in it can be too large, in whatever characters: by far the most frequent."""
+    """Return whether `put` can skip validation: it has no lease, and is within the limits whatever its characters."""
     return len(put.key) <= _SHORT_KEY and len(put.value) <= _SHORT_VALUE and not put.lease
 
 
 def refusal_reason(operation: Operation | Command) -> str:
-    """Why this operation is refused, "" when it is not."""
-    return _REASONS[type(operation)](operation)
+    """Return the reason why `operation` is invalid, or "" if it is valid."""
+    return _VALIDATORS[type(operation)](operation)
 
 
 def too_large(key: str, value: str) -> str:
-    """Why this key or value is refused, "" when it is not."""
+    """Return an error message if the key or value exceeds its size limit, otherwise ""."""
     if len(key) <= KEY_BYTES_MAX and len(value) <= VALUE_BYTES_MAX and key.isascii() and value.isascii():
-        return ""  # by far the most frequent
+        return ""  # fast path
     if _exceeds(key, KEY_BYTES_MAX):
         return f"key exceeds {KEY_BYTES_MAX} bytes"
     if _exceeds(value, VALUE_BYTES_MAX):
@@ -79,7 +80,7 @@ def too_large(key: str, value: str) -> str:
 
 
 def _exceeds(text: str, bytes_max: int) -> bool:
-    # Python knows of each text whether it is ASCII: then characters are bytes, and nothing needs to be encoded.
+    # `isascii` takes constant time, and ASCII text need not be encoded to find its size in bytes.
     return len(text) > bytes_max or (not text.isascii() and len(text.encode(errors="replace")) > bytes_max)
 
 
@@ -100,10 +101,10 @@ def _check_scan(scan: Scan) -> str:
     return too_large(scan.prefix, "") or _check_mode(scan.mode)
 
 
-def _check_range(asked: Range) -> str:
-    if not 1 <= asked.limit <= RANGE_KEYS_MAX:
+def _check_range(request: Range) -> str:
+    if not 1 <= request.limit <= RANGE_KEYS_MAX:
         return f"limit must be from 1 to {RANGE_KEYS_MAX}"
-    return _check_span(asked) or _check_mode(asked.mode) or _check_number(asked.revision, "revision")
+    return _check_span(request) or _check_mode(request.mode) or _check_number(request.revision, "revision")
 
 
 def _check_watch(watch: Watch) -> str:
@@ -116,20 +117,20 @@ def _check_grant(grant: Grant) -> str:
     return f"a lease lasts from {LEASE_TTL_MIN_US // 1_000} ms to {LEASE_TTL_MAX_US // SECOND} s"
 
 
-def _check_in_session(once: InSession) -> str:
-    if not 1 <= once.unanswered <= once.sequence <= _COUNT_MAX:
+def _check_in_session(request: InSession) -> str:
+    if not 1 <= request.unanswered <= request.sequence <= _COUNT_MAX:
         return "a session's sequence begins at 1 and is not below the first unanswered one"
-    if once.sequence - once.unanswered >= SESSION_WINDOW:
+    if request.sequence - request.unanswered >= SESSION_WINDOW:
         return f"more than {SESSION_WINDOW} writes of a session unanswered"
-    return refusal_reason(once.write)
+    return refusal_reason(request.write)
 
 
 def _check_stamped(stamped: Stamped) -> str:
     return _check_number(stamped.at_us, "time") or ("" if stamped.write is None else refusal_reason(stamped.write))
 
 
-def _check_span(asked: DeleteRange | Range | Watch) -> str:
-    return too_large(asked.first, "") or too_large((asked.end or "")[:-1], "")
+def _check_span(request: DeleteRange | Range | Watch) -> str:
+    return too_large(request.first, "") or too_large((request.end or "")[:-1], "")
 
 
 def _check_mode(mode: str) -> str:
@@ -164,18 +165,16 @@ def _check_compare(compare: Compare) -> str:
     if compare.target not in _TARGETS or compare.relation not in _RELATIONS:
         return f"a comparison is of {', '.join(_TARGETS)} by {', '.join(_RELATIONS)}"
     if compare.target == "value":
-        return (
-            too_large(compare.key, compare.operand)
-            if isinstance(compare.operand, str)
-            else "a value compares with a text"
-        )
+        if isinstance(compare.operand, str):
+            return too_large(compare.key, compare.operand)
+        return "a value compares with a text"
     if isinstance(compare.operand, str):
         return f"{compare.target} compares with a number"
     return too_large(compare.key, "") or _check_number(compare.operand, compare.target)
 
 
 def _check_written_once(branch: Sequence[TxnStep]) -> str:
-    """A watcher could not tell the order of two changes of one key under one revision."""
+    """Reject a branch that writes a key twice: a watcher could not order two changes with the same revision."""
     keys = [step.key for step in branch if isinstance(step, (Put, Delete))]
     spans = [(step.first, step.end) for step in branch if isinstance(step, DeleteRange)]
     if len(keys) != len(dict.fromkeys(keys)) or any(span.holds(*one, key) for one in spans for key in keys):
@@ -194,7 +193,7 @@ def _check_number_field(key: str) -> Callable[[Any], str]:
     return lambda operation: _check_number(getattr(operation, key), key)
 
 
-_REASONS: dict[type, Callable[[Any], str]] = {
+_VALIDATORS: dict[type, Callable[[Any], str]] = {
     Put: _check_put,
     Get: _check_get,
     Delete: lambda delete: too_large(delete.key, ""),

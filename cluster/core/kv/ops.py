@@ -1,10 +1,10 @@
-"""What a client may ask of the key-value store, and what it hears back.
+"""The requests and replies of the key-value store, and the commands stored in the Raft log.
 
-Law 1: a reply is `ok`, `fail` (certainly did not happen) or `unknown` (may have happened, or may yet).
-Law 2: every type here is a value: nothing refers back, so the collector of cycles need not know of any (`gc=False`).
-Law 3: what a client may send (`Operation`) and what a log entry may hold (`Command`) differ: only a leader stamps time.
+A client sends an `Operation`, and a log entry holds a `Command`. The two differ because only the leader adds
+timestamps. A reply's outcome is "ok", "fail" (definitely no effect) or "unknown" (may have taken effect, or still may).
 
-A range of keys is `[first, end)` in the order of code points; `end=None` means to the last key (`span.py` makes others).
+Key ranges are `[first, end)` in code point order, and `end=None` means no upper bound; `span` builds common ranges.
+All types are plain data without reference cycles, so they opt out of garbage collector tracking (`gc=False`).
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ import msgspec
 from cluster.core.errors import UNDECODABLE, ProtocolError
 from cluster.core.types import Micros, NodeId
 
-# The texts of definite refusals that a client may want to tell apart (etcd's words where it has them).
+# Error strings that clients may match on. They use etcd's wording where etcd has an equivalent.
 COMPACTED = "required revision has been compacted"
 FUTURE = "required revision is a future revision"
 NO_LEASE = "requested lease not found"
@@ -31,7 +31,7 @@ LINEARIZABLE, LEASE, SERIALIZABLE = MODES = "linearizable", "lease", "serializab
 
 
 class Put(msgspec.Struct, frozen=True, array_like=True, tag="put", gc=False):
-    """`lease`: the key goes when that lease does; 0 binds it to none, and unbinds it."""
+    """Sets a key. With a `lease`, the key is deleted when the lease ends; 0 detaches the key from any lease."""
 
     key: str
     value: str
@@ -39,9 +39,12 @@ class Put(msgspec.Struct, frozen=True, array_like=True, tag="put", gc=False):
 
 
 class Get(msgspec.Struct, frozen=True, array_like=True, tag="get", gc=False):
-    """`mode`: "linearizable" (ReadIndex), "lease" (trusts the leader's clock) or "serializable" (whatever this replica holds).
+    """Reads one key.
 
-    `revision`: as of then; 0 is now.
+    Attributes:
+        mode: "linearizable" (ReadIndex), "lease" (relies on the leader's clock) or "serializable" (local, may be
+            stale).
+        revision: The revision to read at, or 0 for the latest.
     """
 
     key: str
@@ -54,14 +57,14 @@ class Delete(msgspec.Struct, frozen=True, array_like=True, tag="del", gc=False):
 
 
 class DeleteRange(msgspec.Struct, frozen=True, array_like=True, tag="delr", gc=False):
-    """Every key in `[first, end)`, under one revision."""
+    """Deletes every key in `[first, end)` in one revision."""
 
     first: str
     end: str | None = None
 
 
 class Cas(msgspec.Struct, frozen=True, array_like=True, tag="cas", gc=False):
-    """Set `key` to `value` if it now holds `expect` (None: if it does not exist)."""
+    """Compare-and-set: sets `key` to `value` if its value is `expect`. None expects the key not to exist."""
 
     key: str
     expect: str | None
@@ -69,7 +72,7 @@ class Cas(msgspec.Struct, frozen=True, array_like=True, tag="cas", gc=False):
 
 
 class Scan(msgspec.Struct, frozen=True, array_like=True, tag="scan", gc=False):
-    """Keys with this prefix and their values, all or (beyond one frame) a failure: for those who must miss nothing."""
+    """Reads up to `limit` keys with a prefix, without pagination. It fails if the result does not fit in one frame."""
 
     prefix: str
     limit: int = 10_000
@@ -77,7 +80,7 @@ class Scan(msgspec.Struct, frozen=True, array_like=True, tag="scan", gc=False):
 
 
 class Range(msgspec.Struct, frozen=True, array_like=True, tag="range", gc=False):
-    """Keys in `[first, end)` with their revisions, a page at a time (`Page.more`), as of `revision` (0 is now)."""
+    """Reads one `Page` of the keys in `[first, end)` with their metadata, at `revision` (0 for the latest)."""
 
     first: str
     end: str | None = None
@@ -87,7 +90,7 @@ class Range(msgspec.Struct, frozen=True, array_like=True, tag="range", gc=False)
 
 
 class Compact(msgspec.Struct, frozen=True, array_like=True, tag="compact", gc=False):
-    """Forget what was overwritten up to `revision`: no read before it, no watch from it or before."""
+    """Discards the history up to `revision`. Afterwards, reads before it and watches from it or earlier fail."""
 
     revision: int
 
@@ -96,9 +99,10 @@ class Compact(msgspec.Struct, frozen=True, array_like=True, tag="compact", gc=Fa
 
 
 class Compare(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """`target`: "value" | "version" | "create" | "mod" | "lease"; `relation`: "=" | "!=" | "<" | ">".
+    """A transaction condition: compares the `target` field of `key` with `operand`.
 
-    A key that does not exist has version, revisions and lease 0, and no value: any comparison of its value is false.
+    `target` is "value", "version", "create", "mod" or "lease". `relation` is "=", "!=", "<" or ">". For a missing key,
+    the numeric targets are 0 and every comparison of the value is false.
     """
 
     key: str
@@ -111,7 +115,7 @@ TxnStep = Put | Delete | DeleteRange | Range
 
 
 class Txn(msgspec.Struct, frozen=True, array_like=True, tag="txn", gc=False):
-    """If all of `compares` hold, `then`, else `otherwise`: at once, under one revision. A key may be written once."""
+    """Atomically runs `then` if all `compares` are true, or else `otherwise`. A branch may write each key only once."""
 
     compares: tuple[Compare, ...]
     then: tuple[TxnStep, ...]
@@ -122,7 +126,7 @@ class Txn(msgspec.Struct, frozen=True, array_like=True, tag="txn", gc=False):
 
 
 class Grant(msgspec.Struct, frozen=True, array_like=True, tag="grant", gc=False):
-    """A new lease. It expires when `ttl_us` went by on the leader's clock without a `KeepAlive`, and never sooner."""
+    """Creates a lease. It expires no earlier than `ttl_us` after the last `KeepAlive`, on the leader's clock."""
 
     ttl_us: Micros
 
@@ -132,7 +136,7 @@ class KeepAlive(msgspec.Struct, frozen=True, array_like=True, tag="alive", gc=Fa
 
 
 class Revoke(msgspec.Struct, frozen=True, array_like=True, tag="revoke", gc=False):
-    """End a lease now, and the keys that are bound to it."""
+    """Ends a lease immediately and deletes its keys."""
 
     lease: int
 
@@ -143,7 +147,7 @@ class TimeToLive(msgspec.Struct, frozen=True, array_like=True, tag="ttl", gc=Fal
     lease: int
 
 
-# ---- sessions (dissertation ch. 6.3) --------------------------------------------------------------------------------
+# ---- sessions (thesis §6.3) -----------------------------------------------------------------------------------------
 
 
 class OpenSession(msgspec.Struct, frozen=True, array_like=True, tag="open", gc=False):
@@ -151,7 +155,7 @@ class OpenSession(msgspec.Struct, frozen=True, array_like=True, tag="open", gc=F
 
 
 class KeepSession(msgspec.Struct, frozen=True, array_like=True, tag="keep", gc=False):
-    """A sign of life from a client that has nothing else to say."""
+    """Prevents an idle client's session from expiring."""
 
     session: int
 
@@ -164,9 +168,9 @@ Write = Put | Delete | DeleteRange | Cas | Txn | Grant | KeepAlive | Revoke
 
 
 class InSession(msgspec.Struct, frozen=True, array_like=True, tag="once", gc=False):
-    """`write`, at most once however often it is sent: `sequence` names it within the session.
+    """A write that is applied at most once, however often it is sent. `sequence` identifies it within the session.
 
-    `unanswered` is the lowest sequence whose answer the client still waits for: older answers need not be kept.
+    `unanswered` is the lowest sequence number that the client still waits for. The store can drop earlier replies.
     """
 
     session: int
@@ -179,7 +183,7 @@ class InSession(msgspec.Struct, frozen=True, array_like=True, tag="once", gc=Fal
 
 
 class Watch(msgspec.Struct, frozen=True, array_like=True, tag="watch", gc=False):
-    """Changes of keys in `[first, end)` from `revision` on (0: from now on), as a stream of replies with `Changes`."""
+    """Streams the `Changes` to keys in `[first, end)`, starting at `revision` (0 for the next revision)."""
 
     first: str
     end: str | None = None
@@ -187,14 +191,14 @@ class Watch(msgspec.Struct, frozen=True, array_like=True, tag="watch", gc=False)
 
 
 class Acknowledge(msgspec.Struct, frozen=True, array_like=True, tag="ack", gc=False):
-    """`batches` more of the watch that this client asked for under the request id `watch` are dealt with. Not answered."""
+    """Returns credit for `batches` processed batches to the watch with request id `watch`. It has no reply."""
 
     watch: int
     batches: int = 1
 
 
 class Unwatch(msgspec.Struct, frozen=True, array_like=True, tag="unwatch", gc=False):
-    """End a watch. Its stream ends with a reply without `more`; this request itself is not answered."""
+    """Cancels a watch. The watch's stream gets a final reply; this request has no reply of its own."""
 
     watch: int
 
@@ -207,19 +211,19 @@ Submitted = Write | Compact | SessionWrite
 WatchOrder = Watch | Acknowledge | Unwatch
 Operation = Read | Submitted | WatchOrder
 
-# For `isinstance`, which looks through a tuple several times faster than through a union.
+# For `isinstance`, which is several times faster with a tuple than with a union.
 READS = (Get, Scan, Range, TimeToLive)
 WATCH_ORDERS = (Watch, Acknowledge, Unwatch)
 UNTIMED = (Put, Cas, Delete, DeleteRange, Txn, Compact)
 
-# What depends on time when it is applied, so that the leader's clock has to go into the log with it.
+# Writes whose effect depends on time. The leader wraps them in `Stamped`.
 Timed = Grant | KeepAlive | Revoke | SessionWrite
 
 
 class Stamped(msgspec.Struct, frozen=True, array_like=True, tag="at", gc=False):
-    """The leader's lease clock, and what it was read for; alone, it makes what is due expire.
+    """A write with the leader's lease time. Without a write, it only expires the leases and sessions that are due.
 
-    What depends on time and is not stamped happens at the latest time that was.
+    A time-dependent write that is not wrapped in `Stamped` uses the latest applied timestamp.
     """
 
     at_us: Micros
@@ -228,17 +232,17 @@ class Stamped(msgspec.Struct, frozen=True, array_like=True, tag="at", gc=False):
 
 Command = Submitted | Stamped
 
-# A command as the data of a log entry. Equal commands give equal bytes.
+# Encodes a command as the data of a log entry. Equal commands produce equal bytes.
 encode_write: Callable[[Command], bytes] = msgspec.msgpack.Encoder().encode
 _decode: msgspec.msgpack.Decoder[Command] = msgspec.msgpack.Decoder(Command)
 
 
-# The same for whoever decodes many; raises one of `UNDECODABLE`.
+# The decoder without error wrapping, for hot loops. It raises one of `UNDECODABLE`.
 decode_command = _decode.decode
 
 
 def decode_write(data: bytes) -> Command:
-    """The command in a log entry. Raises `ProtocolError` for bytes that are none; it does so alike on every replica."""
+    """Decode the command in a log entry. Invalid data raises the same `ProtocolError` on every replica."""
     try:
         return decode_command(data)
     except UNDECODABLE as error:
@@ -249,9 +253,9 @@ def decode_write(data: bytes) -> Command:
 
 
 class KeyValue(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """A key's value, the revisions that created it and wrote it last, its writes since it came into being, its lease.
+    """A key with its value and metadata, as in etcd. `version` counts the writes since the key was created.
 
-    As a change: `version` 0 says that the key was deleted at `mod_revision`.
+    In the change history and in watches, version 0 means that the key was deleted at `mod_revision`.
     """
 
     key: str
@@ -263,7 +267,7 @@ class KeyValue(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class Page(msgspec.Struct, frozen=True, array_like=True, tag="page", gc=False):
-    """`more`: keys are left, ask again from the last one + "\\0". `count`: keys in the whole range."""
+    """The result of a `Range`. If `more` is set, continue from the last key + "\\0". `count` covers the whole range."""
 
     items: tuple[KeyValue, ...]
     more: bool
@@ -271,14 +275,14 @@ class Page(msgspec.Struct, frozen=True, array_like=True, tag="page", gc=False):
 
 
 class Branch(msgspec.Struct, frozen=True, array_like=True, tag="branch", gc=False):
-    """What a transaction did: whether the comparisons held, and a reply for each step of the branch."""
+    """The result of a `Txn`: whether all comparisons were true, and a reply for each step that was executed."""
 
     succeeded: bool
     replies: tuple[Reply, ...]
 
 
 class Leased(msgspec.Struct, frozen=True, array_like=True, tag="leased", gc=False):
-    """A lease, what is left of it by the leader's clock, and (to `TimeToLive`) the first of its keys."""
+    """A lease and its remaining time. A reply to `TimeToLive` also lists a limited number of its keys."""
 
     lease: int
     ttl_us: Micros
@@ -295,7 +299,7 @@ class Deleted(msgspec.Struct, frozen=True, array_like=True, tag="deleted", gc=Fa
 
 
 class Changes(msgspec.Struct, frozen=True, array_like=True, tag="changes", gc=False):
-    """Changes in the order of their revisions; one revision's may be spread over several batches. Empty: the watch stands."""
+    """A batch of watch events in revision order. One revision may span batches. An empty batch confirms a new watch."""
 
     changes: tuple[KeyValue, ...]
 
@@ -304,11 +308,16 @@ Body = Page | Branch | Leased | Opened | Deleted | Changes
 
 
 class Reply(msgspec.Struct, frozen=True, array_like=True, tag="rep", gc=False):
-    """`revision` is the store's revision after a write, or at the read. `items` is filled by `Scan` only.
+    """The reply to any operation.
 
-    `swapped` is False when a compare-and-set met another value: that is an `ok` outcome, and the write did not happen.
-    `leader` hints where to go after a `fail` with error "not leader". `body` holds the results that only some operations have.
-    `error` values are part of the client protocol, like etcd's: histories, snapshots and trace hashes contain them. Do not reword them.
+    Attributes:
+        revision: The store's revision after the write, or at the time of the read.
+        swapped: False if a compare-and-set found another value. The outcome is then "ok", but nothing was written.
+        error: Part of the client protocol, as in etcd. Histories, snapshots and trace hashes contain these strings, so
+            do not reword them.
+        leader: The node to retry at after a "not leader" failure.
+        items: The result of a `Scan`.
+        body: The operation-specific result, if any.
     """
 
     outcome: str  # "ok" | "fail" | "unknown"

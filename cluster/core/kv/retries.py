@@ -1,11 +1,12 @@
-"""A client's half of a session: writes that may be asked again (dissertation ch. 6.3). Sans-IO; `sessions.py` is the other half.
+"""The client side of sessions, which make write retries safe (thesis §6.3). `sessions` is the server side.
 
-Law 1: a write keeps its number however often it is sent, and nothing else ever has that number.
-Law 2: a number is answered once its outcome is known or given up; the store then forgets the reply.
+Invariants:
+- A write keeps its sequence number across retries, and no other write in the session has that number.
+- A sequence number is acknowledged once its outcome is known or abandoned. The store then drops the cached reply.
 
-With the mistake `retry_without_session` there are no numbers: the store cannot tell a second attempt from a second wish. The
-write is applied twice when only the answer to the first attempt was lost: a counter counts twice, and a value that somebody
-has overwritten in between comes back from the dead.
+With the injected bug `retry_without_session`, writes are sent without sequence numbers, so the store cannot tell a
+retry from a new write. If only the first reply was lost, the write is applied twice: a counter is incremented twice, or
+a value that another client has overwritten reappears.
 """
 
 from __future__ import annotations
@@ -15,12 +16,12 @@ import msgspec
 from cluster.core.kv.ops import InSession, Opened, OpenSession, Reply, Write
 from cluster.core.policy import ClientPolicy
 
-# How often the mistake alone asks, when nothing else is said.
-_BLIND_ATTEMPTS = 4
+# The minimum number of attempts with `retry_without_session`.
+_SESSIONLESS_ATTEMPTS = 4
 
 
 class NumberedWrite(msgspec.Struct, frozen=True):
-    """A write that is to happen once: its number in a session (0: in none)."""
+    """A write with its session id (0 for no session) and sequence number."""
 
     session: int
     number: int
@@ -28,16 +29,18 @@ class NumberedWrite(msgspec.Struct, frozen=True):
 
 
 class Retries:
-    """One client's writes. While `needs_session`, send `open_session_request` and tell `opened`; then `begin`, `ask` some times,
-    `settle`.
+    """One client's session and outstanding writes. It performs no I/O.
+
+    While `needs_session` is true, send `open_session_request()` and pass the reply to `handle_open_reply`. For each
+    write, call `begin`, send `build_request` once per attempt, and call `finish`.
     """
 
     def __init__(self, policy: ClientPolicy) -> None:
-        self.session = 0  # 0: none is open
+        self.session = 0  # 0 if no session is open
         self.blind = policy.retry_without_session
-        self.attempts = max(_BLIND_ATTEMPTS, policy.attempts) if self.blind else policy.attempts
-        self._next = 1
-        self._open: dict[int, NumberedWrite] = {}  # of the present session
+        self.attempts = max(_SESSIONLESS_ATTEMPTS, policy.attempts) if self.blind else policy.attempts
+        self._next_sequence = 1
+        self._outstanding: dict[int, NumberedWrite] = {}  # the current session's writes, by sequence number
 
     @property
     def needs_session(self) -> bool:
@@ -47,33 +50,33 @@ class Retries:
         return OpenSession()
 
     def opened(self, reply: Reply) -> bool:
-        """The answer to `open_session_request`: whether there is a session now."""
+        """Process the reply to `open_session_request`, and return whether a session is open."""
         if reply.outcome == "ok" and isinstance(reply.body, Opened):
             self.session = reply.body.session
-            self._next = 1
-            self._open.clear()
+            self._next_sequence = 1
+            self._outstanding.clear()
         return bool(self.session)
 
-    def expired(self, wish: NumberedWrite) -> None:
-        """The store no longer knows the session of this wish: the next one needs another."""
-        if wish.session == self.session:
+    def expired(self, numbered: NumberedWrite) -> None:
+        """Record that this write's session has expired, so that the next write opens a new one."""
+        if numbered.session == self.session:
             self.session = 0
 
     def begin(self, write: Write) -> NumberedWrite:
-        """A new wish."""
-        wish = NumberedWrite(self.session, self._next, write)
-        self._next += 1
-        self._open[wish.number] = wish
-        return wish
+        """Assign the next sequence number to a new write."""
+        numbered = NumberedWrite(self.session, self._next_sequence, write)
+        self._next_sequence += 1
+        self._outstanding[numbered.number] = numbered
+        return numbered
 
-    def ask(self, wish: NumberedWrite) -> Write | InSession:
-        """What to send for it, the first time and every other time."""
-        if not wish.session:
-            return wish.write
-        unanswered = min(self._open) if wish.session == self.session else wish.number
-        return InSession(wish.session, wish.number, min(unanswered, wish.number), wish.write)
+    def ask(self, numbered: NumberedWrite) -> Write | InSession:
+        """Return the request to send for any attempt of this write."""
+        if not numbered.session:
+            return numbered.write
+        unanswered = min(self._outstanding) if numbered.session == self.session else numbered.number
+        return InSession(numbered.session, numbered.number, min(unanswered, numbered.number), numbered.write)
 
-    def settle(self, wish: NumberedWrite) -> None:
-        """Its outcome is known, or nobody waits for it any more."""
-        if self._open.get(wish.number) is wish:
-            del self._open[wish.number]
+    def settle(self, numbered: NumberedWrite) -> None:
+        """Mark a write as finished, because its outcome is known or the client has given up."""
+        if self._outstanding.get(numbered.number) is numbered:
+            del self._outstanding[numbered.number]

@@ -1,9 +1,11 @@
-"""Client sessions for exactly-once (dissertation ch. 6.3), the state machine's half; the client's is `retries.py`.
+"""The server side of client sessions, which deduplicate retried writes (thesis §6.3). `retries` is the client side.
 
-Law 1: of all entries with one (session, sequence) the first is performed; the others get its reply again.
-Law 2: a reply is kept until the client has said that it needs it no more, so a session holds few of them.
-Law 3: an entry of a session that is gone is "unknown", never "fail": it may be the second one of a write that was performed.
-Law 4: sessions end by the log alone: closed, silent for too long by the leader's clock, or the longest silent of too many.
+Invariants:
+- Only the first entry with a given (session, sequence number) is executed. Duplicates get its cached reply.
+- A reply is cached until the client acknowledges it.
+- A write in an expired session gets "unknown", never "fail", because it may be a retry of an executed write.
+- Sessions end deterministically, from the log alone: they are closed, time out on the leader's clock, or are evicted
+  (least recently used first) when a limit is reached.
 """
 
 from __future__ import annotations
@@ -16,15 +18,23 @@ from cluster.core.kv.ops import NO_SESSION, Branch, InSession, Page, Reply, Writ
 from cluster.core.types import SECOND, Micros
 
 SESSIONS_MAX = 1_024
-# A client that has nothing to say sends `KeepSession` well within this.
+# An idle client sends `KeepSession` well within this time.
 SESSION_TTL_US: Micros = 60 * SECOND
-# Characters in all kept replies; beyond it the session that was silent for longest ends, to keep the others exact.
+# Limit on the total size of cached replies. Beyond it, whole sessions are evicted so that the others stay exact.
 REPLIES_CHARS_MAX = 8 * 1024 * 1024
-_REPLY_CHARS = 200  # what a reply is reckoned at besides its texts
+_REPLY_CHARS = 200  # estimated overhead per reply
 
 
 class Session(msgspec.Struct):
-    """`replies` by sequence, all at or above `unanswered`; `chars` is what they weigh."""
+    """One client session.
+
+    Attributes:
+        active_us: The time of its last activity.
+        active_index: The log index of its last activity.
+        unanswered: The lowest sequence number whose reply the client may still need.
+        replies: The cached replies from `unanswered` on, by sequence number.
+        chars: The estimated size of `replies`.
+    """
 
     active_us: Micros
     active_index: int
@@ -34,7 +44,7 @@ class Session(msgspec.Struct):
 
 
 class Sessions:
-    """By id, which is the index of the entry that opened the session."""
+    """All sessions, by id. A session's id is the index of the log entry that opened it."""
 
     __slots__ = ("_chars", "_sessions")
 
@@ -46,76 +56,75 @@ class Sessions:
         return len(self._sessions)
 
     def items(self) -> list[tuple[int, Session]]:
-        """All of them, by id."""
+        """Return all sessions, sorted by id."""
         return sorted(self._sessions.items())
 
     def put(self, session: int, state: Session) -> None:
         while len(self._sessions) >= SESSIONS_MAX:
-            self.end(self._silent_longest())
+            self.end(self._least_recently_used())
         self._sessions[session] = state
         self._chars += state.chars
 
     def touch(self, session: int, now_us: Micros, index: int) -> Session | None:
-        """A sign of life; None when the session is gone."""
-        held = self._sessions.get(session)
-        if held is not None:
-            held.active_us = now_us
-            held.active_index = index
-        return held
+        """Record activity in a session and return it, or return None if it does not exist."""
+        state = self._sessions.get(session)
+        if state is not None:
+            state.active_us = now_us
+            state.active_index = index
+        return state
 
     def end(self, session: int) -> bool:
-        """Whether there was such a session."""
-        held = self._sessions.pop(session, None)
-        if held is not None:
-            self._chars -= held.chars
-        return held is not None
+        """Remove a session, and return whether it existed."""
+        state = self._sessions.pop(session, None)
+        if state is not None:
+            self._chars -= state.chars
+        return state is not None
 
     def expire(self, now_us: Micros) -> None:
-        for session in [
-            session for session, held in self._sessions.items() if held.active_us + SESSION_TTL_US <= now_us
-        ]:
+        expired = [session for session, state in self._sessions.items() if state.active_us + SESSION_TTL_US <= now_us]
+        for session in expired:
             self.end(session)
 
     def earliest_us(self) -> Micros | None:
-        """When the next session ends if its client stays silent."""
-        return min((held.active_us + SESSION_TTL_US for held in self._sessions.values()), default=None)
+        """Return the time at which the next session expires if it stays idle."""
+        return min((state.active_us + SESSION_TTL_US for state in self._sessions.values()), default=None)
 
     def once(self, asked: InSession, now_us: Micros, index: int, perform: Callable[[Write], Reply]) -> Reply:
-        """Perform a write that was not performed yet, or say again what came of it (Law 1)."""
-        held = self.touch(asked.session, now_us, index)
-        if held is None:
+        """Execute a write through `perform`, or return its cached reply if it is a duplicate."""
+        state = self.touch(asked.session, now_us, index)
+        if state is None:
             return Reply("unknown", error=NO_SESSION)
-        self._forget_acknowledged(held, asked.unanswered)
-        if asked.sequence < held.unanswered:
+        self._drop_acknowledged(state, asked.unanswered)
+        if asked.sequence < state.unanswered:
             return Reply("unknown", error="the client has said that it has this answer")
-        if (known := held.replies.get(asked.sequence)) is not None:
-            return known
+        if (cached := state.replies.get(asked.sequence)) is not None:
+            return cached
         reply = perform(asked.write)
-        self._keep_reply(held, asked.sequence, reply)
+        self._cache_reply(state, asked.sequence, reply)
         return reply
 
-    def _forget_acknowledged(self, held: Session, unanswered: int) -> None:
-        if unanswered > held.unanswered:
-            held.unanswered = unanswered
-            for sequence in [sequence for sequence in held.replies if sequence < unanswered]:
-                self._add_reply_chars(held, -reply_chars(held.replies.pop(sequence)))
+    def _drop_acknowledged(self, state: Session, unanswered: int) -> None:
+        if unanswered > state.unanswered:
+            state.unanswered = unanswered
+            for sequence in [sequence for sequence in state.replies if sequence < unanswered]:
+                self._add_reply_chars(state, -reply_chars(state.replies.pop(sequence)))
 
-    def _keep_reply(self, held: Session, sequence: int, reply: Reply) -> None:
-        held.replies[sequence] = reply
-        self._add_reply_chars(held, reply_chars(reply))
+    def _cache_reply(self, state: Session, sequence: int, reply: Reply) -> None:
+        state.replies[sequence] = reply
+        self._add_reply_chars(state, reply_chars(reply))
         while self._chars > REPLIES_CHARS_MAX:
-            self.end(self._silent_longest())
+            self.end(self._least_recently_used())
 
-    def _add_reply_chars(self, held: Session, chars: int) -> None:
-        held.chars += chars
+    def _add_reply_chars(self, state: Session, chars: int) -> None:
+        state.chars += chars
         self._chars += chars
 
-    def _silent_longest(self) -> int:
+    def _least_recently_used(self) -> int:
         return min(self._sessions, key=lambda session: self._sessions[session].active_index)
 
 
 def reply_chars(reply: Reply) -> int:
-    """What it weighs to keep this reply to a write."""
+    """Estimate the size of a cached reply in characters."""
     chars = _REPLY_CHARS + len(reply.value or "") + len(reply.error)
     if isinstance(reply.body, Branch):
         chars += sum(map(reply_chars, reply.body.replies))

@@ -1,6 +1,6 @@
-"""Ranges of keys `[first, end)`: one key, a prefix, everything from a key on.
+"""Half-open key ranges `[first, end)`. An `end` of None means that the range has no upper bound.
 
-Law: keys go by code points, which is the order of their UTF-8 bytes, so that etcd would list them alike.
+Keys are ordered by code point. That is also the order of their UTF-8 bytes, which etcd uses.
 """
 
 from __future__ import annotations
@@ -8,18 +8,18 @@ from __future__ import annotations
 from bisect import bisect_left
 
 _LAST = 0x10FFFF
-# Surrogates are no characters: what follows the last before them is the first after them.
+# Surrogates are not valid characters, so the successor of a code point skips them.
 _BEFORE_SURROGATES = 0xD7FF
 _AFTER_SURROGATES = 0xE000
 
 
 def of_key(key: str) -> tuple[str, str]:
-    """The range of one key: nothing sorts between it and itself with the least character behind it."""
+    """Return the range that contains only `key`."""
     return key, key + "\0"
 
 
 def of_prefix(prefix: str) -> tuple[str, str | None]:
-    """The range of all keys that begin with `prefix`."""
+    """Return the range of all keys that start with `prefix`."""
     kept = prefix.rstrip(chr(_LAST))
     if not kept:
         return prefix, None
@@ -35,6 +35,6 @@ def holds(first: str, end: str | None, key: str) -> bool:
 
 
 def slice_of(ordered: list[str], first: str, end: str | None) -> tuple[int, int]:
-    """Where the range begins and ends in a rising list of keys."""
+    """Return the start and stop positions of a range in a sorted list of keys."""
     start = bisect_left(ordered, first)
     return start, len(ordered) if end is None else max(start, bisect_left(ordered, end))

@@ -1,8 +1,9 @@
-"""The replicated state machine: what each log entry does to the keys, the leases and the client sessions.
+"""The replicated state machine: applies log entries to the keys, leases and client sessions.
 
-Law 1: the state is a function of the applied entries alone, so replicas that applied the same prefix are equal.
-Law 2: nothing in an entry can make `apply` raise: what is malformed is a failed write, alike on every replica.
-Law 3: `digest` chains every entry ever applied, whatever it did; two replicas at one index must agree on it (§5.4.3).
+Invariants:
+- The state depends only on the applied entries, so replicas that have applied the same log prefix are equal.
+- An entry's content never makes `apply` raise. A malformed entry is a failed write on every replica.
+- `digest` is a chained checksum of all applied entries. Replicas must have the same digest at the same index (§5.4.3).
 """
 
 from __future__ import annotations
@@ -55,14 +56,14 @@ from cluster.core.types import KEY_BYTES_MAX, Micros
 LEASE_KEYS_SHOWN = 1_000
 
 
-# All replicas mark the same indexes, so that a monitor can compare their digests.
+# Every replica reports its digest at the same indexes, so that a checker can compare them.
 MARK_EVERY = 16
-# The kind of log entry that holds a command; to the store all others are empty.
+# The value of Raft's `EntryKind.COMMAND`. The store treats entries of any other kind as no-ops.
 COMMAND = 1
 
 
 class LogEntry(Protocol):
-    """A log entry, as far as the store looks at it."""
+    """The fields of a Raft log entry that the store reads."""
 
     @property
     def term(self) -> int: ...
@@ -72,14 +73,14 @@ class LogEntry(Protocol):
     def data(self) -> bytes: ...
 
 
-class _Single(NamedTuple):
+class _SingleEntry(NamedTuple):
     term: int
     kind: int
     data: bytes
 
 
 class Store(Keyspace):
-    """`applied` is the last index, `revision` counts the writes that changed something, `time_us` is the leases' clock."""
+    """The key-value state machine. `applied` is the last applied index, and `time_us` the last applied lease time."""
 
     __slots__ = ("applied", "digest", "sessions", "time_us")
 
@@ -93,35 +94,35 @@ class Store(Keyspace):
     # ---- entries ----------------------------------------------------------------------------------------------------
 
     def apply(self, index: int, term: int, kind: int, data: bytes) -> Reply:
-        """Apply entry `index` (the next one; anything else is a broken law). Only commands do anything."""
-        return self.apply_all(index, (_Single(term, kind, data),))[0]
+        """Apply one entry and return its reply. `index` must be `applied + 1`."""
+        return self.apply_all(index, (_SingleEntry(term, kind, data),))[0]
 
     def apply_all(
         self, first: int, entries: Sequence[LogEntry], marks: list[tuple[int, int, int]] | None = None
     ) -> list[Reply]:
-        """Apply the entries from `first` on, which must be the next one; a reply for each.
+        """Apply consecutive entries and return a reply for each. `first` must be `applied + 1`.
 
-        `marks` gets (index, term, digest) of each that is to be marked.
+        Append (index, term, digest) to `marks` for every index that is a multiple of `MARK_EVERY`.
         """
         if first != self.applied + 1:
             raise LawBroken("entries apply in order, once", f"got entry {first} after applying {self.applied}")
         replies: list[Reply] = []
-        answer = replies.append
+        add_reply = replies.append
         decode = decode_command
         digest = self.digest
         for index, entry in enumerate(entries, first):
             data = entry.data if entry.kind == COMMAND else b""
             self.applied = index
-            # The chain itself covers the index: an entry's place in it.
+            # The index need not be hashed, because the position in the chain implies it.
             self.digest = digest = crc32(data, (digest * 31 + entry.term * 257 + entry.kind + 1) & 0xFFFF_FFFF)
             if not index % MARK_EVERY and marks is not None:
                 marks.append((index, entry.term, digest))
             try:
                 command = decode(data) if data else None
             except UNDECODABLE as error:
-                answer(self.fail(f"log entry holds no write: {error}"))
+                add_reply(self.fail(f"log entry holds no write: {error}"))
                 continue
-            # A short put is the common case, and has nothing in it that could be too large.
+            # Fast path: a put this short cannot exceed any limit, so it needs no validation.
             if (
                 type(command) is Put
                 and not command.lease
@@ -130,19 +131,19 @@ class Store(Keyspace):
             ):
                 revision = self.revision + 1
                 self.write(command.key, command.value, 0, revision)
-                answer(Reply("ok", None, revision))
+                add_reply(Reply("ok", None, revision))
             else:
-                answer(self._reply_to_command(command))
+                add_reply(self._validate_and_execute(command))
         return replies
 
-    def _reply_to_command(self, command: Command | None) -> Reply:
+    def _validate_and_execute(self, command: Command | None) -> Reply:
         if command is None:
             return Reply("ok", None, self.revision)
         if reason := refusal_reason(command):
             return self.fail(reason)
-        return self._perform(command)
+        return self._execute(command)
 
-    def _perform(self, command: Command | Timed) -> Reply:
+    def _execute(self, command: Command | Timed) -> Reply:
         return _COMMANDS[type(command)](self, command)
 
     def _fail(self, error: str) -> Reply:
@@ -178,28 +179,28 @@ class Store(Keyspace):
             return self.fail(COMPACTED)
         if compact.revision > self.revision:
             return self.fail(FUTURE)
-        self._forget(compact.revision)
+        self._compact_history(compact.revision)
         return Reply("ok", None, self.revision)
 
-    # ---- what depends on time ---------------------------------------------------------------------------------------
+    # ---- leases and sessions ----------------------------------------------------------------------------------------
 
     def _stamped(self, stamped: Stamped) -> Reply:
-        """Time moves first: what was due before this was proposed is gone before it is performed."""
+        """Advance the lease time, expire the due leases and sessions, and then execute the write, if there is one."""
         self.time_us = max(self.time_us, stamped.at_us)
         for lease in self.leases.due(self.time_us):
             self._remove_all(self.leases.end(lease))
         self.sessions.expire(self.time_us)
-        return Reply("ok", None, self.revision) if stamped.write is None else self._perform(stamped.write)
+        return Reply("ok", None, self.revision) if stamped.write is None else self._execute(stamped.write)
 
     def due_us(self) -> Micros | None:
-        """When, on the leases' clock, something expires next: a leader then puts the time into the log."""
+        """Return the lease time of the next possible lease or session expiry, when the leader proposes a timestamp."""
         known = [due for due in (self.leases.earliest_us(self.time_us), self.sessions.earliest_us()) if due is not None]
         return min(known, default=None)
 
     def _grant(self, grant: Grant) -> Reply:
         if len(self.leases) >= LEASES_MAX:
             return self.fail(f"more than {LEASES_MAX} leases")
-        # The index is the id: no two entries have the same one.
+        # The entry's index serves as a unique lease id.
         self.leases.put(self.applied, grant.ttl_us, self.time_us + grant.ttl_us)
         return Reply("ok", None, self.revision, body=Leased(self.applied, grant.ttl_us, grant.ttl_us))
 
@@ -226,37 +227,39 @@ class Store(Keyspace):
         return Reply("ok", None, self.revision) if self.sessions.end(close.session) else self.fail(NO_SESSION)
 
     def _in_session(self, once: InSession) -> Reply:
-        return self.sessions.once(once, self.time_us, self.applied, self._perform)
+        return self.sessions.once(once, self.time_us, self.applied, self._execute)
 
     # ---- reads ------------------------------------------------------------------------------------------------------
 
     def read(self, read: Read, now_us: Micros = 0) -> Reply:
-        """What this replica holds. `now_us` is the leases' clock, for what is left of one."""
+        """Serve a read from the local state. `now_us` is the lease time, which only `TimeToLive` uses."""
         if isinstance(read, Get):
             return self.get(read.key, read.revision)
         if isinstance(read, Scan):
             return self.scan(read.prefix, read.limit)
         if isinstance(read, Range):
-            return self.fail(reason) if (reason := self.unreadable(read.revision)) else self.page(read, REPLY_CHARS_MAX)
+            if reason := self.unreadable(read.revision):
+                return self.fail(reason)
+            return self.page(read, REPLY_CHARS_MAX)
         return self._time_to_live(read, now_us)
 
-    def _time_to_live(self, asked: TimeToLive, now_us: Micros) -> Reply:
-        held = self.leases.find(asked.lease)
+    def _time_to_live(self, request: TimeToLive, now_us: Micros) -> Reply:
+        held = self.leases.find(request.lease)
         if held is None:
             return self.fail(NO_LEASE)
         left_us = max(0, held.deadline_us - max(now_us, self.time_us))
         keys = tuple(sorted(held.keys)[:LEASE_KEYS_SHOWN])
-        return Reply("ok", None, self.revision, body=Leased(asked.lease, held.ttl_us, left_us, keys))
+        return Reply("ok", None, self.revision, body=Leased(request.lease, held.ttl_us, left_us, keys))
 
     # ---- snapshots --------------------------------------------------------------------------------------------------
 
     def dump(self) -> bytes:
-        """Everything, as bytes that `load` understands. Stores that applied the same entries give the same bytes."""
+        """Serialize the store for `load`. Stores that have applied the same entries produce the same bytes."""
         return image.to_bytes(self._image())
 
     @classmethod
     def load(cls, data: bytes | bytearray | memoryview) -> Store:
-        """A store that goes on where the dumped one stood. Raises `ProtocolError` for bytes that no store dumped."""
+        """Restore a store from the output of `dump`. Raise `ProtocolError` if the data is invalid."""
         store = cls()
         store._restore_image(image.from_bytes(data))
         return store
@@ -280,8 +283,8 @@ class Store(Keyspace):
             tuple(image.SessionImage.of(session, held) for session, held in self.sessions.items()),
         )
 
-    def _restore_image(self, whole: image.Image) -> None:
-        counters = whole.counters
+    def _restore_image(self, snapshot: image.Image) -> None:
+        counters = snapshot.counters
         history = self.history
         self.applied = counters.applied
         self.revision = counters.revision
@@ -290,10 +293,10 @@ class Store(Keyspace):
         self._weight_due = counters.weight_due
         history.compacted = counters.compacted
         history.dropped = counters.dropped
-        for lease in whole.leases:
+        for lease in snapshot.leases:
             self.leases.put(lease.lease, lease.ttl_us, lease.deadline_us)
-        self.replay(whole.base, whole.changes)
-        for session in whole.sessions:
+        self.replay(snapshot.base, snapshot.changes)
+        for session in snapshot.sessions:
             self.sessions.put(session.session, session.state())
 
 

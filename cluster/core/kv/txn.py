@@ -1,8 +1,9 @@
-"""Transactions: comparisons, then one of two branches, at once and under one revision.
+"""Transactions, as in etcd: evaluate comparisons, then apply one of two branches atomically in one revision.
 
-Law 1: a transaction that fails has changed nothing: whatever can fail is looked at before the first step.
-Law 2: steps see those before them; a range sees what the transaction has written, unless it asks for the past.
-Law 3: all ranges of one transaction share one allowance, since its reply must fit into one frame.
+Invariants:
+- A failed transaction changes nothing, because every possible failure is checked before the first step.
+- Each step sees the writes of earlier steps, unless it reads a past revision.
+- All range reads in a transaction share one size budget, because the reply must fit in one frame.
 """
 
 from __future__ import annotations
@@ -22,24 +23,24 @@ _TARGETS: dict[str, Callable[[KeyValue], int]] = {
 
 
 def transact(store: Keyspace, txn: Txn) -> Reply:
-    """Perform a transaction that is well-formed (`limits.unfit`)."""
+    """Execute a transaction that has passed `validation.validation_error`."""
     succeeded = all(is_comparison_true(compare, store.find(compare.key)) for compare in txn.compares)
     steps = txn.then if succeeded else txn.otherwise
-    if reason := _why_steps_fail(store, steps):
+    if reason := _precheck_steps(store, steps):
         return store.fail(reason)
     revision = store.revision + 1
     replies: list[Reply] = []
-    allowance = REPLY_CHARS_MAX
+    budget_chars = REPLY_CHARS_MAX
     for step in steps:
-        reply = _perform(store, step, revision, allowance)
+        reply = _execute_step(store, step, revision, budget_chars)
         if isinstance(reply.body, Page):
-            allowance -= sum(len(item.key) + len(item.value) for item in reply.body.items)
+            budget_chars -= sum(len(item.key) + len(item.value) for item in reply.body.items)
         replies.append(reply)
     return Reply("ok", None, store.revision, body=Branch(succeeded, tuple(replies)))
 
 
 def is_comparison_true(compare: Compare, held: KeyValue | None) -> bool:
-    """Whether a comparison is true of a key (None: it does not exist)."""
+    """Evaluate a comparison against a key's state, which is None if the key does not exist."""
     if compare.target == "value":
         return held is not None and _compare_values(held.value, compare.relation, compare.operand)
     return _compare_values(_TARGETS[compare.target](held or _ABSENT), compare.relation, compare.operand)
@@ -48,11 +49,11 @@ def is_comparison_true(compare: Compare, held: KeyValue | None) -> bool:
 def _compare_values(left: str | int, relation: str, right: str | int) -> bool:
     if relation in ("=", "!="):
         return (left == right) is (relation == "=")
-    # Both are texts or both are numbers; the order of texts is that of keys.
+    # Validation guarantees that both sides have the same type. Strings are ordered like keys.
     return left < right if relation == "<" else left > right  # type: ignore[operator]
 
 
-def _why_steps_fail(store: Keyspace, steps: tuple[TxnStep, ...]) -> str:
+def _precheck_steps(store: Keyspace, steps: tuple[TxnStep, ...]) -> str:
     for step in steps:
         if isinstance(step, Put) and (reason := store.refusal(step.lease)):
             return reason
@@ -61,12 +62,12 @@ def _why_steps_fail(store: Keyspace, steps: tuple[TxnStep, ...]) -> str:
     return ""
 
 
-def _perform(store: Keyspace, step: TxnStep, revision: int, allowance: int) -> Reply:
+def _execute_step(store: Keyspace, step: TxnStep, revision: int, budget_chars: int) -> Reply:
     if isinstance(step, Put):
         store.write(step.key, step.value, step.lease, revision)
         return Reply("ok", None, revision)
     if isinstance(step, Range):
-        return store.page(step, allowance)
+        return store.page(step, budget_chars)
     keys = [step.key] if isinstance(step, Delete) else store.keys(step.first, step.end)
     count = sum(store.remove(key, revision) for key in keys)
     return Reply("ok", None, store.revision, body=Deleted(count))

@@ -1,9 +1,10 @@
-"""Watches: changes of a range of keys, in order and without gaps, to whoever keeps up.
+"""Watches: ordered, gap-free streams of the changes to a key range, with credit-based flow control.
 
-Law 1: a watcher gets every change of its range from its first revision on, once, or a definite end with the reason.
-Law 2: what waits for a watcher is the history itself, so it costs a number. Beyond `CREDIT` batches that it has not acknowledged
-       nothing is sent; when the store goes on for `LAG_REVISIONS_MAX` meanwhile, or forgets what comes next, the watch is cancelled.
-Law 3: only applied entries are ever seen, so only committed ones: what is watched at a follower is late, never wrong.
+Invariants:
+- A watcher receives every change in its range from its start revision on exactly once, or is cancelled with a reason.
+- A watcher is only a cursor into the change history, and has no buffer. At most `CREDIT` batches are unacknowledged.
+- A watch is cancelled if it has no credit for more than `LAG_REVISIONS_MAX` revisions, or its next change is compacted.
+- Watchers see only applied, and therefore committed, changes. A watch on a follower can lag but is never wrong.
 """
 
 from __future__ import annotations
@@ -16,29 +17,29 @@ from cluster.core.kv import span
 from cluster.core.kv.keyspace import Keyspace
 from cluster.core.kv.ops import COMPACTED, SLOW_WATCHER, Changes, KeyValue, Reply, Watch
 
-# Each costs every applied change a comparison.
+# Each watcher adds one comparison to every applied change.
 WATCHERS_MAX = 256
 CREDIT = 8
 BATCH_CHANGES_MAX = 256
 BATCH_CHARS_MAX = 256 * 1024
 LAG_REVISIONS_MAX = 4_096
-# Changes looked at for one watcher before the others have their turn: a watch of the far past must not hold the node up.
+# Maximum changes scanned per watcher and call, so that a watch from an old revision does not block the node.
 LOOK_MAX = 4_096
 
 
 class Watcher(msgspec.Struct):
-    """`next` is the number of the first change not looked at for it. `starved` is the revision when its credit ran out."""
+    """The cursor and flow control state of one watch."""
 
     first: str
     end: str | None
-    revision: int  # older changes are not for it
-    next: int
+    revision: int  # the start revision
+    next: int  # the number of the next change to scan
     credit: int = CREDIT
-    starved: int | None = None
+    starved: int | None = None  # the store's revision when the credit ran out
 
 
 class WatchReply(msgspec.Struct, frozen=True):
-    """A reply of the stream `token`; the last one without `more`."""
+    """A reply on the watch stream `token`. `more` is False on the last one."""
 
     token: int
     reply: Reply
@@ -46,7 +47,7 @@ class WatchReply(msgspec.Struct, frozen=True):
 
 
 class Watches:
-    """Of one replica; they are no part of the replicated state."""
+    """The watches of one replica. They are not part of the replicated state."""
 
     def __init__(self) -> None:
         self._watchers: dict[int, Watcher] = {}
@@ -55,7 +56,7 @@ class Watches:
         return len(self._watchers)
 
     def open(self, token: int, watch: Watch, store: Keyspace) -> WatchReply:
-        """Begin a stream; its first notice is empty, or the reason why there is none."""
+        """Start a watch. Return its initial empty batch, or a failure if it cannot be created."""
         if len(self._watchers) >= WATCHERS_MAX:
             return WatchReply(token, store.fail(f"more than {WATCHERS_MAX} watches at this node"), False)
         if 0 < watch.revision <= store.history.compacted:
@@ -71,21 +72,21 @@ class Watches:
             watcher.starved = None if watcher.credit else watcher.starved
 
     def close(self, token: int, store: Keyspace) -> list[WatchReply]:
-        """The end that its client asked for."""
+        """End a watch at its client's request, and return the final reply if the watch existed."""
         gone = self._watchers.pop(token, None)
         return [] if gone is None else [WatchReply(token, Reply("ok", None, store.revision), False)]
 
     def advance(self, store: Keyspace) -> list[WatchReply]:
-        """What the watchers can be told of what was applied."""
-        notices: list[WatchReply] = []
+        """Return the new batches and cancellations for all watchers."""
+        replies: list[WatchReply] = []
         for token, watcher in list(self._watchers.items()):
             if watcher.credit:
-                notices += (WatchReply(token, reply, True) for reply in self._replies_for_watcher(watcher, store))
-            reason = _why_cancelled(watcher, store)
+                replies += (WatchReply(token, reply, True) for reply in self._replies_for_watcher(watcher, store))
+            reason = _cancel_reason(watcher, store)
             if reason:
                 del self._watchers[token]
-                notices.append(WatchReply(token, store.fail(reason), False))
-        return notices
+                replies.append(WatchReply(token, store.fail(reason), False))
+        return replies
 
     def _replies_for_watcher(self, watcher: Watcher, store: Keyspace) -> Iterable[Reply]:
         history = store.history
@@ -102,7 +103,7 @@ class Watches:
 
 
 def _next_batch(watcher: Watcher, store: Keyspace, stop: int) -> list[KeyValue]:
-    """The next changes of a watcher's range, as many as one batch takes; `next` moves past them."""
+    """Collect the next batch of changes in the watcher's range, and advance its cursor."""
     changes = store.history.changes
     dropped = store.history.dropped
     batch: list[KeyValue] = []
@@ -118,8 +119,8 @@ def _next_batch(watcher: Watcher, store: Keyspace, stop: int) -> list[KeyValue]:
     return batch
 
 
-def _why_cancelled(watcher: Watcher, store: Keyspace) -> str:
-    """Why a watcher will not be told what comes next (Law 2), or ""."""
+def _cancel_reason(watcher: Watcher, store: Keyspace) -> str:
+    """Return the reason to cancel a watcher that is too slow or whose next change is compacted, otherwise ""."""
     if watcher.starved is not None and store.revision - watcher.starved > LAG_REVISIONS_MAX:
         return SLOW_WATCHER
     return COMPACTED if watcher.next < store.history.dropped else ""

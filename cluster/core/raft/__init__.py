@@ -1,1 +1,12 @@
-"""Raft: leader election and log replication (Ongaro & Ousterhout 2014; Ongaro's dissertation 2014)."""
+"""The Raft consensus algorithm (Ongaro & Ousterhout 2014), with extensions from Ongaro's thesis (2014).
+
+As in etcd's raft package, `machine.Raft.step` takes one input and returns a `ready.Ready` that lists the work to do.
+All mutable state is in `state.RaftState`. The protocol rules are functions that take this state as `s`:
+
+    terms                        the term checks that precede message handling
+    election                     PreVote and leader election
+    replication                  AppendEntries, commitment and leadership transfer
+    read_index, lease            linearizable reads
+    membership, reconfiguration  cluster membership changes
+    snapshots, snapshot_sender   log compaction and InstallSnapshot
+"""

@@ -1,7 +1,8 @@
-"""When the next snapshot is due.
+"""Decides when to take the next snapshot.
 
-Law 1: after so many entries, and not before they weigh as much as the newest snapshot: a large store is not written out
-       again for a few small changes, so snapshots cost no more than the log itself (dissertation §5.1.2).
+A snapshot is due after a minimum number of entries, and only once their total size reaches the size of the previous
+snapshot. A large store is therefore not rewritten for a few small changes, and snapshots cost no more than the log
+itself (thesis §5.1.2).
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ _data = attrgetter("data")
 
 
 class Compaction:
-    """What was applied since the newest snapshot. `due` changes only with what is applied, and with a snapshot."""
+    """Counts the entries and bytes applied since the latest snapshot, and sets `due` when another is needed."""
 
     __slots__ = ("_bytes", "_every", "_index", "_size_bytes", "due")
 
@@ -27,13 +28,13 @@ class Compaction:
         )
 
     def reset_after_snapshot(self, index: int, size_bytes: int) -> None:
-        """A snapshot up to `index` exists."""
+        """Restart the count after a snapshot that ends at `index`."""
         self._index = index
         self._size_bytes = size_bytes
         self._bytes = 0
         self.due = False
 
     def applied(self, entries: Sequence[Entry], last_index: int) -> None:
-        """`entries`, of which the last is `last_index`, were applied."""
+        """Count newly applied `entries`, which end at `last_index`."""
         self._bytes += sum(map(len, map(_data, entries)))
         self.due = last_index - self._index >= self._every and self._bytes >= self._size_bytes

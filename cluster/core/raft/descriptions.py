@@ -24,7 +24,9 @@ ROLE_TEMPLATES: Final = {
 }
 VOTE_TEMPLATES: Final = {
     VoteRule.LOG_UP_TO_DATE: "candidate log at {candidate[0]} (term {candidate[1]}), own log at {voter[0]}",
-    VoteRule.LOG_BEHIND: "candidate log at {candidate[0]} (term {candidate[1]}) is behind own log at {voter[0]} (term {voter[1]})",
+    VoteRule.LOG_BEHIND: (
+        "candidate log at {candidate[0]} (term {candidate[1]}) is behind own log at {voter[0]} (term {voter[1]})"
+    ),
     VoteRule.ALREADY_VOTED: "already voted for {node} in term {term}",
     VoteRule.LEADER_KNOWN: "{node} is leader in term {term}",
     VoteRule.TERM_STARTED: "already in term {term}",

@@ -1,8 +1,9 @@
-"""Leader election (§5.2, §5.4.1), pre-vote (dissertation §9.6) and the campaign that a hand-over asks for (§3.10).
+"""Leader election (§5.2, §5.4.1), PreVote (thesis §9.6) and elections started by a leadership transfer (thesis §3.10).
 
-Law 1: a vote is given at most once per term, and is durable before the candidate hears of it.
-Law 2: a candidate's own vote counts like any other: once it is durable.
-Law 3: every answer to a candidate has a reason.
+Invariants:
+- A node votes for at most one candidate per term, and the vote is durable before the response is sent.
+- A candidate counts its own vote only once that vote is durable.
+- Every response to a candidate includes a reason.
 """
 
 from __future__ import annotations
@@ -21,10 +22,10 @@ from cluster.core.types import MS, Micros, NodeId, Role
 
 
 def on_silence(s: RaftState, now: Micros) -> None:
-    """The election timer fired."""
+    """Start a PreVote or an election after an election timeout."""
     s.reset_election_timer(now)
     if not s.may_lead or s.mailbox.stalled(now, s.policy.storage_stall_us):
-        return  # a learner waits to be given a vote; a node that can store nothing must not ask for votes: it could not even keep its own
+        return  # non-voters do not campaign, and a node with a stalled disk could not persist its own vote
     timeout_ms = s.policy.election_min_us // MS
     if s.policy.pre_vote:
         begin_pre_vote(s, RoleReason(RoleEvent.SILENCE, term=s.term, duration_ms=timeout_ms), now)
@@ -33,7 +34,7 @@ def on_silence(s: RaftState, now: Micros) -> None:
 
 
 def begin_pre_vote(s: RaftState, reason: RoleReason, now: Micros) -> None:
-    """Ask who would vote, without a new term: a node that cannot win disturbs nobody."""
+    """Request pre-votes without incrementing the term, so that a node that cannot win does not disrupt the cluster."""
     s.turn(reason)
     s.votes = {s.node: True}
     for peer in s.electors:
@@ -42,8 +43,10 @@ def begin_pre_vote(s: RaftState, reason: RoleReason, now: Micros) -> None:
 
 
 def campaign(s: RaftState, reason: RoleReason, now: Micros, *, transfer: bool) -> None:
-    """A new term, and a vote for oneself; requests leave once both are durable."""
-    s.term, s.vote, s.votes = s.term + 1, s.node, {}
+    """Start an election: increment the term and vote for this node. The requests are sent once both are durable."""
+    s.term += 1
+    s.vote = s.node
+    s.votes = {}
     s.reset_election_timer(now)
     s.turn(reason)
     for peer in s.electors:
@@ -52,7 +55,7 @@ def campaign(s: RaftState, reason: RoleReason, now: Micros, *, transfer: bool) -
 
 
 def on_request_vote(s: RaftState, candidate: NodeId, message: RequestVote, now: Micros) -> None:
-    """Answer a candidate of this term, or a pre-candidate of a later one."""
+    """Grant or reject a vote request for the current term, or a PreVote request."""
     reason = decide_vote(s, candidate, message, now)
     if reason.code is not VoteRule.LOG_UP_TO_DATE:
         refuse_vote(s, candidate, message, reason)
@@ -85,7 +88,7 @@ def decide_vote(s: RaftState, candidate: NodeId, message: RequestVote, now: Micr
 
 
 def on_vote(s: RaftState, voter: NodeId, message: Vote, now: Micros) -> None:
-    """Count an answer, if it answers the present question."""
+    """Count a vote if it belongs to the current election or PreVote."""
     if message.pre != (s.role is Role.PRECANDIDATE) or s.role not in (Role.PRECANDIDATE, Role.CANDIDATE):
         return
     if message.granted and message.term != s.term + message.pre:
@@ -99,18 +102,18 @@ def on_vote(s: RaftState, voter: NodeId, message: Vote, now: Micros) -> None:
 def count_votes(s: RaftState, now: Micros) -> None:
     outcome = vote_result(s.halves, s.votes)
     if outcome is Outcome.LOST:
-        become_follower(s, RoleReason(RoleEvent.REFUSED, _voters_who(s, granted=False)), now)
+        become_follower(s, RoleReason(RoleEvent.REFUSED, _voters_by_response(s, granted=False)), now)
     elif outcome is Outcome.WON and s.role is Role.PRECANDIDATE:
-        campaign(s, RoleReason(RoleEvent.PRE_WON, _voters_who(s, granted=True)), now, transfer=False)
+        campaign(s, RoleReason(RoleEvent.PRE_WON, _voters_by_response(s, granted=True)), now, transfer=False)
     elif outcome is Outcome.WON:
-        become_leader(s, _voters_who(s, granted=True), now)
+        become_leader(s, _voters_by_response(s, granted=True), now)
 
 
-def _voters_who(s: RaftState, *, granted: bool) -> tuple[NodeId, ...]:
+def _voters_by_response(s: RaftState, *, granted: bool) -> tuple[NodeId, ...]:
     return tuple([voter for voter in s.config.everyone if s.votes.get(voter) is granted])
 
 
 def on_timeout_now(s: RaftState, sender: NodeId, message: TimeoutNow, now: Micros) -> None:
-    """The leader hands over: campaign at once, past every lease (its own request lifts them)."""
+    """Start an election immediately for a leadership transfer, bypassing PreVote and leader leases."""
     if s.role is Role.FOLLOWER and s.may_lead and not s.mailbox.stalled(now, s.policy.storage_stall_us):
         campaign(s, RoleReason(RoleEvent.HANDED_OVER, (sender,)), now, transfer=True)

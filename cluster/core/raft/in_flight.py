@@ -1,6 +1,6 @@
-"""What is under way in a machine: writes, messages that wait for them, reads, a snapshot out or in, a handover.
+"""Records of Raft operations in progress: disk writes, held messages, reads, snapshot and leadership transfers.
 
-Law 1: these are records. Who keeps them (`Mailbox`, `Reads`, `Progress`, `RaftState`) decides what they mean.
+`WriteTracker`, `ReadIndexQueue`, `Progress` and `RaftState` own and interpret these records.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from cluster.core.types import SNAPSHOT_PIECE_BYTES, SNAPSHOT_PIECES_MAX, Micros
 
 
 class Write(msgspec.Struct, gc=False):
-    """One `Persist` on its way. The log is durable up to `covers` once it is done."""
+    """A `Persist` in flight. When it completes, the log is durable up to index `covers`."""
 
     token: int
     since_us: Micros
@@ -28,7 +28,7 @@ class HeldMessage(msgspec.Struct, frozen=True, gc=False):
 
 
 class DeferredMessage(msgspec.Struct, frozen=True, gc=False):
-    """A message that says what this node holds: the log must be durable up to `promises` before it leaves."""
+    """A message that must not be sent until the log is durable up to index `promises`."""
 
     to: NodeId
     message: RaftMessage
@@ -36,7 +36,7 @@ class DeferredMessage(msgspec.Struct, frozen=True, gc=False):
 
 
 class ReadRound(msgspec.Struct, frozen=True, gc=False):
-    """Reads that share one confirmation: broadcast `seq` asks, and `index` was committed when it went out."""
+    """Reads that broadcast `seq` confirms together. `index` is the commit index at the time of the broadcast."""
 
     seq: int
     index: int
@@ -44,10 +44,13 @@ class ReadRound(msgspec.Struct, frozen=True, gc=False):
 
 
 class SnapshotStream(msgspec.Struct):
-    """A snapshot on its way to one follower: `sent` and `held` count bytes from its beginning.
+    """A leader's transfer of a snapshot to one follower.
 
-    `asked_seq`, `asked_sent`: the newest heartbeat, and how much had been sent before it. A follower that answers it and holds
-    less than that has lost a piece.
+    Attributes:
+        sent: The number of bytes sent.
+        held: The number of bytes that the follower has acknowledged.
+        asked_seq: The sequence number of the latest heartbeat.
+        asked_sent: The value of `sent` at that heartbeat. A response with a lower offset means that a chunk was lost.
     """
 
     snapshot: Snapshot
@@ -57,16 +60,18 @@ class SnapshotStream(msgspec.Struct):
     asked_sent: int = 0
 
     def asked(self, seq: int) -> None:
-        self.asked_seq, self.asked_sent = seq, self.sent
+        """Record that heartbeat `seq` requested the follower's offset."""
+        self.asked_seq = seq
+        self.asked_sent = self.sent
 
     def answered(self, held: int, seq: int) -> None:
-        """The follower holds `held` bytes: go on after them if something was lost."""
+        """Record the follower's offset, and resume from it if a chunk was lost."""
         self.held = held
         if held > self.sent or (seq >= self.asked_seq and held < self.asked_sent):
             self.sent = held
 
     def next_piece(self) -> tuple[int, bytes] | None:
-        """(offset, bytes) of what may be sent now, None when all is sent or enough is under way."""
+        """Return the next chunk as (offset, data), or None if everything was sent or the window is full."""
         data = self.snapshot.data
         if self.sent >= len(data) or self.sent - self.held >= SNAPSHOT_PIECES_MAX * SNAPSHOT_PIECE_BYTES:
             return None
@@ -77,7 +82,7 @@ class SnapshotStream(msgspec.Struct):
 
 
 class IncomingSnapshot(msgspec.Struct):
-    """A leader's snapshot on its way in: `data` is what has come of it so far."""
+    """A snapshot that a follower is receiving. `data` holds the bytes received so far."""
 
     index: int
     term: int
@@ -85,7 +90,7 @@ class IncomingSnapshot(msgspec.Struct):
 
 
 class Handover(msgspec.Struct):
-    """A leadership transfer under way (dissertation §3.10). `told`: the target was asked to campaign."""
+    """A leadership transfer in progress (thesis §3.10). `told` is set once `TimeoutNow` has been sent to the target."""
 
     target: NodeId
     until_us: Micros

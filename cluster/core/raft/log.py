@@ -1,8 +1,10 @@
-"""The replicated log in memory (§5.3).
+"""The in-memory Raft log (§5.3).
 
-Law 1: indexes have no gaps: the entry at list position `i` has index `first_index + i`.
-Law 2: terms never fall along the log.
-Law 3: work is done by slices and term runs, never entry by entry over the log.
+A run is a sequence of consecutive entries with the same term. The log indexes its runs, so no operation scans it.
+
+Invariants:
+- Indexes are contiguous: the entry at list position `i` has index `first_index + i`.
+- Terms never decrease along the log.
 """
 
 from __future__ import annotations
@@ -20,14 +22,14 @@ _data = attrgetter("data")
 
 
 class Log:
-    """Entries `first_index..last_index`; what lies before them ends with `base_term` (0 for an empty beginning)."""
+    """The entries `first_index..last_index`. `base_term` is the term of the entry before them, or 0 if none exists."""
 
     __slots__ = (
         "_entries",
         "_run_starts",
         "_run_terms",
-        "_shown",
-        "_shown_limit",
+        "_runs_cache",
+        "_runs_cache_limit",
         "base_term",
         "first_index",
         "last_index",
@@ -43,9 +45,9 @@ class Log:
         # Term runs: run k has term `_run_terms[k]` and begins at `_run_starts[k]`.
         self._run_starts: list[int] = []
         self._run_terms: list[int] = []
-        # The newest runs as they were asked for last; None when there may be others. Asked for by every look at a state, and seldom new.
-        self._shown: tuple[tuple[int, int], ...] | None = None
-        self._shown_limit = 0
+        # The last result of `runs`, which is called often and rarely changes. None when it is invalid.
+        self._runs_cache: tuple[tuple[int, int], ...] | None = None
+        self._runs_cache_limit = 0
         self.append(entries)
 
     def append(self, entries: Sequence[Entry]) -> None:
@@ -59,7 +61,7 @@ class Log:
         self.last_term = entries[-1].term
 
     def _extend_runs(self, entries: Sequence[Entry]) -> None:
-        self._shown = None
+        self._runs_cache = None
         term = self.last_term if self._run_starts else None
         for index, entry in enumerate(entries, self.last_index + 1):
             if entry.term != term:
@@ -68,11 +70,11 @@ class Log:
                 self._run_terms.append(term)
 
     def truncate(self, from_index: int) -> None:
-        """Drop `from_index` and all after it."""
+        """Delete the entry at `from_index` and all later entries."""
         if not self.first_index <= from_index <= self.last_index:
             held = f"{self.first_index}..{self.last_index}"
             raise LawBroken("truncation stays inside the log", f"cannot truncate at {from_index}: the log holds {held}")
-        self._shown = None
+        self._runs_cache = None
         del self._entries[from_index - self.first_index :]
         runs = bisect_left(self._run_starts, from_index)
         del self._run_starts[runs:], self._run_terms[runs:]
@@ -80,10 +82,10 @@ class Log:
         self.last_term = self._entries[-1].term if self._entries else self.base_term
 
     def compact(self, to_index: int) -> None:
-        """Drop everything up to `to_index`, which stays known by its term."""
+        """Discard the entries up to and including `to_index`, and keep that entry's term as `base_term`."""
         if not self.first_index <= to_index <= self.last_index:
             return
-        self._shown = None
+        self._runs_cache = None
         term = self.term_at(to_index)
         del self._entries[: to_index + 1 - self.first_index]
         gone = bisect_right(self._run_starts, to_index) - 1
@@ -99,8 +101,8 @@ class Log:
             self._run_starts[0] = self.first_index
 
     def reset(self, index: int, term: int) -> None:
-        """Hold nothing; go on after entry `index` of `term`, which a snapshot holds."""
-        self._shown = None
+        """Discard all entries and continue after a snapshot that ends at (`index`, `term`)."""
+        self._runs_cache = None
         self._entries = []
         self._run_starts = []
         self._run_terms = []
@@ -110,7 +112,7 @@ class Log:
         self.last_term = term
 
     def term_at(self, index: int) -> int:
-        """The term of entry `index`, which may also be the one just before the first."""
+        """Return the term of entry `index`, which may be `first_index - 1`."""
         if index == self.last_index:
             return self.last_term
         if index == self.first_index - 1:
@@ -122,15 +124,18 @@ class Log:
         return self._entries[index - self.first_index].term
 
     def holds(self, index: int, term: int) -> bool:
-        """The consistency check of AppendEntries: an entry with this index and term is here (§5.3)."""
+        """Return whether the log has an entry with this index and term: the AppendEntries consistency check (§5.3)."""
         if index == self.last_index:
             return term == self.last_term
         return self.first_index - 1 <= index < self.last_index and self.term_at(index) == term
 
     def first_conflict(self, prev_index: int, entries: Sequence[Entry]) -> int:
-        """Position in `entries` (which follow `prev_index`) of the first that is missing here or differs in term."""
+        """Return the position of the first of `entries` that is missing or has another term in this log.
+
+        `entries` follow `prev_index`. If all of them match, the result is `len(entries)`.
+        """
         if prev_index >= self.last_index:
-            return 0  # by far the most frequent: they come after all that is here
+            return 0  # fast path: all entries are new
         overlap = min(len(entries), self.last_index - prev_index)
         start = prev_index + 1 - self.first_index
         for position in range(overlap):
@@ -139,9 +144,9 @@ class Log:
         return overlap
 
     def conflict_hint(self, prev_index: int) -> tuple[int, int]:
-        """Where a leader should look after this log refused `prev_index`: (index, term), §5.3.
+        """Return the (index, term) hint for rejecting an AppendEntries at `prev_index` (§5.3).
 
-        The first index held of the conflicting term; or last index + 1 and term 0 when the log is short.
+        The hint is the first index of the conflicting term, or (last index + 1, 0) if the log is too short.
         """
         if prev_index > self.last_index:
             return self.last_index + 1, 0
@@ -149,18 +154,18 @@ class Log:
         return self._run_starts[run], self._run_terms[run]
 
     def last_of_term(self, term: int) -> int:
-        """The last index with `term`, 0 if there is none."""
+        """Return the last index with `term`, or 0 if there is none."""
         run = bisect_left(self._run_terms, term)
         if run == len(self._run_terms) or self._run_terms[run] != term:
             return 0
         return self._run_starts[run + 1] - 1 if run + 1 < len(self._run_starts) else self.last_index
 
     def slice(self, first: int, last: int) -> list[Entry]:
-        """Entries `first..last`, both included."""
+        """Return the entries from `first` to `last`, inclusive."""
         return self._entries[first - self.first_index : last + 1 - self.first_index]
 
     def sendable(self, first: int) -> tuple[Entry, ...]:
-        """Entries from `first` on, as many as one Append may carry; always at least one if there is one."""
+        """Return as many entries from `first` as fit in one AppendEntries, and at least one if any exists."""
         start = first - self.first_index
         chunk = self._entries[start : start + APPEND_ENTRIES_MAX]
         sizes = list(accumulate(map(len, map(_data, chunk))))
@@ -169,14 +174,12 @@ class Log:
         return tuple(chunk)
 
     def newer_than(self, last_index: int, last_term: int) -> bool:
-        """True when this log is more up to date than one that ends at (`last_index`, `last_term`): §5.4.1."""
+        """Return whether this log is more up to date than one that ends at (`last_index`, `last_term`) (§5.4.1)."""
         return (self.last_term, self.last_index) > (last_term, last_index)
 
     def runs(self, limit: int) -> tuple[tuple[int, int], ...]:
-        """The last `limit` term runs as (first index, term), oldest first."""
-        if self._shown is None or self._shown_limit != limit:
-            self._shown_limit, self._shown = (
-                limit,
-                tuple(zip(self._run_starts[-limit:], self._run_terms[-limit:], strict=True)),
-            )
-        return self._shown
+        """Return the last `limit` term runs as (first index, term), oldest first."""
+        if self._runs_cache is None or self._runs_cache_limit != limit:
+            self._runs_cache = tuple(zip(self._run_starts[-limit:], self._run_terms[-limit:], strict=True))
+            self._runs_cache_limit = limit
+        return self._runs_cache

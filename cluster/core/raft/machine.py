@@ -1,8 +1,10 @@
-"""The Raft machine: one `step` takes one input and returns one `Ready`.
+"""The entry point of Raft: `Raft.step` takes one input and returns one `Ready`.
 
-Law 1: a step checks the term once, then hands the message to the one small function for its type.
-Law 2: what a step changed in term, vote or log is handed to storage in one `Persist`, and whatever promises it waits.
-Law 3: a leader leads only while a majority answers and its own disk moves.
+A step checks a message's term once, then dispatches to the handler for its type.
+
+Invariants:
+- All changes that a step makes to the term, vote and log go into one `Persist`. Messages that depend on it wait.
+- A leader steps down when its disk stalls or, with CheckQuorum, when a quorum stops responding.
 """
 
 from __future__ import annotations
@@ -66,9 +68,9 @@ from cluster.core.raft.terms import apply_term_rules, become_follower
 from cluster.core.raft.wire_text import NOT_LEADER
 from cluster.core.types import MS, Dice, Micros, NodeId, Role
 
-# A node without a vote waits for a leader, however long.
+# The deadline of a non-voter, which has no election timeout.
 NEVER: Micros = 1 << 62
-# Entries applied per step: a node that restarts with a long log must not be deaf while it replays it.
+# Maximum entries applied per step, so that a node stays responsive while it replays a long log.
 APPLY_MAX = 4_096
 
 MESSAGES: dict[type, Callable[[RaftState, NodeId, Any, Micros], None]] = {
@@ -83,10 +85,11 @@ MESSAGES: dict[type, Callable[[RaftState, NodeId, Any, Micros], None]] = {
 
 
 class Raft:
-    """One node of a Raft group, with or without a vote. The first step arms the election timer.
+    """A Raft voter or learner. The first step starts the election timer.
 
-    `voters`: the configuration before the first entry, the same on every node. The rest is what this node's disk held: `snapshot`,
-    and the log: `entries` after `base` (index and term; it lies at or before the snapshot's end).
+    `voters` is the initial configuration, which must be the same on every node. The keyword arguments are the state
+    recovered from disk. `base` is the (index, term) of the entry before `entries`; its index must not exceed the
+    snapshot's.
     """
 
     def __init__(
@@ -107,17 +110,17 @@ class Raft:
                 f"the log {base[0] + 1}..{base[0] + len(entries)} is not contiguous with the snapshot at {covered}"
             )
         self.state = RaftState(node, voters, policy, dice, hard, entries, snapshot, base)
-        self.due_us: Micros = 0  # of the next `Tick`: at once, for this machine has never heard the time
+        self.due_us: Micros = 0  # the first `Tick` is due immediately, to start the election timer
 
     def retune(self, policy: RaftPolicy) -> None:
-        """Go by another policy from now on. Timers that run keep their time; the next ones are drawn anew.
+        """Replace the policy at runtime. Timers that are already running keep their deadlines.
 
-        A lease counts on the others' election timeouts: who shortens them while leases are read from lets a read be stale.
+        A leader lease relies on the followers' election timeouts, so shortening them can make lease reads stale.
         """
         self.state.policy = policy
 
     def step(self, input: RaftInput, now: Micros) -> Ready:
-        """Take one input at time `now` (µs, never falling) and return the work it causes."""
+        """Process one input and return the resulting work. `now` must never decrease."""
         s = self.state
         s.ready = ready = Ready()
         s.now = now
@@ -127,9 +130,9 @@ class Raft:
                 s.leader_heard_us = now
             elif s.policy.first_election_us:
                 s.election_due_us = now + s.policy.first_election_us
-        if type(input) is Received:  # by far the most frequent
-            # From whomever: a node may hear of a leader or a candidate before it hears of the configuration that names them
-            # (dissertation §4.1). What is counted, is counted by configuration.
+        if type(input) is Received:  # the most frequent input
+            # Accept messages from any sender: a node may hear from a leader or candidate before it has the
+            # configuration that lists it (thesis §4.1). Quorums count only configured voters.
             sender = input.sender
             message = input.message
             if sender != s.node and (message.term == s.term or apply_term_rules(s, sender, message, now)):
@@ -141,14 +144,14 @@ class Raft:
         return ready
 
     def deadline(self) -> Micros:
-        """When the next `Tick` is due."""
+        """Return the time at which the next `Tick` is due."""
         return self.due_us
 
     def check(self, wish: Change | Transfer) -> None:
-        """Raises `UsageError` with the reason when this cannot be done, `NotNow` when it may be possible later, or elsewhere."""
+        """Raise `UsageError` if the request is invalid, or `TemporarilyUnavailable` if a retry may succeed."""
         check(self.state, wish)
 
-    # ---- for telemetry, nothing below changes anything -----------------------------------------------------------
+    # ---- read-only accessors -------------------------------------------------------------------------------------
 
     @property
     def role(self) -> Role:
@@ -164,7 +167,7 @@ class Raft:
 
     @property
     def leader(self) -> NodeId | None:
-        """Whom this node follows; itself when it leads."""
+        """The current leader as known to this node, which may be the node itself."""
         return self.state.leader
 
     @property
@@ -173,7 +176,7 @@ class Raft:
 
     @property
     def applied_index(self) -> int:
-        """Entries have been handed out to be applied up to here."""
+        """The last index that was returned to the caller to be applied."""
         return self.state.handed
 
     @property
@@ -182,30 +185,30 @@ class Raft:
 
     @property
     def durable_index(self) -> int:
-        """The log is on this node's disk up to here."""
+        """The last index that is durable on this node's disk."""
         return self.state.mailbox.durable_index
 
     @property
     def log(self) -> Log:
-        """For monitors and tests: read it, never change it."""
+        """The log, for checkers and tests. Do not modify it."""
         return self.state.log
 
     @property
     def config(self) -> Membership:
-        """The newest configuration in the log, in force from the moment it was appended."""
+        """The latest configuration in the log, committed or not."""
         return self.state.config
 
     def config_at(self, index: int) -> Membership:
-        """The configuration in force at an entry of the log."""
+        """Return the configuration in effect at log index `index`."""
         return self.state.history.at(index)
 
     @property
     def snapshot_index(self) -> int:
-        """What the newest snapshot covers; 0 without one."""
+        """The last index that the latest snapshot covers, or 0 if there is no snapshot."""
         return self.state.snapshot.index if self.state.snapshot else 0
 
     def may_compact(self, index: int) -> bool:
-        """Whether `Compact(index, …)` is welcome: all of it is committed, and no other snapshot is on its way to the disk."""
+        """Return whether `index` is committed and newer than the snapshot, and no snapshot is being written."""
         s = self.state
         return self.snapshot_index < index <= s.commit and not s.mailbox.is_write_pending(s.snapshot_token)
 
@@ -214,26 +217,26 @@ class Raft:
         return len(self.state.reads)
 
     def term_runs(self, limit: int) -> tuple[tuple[int, int], ...]:
-        """The last `limit` stretches of one term as (first index, term), oldest first."""
+        """Return the last `limit` runs of entries with the same term as (first index, term), oldest first."""
         return self.state.log.runs(limit)
 
     def progress(self, now: Micros) -> tuple[tuple[NodeId, int, int, str, Micros], ...]:
-        """Per follower (node, next index, match index, "probe" | "replicate" | "snapshot", µs since its answer); empty unless leader."""
+        """Return (node, next index, match index, state, time since last response) per follower; () on a non-leader."""
         return tuple(
             (peer, p.next_index, p.match_index, p.state, now - p.acked_us) for peer, p in self.state.progress.items()
         )
 
     def quorum_age_us(self, now: Micros) -> Micros:
-        """Leader: since a majority last answered; -1 otherwise."""
+        """Return the time since a quorum last responded, or -1 if this node is not the leader."""
         return now - self.state.quorum_heard_us(now) if self.state.role is Role.LEADER else -1
 
     def election_in_us(self, now: Micros) -> Micros:
-        """Until the election timer fires; -1 for a leader."""
+        """Return the time until the election timeout, or -1 on a leader."""
         due = self.state.election_due_us
         return -1 if self.state.role is Role.LEADER or due is None else max(0, due - now)
 
     def disk_busy_us(self, now: Micros) -> Micros:
-        """Age of the oldest write that is not yet durable; 0 when there is none."""
+        """Return the age of the oldest write in flight, or 0 if there is none."""
         oldest = self.state.mailbox.oldest_us()
         return 0 if oldest is None else now - oldest
 
@@ -249,7 +252,7 @@ def _on_tick(s: RaftState, input: Tick, now: Micros) -> None:
 
 
 def _tick_as_leader(s: RaftState, now: Micros) -> None:
-    """A leader's upkeep: give up if it must, otherwise heartbeat."""
+    """Step down if the disk has stalled or the quorum is lost. Otherwise send a heartbeat if one is due."""
     if s.mailbox.stalled(now, s.policy.storage_stall_us):
         since = now - (s.mailbox.oldest_us() or now)
         s.ready.events.append(StorageStalled(since))
@@ -260,7 +263,7 @@ def _tick_as_leader(s: RaftState, now: Micros) -> None:
         become_follower(s, RoleReason(RoleEvent.QUORUM_LOST, duration_ms=silence // MS), now)
         return
     if s.handover is not None and now >= s.handover.until_us:
-        s.handover = None  # it did not take over in time: serve again
+        s.handover = None  # the transfer timed out: accept proposals again
     if now >= s.heartbeat_due_us:
         broadcast(s, now)
 
@@ -276,14 +279,14 @@ def _send_held_message(s: RaftState, held: HeldMessage, now: Micros) -> None:
     if held.to != s.node:
         s.ready.sends.append((held.to, held.message))
     elif isinstance(held.message, Vote):
-        on_vote(s, s.node, held.message, now)  # a candidate's own vote, durable now
+        on_vote(s, s.node, held.message, now)  # the candidate's own vote has become durable
 
 
 def _on_propose(s: RaftState, input: Propose, now: Micros) -> None:
     propose(s, input.batch, now)
 
 
-def _on_ask_read(s: RaftState, input: AskRead, now: Micros) -> None:
+def _on_read_index(s: RaftState, input: AskRead, now: Micros) -> None:
     if s.role is not Role.LEADER:
         s.ready.reads.append(ReadRefused(input.context, NOT_LEADER))
     elif s.policy.serve_reads_locally or (input.lease and lease.holds(s, now)):
@@ -301,10 +304,10 @@ def _on_transfer(s: RaftState, input: Transfer, now: Micros) -> None:
         hand_over(s)
 
 
-def _on_froze(s: RaftState, input: Froze, now: Micros) -> None:
-    """Our own absence proves nothing about others: timers start anew, and old evidence of leadership is void.
+def _on_pause(s: RaftState, input: Froze, now: Micros) -> None:
+    """Restart the timers after a local pause, which is no evidence that peers have failed.
 
-    What was promised to a leader stands: the time of the absence counts like any other.
+    A leader must confirm its leadership again. The lease that a follower granted is not extended by the pause.
     """
     s.reset_election_timer(now)
     if s.role is Role.LEADER:
@@ -319,10 +322,10 @@ INPUTS: dict[type, Callable[[RaftState, Any, Micros], None]] = {
     Tick: _on_tick,
     Persisted: _on_persisted,
     Propose: _on_propose,
-    AskRead: _on_ask_read,
+    AskRead: _on_read_index,
     Transfer: _on_transfer,
     Change: on_change,
-    Froze: _on_froze,
+    Froze: _on_pause,
     Compact: on_compact,
 }
 
@@ -331,7 +334,7 @@ INPUTS: dict[type, Callable[[RaftState, Any, Micros], None]] = {
 
 
 def _finish_step(s: RaftState, ready: Ready, now: Micros) -> None:
-    """Hand out what the step produced: writes, messages that need not wait, committed entries."""
+    """Fill `ready` with the step's disk write, the messages that can be sent, and newly committed entries."""
     if s.change_pending and s.role is Role.LEADER:
         advance_change(s, now)
     mailbox = s.mailbox
@@ -348,11 +351,11 @@ def _finish_step(s: RaftState, ready: Ready, now: Micros) -> None:
     if s.deferred:
         _send_or_defer(s, ready)
     if s.handed < s.commit or s.policy.apply_before_commit:
-        _hand_out_committed(s, ready)
+        _collect_committed(s, ready)
 
 
 def _due_us(s: RaftState) -> Micros:
-    """When the next `Tick` is due."""
+    """Return the time at which the next `Tick` is due."""
     if s.election_due_us is None or s.handed < s.commit:
         return 0
     if s.role is not Role.LEADER:
@@ -392,7 +395,7 @@ def _send_or_defer(s: RaftState, ready: Ready) -> None:
     s.deferred = []
 
 
-def _hand_out_committed(s: RaftState, ready: Ready) -> None:
+def _collect_committed(s: RaftState, ready: Ready) -> None:
     eager = s.policy.apply_before_commit and s.role is Role.LEADER
     last = min(s.log.last_index if eager else s.commit, s.handed + APPLY_MAX)
     if last > s.handed:

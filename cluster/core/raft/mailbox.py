@@ -1,8 +1,11 @@
-"""Storage as a mailbox: what was handed out to be made durable, and the messages that must wait for it.
+"""Tracks asynchronous disk writes, and holds back the messages that depend on them.
 
-Law 1: a message that promises something leaves only after what it promises is durable (figure 2: "respond after updating").
-Law 2: writes become durable in the order they were handed out, so one token stands for all before it.
-Law 3: overwriting the log makes older writes stand for less: what they covered beyond the cut is no longer there.
+Each write has a token, which the runtime returns in `Persisted` when the write is durable.
+
+Invariants:
+- A message is sent only after the state that it reports is durable (figure 2: update storage before responding).
+- Writes complete in order, so a token also acknowledges all earlier writes.
+- After a log truncation, writes that were already in flight no longer count for the truncated indexes.
 """
 
 from __future__ import annotations
@@ -13,81 +16,92 @@ from cluster.core.raft.in_flight import HeldMessage, Write
 from cluster.core.raft.messages import HardState, RaftMessage
 from cluster.core.types import Micros, NodeId
 
-# A hung disk must not collect answers for ever; to drop one is only a lost message, which Raft survives.
+# Bounds memory when the disk hangs. Dropping a held message is equivalent to message loss, which Raft tolerates.
 HELD_MAX = 4_096
 
 
 class Mailbox:
-    """Writes in flight, and how much of the log is durable (`durable_index`)."""
+    """The writes in flight and the messages that wait for them. The log is durable up to `durable_index`."""
 
-    __slots__ = ("_done", "_hard_state_token", "_held", "_token", "durable_index", "handed_out", "vouched", "writes")
+    __slots__ = (
+        "_durable_token",
+        "_hard_state_token",
+        "_held",
+        "_last_token",
+        "durable_index",
+        "handed_out",
+        "vouched",
+        "writes",
+    )
 
     def __init__(self, hard: HardState, durable_index: int) -> None:
-        self.handed_out = hard  # newest term and vote that storage was given
+        self.handed_out = hard  # the latest term and vote submitted to storage
         self.durable_index = durable_index
-        self.vouched = True  # term and vote as last handed out are durable
-        self._token = 0  # the newest write
-        self._hard_state_token = 0  # the newest write that carries term and vote
-        self._done = 0  # this write and all before it are durable
+        self.vouched = True  # whether that term and vote are durable
+        self._last_token = 0  # the latest write
+        self._hard_state_token = 0  # the latest write that includes the term and vote
+        self._durable_token = 0  # this write and all earlier ones are durable
         self.writes: deque[Write] = deque()
         self._held: deque[HeldMessage] = deque(maxlen=HELD_MAX)
 
     def post(self, hard: HardState | None, covers: int, now: Micros) -> int:
-        """A write is handed out; returns its token."""
-        self._token += 1
-        self.writes.append(Write(self._token, now, covers))
+        """Register a write that covers the log up to index `covers`, and return its token."""
+        self._last_token += 1
+        self.writes.append(Write(self._last_token, now, covers))
         if hard is not None:
-            self.handed_out, self._hard_state_token, self.vouched = hard, self._token, False
-        return self._token
+            self.handed_out = hard
+            self._hard_state_token = self._last_token
+            self.vouched = False
+        return self._last_token
 
     def truncated(self, from_index: int) -> None:
-        """The log in memory lost `from_index` and what follows; entries written there later are not yet durable."""
+        """Record that the log was truncated at `from_index`, so that replacement entries do not count as durable."""
         self.durable_index = min(self.durable_index, from_index - 1)
         for write in self.writes:
             write.covers = min(write.covers, from_index - 1)
 
     def done(self, token: int) -> list[HeldMessage]:
-        """Everything up to `token` is durable: returns the messages that waited for it, oldest first."""
+        """Mark the writes up to `token` as durable, and return the messages that waited for them, oldest first."""
         writes = self.writes
         held = self._held
         while writes and writes[0].token <= token:
             write = writes.popleft()
-            self._done = write.token
+            self._durable_token = write.token
             if write.covers > self.durable_index:
                 self.durable_index = write.covers
-        self.vouched = self._hard_state_token <= self._done
-        freed = [each for each in held if each.token <= token] if held else []
-        if len(freed) == len(held):
+        self.vouched = self._hard_state_token <= self._durable_token
+        released = [each for each in held if each.token <= token] if held else []
+        if len(released) == len(held):
             held.clear()
-        elif freed:
+        elif released:
             self._held = deque((each for each in held if each.token > token), HELD_MAX)
-        return freed
+        return released
 
     def hold_all(self, messages: list[tuple[NodeId, RaftMessage]]) -> None:
-        """These wait for term and vote."""
+        """Hold `messages` until the current term and vote are durable."""
         self._held.extend([HeldMessage(self._hard_state_token, to, message) for to, message in messages])
 
     def hold(self, token: int, to: NodeId, message: RaftMessage) -> None:
         self._held.append(HeldMessage(token, to, message))
 
     def token_for_durable(self, index: int) -> int:
-        """The token after which the log is durable up to `index` and term and vote are too; 0 when they are now."""
-        token = self._hard_state_token if self._hard_state_token > self._done else 0
+        """Return the token of the write that makes entry `index`, the term and the vote durable; 0 if they are."""
+        token = self._hard_state_token if self._hard_state_token > self._durable_token else 0
         if index <= self.durable_index:
             return token
         for write in self.writes:
             if write.covers >= index:
                 return write.token if write.token > token else token
-        return self._token
+        return self._last_token
 
     def is_write_pending(self, token: int) -> bool:
-        """Write `token` is not yet durable."""
+        """Return whether write `token` is still in flight."""
         return bool(self.writes) and self.writes[0].token <= token
 
     def oldest_us(self) -> Micros | None:
-        """When the oldest write that is not yet durable was handed out."""
+        """Return the submission time of the oldest write in flight, or None if there is none."""
         return self.writes[0].since_us if self.writes else None
 
     def stalled(self, now: Micros, limit_us: Micros) -> bool:
-        """No write finished for `limit_us` although one was waiting."""
+        """Return whether a write has been in flight for at least `limit_us`."""
         return bool(self.writes) and now - self.writes[0].since_us >= limit_us

@@ -1,15 +1,15 @@
-"""Who belongs to a Raft group, and the steps from one configuration to another (§6; dissertation chapter 4).
+"""Cluster configurations and the transitions between them (§6, thesis chapter 4).
 
-A configuration takes effect when it is *appended* (§6), not when it is committed or applied as in etcd. Then a leader and
-its log always agree on who counts, a log that is cut off takes its configurations with it, and the rule "an entry commits
-by the majorities of the newest configuration in the leader's log" needs no second state. The price: a node may have to go
-back to the configuration before, so each is kept with its index (`History`) until a snapshot has swallowed it.
+A configuration takes effect when it is *appended*, as in the paper, and not when it is applied, as in etcd. The latest
+configuration in the log therefore always defines the quorum, and no separate state is needed. In exchange, truncating
+the log can revert a configuration, so `ConfigurationHistory` keeps earlier ones until a snapshot covers them.
 
-Law 1: one change at a time: the next is appended only when the newest configuration is committed, and never before the
-       leader's own first entry is (without that, two leaders could each append one that does not know the other's).
-Law 2: a change of one voter goes in one step, since old and new majorities meet. Any other goes through a joint
-       configuration, in which both majorities decide.
-Law 3: a node that joins learns first: it gets a vote when it holds what is committed.
+Invariants:
+- A leader appends a configuration only after the previous one and its own no-op entry are committed. Otherwise two
+  leaders could append conflicting changes.
+- Adding or removing one voter takes a single step, because the old and new majorities overlap. Any other change uses
+  joint consensus.
+- A new node joins as a learner, and becomes a voter once it has caught up.
 """
 
 from __future__ import annotations
@@ -23,10 +23,13 @@ from cluster.core.types import NodeId, sorted_by_number
 
 
 class Membership(msgspec.Struct, frozen=True, array_like=True):
-    """One configuration. `outgoing`: the voters of the one being left, while joint. `learners` get the log and have no vote.
+    """A cluster configuration.
 
-    `goal`: the voters that are wanted, while some of them still have to catch up. It stands in the log, so that whoever leads
-    next goes on with it.
+    Attributes:
+        outgoing: The voters of the old configuration during joint consensus.
+        learners: Nodes that receive the log but do not vote.
+        goal: The target voters while some of them are still catching up. It is stored in the log so that the next
+            leader continues the change.
     """
 
     voters: tuple[NodeId, ...] = ()
@@ -40,7 +43,7 @@ class Membership(msgspec.Struct, frozen=True, array_like=True):
 
     @property
     def settled(self) -> bool:
-        """Nothing more is to follow by itself."""
+        """Whether the membership change is complete, with no further step to follow."""
         return not (self.outgoing or self.goal)
 
     @property
@@ -49,7 +52,7 @@ class Membership(msgspec.Struct, frozen=True, array_like=True):
 
     @property
     def everyone(self) -> tuple[NodeId, ...]:
-        """Whom a leader replicates to, in reading order, each once."""
+        """All voters and learners, in numeric order and without duplicates."""
         return tuple(sorted_by_number({*self.voters, *self.outgoing, *self.learners}))
 
     def votes(self, node: NodeId) -> bool:
@@ -68,17 +71,17 @@ _decode: msgspec.msgpack.Decoder[Membership] = msgspec.msgpack.Decoder(Membershi
 
 
 def encode_membership(membership: Membership) -> bytes:
-    """A configuration as the data of a log entry."""
+    """Encode a configuration as the data of a log entry."""
     return _encode(membership)
 
 
 def decode_membership(data: bytes) -> Membership:
-    """Raises `msgspec.DecodeError`: only leaders write these entries, so anything else is damage."""
+    """Decode a configuration entry. Only leaders write these, so a `msgspec.DecodeError` indicates corruption."""
     return _decode.decode(data)
 
 
 class History:
-    """The configurations in a log, oldest first; before all of them stands the one the log begins with."""
+    """The configurations in a log with their indexes, oldest first, starting with the initial or snapshot one."""
 
     __slots__ = ("_configurations", "_indexes")
 
@@ -95,25 +98,25 @@ class History:
         return self._indexes[-1]
 
     def add(self, index: int, membership: Membership) -> None:
-        """An entry with a configuration was appended at `index`."""
+        """Record a configuration that was appended at `index`."""
         self._indexes.append(index)
         self._configurations.append(membership)
 
     def truncate(self, from_index: int) -> None:
-        """The log lost `from_index` and all after it: what they configured was never so."""
+        """Drop the configurations at or after `from_index`, following a log truncation."""
         keep = max(1, bisect_left(self._indexes, from_index))
         del self._indexes[keep:], self._configurations[keep:]
 
     def at(self, index: int) -> Membership:
-        """The newest configuration at or before `index`."""
+        """Return the latest configuration at or before `index`."""
         return self._configurations[max(0, bisect_right(self._indexes, index) - 1)]
 
     def may_have_vote(self, node: NodeId, commit: int) -> bool:
-        """Whether `node` votes by any configuration that may turn out to be the committed one."""
+        """Return whether `node` is a voter in the configuration at index `commit` or in any later one."""
         return any(each.votes(node) for each in self._configurations[max(0, bisect_right(self._indexes, commit) - 1) :])
 
     def compact(self, to_index: int) -> None:
-        """Forget what a snapshot up to `to_index` has swallowed; the configuration in force there stays."""
+        """Drop the configurations before the one that is in effect at `to_index`."""
         drop = bisect_right(self._indexes, to_index) - 1
         if drop > 0:
             del self._indexes[:drop], self._configurations[:drop]
@@ -122,10 +125,10 @@ class History:
 def next_configuration(
     now: Membership, voters: Iterable[NodeId], learners: Iterable[NodeId], goal: Iterable[NodeId] = ()
 ) -> Membership:
-    """The next configuration on the way from `now`, which is not joint, to these voters (Law 2).
+    """Return the next configuration on the way from `now`, which must not be joint, to `voters`.
 
-    With a `goal` there is more to come: newcomers who have no vote yet learn, and whoever is to lose its vote last stands among
-    the learners already.
+    The result is joint if more than one voter changes. With a `goal`, further steps follow: its nodes that are not yet
+    voters become learners, and a voter that will be demoted at the end is already listed among the learners.
     """
     wanted = {*voters}
     later = {*goal}

@@ -1,8 +1,8 @@
-"""What Raft peers say to each other (Ongaro & Ousterhout 2014, figure 2).
+"""Raft RPC messages (figure 2 of the paper), log entries and persistent state.
 
-Law 1: every message carries its sender's term, answers included, so that whoever is behind learns it.
-Law 2: the sender's identity comes from the authenticated connection, never from the message.
-Law 3: every type here is a value: nothing refers back, so the collector of cycles need not know of any (`gc=False`).
+Every request and response carries a term, so that a node with a stale term finds out. The sender's identity comes from
+the authenticated connection, never from the message. All types are plain data without reference cycles, so they opt
+out of garbage collector tracking (`gc=False`).
 """
 
 from __future__ import annotations
@@ -16,13 +16,13 @@ from cluster.core.types import NodeId
 
 
 class EntryKind(IntEnum):
-    NOOP = 0  # a new leader's first entry (§8: it learns what is committed)
+    NOOP = 0  # a new leader's first entry; committing it establishes the commit index (§8)
     COMMAND = 1
-    CONFIG = 2  # a `Membership`, in force from the moment it is appended
+    CONFIG = 2  # an encoded `Membership`, which takes effect as soon as it is appended
 
 
 class Entry(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """One log entry. Its index is its place: the first entry of an `Append` sits at `prev_index + 1`."""
+    """A log entry. Its index is implicit: the first entry of an `AppendEntries` has index `prev_index + 1`."""
 
     term: int
     kind: int
@@ -30,9 +30,11 @@ class Entry(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class RequestVote(msgspec.Struct, frozen=True, array_like=True, tag="rv", gc=False):
-    """`pre=True` asks "would you vote for me in `term`?" and changes nothing at either end (dissertation §9.6).
+    """A request for a vote in `term`.
 
-    `transfer=True` says the old leader asked for this election, so the lease of a live leader does not refuse it (§4.2.3).
+    Attributes:
+        pre: Marks a PreVote, which changes no term or vote on either node (thesis §9.6).
+        transfer: The leader requested this election, so voters ignore its lease (thesis §4.2.3).
     """
 
     term: int
@@ -43,7 +45,12 @@ class RequestVote(msgspec.Struct, frozen=True, array_like=True, tag="rv", gc=Fal
 
 
 class Vote(msgspec.Struct, frozen=True, array_like=True, tag="v", gc=False):
-    """The answer. `term` is the term asked about when granted, the voter's own when refused. `reason`: see `wire_text`."""
+    """The response to `RequestVote`.
+
+    Attributes:
+        term: The requested term if the vote is granted, otherwise the voter's own term.
+        reason: Diagnostic text from `wire_text`.
+    """
 
     term: int
     granted: bool
@@ -52,9 +59,10 @@ class Vote(msgspec.Struct, frozen=True, array_like=True, tag="v", gc=False):
 
 
 class Append(msgspec.Struct, frozen=True, array_like=True, tag="ae", gc=False):
-    """Entries after `prev_index`, or none: a heartbeat. `seq` rises with each broadcast of one leader in one term:
+    """Replicates the entries that follow `prev_index`. Without entries, it is a heartbeat.
 
-    an answer with `seq >= s` proves that the follower still followed when broadcast `s` went out (ReadIndex, check-quorum).
+    `seq` numbers a leader's broadcasts within its term. A response with `seq >= n` proves that the follower still
+    recognized the leader after broadcast `n` was sent. ReadIndex and the leader lease rely on this.
     """
 
     term: int
@@ -66,10 +74,14 @@ class Append(msgspec.Struct, frozen=True, array_like=True, tag="ae", gc=False):
 
 
 class Appended(msgspec.Struct, frozen=True, array_like=True, tag="ar", gc=False):
-    """Accepted: everything up to `match_index` is durable here. Refused: `hint_index`/`hint_term` say where to look next
+    """The response to `AppendEntries`, and to the last chunk of a snapshot.
 
-    (§5.3, the conflict hint: the first index the follower holds of the conflicting term, or its last index + 1 when it is short);
-    `match_index` then repeats the refused `prev_index`, so that a late refusal can be told from a present one.
+    Attributes:
+        match_index: If accepted, the follower's log is durable up to this index. If rejected, the request's
+            `prev_index`, which lets the leader recognize stale rejections.
+        hint_index: If rejected, the follower's first index of the conflicting term, or its last index + 1 if its log
+            is too short (§5.3).
+        hint_term: If rejected, the conflicting term, or 0 if the log is too short.
     """
 
     term: int
@@ -81,9 +93,9 @@ class Appended(msgspec.Struct, frozen=True, array_like=True, tag="ar", gc=False)
 
 
 class Install(msgspec.Struct, frozen=True, array_like=True, tag="is", gc=False):
-    """A piece of the snapshot that ends at (`index`, `last_term`): `data` from byte `offset` of `total` (§7).
+    """A chunk of the snapshot that ends at (`index`, `last_term`), starting at byte `offset` of `total` (§7).
 
-    A follower takes the piece that begins where it ends, and drops any other. Without data: a heartbeat that asks how far it is.
+    A follower accepts only the next chunk in sequence. Without `data`, this is a heartbeat that requests the offset.
     """
 
     term: int
@@ -97,7 +109,10 @@ class Install(msgspec.Struct, frozen=True, array_like=True, tag="is", gc=False):
 
 
 class Installing(msgspec.Struct, frozen=True, array_like=True, tag="ir", gc=False):
-    """The answer: so many bytes of snapshot `index` are here. The last piece is answered by `Appended`, once it is durable."""
+    """Reports that the follower has received `offset` bytes of snapshot `index`.
+
+    The last chunk is acknowledged by `AppendEntriesResponse` instead, once the snapshot is durable.
+    """
 
     term: int
     index: int
@@ -106,7 +121,7 @@ class Installing(msgspec.Struct, frozen=True, array_like=True, tag="ir", gc=Fals
 
 
 class TimeoutNow(msgspec.Struct, frozen=True, array_like=True, tag="tn", gc=False):
-    """The leader hands over: campaign at once (dissertation §3.10)."""
+    """Instructs the target of a leadership transfer to start an election immediately (thesis §3.10)."""
 
     term: int
 
@@ -115,14 +130,14 @@ RaftMessage = RequestVote | Vote | Append | Appended | Install | Installing | Ti
 
 
 class HardState(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """What must be durable before any answer: term and vote, in one atomic record."""
+    """The current term and vote. They are stored in one atomic record and must be durable before any response."""
 
     term: int = 0
     vote: NodeId | None = None
 
 
 class Snapshot(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """The state machine after entry `index` of `term`, and who belonged to the group then. Stands for the log up to there."""
+    """The state machine and membership as of the entry (`index`, `term`). It replaces the log up to that entry."""
 
     index: int
     term: int

@@ -1,11 +1,13 @@
-"""What a leader knows of one follower, and how much it may send before it hears back.
+"""A leader's replication progress and flow control for one follower, with the same states as etcd's tracker.
 
-PROBE: the leader does not know where the logs agree: one message with entries, then empty heartbeats until one is answered.
-SNAPSHOT: what the follower lacks is compacted away: it is sent the leader's snapshot, piece by piece, and no entries.
-REPLICATE: they agree up to `next_index - 1` as far as anyone knows: messages are pipelined, at most `inflight_max` of them.
+PROBE: the point where the logs match is unknown. The leader sends one message with entries, then only heartbeats
+    until the follower responds.
+REPLICATE: the logs are assumed to match up to `next_index - 1`. The leader pipelines up to `inflight_max` messages.
+SNAPSHOT: the entries that the follower needs have been compacted. The leader sends a snapshot instead.
 
-Law 1: `match_index < next_index`, and `match_index` rises only by what the follower itself called durable.
-Law 2: a refusal that answers an older question changes nothing.
+Invariants:
+- `match_index < next_index`, and `match_index` advances only to an index that the follower reported as durable.
+- A rejection of an outdated request is ignored.
 """
 
 from __future__ import annotations
@@ -22,7 +24,13 @@ SNAPSHOT = "snapshot"
 
 
 class Progress:
-    """One follower, as its leader sees it. `acked_seq` is the newest broadcast it answered, at `acked_us`."""
+    """The leader's view of one follower.
+
+    Attributes:
+        acked_seq: The latest broadcast that the follower responded to.
+        acked_us: The time of the follower's latest response.
+        stream: The snapshot transfer, in the SNAPSHOT state.
+    """
 
     __slots__ = (
         "_in_flight",
@@ -44,23 +52,23 @@ class Progress:
         self.acked_seq = 0
         self.acked_us = now
         self._inflight_max = inflight_max
-        self._in_flight: deque[int] = deque()  # the last index of each unanswered message
+        self._in_flight: deque[int] = deque()  # the last index of each unacknowledged message
         self._probed = False
 
     def heard(self, seq: int, now: Micros) -> None:
-        """Any answer proves that the follower was there, and still followed, after broadcast `seq`."""
+        """Record a response to broadcast `seq`. Even a rejection shows that the follower recognizes this leader."""
         if seq > self.acked_seq:
             self.acked_seq = seq
         self.acked_us = now
 
     def may_send(self) -> bool:
-        """Whether another message with entries may go out now."""
+        """Return whether flow control allows another message with entries."""
         if self.stream is not None:
             return False
         return not self._probed if self.state == PROBE else len(self._in_flight) < self._inflight_max
 
     def sent(self, last_index: int) -> None:
-        """A message with entries up to `last_index` went out."""
+        """Record that entries up to `last_index` were sent."""
         if self.state == PROBE:
             self._probed = True
         else:
@@ -68,13 +76,15 @@ class Progress:
             self.next_index = last_index + 1
 
     def begin_stream(self, snapshot: Snapshot) -> SnapshotStream:
-        """What the follower needs next is only in `snapshot`."""
-        self.state, self.stream, self._probed = SNAPSHOT, SnapshotStream(snapshot), False
+        """Enter the SNAPSHOT state and start a transfer of `snapshot`."""
+        self.state = SNAPSHOT
+        self.stream = SnapshotStream(snapshot)
+        self._probed = False
         self._in_flight.clear()
         return self.stream
 
     def accepted(self, match_index: int) -> bool:
-        """The follower holds everything up to `match_index` durably. True when that is news."""
+        """Record that the follower's log is durable up to `match_index`. Return whether the match index advanced."""
         in_flight = self._in_flight
         while in_flight and in_flight[0] <= match_index:
             in_flight.popleft()
@@ -91,21 +101,21 @@ class Progress:
         return True
 
     def refused(self, prev_index: int, seek_index: int, seq: int) -> bool:
-        """The follower does not hold `prev_index`; `seek_index` is where to look next. True when that moves the probe.
+        """Record that the follower rejected `prev_index`. Return whether to probe again, starting at `seek_index`.
 
-        In REPLICATE the message that was refused is one of a pipeline, or a heartbeat that met a gap: anything above what is
-        known to match may be refused. In PROBE only the present question counts.
+        In REPLICATE, any pipelined message or heartbeat above the match index can be rejected. In PROBE, only a
+        rejection of the current probe counts.
         """
         if self.stream is not None:
             return False
         if prev_index <= self.match_index:
             if seq <= self.acked_seq:
                 return False
-            # It once held this durably and does not now: its disk was wiped. Believing less is always safe.
+            # The follower lost entries that it had acknowledged, so its disk was wiped. Lowering the index is safe.
             self.match_index = max(0, min(prev_index, seek_index) - 1)
         elif self.state == PROBE and prev_index != self.next_index - 1:
             return False
-        # Never beyond the refused index, so that every answer brings the probe closer to where the logs agree.
+        # Never go past the rejected index, so that each rejection moves the probe closer to where the logs match.
         self.next_index = max(self.match_index + 1, min(seek_index, prev_index))
         self.state = PROBE
         self._probed = False

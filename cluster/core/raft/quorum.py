@@ -1,11 +1,12 @@
-"""Majorities: the only place that counts votes and acknowledgements.
+"""Quorum arithmetic for votes and acknowledgements.
 
-A configuration is given as its *halves*: one set of voters, or two while it is joint (§6). Whatever is decided must be
-decided in every half.
+A configuration is passed as its *halves*: one set of voters, or two during joint consensus (§6). A decision needs a
+majority in each half.
 
-Law 1: any two majorities of the same voters share a voter; every promise of Raft rests on that.
-Law 2: votes and acknowledgements are counted by the voter's identity: a repeated answer counts once, a stranger's never.
-Law 3: an empty half asks nothing; a configuration without any voter decides nothing.
+Invariants:
+- Any two majorities of the same voters intersect. All of Raft's safety properties depend on this.
+- Responses are counted per voter: a duplicate counts once, and a response from a non-voter does not count.
+- An empty half is ignored. A configuration without voters can decide nothing.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ Halves = Sequence[Sequence[NodeId]]
 
 
 class Outcome(Enum):
-    """How an election stands."""
+    """The result of an election so far."""
 
     WON = "won"
     LOST = "lost"
@@ -27,29 +28,29 @@ class Outcome(Enum):
 
 
 def majority(count: int) -> int:
-    """The smallest number of `count` voters that is more than half of them: 3 -> 2, 4 -> 3, 5 -> 3."""
+    """Return the size of the smallest majority of `count` voters: 3 -> 2, 4 -> 3, 5 -> 3."""
     return count // 2 + 1
 
 
 def committed_index(halves: Halves, held: Mapping[NodeId, int]) -> int:
-    """The largest value that a majority of every half reached or passed; 0 when there is no voter.
+    """Return the highest value that a majority of every half has reached, or 0 if there are no voters.
 
-    `held` maps voters to indexes held, rounds answered or times heard; a voter that is not in it has reached 0.
+    `held` maps voters to match indexes, broadcast numbers or response times. A missing voter counts as 0.
     """
-    if len(halves) == 1 and halves[0]:  # by far the most frequent: once per acknowledgement that is news
+    if len(halves) == 1 and halves[0]:  # fast path: not a joint configuration
         return held_by_majority([held.get(voter, 0) for voter in halves[0]])
     reached = [held_by_majority([held.get(voter, 0) for voter in half]) for half in halves if half]
     return min(reached, default=0)
 
 
 def held_by_majority(values: Iterable[int]) -> int:
-    """The largest value that more than half of `values` (at least one of them) reached or passed."""
+    """Return the highest value that more than half of `values` have reached. `values` must not be empty."""
     ordered = sorted(values)
     return ordered[(len(ordered) - 1) // 2]
 
 
 def vote_result(halves: Halves, votes: Mapping[NodeId, bool]) -> Outcome:
-    """`votes` maps each voter that answered to its answer. Won in every half is won; lost in one is lost."""
+    """Tally the `votes` received so far. An election is won if every half is won, and lost if any half is lost."""
     results = [_half_result(half, votes) for half in halves if half]
     if not results or Outcome.LOST in results:
         return Outcome.LOST

@@ -1,8 +1,9 @@
-"""ReadIndex: linearizable reads without a log entry (dissertation §6.4).
+"""ReadIndex: linearizable reads that do not append a log entry (thesis §6.4).
 
-Law 1: a read is answered only by acknowledgements of a broadcast that went out after the read arrived.
-Law 2: no read before the leader's own no-op is committed: until then it may not know what is committed.
-Law 3: a context belongs to one read and is never asked about twice (reused contexts gave etcd stale reads after a pause).
+Invariants:
+- A read is confirmed only by a quorum's responses to a heartbeat broadcast that was sent after the read arrived.
+- No read is confirmed before the leader's no-op entry commits, because until then its commit index may be stale.
+- Each read has a unique context that is never reused. Reused contexts caused stale reads in etcd after a pause.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from cluster.core.raft.ready import ReadReady, ReadRefused
 
 
 class Reads:
-    """Reads that wait for a broadcast (`waiting`), and rounds that wait for a majority."""
+    """A leader's pending reads: those `waiting` for the next broadcast, and rounds that await a quorum."""
 
     __slots__ = ("_rounds", "waiting")
 
@@ -23,41 +24,41 @@ class Reads:
         self._rounds: deque[ReadRound] = deque()
 
     def __len__(self) -> int:
-        return len(self.waiting) + sum(len(asked.contexts) for asked in self._rounds)
+        return len(self.waiting) + sum(len(read_round.contexts) for read_round in self._rounds)
 
     @property
     def asked(self) -> bool:
-        """A round waits for its majority."""
+        """Whether a round is waiting for a quorum."""
         return bool(self._rounds)
 
     def ask(self, context: int) -> None:
         self.waiting.append(context)
 
     def wants_broadcast(self) -> bool:
-        """A broadcast of their own is due only when none is under way: reads that arrive meanwhile share the next one."""
+        """Return whether reads need an extra broadcast. Reads that arrive during a round share the next one."""
         return bool(self.waiting) and not self._rounds
 
     def begin_round(self, seq: int, commit: int) -> None:
-        """Broadcast `seq` is going out: it will answer for every read that waits now."""
+        """Assign all waiting reads to broadcast `seq`, with `commit` as their read index."""
         if self.waiting:
             self._rounds.append(ReadRound(seq, commit, tuple(self.waiting)))
             self.waiting = []
 
     def confirm(self, seq: int) -> list[ReadReady | ReadRefused]:
-        """A majority answered broadcast `seq` or a later one."""
+        """Release the reads of all rounds up to broadcast `seq`, which a quorum has acknowledged."""
         ready: list[ReadReady | ReadRefused] = []
         while self._rounds and self._rounds[0].seq <= seq:
-            asked = self._rounds.popleft()
-            ready.extend(ReadReady(context, asked.index) for context in asked.contexts)
+            read_round = self._rounds.popleft()
+            ready.extend(ReadReady(context, read_round.index) for context in read_round.contexts)
         return ready
 
     def ask_again(self) -> None:
-        """The evidence of every open round is void (the process was frozen): ask again, with a new broadcast."""
-        self.waiting = [c for asked in self._rounds for c in asked.contexts] + self.waiting
+        """Discard the open rounds and queue their reads for a new broadcast, as is required after a pause."""
+        self.waiting = [context for read_round in self._rounds for context in read_round.contexts] + self.waiting
         self._rounds.clear()
 
     def refuse(self, reason: str) -> list[ReadReady | ReadRefused]:
-        """This node leads no more."""
+        """Reject all pending reads. Called when the leader steps down."""
         self.ask_again()
         refused: list[ReadReady | ReadRefused] = [ReadRefused(context, reason) for context in self.waiting]
         self.waiting = []

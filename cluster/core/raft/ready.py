@@ -1,10 +1,15 @@
-"""Inputs of the Raft machine and the work it hands out.
+"""The inputs of `Raft.step`, and the `Ready` that it returns.
 
-Order in which a runtime performs a `Ready`: `persist` is started, `sends` go out (what needed durability is not among them: the
-machine holds it back until `Persisted` comes in), `snapshot` replaces the state, `committed` is applied, `reads` are answered,
-`events` are reported.
+The caller processes a `Ready` in this order:
 
-Law 1: every type here is a value: nothing refers back, so the collector of cycles need not know of any (`gc=False`).
+1. Start writing `persist`.
+2. Send `sends`. They need not wait for the write: Raft holds back dependent messages until it receives `Persisted`.
+3. Restore the state machine from `snapshot`.
+4. Apply `committed`.
+5. Serve `reads`.
+
+`events` are for telemetry. The class names of events, `Tick`, `Received`, `Persisted` and `Froze` are stored in
+recordings, so do not rename them. No type here has reference cycles, so all opt out of garbage collector tracking.
 """
 
 from __future__ import annotations
@@ -20,7 +25,7 @@ from cluster.core.types import Micros, NodeId, Role
 
 
 class Tick(msgspec.Struct, frozen=True, gc=False):
-    """Time has passed. Sent when `machine.deadline()` is reached; harmless at any other time."""
+    """Fires due timers. Pass it in when `Raft.deadline()` is reached; it is harmless at any other time."""
 
 
 class Received(msgspec.Struct, frozen=True, gc=False):
@@ -31,21 +36,21 @@ class Received(msgspec.Struct, frozen=True, gc=False):
 
 
 class Persisted(msgspec.Struct, frozen=True, gc=False):
-    """Everything of the `Persist` with this token (and all before it) is durable."""
+    """Reports that the `Persist` with this token, and every earlier one, is durable."""
 
     token: int
 
 
 class Propose(msgspec.Struct, frozen=True, gc=False):
-    """A batch of commands. Answered in `Ready.accepted` (first index, term) or `Ready.refused`."""
+    """Proposes a batch of commands. The result is in `Ready.accepted` or `Ready.refused`."""
 
     batch: tuple[bytes, ...]
 
 
 class AskRead(msgspec.Struct, frozen=True, gc=False):
-    """A linearizable read: answered by `ReadReady(context, index)`, or `ReadRefused` when this node does not lead.
+    """Requests a linearizable read. The result is a `ReadReady` or `ReadRejected` with the same `context`.
 
-    `lease`: at once, if the leader's lease holds (that trusts its clock); otherwise like any other.
+    With `lease`, a leader whose lease is valid responds immediately, relying on its clock instead of a quorum.
     """
 
     context: int
@@ -53,13 +58,15 @@ class AskRead(msgspec.Struct, frozen=True, gc=False):
 
 
 class Transfer(msgspec.Struct, frozen=True, gc=False):
+    """Requests a leadership transfer to `target`."""
+
     target: NodeId
 
 
 class Change(msgspec.Struct, frozen=True, gc=False):
-    """Change the group: `add` voters, `remove` voters or learners, `learn`: nodes that get the log and no vote.
+    """Requests a membership change: `add` voters, `remove` voters or learners, and make the nodes in `learn` learners.
 
-    Answered in `Ready.accepted` (index and term of the first step) or `Ready.refused`.
+    The result is in `Ready.accepted` (the index and term of the first configuration entry) or `Ready.refused`.
     """
 
     add: tuple[NodeId, ...] = ()
@@ -68,13 +75,13 @@ class Change(msgspec.Struct, frozen=True, gc=False):
 
 
 class Froze(msgspec.Struct, frozen=True, gc=False):
-    """The node's own clock jumped by `gap_us`: timers start anew instead of firing on silence that was our own."""
+    """Reports that this process was paused for `gap_us`, so that timers restart instead of firing."""
 
     gap_us: Micros
 
 
 class Compact(msgspec.Struct, frozen=True, gc=False):
-    """`data` is the state machine after entry `index`, which has been handed out: the log up to there may go."""
+    """Supplies a snapshot of the state machine as of the applied entry `index`, so that the log can be compacted."""
 
     index: int
     data: bytes
@@ -84,13 +91,15 @@ RaftInput = Tick | Received | Persisted | Propose | AskRead | Transfer | Change 
 
 
 class Persist(msgspec.Struct, frozen=True, gc=False):
-    """Make durable, in this order: store `hard`, store `snapshot`, truncate the log from `truncate_from` (if any), append `entries`
+    """A disk write: store `hard`, store `snapshot`, truncate the log, then append `entries` at `first_index`.
 
-    at `first_index`. With a snapshot, `keep_from` is the first entry that the log on disk must still have; `installed` says that
-    the snapshot came from a leader and nothing of the log before it counts: it begins anew, after the snapshot.
-
-    `commit`: up to here entries are known to be committed (0: nothing is known). It need not be durable, and is worth remembering: it
-    proves later what a majority must still have.
+    Attributes:
+        token: The value to pass back in `Persisted`.
+        truncate_from: The first index to delete, if any.
+        installed: The snapshot came from the leader. Discard the existing log and start a new one after the snapshot.
+        keep_from: With a snapshot, the first index that the log on disk must retain.
+        commit: The commit index, or 0 if unknown. It need not be durable, but a stored value later proves which
+            entries a majority must still have.
     """
 
     token: int
@@ -105,13 +114,15 @@ class Persist(msgspec.Struct, frozen=True, gc=False):
 
 
 class ReadReady(msgspec.Struct, frozen=True, gc=False):
-    """Serve the read once `index` is applied."""
+    """Allows the read with this `context` to be served once `index` is applied."""
 
     context: int
     index: int
 
 
 class ReadRefused(msgspec.Struct, frozen=True, gc=False):
+    """Rejects the read with this `context`, because this node is not the leader."""
+
     context: int
     reason: str
 
@@ -138,7 +149,7 @@ class VoteDecided(msgspec.Struct, frozen=True, gc=False):
 
 
 class VoteHeard(msgspec.Struct, frozen=True, gc=False):
-    """An answer that this candidate received."""
+    """A vote response that this candidate received."""
 
     voter: NodeId
     term: int
@@ -148,7 +159,7 @@ class VoteHeard(msgspec.Struct, frozen=True, gc=False):
 
 
 class Truncated(msgspec.Struct, frozen=True, gc=False):
-    """Entries from `from_index` to `to_index` were overwritten by a newer leader (they were never committed)."""
+    """The uncommitted entries from `from_index` to `to_index` were overwritten by a newer leader."""
 
     from_index: int
     to_index: int
@@ -156,13 +167,13 @@ class Truncated(msgspec.Struct, frozen=True, gc=False):
 
 
 class StorageStalled(msgspec.Struct, frozen=True, gc=False):
-    """The leader's own disk made no progress: it gives up leadership."""
+    """The leader is stepping down because a disk write has been pending for `since_us`."""
 
     since_us: Micros
 
 
 class SnapshotTaken(msgspec.Struct, frozen=True, gc=False):
-    """The state up to `index` is a snapshot of `size_bytes`; the log now begins at `first_index`."""
+    """The node took a snapshot up to `index`. Its log starts at `first_index` after compaction."""
 
     index: int
     term: int
@@ -171,7 +182,7 @@ class SnapshotTaken(msgspec.Struct, frozen=True, gc=False):
 
 
 class SnapshotInstalled(msgspec.Struct, frozen=True, gc=False):
-    """`leader` sent its snapshot, because the entries that this node lacks are compacted away there."""
+    """The node installed a snapshot from `leader`, which had already compacted the entries that the node lacked."""
 
     index: int
     term: int
@@ -180,7 +191,7 @@ class SnapshotInstalled(msgspec.Struct, frozen=True, gc=False):
 
 
 class MembershipChanged(msgspec.Struct, frozen=True, gc=False):
-    """Told by a leader: this configuration, at `index` of its log, is in force; or is `committed`, too."""
+    """A leader reports that the configuration at `index` is in effect, and whether it is committed."""
 
     index: int
     term: int
@@ -201,15 +212,15 @@ RaftEvent = (
 
 
 class Ready(msgspec.Struct, gc=False):
-    """One step's work. Empty lists mean nothing to do."""
+    """The work that results from one step. Empty fields require no action."""
 
     persist: Persist | None = None
     sends: list[tuple[NodeId, RaftMessage]] = msgspec.field(default_factory=list)
-    snapshot: Snapshot | None = None  # the state machine is to become this, before anything is applied
-    committed_first: int = 0
+    snapshot: Snapshot | None = None  # restore the state machine from this before applying entries
+    committed_first: int = 0  # the index of `committed[0]`
     committed: Sequence[Entry] = ()
-    leader_commit: int = 0  # a leader's commit index, when it rose
-    accepted: tuple[int, int] | None = None
-    refused: str = ""
+    leader_commit: int = 0  # the new commit index, if this node advanced it as the leader
+    accepted: tuple[int, int] | None = None  # (first index, term) of an accepted proposal
+    refused: str = ""  # the reason why a proposal was rejected
     reads: list[ReadReady | ReadRefused] = msgspec.field(default_factory=list)
     events: list[RaftEvent] = msgspec.field(default_factory=list)

@@ -1,7 +1,7 @@
 """Structured reasons for role changes and vote decisions.
 
-Checkers, explanations and views read these codes and fields. `descriptions` turns them into text, which nothing may parse.
-The codes and the order of the fields are stored in recordings: add new ones at the end.
+Checkers, explanations and views read these codes and fields. `descriptions` turns them into text, which must not be
+parsed. The codes and the order of the fields are stored in recordings: add new ones at the end.
 """
 
 from __future__ import annotations
@@ -17,9 +17,10 @@ from cluster.core.types import NodeId
 class RoleReason(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """The cause of a role change.
 
-    `nodes`: the voters that decided an election, or the peer whose message caused the change.
-    `term`: that peer's term; for an election timeout, the node's own term (0 before the first election).
-    `duration_ms`: the election timeout, or how long the disk or the quorum did not respond.
+    Attributes:
+        nodes: The voters that decided an election, or the peer whose message caused the change.
+        term: That peer's term. For an election timeout, the node's own term (0 before the first election).
+        duration_ms: The election timeout, or how long the disk or the quorum did not respond.
     """
 
     code: RoleEvent
@@ -45,8 +46,12 @@ class VoteRule(StrEnum):
 class VoteReason(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """The rule that decided a vote, with the values that it read.
 
-    `node`: the voter's earlier choice, or the leader that it knows. `term`: the voter's term. `age_ms`: the age of a lease.
-    `candidate_log` and `voter_log`: the index and term of the last entry of each log.
+    Attributes:
+        node: The candidate that the voter already voted for, or the leader that it knows.
+        term: The voter's term.
+        age_ms: The age of the leader lease.
+        candidate_log: The index and term of the candidate's last entry.
+        voter_log: The index and term of the voter's last entry.
     """
 
     code: VoteRule

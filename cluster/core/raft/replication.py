@@ -1,8 +1,10 @@
-"""Log replication, commitment and what a leader owes its followers (§5.3, §5.4).
+"""Log replication and commitment on leaders and followers (§5.3, §5.4).
 
-Law 1: a leader only appends to its own log; a follower cuts its log only where it really conflicts, never a matching suffix.
-Law 2: only an entry of the leader's own term commits by counting; older ones commit beneath it (§5.4.2, figure 8).
-Law 3: an acknowledgement covers what is durable, not what is in memory.
+Invariants:
+- A leader only appends to its log. A follower truncates its log only at a conflict, never a matching suffix.
+- Only entries of the leader's current term are committed by counting replicas. Older entries are committed
+  indirectly (§5.4.2, figure 8).
+- A follower acknowledges only durable entries.
 """
 
 from __future__ import annotations
@@ -23,11 +25,11 @@ from cluster.core.types import Micros, NodeId, Role
 
 
 def become_leader(s: RaftState, voters: tuple[NodeId, ...], now: Micros) -> None:
-    """Won: append the no-op that will commit everything before it (§5.4.2, §8), and announce it."""
-    # Who is on the way out (by a configuration that is not committed yet) hears of it like everyone else.
-    audience = [*s.peers, *(node for node in s.history.at(s.commit).everyone if node not in s.peers and node != s.node)]
+    """Initialize leader state, append a no-op entry to commit earlier entries (§5.4.2, §8), and send heartbeats."""
+    # Also replicate to nodes whose removal is not committed yet.
+    targets = [*s.peers, *(node for node in s.history.at(s.commit).everyone if node not in s.peers and node != s.node)]
     s.progress = {}
-    s.replicate_to(audience)
+    s.replicate_to(targets)
     s.change_pending = True
     s.seq = 0
     s.acks_heard = 0
@@ -36,7 +38,7 @@ def become_leader(s: RaftState, voters: tuple[NodeId, ...], now: Micros) -> None
     s.beats.clear()
     s.votes = {}
     s.turn(RoleReason(RoleEvent.WON, voters), leader=s.node)
-    if not s.policy.commit_old_terms_by_counting:  # the mistake's author saw no need for one
+    if not s.policy.commit_old_terms_by_counting:  # this injected bug also omits the no-op
         s.append((Entry(s.term, EntryKind.NOOP, b""),))
     s.noop_index = s.log.last_index
     s.ready.events.append(
@@ -46,7 +48,7 @@ def become_leader(s: RaftState, voters: tuple[NodeId, ...], now: Micros) -> None
 
 
 def propose(s: RaftState, batch: tuple[bytes, ...], now: Micros) -> None:
-    """Append a batch of commands, or say why not (definitely: nothing was appended)."""
+    """Append and replicate a batch of commands, or reject the whole batch without appending anything."""
     if s.role is not Role.LEADER:
         s.ready.refused = NOT_LEADER
     elif s.handover is not None:
@@ -60,7 +62,7 @@ def propose(s: RaftState, batch: tuple[bytes, ...], now: Micros) -> None:
 
 
 def broadcast(s: RaftState, now: Micros) -> None:
-    """A heartbeat to everyone, carrying entries where the follower can take them; starts a new round for reads."""
+    """Send a heartbeat to every follower, with entries where flow control allows, and start a ReadIndex round."""
     s.seq += 1
     s.heartbeat_due_us = now + s.policy.heartbeat_us
     s.beat_index = s.log.last_index
@@ -70,7 +72,7 @@ def broadcast(s: RaftState, now: Micros) -> None:
     shared: dict[tuple[int, bool], Append] = {}
     last_index = s.log.last_index
     for peer, progress in s.progress.items():
-        # Nothing new, a full window, or a follower that answers no probe: an empty one shows that the leader lives.
+        # Send an empty message if there are no new entries, the window is full, or a probe is outstanding.
         if progress.next_index > last_index or not _send_entries(s, peer, progress, shared):
             if progress.stream is not None:
                 ask_snapshot_progress(s, peer, progress.stream)
@@ -81,7 +83,7 @@ def broadcast(s: RaftState, now: Micros) -> None:
 
 
 def replicate(s: RaftState, now: Micros) -> None:
-    """New entries: to every follower that may be sent more. Followers at the same position share one message object."""
+    """Send new entries to every follower that flow control allows. Followers at the same index share one message."""
     if s.reads.wants_broadcast():
         broadcast(s, now)
         return
@@ -91,23 +93,24 @@ def replicate(s: RaftState, now: Micros) -> None:
 
 
 def notify_removed(s: RaftState) -> bool:
-    """Whoever left gets the log until it holds the entry that says so, then the news that this is committed, and no more.
+    """Notify removed nodes that their removal is committed, then stop replicating to them.
 
-    True when all are told, or silent.
+    A removed node receives the log until it has the entry that removes it. Return True once every removed node has
+    been notified or has timed out.
     """
     leaving = [peer for peer in s.progress if peer not in s.peers]
     for peer in leaving:
         progress = s.progress[peer]
-        told = progress.match_index >= s.history.newest_index and progress.next_index >= s.log.first_index
-        if told:
+        can_notify = progress.match_index >= s.history.newest_index and progress.next_index >= s.log.first_index
+        if can_notify:
             s.send(peer, _append_message(s, progress.next_index, {}, empty=True))
-        if told or s.now - progress.acked_us >= s.policy.election_max_us:
+        if can_notify or s.now - progress.acked_us >= s.policy.election_max_us:
             del s.progress[peer]
     return all(peer in s.peers for peer in s.progress)
 
 
 def _send_entries(s: RaftState, peer: NodeId, progress: Progress, shared: dict[tuple[int, bool], Append]) -> bool:
-    """Send what `peer` lacks, as far as its window allows. True when anything went out."""
+    """Send the entries that `peer` lacks, within its flow control window. Return whether any were sent."""
     sent = False
     if progress.next_index < s.log.first_index and progress.stream is None:
         assert s.snapshot is not None, "a log is only compacted behind a snapshot"
@@ -131,7 +134,7 @@ def _append_message(s: RaftState, next_index: int, shared: dict[tuple[int, bool]
 
 
 def on_installing(s: RaftState, follower: NodeId, message: Installing, now: Micros) -> None:
-    """A follower says how much of a snapshot it has."""
+    """Record a follower's snapshot progress and send the next chunks."""
     progress = s.progress.get(follower)
     if s.role is not Role.LEADER or progress is None:
         return
@@ -144,16 +147,16 @@ def on_installing(s: RaftState, follower: NodeId, message: Installing, now: Micr
 
 
 def on_appended(s: RaftState, follower: NodeId, message: Appended, now: Micros) -> None:
-    """A follower's answer."""
+    """Update a follower's progress from its response, then advance commitment, reads and any leadership transfer."""
     progress = s.progress.get(follower)
     if progress is None or s.role is not Role.LEADER:
         return
     if s.policy.credit_acks_to_wrong_follower:
         progress = s.progress[_wrong_follower(s, follower)]
     if message.accepted:
-        news = progress.accepted(message.match_index)
+        advanced = progress.accepted(message.match_index)
         progress.heard(message.seq, now)
-        if news and message.match_index > s.commit:
+        if advanced and message.match_index > s.commit:
             advance_commit(s, now)
         progress = s.progress[follower]
         if progress.next_index <= s.log.last_index:
@@ -169,23 +172,23 @@ def on_appended(s: RaftState, follower: NodeId, message: Appended, now: Micros) 
 
 
 def _wrong_follower(s: RaftState, follower: NodeId) -> NodeId:
-    """The mistake: answers are matched to followers by order of arrival."""
+    """Attribute responses to followers in arrival order (the injected bug `credit_acks_to_wrong_follower`)."""
     s.acks_heard += 1
     return s.peers[s.acks_heard % len(s.peers)] if s.peers else follower
 
 
 def next_probe_index(s: RaftState, message: Appended) -> int:
-    """Where the next probe should begin, from a refusal's hint (§5.3: skip a whole conflicting term at once)."""
-    mine = s.log.last_of_term(message.hint_term) if message.hint_term else 0
-    return mine + 1 if mine else message.hint_index
+    """Return the next index to probe after a rejection, skipping the whole conflicting term (§5.3)."""
+    last_of_term = s.log.last_of_term(message.hint_term) if message.hint_term else 0
+    return last_of_term + 1 if last_of_term else message.hint_index
 
 
 def advance_commit(s: RaftState, now: Micros) -> None:
-    """Commit what a majority holds, if its newest entry is of this term."""
+    """Commit up to the highest index that a quorum has stored, if that entry is from the current term."""
     index = s.quorum_index()
     if index <= s.commit:
         return
-    # §5.4.2: an old term's entry on a majority can still be overwritten (figure 8).
+    # §5.4.2: an entry from an earlier term can be overwritten even when a majority has stored it (figure 8).
     if s.log.term_at(index) == s.term or s.policy.commit_old_terms_by_counting:
         commit_to(s, index)
         if s.reads.wants_broadcast() and index >= s.noop_index:
@@ -207,7 +210,7 @@ def commit_to(s: RaftState, index: int) -> None:
 
 
 def answer_reads(s: RaftState, now: Micros) -> None:
-    """Answer the reads whose broadcast a majority has answered; the next ones may then ask."""
+    """Release the reads whose broadcast a quorum has acknowledged, and start a round for those still waiting."""
     confirmed = s.reads.confirm(s.quorum_seq())
     s.ready.reads.extend(confirmed)
     if confirmed and s.reads.wants_broadcast():
@@ -215,13 +218,13 @@ def answer_reads(s: RaftState, now: Micros) -> None:
 
 
 def hand_over(s: RaftState) -> None:
-    """Tell the transfer target to campaign as soon as it holds the whole log (dissertation §3.10)."""
+    """Send `TimeoutNow` to the leadership transfer target once its log is up to date (thesis §3.10)."""
     handover = s.handover
     if handover is None or handover.told:
         return
     progress = s.progress.get(handover.target)
     if progress is None:
-        s.handover = None  # it has left the group
+        s.handover = None  # the target was removed from the cluster
     if progress is None or progress.match_index < s.log.last_index:
         return
     handover.told = s.offered = True
@@ -232,16 +235,16 @@ def hand_over(s: RaftState) -> None:
 
 
 def on_append(s: RaftState, leader: NodeId, message: Append, now: Micros) -> None:
-    """Entries or a heartbeat from the leader of this term."""
+    """Handle entries or a heartbeat from the leader of the current term."""
     hear_leader(s, leader, now)
     prev_index = message.prev_index
     entries = message.entries
     log = s.log
-    if prev_index != log.last_index or message.prev_term != log.last_term:  # mostly it fits at the end
-        below = log.first_index - 1 - prev_index
-        if below > 0:  # what lies before the log is in the snapshot, and committed
-            prev_index = prev_index + below
-            entries = entries[below:]
+    if prev_index != log.last_index or message.prev_term != log.last_term:  # usually it continues at the end of the log
+        compacted = log.first_index - 1 - prev_index
+        if compacted > 0:  # skip entries that are covered by the snapshot, and therefore committed
+            prev_index = prev_index + compacted
+            entries = entries[compacted:]
         elif not log.holds(prev_index, message.prev_term):
             if not s.policy.append_without_prev_check:
                 refuse_append(s, leader, message)
@@ -254,7 +257,7 @@ def on_append(s: RaftState, leader: NodeId, message: Append, now: Micros) -> Non
         commit = min(message.commit, matched, log.last_index)
         if commit > s.commit:
             commit_to(s, commit)
-    # Law 3: a heartbeat is answered at once with what is durable, new entries only once they are.
+    # Acknowledge new entries once they are durable. Respond to a heartbeat immediately, with the durable index.
     if message.entries:
         promises = 0 if s.policy.ack_before_fsync else min(matched, log.last_index)
         s.send(leader, Appended(s.term, True, matched, 0, 0, message.seq), promises)
@@ -264,7 +267,7 @@ def on_append(s: RaftState, leader: NodeId, message: Append, now: Micros) -> Non
 
 
 def refuse_append(s: RaftState, leader: NodeId, message: Append) -> None:
-    """The entry before these is not here: say where to look (`match_index` repeats what was refused)."""
+    """Reject a message that failed the consistency check, with a hint for the leader's next probe."""
     if message.prev_index <= s.commit:
         held = f"term {s.log.term_at(message.prev_index)}, but {leader} has term {message.prev_term}"
         raise LawBroken("leader completeness", f"entry {message.prev_index} is committed here with {held}")
@@ -273,7 +276,7 @@ def refuse_append(s: RaftState, leader: NodeId, message: Append) -> None:
 
 
 def append_missing(s: RaftState, prev_index: int, entries: tuple[Entry, ...]) -> None:
-    """Add what is missing after `prev_index`; cut the log first if, and only if, it conflicts."""
+    """Append those of `entries` that the log lacks, truncating it first only if it conflicts with them."""
     skip = s.log.first_conflict(prev_index, entries)
     if skip == len(entries):
         return

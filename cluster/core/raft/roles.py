@@ -1,6 +1,6 @@
-"""Roles and what turns one into another: the table that the machine obeys and a diagram can be drawn from (figure 4).
+"""The table of Raft role transitions (figure 4 of the paper, extended with PreVote).
 
-Law 1: a change of role that is not in this table does not exist; asking for one is a broken law, not a no-op.
+Every role change goes through this table. A transition that it does not list is an invariant violation.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ ROLES: dict[tuple[Role, RoleEvent], Role] = {
 
 
 def role_after(role: Role, turn: RoleEvent) -> Role:
-    """The role that follows `role` after `turn`. Raises `LawBroken` for a transition that is not in the table."""
+    """Return the role after the event `turn`. Raise `InvariantViolation` if the table has no such transition."""
     if (role, turn) not in ROLES:
         raise LawBroken("roles change only by the table", f"{role} has no transition for {turn!r}")
     return ROLES[role, turn]

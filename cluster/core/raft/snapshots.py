@@ -1,9 +1,10 @@
-"""Snapshots: taking one's own, and becoming a leader's (§7; dissertation chapter 5).
+"""Log compaction, and installation of a snapshot received from the leader (§7, thesis chapter 5).
 
-Law 1: a snapshot covers only what is committed and applied here, so nothing that could still change.
-Law 2: the log is cut behind a snapshot, never to it: `snapshot_trailing` entries stay for followers that are a little behind.
-Law 3: an installed snapshot is acknowledged when it is durable; a half received one is nothing.
-Law 4: a snapshot never takes a node back: what it has committed stays.
+Invariants:
+- A snapshot covers only committed and applied entries.
+- Compaction retains `snapshot_trailing` entries before the snapshot's end for slightly lagging followers.
+- A follower acknowledges a snapshot once it is durable. A partially received snapshot has no effect.
+- Installing a snapshot never lowers the commit index.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from cluster.core.types import SNAPSHOT_BYTES_MAX, Micros, NodeId
 
 
 def on_compact(s: RaftState, input: Compact, now: Micros) -> None:
-    """The state machine has made an image of itself: it stands for the log up to there from now on."""
+    """Store a snapshot of the local state machine, and compact the log that it covers."""
     index = input.index
     if not (s.snapshot.index if s.snapshot else 0) < index <= min(s.handed, s.commit):
         raise LawBroken(
@@ -32,16 +33,16 @@ def on_compact(s: RaftState, input: Compact, now: Micros) -> None:
 
 
 def on_install(s: RaftState, leader: NodeId, message: Install, now: Micros) -> None:
-    """A piece of the leader's snapshot, or the question how much of it is here."""
+    """Handle a snapshot chunk or a progress request from the leader, and install the snapshot once it is complete."""
     hear_leader(s, leader, now)
     if message.index > s.commit and s.log.holds(message.index, message.last_term):
-        s.commit = message.index  # all of it is here already (log matching), and the leader has committed it
+        s.commit = message.index  # by log matching, the local log already has all of these committed entries
     if message.index <= s.commit:
         s.incoming = None
         held = min(s.commit, s.mailbox.durable_index)
         s.send(leader, Appended(s.term, True, held, 0, 0, message.seq), held)
         return
-    incoming = _snapshot_received_so_far(s, message)
+    incoming = _receive_buffer(s, message)
     if message.data and message.offset == len(incoming.data):
         incoming.data += message.data
     if len(incoming.data) < message.total:
@@ -51,8 +52,8 @@ def on_install(s: RaftState, leader: NodeId, message: Install, now: Micros) -> N
     s.send(leader, Appended(s.term, True, message.index, 0, 0, message.seq), message.index)
 
 
-def _snapshot_received_so_far(s: RaftState, message: Install) -> IncomingSnapshot:
-    """What has come of this snapshot; a piece of another one begins anew."""
+def _receive_buffer(s: RaftState, message: Install) -> IncomingSnapshot:
+    """Return the receive buffer for this snapshot, discarding the buffer of any other snapshot."""
     if message.total > SNAPSHOT_BYTES_MAX:
         raise LawBroken("snapshots are bounded", f"snapshot of {message.total} bytes exceeds {SNAPSHOT_BYTES_MAX}")
     known = s.incoming
@@ -62,7 +63,7 @@ def _snapshot_received_so_far(s: RaftState, message: Install) -> IncomingSnapsho
 
 
 def _install_snapshot(s: RaftState, leader: NodeId, message: Install, data: bytes) -> None:
-    """All of it is here: it takes the place of the log and of the state machine."""
+    """Replace the log and the state machine with a fully received snapshot."""
     index = message.index
     term = message.last_term
     snapshot = Snapshot(index, term, message.membership, data)

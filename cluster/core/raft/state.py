@@ -1,8 +1,9 @@
-"""Everything one voter knows: the only mutable value of the machine.
+"""All mutable state of a Raft node, and the basic operations on it.
 
-Law 1: only the functions of this package write it, and only while `Raft.step` runs.
-Law 2: `term` never falls, and `vote` changes within a term only from nobody to somebody.
-Law 3: `commit` never falls and never passes the end of the log.
+Invariants:
+- Only functions in this package modify the state, and only during `Raft.step`.
+- `term` never decreases. Within a term, `vote` changes only from None to a node.
+- `commit` never decreases and never exceeds the last log index.
 """
 
 from __future__ import annotations
@@ -30,13 +31,13 @@ _kind = attrgetter("kind")
 _match_index = attrgetter("match_index")
 _acked_seq = attrgetter("acked_seq")
 _acked_us = attrgetter("acked_us")
-# Broadcasts whose time is remembered: more than a leader sends within a lease, however many reads ask for rounds of their own.
+# Send times are kept for this many broadcasts: more than a leader sends within one lease, even with ReadIndex rounds.
 BEATS_MAX = 4_096
 _CONFIG = int(EntryKind.CONFIG)
 
 
 class RaftState:
-    """One node's knowledge. Times are microseconds of the node's own clock."""
+    """The state of one Raft node. Times are in microseconds on the node's own clock."""
 
     __slots__ = (
         "acks_heard",
@@ -102,42 +103,48 @@ class RaftState:
         self.term = hard.term
         self.vote = None if policy.forget_vote_on_restart else hard.vote
         self.log = Log(entries, base[0] + 1, base[1])
-        self.snapshot, self.snapshot_token = snapshot, 0  # and the write that makes it durable
+        self.snapshot = snapshot
+        self.snapshot_token = 0  # the write that makes the snapshot durable
         self.mailbox = Mailbox(HardState(self.term, self.vote), self.log.last_index)
         self.role = Role.FOLLOWER
         self.leader: NodeId | None = None
         self.commit = 0 if snapshot is None else snapshot.index
-        self.handed = self.commit  # entries handed out to be applied
-        # Who counts: the newest configuration in the log, and what follows from it.
-        founders = Membership(tuple(sorted_by_number(voters)))
-        self.history = History(0, founders) if snapshot is None else History(snapshot.index, snapshot.membership)
+        self.handed = self.commit  # the last index returned to the caller to be applied
+
+        # Membership: the latest configuration in the log, and values derived from it.
+        initial = Membership(tuple(sorted_by_number(voters)))
+        self.history = History(0, initial) if snapshot is None else History(snapshot.index, snapshot.membership)
         self.config: Membership
         self.halves: Halves
-        self.peers: tuple[NodeId, ...]  # whom a leader replicates to
-        self.electors: tuple[NodeId, ...]  # whom a candidate asks
-        self.has_vote: bool  # this node is one of its voters
-        self.change_pending: bool  # the configuration asks for a next step (`changes`)
-        self.election_due_us: Micros | None = None  # None: not yet armed, the machine has never heard the time
-        # When a leader was last heard, of whatever term: nobody else gets this node's vote for an election timeout from then on.
-        # Whoever restarts may have made that promise just before.
+        self.peers: tuple[NodeId, ...]  # all other members, including learners
+        self.electors: tuple[NodeId, ...]  # all other voters
+        self.has_vote: bool  # whether this node is a voter
+        self.change_pending: bool  # whether a membership change needs another step (see `reconfiguration`)
+
+        # Follower and candidate state.
+        self.election_due_us: Micros | None = None  # None until the first step supplies the time
+        # The time of the last message from a leader of any term. The node rejects other candidates for the minimum
+        # election timeout after it. A restarted node assumes that it heard from a leader just before it started.
         self.leader_heard_us: Micros | None = None
         self.restarted = hard.term > 0
         self.votes: dict[NodeId, bool] = {}
         self.incoming: IncomingSnapshot | None = None
-        # What only a leader has.
+
+        # Leader state.
         self.progress: dict[NodeId, Progress] = {}
-        self.voters_followed: tuple[Progress, ...] = ()  # the same, of `electors`
+        self.voters_followed: tuple[Progress, ...] = ()  # the values of `progress` for voters only
         self.reads = Reads()
         self.handover: Handover | None = None
-        self.seq = 0  # the newest broadcast of this term
-        self.confirm_seq = 0  # leadership counts as confirmed from this broadcast on
+        self.seq = 0  # the sequence number of the latest broadcast in this term
+        self.confirm_seq = 0  # leadership is confirmed once a quorum has acknowledged this broadcast
         self.noop_index = 0
-        self.beat_index = 0  # the log's end at the newest heartbeat
-        self.beats: deque[tuple[int, Micros]] = deque(maxlen=BEATS_MAX)  # (seq, sent at): what a lease counts from
-        self.offered = False  # leadership was offered to another node in this reign
+        self.beat_index = 0  # the last log index at the latest broadcast
+        self.beats: deque[tuple[int, Micros]] = deque(maxlen=BEATS_MAX)  # (seq, send time), for the leader lease
+        self.offered = False  # whether `TimeoutNow` was sent in this term
         self.heartbeat_due_us: Micros = 0
         self.acks_heard = 0
-        # This step: its time, and what it has produced so far.
+
+        # The time of the current step, and its output so far.
         self.now: Micros = 0
         self.ready = Ready()
         self.messages: list[tuple[NodeId, RaftMessage]] = []
@@ -151,14 +158,14 @@ class RaftState:
     # ---- writing -------------------------------------------------------------------------------------------------
 
     def send(self, to: NodeId, message: RaftMessage, promises: int = 0) -> None:
-        """Write a message; it leaves at the end of the step, or when term and vote, and the log that it promises, are durable."""
+        """Queue a message until the term, the vote and the log up to index `promises` are durable."""
         if promises:
             self.deferred.append(DeferredMessage(to, message, promises))
         else:
             self.messages.append((to, message))
 
     def turn(self, reason: RoleReason, leader: NodeId | None = None) -> None:
-        """Change role by the table, and report it when anything that others see has changed."""
+        """Apply a transition from the role table, and emit `RoleChanged` if the role, term or leader changed."""
         role = role_after(self.role, reason.code)
         changed = role is not self.role or leader != self.leader or reason.code is RoleEvent.HIGHER_TERM
         self.role = role
@@ -167,7 +174,7 @@ class RaftState:
             self.ready.events.append(RoleChanged(role, self.term, leader, describe_role_change(reason), reason))
 
     def append(self, entries: Sequence[Entry], *, plain: bool = False) -> None:
-        """Add to the log; the end of the step hands it to storage. `plain`: there is surely no configuration among them."""
+        """Append entries, to be persisted at the end of the step. `plain` skips the search for configurations."""
         first = self.log.last_index + 1
         if self.unsaved_from is None:
             self.unsaved_from = first
@@ -177,13 +184,13 @@ class RaftState:
             self.use_configuration(self.history.newest)
 
     def _record_configurations(self, entries: Sequence[Entry], first: int) -> None:
-        """Take up the configurations in `entries`. What a snapshot holds is older than it and counts no more."""
+        """Add the configurations in `entries` to the history, except for those that the snapshot covers."""
         for index, entry in enumerate(entries, first):
             if entry.kind == _CONFIG and index > self.history.newest_index:
                 self.history.add(index, decode_membership(entry.data))
 
     def use_configuration(self, config: Membership) -> None:
-        """From now on these count."""
+        """Make `config` the active configuration, and update the values derived from it."""
         self.config = config
         self.halves = config.halves
         self.has_vote = config.votes(self.node)
@@ -191,49 +198,48 @@ class RaftState:
         self.electors = tuple(node for node in self.peers if config.votes(node))
         self.change_pending = not config.settled or self.node not in config.voters
         if self.role is Role.LEADER:
-            # Whoever left stays until it can be told that this is committed.
+            # Keep replicating to a removed node until it has been notified that its removal is committed.
             self.change_pending |= any(peer not in self.peers for peer in self.progress)
             fresh = [peer for peer in self.peers if peer not in self.progress]
             self.replicate_to(fresh)
 
     def replicate_to(self, peers: Iterable[NodeId]) -> None:
-        """A leader brings these its log from now on, too."""
+        """Start tracking replication progress for `peers`."""
         self.progress |= {peer: Progress(self.log.last_index + 1, self.policy.inflight_max, self.now) for peer in peers}
         self.voters_followed = tuple([self.progress[peer] for peer in self.electors])
 
     def replicate_to_outsider(self, node: NodeId) -> None:
-        """A leader hears of a node outside its group that does not know it is: bring it the log that says so."""
+        """Replicate to a node that is unaware of its removal, so that it receives the entry that removed it."""
         if node not in self.progress:
             self.replicate_to([node])
             self.change_pending = True
 
     def reset_election_timer(self, now: Micros) -> None:
-        """Start the election timer anew, uniform in [min, max): the width keeps candidates apart (§5.2)."""
+        """Restart the election timer with a timeout sampled uniformly from [min, max) to avoid split votes (§5.2)."""
         policy = self.policy
-        least_us = policy.election_min_us
-        self.election_due_us = now + least_us + int(self.dice.random() * (policy.election_max_us - least_us))
+        min_us = policy.election_min_us
+        self.election_due_us = now + min_us + int(self.dice.random() * (policy.election_max_us - min_us))
 
     # ---- reading -------------------------------------------------------------------------------------------------
 
     def quorum_heard_us(self, now: Micros) -> Micros:
-        """A leader's newest moment at which a majority (itself included) had answered since."""
-        return self._by_majority(_acked_us, now)
+        """Return the latest time since which a quorum, including this leader, has responded."""
+        return self._quorum_value(_acked_us, now)
 
     def quorum_seq(self) -> int:
-        """The newest broadcast that a majority (itself included) has answered."""
-        return self._by_majority(_acked_seq, self.seq)
+        """Return the latest broadcast that a quorum, including this leader, has acknowledged."""
+        return self._quorum_value(_acked_seq, self.seq)
 
     def quorum_index(self) -> int:
-        """The newest index that a majority holds durably; the leader's own disk counts like any other."""
-        return self._by_majority(
+        """Return the highest index that is durable on a quorum. The leader's own disk counts like any other."""
+        return self._quorum_value(
             _match_index, self.log.last_index if self.policy.ack_before_fsync else self.mailbox.durable_index
         )
 
-    def _by_majority(self, reached: Callable[[Progress], int], own: int) -> int:
-        """What a majority reached, this node itself `own`."""
-        if (
-            len(self.halves) == 1 and self.voters_followed
-        ):  # by far the most frequent: once per acknowledgement that is news
+    def _quorum_value(self, reached: Callable[[Progress], int], own: int) -> int:
+        """Return the highest value of `reached` that a quorum has attained. `own` is this node's value."""
+        # Fast path for a non-joint configuration. This runs for every acknowledgement that advances a match index.
+        if len(self.halves) == 1 and self.voters_followed:
             values = list(map(reached, self.voters_followed))
             if self.has_vote:
                 values.append(own)
@@ -244,24 +250,23 @@ class RaftState:
 
     @property
     def may_lead(self) -> bool:
-        """Whether to ask for votes. Who leaves must, until that is committed: nobody else may hold the entry that says so
+        """Whether this node may start an election.
 
-        (dissertation §4.2.2).
+        A removed voter may do so until its removal is committed, because it may be the only node that has the entry
+        (thesis §4.2.2).
         """
         return self.has_vote or (
             self.commit < self.history.newest_index and self.history.may_have_vote(self.node, self.commit)
         )
 
     def lease_reason(self, now: Micros) -> VoteReason | None:
-        """Return the lease that makes this node assume a live leader, or None if it holds none (§4.2.3, §9.6)."""
+        """Return the lease that makes this node assume a live leader, or None if it holds none (thesis §4.2.3)."""
         limit = self.policy.election_min_us
         if self.role is Role.LEADER:
             age = now - self.quorum_heard_us(now)
-            return (
-                VoteReason(VoteRule.OWN_LEASE, age_ms=age // MS)
-                if self._is_leadership_confirmed() and age < limit
-                else None
-            )
+            if self._is_leadership_confirmed() and age < limit:
+                return VoteReason(VoteRule.OWN_LEASE, age_ms=age // MS)
+            return None
         if self.leader_heard_us is None or now - self.leader_heard_us >= limit:
             return None
         age_ms = (now - self.leader_heard_us) // MS

@@ -1,7 +1,8 @@
-"""A leader's side of sending its snapshot: one heartbeat that asks, and pieces as the answers come in (§7).
+"""The leader's side of InstallSnapshot (§7): polls a follower's progress and sends chunks as responses arrive.
 
-Law 1: a follower that does not answer costs a heartbeat, never a piece.
-Law 2: at most `SNAPSHOT_PIECES_MAX` pieces are unanswered; a lost one is sent again after the next heartbeat's answer.
+Invariants:
+- Chunks are sent only after a response, so an unresponsive follower costs only heartbeats.
+- At most `SNAPSHOT_CHUNKS_MAX` chunks are in flight. A lost chunk is resent after the next heartbeat response.
 """
 
 from __future__ import annotations
@@ -13,13 +14,13 @@ from cluster.core.types import NodeId
 
 
 def ask_snapshot_progress(s: RaftState, peer: NodeId, stream: SnapshotStream) -> None:
-    """The heartbeat of a follower that gets a snapshot: how much of it is there?"""
+    """Send an empty `InstallSnapshot`, which serves as a heartbeat and requests the follower's offset."""
     stream.asked(s.seq)
     s.send(peer, _install_message(s, stream, stream.sent, b""))
 
 
 def send_snapshot_pieces(s: RaftState, peer: NodeId, stream: SnapshotStream) -> None:
-    """Send what the window allows."""
+    """Send as many chunks as the flow control window allows."""
     while (piece := stream.next_piece()) is not None:
         s.send(peer, _install_message(s, stream, *piece))
 

@@ -1,8 +1,10 @@
-"""What a message's term does before anyone looks at its content (§5.1).
+"""The term checks that precede message handling (§5.1), and the transition to follower.
 
-Law 1: a higher term makes any node a follower of it; only a pre-vote, which changes nothing, does not (dissertation §9.6).
-Law 2: a lower term is answered, so that whoever is behind learns it; it never changes anything here.
-Law 3: stepping down within a term keeps the vote. A vote forgotten in the term it was given in is two leaders.
+Invariants:
+- A message with a higher term makes the node a follower in that term. The exceptions are PreVote requests and grants
+  (thesis §9.6), and vote requests that a leader lease rejects (thesis §4.2.3).
+- A request with a lower term changes neither term nor vote. It is rejected, so that its sender learns the current term.
+- A node that steps down within a term keeps its vote. Forgetting it would allow two leaders in that term.
 """
 
 from __future__ import annotations
@@ -19,9 +21,9 @@ from cluster.core.types import Micros, NodeId, Role
 
 
 def apply_term_rules(s: RaftState, sender: NodeId, message: RaftMessage, now: Micros) -> bool:
-    """Apply the term rules to a message of another term. True when it is to be handled: its term is this node's now, or it is a
+    """Apply the term rules to a message whose term differs from this node's.
 
-    pre-vote.
+    Return whether to handle the message: either the node has adopted its term, or it belongs to a PreVote.
     """
     if message.term < s.term:
         answer_stale(s, sender, message)
@@ -34,7 +36,7 @@ def apply_term_rules(s: RaftState, sender: NodeId, message: RaftMessage, now: Mi
             refuse_vote(s, sender, message, reason)
             return False
     elif isinstance(message, Vote) and message.pre and message.granted:
-        return True  # its term is the one asked about, which does not exist yet
+        return True  # a granted PreVote carries the proposed term, which has not started yet
     leader = sender if isinstance(message, Append | Install) else None
     become_follower(
         s, RoleReason(RoleEvent.HIGHER_TERM, (sender,), message.term), now, term=message.term, leader=leader
@@ -43,7 +45,7 @@ def apply_term_rules(s: RaftState, sender: NodeId, message: RaftMessage, now: Mi
 
 
 def answer_stale(s: RaftState, sender: NodeId, message: RaftMessage) -> None:
-    """Whoever speaks for an old term hears the present one."""
+    """Reject a request from an earlier term, and include the current term in the response."""
     if isinstance(message, Append):
         s.send(sender, Appended(s.term, False, message.prev_index, 0, 0, message.seq))
     elif isinstance(message, Install):
@@ -51,14 +53,14 @@ def answer_stale(s: RaftState, sender: NodeId, message: RaftMessage) -> None:
     elif isinstance(message, RequestVote):
         refuse_vote(s, sender, message, VoteReason(VoteRule.STALE_TERM, term=s.term))
     elif isinstance(message, Vote) and not message.granted and s.role in (Role.PRECANDIDATE, Role.CANDIDATE):
-        # A refusal from behind (its lease holds) cannot be told from an old one: shown, not counted.
+        # A lease rejection from a voter with a lower term looks like a delayed response. Report it but do not count it.
         s.ready.events.append(VoteHeard(sender, message.term, message.pre, False, message.reason))
 
 
 def why_leader_still_lives(s: RaftState, message: RequestVote, now: Micros) -> VoteReason | None:
     """Return the lease that rejects this candidate, or None if there is none.
 
-    A real vote is disregarded only with check-quorum: without it, a leader that hears nobody would be safe for ever.
+    A real vote request is rejected only with CheckQuorum. Without it, an isolated leader could never be replaced.
     """
     if message.transfer or not (message.pre or s.policy.check_quorum):
         return None
@@ -75,7 +77,7 @@ def refuse_vote(s: RaftState, candidate: NodeId, message: RequestVote, reason: V
 def become_follower(
     s: RaftState, reason: RoleReason, now: Micros, *, term: int | None = None, leader: NodeId | None = None
 ) -> None:
-    """Become a follower, of `term` if it is a new one."""
+    """Become a follower. If `term` is given, advance to it and clear the vote."""
     if term is not None:
         if term <= s.term:
             raise LawBroken("terms never fall", f"term would decrease from {s.term} to {term}")
@@ -93,15 +95,15 @@ def become_follower(
 
 
 def hear_leader(s: RaftState, leader: NodeId, now: Micros) -> None:
-    """`leader` leads this term, and has just said so."""
+    """Follow `leader` after a message from it in the current term, renew its lease and reset the election timer."""
     if s.leader != leader or s.role is not Role.FOLLOWER:
-        _begin_to_follow(s, leader, now)
+        _start_following(s, leader, now)
     s.leader_heard_us = now
     s.restarted = False
     s.reset_election_timer(now)
 
 
-def _begin_to_follow(s: RaftState, leader: NodeId, now: Micros) -> None:
+def _start_following(s: RaftState, leader: NodeId, now: Micros) -> None:
     if s.role is Role.LEADER:
         raise LawBroken("election safety", f"{leader} and {s.node} are both leader in term {s.term}")
     if s.leader != leader and s.leader is not None:

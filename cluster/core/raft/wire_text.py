@@ -1,7 +1,7 @@
-"""The diagnostic strings that are part of the wire format: `Vote.reason`, and the errors that Raft returns to clients.
+"""Diagnostic strings that are part of the wire format: vote reasons, and the errors that Raft returns to clients.
 
-Do not reword them. Message bytes determine the delay on a throttled link and the simulator's trace hash, so any change would alter
-saved repros. The text that users read comes from `descriptions`.
+Do not reword them. Message bytes determine the delay on a throttled link and the simulator's trace hash, so any change
+would alter saved repros. The text that users read comes from `descriptions`.
 """
 
 from __future__ import annotations
@@ -14,7 +14,10 @@ from cluster.core.raft.roles import RoleEvent
 NOT_LEADER: Final = "not leader"
 VOTE_WIRE_TEXT: Final = {
     VoteRule.LOG_UP_TO_DATE: "its log ends at {candidate_index} (term {candidate_term}), mine at {voter_index}",
-    VoteRule.LOG_BEHIND: "my log is newer: it ends at {voter_index} (term {voter_term}), its at {candidate_index} (term {candidate_term})",
+    VoteRule.LOG_BEHIND: (
+        "my log is newer: it ends at {voter_index} (term {voter_term}), "
+        "its at {candidate_index} (term {candidate_term})"
+    ),
     VoteRule.ALREADY_VOTED: "I voted for {node} in term {term}",
     VoteRule.LEADER_KNOWN: "{node} leads term {term}",
     VoteRule.TERM_STARTED: "term {term} has begun",
@@ -33,7 +36,7 @@ STEP_DOWN_WIRE_TEXT: Final = {
 
 
 def encode_vote_reason(reason: VoteReason) -> str:
-    """Return the value of `Vote.reason`."""
+    """Return the value of `RequestVoteResponse.reason`."""
     return VOTE_WIRE_TEXT[reason.code].format(
         node=reason.node or UNKNOWN_LEADER,
         term=reason.term,

@@ -1,7 +1,8 @@
-"""Cells, the newest of which wins on every replica alike.
+"""Cells, rows and last-write-wins conflict resolution.
 
-Law 1: merging is commutative, associative and idempotent: replicas that have seen the same cells hold the same row, in whatever order.
-Law 2: a cell keeps the stamp of the write that made it, whichever way it travels: a write, a hint, a repair, a stream.
+Invariants:
+- Merging is commutative, associative and idempotent, so replicas that received the same cells in any order are equal.
+- A cell keeps the timestamp of its original write when it is sent as a hint, a repair or a stream.
 """
 
 from __future__ import annotations
@@ -13,9 +14,12 @@ import msgspec
 
 
 class Cell(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """`value` None is a tombstone: the column was deleted. `over` is the stamp of the cell that the writer had read (0: none).
+    """A timestamped column value.
 
-    `over` never decides. It lets a replica tell what last-writer-wins hides: two writes that did not know of each other.
+    Attributes:
+        value: None marks a tombstone.
+        over: The timestamp of the cell that the writer had read, or 0. It never affects which cell wins. Replicas use
+            it to detect concurrent writes, which last-write-wins would otherwise hide.
     """
 
     stamp: int
@@ -23,13 +27,13 @@ class Cell(msgspec.Struct, frozen=True, array_like=True, gc=False):
     over: int = 0
 
 
-# Column -> cell. Never changed once it is shared: a merge makes a new one.
+# Maps columns to cells. A row is immutable once shared: merging creates a new one.
 Row = Mapping[str, Cell]
 EMPTY: Row = {}
 
 
 def wins(cell: Cell, other: Cell) -> bool:
-    """Whether `cell` takes the place of `other`. Of equal stamps a tombstone wins, then the greater value, as in Cassandra."""
+    """Return whether `cell` supersedes `other`. As in Cassandra, ties go to a tombstone, then to the greater value."""
     if cell.stamp != other.stamp:
         return cell.stamp > other.stamp
     if (cell.value is None) is not (other.value is None):
@@ -38,25 +42,25 @@ def wins(cell: Cell, other: Cell) -> bool:
 
 
 def newer_cells(row: Row, cells: Row) -> dict[str, Cell]:
-    """Those of `cells` that `row` lacks, or has an older one of."""
+    """Return those of `cells` that are missing from `row` or supersede its cells."""
     return {column: cell for column, cell in cells.items() if column not in row or wins(cell, row[column])}
 
 
 def merged(rows: Iterable[Row]) -> Row:
-    """The newest cell of every column (Law 1)."""
-    whole: dict[str, Cell] = {}
+    """Merge rows, keeping the winning cell of each column."""
+    result: dict[str, Cell] = {}
     for row in rows:
-        whole.update(newer_cells(whole, row))
-    return whole
+        result.update(newer_cells(result, row))
+    return result
 
 
 def newest_stamp(row: Row) -> int:
-    """The greatest stamp; 0 for an empty row."""
+    """Return the highest timestamp in `row`, or 0 if it is empty."""
     return max((cell.stamp for cell in row.values()), default=0)
 
 
 def digest(row: Row) -> int:
-    """64 bits that are equal for equal rows; 0 for an empty one, so that XOR over many rows leaves out what is not there."""
+    """Return a 64-bit hash of `row`. An empty row hashes to 0, so it does not affect an XOR of digests."""
     if not row:
         return 0
     content = msgspec.msgpack.encode([(column, cell.stamp, cell.value) for column, cell in sorted(row.items())])

@@ -1,9 +1,10 @@
-"""Hinted handoff: what a replica missed, kept by the coordinator and sent when the replica is back.
+"""Hinted handoff: a coordinator stores the writes that a replica missed, and replays them when the replica is back.
 
-Law 1: best effort. A hint that was not kept, or was lost with its keeper, is nobody's: anti-entropy is the guarantee.
-Law 2: to one replica they go in the order in which they were kept, one at a time; an unanswered one stays at the head.
-Law 3: one that is older than tombstones are kept is dropped: it could bring back what was deleted.
-Law 4: the timer alone decides when they are sent, not the return of the replica.
+Invariants:
+- Hints are best effort: they can be dropped, or lost with their coordinator. Only anti-entropy guarantees convergence.
+- A replica's hints are replayed in order, one at a time. An unacknowledged hint stays at the head of its queue.
+- A hint older than the tombstone lifetime is dropped, because it could resurrect deleted data.
+- Replay is started by a timer, not by the replica's recovery.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from cluster.core.ringstore.ready import Hint
 from cluster.core.types import MS, NodeId
 
 QUEUE_MAX = 10_000
-# After the node's own start: long enough to have heard who is alive.
+# Delay before the first replay after startup, long enough to learn which nodes are alive.
 FIRST_AFTER_US = 300 * MS
 MEMORY = "memory"
 DURABLE = "durable"
@@ -25,7 +26,7 @@ OFF = "off"
 
 
 class Hints:
-    """`kept`: what a durable keeper had on disk, by number."""
+    """The hint queue of each replica. `kept` holds the durable hints recovered from disk, by number."""
 
     def __init__(self, state: NodeState, kept: dict[int, Hint]) -> None:
         self._state = state
@@ -35,16 +36,16 @@ class Hints:
             self._queues.setdefault(hint.target, deque()).append((number, hint))
 
     def begin(self) -> None:
-        """Once, at the node's start."""
+        """Start the replay timer. Call once, at startup."""
         self._state.call_later(FIRST_AFTER_US, self._send_all_hints)
 
     def forget(self) -> None:
-        """The disk was wiped, and so is this."""
+        """Drop all hints from memory, because the node is wiping its disk."""
         self._queues.clear()
         self._sent.clear()
 
     def keep(self, target: NodeId, key: str, cells: dict[str, Cell]) -> None:
-        """Unless the target has been dead for longer than hints are kept for."""
+        """Store a hint, unless `target` has been down for longer than the hint window or its queue is full."""
         state = self._state
         policy = state.policy
         queue = self._queues.setdefault(target, deque())
@@ -63,7 +64,7 @@ class Hints:
                 state.persist(hints=((number, hint),))
 
     def applied(self, id: int) -> bool:
-        """Whether it was one of these: then it is done, and the next one goes."""
+        """Return whether acknowledgement `id` belongs to a hint. If so, delete that hint and send the next."""
         if id not in self._sent:
             return False
         target, number = self._sent.pop(id)
@@ -94,7 +95,7 @@ class Hints:
             state.call_later(state.policy.write_timeout_us, self._forget_sent_hint, id)
 
     def _forget_sent_hint(self, id: int) -> None:
-        """It stays at the head of its queue (Law 2)."""
+        """Stop waiting for an acknowledgement. The hint stays at the head of its queue, to be sent again."""
         self._sent.pop(id, None)
 
     def _drop_first_hint(self, target: NodeId) -> None:

@@ -1,8 +1,8 @@
-"""Consistency levels: how many replicas must have answered, and where.
+"""Consistency levels: how many replicas must respond to a request, and in which data centres.
 
-Law 1: a level counts answers of replicas, never hints.
-Law 2: a pending replica is asked beside the natural ones and raises what a quorum takes by one: whichever ring a later read uses, its
-quorum meets the write's.
+Invariants:
+- Only responses from replicas count towards a consistency level. Hints do not.
+- Each pending replica raises a write quorum by one, so that it overlaps with read quorums of the old and the new ring.
 """
 
 from __future__ import annotations
@@ -24,21 +24,21 @@ LEVELS = (ONE, QUORUM, LOCAL_QUORUM, EACH_QUORUM, ALL)
 
 
 class AnswersNeeded(msgspec.Struct, frozen=True):
-    """So many answers from each data centre (`ANYWHERE`: from whichever)."""
+    """The number of responses required from each data centre. The key `ANYWHERE` counts all data centres."""
 
     counts: dict[str, int]
 
     def met(self, dcs: Iterable[str]) -> bool:
-        """`dcs`: where those are who have answered, or would."""
-        heard = Counter(dcs)
-        heard[ANYWHERE] = heard.total()
-        return all(heard[dc] >= count for dc, count in self.counts.items())
+        """Return whether responses from `dcs`, which lists one data centre per replica, are sufficient."""
+        responses = Counter(dcs)
+        responses[ANYWHERE] = responses.total()
+        return all(responses[dc] >= count for dc, count in self.counts.items())
 
 
 def need(
     level: str, replicas: Replicas, own_dc: str, dc_of: Callable[[NodeId], str], *, pending: bool = False
 ) -> AnswersNeeded:
-    """What `level` asks for when the coordinator is in `own_dc`. `pending`: Law 2, for writes."""
+    """Return the responses that `level` requires for a coordinator in `own_dc`. Set `pending` for writes."""
     natural = Counter(dc_of(node) for node in replicas.natural)
     extra = Counter(dc_of(node) for node in replicas.pending) if pending else Counter[str]()
     match level:

@@ -1,8 +1,9 @@
-"""One node of the store: `step(input, now, wall) -> effects`. Any node coordinates, and is one of its own replicas.
+"""The ring store state machine. Every node acts both as a coordinator and as a replica.
 
-Law 1: `now` drives timers, `wall` makes stamps; nothing mixes them.
-Law 2: a replica says `Applied` when the cells are on its disk; a client hears "ok" when as many replicas as its level names have said so.
-Law 3: everything is bounded, and a full bound is an answer or a trace.
+Invariants:
+- Timers use only the monotonic time `now`, and timestamps use only the wall clock time `wall`.
+- A replica acknowledges a write once it is durable. A client gets "ok" once its consistency level is met.
+- All queues are bounded, and reaching a bound produces an error reply or a trace event.
 """
 
 from __future__ import annotations
@@ -58,12 +59,12 @@ from cluster.core.ringstore.write_coordinator import WriteCoordinator
 from cluster.core.types import SECOND, Dice, Micros, NodeId
 
 COLUMNS_MAX = 16
-# Expired tombstones are looked for so often.
+# Interval between scans for expired tombstones.
 PURGE_EVERY_US: Micros = SECOND
 
 
 class RingStore:
-    """`rows` and `hints` are what its disk holds; `life` rises with every start."""
+    """One node's store. `rows` and `hints` are recovered from disk, and `life` must increase on every restart."""
 
     def __init__(
         self,
@@ -84,20 +85,20 @@ class RingStore:
         self._repairs = Repairs(state)
         self._sampling = Sampling(state)
         self._streams = Streams(state)
-        self._topology = Topology(state, self._streams, self._forget)
+        self._topology = Topology(state, self._streams, self._drop_pending_work)
         self._has_started = False
 
     def deadline(self) -> Micros:
-        """When the next `Tick` is due; 0 before the first."""
+        """Return the time at which the next `Tick` is due, or 0 before the first input."""
         return self._state.due_us if self._has_started else 0
 
     def step(self, input: StoreInput, now: Micros, wall: Micros) -> list[StoreEffect]:
-        """Take one input; the effects are to be performed in order."""
+        """Process one input and return its effects, which the caller must perform in order."""
         state = self._state
         state.now = now
         state.wall = wall
         if not self._has_started:
-            self._begin()
+            self._start()
         _INPUTS[type(input)](self, input)
         while state.to_self:
             self._on_message(Heard(state.node, state.to_self.popleft()))
@@ -106,13 +107,13 @@ class RingStore:
         return effects
 
     def retune(self, policy: RingstorePolicy) -> None:
-        """Another policy from now on; what is under way keeps the time-outs that it has."""
+        """Replace the policy at runtime. Requests in flight keep their timeouts."""
         self._state.policy = policy
 
     # ---- for telemetry and tests --------------------------------------------------------------------------------
 
     def row(self, key: str) -> Row:
-        """What this replica holds."""
+        """Return the local copy of a row."""
         return self._state.rows.get(key)
 
     @property
@@ -125,27 +126,27 @@ class RingStore:
 
     # ---- inputs -------------------------------------------------------------------------------------------------
 
-    def _begin(self) -> None:
+    def _start(self) -> None:
         self._has_started = True
         self._hints.begin()
         self._repairs.begin()
         self._sampling.begin()
         self._topology.begin()
-        self._state.call_later(PURGE_EVERY_US, self._purge)
+        self._state.call_later(PURGE_EVERY_US, self._purge_tombstones)
 
-    def _forget(self) -> None:
-        """This node is out, and its disk is wiped."""
+    def _drop_pending_work(self) -> None:
+        """Drop hints and pending reads, because this node was removed and is wiping its disk."""
         self._hints.forget()
         self._reads.forget()
 
-    def _tick(self, input: Tick) -> None:
+    def _on_tick(self, input: Tick) -> None:
         self._state.run_due_timers()
 
     def _on_client_request(self, input: Asked) -> None:
         request = input.request
         if isinstance(request, RingAsk):
             self._state.answer(input.token, Reply("ok", ring=dict(self._state.placement.ring)))
-        elif reason := _why_unservable(request):
+        elif reason := _validation_error(request):
             self._state.answer(input.token, Reply("fail", reason))
         elif not self._topology.serves:
             self._state.answer(input.token, Reply("fail", NO_MEMBER))
@@ -155,16 +156,15 @@ class RingStore:
             self._reads.begin(input.token, request)
 
     def _on_message(self, input: Heard) -> None:
-        """A removed node's requests are refused; its answers are still answers."""
-        if (
-            isinstance(input.message, _REQUESTS)
-            and (refused := self._topology.refuses(input.sender, input.message.id)) is not None
-        ):
-            self._state.send(input.sender, refused)
-            return
+        """Dispatch a peer's message. Requests from a removed node are rejected, but its responses are accepted."""
+        if isinstance(input.message, _REQUESTS):
+            rejection = self._topology.refuses(input.sender, input.message.id)
+            if rejection is not None:
+                self._state.send(input.sender, rejection)
+                return
         _MESSAGES[type(input.message)](self, input.sender, input.message)
 
-    def _persisted(self, input: Persisted) -> None:
+    def _on_persisted(self, input: Persisted) -> None:
         self._state.persisted(input.token)
 
     def _on_suspicions(self, input: SuspicionsChanged) -> None:
@@ -172,10 +172,10 @@ class RingStore:
         suspected = input.dead - state.dead.keys()
         for node in sorted(suspected):
             state.dead[node] = state.now
-        returned = [node for node in state.dead if node not in input.dead]
-        for node in returned:
+        recovered = [node for node in state.dead if node not in input.dead]
+        for node in recovered:
             del state.dead[node]
-        if returned:
+        if recovered:
             self._sampling.sample_keys()
             if state.policy.repair_on_return:
                 self._repairs.compare()
@@ -191,8 +191,12 @@ class RingStore:
 
     # ---- as a replica -------------------------------------------------------------------------------------------
 
-    def _mutate(self, sender: NodeId, message: Mutate) -> None:
-        """Law 2. A coordinator that has missed a change of the ring must not count a replica that nobody reads any more."""
+    def _on_mutate(self, sender: NodeId, message: Mutate) -> None:
+        """Persist a mutation, then acknowledge it.
+
+        Ignore client writes for keys that this node does not replicate. Otherwise a coordinator with a stale ring would
+        count a replica that is no longer read.
+        """
         state = self._state
         replicas = state.placement.of(message.key)
         if message.why == "write" and state.node not in (*replicas.natural, *replicas.pending):
@@ -207,13 +211,13 @@ class RingStore:
         else:
             state.persist(acknowledge, rows=((message.key, message.cells),))
 
-    def _fetch(self, sender: NodeId, message: Fetch) -> None:
-        """For the same reason only a natural replica answers."""
+    def _on_fetch(self, sender: NodeId, message: Fetch) -> None:
+        """Respond to a read only as a natural replica, so that a coordinator with a stale ring cannot count others."""
         if self._state.node in self._state.placement.of(message.key).natural:
             self._state.send(sender, answer_to(message, self._state.rows.get(message.key)))
 
-    def _applied(self, sender: NodeId, message: Applied) -> None:
-        """Of a write, a hint or a repair; a late one is nobody's."""
+    def _on_applied(self, sender: NodeId, message: Applied) -> None:
+        """Route an acknowledgement to the pending write, hint or read repair. Ignore a late one."""
         _ = (
             self._writes.applied(sender, message.id)
             or self._hints.applied(message.id)
@@ -224,19 +228,19 @@ class RingStore:
         self._writes.refused(sender, message.id)
         self._topology.refused(message.member)
 
-    def _shadow_asked(self, sender: NodeId, message: ShadowAsk) -> None:
+    def _on_shadow_request(self, sender: NodeId, message: ShadowAsk) -> None:
         self._state.send(sender, Shadow(True, dict(self._state.placement.ring)))
 
-    def _purge(self) -> None:
+    def _purge_tombstones(self) -> None:
         state = self._state
         expired = state.rows.tombstones(state.wall - state.policy.gc_grace_us)
         if expired:
             state.persist(purged=expired)
-        state.call_later(PURGE_EVERY_US, self._purge)
+        state.call_later(PURGE_EVERY_US, self._purge_tombstones)
 
 
-def _why_unservable(request: Write | Read) -> str:
-    """Why it cannot be served, "" if it can."""
+def _validation_error(request: Write | Read) -> str:
+    """Return the reason why `request` is invalid, or "" if it is valid."""
     if request.level not in LEVELS:
         return f"{request.level} is no consistency level: {', '.join(LEVELS)}"
     if isinstance(request, Write) and not 0 < len(request.values) <= COLUMNS_MAX:
@@ -245,18 +249,18 @@ def _why_unservable(request: Write | Read) -> str:
 
 
 _INPUTS: dict[type[StoreInput], Callable[[RingStore, Any], None]] = {
-    Tick: RingStore._tick,
+    Tick: RingStore._on_tick,
     Heard: RingStore._on_message,
     Asked: RingStore._on_client_request,
-    Persisted: RingStore._persisted,
+    Persisted: RingStore._on_persisted,
     SuspicionsChanged: RingStore._on_suspicions,
     RingHeard: RingStore._on_ring_entries,
     GainFetched: RingStore._on_gain_fetched,
 }
 _MESSAGES: dict[type[Message], Callable[[RingStore, NodeId, Any], None]] = {
-    Mutate: RingStore._mutate,
-    Applied: RingStore._applied,
-    Fetch: RingStore._fetch,
+    Mutate: RingStore._on_mutate,
+    Applied: RingStore._on_applied,
+    Fetch: RingStore._on_fetch,
     Fetched: lambda store, sender, message: store._reads.fetched(sender, message),
     Leaves: lambda store, sender, message: store._repairs.answer(sender, message),
     DifferingRows: lambda store, sender, message: store._repairs.heard(sender, message),
@@ -265,8 +269,9 @@ _MESSAGES: dict[type[Message], Callable[[RingStore, NodeId, Any], None]] = {
     StreamAsk: lambda store, sender, message: store._streams.answer(sender, message),
     StreamPart: lambda store, sender, message: store._streams.heard(sender, message),
     Refused: RingStore._on_refused,
-    ShadowAsk: RingStore._shadow_asked,
-    Shadow: lambda store, sender, message: None,  # it has found the others already
+    ShadowAsk: RingStore._on_shadow_request,
+    Shadow: lambda store, sender, message: None,  # a late response: the shadow round is over
 }
-# `StreamAsk` is not among them: a node that comes back asks for its ranges before everybody has heard that it may.
+# Requests that are rejected if their sender was removed. Stream requests are exempt, because a rejoining node streams
+# its ranges before every peer has learned that it is rejoining.
 _REQUESTS = (Mutate, Fetch, Leaves, Sample)

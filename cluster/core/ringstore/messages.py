@@ -1,6 +1,6 @@
-"""What nodes of the store say to each other, and what clients ask: a closed union of frozen structs.
+"""The ring store's internode messages, client requests and replies.
 
-Law 1: `id` is the sender's own and never used again, in no later life either; an answer carries the id of its question.
+The sender of a request chooses its `id` and never reuses it, even after a restart. A response repeats that id.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ Why = Literal["write", "hint", "repair"]
 
 
 class Mutate(msgspec.Struct, frozen=True, array_like=True, tag="m"):
-    """Take these cells. `why` is for traces: a replica treats all alike."""
+    """Asks a replica to merge `cells` into a row. `why` tells a client write from a hint or a repair."""
 
     id: int
     key: str
@@ -26,19 +26,21 @@ class Mutate(msgspec.Struct, frozen=True, array_like=True, tag="m"):
 
 
 class Applied(msgspec.Struct, frozen=True, array_like=True, tag="a"):
-    """The cells of `Mutate` `id` are on this replica's disk."""
+    """Acknowledges that the cells of `Mutate` `id` are durable on this replica."""
 
     id: int
 
 
 class Fetch(msgspec.Struct, frozen=True, array_like=True, tag="f"):
+    """Requests a row, or only its digest, from a replica."""
+
     id: int
     key: str
     digest_only: bool = False
 
 
 class Fetched(msgspec.Struct, frozen=True, array_like=True, tag="g"):
-    """`cells` is None where only the digest was asked for."""
+    """The response to `Fetch`. `cells` is None if only the digest was requested."""
 
     id: int
     digest: int
@@ -46,7 +48,7 @@ class Fetched(msgspec.Struct, frozen=True, array_like=True, tag="g"):
 
 
 class Leaves(msgspec.Struct, frozen=True, array_like=True, tag="l"):
-    """Anti-entropy: the hashes of the range `(after, end]` of tokens, leaf by leaf."""
+    """An anti-entropy request with the sender's leaf hashes for the token range `(after, end]`."""
 
     id: int
     after: int
@@ -55,7 +57,7 @@ class Leaves(msgspec.Struct, frozen=True, array_like=True, tag="l"):
 
 
 class DifferingRows(msgspec.Struct, frozen=True, array_like=True, tag="d"):
-    """What the answering replica holds in the `leaves` that differ."""
+    """The response to `LeafHashes`: the leaves whose hashes differ, and the responder's rows in them."""
 
     id: int
     leaves: tuple[int, ...]
@@ -63,7 +65,7 @@ class DifferingRows(msgspec.Struct, frozen=True, array_like=True, tag="d"):
 
 
 class Sample(msgspec.Struct, frozen=True, array_like=True, tag="s"):
-    """Does the receiver hold the same row?"""
+    """Asks whether the receiver's row for `key` has this digest."""
 
     id: int
     key: str
@@ -76,7 +78,7 @@ class Sampled(msgspec.Struct, frozen=True, array_like=True, tag="t"):
 
 
 class StreamAsk(msgspec.Struct, frozen=True, array_like=True, tag="S"):
-    """The rows of the range `(after, end]`, from the key behind `after_key` on."""
+    """Requests the page of rows in the token range `(after, end]` that follows `after_key`."""
 
     id: int
     after: int
@@ -85,7 +87,7 @@ class StreamAsk(msgspec.Struct, frozen=True, array_like=True, tag="S"):
 
 
 class StreamPart(msgspec.Struct, frozen=True, array_like=True, tag="P"):
-    """`next_key`: after which the next page begins; "" at the end."""
+    """A page of streamed rows. `next_key` is the `after_key` for the next page, or "" on the last page."""
 
     id: int
     rows: dict[str, dict[str, Cell]]
@@ -93,25 +95,25 @@ class StreamPart(msgspec.Struct, frozen=True, array_like=True, tag="P"):
 
 
 class Refused(msgspec.Struct, frozen=True, array_like=True, tag="x"):
-    """An answer to request `id`: its sender is no member any more, and this is what its entry says."""
+    """Rejects request `id` because its sender was removed from the ring. `member` is that sender's ring entry."""
 
     id: int
     member: Member
 
 
 class ShadowAsk(msgspec.Struct, frozen=True, array_like=True, tag="h"):
-    """From a node that has just started, and serves nobody before it has found the others."""
+    """Sent by a starting node in its shadow round, to find a peer that is serving."""
 
 
 class Shadow(msgspec.Struct, frozen=True, array_like=True, tag="H"):
-    """`live`: the sender serves, and this is its ring; otherwise it waits as well."""
+    """The response to `ShadowRequest`: the ring if the sender is `live`, or none if it is in its own shadow round."""
 
     live: bool
     ring: dict[NodeId, Member] = {}
 
 
 class RingAsk(msgspec.Struct, frozen=True, array_like=True, tag="G"):
-    """A client that wants to ask the owners themselves."""
+    """A client request for the ring, which lets a token-aware client contact replicas directly."""
 
 
 Message = (
@@ -132,10 +134,14 @@ Message = (
 
 
 class Write(msgspec.Struct, frozen=True, array_like=True, tag="W"):
-    """Column -> value (None deletes). `over`: column -> stamp of the cell that the client had read.
+    """A client write to one row.
 
-    `stamp` is the client's. 0: the coordinator's own clock when it handles the request; a write that has waited in a socket for long
-    then beats those that followed it.
+    Attributes:
+        values: The new value of each column. None deletes the column.
+        level: The consistency level.
+        stamp: The client's timestamp. With 0, the coordinator assigns one when it handles the request, so a write that
+            was delayed in a socket can overwrite later writes.
+        over: For each column, the timestamp of the cell that the client had read.
     """
 
     key: str
@@ -146,7 +152,7 @@ class Write(msgspec.Struct, frozen=True, array_like=True, tag="W"):
 
 
 class Read(msgspec.Struct, frozen=True, array_like=True, tag="R"):
-    """`columns` (): all."""
+    """A client read of one row. Empty `columns` selects all columns."""
 
     key: str
     level: str
@@ -157,9 +163,11 @@ Request = Write | Read | RingAsk
 
 
 class Reply(msgspec.Struct, frozen=True, array_like=True, tag="r"):
-    """`outcome`: "ok"; "fail": it had no effect and never will; "unknown": some replicas may have it.
+    """The reply to a client request.
 
-    `nodes`: the replicas that acknowledged a write, or answered a read, in the order in which they were heard.
+    Attributes:
+        outcome: "ok", "fail" (definitely no effect) or "unknown" (some replicas may have the write).
+        nodes: The replicas that acknowledged the write or responded to the read, in order of response.
     """
 
     outcome: Literal["ok", "fail", "unknown"]

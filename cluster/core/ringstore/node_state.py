@@ -1,7 +1,8 @@
-"""What the parts of one node share: its rows, its ring, whom it holds for dead, its timers, and the work of the present step.
+"""The state that a ring store node's components share: rows, ring, suspected nodes, timers and pending effects.
 
-Law 1: `rows` is what the disk holds: cells are merged here when they are durable, so that nobody reads what a crash could take back.
-Law 2: a node is one of its own replicas, by the same messages as any other.
+Invariants:
+- `rows` mirrors the disk. Cells are merged only once they are durable, so no read returns data that a crash could lose.
+- A coordinator that is also a replica sends itself the same messages as any other replica.
 """
 
 from __future__ import annotations
@@ -25,7 +26,11 @@ LEAVES = 16
 
 
 class Rows:
-    """Key -> row, with a hash for every leaf of every range, kept up to date with every write."""
+    """The local rows by key, with incrementally maintained hashes for anti-entropy.
+
+    Each token range is split into `LEAVES` buckets, like the leaves of a Merkle tree. A leaf's hash is the XOR of the
+    digests of its rows.
+    """
 
     def __init__(self, placement: Placement) -> None:
         self._rows: dict[str, Row] = {}
@@ -45,19 +50,20 @@ class Rows:
         return self._hashes.get(key, 0)
 
     def merge(self, key: str, cells: Row) -> dict[str, Cell]:
-        """What of it was news."""
+        """Merge `cells` into a row, and return those that were newer than the stored ones."""
         before = self.get(key)
         new = newer_cells(before, cells)
         if new:
             after = merged((before, new))
-            was = self._hashes.get(key, 0)
-            now = digest(after)
-            self._rows[key], self._hashes[key] = after, now
-            self._leaves[self._placement.range_of(key)][leaf_of(key)] ^= was ^ now
+            old_digest = self._hashes.get(key, 0)
+            new_digest = digest(after)
+            self._rows[key] = after
+            self._hashes[key] = new_digest
+            self._leaves[self._placement.range_of(key)][leaf_of(key)] ^= old_digest ^ new_digest
         return new
 
     def keys_in_range(self, after: int, end: int) -> list[str]:
-        """Keys of one range, whatever the ring is now."""
+        """Return the keys whose tokens are in (after, end], which need not be a range of the current ring."""
         if after < end:
             return [key for key in self._rows if after < token_of(key) <= end]
         return [key for key in self._rows if token_of(key) > after or token_of(key) <= end]
@@ -68,20 +74,21 @@ class Rows:
         self.compute_leaves(self._placement)
 
     def purge(self, key: str, column: str, stamp: int) -> None:
-        """Drop a tombstone, if it still stands."""
+        """Remove a tombstone, unless it has since been overwritten."""
         before = self.get(key)
         cell = before.get(column)
         if cell is None or cell.value is not None or cell.stamp != stamp:
             return
         after = {name: kept for name, kept in before.items() if name != column}
-        was = self._hashes.pop(key, 0)
+        old_digest = self._hashes.pop(key, 0)
         self._rows.pop(key)
         if after:
-            self._rows[key], self._hashes[key] = after, digest(after)
-        self._leaves[self._placement.range_of(key)][leaf_of(key)] ^= was ^ self._hashes.get(key, 0)
+            self._rows[key] = after
+            self._hashes[key] = digest(after)
+        self._leaves[self._placement.range_of(key)][leaf_of(key)] ^= old_digest ^ self._hashes.get(key, 0)
 
     def tombstones(self, before: int) -> tuple[tuple[str, str, int], ...]:
-        """Those with an older stamp: key, column, stamp."""
+        """Return (key, column, timestamp) for every tombstone older than `before`."""
         cells = ((key, column, cell) for key, row in self._rows.items() for column, cell in row.items())
         return tuple(
             (key, column, cell.stamp) for key, column, cell in cells if cell.value is None and cell.stamp < before
@@ -91,7 +98,7 @@ class Rows:
         return tuple(self._leaves[number])
 
     def rows_in_leaves(self, number: int, leaves: tuple[int, ...]) -> dict[str, dict[str, Cell]]:
-        """The rows of one range that lie in these leaves."""
+        """Return the rows in the given leaves of range `number`."""
         return {
             key: dict(row)
             for key, row in self._rows.items()
@@ -99,7 +106,7 @@ class Rows:
         }
 
     def compute_leaves(self, placement: Placement) -> None:
-        """The ring has changed, and the ranges with it."""
+        """Rebuild the leaf hashes for the ranges of a new placement."""
         self._placement = placement
         self._leaves = [[0] * LEAVES for _ in placement.ranges]
         for key, value in self._hashes.items():
@@ -111,7 +118,7 @@ def leaf_of(key: str) -> int:
 
 
 class NodeState:
-    """`life` rises with every start of the process."""
+    """The shared state of one node. `life` is its generation number, which keeps ids unique across restarts."""
 
     def __init__(self, node: NodeId, ring: Ring, policy: RingstorePolicy, dice: Dice, life: int) -> None:
         self.node = node
@@ -121,7 +128,7 @@ class NodeState:
         self.stamps = Stamps(WALL)
         self.placement = Placement(ring, dict(policy.factors))
         self.rows = Rows(self.placement)
-        self.dead: dict[NodeId, Micros] = {}  # since when
+        self.dead: dict[NodeId, Micros] = {}  # suspected node -> time at which it was marked down
         self.now: Micros = 0
         self.wall: Micros = 0
         self.effects: list[StoreEffect] = []
@@ -137,11 +144,10 @@ class NodeState:
         return self._timers[0][0] if self._timers else NEVER_US
 
     def call_later(self, after_us: Micros, then: Callable[..., None], *arguments: Any) -> None:
-        """Once. Who no longer cares ignores the call."""
+        """Call `then` once after `after_us`. Timers cannot be cancelled, so callbacks must tolerate stale calls."""
         heappush(self._timers, (self.now + after_us, self.next_id(), then, arguments))
 
     def run_due_timers(self) -> None:
-        """All that is due."""
         while self._timers and self._timers[0][0] <= self.now:
             _, _, then, arguments = heappop(self._timers)
             then(*arguments)
@@ -150,14 +156,14 @@ class NodeState:
         self._ids += 1
         return self._ids
 
-    # ---- others -----------------------------------------------------------------------------------------------------
+    # ---- peers and clients ------------------------------------------------------------------------------------------
 
     def alive(self, node: NodeId) -> bool:
-        """Who is being removed is asked for nothing more, whether it lives or not."""
+        """Return whether to send requests to `node`: it is neither suspected nor being removed."""
         return node not in self.dead and self.placement.ring[node].standing is not Standing.REMOVING
 
     def send(self, to: NodeId, message: Message) -> None:
-        """Law 2."""
+        """Send a message. One addressed to this node is queued and handled within the same step."""
         if to == self.node:
             self.to_self.append(message)
         else:
@@ -170,7 +176,7 @@ class NodeState:
         self.effects.append(Trace(event, fields))
 
     def update_ring(self, members: Iterable[tuple[NodeId, Member]]) -> bool:
-        """Entries of the ring; whether they were news. A node that starts again must not ask whom it knows to be out."""
+        """Merge ring entries and return whether the ring changed. Persist changes, so that a restart keeps removals."""
         before = self.placement.ring
         ring = joined(self.placement.ring, members)
         if ring == before:
@@ -194,13 +200,13 @@ class NodeState:
         wipe: bool = False,
         ring: tuple[tuple[NodeId, Member], ...] = (),
     ) -> None:
-        """`then` is called when it is durable."""
+        """Emit a `Persist` effect, and call `then` once it is durable."""
         work = Persist(self.next_id(), rows, hints, done, purged, removed, wipe, ring)
         self._persisting[work.token] = (work, then)
         self.effects.append(work)
 
     def persisted(self, token: int) -> None:
-        """Law 1."""
+        """Apply a completed disk write to the in-memory rows, and run its callback."""
         work, then = self._persisting.pop(token)
         if work.wipe:
             self.rows.clear()
@@ -221,6 +227,6 @@ class NodeState:
                 continue
             winner, loser = (cell, before[column]) if column in new else (before[column], cell)
             if winner.over >= loser.stamp:
-                continue  # its writer had seen the other, or a later one
+                continue  # the winning writer had read the losing cell or a later one
             hidden = "lost though later" if loser.over >= winner.stamp else "concurrent"
             self.trace("cell.hidden", key=key, column=column, how=hidden, kept=winner.value, lost=loser.value)

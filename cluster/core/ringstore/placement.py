@@ -1,9 +1,11 @@
-"""The ring and the replication factors -> which nodes hold a key.
+"""Replica placement: maps each key to its replicas, given the ring and the replication factors.
 
-Walk the ring from the key's token. In every data centre take nodes of racks that are not taken yet, then any, until its factor is met.
+Placement walks the ring from the key's token. In each data centre it picks nodes in distinct racks first, then any
+other nodes, until the replication factor is reached.
 
-Law 1: natural replicas come from the ring that is, pending ones are what only a ring to come has: they are written to, and never stand
-in for a natural one. Nobody knows which of several changes ends first, so a pending replica is one in whatever order they do.
+Natural replicas are those of the current ring. Pending replicas will own the range after a ring change: they receive
+writes, but never substitute for a natural replica. Concurrent changes can finish in any order, so a node is pending if
+it gains the range in any of those orders.
 """
 
 from __future__ import annotations
@@ -20,53 +22,56 @@ from cluster.core.types import NodeId
 
 _READ_STANDINGS = (Standing.FILLED, Standing.NORMAL, Standing.LEAVING, Standing.REMOVING)
 _JOINING_STANDINGS = (Standing.JOINING, Standing.FILLED)
-# Replicas of one place: the racks of all data centres are one ("simple").
+# The data centre name that matches all nodes and ignores racks, like Cassandra's SimpleStrategy.
 ANYWHERE = ""
 
 
 @lru_cache(maxsize=200_000)
 def token_of(key: str) -> int:
-    """Not CRC-32: it is linear, and puts keys that resemble each other into few ranges."""
+    """Hash a key to its 64-bit token. CRC-32 would not do: it is linear, and maps similar keys to few ranges."""
     return int.from_bytes(hashlib.blake2b(key.encode(), digest_size=8).digest(), "big")
 
 
 class Replicas(msgspec.Struct, frozen=True):
-    """Of one range, in the order of the walk."""
+    """The replicas of one range, in ring order."""
 
     natural: tuple[NodeId, ...]
     pending: tuple[NodeId, ...] = ()
 
 
 class Placement:
-    """`factors`: data centre -> copies; `{"": 3}` places three copies wherever the walk finds nodes."""
+    """The token ranges of a ring, numbered from 0, and their replicas.
+
+    `factors` maps each data centre to its replication factor. `{"": 3}` places three replicas regardless of location.
+    """
 
     def __init__(self, ring: Ring, factors: Mapping[str, int]) -> None:
         self.ring = ring
         self._factors = dict(factors)
         present = {node: member for node, member in ring.items() if member.standing is not Standing.LEFT}
-        # A range ends at a token of either ring, so that its replicas are the same for all of it.
+        # Split ranges at the tokens of current and future members, so that all keys in a range have the same replicas.
         self._ends = sorted({token for member in present.values() for token in member.tokens})
-        now = _RingWalk(node for node in present.items() if node[1].standing in _READ_STANDINGS)
-        # With more nodes none of the others gains a range: the smallest rings that can come have all that can be gained.
-        stay = [(node, member) for node, member in present.items() if member.standing is Standing.NORMAL]
-        come = [(node, member) for node, member in present.items() if member.standing in _JOINING_STANDINGS]
-        rings = [_RingWalk(stay), *(_RingWalk([*stay, node]) for node in come)]
-        self._replicas = [self._replicas_of_range(now, rings, end) for end in self._ends]
+        current = _RingWalk(node for node in present.items() if node[1].standing in _READ_STANDINGS)
+        # Adding a node never gives another node a range, so the smallest possible future rings cover every gain.
+        staying = [(node, member) for node, member in present.items() if member.standing is Standing.NORMAL]
+        joining = [(node, member) for node, member in present.items() if member.standing in _JOINING_STANDINGS]
+        future_rings = [_RingWalk(staying), *(_RingWalk([*staying, node]) for node in joining)]
+        self._replicas = [self._replicas_of_range(current, future_rings, end) for end in self._ends]
 
     @property
     def ranges(self) -> range:
         return range(len(self._ends))
 
     def range_of(self, key: str) -> int:
-        """The number of the key's range: that of the first token at or after its own, round the ring."""
+        """Return the number of the range that ends at the first token at or after the key's, wrapping around."""
         return bisect_left(self._ends, token_of(key)) % len(self._ends) if self._ends else 0
 
     def span(self, number: int) -> tuple[int, int]:
-        """The tokens of a range: after the first, up to the second."""
+        """Return the token bounds (after, end] of a range."""
         return self._ends[number - 1], self._ends[number]
 
     def range_with_span(self, after: int, end: int) -> int | None:
-        """The range with this span; None where the ring is another one here."""
+        """Return the number of the range with exactly these bounds, or None if this ring has no such range."""
         number = bisect_left(self._ends, end)
         return number if number < len(self._ends) and self.span(number) == (after, end) else None
 
@@ -79,30 +84,32 @@ class Placement:
     def dc_of(self, node: NodeId) -> str:
         return self.ring[node].dc
 
-    def _replicas_of_range(self, now: _RingWalk, rings: Iterable[_RingWalk], end: int) -> Replicas:
-        natural = now.replicas_from(end, self._factors)
-        come = dict.fromkeys(node for ring in rings for node in ring.replicas_from(end, self._factors))
-        return Replicas(natural, tuple(node for node in come if node not in natural))
+    def _replicas_of_range(self, current: _RingWalk, future_rings: Iterable[_RingWalk], end: int) -> Replicas:
+        natural = current.replicas_from(end, self._factors)
+        future = dict.fromkeys(node for ring in future_rings for node in ring.replicas_from(end, self._factors))
+        return Replicas(natural, tuple(node for node in future if node not in natural))
 
 
 class _RingWalk:
+    """Selects replicas by walking the tokens of a fixed set of members."""
+
     def __init__(self, members: Iterable[tuple[NodeId, Member]]) -> None:
         self._ring = dict(members)
-        self._places = sorted((token, node) for node, member in self._ring.items() for token in member.tokens)
+        self._tokens = sorted((token, node) for node, member in self._ring.items() for token in member.tokens)
 
     def replicas_from(self, token: int, factors: Mapping[str, int]) -> tuple[NodeId, ...]:
-        at = bisect_left(self._places, (token, ""))
-        order = tuple(dict.fromkeys(node for _, node in (*self._places[at:], *self._places[:at])))
+        at = bisect_left(self._tokens, (token, ""))
+        order = tuple(dict.fromkeys(node for _, node in (*self._tokens[at:], *self._tokens[:at])))
         chosen = {node for dc, factor in factors.items() for node in self._replicas_in_data_centre(dc, order, factor)}
         return tuple(node for node in order if node in chosen)
 
     def _replicas_in_data_centre(self, dc: str, order: Iterable[NodeId], factor: int) -> list[NodeId]:
-        here = [node for node in order if dc in (ANYWHERE, self._ring[node].dc)]
+        candidates = [node for node in order if dc in (ANYWHERE, self._ring[node].dc)]
         racks: dict[str, NodeId] = {}
-        for node in here:
+        for node in candidates:
             racks.setdefault(_rack(self._ring[node]), node)
-        first = [*racks.values()] if dc != ANYWHERE else []
-        return [*first, *(node for node in here if node not in first)][:factor]
+        one_per_rack = [*racks.values()] if dc != ANYWHERE else []
+        return [*one_per_rack, *(node for node in candidates if node not in one_per_rack)][:factor]
 
 
 def _rack(member: Member) -> str:

@@ -1,12 +1,15 @@
-"""The course of a read through its coordinator.
+"""The coordinator's side of a read: digest comparison, speculative retry and read repair.
 
-Law 1: exactly as many replicas are asked as the level needs, the coordinator first, then its own data centre, then by draw: one sends its
-cells, the others a digest. Only when they keep it waiting are the rest asked, too.
-Law 2: an answer is the newest of every column among replicas that satisfy the level.
-Law 3: with blocking read repair it is given when those replicas hold what it says: no later quorum can say less. While the ring changes
-pending replicas must hold it as well: a write that nobody has acknowledged yet could be seen through the old ring and missed through the
-new, and reads would go back (`test_change` plays it). It is no matter whether a member that was removed returns empty or with its rows.
-Law 4: a read has no effect but repair, so one without an answer failed.
+The coordinator queries only as many replicas as the consistency level requires: one for the row, the others for a
+digest. It prefers itself, then its own data centre, and breaks ties randomly. It queries the remaining replicas only if
+the first ones are slow.
+
+Invariants:
+- The result holds the newest cell of each column among a set of replicas that satisfies the consistency level.
+- With blocking read repair, the reply waits until those replicas have the result, which makes quorum reads monotonic.
+- During a ring change, pending replicas must have the result too. Otherwise an unacknowledged write could be visible
+  through the old ring and missing through the new one, whether a removed node rejoins empty or with its rows.
+- A read has no effect other than repair, so a timeout is a definite failure.
 """
 
 from __future__ import annotations
@@ -20,7 +23,7 @@ from cluster.core.ringstore.node_state import NodeState
 from cluster.core.types import NodeId
 
 IN_FLIGHT_MAX = 4_096
-NO_CLIENT = 0  # the token of a read without a client: runtimes count from 1
+NO_CLIENT = 0  # the token of a background read; client tokens start at 1
 NO_MEMBER = "this node is no member of the ring now"
 BLOCKING = "blocking"
 BACKGROUND = "background"
@@ -28,25 +31,27 @@ OFF = "off"
 
 
 class PendingRead(msgspec.Struct):
-    """One read under way. `digests`: who has answered, in order; `rows`: those who have sent cells; `repairs`: message -> replica."""
+    """A read in flight."""
 
     token: int
     read: Read
     need: AnswersNeeded
-    asked: list[NodeId]
-    rest: list[NodeId]
-    digests: dict[NodeId, int] = {}
-    rows: dict[NodeId, Row] = {}
-    deciding: tuple[NodeId, ...] = ()  # the replicas whose cells make the answer, once that is settled
+    asked: list[NodeId]  # the replicas that were queried first
+    rest: list[NodeId]  # the replicas held in reserve for a speculative retry
+    digests: dict[NodeId, int] = {}  # from every replica that has responded, in order
+    rows: dict[NodeId, Row] = {}  # from the replicas that sent their cells
+    deciding: tuple[NodeId, ...] = ()  # the first responders that satisfied the consistency level
     answer: Row = {}
-    repairs: dict[int, NodeId] = {}
+    repairs: dict[int, NodeId] = {}  # unacknowledged read repairs: message id -> replica
 
 
 class ReadCoordinator:
+    """Tracks the reads that this node coordinates."""
+
     def __init__(self, state: NodeState) -> None:
         self._state = state
         self._pending_reads: dict[int, PendingRead] = {}
-        self._repairs: dict[int, int] = {}  # id of a repair -> that of its read
+        self._repairs: dict[int, int] = {}  # repair message id -> read id
 
     def begin(self, token: int, read: Read) -> None:
         state = self._state
@@ -57,16 +62,16 @@ class ReadCoordinator:
         if len(self._pending_reads) >= IN_FLIGHT_MAX:
             state.answer(token, Reply("fail", "overloaded"))
             return
-        wanted = need(read.level, replicas, state.own_dc, state.placement.dc_of)
+        required = need(read.level, replicas, state.own_dc, state.placement.dc_of)
         order = self._replicas_by_preference([node for node in replicas.natural if state.alive(node)])
-        if not wanted.met(map(state.placement.dc_of, order)):
+        if not required.met(map(state.placement.dc_of, order)):
             state.answer(
                 token, Reply("fail", f"unavailable: {len(order)} of {len(replicas.natural)} replicas are alive")
             )
             return
-        enough = next(n for n in range(1, len(order) + 1) if wanted.met(map(state.placement.dc_of, order[:n])))
+        enough = next(n for n in range(1, len(order) + 1) if required.met(map(state.placement.dc_of, order[:n])))
         id = state.next_id()
-        self._pending_reads[id] = PendingRead(token, read, wanted, order[:enough], order[enough:])
+        self._pending_reads[id] = PendingRead(token, read, required, order[:enough], order[enough:])
         for number, node in enumerate(order[:enough]):
             state.send(node, Fetch(id, read.key, digest_only=number > 0))
         state.call_later(state.policy.speculate_us, self._speculate, id)
@@ -74,154 +79,158 @@ class ReadCoordinator:
         if state.policy.read_repair_cross_dc:
             self._compare_across_data_centres(read, order)
 
-    def _compare_across_data_centres(self, read: Read, living: list[NodeId]) -> None:
-        """A second read of which nobody hears: this data centre and another one, so that what differs is repaired both ways."""
+    def _compare_across_data_centres(self, read: Read, live: list[NodeId]) -> None:
+        """Start a background read of one local and one remote replica, so that read repair updates both."""
         dc_of = self._state.placement.dc_of
-        near = next((node for node in living if dc_of(node) == self._state.own_dc), None)
-        far = next((node for node in living if dc_of(node) != self._state.own_dc), None)
-        if near is not None and far is not None:
+        local = next((node for node in live if dc_of(node) == self._state.own_dc), None)
+        remote = next((node for node in live if dc_of(node) != self._state.own_dc), None)
+        if local is not None and remote is not None:
             id = self._state.next_id()
             self._pending_reads[id] = PendingRead(
-                NO_CLIENT, read, AnswersNeeded({dc_of(near): 1, dc_of(far): 1}), [near, far], []
+                NO_CLIENT, read, AnswersNeeded({dc_of(local): 1, dc_of(remote): 1}), [local, remote], []
             )
-            for node in (near, far):
+            for node in (local, remote):
                 self._state.send(node, Fetch(id, read.key))
             self._state.call_later(self._state.policy.read_timeout_us, self._on_timeout, id)
 
-    def _replicas_by_preference(self, living: list[NodeId]) -> list[NodeId]:
-        """Law 1."""
+    def _replicas_by_preference(self, live: list[NodeId]) -> list[NodeId]:
+        """Order replicas: this node, then its data centre, then the rest, randomly within each group."""
         state = self._state
-        drawn = state.dice.sample(living, len(living))
-        return sorted(drawn, key=lambda node: (node != state.node, state.placement.dc_of(node) != state.own_dc))
+        shuffled = state.dice.sample(live, len(live))
+        return sorted(shuffled, key=lambda node: (node != state.node, state.placement.dc_of(node) != state.own_dc))
 
     def fetched(self, sender: NodeId, answer: Fetched) -> None:
-        reading = self._pending_reads.get(answer.id)
-        if reading is None:
+        pending_read = self._pending_reads.get(answer.id)
+        if pending_read is None:
             return
         if answer.cells is not None:
-            reading.rows[sender] = answer.cells
-        elif sender in reading.rows:
-            return  # its cells say more, and may be newer
-        reading.digests[sender] = answer.digest
-        self._decide_if_enough_answers(answer.id, reading)
+            pending_read.rows[sender] = answer.cells
+        elif sender in pending_read.rows:
+            return  # keep the cells that it already sent, which may be newer than this digest
+        pending_read.digests[sender] = answer.digest
+        self._resolve_if_level_met(answer.id, pending_read)
 
     def forget(self) -> None:
-        """This node is out: it counted itself as a replica, and whom it asks would answer again once it is back."""
-        for reading in self._pending_reads.values():
-            if reading.token != NO_CLIENT:
-                self._state.answer(reading.token, Reply("fail", NO_MEMBER))
+        """Fail all pending reads after this node's removal. They may have counted it as a replica."""
+        for pending_read in self._pending_reads.values():
+            if pending_read.token != NO_CLIENT:
+                self._state.answer(pending_read.token, Reply("fail", NO_MEMBER))
         self._pending_reads.clear()
         self._repairs.clear()
 
     def applied(self, id: int) -> bool:
-        """Whether it was a repair of one of these."""
-        owner = self._repairs.pop(id, None)
-        if owner is None:
+        """Count an acknowledgement, and return whether it belongs to a read repair."""
+        read_id = self._repairs.pop(id, None)
+        if read_id is None:
             return False
-        reading = self._pending_reads.get(owner)
-        if reading is not None:
-            reading.repairs.pop(id, None)
-            if not reading.repairs:
-                self._finish(owner, reading)
+        pending_read = self._pending_reads.get(read_id)
+        if pending_read is not None:
+            pending_read.repairs.pop(id, None)
+            if not pending_read.repairs:
+                self._finish(read_id, pending_read)
         return True
 
-    # ---- from digests to an answer ----------------------------------------------------------------------------------
+    # ---- resolving responses ----------------------------------------------------------------------------------------
 
-    def _decide_if_enough_answers(self, id: int, reading: PendingRead) -> None:
-        """Once so many have answered that the level is satisfied, their answers must agree, or their cells are merged."""
-        if reading.answer or reading.repairs:
+    def _resolve_if_level_met(self, id: int, pending_read: PendingRead) -> None:
+        """Resolve the read once the consistency level is met: use the row if the digests match, or else merge rows."""
+        if pending_read.answer or pending_read.repairs:
             return
-        if not reading.deciding:
-            heard = tuple(reading.digests)
-            if not reading.need.met(map(self._state.placement.dc_of, heard)):
+        if not pending_read.deciding:
+            responders = tuple(pending_read.digests)
+            if not pending_read.need.met(map(self._state.placement.dc_of, responders)):
                 return
-            reading.deciding = heard
-        if len({reading.digests[node] for node in reading.deciding}) > 1:
-            self._merge(id, reading)
-        elif row := next((reading.rows[node] for node in reading.deciding if node in reading.rows), None):
-            self._settle(id, reading, row)
-        elif not any(reading.digests[node] for node in reading.deciding):
-            self._finish(id, reading)  # nobody holds anything
+            pending_read.deciding = responders
+        if len({pending_read.digests[node] for node in pending_read.deciding}) > 1:
+            self._merge(id, pending_read)
+        elif row := next(
+            (pending_read.rows[node] for node in pending_read.deciding if node in pending_read.rows), None
+        ):
+            self._set_result(id, pending_read, row)
+        elif not any(pending_read.digests[node] for node in pending_read.deciding):
+            self._finish(id, pending_read)  # no replica has the row
         else:
-            self._ask_cells(id, reading, reading.deciding[:1])
+            self._request_cells(id, pending_read, pending_read.deciding[:1])
 
-    def _merge(self, id: int, reading: PendingRead) -> None:
-        missing = [node for node in reading.deciding if node not in reading.rows]
+    def _merge(self, id: int, pending_read: PendingRead) -> None:
+        missing = [node for node in pending_read.deciding if node not in pending_read.rows]
         if missing:
-            self._ask_cells(id, reading, missing)
+            self._request_cells(id, pending_read, missing)
             return
-        self._settle(id, reading, merged(reading.rows[node] for node in reading.deciding))
+        self._set_result(id, pending_read, merged(pending_read.rows[node] for node in pending_read.deciding))
 
-    def _settle(self, id: int, reading: PendingRead, answer: Row) -> None:
-        """Law 3."""
-        reading.answer = answer
+    def _set_result(self, id: int, pending_read: PendingRead, answer: Row) -> None:
+        """Set the result and start read repair. Reply immediately unless a blocking repair is outstanding."""
+        pending_read.answer = answer
         if self._state.policy.read_repair != OFF:
-            self._repair(id, reading)
-        if not reading.repairs:
-            self._finish(id, reading)
+            self._repair(id, pending_read)
+        if not pending_read.repairs:
+            self._finish(id, pending_read)
 
-    def _ask_cells(self, id: int, reading: PendingRead, nodes: tuple[NodeId, ...] | list[NodeId]) -> None:
+    def _request_cells(self, id: int, pending_read: PendingRead, nodes: tuple[NodeId, ...] | list[NodeId]) -> None:
         for node in nodes:
-            self._state.send(node, Fetch(id, reading.read.key))
+            self._state.send(node, Fetch(id, pending_read.read.key))
 
-    def _repair(self, id: int, reading: PendingRead) -> None:
-        """The replicas that answered get what they lack, and pending ones everything; nobody else, and no hints are kept."""
+    def _repair(self, id: int, pending_read: PendingRead) -> None:
+        """Send the deciding replicas the cells that they lack, and pending replicas the whole row. Store no hints."""
         state = self._state
-        held = {
-            node: reading.rows.get(node, reading.answer) for node in reading.deciding
-        }  # who sent a digest only has the same
-        held |= dict.fromkeys(self._successors(reading.read), EMPTY)
+        # A replica that sent only a digest already has the result.
+        held = {node: pending_read.rows.get(node, pending_read.answer) for node in pending_read.deciding}
+        held |= dict.fromkeys(self._pending_replicas_to_repair(pending_read.read), EMPTY)
         for node, row in held.items():
-            if lacking := newer_cells(row, reading.answer):
+            if missing := newer_cells(row, pending_read.answer):
                 repair = state.next_id()
-                state.send(node, Mutate(repair, reading.read.key, lacking, "repair"))
-                state.trace("read.repair", key=reading.read.key, to=node)
+                state.send(node, Mutate(repair, pending_read.read.key, missing, "repair"))
+                state.trace("read.repair", key=pending_read.read.key, to=node)
                 if state.policy.read_repair == BLOCKING:
-                    reading.repairs[repair] = node
+                    pending_read.repairs[repair] = node
                     self._repairs[repair] = id
 
-    def _successors(self, read: Read) -> list[NodeId]:
-        """Pending replicas that will decide reads of this level. One replica alone promises nothing about the next read."""
+    def _pending_replicas_to_repair(self, read: Read) -> list[NodeId]:
+        """Return the live pending replicas that later reads at this level may use. ONE guarantees nothing: no nodes."""
         placement = self._state.placement
         own_dc = self._state.own_dc
-        living = [node for node in placement.of(read.key).pending if self._state.alive(node)]
+        live = [node for node in placement.of(read.key).pending if self._state.alive(node)]
         if read.level == LOCAL_QUORUM:
-            return [node for node in living if placement.dc_of(node) == own_dc]
-        return [] if read.level == ONE else living
+            return [node for node in live if placement.dc_of(node) == own_dc]
+        return [] if read.level == ONE else live
 
-    def _finish(self, id: int, reading: PendingRead) -> None:
+    def _finish(self, id: int, pending_read: PendingRead) -> None:
         del self._pending_reads[id]
-        columns = reading.read.columns
-        cells: dict[str, Cell] = {name: cell for name, cell in reading.answer.items() if not columns or name in columns}
-        if reading.token != NO_CLIENT:
-            self._state.answer(reading.token, Reply("ok", cells=cells, nodes=reading.deciding))
-            self._state.trace("read", key=reading.read.key, responders=list(reading.deciding))
+        columns = pending_read.read.columns
+        cells: dict[str, Cell] = {
+            name: cell for name, cell in pending_read.answer.items() if not columns or name in columns
+        }
+        if pending_read.token != NO_CLIENT:
+            self._state.answer(pending_read.token, Reply("ok", cells=cells, nodes=pending_read.deciding))
+            self._state.trace("read", key=pending_read.read.key, responders=list(pending_read.deciding))
 
     # ---- time -------------------------------------------------------------------------------------------------------
 
     def _speculate(self, id: int) -> None:
-        """Law 1: the replicas asked first keep us waiting."""
-        reading = self._pending_reads.get(id)
-        if reading is None or reading.deciding:
+        """Query the remaining replicas if the first ones have not met the consistency level yet."""
+        pending_read = self._pending_reads.get(id)
+        if pending_read is None or pending_read.deciding:
             return
-        for node in reading.rest:
-            self._state.send(node, Fetch(id, reading.read.key))
-        reading.rest = []
+        for node in pending_read.rest:
+            self._state.send(node, Fetch(id, pending_read.read.key))
+        pending_read.rest = []
 
     def _on_timeout(self, id: int) -> None:
-        """Law 4."""
-        reading = self._pending_reads.pop(id, None)
-        if reading is None:
+        """Fail the read if it is still pending."""
+        pending_read = self._pending_reads.pop(id, None)
+        if pending_read is None:
             return
-        for repair in reading.repairs:
+        for repair in pending_read.repairs:
             self._repairs.pop(repair, None)
-        if reading.token != NO_CLIENT:
+        if pending_read.token != NO_CLIENT:
             self._state.answer(
-                reading.token, Reply("fail", "too few replicas answered in time", nodes=tuple(reading.digests))
+                pending_read.token,
+                Reply("fail", "too few replicas answered in time", nodes=tuple(pending_read.digests)),
             )
-            self._state.trace("read", key=reading.read.key, responders=[], heard=list(reading.digests))
+            self._state.trace("read", key=pending_read.read.key, responders=[], heard=list(pending_read.digests))
 
 
 def answer_to(fetch: Fetch, row: Row) -> Fetched:
-    """What a replica says."""
+    """Build a replica's response to `fetch`."""
     return Fetched(fetch.id, digest(row), None if fetch.digest_only else dict(row))

@@ -1,7 +1,7 @@
-"""Inputs of the store, and the work it hands out.
+"""The inputs that `RingStore.step` accepts and the effects that it returns.
 
-Law 1: effects are performed in the order given; `Persist` may finish later, and then comes back as `Persisted`, in order.
-Law 2: of what is persisted together all is on disk, or nothing.
+A runtime performs effects in order. Each `Persist` must be atomic. It may complete asynchronously; the runtime then
+passes in `Persisted`, in the order in which the writes were issued.
 """
 
 from __future__ import annotations
@@ -17,18 +17,18 @@ from cluster.core.types import Micros, NodeId
 
 
 class Tick(msgspec.Struct, frozen=True):
-    """Time has passed. Harmless when nothing is due."""
+    """Fires due timers. It is harmless when none is due."""
 
 
 class Heard(msgspec.Struct, frozen=True):
-    """From an authenticated peer."""
+    """A message from an authenticated peer."""
 
     sender: NodeId
     message: Message
 
 
 class Asked(msgspec.Struct, frozen=True):
-    """A client's request; `token` is the runtime's own name for where the answer goes."""
+    """A client request. The runtime chooses `token` and uses it to route the reply."""
 
     token: int
     request: Request
@@ -39,25 +39,25 @@ class Persisted(msgspec.Struct, frozen=True):
 
 
 class SuspicionsChanged(msgspec.Struct, frozen=True):
-    """Whom the failure detector holds for dead, all of them."""
+    """The complete set of nodes that the failure detector currently suspects."""
 
     dead: frozenset[NodeId]
 
 
 class RingHeard(msgspec.Struct, frozen=True):
-    """Entries of the ring, by gossip."""
+    """Ring entries learned from other nodes."""
 
     members: tuple[tuple[NodeId, Member], ...]
 
 
 class Named(msgspec.Struct, frozen=True):
-    """Whom a registry names as seeds. For a node that looks for the others; to one that serves it is nothing new."""
+    """The seeds that a registry lists. Only a node in its shadow round uses them."""
 
     seeds: tuple[NodeId, ...]
 
 
 class GainFetched(msgspec.Struct, frozen=True):
-    """`author` has fetched all that it gains by the removal of `node`."""
+    """`author` has streamed all the ranges that it gains from the removal of `node`."""
 
     author: NodeId
     node: NodeId
@@ -73,7 +73,7 @@ class Send(msgspec.Struct, frozen=True):
 
 
 class Hint(msgspec.Struct, frozen=True, array_like=True):
-    """A write that `target` missed. `at_us`: when it was kept."""
+    """A write that the replica `target` missed. `at_us` is the wall clock time at which the hint was stored."""
 
     target: NodeId
     key: str
@@ -82,9 +82,16 @@ class Hint(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Persist(msgspec.Struct, frozen=True):
-    """One transaction: cells to be merged, hints to be kept, hints (by number) to be dropped, tombstones (key, column, stamp) to be
-    purged if they still stand, removals (node, epoch) that were decided here. `wipe`: rows and hints are gone first.
-    `ring`: entries as they are from now on, this node's own among them.
+    """An atomic disk write.
+
+    Attributes:
+        rows: Cells to merge, by key.
+        hints: Hints to store, with their numbers.
+        done: The numbers of hints to delete.
+        purged: Tombstones to remove unless they were overwritten, as (key, column, timestamp).
+        removed: Removals that this node decided, as (node, epoch).
+        wipe: Delete all rows and hints first.
+        ring: Updated ring entries, which may include this node's own.
     """
 
     token: int
@@ -103,20 +110,20 @@ class Answer(msgspec.Struct, frozen=True):
 
 
 class Trace(msgspec.Struct, frozen=True):
-    """For screens and coverage; no verdict hangs on it."""
+    """A diagnostic event for display and coverage. No verdict depends on it."""
 
     event: str
     fields: dict[str, Any]
 
 
 class GaveUp(msgspec.Struct, frozen=True):
-    """The node has found none of its seeds: its process is to end."""
+    """The node could not reach any seed, so its process must exit."""
 
     seeds: tuple[NodeId, ...]
 
 
 class Publish(msgspec.Struct, frozen=True):
-    """Gossip this under a key of this node's."""
+    """Publishes a ring entry under `key` in this node's gossip state."""
 
     key: str
     member: Member

@@ -1,8 +1,10 @@
-"""Anti-entropy: replicas of a range compare what they hold, whoever reads.
+"""Anti-entropy repair: the replicas of each range periodically compare hashes and exchange the rows that differ.
 
-Law 1: of each range the first living replica asks; it waits for all others that live, so that one round leaves them equal.
-Law 2: what differs travels with the stamps that it has: a repair spreads the newest cells, it makes none.
-Law 3: a dead replica, or one that keeps silent, is left out, and said to be.
+Invariants:
+- The first live replica of a range coordinates its repair. It waits for all other live replicas, so that one round
+  makes them equal.
+- Repair propagates cells with their original timestamps, and never creates new ones.
+- Replicas that are down are skipped. Those that do not respond in time are skipped and listed in the trace.
 """
 
 from __future__ import annotations
@@ -18,12 +20,12 @@ from cluster.core.types import MS, Micros, NodeId
 
 SESSIONS_MAX = 4
 PATIENCE_US: Micros = 1_000 * MS
-# In one answer; what is left goes in the next round. One leaf always goes.
+# Row limit per response. At least one leaf is always sent, and the remaining leaves wait for the next round.
 ROWS_MAX = 2_000
 
 
 class RangeComparison(msgspec.Struct):
-    """One range being compared."""
+    """A repair session for one range. `heard` holds the responses received so far."""
 
     range: int
     peers: tuple[NodeId, ...]
@@ -32,13 +34,15 @@ class RangeComparison(msgspec.Struct):
 
 
 class Repairs:
+    """Coordinates the repair of ranges, and responds to other replicas' repair requests."""
+
     def __init__(self, state: NodeState) -> None:
         self._state = state
         self._sessions: dict[int, RangeComparison] = {}
         self._waiting: deque[int] = deque()
 
     def begin(self) -> None:
-        """Once, at the node's start. Nodes that start together must not all compare in the same moment."""
+        """Schedule the first repair, with jitter so that nodes that start together do not repair at the same time."""
         every_us = self._state.policy.repair_every_us
         if every_us:
             self._state.call_later(
@@ -51,11 +55,11 @@ class Repairs:
             self._state.call_later(self._state.policy.repair_every_us, self._compare_periodically)
 
     def compare(self) -> None:
-        """Begin a round now (Law 1)."""
+        """Start repairing every range for which this node is the first live replica."""
         state = self._state
         for number in state.placement.ranges:
-            living = [node for node in state.placement.replicas(number).natural if state.alive(node)]
-            if living[:1] == [state.node] and len(living) > 1 and number not in self._waiting:
+            live = [node for node in state.placement.replicas(number).natural if state.alive(node)]
+            if live[:1] == [state.node] and len(live) > 1 and number not in self._waiting:
                 self._waiting.append(number)
         self._start_next_comparisons()
 
@@ -75,11 +79,11 @@ class Repairs:
             state.call_later(PATIENCE_US, self._repair_differences, id)
 
     def answer(self, sender: NodeId, asked: Leaves) -> None:
-        """As the replica that is compared with."""
+        """Compare a peer's leaf hashes with the local ones, and respond with the rows in the leaves that differ."""
         state = self._state
         number = state.placement.range_with_span(asked.after, asked.end)
         if number is None or len(asked.hashes) != LEAVES:
-            return  # another ring there: in the next round it will be the same
+            return  # the peer has a different view of the ring; a later round will repair this range
         own = state.rows.leaves(number)
         leaves: tuple[int, ...] = ()
         rows: dict[str, dict[str, Cell]] = {}
@@ -109,17 +113,17 @@ class Repairs:
                 state.node: own.get(key, {}),
                 **{node: _row_held_by_peer(differs, key, own) for node, differs in session.heard.items()},
             }
-            whole = self._restamped(merged(held.values()))
+            merged_row = self._maybe_restamp(merged(held.values()))
             for node, row in held.items():
-                if lacking := newer_cells(row, whole):
-                    state.send(node, Mutate(state.next_id(), key, lacking, "repair"))
+                if missing := newer_cells(row, merged_row):
+                    state.send(node, Mutate(state.next_id(), key, missing, "repair"))
                     sent += 1
         silent = [peer for peer in session.peers if peer not in session.heard]
         state.trace("repair", range=session.range, leaves=len(leaves), rows=sent, silent=silent)
         self._start_next_comparisons()
 
-    def _restamped(self, row: Row) -> Row:
-        """The mistake: an old value that a repair finds becomes the newest of all."""
+    def _maybe_restamp(self, row: Row) -> Row:
+        """Return `row`, with new timestamps if the injected bug `repair_with_new_stamps` is enabled."""
         if not self._state.policy.repair_with_new_stamps:
             return row
         stamp = self._state.stamps.next(self._state.wall, newest_stamp(row))
@@ -127,5 +131,5 @@ class Repairs:
 
 
 def _row_held_by_peer(differs: DifferingRows, key: str, own: dict[str, dict[str, Cell]]) -> Row:
-    """What a peer holds: in a leaf that does not differ, the same as this node."""
+    """Return a peer's version of a row. In a leaf whose hash matched, that is the local version."""
     return differs.rows.get(key, {}) if leaf_of(key) in differs.leaves else own.get(key, {})

@@ -1,7 +1,8 @@
-"""Who belongs to the ring, and in which state: a lattice, so that any order of gossip ends in the same ring.
+"""Ring membership. Entries form a lattice, so nodes converge on the same ring in whatever order gossip arrives.
 
-Law 1: of two entries of a node the greater epoch counts, and within an epoch the later state.
-Law 2: suspicion is no state of the ring. It changes whom one asks; only an entry changes who owns what.
+Invariants:
+- Of two entries for a node, the one with the higher epoch wins. Within an epoch, the later status wins.
+- Suspicion is not part of the ring. It affects which replicas are contacted, but never which ranges they own.
 """
 
 from __future__ import annotations
@@ -15,18 +16,18 @@ from cluster.core.types import NodeId
 
 
 class Standing(IntEnum):
-    """In the order in which a node passes through them."""
+    """A node's status in the ring, in lifecycle order."""
 
-    JOINING = 1  # is written to, beside the natural replicas; is not read
-    FILLED = 2  # is read; whose place it takes is still written to, for those who read there until they hear of it
+    JOINING = 1  # receives writes as a pending replica, but serves no reads
+    FILLED = 2  # serves reads; the replica that it displaces still receives writes, for readers with a stale ring
     NORMAL = 3
-    LEAVING = 4  # owns its ranges still; its successors are written to already
-    REMOVING = 5  # somebody else said so: it keeps its place, as a dead replica's
+    LEAVING = 4  # still owns its ranges, while its successors already receive writes
+    REMOVING = 5  # is being removed by another node; still owns its ranges, but is treated as down
     LEFT = 6
 
 
 class Member(msgspec.Struct, frozen=True, array_like=True):
-    """`epoch` counts the lives of a node in the ring: who was removed comes back under the next one."""
+    """A node's ring entry. A removed node rejoins with the next `epoch`."""
 
     epoch: int
     standing: Standing
@@ -39,7 +40,7 @@ Ring = Mapping[NodeId, Member]
 
 
 def newer_member(one: Member | None, other: Member) -> Member:
-    """Law 1. Where a node is, and its tokens, are its own to say: an entry by somebody else has none and keeps them."""
+    """Return the newer of two entries for a node. If the newer has no tokens, keep the known location and tokens."""
     if one is None:
         return other
     if (other.epoch, other.standing) <= (one.epoch, one.standing):
@@ -48,7 +49,7 @@ def newer_member(one: Member | None, other: Member) -> Member:
 
 
 def joined(ring: Ring, news: Iterable[tuple[NodeId, Member]]) -> dict[NodeId, Member]:
-    """The ring after hearing of `news`."""
+    """Return a copy of `ring` with the entries in `news` merged in."""
     after = dict(ring)
     for node, member in news:
         after[node] = newer_member(after.get(node), member)
@@ -56,7 +57,7 @@ def joined(ring: Ring, news: Iterable[tuple[NodeId, Member]]) -> dict[NodeId, Me
 
 
 def even_tokens(nodes: Iterable[NodeId], each: int = 1) -> dict[NodeId, tuple[int, ...]]:
-    """Tokens that part the ring evenly, dealt round by round: neighbours on the ring are neighbours in `nodes`."""
+    """Assign `each` evenly spaced tokens to every node, round-robin, so that the ring follows the order of `nodes`."""
     names = tuple(nodes)
     step = 2**64 // max(1, len(names) * each)
     return {

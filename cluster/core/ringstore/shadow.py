@@ -1,16 +1,16 @@
-"""The shadow round: how a node that starts again finds the others before it serves or gossips.
+"""The shadow round, as in Cassandra: a restarting node learns the ring from a peer before it serves or gossips.
 
-| it hears | it does |
-|---|---|
-| a living node | takes over what that one knows of the ring, and goes up |
-| it is a seed, and there is no other | goes up at once |
-| it is a seed, and all other seeds wait like itself, or `ring_delay` has passed | goes up |
-| with `saved_peers`: itself and those that wait like it are a majority of the ring on its disk | goes up |
-| `ring_delay` has passed otherwise | gives up, or goes on waiting (`on_no_seed`) |
+The round ends at the first of these conditions:
 
-Law 1: whoever is no seed goes up by somebody else's word alone: what its disk says of the ring may be old.
-Law 2: with `saved_peers` a majority must have answered: one of them knows of any removal that a majority had heard of.
-Law 3: seeds are in a node's own list, or a registry names them (`named`), now this one and then that: the last word holds.
+- A serving node responds: adopt its view of the ring and start.
+- This node is a seed, and all other seeds (if any) are in their shadow rounds or `ring_delay_us` has passed: start.
+- With `saved_peers`, a majority of the saved ring, including this node, is in the shadow round: start.
+- `ring_delay_us` has passed: exit or keep waiting, depending on `on_no_seed`.
+
+Invariants:
+- A non-seed never starts from its saved ring alone, because that ring may be stale.
+- `saved_peers` requires a majority, so at least one of those nodes knows of any removal that a majority has seen.
+- Seeds come from the node's configuration or from a registry. The most recent list replaces earlier ones.
 """
 
 from __future__ import annotations
@@ -29,7 +29,12 @@ EXIT = "exit"
 
 
 class ShadowRound:
-    """`ring` is what the node's disk holds. `up` once it may serve; `found` is then what a living node has said of the ring."""
+    """One node's shadow round, starting from the `ring` saved on its disk.
+
+    Attributes:
+        up: Whether the node may start serving.
+        found: The ring that a serving peer reported, if any.
+    """
 
     def __init__(self, node: NodeId, ring: Ring, seeds: Iterable[NodeId], policy: RingstorePolicy) -> None:
         self.up = False
@@ -41,43 +46,45 @@ class ShadowRound:
         )
         self._majority = (len(self._members) + 1) // 2 + 1
         self._set_seeds(seeds)
-        self._nodes_traced: tuple[NodeId, ...] = ()  # whom it asks, as the trace has it
-        self._waiting: set[NodeId] = set()  # who has not found anybody, either
-        self._ask_us: Micros = 0
+        self._nodes_traced: tuple[NodeId, ...] = ()  # the targets listed in the last trace event
+        self._waiting: set[NodeId] = set()  # peers that are also in their shadow round
+        self._next_request_us: Micros = 0
         self._ends_us: Micros | None = None
         self._is_finished = False
 
     def deadline(self) -> Micros:
-        """When the next `tick` is due; 0 before the first."""
-        return (
-            NEVER_US if self._is_finished else min(self._ask_us, NEVER_US if self._ends_us is None else self._ends_us)
-        )
+        """Return the time at which the next `tick` is due, or 0 before the first."""
+        if self._is_finished:
+            return NEVER_US
+        if self._ends_us is None:
+            return self._next_request_us
+        return min(self._next_request_us, self._ends_us)
 
     def tick(self, now: Micros) -> list[Send | Trace | GaveUp]:
-        """Ask, if it is time; look whether waiting has an end."""
+        """Send shadow requests if they are due, and check whether the round is over."""
         effects: list[Send | Trace | GaveUp] = []
         if self._is_finished:
             return effects
-        if self._ask_us == 0:
+        if self._next_request_us == 0:
             self._ends_us = now + self._policy.ring_delay_us
-        if now >= self._ask_us:
-            if self._asked != self._nodes_traced:
-                self._nodes_traced = self._asked
-                effects.append(Trace("shadow", {"asks": list(self._asked)}))
-            self._ask_us = now + ASK_EVERY_US
-            effects += [Send(other, ShadowAsk()) for other in self._asked]
-        return effects + self._look_whether_to_serve(now)
+        if now >= self._next_request_us:
+            if self._targets != self._nodes_traced:
+                self._nodes_traced = self._targets
+                effects.append(Trace("shadow", {"asks": list(self._targets)}))
+            self._next_request_us = now + ASK_EVERY_US
+            effects += [Send(other, ShadowAsk()) for other in self._targets]
+        return effects + self._check_exit_conditions(now)
 
     def named(self, seeds: Iterable[NodeId], now: Micros) -> list[Send | Trace | GaveUp]:
-        """Law 3: whom a registry names is asked at once."""
+        """Replace the seeds with those from a registry, and contact them immediately."""
         if self._is_finished:
             return []
         self._set_seeds(seeds)
-        self._ask_us = min(self._ask_us, now)
+        self._next_request_us = min(self._next_request_us, now)
         return self.tick(now)
 
     def heard(self, sender: NodeId, message: Message, now: Micros) -> list[Send | Trace | GaveUp]:
-        """Only those who wait themselves ask; whatever else is said is not for a node that does not serve."""
+        """Handle a shadow request or response. Ignore all other messages, because this node is not serving."""
         effects: list[Send | Trace | GaveUp] = []
         if self._is_finished:
             return effects
@@ -89,24 +96,24 @@ class ShadowRound:
         elif not isinstance(message, Shadow):
             return effects
         self._waiting.add(sender)
-        return effects + self._look_whether_to_serve(now)
+        return effects + self._check_exit_conditions(now)
 
     def _set_seeds(self, seeds: Iterable[NodeId]) -> None:
         self._seeds = tuple(seeds)
         self._is_seed = self._node in self._seeds
-        self._others = tuple(seed for seed in self._seeds if seed != self._node)
-        self._asked = tuple(dict.fromkeys((*self._others, *(self._members if self._policy.saved_peers else ()))))
+        self._other_seeds = tuple(seed for seed in self._seeds if seed != self._node)
+        self._targets = tuple(dict.fromkeys((*self._other_seeds, *(self._members if self._policy.saved_peers else ()))))
 
-    def _look_whether_to_serve(self, now: Micros) -> list[Send | Trace | GaveUp]:
-        """The table, from its second line on."""
-        late = self._ends_us is not None and now >= self._ends_us
-        if self._is_seed and self._waiting.issuperset(self._others):
-            return self._start_serving("all other seeds wait" if self._others else "the only seed")
-        if self._is_seed and late:
+    def _check_exit_conditions(self, now: Micros) -> list[Send | Trace | GaveUp]:
+        """Check the conditions that end the round without a response from a serving node."""
+        timed_out = self._ends_us is not None and now >= self._ends_us
+        if self._is_seed and self._waiting.issuperset(self._other_seeds):
+            return self._start_serving("all other seeds wait" if self._other_seeds else "the only seed")
+        if self._is_seed and timed_out:
             return self._start_serving("a seed that nobody has answered for long enough")
         if self._policy.saved_peers and len(self._waiting) + 1 >= self._majority:
             return self._start_serving("a majority of the saved ring waits")
-        if not late:
+        if not timed_out:
             return []
         self._ends_us = None
         if self._policy.on_no_seed != EXIT:

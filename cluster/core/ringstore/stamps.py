@@ -1,8 +1,9 @@
-"""Where the stamps of cells come from: a clock, and what has been seen.
+"""Generates cell timestamps from a wall clock, an NTP-corrected clock or a hybrid logical clock.
 
-Law 1: the stamps of one clock rise, also while the wall clock falls.
-Law 2: a hybrid clock is ahead of every stamp that it has seen (Kulkarni et al. 2014); one from far in the future is refused, or a single
-broken clock would carry all others away.
+Invariants:
+- The timestamps of one generator strictly increase, even if the wall clock steps backwards.
+- A hybrid clock stays ahead of every timestamp that it has observed (Kulkarni et al. 2014). It ignores timestamps far
+  in the future, because one faulty clock would otherwise drag all others forward.
 """
 
 from __future__ import annotations
@@ -17,7 +18,12 @@ AHEAD_MAX_US: Micros = 10 * SECOND
 
 
 class Stamps:
-    """`offset_us`: how far the wall clock was found to be ahead of true time; only `NTP` takes it away. `refused` counts Law 2's."""
+    """A source of increasing timestamps.
+
+    Attributes:
+        offset_us: The measured lead of the wall clock over true time. Only the `NTP` clock subtracts it.
+        refused: The number of observed timestamps that were ignored for being too far in the future.
+    """
 
     def __init__(self, clock: str) -> None:
         assert clock in CLOCKS, f"unknown clock {clock!r}"
@@ -27,13 +33,13 @@ class Stamps:
         self.refused = 0
 
     def next(self, wall: Micros, after: int = 0) -> int:
-        """A stamp greater than any before, and than `after`."""
+        """Return a timestamp greater than all earlier ones and than `after`."""
         now = wall - self.offset_us if self._clock == NTP else wall
         self._last = max(self._last + 1, now, after + 1)
         return self._last
 
     def seen(self, stamp: int, wall: Micros) -> None:
-        """A cell or an answer carried it."""
+        """Advance a hybrid clock to a timestamp from a cell or reply. Other clocks ignore it."""
         if self._clock != HYBRID:
             return
         if stamp > wall + AHEAD_MAX_US:

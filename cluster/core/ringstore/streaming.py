@@ -1,8 +1,9 @@
-"""Ranges that a node gains are fetched whole, page by page, from the replicas that have them.
+"""Streams a token range that this node gains from its current replicas, page by page.
 
-Law 1: from every living replica, merged, and from so many at least that one of them has whatever a quorum acknowledged.
-Law 2: a range counts as fetched when its last row is on this node's disk.
-Law 3: who keeps silent is asked again; who dies meanwhile is left out.
+Invariants:
+- The rows of all live replicas are merged. Enough replicas must finish to overlap with every write quorum.
+- A range is complete only when its last row is durable on this node.
+- Requests to an unresponsive replica are retried. A replica that is marked down is skipped.
 """
 
 from __future__ import annotations
@@ -21,7 +22,14 @@ AGAIN_US: Micros = 500 * MS
 
 
 class RangeTransfer(msgspec.Struct):
-    """One range. `after`: replica -> the key after which its next page begins; `done`: those who have sent all."""
+    """The progress of streaming one range.
+
+    Attributes:
+        enough: The minimum number of replicas that must finish.
+        then: The completion callback.
+        after: For each source replica, the last key received.
+        done: The replicas that have sent their last page.
+    """
 
     span: tuple[int, int]
     enough: int
@@ -32,12 +40,14 @@ class RangeTransfer(msgspec.Struct):
 
 
 class Streams:
+    """Fetches ranges from other replicas, and serves their stream requests."""
+
     def __init__(self, state: NodeState) -> None:
         self._state = state
         self._transfers: dict[int, RangeTransfer] = {}
 
     def fetch(self, number: int, then: Callable[[], None]) -> None:
-        """`then` is called when the range is here (Law 2)."""
+        """Start streaming range `number`, and call `then` once all of its rows are durable."""
         state = self._state
         natural = state.placement.replicas(number).natural
         removed = [node for node in natural if state.placement.ring[node].standing is Standing.REMOVING]
@@ -45,42 +55,43 @@ class Streams:
         id = state.next_id()
         enough = min(len(sources), len(natural) - (len(natural) // 2 + 1) + 1)
         self._transfers[id] = RangeTransfer(state.placement.span(number), enough, then, dict.fromkeys(sources, ""))
-        self._ask_replicas(id)
+        self._request_pages(id)
 
-    def _ask_replicas(self, id: int) -> None:
-        """Law 3."""
-        fetching = self._transfers.get(id)
-        if fetching is None:
+    def _request_pages(self, id: int) -> None:
+        """Request the next page from every unfinished live replica, and schedule a retry."""
+        transfer = self._transfers.get(id)
+        if transfer is None:
             return
-        for node, after in fetching.after.items():
-            if node not in fetching.done and self._state.alive(node):
-                self._state.send(node, StreamAsk(id, *fetching.span, after))
-        self._state.call_later(AGAIN_US, self._ask_replicas, id)
-        self._settle(id, fetching)
+        for node, after in transfer.after.items():
+            if node not in transfer.done and self._state.alive(node):
+                self._state.send(node, StreamAsk(id, *transfer.span, after))
+        self._state.call_later(AGAIN_US, self._request_pages, id)
+        self._finish_if_complete(id, transfer)
 
     def answer(self, sender: NodeId, asked: StreamAsk) -> None:
-        """As the replica that has the rows."""
+        """Send the requested page of local rows."""
         state = self._state
         keys = sorted(key for key in state.rows.keys_in_range(asked.after, asked.end) if key > asked.after_key)
         page = {key: dict(state.rows.get(key)) for key in keys[:PAGE_ROWS]}
         state.send(sender, StreamPart(asked.id, page, keys[PAGE_ROWS - 1] if len(keys) > PAGE_ROWS else ""))
 
     def heard(self, sender: NodeId, part: StreamPart) -> None:
-        fetching = self._transfers.get(part.id)
-        if fetching is None or sender not in fetching.after or sender in fetching.done:
+        transfer = self._transfers.get(part.id)
+        if transfer is None or sender not in transfer.after or sender in transfer.done:
             return
-        fetching.rows += len(part.rows)
+        transfer.rows += len(part.rows)
         self._state.persist(rows=tuple(part.rows.items()))
         if part.next_key:
-            fetching.after[sender] = part.next_key
-            self._state.send(sender, StreamAsk(part.id, *fetching.span, part.next_key))
+            transfer.after[sender] = part.next_key
+            self._state.send(sender, StreamAsk(part.id, *transfer.span, part.next_key))
             return
-        fetching.done.add(sender)
-        self._settle(part.id, fetching)
+        transfer.done.add(sender)
+        self._finish_if_complete(part.id, transfer)
 
-    def _settle(self, id: int, fetching: RangeTransfer) -> None:
-        """Laws 1 and 2: the disk works in order, so what is asked of it now is done after all rows."""
-        waiting = [node for node in fetching.after if node not in fetching.done and self._state.alive(node)]
-        if not waiting and len(fetching.done) >= fetching.enough and self._transfers.pop(id, None) is not None:
-            self._state.trace("streamed", rows=fetching.rows)
-            self._state.persist(fetching.then)
+    def _finish_if_complete(self, id: int, transfer: RangeTransfer) -> None:
+        """Finish the transfer if all live replicas, and at least `enough`, have sent their last page."""
+        waiting = [node for node in transfer.after if node not in transfer.done and self._state.alive(node)]
+        if not waiting and len(transfer.done) >= transfer.enough and self._transfers.pop(id, None) is not None:
+            self._state.trace("streamed", rows=transfer.rows)
+            # Disk writes complete in order, so this empty write completes after all the rows.
+            self._state.persist(transfer.then)

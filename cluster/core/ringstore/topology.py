@@ -1,14 +1,16 @@
-"""Who leaves the ring and who comes back.
+"""Ring changes: removing a node, and rejoining after a removal.
 
-Law 1: suspicion removes nobody; a removal is somebody's decision, on disk before it is told, and whoever decides sees a majority alive.
-One change of the ring goes after the other: two at once can take both replicas that a quorum had acknowledged.
-Law 2: the survivors of a removal are written to at once, and count for reads only when each of them has fetched what it gains: one that
-is dead meanwhile is waited for.
-Law 3: what a removed node sends is refused, and the refusal says so. It serves no more, and comes back under a new epoch: empty, and filled
-by streaming before it counts. Rows that it kept for longer than tombstones are kept would bring back what was deleted.
+Invariants:
+- Suspicion alone removes no node, unless the injected bug `removal_on_suspicion` is enabled. A removal is decided by a
+  node that sees a live majority, and is persisted before it is announced.
+- Ring changes run one at a time. Two concurrent changes could remove both replicas that acknowledged a quorum write.
+- Nodes that gain ranges from a removal receive writes immediately, but serve reads only after all of them have streamed
+  those ranges. If one of them is down, the removal waits for it.
+- Requests from a removed node are rejected with its ring entry. It stops serving, wipes its data, rejoins in a new
+  epoch and streams its ranges. Keeping rows beyond the tombstone lifetime could resurrect deleted data.
 
-Gossip is no consensus. Two members that remove each other before others have heard of either leave a ring of which there are two views, and
-neither removal ends. Stores that must rule this out decide changes of their ring by a consensus log.
+Limitation: gossip is not consensus. If two nodes remove each other before either removal has spread, two views of the
+ring remain and neither removal completes. Ruling this out requires deciding ring changes through a consensus log.
 """
 
 from __future__ import annotations
@@ -24,32 +26,33 @@ from cluster.core.ringstore.ring import Member, Standing
 from cluster.core.ringstore.streaming import Streams
 from cluster.core.types import MS, Micros, NodeId
 
-# Those who are cut off from many convict them one after the other: who decides at the first sees a majority that is gone already.
+# Delay before deciding a removal. A partitioned node convicts its peers one by one, and would still see a majority if
+# it decided at the first conviction.
 DECIDE_US: Micros = 150 * MS
 
-# Until every coordinator that lives writes to the survivors as well.
+# Time allowed for a ring change to reach every live coordinator.
 SETTLE_US: Micros = 300 * MS
-RING = "ring"
-GONE = "gone"
-GOT = "got"
+# Gossip keys.
+RING = "ring"  # the author's own ring entry
+GONE = "gone"  # "gone/<node>": that node is being removed or has left
+GOT = "got"  # "got/<node>": the author has streamed the ranges that it gains from that removal
 _CHANGING_STANDINGS = (Standing.JOINING, Standing.FILLED, Standing.REMOVING)
 
 
 class Topology:
-    """`forget()` is called when everything that this node had is wiped."""
+    """Drives this node's part in ring changes. It calls `forget` when the node wipes its data to rejoin."""
 
     def __init__(self, state: NodeState, streams: Streams, forget: Callable[[], None]) -> None:
         self._state = state
         self._streams = streams
         self._forget = forget
-        self._nodes_with_gain: dict[
-            tuple[NodeId, int], set[NodeId]
-        ] = {}  # (removed node, epoch) -> who has fetched what it gains
+        # (removed node, epoch) -> the nodes that have streamed the ranges that they gain from the removal
+        self._streamed_by: dict[tuple[NodeId, int], set[NodeId]] = {}
         self._removals_seen: set[tuple[NodeId, int]] = set()
 
     @property
     def serves(self) -> bool:
-        """A node that was removed, or is not filled yet, coordinates nothing."""
+        """Whether this node coordinates requests. It does not after its removal, or while it is joining."""
         return self._own_member.standing in (Standing.FILLED, Standing.NORMAL, Standing.LEAVING)
 
     @property
@@ -57,32 +60,33 @@ class Topology:
         return self._state.placement.ring[self._state.node]
 
     def begin(self) -> None:
-        """Once, at the node's start: what was going on when it ended goes on."""
+        """Resume the ring changes that were in progress before a restart. Call once, at startup."""
         state = self._state
         for node, member in state.placement.ring.items():
             if node != state.node and member.standing in (Standing.REMOVING, Standing.LEFT):
-                state.effects.append(Publish(f"{GONE}/{node}", _without_place(member)))
+                state.effects.append(Publish(f"{GONE}/{node}", _without_tokens(member)))
         if self._own_member.standing is Standing.JOINING:
             self._announce_joining(self._own_member)
         elif self._own_member.standing is Standing.FILLED:
-            self._count(self._own_member)
+            self._announce_filled(self._own_member)
         self.changed()
 
     # ---- removal ------------------------------------------------------------------------------------------------
 
     def suspected(self, dead: set[NodeId]) -> None:
-        """A removal that goes on does not wait for them. The mistake: whom the detector convicts is removed."""
-        for node, epoch in tuple(self._nodes_with_gain):
+        """Recheck removals that waited for newly suspected nodes. With `removal_on_suspicion`, remove those nodes."""
+        for node, epoch in tuple(self._streamed_by):
             self._end_removal_if_complete(node, epoch)
         if self._state.policy.removal_on_suspicion:
-            self._decide_later(dead)
+            self._schedule_removal_decision(dead)
 
-    def _decide_later(self, dead: set[NodeId]) -> None:
+    def _schedule_removal_decision(self, dead: set[NodeId]) -> None:
         self._state.call_later(DECIDE_US, self._decide_removal, dead, self._state.now + DECIDE_US)
 
     def _decide_removal(self, dead: set[NodeId], due_us: Micros) -> None:
-        """The lowest member that lives does it, if a majority of the ring lives as far as it can see (Law 1). One that stood still itself
-        looks again first.
+        """Remove one suspected node if this is the first live member and it sees a live majority.
+
+        Postpone the decision during another ring change, or if the timer fired late because this node was paused.
         """
         state = self._state
         ring = state.placement.ring
@@ -90,32 +94,32 @@ class Topology:
         if not gone:
             return
         if state.now > due_us + DECIDE_US or any(member.standing in _CHANGING_STANDINGS for member in ring.values()):
-            self._decide_later(dead)
+            self._schedule_removal_decision(dead)
             return
         members = [node for node, member in ring.items() if member.standing is not Standing.LEFT]
-        living = [node for node in members if state.alive(node) and ring[node].standing is Standing.NORMAL]
-        majority = 2 * len(living) > len(members) or state.policy.removal_without_majority
-        if majority and living[:1] == [state.node]:
+        live = [node for node in members if state.alive(node) and ring[node].standing is Standing.NORMAL]
+        majority = 2 * len(live) > len(members) or state.policy.removal_without_majority
+        if majority and live[:1] == [state.node]:
             self.remove(gone[0])
-            self._decide_later(dead)
+            self._schedule_removal_decision(dead)
 
     def remove(self, node: NodeId) -> None:
-        """Law 1."""
+        """Persist the decision to remove `node`, then announce it."""
         state = self._state
         gone = msgspec.structs.replace(state.placement.ring[node], standing=Standing.REMOVING)
         state.trace("removing", of=node, epoch=gone.epoch)
         state.persist(lambda: self._publish_removal(node, gone), removed=((node, gone.epoch),), ring=((node, gone),))
 
     def _publish_removal(self, node: NodeId, gone: Member) -> None:
-        self._state.effects.append(Publish(f"{GONE}/{node}", _without_place(gone)))
+        self._state.effects.append(Publish(f"{GONE}/{node}", _without_tokens(gone)))
         self._state.update_ring(((node, gone),))
         self.changed()
 
     def changed(self) -> None:
-        """The ring is another one: something may have to be fetched, or this node may be out."""
+        """React to a ring change: stream the ranges gained from a removal, or rejoin if this node has left."""
         for node, member in self._state.placement.ring.items():
             if node == self._state.node and member.standing is Standing.LEFT:
-                self._come_back(member)
+                self._rejoin(member)
             elif (
                 member.standing is Standing.REMOVING
                 and node != self._state.node
@@ -125,7 +129,7 @@ class Topology:
                 self._state.call_later(SETTLE_US, self._fetch_gained_ranges, node, member.epoch)
 
     def _fetch_gained_ranges(self, node: NodeId, epoch: int) -> None:
-        """Law 2."""
+        """Stream the ranges that this node gains from the removal of `node`, then announce completion."""
         state = self._state
         gained = [number for number in state.placement.ranges if state.node in state.placement.replicas(number).pending]
         waiting = {*gained}
@@ -142,43 +146,43 @@ class Topology:
             fetched(-1)
 
     def record_gain_fetched(self, author: NodeId, node: NodeId, epoch: int) -> None:
-        """Law 2."""
-        self._nodes_with_gain.setdefault((node, epoch), set()).add(author)
+        """Record that `author` has streamed its gained ranges, and complete the removal if it was the last."""
+        self._streamed_by.setdefault((node, epoch), set()).add(author)
         self._end_removal_if_complete(node, epoch)
 
     def _end_removal_if_complete(self, node: NodeId, epoch: int) -> None:
-        """When all that live and all that gain have it, the first of the living ends the removal."""
+        """On the first live member, mark `node` as LEFT once all live and all gaining members have streamed."""
         state = self._state
         ring = state.placement.ring
-        have = self._nodes_with_gain[node, epoch]
-        count = [one for one, member in ring.items() if member.standing in (Standing.FILLED, Standing.NORMAL)]
-        living = [one for one in count if state.alive(one)]
+        streamed = self._streamed_by[node, epoch]
+        active = [one for one, member in ring.items() if member.standing in (Standing.FILLED, Standing.NORMAL)]
+        live = [one for one in active if state.alive(one)]
         pending = [one for number in state.placement.ranges for one in state.placement.replicas(number).pending]
-        gain = [one for one in pending if one in count]
-        goes_on = ring[node].standing is Standing.REMOVING and ring[node].epoch == epoch
-        if goes_on and living[:1] == [state.node] and have.issuperset((*living, *gain)):
+        gaining = [one for one in pending if one in active]
+        in_progress = ring[node].standing is Standing.REMOVING and ring[node].epoch == epoch
+        if in_progress and live[:1] == [state.node] and streamed.issuperset((*live, *gaining)):
             left = msgspec.structs.replace(ring[node], standing=Standing.LEFT)
             state.trace("left", of=node, epoch=epoch)
             self._publish_removal(node, left)
 
-    # ---- one that was removed -----------------------------------------------------------------------------------
+    # ---- rejoining ----------------------------------------------------------------------------------------------
 
     def refuses(self, sender: NodeId, id: int) -> Refused | None:
-        """Law 3."""
+        """Return the rejection for request `id` if `sender` was removed, otherwise None."""
         member = self._state.placement.ring.get(sender)
         if member is None or member.standing not in (Standing.REMOVING, Standing.LEFT):
             return None
         return Refused(id, member)
 
     def refused(self, member: Member) -> None:
-        """Somebody says that this node is out. News of a former life is none."""
+        """Adopt the removal of this node that a peer's rejection reports, unless it is from another epoch."""
         if member.epoch == self._own_member.epoch and member.standing > self._own_member.standing:
             self._state.update_ring(((self._state.node, member),))
             self._state.trace("removed", epoch=member.epoch)
             self.changed()
 
-    def _come_back(self, left: Member) -> None:
-        """Law 3: empty, under the next epoch. In this order on disk, or a crash in between would leave a member with its old rows."""
+    def _rejoin(self, left: Member) -> None:
+        """Wipe the data and rejoin in the next epoch. The wipe is persisted first, so a crash cannot keep old rows."""
         state = self._state
         joining = msgspec.structs.replace(left, epoch=left.epoch + 1, standing=Standing.JOINING)
         state.trace("wiped", rows=len(state.rows))
@@ -190,10 +194,10 @@ class Topology:
     def _announce_joining(self, joining: Member) -> None:
         state = self._state
         state.effects.append(Publish(RING, joining))
-        state.call_later(SETTLE_US, self._fill, joining)
+        state.call_later(SETTLE_US, self._stream_pending_ranges, joining)
 
-    def _fill(self, joining: Member) -> None:
-        """Once more, if the ring has changed meanwhile: this node may gain other ranges."""
+    def _stream_pending_ranges(self, joining: Member) -> None:
+        """Stream this node's pending ranges. Repeat if the ring changed meanwhile, because it may have gained more."""
         state = self._state
         ring = state.placement.ring
         if self._own_member != joining:
@@ -205,24 +209,24 @@ class Topology:
         def fetched(number: int) -> None:
             waiting.discard(number)
             if not waiting and state.placement.ring != ring:
-                state.call_later(SETTLE_US, self._fill, joining)
+                state.call_later(SETTLE_US, self._stream_pending_ranges, joining)
             elif not waiting:
                 filled = msgspec.structs.replace(joining, standing=Standing.FILLED)
                 state.update_ring(((state.node, filled),))
-                state.persist(lambda: self._count(filled))
+                state.persist(lambda: self._announce_filled(filled))
 
         for number in sorted(waiting):
             self._streams.fetch(number, lambda number=number: fetched(number))  # type: ignore[misc]
 
-    def _count(self, filled: Member) -> None:
-        """From now on it is read."""
+    def _announce_filled(self, filled: Member) -> None:
+        """Announce that this node has streamed its ranges and serves reads."""
         state = self._state
         state.effects.append(Publish(RING, filled))
         state.trace("joined", epoch=filled.epoch, rows=len(state.rows))
         state.call_later(SETTLE_US, self._become_normal, filled)
 
     def _become_normal(self, filled: Member) -> None:
-        """Everybody reads here: whose place it took need not be written to."""
+        """Complete the join. All coordinators read from this node, so displaced replicas no longer need writes."""
         state = self._state
         if self._own_member == filled:
             normal = msgspec.structs.replace(filled, standing=Standing.NORMAL)
@@ -230,6 +234,6 @@ class Topology:
             state.persist(lambda: state.effects.append(Publish(RING, normal)))
 
 
-def _without_place(member: Member) -> Member:
-    """Where a node is, and its tokens, are its own to say."""
+def _without_tokens(member: Member) -> Member:
+    """Return an entry with only the epoch and status. Only a node itself announces its location and tokens."""
     return Member(member.epoch, member.standing)

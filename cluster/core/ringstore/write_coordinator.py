@@ -1,9 +1,10 @@
-"""The course of a write through its coordinator.
+"""The coordinator's side of a write: sends it to the replicas and replies once the consistency level is met.
 
-Law 1: too few living natural replicas for the level: it fails, and nothing was sent.
-Law 2: whatever the level, every living replica is written to; the level only says when the client hears of it.
-Law 3: at the time-out its outcome is unknown, with the stamp under which it may be sent again.
-Law 4: who was dead or stayed silent gets a hint, and a hint is no acknowledgement.
+Invariants:
+- If too few replicas are alive for the consistency level, the write fails before anything is sent.
+- Every live replica receives the write. The consistency level only determines when the client gets its reply.
+- After a timeout the outcome is "unknown". The reply includes the timestamp with which to retry the write.
+- A hint is stored for each replica that is down or does not respond. Hints do not count as acknowledgements.
 """
 
 from __future__ import annotations
@@ -22,7 +23,13 @@ IN_FLIGHT_MAX = 4_096
 
 
 class PendingWrite(msgspec.Struct):
-    """One write under way. `heard`: who has it on disk, in order; `silent`: who was asked and has not said so."""
+    """A write in flight.
+
+    Attributes:
+        silent: The replicas that have not responded yet.
+        heard: The replicas that have acknowledged the write, in order.
+        answered: Whether the client has been sent a reply.
+    """
 
     token: int
     key: str
@@ -35,6 +42,8 @@ class PendingWrite(msgspec.Struct):
 
 
 class WriteCoordinator:
+    """Tracks the writes that this node coordinates."""
+
     def __init__(self, state: NodeState, hints: Hints) -> None:
         self._state = state
         self._hints = hints
@@ -43,22 +52,22 @@ class WriteCoordinator:
     def begin(self, token: int, write: Write) -> None:
         state = self._state
         replicas = state.placement.of(write.key)
-        living = Replicas(replicas.natural, tuple(node for node in replicas.pending if state.alive(node)))
-        wanted = need(write.level, living, state.own_dc, state.placement.dc_of, pending=True)
+        live = Replicas(replicas.natural, tuple(node for node in replicas.pending if state.alive(node)))
+        required = need(write.level, live, state.own_dc, state.placement.dc_of, pending=True)
         if len(self._pending_writes) >= IN_FLIGHT_MAX:
             state.answer(token, Reply("fail", "overloaded"))
             return
-        asked = [node for node in (*living.natural, *living.pending) if state.alive(node)]
-        if not wanted.met(map(state.placement.dc_of, asked)):
+        targets = [node for node in (*live.natural, *live.pending) if state.alive(node)]
+        if not required.met(map(state.placement.dc_of, targets)):
             state.answer(
-                token, Reply("fail", f"unavailable: {len(asked)} of {len(replicas.natural)} replicas are alive")
+                token, Reply("fail", f"unavailable: {len(targets)} of {len(replicas.natural)} replicas are alive")
             )
             return
         stamp = (0 if state.policy.coordinator_stamps else write.stamp) or state.stamps.next(state.wall)
         cells = {column: Cell(stamp, value, write.over.get(column, 0)) for column, value in write.values.items()}
         id = state.next_id()
-        self._pending_writes[id] = PendingWrite(token, write.key, cells, stamp, wanted, asked)
-        for node in asked:
+        self._pending_writes[id] = PendingWrite(token, write.key, cells, stamp, required, targets)
+        for node in targets:
             state.send(node, Mutate(id, write.key, cells))
         for node in replicas.natural:
             if not state.alive(node):
@@ -66,38 +75,43 @@ class WriteCoordinator:
         state.call_later(state.policy.write_timeout_us, self._on_timeout, id)
 
     def applied(self, sender: NodeId, id: int) -> bool:
-        """Whether it was one of these."""
-        writing = self._pending_writes.get(id)
-        if writing is None:
+        """Count an acknowledgement, and return whether it belongs to a pending write."""
+        pending_write = self._pending_writes.get(id)
+        if pending_write is None:
             return False
-        if sender in writing.silent:
-            writing.silent.remove(sender)
-            writing.heard.append(sender)
-        if not writing.answered and writing.need.met(map(self._state.placement.dc_of, writing.heard)):
-            self._answer_client(writing, Reply("ok", "", writing.stamp, nodes=tuple(writing.heard)))
-        if not writing.silent:
+        if sender in pending_write.silent:
+            pending_write.silent.remove(sender)
+            pending_write.heard.append(sender)
+        if not pending_write.answered and pending_write.need.met(map(self._state.placement.dc_of, pending_write.heard)):
+            self._reply_to_client(pending_write, Reply("ok", "", pending_write.stamp, nodes=tuple(pending_write.heard)))
+        if not pending_write.silent:
             del self._pending_writes[id]
         return True
 
     def refused(self, sender: NodeId, id: int) -> None:
-        """That is an answer, too: no hint is kept for who gave it."""
-        writing = self._pending_writes.get(id)
-        if writing is not None and sender in writing.silent:
-            writing.silent.remove(sender)
+        """Record a rejection. It counts as a response, so no hint is stored for that replica."""
+        pending_write = self._pending_writes.get(id)
+        if pending_write is not None and sender in pending_write.silent:
+            pending_write.silent.remove(sender)
 
     def _on_timeout(self, id: int) -> None:
-        writing = self._pending_writes.pop(id, None)
-        if writing is None:
+        pending_write = self._pending_writes.pop(id, None)
+        if pending_write is None:
             return
-        if not writing.answered:
-            self._answer_client(
-                writing,
-                Reply("unknown", "too few replicas answered in time", writing.stamp, nodes=tuple(writing.heard)),
+        if not pending_write.answered:
+            self._reply_to_client(
+                pending_write,
+                Reply(
+                    "unknown",
+                    "too few replicas answered in time",
+                    pending_write.stamp,
+                    nodes=tuple(pending_write.heard),
+                ),
             )
-        for node in writing.silent:
-            self._hints.keep(node, writing.key, writing.cells)
+        for node in pending_write.silent:
+            self._hints.keep(node, pending_write.key, pending_write.cells)
 
-    def _answer_client(self, writing: PendingWrite, reply: Reply) -> None:
-        writing.answered = True
-        self._state.answer(writing.token, reply)
-        self._state.trace("write", key=writing.key, outcome=reply.outcome, acks=list(reply.nodes))
+    def _reply_to_client(self, pending_write: PendingWrite, reply: Reply) -> None:
+        pending_write.answered = True
+        self._state.answer(pending_write.token, reply)
+        self._state.trace("write", key=pending_write.key, outcome=reply.outcome, acks=list(reply.nodes))

@@ -71,7 +71,7 @@ def test_a_restarted_node_begins_with_its_snapshot() -> None:
         lab.names,
         lab.voters,
         OFTEN,
-        lab.replicas[name].gossip._dice,
+        lab.replicas[name].gossip._rng,
         2,
         snapshot=snapshot,
         base=(snapshot.index, snapshot.term),

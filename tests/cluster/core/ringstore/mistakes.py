@@ -34,18 +34,18 @@ def serves_before_it_is_filled(patch: pytest.MonkeyPatch) -> None:
 
 def answers_before_pending_replicas_know(patch: pytest.MonkeyPatch) -> None:
     """What a read returns is held by a quorum of the old ring, and may be missing in one of the new."""
-    patch.setattr(ReadCoordinator, "_successors", lambda reads, read: [])
+    patch.setattr(ReadCoordinator, "_pending_replicas_to_repair", lambda reads, read: [])
 
 
 def forgets_whose_place_it_takes(patch: pytest.MonkeyPatch) -> None:
     """Who is back is a member like any other from the moment at which it may be read."""
-    count = Topology._count
+    count = Topology._announce_filled
 
     def at_once(self: Topology, filled: Member) -> None:
         count(self, filled)
         self._become_normal(filled)
 
-    patch.setattr(Topology, "_count", at_once)
+    patch.setattr(Topology, "_announce_filled", at_once)
 
 
 def answers_for_others(patch: pytest.MonkeyPatch) -> None:
@@ -70,7 +70,7 @@ def takes_writes_for_others(patch: pytest.MonkeyPatch) -> None:
 
 def comes_back_with_its_rows(patch: pytest.MonkeyPatch) -> None:
     """A removed member keeps what it had, and sends it to the owners."""
-    fill = Topology._fill
+    fill = Topology._stream_pending_ranges
 
     def come_back(self: Topology, left: Member) -> None:
         joining = msgspec.structs.replace(left, epoch=left.epoch + 1, standing=Standing.JOINING)
@@ -85,5 +85,5 @@ def comes_back_with_its_rows(patch: pytest.MonkeyPatch) -> None:
                 state.send(owner, Mutate(state.next_id(), key, dict(state.rows.get(key)), "repair"))
         fill(self, joining)
 
-    patch.setattr(Topology, "_come_back", come_back)
-    patch.setattr(Topology, "_fill", merge)
+    patch.setattr(Topology, "_rejoin", come_back)
+    patch.setattr(Topology, "_stream_pending_ranges", merge)

@@ -52,7 +52,7 @@ class Change:
     def deaf(self, *nodes: str) -> None:
         """They hear nothing more of the ring."""
         for node in nodes:
-            self.lab.processes[node].node._look_at_ring = lambda *_: None
+            self.lab.processes[node].node._sync_ring_from_gossip = lambda *_: None
 
     def write(self, through: str, value: str, without: tuple[str, ...] = ()) -> Reply:
         return self._ask(through, Write(self.key, {"v": value}, "QUORUM"), without)
