@@ -1,4 +1,4 @@
-"""A node's clock under skew and drift, and its sense for its own freezes."""
+"""The node clock under skew and drift, and pause detection."""
 
 from __future__ import annotations
 
@@ -11,19 +11,19 @@ from cluster.core.types import MS, SECOND
 T0 = 1_000 * SECOND
 
 
-def test_without_faults_it_is_the_true_clock() -> None:
+def test_clock_without_faults_matches_true_time() -> None:
     clock = NodeClock(T0)
     assert clock.now(T0 + 5) == T0 + 5
     assert clock.offset_us(T0 + 5) == 0
 
 
-def test_a_skew_steps_it_ahead() -> None:
+def test_skew_steps_the_clock_forward() -> None:
     clock = NodeClock(T0)
     clock.set_fault(500 * MS, 1.0, T0)
     assert clock.offset_us(T0) == 500 * MS
 
 
-def test_a_skew_taken_away_leaves_the_timers_running() -> None:
+def test_removing_skew_keeps_timers_running() -> None:
     clock = NodeClock(T0)
     clock.set_fault(3_600 * SECOND, 1.0, T0)
     ahead = clock.now(T0)
@@ -42,14 +42,14 @@ def test_a_deadline_from_before_a_step_back_is_kept() -> None:
     assert clock.until(deadline, T0 + 100 * MS) == 0
 
 
-def test_a_step_forward_is_time_that_has_passed() -> None:
+def test_forward_step_advances_protocol_time() -> None:
     clock = NodeClock(T0)
     deadline = clock.now(T0) + 100 * MS
     clock.set_fault(200 * MS, 1.0, T0)
     assert clock.until(deadline, T0) == 0
 
 
-def test_a_drifting_clock_runs_fast_and_keeps_what_it_gained() -> None:
+def test_drift_accumulates_and_the_offset_remains() -> None:
     clock = NodeClock(T0)
     clock.set_fault(0, 1.5, T0)
     assert clock.now(T0 + 2 * SECOND) == T0 + 3 * SECOND
@@ -58,7 +58,7 @@ def test_a_drifting_clock_runs_fast_and_keeps_what_it_gained() -> None:
     assert clock.offset_us(T0 + 9 * SECOND) == 1 * SECOND
 
 
-def test_a_nonsensical_drift_is_bounded() -> None:
+def test_extreme_drift_is_clamped() -> None:
     clock = NodeClock(T0)
     clock.set_fault(0, -3.0, T0)
     assert clock.now(T0 + SECOND) >= T0
@@ -73,7 +73,7 @@ def test_a_nonsensical_drift_is_bounded() -> None:
         max_size=20,
     )
 )
-def test_protocol_time_never_falls_nor_stands_still(steps: list[tuple[int, int, float]]) -> None:
+def test_protocol_time_never_decreases_or_stops(steps: list[tuple[int, int, float]]) -> None:
     clock, true, last = NodeClock(T0), T0, T0
     for wait, skew, drift in steps:
         true += wait
@@ -81,12 +81,12 @@ def test_protocol_time_never_falls_nor_stands_still(steps: list[tuple[int, int, 
         clock.set_fault(skew, drift, true)
         last = clock.now(true)
         deadline = last + 77 * MS
-        # Whatever was stepped, a timer waits for its span at the present speed and no longer.
+        # After any steps, a timer waits only for its duration at the current rate.
         assert clock.until(deadline, true) <= 77 * MS / drift + 2
         assert clock.now(true + clock.until(deadline, true)) >= deadline
 
 
-def test_a_long_gap_is_a_freeze_and_a_busy_machine_is_not() -> None:
+def test_long_gap_is_a_pause_but_scheduling_delay_is_not() -> None:
     watch = FreezeWatch(100 * MS, T0)
     assert watch.turn(T0 + watch.interval_us + 60 * MS) == 0
     last = T0 + watch.interval_us + 60 * MS

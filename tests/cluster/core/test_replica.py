@@ -1,4 +1,4 @@
-"""A node's whole stack, several of them around an in-memory network: what clients hear, and what is reported."""
+"""Complete replicas on an in-memory network: client replies and reported events."""
 
 from __future__ import annotations
 
@@ -48,10 +48,10 @@ class Lab:
         self.hard: dict[NodeId, HardState] = {}
         self.entries: dict[NodeId, list[Entry]] = {name: [] for name in self.names}
         self.answers: dict[int, Reply] = {}
-        self.streams: dict[int, list[Reply]] = {}  # what a watch was told before its last answer
+        self.streams: dict[int, list[Reply]] = {}  # each watch's replies before the final one
         self.reports: dict[NodeId, list[ReplicaEvent]] = {name: [] for name in self.names}
         self.hold: set[NodeId] = set()
-        self.cut: set[NodeId] = set()  # nodes whom nobody reaches
+        self.cut: set[NodeId] = set()  # isolated nodes
         self.queue: deque[tuple[NodeId, NodeId, RaftMessage | GossipMessage, bool]] = deque()
         self.token = 0
         for name in self.names:
@@ -151,14 +151,14 @@ def test_writes_and_reads_through_the_leader(lab: Lab) -> None:
     assert lab.asked(leader, Get("x")).value is None
 
 
-def test_a_follower_refuses_definitely_and_names_the_leader(lab: Lab) -> None:
+def test_follower_rejects_request_and_names_the_leader(lab: Lab) -> None:
     node = follower(lab)
     for operation in (Put("x", "1"), Get("x"), Scan("")):
         reply = lab.asked(node, operation)
         assert (reply.outcome, reply.error, reply.leader) == ("fail", "not leader", lab.leader)
 
 
-def test_a_serializable_read_is_answered_by_anyone_at_once(lab: Lab) -> None:
+def test_any_replica_serves_a_serializable_read_immediately(lab: Lab) -> None:
     lab.asked(lab.leader, Put("x", "1"))
     node = follower(lab)
     assert lab.asked(node, Get("x", "serializable")) == Reply("ok")  # it does not know of the commit yet
@@ -178,13 +178,13 @@ def test_a_batch_becomes_one_write_and_one_round(lab: Lab) -> None:
     assert all(lab.answers[request.token].outcome == "ok" for request in (*writes, *reads))
 
 
-def test_a_write_that_cannot_be_stored_is_refused_before_it_is_proposed(lab: Lab) -> None:
+def test_invalid_write_is_rejected_before_proposal(lab: Lab) -> None:
     last = lab.replicas[lab.leader].raft.last_index  # type: ignore[union-attr]
     assert lab.asked(lab.leader, Put("k" * (KEY_BYTES_MAX + 1), "v")).outcome == "fail"
     assert lab.replicas[lab.leader].raft.last_index == last  # type: ignore[union-attr]
 
 
-def test_more_proposals_than_the_bound_are_refused_as_overload(lab: Lab) -> None:
+def test_proposals_beyond_the_limit_are_rejected_as_overloaded(lab: Lab) -> None:
     leader = lab.leader
     lab.cut = {leader}
     writes = tuple(FromClient(token, Put("k", "v")) for token in range(1, PENDING_PROPOSALS_MAX + 3))
@@ -197,7 +197,7 @@ def test_more_proposals_than_the_bound_are_refused_as_overload(lab: Lab) -> None
     assert lab.replicas[leader].proposals_waiting == PENDING_PROPOSALS_MAX
 
 
-def test_when_leadership_is_lost_writes_are_unknown_and_reads_have_failed(lab: Lab) -> None:
+def test_lost_leadership_makes_writes_unknown_and_fails_reads(lab: Lab) -> None:
     leader = lab.leader
     lab.cut = {leader}
     write, read = lab.ask(leader, Put("x", "lost")), lab.ask(leader, Get("x"))
@@ -212,7 +212,7 @@ def test_when_leadership_is_lost_writes_are_unknown_and_reads_have_failed(lab: L
     assert lab.asked(lab.leader, Get("x")).value is None
 
 
-def test_what_the_next_leader_commits_in_the_place_of_a_write_is_no_answer_to_it(lab: Lab) -> None:
+def test_overwritten_proposal_does_not_get_the_reply_of_the_new_entry(lab: Lab) -> None:
     leader = lab.leader
     raft = lab.replicas[leader].raft
     assert raft is not None
@@ -222,7 +222,7 @@ def test_what_the_next_leader_commits_in_the_place_of_a_write_is_no_answer_to_it
     assert token not in lab.answers
     other = next(name for name in lab.names if name != leader)
     theirs = Entry(term + 1, int(EntryKind.COMMAND), encode_write(Put("k", "theirs")))
-    # Deposed, overwritten and told of the commit, all by one message.
+    # A single message deposes the leader, overwrites its entry and advances its commit index.
     lab.handle(leader, FromPeer(other, Append(term + 1, index - 1, term, (theirs,), index, 1)))
     assert raft.commit == index
     assert lab.answers[token].outcome == "unknown"
@@ -267,24 +267,24 @@ def test_a_leader_reports_its_commits_and_followers_do_not(lab: Lab) -> None:
 
 
 @pytest.mark.parametrize(("election_us", "elected"), [(150 * MS, True), (10 * SECOND, False)])
-def test_another_policy_holds_from_the_next_timers_on(lab: Lab, election_us: int, elected: bool) -> None:
+def test_new_policy_applies_to_later_timers(lab: Lab, election_us: int, elected: bool) -> None:
     for name in lab.voters:
         lab.replicas[name].retune(RaftPolicy(election_min_us=election_us, election_max_us=2 * election_us))
-    lab.run(200 * MS)  # heartbeats set every timer anew
+    lab.run(200 * MS)  # heartbeats reset every timer
     old = lab.leader
     lab.cut = {old}
     lab.run(2 * SECOND)
     assert any(lab.replicas[name].role is Role.LEADER for name in lab.voters if name != old) == elected
 
 
-def test_an_order_hands_leadership_over(lab: Lab) -> None:
+def test_transfer_order_moves_leadership(lab: Lab) -> None:
     target = follower(lab)
     lab.handle(lab.leader, Order("transfer", target))
     lab.deliver()
     assert lab.leader == target
 
 
-def test_a_rumour_reaches_everyone_and_says_who_told_it(lab: Lab) -> None:
+def test_rumour_reaches_all_nodes_and_records_its_sender(lab: Lab) -> None:
     lab.handle("n1", Order("rumour", "the bridge is out"))
     lab.run(1 * SECOND)
     for name in lab.names:
@@ -293,7 +293,7 @@ def test_a_rumour_reaches_everyone_and_says_who_told_it(lab: Lab) -> None:
         assert (heard.origin, heard.text) == ("n1", "the bridge is out")
 
 
-def test_a_node_without_a_vote_refuses_and_points_to_the_leader() -> None:
+def test_non_voter_rejects_request_and_names_the_leader() -> None:
     lab = Lab(5, 3)
     lab.run(2 * SECOND)
     assert lab.replicas["n5"].role is Role.OBSERVER
@@ -306,7 +306,7 @@ def test_a_node_without_a_vote_refuses_and_points_to_the_leader() -> None:
     assert lab.asked("n5", Get("x")).leader == new != old
 
 
-def test_silence_convicts_and_return_clears(lab: Lab) -> None:
+def test_silence_convicts_and_a_heartbeat_clears(lab: Lab) -> None:
     lab.cut = {"n3"}
     lab.run(3 * SECOND)
     verdicts = [event for event in lab.said("n1", VerdictChanged) if event.subject == "n3"]  # type: ignore[union-attr]
@@ -317,7 +317,7 @@ def test_silence_convicts_and_return_clears(lab: Lab) -> None:
     assert [verdict.convicted for verdict in verdicts] == [True, False]  # type: ignore[union-attr]
 
 
-def test_a_frozen_follower_neither_campaigns_nor_convicts_for_its_own_absence(lab: Lab) -> None:
+def test_paused_follower_neither_campaigns_nor_convicts_on_resume(lab: Lab) -> None:
     node = follower(lab)
     lab.now += 2 * SECOND
     before = len(lab.reports[node])
@@ -327,7 +327,7 @@ def test_a_frozen_follower_neither_campaigns_nor_convicts_for_its_own_absence(la
     assert not kinds & {RoleChanged, VerdictChanged}
 
 
-def test_apply_before_commit_tells_a_client_of_what_is_lost() -> None:
+def test_apply_before_commit_acknowledges_a_lost_write() -> None:
     lab = Lab(3, 3, Policy(raft=RaftPolicy(apply_before_commit=True)))
     lab.run(1 * SECOND)
     leader = lab.leader
@@ -341,7 +341,7 @@ def test_apply_before_commit_tells_a_client_of_what_is_lost() -> None:
     assert lab.asked(new, Get("x")).value is None
 
 
-def test_a_replica_that_applied_too_early_never_calls_a_skipped_write_done() -> None:
+def test_skipped_write_is_never_acknowledged_after_early_apply() -> None:
     lab = Lab(3, 3, Policy(raft=RaftPolicy(apply_before_commit=True)))
     lab.run(1 * SECOND)
     leader = lab.leader
@@ -354,13 +354,13 @@ def test_a_replica_that_applied_too_early_never_calls_a_skipped_write_done() -> 
     lab.handle(lab.leader, Order("transfer", leader))
     lab.deliver()
     assert lab.leader == leader
-    # Its store went on to index 6 on what was cut off; the log is shorter now, and these take the same places.
+    # The store applied truncated entries up to index 6. The log is shorter, so these writes reuse those indexes.
     tokens = [lab.ask(leader, Put("kept", str(number))) for number in range(6)]
     lab.deliver()
     assert {lab.answers[token].outcome for token in tokens} == {"unknown", "ok"}
 
 
-def test_a_read_waits_until_what_it_must_see_is_applied() -> None:
+def test_read_waits_until_its_read_index_is_applied() -> None:
     lab = Lab(1, 1)
     lab.entries["n1"] = [Entry(1, 1, encode_write(Put("x", str(number)))) for number in range(2 * APPLY_MAX + 5)]
     lab.hard["n1"] = HardState(1, "n1")

@@ -1,4 +1,4 @@
-"""Leases, sessions, watches and transactions through whole replicas: what survives an election, and whose clock counts."""
+"""Leases, sessions, watches and transactions on complete replicas, including across elections."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ def opened(lab: Lab) -> int:
 
 
 def depose(lab: Lab) -> NodeId:
-    """Another leader; the old one stays cut off."""
+    """Isolate the leader and elect another."""
     old = lab.leader
     lab.cut = {old}
     lab.run(1 * SECOND)
@@ -92,7 +92,7 @@ def test_keys_and_values_are_bounded_in_bytes(lab: Lab, operation: Put | Get | C
 # ---- leases
 
 
-def test_a_lease_lasts_its_time_and_not_much_longer(lab: Lab) -> None:
+def test_lease_expires_shortly_after_its_ttl(lab: Lab) -> None:
     lease = granted(lab, 2 * SECOND)
     lab.asked(lab.leader, Put("here", "n1", lease))
     lab.run(1_900 * MS)
@@ -104,7 +104,7 @@ def test_a_lease_lasts_its_time_and_not_much_longer(lab: Lab) -> None:
     assert len({lab.replicas[name].store.digest for name in lab.names}) == 1
 
 
-def test_a_lease_expires_while_readers_never_let_the_leader_rest(lab: Lab) -> None:
+def test_lease_expires_under_continuous_reads(lab: Lab) -> None:
     lease = granted(lab, 200 * MS)
     lab.asked(lab.leader, Put("here", "n1", lease))
     for _ in range(40):  # each read is confirmed by a round of messages, so that no heartbeat is ever due
@@ -113,7 +113,7 @@ def test_a_lease_expires_while_readers_never_let_the_leader_rest(lab: Lab) -> No
     assert reply.value is None
 
 
-def test_a_lease_that_is_kept_alive_stays(lab: Lab) -> None:
+def test_renewed_lease_does_not_expire(lab: Lab) -> None:
     lease = granted(lab, 1 * SECOND)
     for _ in range(5):
         lab.run(800 * MS)
@@ -123,7 +123,7 @@ def test_a_lease_that_is_kept_alive_stays(lab: Lab) -> None:
     assert body.left_us == 1 * SECOND
 
 
-def test_nothing_is_proposed_for_time_as_long_as_nothing_is_due(lab: Lab) -> None:
+def test_no_timestamp_is_proposed_while_nothing_is_due(lab: Lab) -> None:
     granted(lab, 100 * SECOND)
     raft = lab.replicas[lab.leader].raft
     assert raft is not None
@@ -145,7 +145,7 @@ def test_an_election_never_shortens_a_lease(lab: Lab) -> None:
 # ---- sessions
 
 
-def test_a_write_asked_again_at_the_next_leader_is_done_once(lab: Lab) -> None:
+def test_write_retried_on_the_next_leader_is_applied_once(lab: Lab) -> None:
     session = opened(lab)
     lab.asked(lab.leader, Put("k", "1"))
     write = InSession(session, 1, 1, Cas("k", "1", "2"))
@@ -162,7 +162,7 @@ def depose_back(lab: Lab) -> NodeId:
     return lab.leader
 
 
-def test_a_session_ends_on_the_leaders_clock_alike_everywhere(lab: Lab) -> None:
+def test_session_expires_on_all_replicas_by_the_leader_clock(lab: Lab) -> None:
     session = opened(lab)
     lab.run(SESSION_TTL_US + 1 * SECOND)
     reply = lab.asked(lab.leader, InSession(session, 1, 1, Put("k", "v")))
@@ -175,7 +175,7 @@ def test_a_session_ends_on_the_leaders_clock_alike_everywhere(lab: Lab) -> None:
 
 
 @pytest.mark.parametrize("at", ["leader", "follower"])
-def test_a_watch_sees_what_is_committed_and_nothing_else(lab: Lab, at: str) -> None:
+def test_watch_sees_only_committed_changes(lab: Lab, at: str) -> None:
     node = lab.leader if at == "leader" else next(name for name in lab.voters if name != lab.leader)
     watch = lab.ask(node, Watch("k", None))
     lab.asked(lab.leader, Put("k", "1"))
@@ -193,7 +193,7 @@ def test_a_watch_sees_what_is_committed_and_nothing_else(lab: Lab, at: str) -> N
     assert len(seen(lab, watch)) == 3
 
 
-def test_a_watch_ends_when_its_client_says_so(lab: Lab) -> None:
+def test_unwatch_ends_the_watch(lab: Lab) -> None:
     watch = lab.ask(lab.leader, Watch("", None))
     lab.asked(lab.leader, Put("k", "1"))
     for order in (Acknowledge(0), Unwatch(0)):
@@ -203,7 +203,7 @@ def test_a_watch_ends_when_its_client_says_so(lab: Lab) -> None:
     assert [each.value for each in seen(lab, watch)] == ["1"]
 
 
-def test_a_watch_of_a_lease_sees_the_keys_go(lab: Lab) -> None:
+def test_watch_sees_keys_deleted_by_lease_expiry(lab: Lab) -> None:
     lease = granted(lab, 1 * SECOND)
     watch = lab.ask(lab.leader, Watch("here", None))
     lab.asked(lab.leader, Put("here", "n1", lease))
@@ -223,7 +223,7 @@ def test_a_range_reads_the_past_linearizably_or_from_any_replica(lab: Lab) -> No
         assert body == Page((KeyValue("a", "1", 1, 1, 1),), False, 1)
 
 
-def test_what_is_unfit_is_refused_before_it_is_proposed(lab: Lab) -> None:
+def test_invalid_operation_is_rejected_before_proposal(lab: Lab) -> None:
     raft = lab.replicas[lab.leader].raft
     assert raft is not None
     before = raft.last_index

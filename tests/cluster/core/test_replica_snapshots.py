@@ -1,4 +1,4 @@
-"""A node's whole stack with snapshots: the store goes with the log, and comes back with it."""
+"""Complete replicas with snapshots: compaction, installation and restart."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class Disks(Lab):
 
 
 def written(count: int) -> Disks:
-    """A cluster in which one follower missed `count` writes."""
+    """Build a cluster in which one follower missed `count` writes."""
     lab = Disks()
     lab.run(1 * SECOND)
     lab.cut = {follower(lab)}
@@ -52,7 +52,7 @@ def test_a_log_is_compacted_as_it_grows_and_the_trailing_entries_stay() -> None:
     assert lab.asked(lab.leader, Get("k0")).value == "63"
 
 
-def test_a_follower_far_behind_gets_the_store_and_agrees_in_every_digest() -> None:
+def test_lagging_follower_installs_snapshot_and_digests_match() -> None:
     lab = written(70)
     (behind,) = lab.cut
     lab.cut = set()
@@ -81,7 +81,7 @@ def test_a_restarted_node_begins_with_its_snapshot() -> None:
     assert before.applied > snapshot.index >= 20
 
 
-def test_a_snapshot_waits_until_the_log_weighs_as_much_as_the_last_one() -> None:
+def test_snapshot_waits_until_the_log_is_as_large_as_the_last_snapshot() -> None:
     snapshot = Snapshot(10, 1, Membership(), bytes(1_000))
     light, heavy = Compaction(5, snapshot), Compaction(5, snapshot)
     light.applied([Entry(1, 1, bytes(10))] * 80, 90)

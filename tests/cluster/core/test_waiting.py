@@ -1,4 +1,4 @@
-"""Who hears which reply, however runs of proposals and what is applied overlap."""
+"""Matching replies to waiting clients, for any overlap of proposed and applied batches."""
 
 from __future__ import annotations
 
@@ -13,27 +13,27 @@ def reply(index: int) -> Reply:
     return Reply("ok", None, index)
 
 
-def test_a_run_that_is_applied_whole_is_answered_in_order() -> None:
+def test_fully_applied_batch_gets_replies_in_order() -> None:
     proposals = Proposals()
     proposals.add(4, (70, 71))
     assert list(proposals.settle(4, [reply(4), reply(5)])) == [(70, reply(4)), (71, reply(5))]
     assert len(proposals) == 0
 
 
-def test_entries_that_nobody_waits_for_are_nobodys() -> None:
+def test_entries_without_waiting_clients_are_ignored() -> None:
     proposals = Proposals()
     proposals.add(4, (70,))
     assert list(proposals.settle(2, [reply(2), reply(3)])) == []
     assert len(proposals) == 1
 
 
-def test_what_was_applied_over_is_skipped() -> None:
+def test_overwritten_proposal_is_reported_as_skipped() -> None:
     proposals = Proposals()
     proposals.add(4, (70, 71))
     assert list(proposals.settle(5, [reply(5)])) == [(70, SKIPPED), (71, reply(5))]
 
 
-def test_the_end_of_a_reign_is_heard_by_all_who_wait() -> None:
+def test_lost_leadership_returns_all_waiting_clients() -> None:
     proposals = Proposals()
     proposals.add(4, (70, 71))
     proposals.add(9, (72,))
@@ -42,7 +42,7 @@ def test_the_end_of_a_reign_is_heard_by_all_who_wait() -> None:
 
 
 @given(runs=st.lists(st.integers(1, 5), max_size=6), cuts=st.lists(st.integers(1, 7), min_size=12, max_size=12))
-def test_however_it_is_cut_each_token_hears_the_reply_of_its_entry(runs: list[int], cuts: list[int]) -> None:
+def test_each_token_gets_the_reply_of_its_entry_for_any_batching(runs: list[int], cuts: list[int]) -> None:
     proposals, first = Proposals(), 1
     for run in runs:
         proposals.add(first, tuple(100 + index for index in range(first, first + run)))

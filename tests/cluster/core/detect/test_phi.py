@@ -79,7 +79,7 @@ def test_a_score_is_the_first_that_reaches_its_threshold(form: str, threshold: f
     pause_us=st.integers(0, 3 * S),
     timeout_us=st.integers(1, 10 * S),
 )
-def test_the_shown_tenths_reach_the_threshold_when_the_verdict_does(
+def test_displayed_phi_reaches_the_threshold_at_conviction(
     form: str, mean_us: int, std_us: int, pause_us: int, timeout_us: int
 ) -> None:
     window = (mean_us, std_us, pause_us, timeout_us)

@@ -1,4 +1,4 @@
-"""Convictions and clearings in virtual time."""
+"""Convictions and recoveries in virtual time."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def test_silence_convicts_at_the_deadline_and_not_before() -> None:
     assert detector.check(due + 1) == [], "said once"
 
 
-def test_all_forms_run_in_shadow_and_convict_in_their_order() -> None:
+def test_all_algorithms_run_in_shadow_and_convict_in_order() -> None:
     detector, now = beating()
     told = run_until(detector, now, now + 10 * SECOND)
     times = {event.detector: at - now for at, event in told}
@@ -66,15 +66,15 @@ def test_all_forms_run_in_shadow_and_convict_in_their_order() -> None:
 
 
 @pytest.mark.parametrize("decider", DETECTORS)
-def test_the_policy_chooses_who_decides(decider: str) -> None:
+def test_policy_selects_the_deciding_algorithm(decider: str) -> None:
     detector, now = beating(DetectPolicy(decider=decider))
     verdicts = [event for _, event in run_until(detector, now, now + 10 * SECOND) if isinstance(event, VerdictChanged)]
     assert [verdict.detector for verdict in verdicts] == [decider]
 
 
-def test_only_evidence_clears() -> None:
+def test_only_a_heartbeat_clears_a_conviction() -> None:
     detector, now = beating(subjects=("n2", "n3"))
-    for _ in range(30):  # n3 goes on; n2 is silent
+    for _ in range(30):  # n3 keeps sending heartbeats; n2 is silent
         now += 100 * MS
         detector.heard("n3", now)
         detector.check(now)
@@ -91,7 +91,7 @@ def test_only_evidence_clears() -> None:
     assert detector.check(now) == []
 
 
-def test_a_convicted_subject_that_speaks_once_is_convicted_again() -> None:
+def test_node_is_convicted_again_after_a_single_heartbeat() -> None:
     detector, now = beating()
     run_until(detector, now, now + 2 * SECOND)
     now += 2 * SECOND
@@ -100,14 +100,14 @@ def test_a_convicted_subject_that_speaks_once_is_convicted_again() -> None:
     assert [event.convicted for _, event in told if isinstance(event, VerdictChanged)] == [False, True]
 
 
-def test_ones_own_freeze_convicts_nobody() -> None:
+def test_local_pause_causes_no_conviction() -> None:
     policy = DetectPolicy(local_pause_us=900 * MS)
     detector, now = beating(policy, subjects=("n2", "n3"))
     now += 3 * SECOND
     woke = now
     detector.froze(3 * SECOND, now)
     assert detector.check(now) == []
-    # n2 speaks on, n3 really is gone: it is convicted, but only after the local pause.
+    # n2 keeps sending heartbeats. n3 is really down, and is convicted, but only after the local pause interval.
     told: list[tuple[int, DetectEvent]] = []
     for _ in range(30):
         now += 50 * MS
@@ -118,13 +118,13 @@ def test_ones_own_freeze_convicts_nobody() -> None:
     assert [(at, event.subject) for at, event in told] == [(woke + policy.local_pause_us, "n3")]
 
 
-def test_without_the_notice_a_freeze_would_convict_everyone() -> None:
+def test_unreported_local_pause_convicts_all_peers() -> None:
     detector, now = beating(subjects=("n2", "n3"))
     convicted = [event for event in detector.check(now + 3 * SECOND) if isinstance(event, VerdictChanged)]
     assert len(convicted) == 2
 
 
-def test_a_node_never_heard_gets_time_to_start_and_no_more() -> None:
+def test_new_node_gets_a_bounded_startup_grace_period() -> None:
     detector = Detector(POLICY, ["n2"])
     assert detector.deadline() == 0, "asks for a first look at the time"
     began = 5 * SECOND
@@ -140,7 +140,7 @@ def test_a_node_never_heard_gets_time_to_start_and_no_more() -> None:
     assert opinion.phi_tenths >= 80
 
 
-def test_the_first_words_of_a_late_starter_are_no_interval() -> None:
+def test_first_heartbeat_adds_no_interval() -> None:
     detector = Detector(POLICY, ["n2"])
     detector.check(0)
     detector.heard("n2", 500 * MS)
@@ -161,7 +161,7 @@ def test_the_countdown_ends_exactly_at_the_conviction() -> None:
     assert (opinion.countdown_us, opinion.alive) == (0, False)
 
 
-def test_an_irregular_heart_is_given_more_time() -> None:
+def test_irregular_heartbeats_delay_conviction() -> None:
     steady, now = beating()
     patience = {"steady": steady.beliefs(now)[0].countdown_us}
     detector = Detector(POLICY, ["n2"])
@@ -173,14 +173,14 @@ def test_an_irregular_heart_is_given_more_time() -> None:
     assert patience["irregular"] > 1.5 * patience["steady"]
 
 
-def test_whoever_is_not_watched_changes_nothing() -> None:
+def test_unmonitored_node_is_ignored() -> None:
     detector, now = beating()
     detector.heard("n99", now)
     assert [opinion.subject for opinion in detector.beliefs(now)] == ["n2"]
     assert detector.alive("n99")
 
 
-def test_nobody_to_watch_is_never_due() -> None:
+def test_detector_without_subjects_is_never_due() -> None:
     detector = Detector(POLICY, [])
     assert detector.check(7) == []
     assert detector.deadline() == NEVER_US
@@ -196,7 +196,7 @@ def test_nobody_to_watch_is_never_due() -> None:
 def test_waking_at_deadlines_misses_nothing_and_beliefs_agree_with_verdicts(
     steps: list[tuple[str, int]], decider: str
 ) -> None:
-    """One detector is checked every 10 ms, its twin only when its deadline says so: they tell the same story."""
+    """A detector checked only at its deadlines reports the same events as one checked every 10 ms."""
     policy = DetectPolicy(decider=decider)
     often, seldom = Detector(policy, ["n2", "n3"]), Detector(policy, ["n2", "n3"])
     now = 0
@@ -223,7 +223,7 @@ def test_waking_at_deadlines_misses_nothing_and_beliefs_agree_with_verdicts(
     assert stories[0] == stories[1]
 
 
-def test_a_subject_that_is_watched_later_gets_as_long_to_speak_as_all_had_at_the_start() -> None:
+def test_subject_added_later_gets_the_full_grace_period() -> None:
     detector, now = beating()
     detector.watch(("n3", "n2"), now)
     patience = START_TIMEOUTS * POLICY.timeout_us

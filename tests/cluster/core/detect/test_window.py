@@ -28,7 +28,7 @@ def test_mean_and_deviation_over_the_newest(intervals: list[int], size: int) -> 
 
 
 @pytest.mark.parametrize("absurd", [-1, ABSURD_FIRST_ESTIMATES * 1_000 + 1, 10**15])
-def test_an_absurd_interval_is_dropped_and_counted(absurd: int) -> None:
+def test_outlier_interval_is_dropped_and_counted(absurd: int) -> None:
     window = Window(10, 1_000)
     before = (window.mean_us, window.std_us, len(window))
     window.add(absurd)

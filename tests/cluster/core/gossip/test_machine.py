@@ -51,7 +51,7 @@ def test_three_messages_make_both_equal() -> None:
     assert (other.generation_of("n1"), other.heartbeat_of("n1"), other.version_of("n1")) == (1, 1, 1)
 
 
-def test_nothing_new_is_not_answered() -> None:
+def test_syn_without_differences_gets_no_response() -> None:
     one, other = lone("n1"), lone("n2")
     exchange(one, other, 0)
     syn = Syn((Digest("n1", 1, 1, 0), Digest("n2", 1, 0, 0)))
@@ -81,7 +81,7 @@ def test_the_first_heartbeat_is_no_evidence_and_only_an_advance_is() -> None:
     assert node.heartbeat_of("n3") == 1
 
 
-def test_news_of_itself_is_refused() -> None:
+def test_updates_to_own_state_are_ignored() -> None:
     node = lone()
     assert tell(node, "n2", Delta("n1", 1, 99, 0, (KeyValue("x", "y", 1),), 0, 1)) == []
     assert node.heartbeat_of("n1") == 0
@@ -103,7 +103,7 @@ def test_a_restart_replaces_what_was_known() -> None:
     assert "n1" in world.evidence["n4"]
 
 
-def test_who_knows_an_older_generation_is_told_everything() -> None:
+def test_peer_with_an_older_generation_gets_the_full_state() -> None:
     node = lone("n1", generation=2)
     node.step(SetKey("shape", "round"), 0)
     ((_, answer),) = node.step(Heard("n2", Syn((Digest("n1", 1, 50, 9), Digest("n2", 1, 1, 0)))), 0).sends
@@ -112,7 +112,7 @@ def test_who_knows_an_older_generation_is_told_everything() -> None:
     assert (delta.generation, delta.from_version, delta.keys) == (2, 0, (KeyValue("shape", "round", 1),))
 
 
-def test_a_newcomer_met_in_the_middle_of_its_keys_is_asked_for_all_of_them() -> None:
+def test_partial_delta_of_an_unknown_node_leads_to_a_full_request() -> None:
     node = lone()
     tell(node, "n2", Delta("n3", 1, 1, 0, (KeyValue("z", "1", 9),), 8, 9))
     assert (node.generation_of("n3"), node.version_of("n3"), node.keys_of("n3")) == (1, 0, {})
@@ -134,7 +134,7 @@ def test_a_generation_far_in_the_future_is_refused() -> None:
     assert tell(node, "n2", Delta("n3", far - 1, 1, 0, ())) == ["n3"], "one less is believed"
 
 
-def test_a_gap_is_not_filled_with_what_lies_behind_it() -> None:
+def test_delta_after_a_version_gap_is_not_merged() -> None:
     node = lone()
     tell(node, "n2", Delta("n3", 1, 1, 0, (KeyValue("a", "1", 1),), 0, 9, True))
     assert tell(node, "n2", Delta("n3", 1, 2, 0, (KeyValue("z", "1", 9),), 8, 9)) == ["n3"]
@@ -160,7 +160,7 @@ def test_an_id_that_was_forgotten_long_ago_may_be_used_again() -> None:
     assert node.nodes() == ["n1", "n3"]
 
 
-def test_no_more_nodes_than_the_bound_and_no_absurd_names() -> None:
+def test_node_count_and_name_length_are_bounded() -> None:
     node = lone()
     for number in range(2, NODES_MAX + 20):
         tell(node, "n2", Delta(f"n{number}", 1, 1, 0, ()))
@@ -183,7 +183,7 @@ def test_a_hundred_nodes_with_full_keys_fit_every_datagram() -> None:
     assert any(any(delta.truncated for delta in m.deltas) for _, _, m in world.delivered if not isinstance(m, Syn))
 
 
-def test_a_tiny_mtu_cuts_deltas_legally_and_loses_nothing() -> None:
+def test_tiny_mtu_truncates_deltas_without_losing_keys() -> None:
     policy = GossipPolicy(mtu_bytes=200)
     one, other = lone("n1", policy=policy), lone("n2", policy=policy)
     for number in range(40):
@@ -233,7 +233,7 @@ def test_a_deletion_reaches_everyone_and_is_collected() -> None:
     assert all(machine.version_of("n1") == 3 for machine in world.nodes.values())
 
 
-def test_whoever_slept_through_the_collection_is_reset_and_resurrects_nothing() -> None:
+def test_peer_that_missed_tombstones_is_reset_and_resurrects_nothing() -> None:
     for mtu in (8_192, 150):
         policy = GossipPolicy(tombstone_grace_us=1_000 * MS, mtu_bytes=mtu)
         world = World(4, policy)
@@ -252,7 +252,7 @@ def test_whoever_slept_through_the_collection_is_reset_and_resurrects_nothing() 
             assert machine.version_of("n1") == 8
 
 
-def test_a_newcomer_is_not_told_of_collected_tombstones_for_ever() -> None:
+def test_new_node_does_not_get_purged_tombstones_repeatedly() -> None:
     policy = GossipPolicy(tombstone_grace_us=500 * MS)
     world = World(3, policy)
     world.do("n1", SetKey("a", "1"))
@@ -264,7 +264,7 @@ def test_a_newcomer_is_not_told_of_collected_tombstones_for_ever() -> None:
     assert world.nodes["n3"].keys_of("n1") == {}
 
 
-def test_what_did_not_change_is_sent_from_a_cache() -> None:
+def test_unchanged_state_is_sent_from_a_cache() -> None:
     node = lone()
     tell(node, "n2", Delta("n3", 1, 5, 0, (KeyValue("a", "1", 1),), 0, 1))
     told = []
@@ -287,7 +287,7 @@ def test_a_tick_before_its_time_is_harmless_and_a_late_one_does_not_catch_up() -
     assert node.rounds == 2
 
 
-def test_own_keys_are_bounded_and_a_refusal_changes_nothing() -> None:
+def test_own_keys_are_bounded_and_a_rejection_changes_nothing() -> None:
     node = lone()
     for number in range(GOSSIP_KEYS_MAX):
         node.step(SetKey(f"k{number}", ""), 0)
@@ -316,7 +316,7 @@ OWNERS_MOVES = st.lists(
 
 @settings(max_examples=60, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 @given(moves=OWNERS_MOVES, seed=st.integers(0, 10_000), mtu=st.sampled_from([120, 300, 8_192]), restart=st.booleans())
-def test_whatever_is_lost_doubled_or_late_all_converge_to_the_owners_state(
+def test_nodes_converge_despite_loss_duplication_and_delay(
     moves: list[tuple[str, str, bool, int]], seed: int, mtu: int, restart: bool
 ) -> None:
     policy = GossipPolicy(tombstone_grace_us=700 * MS, mtu_bytes=mtu)
@@ -334,7 +334,7 @@ def test_whatever_is_lost_doubled_or_late_all_converge_to_the_owners_state(
         assert [machine.keys_of(owner) for machine in world.nodes.values()] == [truth] * 4
 
 
-def test_whoever_is_introduced_later_is_talked_to_like_the_others() -> None:
+def test_node_introduced_later_becomes_a_normal_peer() -> None:
     node = lone()
     node.introduce(["n1", "n2", "n2", "n3"])
     told = {to for round_ in range(1, 30) for to, _ in node.step(Tick(), round_ * POLICY.interval_us * 2).sends}

@@ -1,4 +1,4 @@
-"""Messages that tell what is known there already, nodes that never ask, and a machine that begins with what another one knew."""
+"""Gossip variants: random entries, push-only gossip, no heartbeats, and restoring saved state."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def rounds(policy: GossipPolicy, seed: int) -> float:
     return world.rounds_until_all_know("n1", "rumour", limit=400)
 
 
-def test_the_fewer_nodes_a_message_tells_of_the_longer_news_travels() -> None:
+def test_fewer_entries_per_message_slow_down_propagation() -> None:
     two, ten, all_of_them = (
         median(rounds(GossipPolicy(fanout=2, random_entries=n), seed) for seed in range(3)) for n in (2, 10, 30)
     )
@@ -29,8 +29,8 @@ def test_the_fewer_nodes_a_message_tells_of_the_longer_news_travels() -> None:
     assert all_of_them <= 1.5 * median(rounds(GossipPolicy(fanout=2), seed) for seed in range(3)) + 1
 
 
-def test_what_is_drawn_at_random_is_drawn_for_each_receiver() -> None:
-    """One draw for a whole round would keep the news of a node from everybody for as long as it does not come up."""
+def test_random_entries_are_sampled_per_receiver() -> None:
+    """A single sample per round would hide a node's update from all targets until that node is sampled."""
     world = World(30, GossipPolicy(fanout=6, random_entries=2))
     world.run_ms(1_000)
     node = world.nodes["n1"]
@@ -40,8 +40,8 @@ def test_what_is_drawn_at_random_is_drawn_for_each_receiver() -> None:
 
 
 @pytest.mark.parametrize("pull", [True, False])
-def test_who_is_told_something_answers_with_news_only_if_it_is_pulled(pull: bool) -> None:
-    """By digests, and by messages drawn at random."""
+def test_receiver_replies_with_updates_only_with_pull(pull: bool) -> None:
+    """Covers both the digest exchange and random entries."""
     by_digests, drawn = (World(2, GossipPolicy(random_entries=entries, pull=pull)) for entries in (0, 5))
     for world in (by_digests, drawn):
         world.run_ms(500)
@@ -54,7 +54,7 @@ def test_who_is_told_something_answers_with_news_only_if_it_is_pulled(pull: bool
     assert not any(message.pull for _, message in answers), "or they would answer each other for ever"
 
 
-def test_without_heartbeats_those_who_know_the_same_have_nothing_to_say() -> None:
+def test_converged_nodes_without_heartbeats_exchange_no_deltas() -> None:
     world = World(5, GossipPolicy(heartbeats=False))
     world.do("n1", SetKey("rumour", "x"))
     world.run_ms(1_000)
@@ -64,7 +64,7 @@ def test_without_heartbeats_those_who_know_the_same_have_nothing_to_say() -> Non
     assert {type(message) for _, _, message in world.delivered[before:]} == {Syn}
 
 
-def test_a_machine_begins_with_what_another_one_knew() -> None:
+def test_state_can_be_restored_from_another_node() -> None:
     world = World(5, GossipPolicy())
     world.do("n1", SetKey("rumour/1", "x"))
     world.run_ms(1_000)

@@ -1,4 +1,4 @@
-"""How rumours travel: rounds against the expected curve, losses, partitions, islands, unreachable nodes."""
+"""Rumour propagation: expected rounds, message loss, partitions, seeds and unreachable nodes."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def test_expected_and_fewest_rounds() -> None:
     assert [floor_rounds(n, 3) for n in (1, 2, 4, 5, 16, 17, 50)] == [0, 1, 1, 2, 2, 3, 3]
 
 
-def test_every_node_reports_a_rumour_once_with_its_teller() -> None:
+def test_every_node_reports_a_rumour_once_with_its_sender() -> None:
     world = World(12, POLICY, duplicate=0.3)
     world.run_ms(1_000)
     world.do("n5", SetKey("rumour/1", "hello"))
@@ -62,7 +62,7 @@ def test_other_keys_are_not_rumours() -> None:
     assert not any(world.learned.values())
 
 
-def test_a_cut_stops_a_rumour_and_healing_lets_it_through_both_ways() -> None:
+def test_partition_stops_a_rumour_until_it_heals() -> None:
     world = World(9, POLICY)
     world.run_ms(1_000)
     left, right = world.names[:5], world.names[5:]

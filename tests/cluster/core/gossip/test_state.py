@@ -1,4 +1,4 @@
-"""One node's state as another knows it: version order, tombstones and their collection, resets."""
+"""One node's gossip state: version order, tombstones, their purging, and resets."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def delta(*keys: KeyValue, gc: int = 0, start: int = 0, top: int = 0, truncated:
     return Delta("n1", 1, 1, gc, keys, start, top, truncated)
 
 
-def test_keys_stand_in_version_order_however_often_they_change() -> None:
+def test_keys_stay_in_version_order_across_updates() -> None:
     known = EndpointState("n1", 1)
     for key in ("a", "b", "a", "c", "b"):
         known.put(key, "x")
@@ -40,7 +40,7 @@ def test_a_tombstone_stays_for_its_grace_and_not_longer() -> None:
     assert (known.gc_version, known.max_version) == (3, 3)
 
 
-def test_a_key_written_again_leaves_its_grave() -> None:
+def test_rewriting_a_deleted_key_removes_its_tombstone() -> None:
     known = EndpointState("n1", 1)
     known.put("a", "x")
     known.bury("a", collect_us=1_000)
@@ -50,7 +50,7 @@ def test_a_key_written_again_leaves_its_grave() -> None:
     assert known.gc_version == 0
 
 
-def test_burying_the_absent_or_the_buried_changes_nothing() -> None:
+def test_deleting_a_missing_or_deleted_key_changes_nothing() -> None:
     known = EndpointState("n1", 1)
     known.bury("a", collect_us=1)
     known.put("a", "x")
@@ -67,7 +67,7 @@ def test_burying_the_absent_or_the_buried_changes_nothing() -> None:
         (Digest("n1", 1, 0, 1, 3), 1),  # was reset already, and is catching up
     ],
 )
-def test_from_where_a_receiver_must_be_told(receiver: Digest, start: int) -> None:
+def test_start_version_for_a_receiver(receiver: Digest, start: int) -> None:
     known = EndpointState("n1", 1)
     known.put("a", "x")
     known.put("b", "x")
@@ -77,7 +77,7 @@ def test_from_where_a_receiver_must_be_told(receiver: Digest, start: int) -> Non
     assert known.start_for(receiver) == start
 
 
-def test_a_receiver_behind_the_collection_is_reset() -> None:
+def test_receiver_behind_the_gc_version_is_reset() -> None:
     known = EndpointState("n1", 1)
     known.merge(delta(KeyValue("a", "x", 1), KeyValue("b", "x", 2), top=2), 0)
     known.merge(delta(KeyValue("b", "x", 2), KeyValue("c", "x", 4), gc=3, top=4), 0)
@@ -85,14 +85,14 @@ def test_a_receiver_behind_the_collection_is_reset() -> None:
     assert known.gc_version == 3
 
 
-def test_a_reset_that_brings_nothing_yet_takes_nothing_away() -> None:
+def test_reset_without_keys_discards_nothing() -> None:
     known = EndpointState("n1", 1)
     known.merge(delta(KeyValue("a", "x", 1), top=1), 0)
     known.merge(delta(gc=3, top=4, truncated=True), 0)
     assert versions(known) == [("a", 1)]
 
 
-def test_the_same_reset_again_does_not_throw_back_who_is_catching_up() -> None:
+def test_repeated_reset_does_not_undo_catch_up() -> None:
     known = EndpointState("n1", 1)
     known.merge(delta(KeyValue("a", "x", 1), top=1), 0)
     first = delta(KeyValue("b", "x", 2), gc=9, top=12, truncated=True)
@@ -110,7 +110,7 @@ def test_a_complete_delta_reaches_the_senders_version_a_truncated_one_does_not()
     assert known.max_version == 7
 
 
-def test_only_news_is_reported() -> None:
+def test_only_new_keys_are_reported() -> None:
     known = EndpointState("n1", 1)
     both = (KeyValue("a", "x", 1), KeyValue("b", "x", 2))
     assert known.merge(delta(both[0], top=2, truncated=True), 0) == [both[0]]
@@ -125,7 +125,7 @@ def test_bounds_are_in_bytes_not_characters() -> None:
         known.put("a", "é" * (GOSSIP_VALUE_BYTES_MAX // 2 + 1))
 
 
-def test_digest_and_pulse_follow_every_change() -> None:
+def test_cached_digest_and_heartbeat_delta_follow_every_change() -> None:
     known = EndpointState("n1", 1)
     known.put("a", "x")
     known.beat(5)

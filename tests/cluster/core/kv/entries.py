@@ -1,4 +1,4 @@
-"""Commands for the store's tests: a store that applied some, and an endless mixture of all kinds from one seed."""
+"""Helpers for store tests: apply commands, and generate a seeded random mix of all command types."""
 
 from __future__ import annotations
 
@@ -29,12 +29,12 @@ from cluster.core.types import SECOND
 
 
 def apply(store: Store, *commands: Command) -> list[Reply]:
-    """The replies to `commands`, applied as the store's next entries."""
+    """Apply `commands` as the store's next entries, and return the replies."""
     return [store.apply(store.applied + 1, 1, 1, encode_write(command)) for command in commands]
 
 
 def done(store: Store, *commands: Command) -> list[Reply]:
-    """The same, of commands that must succeed."""
+    """Apply `commands`, all of which must succeed."""
     replies = apply(store, *commands)
     assert all(reply.outcome == "ok" for reply in replies), replies
     return replies
@@ -47,7 +47,7 @@ def applied(*commands: Command) -> Store:
 
 
 def mixture(seed: int, count: int) -> Iterator[bytes]:
-    """`count` entries that use everything there is, some of them in vain, some of them malformed."""
+    """Generate `count` entries that cover every command, including failing and malformed ones."""
     dice = random.Random(seed)
     time_us = 0
     opened: list[int] = []  # indexes of entries that opened a lease or a session

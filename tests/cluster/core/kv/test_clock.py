@@ -1,4 +1,4 @@
-"""The leader's clock: never behind what is applied, still between reigns, silent when nothing is due."""
+"""The leader's lease clock: monotonic across leaders, and proposing timestamps only when an expiry is due."""
 
 from __future__ import annotations
 
@@ -15,16 +15,16 @@ class TimedStore:
         return self._due_us
 
 
-def test_it_goes_on_from_what_is_applied() -> None:
+def test_clock_resumes_from_the_last_applied_time() -> None:
     clock = LeaseClock()
     assert clock.read(100 * SECOND, TimedStore(7 * SECOND)) == 7 * SECOND
     assert clock.read(101 * SECOND, TimedStore(7 * SECOND)) == 8 * SECOND
-    # An entry of an earlier reign is applied late, and had been stamped later than this.
+    # An entry from an earlier term is applied late, and has a later timestamp.
     assert clock.read(102 * SECOND, TimedStore(50 * SECOND)) == 50 * SECOND
     assert clock.read(103 * SECOND, TimedStore(50 * SECOND)) == 51 * SECOND
 
 
-def test_a_clock_set_forward_by_an_hour_costs_no_lease() -> None:
+def test_forward_clock_step_does_not_expire_leases() -> None:
     clock, due_in_5s = LeaseClock(), TimedStore(0, due_us=5 * SECOND)
     assert clock.expiry(100 * SECOND, due_in_5s) is None
     assert clock.expiry(3_700 * SECOND, due_in_5s) is None
@@ -33,18 +33,18 @@ def test_a_clock_set_forward_by_an_hour_costs_no_lease() -> None:
     assert clock.expiry(3_705 * SECOND, due_in_5s) is not None
 
 
-def test_between_reigns_it_stands_still() -> None:
+def test_time_without_a_leader_does_not_count() -> None:
     clock = LeaseClock()
     clock.read(100 * SECOND, TimedStore(7 * SECOND))
     clock.restart()
     assert clock.read(900 * SECOND, TimedStore(8 * SECOND)) == 8 * SECOND
 
 
-def test_what_depends_on_time_is_stamped() -> None:
+def test_time_dependent_writes_are_stamped() -> None:
     assert decode_write(LeaseClock().stamped(Grant(SECOND), 5, TimedStore(9))) == Stamped(9, Grant(SECOND))
 
 
-def test_the_time_is_told_once_when_something_is_due() -> None:
+def test_timestamp_is_proposed_once_when_an_expiry_is_due() -> None:
     clock = LeaseClock()
     assert clock.expiry(0, TimedStore(0)) is None
     waiting = TimedStore(0, due_us=SECOND)

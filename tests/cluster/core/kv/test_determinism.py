@@ -45,14 +45,14 @@ def test_another_hash_seed_changes_nothing() -> None:
     assert outputs == [account()] * 3
 
 
-def test_the_mixture_uses_everything() -> None:
+def test_random_workload_covers_every_operation() -> None:
     store, _ = run(SEED, COUNT)
     assert min(store.history.compacted, len(store.leases), len(store.sessions), len(store)) > 0
     assert any(held.replies for _, held in store.sessions.items())
 
 
 @pytest.mark.parametrize("seed", range(5))
-def test_a_replica_that_begins_from_an_image_ends_like_the_others(seed: int) -> None:
+def test_replica_restored_from_an_image_ends_in_the_same_state(seed: int) -> None:
     """The image is taken in the middle; from there on every reply is the same, and so is the image at the end."""
     entries = list(mixture(seed, 600))
     one = Store()

@@ -1,4 +1,4 @@
-"""The state machine as bytes: there and back without a difference, and refused when it is no image."""
+"""Store serialization: exact round trips, and rejection of invalid images."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ WRITES = st.one_of(
 
 @settings(max_examples=60, deadline=None)
 @given(st.lists(WRITES, max_size=20), st.lists(WRITES, max_size=20))
-def test_a_loaded_store_goes_on_exactly_like_the_dumped_one(before: list[Write], after: list[Write]) -> None:
+def test_loaded_store_behaves_like_the_dumped_one(before: list[Write], after: list[Write]) -> None:
     one = applied(*before)
     other = Store.load(one.dump())
     assert other.dump() == one.dump()
@@ -41,7 +41,7 @@ def test_a_loaded_store_goes_on_exactly_like_the_dumped_one(before: list[Write],
     assert other.dump() == one.dump()
 
 
-def test_the_order_in_which_keys_came_into_being_leaves_no_trace() -> None:
+def test_key_creation_order_does_not_affect_the_image() -> None:
     one, other = (
         applied(Put("a", "1"), Put("b", "1"), Delete("a"), Put("a", "2")),
         applied(Put("a", "1"), Put("b", "1")),
@@ -52,7 +52,7 @@ def test_the_order_in_which_keys_came_into_being_leaves_no_trace() -> None:
     assert one.dump() == other.dump()
 
 
-def test_every_cut_of_an_image_is_refused() -> None:
+def test_truncated_image_is_rejected() -> None:
     data = rich().dump()
     for length in range(len(data)):
         with pytest.raises(ProtocolError):
@@ -67,7 +67,7 @@ def test_an_image_of_another_version_is_refused_by_its_number() -> None:
 
 
 def rich() -> Store:
-    """A store with everything an image tells: a past, deleted keys, leases, sessions with kept replies."""
+    """Build a store that uses every part of an image: history, deleted keys, leases and sessions with replies."""
     return applied(
         Stamped(0, Grant(9 * SECOND)),
         Stamped(SECOND, OpenSession()),
@@ -87,7 +87,7 @@ def layers(data: bytes) -> list[Any]:
     return decoded
 
 
-def test_a_rich_store_survives_and_so_does_its_past() -> None:
+def test_full_store_and_its_history_round_trip() -> None:
     one = rich()
     other = Store.load(one.dump())
     assert other.get("a", 2).value == "1"
@@ -131,13 +131,13 @@ COUNTERS, BASE, CHANGES, LEASES, SESSIONS = 1, 2, 3, 4, 5
         ((SESSIONS, 0, 4, 0, 1), "no reply", "malformed image"),
     ],
 )
-def test_an_image_that_no_store_can_be_in_is_refused(path: tuple[int, ...], value: object, reason: str) -> None:
+def test_inconsistent_image_is_rejected(path: tuple[int, ...], value: object, reason: str) -> None:
     with pytest.raises(ProtocolError, match=reason):
         Store.load(set_at(path, value))
 
 
 @pytest.mark.parametrize("part", [LEASES, SESSIONS])
-def test_what_is_listed_twice_is_refused(part: int) -> None:
+def test_duplicate_entries_are_rejected(part: int) -> None:
     image = layers(rich().dump())
     image[part] *= 2
     with pytest.raises(ProtocolError, match="out of order"):

@@ -1,4 +1,4 @@
-"""Bounds of the keyspace: pages, the past that goes, and the store that is full."""
+"""Keyspace limits: pagination, compaction and the quota."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ def page(store: Store, asked: Range) -> Page:
     return body
 
 
-def test_pages_of_a_range_at_one_revision_join_to_what_it_held_then() -> None:
+def test_pages_at_one_revision_add_up_to_the_range_at_that_revision() -> None:
     store = Store()
     done(store, *(Put(f"k{number:03}", "old") for number in range(25)))
     then = store.revision
@@ -37,7 +37,7 @@ def test_pages_of_a_range_at_one_revision_join_to_what_it_held_then() -> None:
     assert page(store, Range("k", "l", 1)).count == 16
 
 
-def test_a_page_stops_before_it_outgrows_a_frame_and_says_so() -> None:
+def test_page_stops_at_the_frame_limit_and_sets_more() -> None:
     store = Store()
     done(store, *(Put(f"k{number:02}", "v" * VALUE_BYTES_MAX) for number in range(20)))
     part = page(store, Range("", None))
@@ -45,7 +45,7 @@ def test_a_page_stops_before_it_outgrows_a_frame_and_says_so() -> None:
     assert len(part.items) == keyspace.REPLY_CHARS_MAX // (VALUE_BYTES_MAX + 3)
 
 
-def test_a_compacted_revision_is_refused_and_the_one_compacted_to_is_not() -> None:
+def test_only_revisions_before_the_compaction_point_are_rejected() -> None:
     store = Store()
     done(store, Put("a", "1"), Put("a", "2"), Put("a", "3"), Delete("a"), Compact(2))
     assert store.read(Get("a", revision=1)).error == COMPACTED
@@ -53,7 +53,7 @@ def test_a_compacted_revision_is_refused_and_the_one_compacted_to_is_not() -> No
     assert [reply.outcome for reply in apply(store, Compact(2), Compact(9))] == ["fail", "fail"]
 
 
-def test_the_past_goes_by_itself_and_memory_stays_flat() -> None:
+def test_automatic_compaction_bounds_memory() -> None:
     store, most = Store(), 0
     for number in range(100_000):
         store.apply(number + 1, 1, 1, HOT)
@@ -66,7 +66,7 @@ def test_the_past_goes_by_itself_and_memory_stays_flat() -> None:
 HOT = b"\x94\xa3put\xa3hot\xa1v\x00"
 
 
-def test_a_full_store_refuses_definitely_and_takes_writes_again_after_a_delete() -> None:
+def test_full_store_rejects_writes_until_a_delete() -> None:
     store = Store(chars_max=10 * CHANGE_CHARS)
     done(store, *(Put(f"k{number}", "") for number in range(11)))
     (refused,) = apply(store, Put("more", ""))
@@ -77,7 +77,7 @@ def test_a_full_store_refuses_definitely_and_takes_writes_again_after_a_delete()
     assert store.find("k1") is not None
 
 
-def test_a_full_store_that_holds_only_the_past_forgets_it_instead() -> None:
+def test_full_store_compacts_history_instead_of_rejecting() -> None:
     store = Store(chars_max=10 * CHANGE_CHARS)
     done(store, *(Put("k", str(number)) for number in range(100)))
     assert store.get("k").value == "99"

@@ -27,7 +27,7 @@ def granted(store: Store, at_s: int, ttl_s: int) -> int:
     return reply.body.lease
 
 
-def test_keys_go_with_their_lease_and_not_before() -> None:
+def test_keys_are_deleted_when_their_lease_expires_and_not_before() -> None:
     store = Store()
     lease = granted(store, 10, 5)
     done(store, Put("a", "1", lease), Put("b", "1", lease), Put("c", "1"))
@@ -40,7 +40,7 @@ def test_keys_go_with_their_lease_and_not_before() -> None:
     assert apply(store, Put("d", "1", lease))[0].error == NO_LEASE
 
 
-def test_keeping_it_alive_gives_it_its_whole_time_again() -> None:
+def test_keep_alive_resets_the_ttl() -> None:
     store = Store()
     lease = granted(store, 0, 5)
     done(store, Stamped(4 * SECOND, KeepAlive(lease)), Stamped(8 * SECOND))
@@ -76,7 +76,7 @@ def test_leases_end_in_the_order_of_their_deadlines() -> None:
     assert [change.mod_revision for change in store.history.changes[-3:]] == [4, 5, 6]
 
 
-def test_revoking_says_how_many_keys_went() -> None:
+def test_revoke_reports_the_number_of_deleted_keys() -> None:
     store = Store()
     lease = granted(store, 0, 5)
     done(store, Put("a", "1", lease), Put("b", "1", lease))
@@ -94,7 +94,7 @@ def test_time_never_goes_back() -> None:
     assert lease in store.leases
 
 
-def test_there_are_only_so_many() -> None:
+def test_number_of_leases_is_bounded() -> None:
     store = Store()
     for _ in range(LEASES_MAX):
         granted(store, 0, 100)
@@ -102,7 +102,7 @@ def test_there_are_only_so_many() -> None:
     assert (refused.outcome, len(store.leases)) == ("fail", LEASES_MAX)
 
 
-def test_the_next_deadline_is_exact_once_time_has_come_to_it() -> None:
+def test_next_deadline_is_exact_once_its_lower_bound_is_reached() -> None:
     leases = Leases()
     leases.put(1, SECOND, 1 * SECOND)
     leases.put(2, SECOND, 3 * SECOND)

@@ -1,4 +1,4 @@
-"""What is refused before it costs anything, and that nothing else is."""
+"""Validation of key-value operations."""
 
 from __future__ import annotations
 
@@ -119,23 +119,23 @@ UNFIT: list[Operation | Command] = [
 
 
 @pytest.mark.parametrize("operation", FIT, ids=lambda operation: type(operation).__name__)
-def test_what_is_fit(operation: Operation | Command) -> None:
+def test_valid_operations_are_accepted(operation: Operation | Command) -> None:
     assert refusal_reason(operation) == ""
 
 
 @pytest.mark.parametrize("operation", UNFIT, ids=lambda operation: type(operation).__name__)
-def test_what_is_not(operation: Operation | Command) -> None:
+def test_invalid_operations_are_rejected(operation: Operation | Command) -> None:
     assert refusal_reason(operation)
 
 
 @pytest.mark.parametrize(
     "command", [each for each in UNFIT if isinstance(each, Command)], ids=lambda command: type(command).__name__
 )
-def test_an_unfit_command_that_reached_the_log_fails_without_effect(command: Command) -> None:
+def test_invalid_command_in_the_log_fails_without_effect(command: Command) -> None:
     store = Store()
     assert store.apply(1, 1, 1, encode_write(command)).outcome == "fail"
     assert (store.revision, len(store), len(store.leases), len(store.sessions)) == (0, 0, 0, 0)
 
 
-def test_a_lone_surrogate_is_measured_and_not_raised_at() -> None:
+def test_lone_surrogate_is_measured_without_raising() -> None:
     assert too_large("\ud800", "") == ""

@@ -1,4 +1,4 @@
-"""Asking again: in a session it is harmless; without one the checker finds that a write was applied twice."""
+"""Client retries: safe with a session, and detected as duplicate writes without one."""
 
 from __future__ import annotations
 
@@ -107,21 +107,21 @@ class World:
 
 @pytest.mark.parametrize("policy", [ONCE, SAFE], ids=["asked once", "asked again in a session"])
 @pytest.mark.parametrize("seed", range(10))
-def test_losses_alone_break_nothing(policy: ClientPolicy, seed: int) -> None:
+def test_message_loss_alone_causes_no_violation(policy: ClientPolicy, seed: int) -> None:
     assert check(World(policy, seed).run()).state == OK
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_a_retry_without_a_session_is_found(seed: int) -> None:
+def test_retry_without_a_session_is_detected(seed: int) -> None:
     assert check(World(BLIND, seed).run()).state == VIOLATED
 
 
-def test_without_losses_the_mistake_has_no_effect() -> None:
-    """So that it is the second attempt that is found above, and nothing else."""
+def test_injected_bug_has_no_effect_without_message_loss() -> None:
+    """Control case: the violation above comes from the retry and nothing else."""
     assert check(World(BLIND, 1, loss=0.0).run()).state == OK
 
 
-def test_asking_again_leaves_fewer_outcomes_unknown() -> None:
+def test_retries_reduce_unknown_outcomes() -> None:
     unknown = {
         policy.attempts: sum(line.kind == "info" for seed in range(10) for line in World(policy, seed).run())
         for policy in (ONCE, SAFE)
@@ -129,7 +129,7 @@ def test_asking_again_leaves_fewer_outcomes_unknown() -> None:
     assert unknown[4] * 10 < unknown[1]
 
 
-def test_numbers_are_kept_and_never_used_again() -> None:
+def test_sequence_numbers_are_stable_and_never_reused() -> None:
     retries = Retries(SAFE)
     assert retries.needs_session
     assert retries.opened(Reply("ok", body=Opened(9)))
@@ -142,7 +142,7 @@ def test_numbers_are_kept_and_never_used_again() -> None:
     assert retries.ask(third) == InSession(9, 3, 3, Put("c", "1"))
 
 
-def test_a_session_that_was_refused_or_has_expired_is_asked_for_again() -> None:
+def test_rejected_or_expired_session_is_reopened() -> None:
     retries = Retries(SAFE)
     assert not retries.opened(Reply("fail", error="not leader"))
     retries.opened(Reply("ok", body=Opened(9)))

@@ -1,4 +1,4 @@
-"""Sessions: a write happens once however often it is sent, and what cannot be said exactly is called unknown."""
+"""Sessions: a retried write is applied once, and an outcome that cannot be determined is reported as unknown."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def once(store: Store, session: int, sequence: int, write: Put | Cas | Txn | Gra
     return reply
 
 
-def test_a_write_sent_again_is_not_done_again_and_hears_the_same() -> None:
+def test_retried_write_is_applied_once_and_gets_the_same_reply() -> None:
     store = Store()
     session = opened(store)
     first = once(store, session, 1, Put("k", "mine"))
@@ -48,7 +48,7 @@ def test_a_write_sent_again_is_not_done_again_and_hears_the_same() -> None:
     assert store.get("k").value == "another's"
 
 
-def test_a_compare_and_set_sent_again_does_not_say_that_it_lost_against_itself() -> None:
+def test_retried_compare_and_set_still_reports_success() -> None:
     store = Store()
     session = opened(store)
     done(store, Put("k", "1"))
@@ -56,7 +56,7 @@ def test_a_compare_and_set_sent_again_does_not_say_that_it_lost_against_itself()
     assert not once(store, session, 2, Cas("k", "1", "2")).swapped
 
 
-def test_failures_and_grants_are_remembered_too() -> None:
+def test_failures_and_grants_are_cached_too() -> None:
     store = Store()
     session = opened(store)
     refused = once(store, session, 1, Put("k", "v", lease=99))
@@ -66,13 +66,13 @@ def test_failures_and_grants_are_remembered_too() -> None:
     assert len(store.leases) == 1
 
 
-def test_sequences_may_overtake_each_other() -> None:
+def test_sequence_numbers_may_arrive_out_of_order() -> None:
     store = Store()
     session = opened(store)
     assert [once(store, session, number, Put("k", str(number))).revision for number in (3, 1, 2, 3)] == [1, 2, 3, 1]
 
 
-def test_answers_that_the_client_has_are_forgotten_and_then_unknown() -> None:
+def test_acknowledged_replies_are_dropped_and_then_unknown() -> None:
     store = Store()
     session = opened(store)
     for number in (1, 2, 3):
@@ -84,14 +84,14 @@ def test_answers_that_the_client_has_are_forgotten_and_then_unknown() -> None:
     assert store.get("k").value == "3"
 
 
-def test_a_session_that_is_not_there_leaves_the_outcome_unknown() -> None:
+def test_missing_session_makes_the_outcome_unknown() -> None:
     store = Store()
     reply = once(store, 77, 1, Put("k", "v"))
     assert (reply.outcome, reply.error) == ("unknown", NO_SESSION)
     assert store.find("k") is None
 
 
-def test_a_session_ends_when_its_client_is_silent_by_the_logs_time() -> None:
+def test_idle_session_expires_by_log_time() -> None:
     store = Store()
     silent, writing, idle = opened(store), opened(store), opened(store)
     done(store, Stamped(SECOND, InSession(writing, 1, 1, Put("k", "v"))), Stamped(SECOND, KeepSession(idle)))
@@ -102,14 +102,14 @@ def test_a_session_ends_when_its_client_is_silent_by_the_logs_time() -> None:
     assert (late.outcome, late.error) == ("fail", NO_SESSION)
 
 
-def test_closing_ends_it() -> None:
+def test_close_ends_the_session() -> None:
     store = Store()
     session = opened(store)
     assert [reply.outcome for reply in apply(store, CloseSession(session), CloseSession(session))] == ["ok", "fail"]
     assert len(store.sessions) == 0
 
 
-def test_of_too_many_the_one_that_was_silent_longest_ends() -> None:
+def test_session_limit_evicts_the_least_recently_used() -> None:
     store = Store()
     first, second = opened(store), opened(store)
     for _ in range(SESSIONS_MAX - 2):
@@ -120,7 +120,7 @@ def test_of_too_many_the_one_that_was_silent_longest_ends() -> None:
     assert (first in held, second in held, len(held)) == (True, False, SESSIONS_MAX)
 
 
-def test_large_answers_push_out_the_session_that_was_silent_longest(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_large_replies_evict_the_least_recently_used_session(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sessions, "REPLIES_CHARS_MAX", 50_000)
     store = Store()
     silent, busy = opened(store), opened(store)

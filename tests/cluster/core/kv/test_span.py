@@ -11,7 +11,7 @@ TEXTS = st.text(st.characters(exclude_categories=["Cs"]), max_size=4) | st.text(
 
 
 @given(TEXTS, TEXTS)
-def test_a_prefix_range_holds_exactly_what_begins_with_the_prefix(prefix: str, key: str) -> None:
+def test_prefix_range_contains_exactly_the_keys_with_the_prefix(prefix: str, key: str) -> None:
     assert span.holds(*span.of_prefix(prefix), key) is key.startswith(prefix)
     assert span.holds(*span.of_prefix(prefix), prefix + key)
 
@@ -23,12 +23,12 @@ def test_a_key_range_holds_only_the_key(key: str, other: str) -> None:
 
 
 @given(st.lists(TEXTS, unique=True), TEXTS, st.none() | TEXTS)
-def test_a_slice_is_what_the_range_holds(keys: list[str], first: str, end: str | None) -> None:
+def test_slice_matches_the_keys_in_the_range(keys: list[str], first: str, end: str | None) -> None:
     ordered = sorted(keys)
     start, stop = span.slice_of(ordered, first, end)
     assert ordered[start:stop] == [key for key in ordered if span.holds(first, end, key)]
 
 
 @given(TEXTS, TEXTS)
-def test_keys_go_in_the_order_of_their_bytes(one: str, other: str) -> None:
+def test_key_order_matches_byte_order(one: str, other: str) -> None:
     assert (one < other) is (one.encode() < other.encode())

@@ -53,7 +53,7 @@ def test_a_scan_too_large_for_a_frame_fails_instead_of_answering_with_less() -> 
 
 
 @pytest.mark.parametrize("data", [b"\xff", b"\x00garbage", b"\x93\xa3put", encode_write(Put("k", "v"))[:-1]])
-def test_malformed_data_fails_alike_everywhere_and_counts_as_applied(data: bytes) -> None:
+def test_malformed_entry_fails_deterministically_and_counts_as_applied(data: bytes) -> None:
     one, two = Store(), Store()
     assert one.apply(1, 1, 1, data) == two.apply(1, 1, 1, data)
     assert one.apply(2, 1, 1, encode_write(Put("a", "1"))).outcome == "ok"

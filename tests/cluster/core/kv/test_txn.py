@@ -67,7 +67,7 @@ def test_a_transaction_that_changes_nothing_costs_no_revision() -> None:
     ("step", "reason"),
     [(Put("a", "2", lease=99), NO_LEASE), (Range("a", revision=1), COMPACTED), (Range("a", revision=9), FUTURE)],
 )
-def test_what_cannot_be_done_leaves_the_other_steps_undone(step: TxnStep, reason: str) -> None:
+def test_failing_step_prevents_all_other_steps(step: TxnStep, reason: str) -> None:
     store = store_with(("a", "1"), ("a", "2"))
     done(store, Compact(2))
     before = store.dump()
@@ -98,7 +98,7 @@ def test_comparisons(compare: Compare, holds: bool) -> None:
     assert branch(reply).succeeded is holds
 
 
-def test_the_ranges_of_a_transaction_share_the_room_of_one_frame() -> None:
+def test_ranges_in_a_transaction_share_one_frame_budget() -> None:
     store = store_with(*((f"k{number:02}", "v" * VALUE_BYTES_MAX) for number in range(15)))
     (reply,) = done(store, Txn((), (Range("k00", "k10"), Range("k10", "k15"))))
     bodies = [each.body for each in branch(reply).replies]

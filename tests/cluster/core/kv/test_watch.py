@@ -1,4 +1,4 @@
-"""Watches: everything in order, nothing twice, and a definite end for whoever does not keep up."""
+"""Watches: ordered exactly-once delivery, and cancellation of slow watchers."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def changes(notices: list[WatchReply]) -> list[KeyValue]:
     return found
 
 
-def test_a_watch_tells_what_happens_in_its_range_from_now_on() -> None:
+def test_watch_reports_new_changes_in_its_range() -> None:
     store, watches = Store(), Watches()
     done(store, Put("a/1", "before"))
     opened = watches.open(7, Watch(*span.of_prefix("a/")), store)
@@ -45,7 +45,7 @@ def test_a_watch_tells_what_happens_in_its_range_from_now_on() -> None:
     assert watches.advance(store) == []
 
 
-def test_a_watch_of_the_past_catches_up_first() -> None:
+def test_watch_from_a_past_revision_catches_up_first() -> None:
     store, watches = Store(), Watches()
     done(store, *(Put("k", str(number)) for number in range(10)))
     watches.open(1, Watch("k", None, revision=4), store)
@@ -53,7 +53,7 @@ def test_a_watch_of_the_past_catches_up_first() -> None:
     assert [each.mod_revision for each in changes(watches.advance(store))] == [4, 5, 6, 7, 8, 9, 10, 11]
 
 
-def test_a_watch_of_the_future_waits_for_its_revision() -> None:
+def test_watch_from_a_future_revision_waits_for_it() -> None:
     store, watches = Store(), Watches()
     watches.open(1, Watch("", None, revision=3), store)
     done(store, Put("k", "1"), Put("k", "2"))
@@ -62,7 +62,7 @@ def test_a_watch_of_the_future_waits_for_its_revision() -> None:
     assert [each.value for each in changes(watches.advance(store))] == ["3"]
 
 
-def test_what_is_compacted_cannot_be_watched() -> None:
+def test_compacted_revision_cannot_be_watched() -> None:
     store, watches = Store(), Watches()
     done(store, Put("k", "1"), Put("k", "2"), Put("k", "3"), Compact(2))
     refused = watches.open(1, Watch("k", None, revision=2), store)
@@ -72,7 +72,7 @@ def test_what_is_compacted_cannot_be_watched() -> None:
     assert [each.value for each in changes(watches.advance(store))] == ["3"]
 
 
-def test_a_watcher_whose_next_change_is_compacted_away_is_told() -> None:
+def test_watcher_is_cancelled_when_its_next_change_is_compacted() -> None:
     store, watches = Store(), Watches()
     watches.open(1, Watch("k", None), store)
     done(store, Put("k", "1"), Put("k", "2"), Compact(2))
@@ -81,7 +81,7 @@ def test_a_watcher_whose_next_change_is_compacted_away_is_told() -> None:
     assert len(watches) == 0
 
 
-def test_without_acknowledgements_a_few_batches_are_sent_and_then_nothing() -> None:
+def test_watcher_without_acknowledgements_runs_out_of_credit() -> None:
     store, watches = Store(), Watches()
     watches.open(1, Watch("k", None), store)
     done(store, *(Put("k", str(number)) for number in range((CREDIT + 2) * BATCH_CHANGES_MAX)))
@@ -95,7 +95,7 @@ def test_without_acknowledgements_a_few_batches_are_sent_and_then_nothing() -> N
     assert len(watches.advance(store)) == 1
 
 
-def test_a_slow_watcher_is_cancelled_and_a_quick_one_goes_on() -> None:
+def test_slow_watcher_is_cancelled_and_fast_one_continues() -> None:
     store, watches = Store(), Watches()
     watches.open(1, Watch("", None), store)
     watches.open(2, Watch("", None), store)
@@ -111,7 +111,7 @@ def test_a_slow_watcher_is_cancelled_and_a_quick_one_goes_on() -> None:
     assert [each.mod_revision for each in quick] == list(range(1, store.revision + 1))
 
 
-def test_a_long_past_is_told_in_portions() -> None:
+def test_long_history_is_delivered_incrementally() -> None:
     store, watches = Store(), Watches()
     done(store, *(Put("other", "v") for _ in range(LOOK_MAX + 5)), Put("k", "found"))
     watches.open(1, Watch("k", "k\0", revision=1), store)
@@ -156,14 +156,14 @@ def test_closing_ends_the_stream_once() -> None:
     assert watches.advance(store) == []
 
 
-def test_a_node_has_only_so_many() -> None:
+def test_number_of_watches_is_bounded() -> None:
     store, watches = Store(), Watches()
     notices = [watches.open(token, Watch("", None), store) for token in range(WATCHERS_MAX + 1)]
     assert [notice.more for notice in notices] == [True] * WATCHERS_MAX + [False]
     assert notices[-1].reply.outcome == "fail"
 
 
-def test_whatever_the_pace_nobody_misses_or_hears_anything_twice() -> None:
+def test_each_change_is_delivered_exactly_once_at_any_pace() -> None:
     dice = random.Random(3)
     store, watches = Store(), Watches()
     told: dict[int, list[KeyValue]] = {}

@@ -1,6 +1,6 @@
-"""Seeded random schedules: messages lost, doubled, reordered and late; disks slow; nodes crashing; links cut.
+"""Seeded random Raft schedules: message loss, duplication, reordering and delay, slow disks, crashes and partitions.
 
-Law 1: one seed is one schedule; a violation is reported with its seed and can be played again.
+A seed determines the whole schedule. A violation is reported with its seed, so that it can be reproduced.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from tests.cluster.core.raft.world import Watcher, World
 
 
 class Chances(msgspec.Struct, frozen=True):
-    """Weights of what may happen next."""
+    """The relative probability of each kind of event."""
 
     deliver: float = 60
     late: float = 4  # a message overtakes those before it
@@ -46,15 +46,15 @@ class Chances(msgspec.Struct, frozen=True):
     transfer: float = 0.5
     compact: float = 2
     change: float = 1.5
-    usurp: float = 0.3  # a leader is cut off, another is elected and written to, and the old one is asked
-    reign: float = 0  # one whole reign of figure 8: elected by some, replicates to others, is cut off
+    usurp: float = 0.3  # isolate the leader, elect and write to another, then read from the old one
+    reign: float = 0  # one leader term of figure 8: elected by some nodes, replicates to others, then is isolated
 
 
 USUAL = Chances()
 
 
 class Exercised(msgspec.Struct):
-    """What a schedule really did: a test that exercised nothing proves nothing."""
+    """Counts of what a schedule exercised, so that a test can rule out a vacuous pass."""
 
     acked: int = 0
     reads: int = 0
@@ -95,7 +95,7 @@ class Chaos:
         self.weights = list(msgspec.structs.asdict(chances).values())
 
     def run(self, steps: int) -> Exercised:
-        """`steps` random happenings, then peace. Raises `Violation` or `LawBroken`."""
+        """Run `steps` random events, then heal all faults. Raise `Violation` or `InvariantViolation` on failure."""
         for node in self.world.voters:
             self.world.members[node].disk.auto = False
         choices = self.rng.choices(list(self.verbs.values()), self.weights, k=steps)
@@ -113,7 +113,7 @@ class Chaos:
         return self.done
 
     def peace(self) -> None:
-        """Everything heals: the cluster must elect, agree and hold every acknowledged write."""
+        """Heal all faults, and check that the cluster elects a leader, converges and keeps acknowledged writes."""
         world = self.world
         world.cut.clear()
         for node in world.voters:
@@ -131,7 +131,7 @@ class Chaos:
         self.acked.verify(world, world.raft(leaders[0]).config.everyone)
 
     def turn_off_strangers(self) -> None:
-        """Without pre-vote and check-quorum, who was removed and not told deposes every leader: operators have to stop it."""
+        """Stop removed nodes. Without PreVote and CheckQuorum, one unaware of its removal deposes every leader."""
         world = self.world
         newest = max(world.up(), key=lambda node: (world.raft(node).log.last_term, world.raft(node).last_index))
         group = {newest, *world.raft(newest).config.everyone}
@@ -227,7 +227,7 @@ class Chaos:
                 self.world.compact(node)
 
     def change(self) -> None:
-        """One node to vote, learn or leave, or a whole new group."""
+        """Request a random membership change: one voter, learner or removal, or a whole new set of voters."""
         if node := self._leader():
             nodes, config = self.world.voters, self.world.raft(node).config
             one = (self.rng.choice(nodes),)
@@ -260,7 +260,7 @@ class Chaos:
         world.step(old, AskRead(self.serial, lease=True))
 
     def reign(self) -> None:
-        """A node is elected with the help of some, and what it writes reaches few or none: figure 8 is made of these."""
+        """Elect a node with some voters and let its entries reach few or no followers, as in figure 8."""
         world, rng = self.world, self.rng
         for member in world.members.values():
             member.disk.auto = True
@@ -281,7 +281,7 @@ class Chaos:
             world.deliver()
 
     def _connect(self, node: NodeId, count: int) -> None:
-        """Only `node` and `count` others reach each other; what was under way is lost."""
+        """Connect only `node` and `count` others, and drop the messages in flight."""
         others = self.rng.sample([other for other in self.world.voters if other != node], count)
         self.world.cut = {link for link in self.world.links if not {*link} <= {node, *others} or node not in link}
         for link in self.world.cut:
@@ -289,7 +289,7 @@ class Chaos:
 
 
 def first_violation(policy: RaftPolicy, seeds: range, steps: int, chances: Chances = USUAL) -> tuple[int, str] | None:
-    """(seed, law) of the first schedule in `seeds` that breaks a law, None when all keep them."""
+    """Return (seed, invariant) for the first schedule in `seeds` with a violation, or None."""
     for seed in seeds:
         try:
             Chaos(seed, policy, chances).run(steps)

@@ -1,6 +1,6 @@
-"""Raft's properties, watched from outside the machines: each names itself after the paper's property (figure 3).
+"""External checkers for Raft's safety properties, named as in figure 3 of the paper.
 
-Law 1: a monitor believes messages, disks and applied entries, never a machine's opinion of itself.
+A checker trusts only messages, disks and applied entries, never a node's own account of its state.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from tests.cluster.core.raft.world import Watcher, World
 
 
 class Violation(Exception):
-    """A property does not hold. `law` names it."""
+    """A safety property was violated. `law` is its name."""
 
     def __init__(self, law: str, evidence: str) -> None:
         super().__init__(f"{law}: {evidence}")
@@ -37,7 +37,7 @@ class ElectionSafety(Watcher):
 
 
 class VotesAreKept(Watcher):
-    """A voter gives one vote per term; what a message promises is on its sender's disk when it leaves."""
+    """A voter grants one vote per term, and the state that a message reports is durable before it is sent."""
 
     def __init__(self, world: World) -> None:
         self.world = world
@@ -58,7 +58,7 @@ class VotesAreKept(Watcher):
 
 
 class StateMachineSafety(Watcher):
-    """No two nodes apply different entries at one index; no node applies out of order; snapshots of one index are equal."""
+    """All nodes apply the same entry at each index, in order, and their snapshots at the same index are equal."""
 
     def __init__(self) -> None:
         self.applied: dict[int, Entry] = {}
@@ -98,7 +98,7 @@ class StateMachineSafety(Watcher):
 
 
 class LeaderCompleteness(Watcher):
-    """What was committed in a term is in the log of every leader of a later term."""
+    """An entry committed in a term is in the log of every leader of a later term."""
 
     def __init__(self) -> None:
         self.committed: list[tuple[Entry, int]] = []  # position i: entry i + 1 and the term that committed it
@@ -157,7 +157,7 @@ class AckedWritesSurvive(Watcher):
                     self.acked[index] = entry.data
 
     def verify(self, world: World, group: Sequence[NodeId]) -> None:
-        """When the world is at rest: everyone in the group."""
+        """Check every cluster member, once the cluster is idle."""
         for node in group:
             member = world.members[node]
             held, state = {index: entry.data for index, entry in member.applied}, member.state.split()
@@ -167,7 +167,7 @@ class AckedWritesSurvive(Watcher):
 
 
 class ReadsAreFresh(Watcher):
-    """A linearizable read sees every write acknowledged before it was asked."""
+    """A linearizable read sees every write that was acknowledged before the read started."""
 
     def __init__(self, acked: AckedWritesSurvive) -> None:
         self.acked = acked
@@ -184,7 +184,7 @@ class ReadsAreFresh(Watcher):
 
 
 class QuorumsOverlap(Watcher):
-    """No majority of one configuration can decide beside a majority of the next in the same log (§6)."""
+    """The quorums of consecutive configurations in a log overlap (§6)."""
 
     def __init__(self) -> None:
         self.changes = 0
@@ -203,7 +203,7 @@ class QuorumsOverlap(Watcher):
 
 
 def disjoint(before: Membership, after: Membership) -> tuple[NodeId, ...] | None:
-    """Nodes who decide by the one while all others decide by the other, None if there are none such."""
+    """Return a quorum of one configuration whose complement is a quorum of the other, or None."""
     nodes = sorted({*before.everyone, *after.everyone})
     for size in range(len(nodes) + 1):
         for some in combinations(nodes, size):

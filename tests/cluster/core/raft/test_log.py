@@ -16,7 +16,7 @@ def entries(*terms: int) -> list[Entry]:
     return [Entry(term, 1, b"") for term in terms]
 
 
-# Logs as they come about: batches of one or more terms, never falling, and cuts.
+# Realistic log histories: appends with non-decreasing terms, and truncations.
 BATCHES = st.lists(st.lists(st.integers(0, 1), max_size=4), max_size=8)
 CUTS = st.lists(st.integers(1, 12), max_size=8)
 
@@ -51,14 +51,14 @@ def test_the_consistency_check_accepts_only_the_same_term_at_the_same_place() ->
     assert log.holds(3, 3)
 
 
-def test_a_refusal_names_the_first_index_of_the_conflicting_term_or_the_end() -> None:
+def test_conflict_hint_is_first_index_of_conflicting_term_or_log_end() -> None:
     log = Log(entries(1, 1, 4, 4, 4, 5))
     assert log.conflict_hint(5) == (3, 4)
     assert log.conflict_hint(2) == (1, 1)
     assert log.conflict_hint(9) == (7, 0)
 
 
-def test_only_a_real_conflict_is_one() -> None:
+def test_first_conflict_ignores_matching_entries() -> None:
     log = Log(entries(1, 1, 2))
     assert log.first_conflict(1, entries(1, 2)) == 2  # all held
     assert log.first_conflict(1, entries(1, 2, 2)) == 2  # the third is missing
@@ -67,7 +67,7 @@ def test_only_a_real_conflict_is_one() -> None:
     assert log.first_conflict(0, []) == 0
 
 
-def test_which_log_is_newer() -> None:
+def test_up_to_date_comparison() -> None:
     log = Log(entries(1, 2, 2))
     assert log.newer_than(9, 1)  # §5.4.1: the later last term wins, however long the other is
     assert log.newer_than(2, 2)
@@ -75,7 +75,7 @@ def test_which_log_is_newer() -> None:
     assert not log.newer_than(1, 3)
 
 
-def test_one_message_carries_no_more_than_the_limits_but_always_something() -> None:
+def test_batch_respects_limits_but_is_never_empty() -> None:
     log = Log(entries(*[1] * (APPEND_ENTRIES_MAX + 5)))
     assert len(log.sendable(1)) == APPEND_ENTRIES_MAX
     assert len(log.sendable(APPEND_ENTRIES_MAX + 1)) == 5
@@ -86,7 +86,7 @@ def test_one_message_carries_no_more_than_the_limits_but_always_something() -> N
     assert len(Log([huge] * 2).sendable(1)) == 1
 
 
-def test_a_cut_outside_the_log_is_refused() -> None:
+def test_truncation_outside_the_log_raises() -> None:
     log = Log(entries(1, 1))
     for index in (0, 3):
         with pytest.raises(LawBroken):

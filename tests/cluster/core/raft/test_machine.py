@@ -1,4 +1,4 @@
-"""What no transcript can say: strangers, broken laws, deadlines, shared messages."""
+"""Raft behaviour that transcripts cannot express: non-members, invariant violations, deadlines and shared messages."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def raft(policy: RaftPolicy = CORRECT, term: int = 0, entries: int = 0, voters: 
 
 
 def step(machine: Raft, input: RaftInput, now: Micros = 0) -> list[Ready]:
-    """One input on an instant disk: what it causes, and what durability then causes."""
+    """Process one input with an instant disk, including the work that follows once its write is durable."""
     made = [machine.step(input, now)]
     while isinstance(persist := made[-1].persist, Persist):
         made.append(machine.step(Persisted(persist.token), now))
@@ -55,7 +55,7 @@ def leader(voters: tuple[str, ...] = VOTERS) -> Raft:
     return machine
 
 
-def test_only_who_was_never_in_a_term_stands_early() -> None:
+def test_short_first_election_timeout_applies_only_in_term_zero() -> None:
     policy = RaftPolicy(first_election_us=50 * MS)
     due = []
     for term in (0, 1):
@@ -66,7 +66,7 @@ def test_only_who_was_never_in_a_term_stands_early() -> None:
     assert 150 * MS <= due[1] < 300 * MS
 
 
-def test_strangers_and_echoes_are_not_counted() -> None:
+def test_votes_from_non_members_and_self_are_not_counted() -> None:
     machine = raft(RaftPolicy(pre_vote=False))
     step(machine, Tick())
     step(machine, Tick(), machine.deadline())
@@ -75,18 +75,18 @@ def test_strangers_and_echoes_are_not_counted() -> None:
     assert (machine.role, machine.term) == (Role.CANDIDATE, 1)
 
 
-def test_a_node_without_a_vote_waits_for_a_leader_and_follows_whoever_is_one() -> None:
+def test_non_voter_does_not_campaign_and_follows_any_leader() -> None:
     machine = raft(voters=("n2", "n3"))
     step(machine, Tick())
     assert machine.deadline() == NEVER
     assert step(machine, Tick(), 60_000 * MS) == [Ready()]
-    # It has never heard of n9: the configuration that names it may be in the very entries that come (dissertation §4.1).
+    # The node does not know n9: the configuration that lists it may be in these very entries (thesis §4.1).
     (answer,) = hear(machine, "n9", Append(7, 0, 0, (), 0, 1))[-1].sends
     assert answer == ("n9", Appended(7, True, 0, 0, 0, 1))
     assert (machine.leader, machine.term) == ("n9", 7)
 
 
-def test_a_log_must_meet_its_snapshot() -> None:
+def test_log_must_be_contiguous_with_snapshot() -> None:
     snapshot = Snapshot(7, 1, Membership(VOTERS), b"")
     with pytest.raises(ValueError, match=r"the log 1\.\.0 .* snapshot at 7"):
         Raft("n1", VOTERS, CORRECT, random.Random(1), snapshot=snapshot)
@@ -94,7 +94,7 @@ def test_a_log_must_meet_its_snapshot() -> None:
         Raft("n1", VOTERS, CORRECT, random.Random(1), snapshot=snapshot, base=(8, 1))
 
 
-def test_two_leaders_of_one_term_are_a_broken_law() -> None:
+def test_two_leaders_in_one_term_violate_election_safety() -> None:
     with pytest.raises(LawBroken, match="election safety"):
         hear(leader(), "n2", Append(1, 0, 0, (), 0, 1))
     machine = raft()
@@ -103,7 +103,7 @@ def test_two_leaders_of_one_term_are_a_broken_law() -> None:
         hear(machine, "n3", Append(1, 0, 0, (), 0, 1))
 
 
-def test_a_committed_entry_is_never_cut() -> None:
+def test_committed_entry_is_never_truncated() -> None:
     machine = raft(term=1, entries=3)
     hear(machine, "n2", Append(1, 3, 1, (), 3, 1))
     assert machine.commit == 3
@@ -113,13 +113,13 @@ def test_a_committed_entry_is_never_cut() -> None:
         hear(machine, "n3", Append(2, 2, 2, (), 0, 1))
 
 
-def test_a_follower_commits_no_further_than_what_the_message_proved() -> None:
+def test_follower_commits_only_up_to_the_matched_index() -> None:
     machine = raft(term=1, entries=3)  # its third entry may not be the leader's
     hear(machine, "n2", Append(2, 2, 1, (), commit=9, seq=1))
     assert machine.commit == 2
 
 
-def test_a_heartbeat_is_answered_with_what_is_durable() -> None:
+def test_heartbeat_response_reports_the_durable_index() -> None:
     machine = raft(term=1)
     entry = Entry(1, 1, b"")
     ready = machine.step(Received("n2", Append(1, 0, 0, (entry,), 0, 1)), 0)
@@ -140,7 +140,7 @@ def test_followers_at_one_position_share_one_message_object() -> None:
     assert ready.accepted == (2, 1)
 
 
-def test_a_leader_is_due_at_its_heartbeat_and_a_follower_at_its_election() -> None:
+def test_deadline_is_heartbeat_for_leader_and_election_timeout_for_follower() -> None:
     machine = raft()
     assert machine.deadline() == 0  # it has not heard the time yet
     step(machine, Tick(), 1_000 * MS)
@@ -159,7 +159,7 @@ def test_a_tick_before_the_deadline_does_nothing() -> None:
     assert ready == Ready()
 
 
-def test_a_long_log_is_applied_in_portions() -> None:
+def test_long_log_is_applied_in_batches() -> None:
     count = APPLY_MAX + 10
     machine = raft(term=1, entries=count)
     ready = machine.step(Received("n2", Append(1, count, 1, (), count, 1)), 5)
@@ -185,7 +185,7 @@ def test_a_single_voter_serves_by_itself() -> None:
     assert machine.step(AskRead(8), due).reads == [ReadReady(8, 1)]
 
 
-def test_the_table_of_roles() -> None:
+def test_role_transition_table() -> None:
     # Whatever happens, a higher term makes a follower; only a candidate can win; only a leader can lose a quorum.
     assert all(
         role_after(role, RoleEvent.HIGHER_TERM) is Role.FOLLOWER
@@ -198,7 +198,7 @@ def test_the_table_of_roles() -> None:
         role_after(Role.FOLLOWER, RoleEvent.WON)
 
 
-def test_an_old_terms_entries_do_not_commit_by_being_on_a_majority() -> None:
+def test_old_term_entries_are_not_committed_by_counting() -> None:
     # More old entries than one message holds, so that they reach a follower before the new term's no-op (§5.4.2).
     count = APPEND_ENTRIES_MAX + 10
     machine = raft(RaftPolicy(pre_vote=False), term=1, entries=count)
@@ -212,7 +212,7 @@ def test_an_old_terms_entries_do_not_commit_by_being_on_a_majority() -> None:
     assert machine.commit == count + 1
 
 
-def test_a_grant_for_an_earlier_question_does_not_count() -> None:
+def test_grant_from_an_earlier_pre_vote_is_not_counted() -> None:
     machine = raft()
     step(machine, Tick())
     step(machine, Tick(), machine.deadline())  # asks about term 1
@@ -224,7 +224,7 @@ def test_a_grant_for_an_earlier_question_does_not_count() -> None:
     assert (machine.role, machine.term) == (Role.CANDIDATE, 2)
 
 
-def test_a_promise_to_a_leader_outlives_its_term() -> None:
+def test_leader_lease_outlives_its_term() -> None:
     machine = raft()
     hear(machine, "n2", Append(1, 0, 0, (), 0, 1), 0)
     hear(

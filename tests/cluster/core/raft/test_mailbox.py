@@ -1,4 +1,4 @@
-"""Which messages wait for which write."""
+"""Holding back messages until the writes that they depend on are durable."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ def test_nothing_waits_while_nothing_is_being_written() -> None:
     assert box().token_for_durable(5) == 0
 
 
-def test_a_message_waits_for_term_and_vote_and_for_the_entries_it_promises() -> None:
+def test_message_waits_for_hard_state_and_acknowledged_entries() -> None:
     mailbox = box()
     hard = mailbox.post(HARD, covers=5, now=0)
     entries = mailbox.post(None, covers=8, now=0)
@@ -28,7 +28,7 @@ def test_a_message_waits_for_term_and_vote_and_for_the_entries_it_promises() -> 
     assert mailbox.handed_out == HARD
 
 
-def test_one_token_stands_for_all_before_it() -> None:
+def test_token_acknowledges_all_earlier_writes() -> None:
     mailbox = box()
     for covers in (6, 7, 8):
         mailbox.post(None, covers, now=covers)
@@ -42,7 +42,7 @@ def test_one_token_stands_for_all_before_it() -> None:
     assert mailbox.oldest_us() is None
 
 
-def test_writes_of_what_was_cut_off_stand_for_less() -> None:
+def test_truncation_reduces_coverage_of_writes_in_flight() -> None:
     mailbox = box()
     old = mailbox.post(None, covers=9, now=0)
     mailbox.truncated(4)
@@ -54,7 +54,7 @@ def test_writes_of_what_was_cut_off_stand_for_less() -> None:
     assert mailbox.durable_index == 6
 
 
-def test_a_hung_disk_stalls_by_its_oldest_write_and_collects_a_bounded_number_of_messages() -> None:
+def test_hung_disk_reports_a_stall_and_bounds_held_messages() -> None:
     mailbox = box()
     mailbox.post(None, 6, now=100)
     mailbox.post(None, 7, now=500)

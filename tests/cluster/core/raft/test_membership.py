@@ -1,4 +1,4 @@
-"""Configurations: from any group to any other, in steps whose majorities always meet."""
+"""Membership changes between arbitrary configurations, in steps whose quorums overlap."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ OTHERS = st.lists(st.sampled_from(NODES), unique=True, max_size=2)
 def steps(
     now: Membership, voters: list[str], learners: list[str], caught_up: list[str], arriving: list[str]
 ) -> list[Membership]:
-    """Every configuration on the way, as a leader takes them when newcomers catch up one by one, in the order of `arriving`."""
+    """Compute the configurations that a leader appends when new nodes catch up in the order of `arriving`."""
     ready = {*now.voters, *caught_up}
     if {*voters} <= ready:
         way = [now, next_configuration(now, voters, learners)]
@@ -40,7 +40,7 @@ def steps(
 
 @settings(max_examples=300, deadline=None)
 @given(GROUP, OTHERS, GROUP, OTHERS, st.lists(st.sampled_from(NODES)), st.lists(st.sampled_from(NODES)))
-def test_every_group_is_reached_and_no_two_steps_can_decide_apart(
+def test_every_target_is_reached_through_overlapping_quorums(
     old: list[str],
     old_learners: list[str],
     new: list[str],
@@ -56,19 +56,19 @@ def test_every_group_is_reached_and_no_two_steps_can_decide_apart(
     for before, after in pairwise(way):
         assert disjoint(before, after) is None, f"{before} -> {after}"
         assert not after.settled or not {*after.voters} & {*after.learners}
-        # Nobody gets a vote who has not learned (Law 3).
+        # A node becomes a voter only after it has been a learner.
         fresh = {*after.voters} - {*before.voters} - {*before.outgoing}
         assert fresh <= {*before.learners}
 
 
-def test_majorities_that_share_nobody_are_found() -> None:
+def test_disjoint_majorities_are_detected() -> None:
     assert disjoint(Membership(("n1", "n2", "n3")), Membership(("n1", "n2", "n3", "n4"))) is None
     assert disjoint(Membership(("n1", "n2", "n3")), Membership(("n1", "n2", "n3", "n4", "n5"))) is not None
     assert disjoint(Membership(("n1",)), Membership(("n2",))) is not None
     assert disjoint(Membership(("n1",)), Membership(("n2",), ("n1",))) is None
 
 
-def test_a_single_voter_goes_in_one_step_and_more_through_both_majorities() -> None:
+def test_single_voter_change_is_one_step_and_larger_change_is_joint() -> None:
     now = Membership(("n1", "n2", "n3"))
     assert next_configuration(now, ("n1", "n2"), ()) == Membership(("n1", "n2"))
     assert next_configuration(now, ("n1", "n2", "n3", "n4"), ("n4",)) == Membership(("n1", "n2", "n3", "n4"))
@@ -78,14 +78,14 @@ def test_a_single_voter_goes_in_one_step_and_more_through_both_majorities() -> N
     )
 
 
-def test_a_configuration_survives_the_log() -> None:
+def test_configuration_round_trips_through_encoding() -> None:
     membership = Membership(("n1",), ("n2", "n10"), ("n3",), ("n1", "n3"))
     assert decode_membership(encode_membership(membership)) == membership
     assert str(membership) == "n1, outgoing n2 n10, learners n3, target n1 n3"
     assert membership.everyone == ("n1", "n2", "n3", "n10")
 
 
-def test_a_history_goes_back_and_forgets_what_a_snapshot_holds() -> None:
+def test_history_supports_truncation_and_compaction() -> None:
     first, second, third = (Membership((f"n{number}",)) for number in (1, 2, 3))
     history = History(0, first)
     history.add(5, second)

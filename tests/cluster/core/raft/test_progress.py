@@ -1,4 +1,4 @@
-"""What a leader may conclude from a follower's answers, also from late ones."""
+"""A leader's progress tracking from follower responses, including late ones."""
 
 from __future__ import annotations
 
@@ -35,13 +35,13 @@ def test_the_window_bounds_unanswered_messages() -> None:
     assert progress.next_index == 13
 
 
-def test_a_late_acceptance_never_lowers_anything() -> None:
+def test_late_acknowledgement_never_lowers_progress() -> None:
     progress = replicating(match=10)
     assert not progress.accepted(4)
     assert (progress.match_index, progress.next_index) == (10, 11)
 
 
-def test_a_refusal_in_the_pipeline_returns_to_probing() -> None:
+def test_rejection_while_replicating_returns_to_probe() -> None:
     progress = replicating()
     progress.sent(15)
     assert progress.refused(prev_index=15, seek_index=12, seq=2)
@@ -49,7 +49,7 @@ def test_a_refusal_in_the_pipeline_returns_to_probing() -> None:
     assert progress.may_send()
 
 
-def test_while_probing_only_the_present_question_counts() -> None:
+def test_probe_ignores_rejections_of_earlier_requests() -> None:
     progress = Progress(11, 2, now=0)
     assert not progress.refused(prev_index=7, seek_index=3, seq=1)
     assert progress.next_index == 11
@@ -60,13 +60,13 @@ def test_while_probing_only_the_present_question_counts() -> None:
     assert progress.next_index == 4
 
 
-def test_a_late_refusal_of_what_is_known_to_match_is_ignored() -> None:
+def test_late_rejection_of_a_matched_index_is_ignored() -> None:
     progress = replicating(match=10)
     assert not progress.refused(prev_index=8, seek_index=2, seq=1)
     assert (progress.match_index, progress.next_index) == (10, 11)
 
 
-def test_a_fresh_refusal_of_what_once_matched_means_a_wiped_disk() -> None:
+def test_new_rejection_of_a_matched_index_means_a_wiped_disk() -> None:
     progress = replicating(match=10)
     assert progress.refused(prev_index=10, seek_index=1, seq=5)
     assert (progress.match_index, progress.next_index, progress.state) == (0, 1, PROBE)

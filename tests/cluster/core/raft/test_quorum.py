@@ -54,7 +54,7 @@ def test_an_election_is_won_lost_or_open_as_the_missing_votes_can_still_decide(
 
 @settings(max_examples=200, deadline=None)
 @given(HALF, HALF, st.sets(st.sampled_from(NODES)), st.sets(st.sampled_from(NODES)))
-def test_what_a_joint_configuration_decides_meets_what_either_of_its_halves_decides(
+def test_joint_quorum_overlaps_with_quorums_of_both_halves(
     old: list[str], new: list[str], some: set[str], others: set[str]
 ) -> None:
     """The reason for joint consensus (§6): no decision of one half alone can be made beside a joint one."""

@@ -1,4 +1,4 @@
-"""Reads, rounds and what confirms them."""
+"""ReadIndex rounds and their confirmation."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from cluster.core.raft.reads import Reads
 from cluster.core.raft.ready import ReadReady, ReadRefused
 
 
-def test_a_round_answers_only_reads_that_were_there_when_it_began() -> None:
+def test_round_confirms_only_reads_that_arrived_before_it() -> None:
     reads = Reads()
     reads.ask(1)
     reads.begin_round(seq=5, commit=10)
@@ -20,7 +20,7 @@ def test_a_round_answers_only_reads_that_were_there_when_it_began() -> None:
     assert len(reads) == 0
 
 
-def test_a_freeze_voids_open_rounds_but_loses_no_read() -> None:
+def test_pause_discards_open_rounds_but_keeps_their_reads() -> None:
     reads = Reads()
     reads.ask(1)
     reads.begin_round(5, 10)
@@ -31,7 +31,7 @@ def test_a_freeze_voids_open_rounds_but_loses_no_read() -> None:
     assert reads.confirm(6) == [ReadReady(1, 11), ReadReady(2, 11)]
 
 
-def test_a_leader_that_leads_no_more_refuses_all_of_them_once() -> None:
+def test_step_down_rejects_each_pending_read_once() -> None:
     reads = Reads()
     reads.ask(1)
     reads.begin_round(5, 10)

@@ -1,4 +1,4 @@
-"""Random schedules: a correct policy keeps every law; each mistake breaks one, which is how the monitors are proven."""
+"""Random schedules: a correct policy keeps every invariant, and each injected bug trips a checker."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ NOTHING = Chances(**dict.fromkeys(Chances.__struct_fields__, 0.0))
 REIGNS = msgspec.structs.replace(NOTHING, reign=1)
 # Elections, crashes and quick restarts, and hardly anything else.
 RESTARTS = Chances(tick=30, persist=60, propose=1, read=0, crash=6, restart=20, transfer=0)
-# Leaders that are cut off and asked all the same.
+# Reads from isolated leaders.
 LEASES = Chances(heal=4, usurp=6, crash=0, transfer=0, change=0)
-# Elections that pre-vote and check-quorum would have spared.
+# Elections that PreVote and CheckQuorum would have prevented.
 NAIVE = {"pre_vote": False, "check_quorum": False}
 
 
-def test_a_correct_cluster_keeps_every_law() -> None:
+def test_correct_cluster_keeps_all_invariants() -> None:
     total = Exercised()
     for seed in range(SEEDS):
         done = Chaos(seed, RaftPolicy()).run(STEPS)
@@ -40,7 +40,7 @@ def test_a_correct_cluster_keeps_every_law() -> None:
 
 
 @pytest.mark.parametrize("chances", [USUAL, RESTARTS, REIGNS], ids=["usual", "restarts", "reigns"])
-def test_without_pre_vote_and_check_quorum_safety_holds_all_the_same(chances: Chances) -> None:
+def test_safety_holds_without_pre_vote_and_check_quorum(chances: Chances) -> None:
     assert first_violation(RaftPolicy(**NAIVE), range(60), 40 if chances is REIGNS else STEPS, chances) is None
 
 
@@ -59,7 +59,7 @@ def test_without_pre_vote_and_check_quorum_safety_holds_all_the_same(chances: Ch
     ],
     ids=lambda value: "" if not isinstance(value, RaftPolicy) else mistakes(value),
 )
-def test_each_mistake_breaks_a_law(policy: RaftPolicy, chances: Chances, steps: int, law: str) -> None:
+def test_each_injected_bug_violates_an_invariant(policy: RaftPolicy, chances: Chances, steps: int, law: str) -> None:
     found = first_violation(policy, range(300), steps, chances)
     assert found is not None, "the mistake went unnoticed"
     assert any(name in found[1] for name in law.split("|")), found

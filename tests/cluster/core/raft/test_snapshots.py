@@ -1,4 +1,4 @@
-"""Snapshots larger than one piece, and what a leader concludes from the answers."""
+"""Snapshot transfers of several chunks, with flow control and retransmission."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ GROUP = Membership(("n1", "n2", "n3"))
 
 
 def behind(pieces: float) -> World:
-    """n3 lacks what n1 has compacted away; the snapshot has that many pieces."""
+    """Build a cluster in which n3 needs n1's snapshot, which has the given number of chunks."""
     world = World(3, RaftPolicy(snapshot_trailing=0), {f"n{number}": Luck(number / 10) for number in range(1, 4)})
     world.run(1_000 * MS)
     world.cut |= {link for link in world.links if "n3" in link}
@@ -36,7 +36,7 @@ def behind(pieces: float) -> World:
 
 
 @pytest.mark.parametrize("pieces", [0.001, 1, 2.5, 9.3])
-def test_a_large_snapshot_arrives_in_pieces(pieces: float) -> None:
+def test_large_snapshot_arrives_in_chunks(pieces: float) -> None:
     world = behind(pieces)
     world.run(200 * MS)
     assert world.members["n3"].state == world.members["n1"].state
@@ -45,7 +45,7 @@ def test_a_large_snapshot_arrives_in_pieces(pieces: float) -> None:
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_lost_doubled_and_reordered_pieces_are_made_good(seed: int) -> None:
+def test_transfer_survives_lost_duplicated_and_reordered_chunks(seed: int) -> None:
     world, rng = behind(6.5), random.Random(seed)
     for _ in range(400):
         if rng.random() < 0.1:
@@ -63,7 +63,7 @@ def test_lost_doubled_and_reordered_pieces_are_made_good(seed: int) -> None:
     assert world.members["n3"].state == world.members["n1"].state
 
 
-def test_so_many_pieces_are_unanswered_and_a_silent_follower_gets_none() -> None:
+def test_chunks_in_flight_are_bounded_and_silent_follower_gets_none() -> None:
     world = behind(9)
     world.tick("n1", 50 * MS)
     world.deliver(("n1", "n3"))
@@ -78,7 +78,7 @@ def test_so_many_pieces_are_unanswered_and_a_silent_follower_gets_none() -> None
     assert [piece.offset for piece in pieces] == [number * PIECE for number in range(SNAPSHOT_PIECES_MAX)]
 
 
-def test_a_heartbeat_finds_out_what_was_lost() -> None:
+def test_heartbeat_response_reveals_lost_chunks() -> None:
     stream = SnapshotStream(Snapshot(9, 1, GROUP, bytes(3 * PIECE)))
     assert [stream.next_piece() is not None for _ in range(4)] == [True, True, True, False]
     stream.asked(seq=7)
@@ -96,7 +96,7 @@ def install(index: int, data: bytes, offset: int = 0, total: int = 0, term: int 
     return Received("n2", Install(term, index, 1, GROUP, total or len(data), offset, data, 1))
 
 
-def test_a_piece_of_another_snapshot_begins_anew() -> None:
+def test_chunk_of_another_snapshot_restarts_the_transfer() -> None:
     machine = follower()
     machine.step(install(5, b"aa", total=4), 0)
     assert machine.step(install(6, b"bb", total=4), 0).sends == [("n2", Installing(1, 6, 2, 1))]
@@ -106,7 +106,7 @@ def test_a_piece_of_another_snapshot_begins_anew() -> None:
     assert ready.snapshot == Snapshot(5, 1, GROUP, b"aacc")
 
 
-def test_a_new_leader_begins_anew_and_an_old_one_hears_the_term() -> None:
+def test_new_leader_restarts_the_transfer_and_old_leader_is_rejected() -> None:
     machine = follower()
     machine.step(install(5, b"aa", total=4), 0)
     ready = machine.step(install(5, b"cc", offset=2, total=4, term=2), 0)

@@ -1,11 +1,11 @@
 """The language of `tests/transcripts/*.txt`: one command a line, `#` comments, real machines behind it.
 
-Links are written `n1>n2`. Election timers fire after 150 ms at n1, 165 at n2, 180 at n3 … unless `luck` says otherwise.
+Links are written `n1>n2`. Election timers fire after 150 ms at n1, 165 at n2, 180 at n3 … unless `luck` overrides them.
 
-  cluster N [of M] [field=value …]   N voters (and M - N nodes without a vote); fields of RaftPolicy (true, false, or 50ms)
-  luck n1 0.5                    n1 draws this fraction of the election window from now on
-  tick n1 [150ms]                time passes, and n1 alone looks at its clock
-  run 1s                         all nodes live for a while; messages arrive at once
+  cluster N [of M] [field=value …]   N voters and M - N non-voters; fields of RaftPolicy (true, false, or 50ms)
+  luck n1 0.5                    fix n1's election timeout at this fraction of the range
+  tick n1 [150ms]                advance time, and tick only n1
+  run 1s                         run all nodes; messages arrive immediately
   deliver [n1>n2 [COUNT]]        messages arrive, with all that follows; or only that link's, or so many of them
   drop n1>n2 · dup n1>n2 · reverse n1>n2     do that to what is under way on the link
   cut n1>n2 … · isolate n1 · heal            links lose everything from now on · healed
@@ -42,7 +42,7 @@ from tests.cluster.core.raft.world import Disk, Link, World
 
 
 class Luck:
-    """Dice that always fall on the same side: `fraction` of the range."""
+    """A random number generator that always returns `fraction` of the range."""
 
     def __init__(self, fraction: float) -> None:
         self.fraction = fraction
@@ -201,7 +201,7 @@ class Script:
 
 
 def format_event(event: msgspec.Struct) -> str:
-    """Join an event's type and fields. A reason appears as its code and non-zero fields, in place of its display text."""
+    """Join an event's type and fields. A reason appears as its code and non-zero fields, not as its display text."""
     parts = list(msgspec.structs.astuple(event))
     if parts and isinstance(reason := parts[-1], RoleReason | VoteReason):
         fields = msgspec.structs.asdict(reason)
@@ -281,6 +281,6 @@ COMMANDS: dict[str, Callable[[Script, list[str]], None]] = {
 
 
 def freeze(world: World, node: NodeId, gap_us: Micros) -> None:
-    """The node stood still while `gap_us` passed, and notices."""
+    """Advance time by `gap_us` with the node paused, then report the pause to it."""
     world.now += gap_us
     world.step(node, Froze(gap_us))

@@ -1,7 +1,7 @@
-"""A cluster of real Raft machines around an in-memory network and disks that obey the test.
+"""A cluster of real Raft state machines on an in-memory network and disks, controlled by the test.
 
-Law 1: nothing moves by itself: the test delivers, drops, persists, crashes. There is no sleep and no mock.
-Law 2: a crash keeps exactly what was durable; writes that were handed out and not finished are gone.
+Nothing happens on its own: the test delivers, drops, persists and crashes. A crash keeps exactly the durable state and
+loses the writes in flight.
 """
 
 from __future__ import annotations
@@ -92,23 +92,23 @@ class Member:
 
 
 class Watcher:
-    """What a monitor may override: it sees every step of every node."""
+    """Base class for checkers, with hooks that are called on every step of every node."""
 
     def started(self, world: World, node: NodeId) -> None:
-        """`node` begins with what its disk holds."""
+        """Observe `node` starting from the state on its disk."""
 
     def stepped(self, world: World, node: NodeId, ready: Ready) -> None:
-        """`node` has just made `ready`."""
+        """Observe the `ready` that a step of `node` returned."""
 
     def sent(self, source: NodeId, target: NodeId, message: RaftMessage) -> None:
-        """A message left `source`."""
+        """Observe a message sent by `source`."""
 
     def crashed(self, node: NodeId) -> None:
-        """`node` lost all but its disk."""
+        """Observe a crash of `node`, which keeps only its disk."""
 
 
 class World:
-    """`count` nodes named n1, n2, …, one clock, and a queue of messages per directed link. The first `founders` found the group."""
+    """`count` nodes (n1, n2, …), one clock, and a queue per directed link. The first `founders` nodes are voters."""
 
     def __init__(
         self,
@@ -189,7 +189,7 @@ class World:
         return ready
 
     def persist(self, node: NodeId, count: int = 1) -> None:
-        """The oldest `count` writes of `node` become durable, and it hears of it."""
+        """Make the oldest `count` writes of `node` durable, and notify the node."""
         disk = self.members[node].disk
         for _ in range(min(count, len(disk.waiting))):
             self.step(node, Persisted(disk.finish_one()))
@@ -235,7 +235,7 @@ class World:
         raise AssertionError(f"the network did not come to rest within {limit} rounds")
 
     def run(self, duration_us: Micros) -> None:
-        """Let all nodes that are up live on an instant network: every deadline is met, every message delivered."""
+        """Run all live nodes on a network without delay, firing every timer and delivering every message."""
         end = self.now + duration_us
         self.deliver()
         while self.up():
@@ -250,5 +250,5 @@ class World:
         self.now = end
 
     def set_policy(self, **changes: object) -> None:
-        """For nodes started from now on."""
+        """Set the policy for nodes that start later."""
         self.policy = msgspec.structs.replace(self.policy, **changes)

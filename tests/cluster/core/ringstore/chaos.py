@@ -1,8 +1,12 @@
-"""Clients over a group whose links are cut and whose processes are paused and killed at random; and what must hold all the same.
+"""Runs clients against a ring store under random partitions, pauses and kills, and counts consistency violations.
 
-`stale`: a read that returned an older cell than one acknowledged before it began; or the value of a write that was acknowledged before
-another one began, which was acknowledged before the read began. `backwards`: a read that returned an older cell than one which had ended
-before it began, or a value that such a read had seen replaced. Cells are compared as replicas do; when they began and ended is true time.
+`stale`: a read returned an older cell than one acknowledged before the read began. Or it returned the value of a write
+that was acknowledged before a second write began, although the second was acknowledged before the read began.
+
+`backwards`: a read returned an older cell than a read that ended before it began, or a value that such a read had seen
+replaced.
+
+Cells are compared as replicas compare them. Start and end times are in true time.
 """
 
 from __future__ import annotations
@@ -21,7 +25,7 @@ SLOW_DISK_US = (5_000, 30_000)
 CLIENTS = 4
 CHAOS_MS = 12_000
 QUIET_MS = 6_000
-# Shorter than many a pause: what a client has given up and sent elsewhere may still wait in the socket of a node that stands still.
+# Shorter than many pauses, so a request that a client has retried elsewhere may still wait in a paused node's socket.
 WRITE_PATIENCE_MS = 700
 
 
@@ -45,7 +49,7 @@ class Outcome(msgspec.Struct):
 
 
 class Client:
-    """One operation at a time, through a node drawn anew. It stamps its writes itself; an unknown one goes again with the same stamp."""
+    """Sends one operation at a time through a random node. A write with an unknown outcome keeps its timestamp."""
 
     def __init__(self, chaos: Chaos, number: int) -> None:
         self.chaos, self.number = chaos, number
@@ -102,9 +106,9 @@ class Client:
 
 
 class Chaos:
-    """`run()` plays one seed to its end. Fewer keys and slower disks leave less to luck: more is under way at once.
+    """One seeded run. Fewer keys and slower disks increase concurrency, which makes violations more likely.
 
-    `restamp`: the clients' mistake, a new stamp for each attempt.
+    `restamp` injects a client bug: a new timestamp for each attempt.
     """
 
     def __init__(
@@ -126,9 +130,7 @@ class Chaos:
         self.dice = SeededDice(seed, "chaos")
         self.newest_acked: dict[str, Cell] = {}
         self.newest_seen: dict[str, Cell] = {}
-        self.replaced: dict[
-            str, set[str | None]
-        ] = {}  # key -> values in whose place a later read has found another one
+        self.replaced: dict[str, set[str | None]] = {}  # key -> values that a later read found replaced
         self.made: dict[str, Made] = {}  # value -> its write
         self.latest_begun: dict[str, int] = {}  # of the acknowledged writes of a key
         self.outcome = Outcome()
@@ -154,7 +156,7 @@ class Chaos:
         return self.outcome
 
     def trouble(self) -> None:
-        """One process or one link at a time changes; most of what is broken is mended again soon."""
+        """Change one process or link at random. Most faults are healed again soon."""
         world = self.world
         process = self.dice.choice(tuple(world.processes.values()))
         if process.node is None:

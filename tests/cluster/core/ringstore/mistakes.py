@@ -1,4 +1,4 @@
-"""Mistakes that no cluster of ours may be told to make, planted so that tests show what each of them breaks."""
+"""Bugs that have no policy setting, injected by patching so that tests can show what each one breaks."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from cluster.core.ringstore.topology import Topology
 
 
 def removes_at_once(patch: pytest.MonkeyPatch) -> None:
-    """A member loses its place before anybody has fetched what it held."""
+    """Remove a member before any node has streamed its ranges."""
 
     def remove(self: Topology, node: str) -> None:
         self._publish_removal(node, msgspec.structs.replace(self._state.placement.ring[node], standing=Standing.LEFT))
@@ -33,12 +33,12 @@ def serves_before_it_is_filled(patch: pytest.MonkeyPatch) -> None:
 
 
 def answers_before_pending_replicas_know(patch: pytest.MonkeyPatch) -> None:
-    """What a read returns is held by a quorum of the old ring, and may be missing in one of the new."""
+    """Skip read repair of pending replicas, so that a quorum of the new ring may lack a value that was read."""
     patch.setattr(ReadCoordinator, "_pending_replicas_to_repair", lambda reads, read: [])
 
 
 def forgets_whose_place_it_takes(patch: pytest.MonkeyPatch) -> None:
-    """Who is back is a member like any other from the moment at which it may be read."""
+    """Stop writing to the displaced replica as soon as the rejoined node serves reads."""
     count = Topology._announce_filled
 
     def at_once(self: Topology, filled: Member) -> None:

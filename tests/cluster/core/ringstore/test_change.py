@@ -1,7 +1,8 @@
-"""Reads and writes that meet while the ring changes: for a moment each coordinator goes by a ring of its own.
+"""Reads and writes during a ring change, while coordinators have different views of the ring.
 
-Six nodes, three copies. `n4` was removed and comes back; `n5` stood in for it meanwhile: the row that is written and read here belongs to
-`n2`, `n3` and `n5` before, to `n2`, `n3` and `n4` after. Cuts decide which two of them make the quorum.
+There are six nodes and three replicas. `n4` was removed and is rejoining; `n5` replaced it in the meantime. The test
+row belongs to `n2`, `n3` and `n5` before the change, and to `n2`, `n3` and `n4` after it. Partitions determine which
+two replicas form the quorum.
 """
 
 from __future__ import annotations
@@ -19,10 +20,10 @@ Plant = Callable[[pytest.MonkeyPatch], None]
 
 
 class Change:
-    """`n4` has fetched the row, and waits for `n1` with another range; nobody reads it yet."""
+    """A ring in which `n4` has streamed the test row but still waits for another range from `n1`, so it is not read."""
 
     def __init__(self, *deaf: str) -> None:
-        """`deaf`: who never hears that `n4` comes back."""
+        """Set up the rejoin. The nodes in `deaf` never learn of it."""
         store = RingstorePolicy(removal_on_suspicion=True, repair_every_us=0, hints="off")
         self.lab = lab = World(
             1, Policy(ringstore=store, detect=DetectPolicy(decider="timeout", timeout_us=1_000_000)), members(6)
@@ -50,7 +51,7 @@ class Change:
             self.lab.run_ms(1)
 
     def deaf(self, *nodes: str) -> None:
-        """They hear nothing more of the ring."""
+        """Stop ring updates from reaching the given nodes."""
         for node in nodes:
             self.lab.processes[node].node._sync_ring_from_gossip = lambda *_: None
 
@@ -63,7 +64,7 @@ class Change:
         return reply.cells["v"].value if reply.outcome == "ok" else None
 
     def _ask(self, through: str, request: Read | Write, without: tuple[str, ...]) -> Reply:
-        """`without` those, from whom the coordinator is cut off for the time being."""
+        """Send a request while the coordinator is partitioned from the nodes in `without`."""
         self.lab.cut = {pair for node in without for pair in ((through, node), (node, through))}
         reply = self.lab.call(through, request)
         self.lab.cut = set()
@@ -73,13 +74,13 @@ class Change:
 
 @pytest.mark.parametrize("returns", [None, mistakes.comes_back_with_its_rows], ids=["empty", "with its rows"])
 @pytest.mark.parametrize(("plant", "then"), [(None, "new"), (mistakes.answers_before_pending_replicas_know, "old")])
-def test_a_read_does_not_go_back_behind_one_that_ended_before_the_change(
+def test_reads_stay_monotonic_across_a_ring_change(
     returns: Plant | None, plant: Plant | None, then: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """One replica has a write that nobody acknowledged. A read finds it there, and tells a majority of the old ring, `n2` and `n5`. A
-    majority of the new one is `n3` and `n4`: it knows nothing of it, unless the pending replica was told as well.
+    """One replica has an unacknowledged write. A read finds it and repairs a majority of the old ring, `n2` and `n5`.
 
-    It is the same whether `n4` comes back empty or with its rows: what it kept is older than that write.
+    `n3` and `n4` are a majority of the new ring, and lack the write unless the pending replica was repaired too. It
+    makes no difference whether `n4` rejoins empty or with its rows, which are older than the write.
     """
     for each in (returns, plant):
         if each is not None:
@@ -93,7 +94,7 @@ def test_a_read_does_not_go_back_behind_one_that_ended_before_the_change(
 
 
 @pytest.mark.parametrize(("plant", "then"), [(None, "new"), (mistakes.forgets_whose_place_it_takes, "old")])
-def test_who_stood_in_is_written_to_until_everybody_reads_the_one_that_is_back(
+def test_displaced_replica_gets_writes_until_all_read_the_rejoined_node(
     plant: Plant | None, then: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     if plant is not None:
@@ -106,9 +107,7 @@ def test_who_stood_in_is_written_to_until_everybody_reads_the_one_that_is_back(
 
 
 @pytest.mark.parametrize(("plant", "then"), [(None, None), (mistakes.answers_for_others, "old")])
-def test_who_is_no_replica_any_more_answers_no_read(
-    plant: Plant | None, then: str | None, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_former_replica_serves_no_reads(plant: Plant | None, then: str | None, monkeypatch: pytest.MonkeyPatch) -> None:
     if plant is not None:
         plant(monkeypatch)
     change = Change("n6")
@@ -120,7 +119,7 @@ def test_who_is_no_replica_any_more_answers_no_read(
 
 
 @pytest.mark.parametrize(("plant", "outcome"), [(None, "unknown"), (mistakes.takes_writes_for_others, "ok")])
-def test_who_is_no_replica_any_more_counts_for_no_write(
+def test_former_replica_does_not_acknowledge_writes(
     plant: Plant | None, outcome: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     if plant is not None:

@@ -1,4 +1,4 @@
-"""A write, a read, and what happens to them when replicas are dead, silent or behind."""
+"""The read and write paths with replicas that are down, unresponsive or stale."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def seen(reply: Reply) -> str | None:
     return reply.cells["v"].value if "v" in reply.cells else None
 
 
-def test_what_was_written_is_read_through_any_node() -> None:
+def test_write_is_readable_through_any_node() -> None:
     lab = world()
     written = put(lab, "n1", "k", "a")
     assert written.outcome == "ok"
@@ -54,7 +54,7 @@ def test_of_two_writes_the_greater_stamp_wins_whatever_their_order() -> None:
     assert seen(get(lab, "n3", "k")) == "new"
 
 
-def test_a_level_that_the_living_cannot_meet_fails_and_sends_nothing() -> None:
+def test_unavailable_write_fails_without_being_sent() -> None:
     lab = world()
     lab.processes["n2"].kill()
     lab.processes["n3"].kill()
@@ -65,7 +65,7 @@ def test_a_level_that_the_living_cannot_meet_fails_and_sends_nothing() -> None:
     assert put(lab, "n1", "k", "a", "ONE").nodes == ("n1",)
 
 
-def test_a_silent_replica_makes_it_unknown_and_gets_a_hint() -> None:
+def test_unresponsive_replica_makes_the_write_unknown_and_gets_a_hint() -> None:
     lab = world()
     lab.cut |= {("n1", "n2"), ("n1", "n3")}
     reply = put(lab, "n1", "k", "a")
@@ -90,7 +90,7 @@ def test_hints_are_gone_with_the_process_unless_they_are_durable() -> None:
         assert ("k" in lab.processes["n3"].disk.rows) is arrives, hints
 
 
-def test_no_hint_is_kept_for_who_is_dead_for_too_long() -> None:
+def test_no_hint_is_stored_after_the_hint_window() -> None:
     lab = world(hint_window_us=1_000_000)
     lab.processes["n3"].kill()
     lab.run_ms(5_000)
@@ -107,7 +107,7 @@ def test_a_read_repairs_the_replicas_that_answered() -> None:
     assert all(process.disk.rows["k"]["v"].value == "a" for process in lab.processes.values())
 
 
-def test_a_paused_replica_costs_a_read_no_time_out() -> None:
+def test_speculative_retry_avoids_a_timeout_on_a_paused_replica() -> None:
     lab = world()
     put(lab, "n1", "k", "a", "ALL")
     lab.processes["n2"].pause()
@@ -132,9 +132,7 @@ def test_anti_entropy_leaves_replicas_equal_without_hints_or_reads() -> None:
 
 
 @pytest.mark.parametrize(("grace_s", "back"), [(30, False), (2, True)])
-def test_a_replica_that_was_away_for_longer_than_tombstones_are_kept_brings_back_what_was_deleted(
-    grace_s: int, back: bool
-) -> None:
+def test_replica_down_longer_than_gc_grace_resurrects_deleted_data(grace_s: int, back: bool) -> None:
     lab = world(hints="off", gc_grace_us=grace_s * 1_000_000, repair_every_us=1_000_000)
     put(lab, "n1", "k", "a", "ALL")
     lab.processes["n3"].kill()
@@ -147,8 +145,8 @@ def test_a_replica_that_was_away_for_longer_than_tombstones_are_kept_brings_back
 
 
 @pytest.mark.parametrize("late", [False, True])
-def test_a_hint_that_is_older_than_tombstones_are_kept_brings_back_what_was_deleted(late: bool) -> None:
-    """The mistake is to send it all the same."""
+def test_hint_older_than_gc_grace_resurrects_deleted_data(late: bool) -> None:
+    """The injected bug replays the expired hint."""
     lab = world(gc_grace_us=2_000_000, hint_past_grace=late)
     lab.processes["n3"].kill()
     lab.run_ms(2_000)
@@ -163,13 +161,13 @@ def test_a_hint_that_is_older_than_tombstones_are_kept_brings_back_what_was_dele
 
 
 class Stack(deque):
-    """The mistake: what was kept last is sent first."""
+    """An injected bug: hints are replayed in reverse order."""
 
     append = deque.appendleft
 
 
 @pytest.mark.parametrize("queue", [deque, Stack])
-def test_hints_arrive_in_the_order_in_which_they_were_kept(queue: type, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_hints_are_replayed_in_order(queue: type, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("cluster.core.ringstore.hints.deque", queue)
     lab = world(conflict_notify=True)
     lab.processes["n3"].kill()

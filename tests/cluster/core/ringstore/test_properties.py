@@ -1,8 +1,8 @@
-"""What holds whatever goes wrong, and that each known mistake breaks it.
+"""Ring store properties under random faults, and a check that each injected bug violates one.
 
-Mistakes that no cluster of ours may be told to make are planted (`mistakes`). Some have a course of their own: those by which what was
-deleted comes back, and hints out of order (`test_course`); a minority that removes members, and a node that takes its own pause for the
-silence of all others (`test_topology`); those of a coordinator that has missed a change of the ring (`test_change`).
+Bugs without a policy setting are patched in by `mistakes`. Some bugs have dedicated tests instead: resurrected data
+and reordered hints in `test_course`, removal by a minority and convictions after a local pause in `test_topology`, and
+coordinators with a stale ring in `test_change`.
 """
 
 from __future__ import annotations
@@ -38,11 +38,11 @@ def holds(seeds: range, policy: RingstorePolicy, how: dict[str, Any]) -> None:
     assert came_back >= len(seeds) * policy.removal_on_suspicion
 
 
-def test_quorums_meet_and_replicas_converge() -> None:
+def test_quorums_overlap_and_replicas_converge() -> None:
     holds(range(12), POLICY, THREE)
 
 
-def test_quorums_meet_although_members_are_removed_and_come_back() -> None:
+def test_quorums_overlap_while_members_are_removed_and_rejoin() -> None:
     holds(range(12), REMOVES, FIVE)
 
 
@@ -56,7 +56,7 @@ def test_a_thousand_seeds(policy: RingstorePolicy, how: dict[str, Any], first: i
     holds(range(first, first + PIECE), policy, how)
 
 
-# ---- mistakes -----------------------------------------------------------------------------------------------------------
+# ---- injected bugs ---------------------------------------------------------------------------------------------------
 
 
 def removed_alive(chaos: Chaos) -> int:
@@ -70,7 +70,7 @@ def removed_alive(chaos: Chaos) -> int:
 
 
 class Mistake(msgspec.Struct):
-    """`shows`: what is above 0 when it is found. `first`: from which seed on to look: some take luck, and most seeds' luck is known."""
+    """An injected bug. `shows` is positive when it is detected. The search starts at the known good seed `first`."""
 
     shows: Callable[[Chaos], int]
     policy: RingstorePolicy = POLICY
@@ -110,7 +110,7 @@ MISTAKES = {
 
 
 @pytest.mark.parametrize("name", MISTAKES)
-def test_each_mistake_is_found(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_each_injected_bug_is_detected(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     mistake = MISTAKES[name]
     if mistake.plant is not None:
         mistake.plant(monkeypatch)

@@ -1,4 +1,4 @@
-"""Nine nodes in three racks, stopped and started again while the first of them stays dark."""
+"""The shadow round: nine nodes in three racks restart while the first node stays down."""
 
 from __future__ import annotations
 
@@ -52,11 +52,11 @@ def serves(lab: World) -> bool:
 
 
 def went_up(lab: World) -> dict[str, int]:
-    """When, in milliseconds since they were started."""
+    """Return when each node started serving, in milliseconds since the restart."""
     return {node: at_us // 1_000 for at_us, node, event, _ in lab.traces if event == "up"}
 
 
-def test_without_the_only_seed_nobody_serves_and_all_give_up() -> None:
+def test_all_nodes_exit_when_the_only_seed_is_down() -> None:
     lab = stopped("n1")
     start(lab, *NAMES[1:])
     lab.run_ms(2_900)
@@ -67,7 +67,7 @@ def test_without_the_only_seed_nobody_serves_and_all_give_up() -> None:
     assert lab.traced("gave_up") == [{"seeds": ["n1"]}] * 8
 
 
-def test_who_may_wait_goes_up_when_the_seed_does() -> None:
+def test_waiting_nodes_start_when_the_seed_does() -> None:
     lab = stopped("n1", on_no_seed="wait")
     start(lab, *NAMES[1:])
     lab.run_ms(10_000)
@@ -83,7 +83,7 @@ def test_who_may_wait_goes_up_when_the_seed_does() -> None:
 
 @pytest.mark.parametrize("seeds_first", [True, False])
 def test_with_a_seed_in_each_rack_two_of_three_are_enough_if_they_start_first(seeds_first: bool) -> None:
-    """A seed needs nobody but time, and as much of it as the others have patience."""
+    """A seed starts alone after the ring delay, which is also how long the other nodes wait."""
     lab = stopped("n1", "n4", "n7")
     since = lab.now // 1_000
     halves = (["n4", "n7"], ["n2", "n3", "n5", "n6", "n8", "n9"])
@@ -119,8 +119,8 @@ def test_a_majority_of_the_saved_ring_needs_no_seed(there: int, up: bool) -> Non
     assert went_up(lab).keys() == ({*NAMES[1 : there + 1]} if up else set())
 
 
-def test_a_registry_names_a_seed_and_then_another() -> None:
-    """The first that it names is dead. Who is told of itself needs nobody."""
+def test_registry_replaces_one_seed_with_another() -> None:
+    """The first seed is down. A node that the registry names as the only seed starts alone."""
     lab = stopped()
     start(lab, *NAMES[1:])
     lab.run_ms(500)
@@ -141,7 +141,7 @@ def test_a_registry_names_a_seed_and_then_another() -> None:
     assert serves(lab)
 
 
-def test_a_registry_that_names_nobody_leaves_nodes_without_a_seed() -> None:
+def test_empty_registry_leaves_nodes_without_a_seed() -> None:
     lab = stopped()
     start(lab, *NAMES)
     lab.run_ms(3_100)
@@ -149,8 +149,8 @@ def test_a_registry_that_names_nobody_leaves_nodes_without_a_seed() -> None:
     assert lab.traced("gave_up") == [{"seeds": []}] * 9
 
 
-def test_what_a_living_node_knows_of_the_ring_is_taken_over() -> None:
-    """A node that was removed while it was down hears so before it serves anything."""
+def test_ring_is_adopted_from_a_live_node() -> None:
+    """A node that was removed while it was down learns of its removal before it serves requests."""
     lab = stopped("n1", removal_on_suspicion=True)
     start(lab, *NAMES[:8])
     lab.run_ms(20_000)

@@ -1,4 +1,4 @@
-"""Nodes that are removed, and come back."""
+"""Node removal and rejoining."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def write_through(lab: World, node: str, count: int) -> dict[str, Reply | None]:
     return heard
 
 
-def test_a_pause_that_is_taken_for_a_death_loses_what_was_acknowledged_after_it() -> None:
+def test_removal_of_a_paused_node_loses_later_acknowledged_writes() -> None:
     lab = group(removes=True)
     lab.processes["n3"].pause()
     heard = write_through(lab, "n3", 100)
@@ -58,8 +58,8 @@ def test_a_pause_that_is_taken_for_a_death_loses_what_was_acknowledged_after_it(
 
 
 @pytest.mark.parametrize("notices", [True, False])
-def test_who_stood_still_itself_convicts_nobody(notices: bool) -> None:
-    """The mistake is to take one's own absence for that of all others."""
+def test_paused_node_convicts_no_peer_on_resume(notices: bool) -> None:
+    """The injected bug treats a local pause as silence of all peers."""
     detect = DetectPolicy(decider="timeout", timeout_us=1_000_000)
     lab = World(1, Policy(detect=detect, freeze_gap_us=100_000 if notices else 10_000_000), members(6))
     lab.run_ms(3_000)
@@ -73,7 +73,7 @@ def test_who_stood_still_itself_convicts_nobody(notices: bool) -> None:
     assert (not convicted) is notices
 
 
-def test_who_is_only_suspected_keeps_its_place_and_its_rows() -> None:
+def test_suspected_node_keeps_its_ranges_and_rows() -> None:
     lab = group(removes=False)
     lab.processes["n3"].pause()
     heard = write_through(lab, "n3", 100)
@@ -87,7 +87,7 @@ def test_who_is_only_suspected_keeps_its_place_and_its_rows() -> None:
     assert standings(lab, "n1")["n3"] == (1, Standing.NORMAL)
 
 
-def test_a_dead_nodes_ranges_go_to_others_and_come_back_with_it() -> None:
+def test_ranges_of_a_dead_node_move_to_others_and_return_with_it() -> None:
     lab = group(removes=True)
     keys = [f"k{i}" for i in range(300)]
     for number, key in enumerate(keys):
@@ -105,7 +105,7 @@ def test_a_dead_nodes_ranges_go_to_others_and_come_back_with_it() -> None:
     }
 
 
-def test_a_minority_removes_nobody_unless_it_may() -> None:
+def test_minority_removes_nodes_only_with_the_injected_bug() -> None:
     for careless in (False, True):
         lab = group(removes=True, removal_without_majority=careless)
         lab.cut |= {pair for a in ("n1", "n2") for b in ("n3", "n4", "n5", "n6") for pair in ((a, b), (b, a))}
@@ -120,7 +120,7 @@ def test_a_minority_removes_nobody_unless_it_may() -> None:
 
 
 @pytest.mark.parametrize("after_ms", [0, 1, 100, 301, 302])
-def test_a_node_that_is_killed_while_it_comes_back_comes_back_all_the_same(after_ms: int) -> None:
+def test_rejoin_completes_after_a_kill_during_the_rejoin(after_ms: int) -> None:
     lab = group(removes=True)
     keys = [f"k{i}" for i in range(100)]
     for key in keys:
@@ -141,7 +141,7 @@ def test_a_node_that_is_killed_while_it_comes_back_comes_back_all_the_same(after
 
 
 @pytest.mark.parametrize(("dies", "waits"), [("n3", False), ("n2", True)])
-def test_a_removal_waits_for_a_dead_member_only_if_that_one_gains_by_it(dies: str, waits: bool) -> None:
+def test_removal_waits_for_a_dead_member_only_if_it_gains_ranges(dies: str, waits: bool) -> None:
     lab = group(removes=True)
     lab.processes["n6"].kill()
     while not lab.traced("removing"):
@@ -156,7 +156,7 @@ def test_a_removal_waits_for_a_dead_member_only_if_that_one_gains_by_it(dies: st
 
 
 def removals(*inputs: tuple[int, StoreInput]) -> list[tuple[int, str]]:
-    """When (in milliseconds) `n1` decides to remove whom, in a ring of five that is told this at these times."""
+    """Feed timed suspicions to `n1` in a ring of five, and return its removals with their times in milliseconds."""
     store = RingStore("n1", members(5), RingstorePolicy(removal_on_suspicion=True), SeededDice(1, "n1"), 1)
     effects = [(ms, effect) for ms, input in inputs for effect in store.step(input, ms * MS, ms * MS)]
     return [
@@ -172,22 +172,22 @@ def stands(node: str, standing: Standing) -> RingHeard:
     return RingHeard(((node, msgspec.structs.replace(members(5)[node], standing=standing)),))
 
 
-def test_each_suspicion_has_its_own_time_to_be_taken_back() -> None:
+def test_each_suspicion_has_its_own_decision_delay() -> None:
     """The first one waits for another removal to end, and is over before that."""
     waits = [(0, stands("n5", Standing.REMOVING)), (0, dead("n3")), (150, Tick()), (200, dead()), (300, Tick())]
     again = [(440, dead("n3")), (445, stands("n5", Standing.LEFT)), (450, Tick()), (589, Tick()), (590, Tick())]
     assert removals(*waits, *again) == [(590, "n3")]
 
 
-def test_who_stood_still_before_it_decides_looks_again() -> None:
-    """What it believes is as old as its pause; who was silent then may have spoken since."""
+def test_paused_node_rechecks_before_deciding_a_removal() -> None:
+    """The node's suspicions predate its pause, and the suspected peers may have recovered since."""
     assert removals((0, dead("n3")), (150, Tick())) == [(150, "n3")]
     assert removals((0, dead("n3")), (2_000, Tick()), (2_001, dead()), (2_150, Tick())) == []
     assert removals((0, dead("n3")), (2_000, Tick()), (2_150, Tick())) == [(2_150, "n3")]
 
 
-def test_of_two_that_remove_each_other_the_one_that_others_have_heard_of_last_comes_back_first() -> None:
-    """The news that `n2` is out comes from `n1`, which `n2` holds for out itself."""
+def test_after_mutual_removal_the_node_announced_last_rejoins_first() -> None:
+    """`n2` learns of its removal from `n1`, which `n2` itself considers removed."""
     lab = group(removes=True, hints="off")
     lab.processes["n1"].pause()
     while not lab.traced("removing"):

@@ -1,7 +1,7 @@
-"""A group of store nodes in virtual time: links, disks, clocks, and what can go wrong with them, all decided by one seed.
+"""A simulated ring store cluster in virtual time, whose links, disks, clocks and faults are determined by one seed.
 
-Effects are performed in the order given, as a node's driver does. A disk finishes its transactions in order and some time later; a kill
-takes what it has not finished. A paused process takes nothing; when it wakes it hears of its absence, then of its connections' mail.
+Effects are performed in order, as in a real node. A disk completes its writes in order after a delay, and a kill loses
+the unfinished ones. A paused process handles no input; on resume it learns of the pause before any queued message.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ def members(nodes: int = 3, dcs: int = 1, tokens: int = 1) -> dict[NodeId, Membe
 
 
 class Disk:
-    """What survives a kill."""
+    """The durable state of a node, which survives a kill."""
 
     def __init__(self) -> None:
         self.rows: dict[str, Any] = {}
@@ -154,7 +154,7 @@ class Process:
 
 
 class World:
-    """`run_ms` goes on in time; everything else is done to it now."""
+    """The cluster. Only `run_ms` and `call` advance time; other methods act immediately."""
 
     def __init__(self, seed: int, policy: Policy, ring: Mapping[NodeId, Member] | None = None) -> None:
         self.seed, self.policy, self.ring = seed, policy, dict(ring or members())
@@ -220,7 +220,7 @@ class World:
             then(reply)
 
     def call(self, node: NodeId, request: Request, patience_ms: int = 2_000) -> Reply | None:
-        """Ask, and go on in time until there is an answer."""
+        """Send a request, and advance time until it completes."""
         heard: list[Reply | None] = []
         self.ask(node, request, heard.append, patience_ms)
         while not heard:
