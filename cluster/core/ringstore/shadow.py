@@ -108,11 +108,11 @@ class ShadowRound:
         """Check the conditions that end the round without a response from a serving node."""
         timed_out = self._ends_us is not None and now >= self._ends_us
         if self._is_seed and self._waiting.issuperset(self._other_seeds):
-            return self._start_serving("all other seeds wait" if self._other_seeds else "the only seed")
+            return self._start_serving("all seeds starting" if self._other_seeds else "the only seed")
         if self._is_seed and timed_out:
-            return self._start_serving("a seed that nobody has answered for long enough")
+            return self._start_serving("seed timed out waiting for peers")
         if self._policy.saved_peers and len(self._waiting) + 1 >= self._majority:
-            return self._start_serving("a majority of the saved ring waits")
+            return self._start_serving("quorum of saved peers is starting")
         if not timed_out:
             return []
         self._ends_us = None
