@@ -30,7 +30,7 @@ class Opinion(msgspec.Struct, frozen=True):
 
     Attributes:
         phi_tenths: φ in tenths (0 to 999), or -1 before the first heartbeat.
-        countdown_us: The further silence that would convict the node: 0 if it is convicted, -1 if not counting yet.
+        countdown_us: The further silence that would convict the node, or 0 if it is convicted.
     """
 
     subject: NodeId
