@@ -1,8 +1,8 @@
-"""Counting acknowledged writes again: is everything there that clients were promised?
+"""Checks that acknowledged writes are still present.
 
-Law 1: only what was acknowledged can be lost. A write of unknown outcome may be there or not; a higher sequence than the promised
-one is such a write, and no loss.
-Law 2: a slot has one writer with rising sequence numbers, so the newest promise covers all before it.
+Each *slot* is a key with a single writer that writes increasing sequence numbers, so the last acknowledged number
+covers all earlier ones. Only an acknowledged write can be lost: a higher number comes from an indeterminate write and
+is not a loss.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ EXAMPLES_MAX = 5
 
 
 class AckedCount(msgspec.Struct, frozen=True):
-    """`acked` slots were promised, `lost` of them are missing or older than promised; `examples` in words, the first few."""
+    """Of `acked` slots, `lost` are missing or hold an older number. `examples` describes the first few losses."""
 
     acked: int
     lost: int
@@ -24,9 +24,9 @@ class AckedCount(msgspec.Struct, frozen=True):
 
 
 def count_acked(promised: Mapping[str, int], found: Mapping[str, int | None]) -> AckedCount:
-    """Compare slot -> last acknowledged sequence with slot -> sequence of a linearizable scan made afterwards.
+    """Compare each slot's last acknowledged number with the number that a later linearizable scan found.
 
-    A slot absent from `found`, or None there, holds nothing. Slots that were never promised are ignored.
+    A slot that is absent from `found`, or None there, is empty. Slots without an acknowledged write are ignored.
     """
     examples: list[str] = []
     lost = 0

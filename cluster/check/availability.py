@@ -1,12 +1,11 @@
-"""How long clients asked in vain.
+"""Measures unavailability from a client history.
 
-Definition: clients *wait* while at least one operation is open. A gap is a longest stretch in which clients waited or had just
-been refused, and no operation returned ok: it begins at the first invocation after the last ok (at that ok, if another
-operation was open then) and ends at the next ok. `fail` and `info` end nothing: being told no is not being served. A stretch of
-`IDLE_US` in which nothing was open ends a gap where it begins: a workload that was switched off is not an outage.
+A *gap* is a maximal period in which clients had requests pending or just rejected, and no operation returned ok. It
+starts at the first invocation after an ok (or at that ok, if another operation was pending) and ends at the next ok;
+`fail` and `info` do not end it. If nothing is pending for `IDLE_US`, the gap ends where the idle period started,
+because a stopped workload is not an outage.
 
-Law 1: every ok ends a gap, so two gaps never overlap, and a healthy run has one short gap per operation: only gaps of at least
-`floor_us` count as outages.
+Gaps never overlap. A healthy run has one short gap per operation, so only gaps of at least `floor_us` are outages.
 """
 
 from __future__ import annotations
@@ -18,9 +17,9 @@ import msgspec
 from cluster.core.types import MS, Micros
 from cluster.telemetry.control import HistoryLine
 
-# Two heartbeats of the demo profile: a healthy operation takes a tenth of it, the quickest election more.
+# Two heartbeats of the demo profile. A healthy operation takes a tenth of this, and the fastest election takes longer.
 FLOOR_US: Micros = 100 * MS
-# Clients that are refused ask again much sooner than this, at any rate worth the name.
+# At any realistic request rate, a rejected client retries much sooner than this.
 IDLE_US: Micros = 2_000 * MS
 OUTAGES_MAX = 1_000
 
@@ -31,7 +30,13 @@ class Outage(msgspec.Struct, frozen=True):
 
 
 class Availability(msgspec.Struct, frozen=True):
-    """`longest_us`: the longest gap of all, however short. `outage_us`: sum of the gaps that count; `outages`: the first of them."""
+    """Availability metrics of a history.
+
+    Attributes:
+        longest_us: The longest gap, even if it is too short to be an outage.
+        outage_us: The total duration of all outages.
+        outages: The first `OUTAGES_MAX` outages.
+    """
 
     longest_us: Micros
     outage_us: Micros
@@ -44,11 +49,11 @@ class Availability(msgspec.Struct, frozen=True):
 
 
 class GapMeter:
-    """Fed with every client's records in time order."""
+    """Measures gaps incrementally. Feed it the records of all clients in time order."""
 
     def __init__(self, floor_us: Micros = FLOOR_US) -> None:
         self._floor_us = floor_us
-        self._waiting_processes: set[int] = set()  # processes with an operation open
+        self._waiting_processes: set[int] = set()  # processes with a pending operation
         self._gap_begin_us: Micros | None = None
         self._last_us: Micros = 0
         self._longest_us = self._outage_us = 0
@@ -72,7 +77,7 @@ class GapMeter:
             self._gap_begin_us = line.at_us if self._waiting_processes else None
 
     def availability_so_far(self) -> Availability:
-        """So far, an unfinished gap included up to the last record."""
+        """Return the metrics so far, counting an unfinished gap up to the last record."""
         longest_us = self._longest_us
         outage_us = self._outage_us
         outages = tuple(self._outages)
@@ -94,7 +99,7 @@ class GapMeter:
 
 
 def availability(lines: Iterable[HistoryLine], floor_us: Micros = FLOOR_US) -> Availability:
-    """Measure a finished history."""
+    """Measure the availability of a complete history."""
     meter = GapMeter(floor_us)
     for line in lines:
         meter.feed(line)

@@ -1,4 +1,4 @@
-"""How much the checker of a register's history may occupy, however long it runs."""
+"""Memory limits of the online linearizability checker."""
 
 from __future__ import annotations
 
@@ -8,14 +8,14 @@ from cluster.core.types import SECOND, Micros
 
 
 class Bounds(msgspec.Struct, frozen=True, kw_only=True):
-    """How much one key, and all of them, may occupy."""
+    """Limits per key and across keys. They hold however long the checker runs."""
 
     keys: int = 20_000
     # Retired keys whose value is remembered, in case they are used again.
     resting: int = 100_000
-    # Records of one key that wait for an open read, or for a burst to end.
+    # Buffered records per key that wait for a pending read or for the end of a burst.
     waiting: int = 2_000
-    # A read open for longer was lost with its client; should it return after all, the key is unknown.
+    # A read that is pending for longer is considered lost. If it still returns, the key's result is unknown.
     lost_read_us: Micros = 30 * SECOND
-    # Keep few explanations where many differ only in the unknown outcomes that they need. Then a key may be unknown that others decide.
+    # Drop configurations that differ only in their indeterminate operations. This can make a decidable key unknown.
     thrifty: bool = False

@@ -1,9 +1,8 @@
-"""One explanation of a crowded stretch of a register's history, or proof that there is none (Wing & Gong 1993, Lowe's memo).
+"""Searches for one linearization of a *burst*: a highly concurrent section of a register's history.
 
-Where very many compare-and-sets overlap, keeping *all* explanations is hopeless while finding *one* is easy: see `search`. Here
-are the register's own short cuts.
-
-Law 1: the answer is a proof or it is `TooHard`: the budget never turns into a verdict.
+When many compare-and-sets overlap, tracking every configuration is infeasible, but finding one linearization is
+usually easy. This module supplies the register's state graph and heuristics for `search` (Wing & Gong 1993, with Lowe's
+memoization). An exhausted budget raises `SearchLimitExceeded`; it never produces a verdict.
 """
 
 from __future__ import annotations
@@ -17,14 +16,17 @@ from cluster.check.search import Effort, Search, TooHard, shortest_unexplained
 BUDGET_STEPS = 4_000
 NEVER = 1 << 62
 
-# One event of a history: "invoke" | "ok" | "fail" | "info", and whose.
+# The record type ("invoke", "ok", "fail" or "info") and its operation.
 Happening = tuple[str, Op]
-# What took effect, the value, and what may have unseen (`register`, Law 3).
+# (mask of linearized operations, register value, mask of possibly hidden operations); see `register`.
 Node = tuple[int, Value, int]
 
 
 class Burst:
-    """The operations of one stretch. `pending` were open when it began, with the bits that `starts` know them by."""
+    """The state graph of one burst.
+
+    `pending` are the operations that were pending when the burst started; the masks in `starts` use their bits.
+    """
 
     def __init__(
         self, starts: Iterable[Config], pending: Sequence[Op], happenings: Sequence[Happening], effort: Effort
@@ -40,18 +42,18 @@ class Burst:
                 begun[op], self._returned_at[op] = at, NEVER
             elif kind == "ok":
                 self._returned_at[op] = at
-        refused = {op for kind, op in happenings if kind == "fail"}
-        # A read that returned nothing constrains nothing, and what certainly failed is not there to take effect.
-        self._ops = [op for op in self._ops if op not in refused and (op.f != "read" or self._returned_at[op] != NEVER)]
+        failed = {op for kind, op in happenings if kind == "fail"}
+        # A read without a result constrains nothing, and a failed operation cannot take effect.
+        self._ops = [op for op in self._ops if op not in failed and (op.f != "read" or self._returned_at[op] != NEVER)]
         self._bit = {op: 1 << number for number, op in enumerate(self._ops)}
         self._invoked_at = [begun[op] for op in self._ops]
-        self._returns_to_explain = sorted(
+        self._required_completions = sorted(
             (self._returned_at[op], self._bit[op]) for op in self._ops if self._returned_at[op] != NEVER
         )
-        self._mask_to_explain = sum(bit for _, bit in self._returns_to_explain)
-        self._refused_pending = [op for op in pending if op not in self._bit]
+        self._required_mask = sum(bit for _, bit in self._required_completions)
+        self._failed_pending = [op for op in pending if op not in self._bit]
         self._pending = [op for op in pending if op in self._bit]
-        self._reads: dict[Value, list[tuple[int, int]]] = {}  # value -> (begun, bit) of the reads that saw it
+        self._reads: dict[Value, list[tuple[int, int]]] = {}  # value -> (invocation position, bit) of its reads
         for op, at in zip(self._ops, self._invoked_at, strict=True):
             if op.f == "read":
                 self._reads.setdefault(op.value, []).append((at, self._bit[op]))
@@ -61,7 +63,7 @@ class Burst:
                 self._pending_reads_of[op.value] = self._pending_reads_of.get(op.value, 0) | self._bit[op]
 
     def is_linearizable(self) -> bool:
-        """Whether some order of taking effect explains every return. Raises `TooHard` past the budget."""
+        """Return whether the burst has a linearization. Raise `SearchLimitExceeded` after `BUDGET_STEPS`."""
         starts = [start for config in self._starts if (start := self._node_of_config(config)) is not None]
         if not self._all_written(starts):
             return False
@@ -73,11 +75,11 @@ class Burst:
         return answer
 
     def settled(self, node: Node) -> Node:
-        """Let every open read of the present value take effect, and those that it lets in: it costs nothing."""
+        """Linearize every eligible read of the current value. This never rules out a linearization."""
         done, state, maybe_hidden = node
         reads = self._reads.get(state, ())
         while True:
-            limit = self._first_return_owed(done)
+            limit = self._next_completion(done)
             before = done
             for begun, bit in reads:
                 if begun < limit:
@@ -86,24 +88,24 @@ class Burst:
                 return done, state, maybe_hidden & ~done
 
     def complete(self, node: Node) -> bool:
-        return not self._mask_to_explain & ~node[0]
+        return not self._required_mask & ~node[0]
 
     def _all_written(self, starts: list[Node]) -> bool:
-        """Whether everything yet to be seen is there to be seen: the commonest violation needs no search."""
+        """Return whether every value that must still be observed is available. Most violations fail this test."""
         values = {state for _, state, _ in starts} | {op.value for op in self._ops if op.f != "read"}
-        settled = 0  # in some start: what those saw may be gone
+        settled = 0  # linearized in some start configuration, so the values they observed may be gone
         for done, _, _ in starts:
             settled |= done
         for op in self._ops:
             seen = op.value if op.f == "read" else op.expect
-            if op.f != "write" and self._mask_to_explain & ~settled & self._bit[op] and seen not in values:
+            if op.f != "write" and self._required_mask & ~settled & self._bit[op] and seen not in values:
                 return False
         return True
 
     def _node_of_config(self, config: Config) -> Node | None:
-        """A configuration's masks in this search's bits; None when it spent what turned out to have failed."""
+        """Translate a configuration to this search's bits. Return None if it relies on an operation that failed."""
         state, done, maybe_hidden = config
-        if any(op.f != "read" and done & op.bit for op in self._refused_pending):
+        if any(op.f != "read" and done & op.bit for op in self._failed_pending):
             return None
         here = {op.bit: self._bit[op] for op in self._pending}
         return (
@@ -112,14 +114,14 @@ class Burst:
             sum(bit for old, bit in here.items() if maybe_hidden & old),
         )
 
-    def _first_return_owed(self, done: int) -> int:
-        """The first return still owed: what begins after it cannot take effect yet."""
-        return next((ended for ended, bit in self._returns_to_explain if not done & bit), NEVER)
+    def _next_completion(self, done: int) -> int:
+        """Return the position of the first completion not yet linearized. Later invocations are not eligible."""
+        return next((ended for ended, bit in self._required_completions if not done & bit), NEVER)
 
     def branches(self, node: Node) -> list[Node]:
-        """What may take effect next; the most promising last, where the stack takes it first."""
+        """Return the successors of a node. The most promising one is last, so the search pops it first."""
         done, state, maybe_hidden = node
-        limit = self._first_return_owed(done)
+        limit = self._next_completion(done)
         wanted = self._values_needed(done)
         ranked: list[tuple[int, int, Node]] = []
         for number, op in enumerate(self._ops):
@@ -128,26 +130,28 @@ class Burst:
                 continue
             ended = self._returned_at[op]
             useful = op.value in wanted
+            after = (done | bit, op.value, maybe_hidden & ~bit)
+            rank = 4  # lower ranks are tried first
             if op.f == "cas":
                 if op.expect == state:
-                    ranked.append(
-                        (
-                            0 if ended != NEVER else 1 if useful else 4,
-                            ended,
-                            (done | bit, op.value, maybe_hidden & ~bit),
-                        )
-                    )
+                    if ended != NEVER:
+                        rank = 0
+                    elif useful:
+                        rank = 1
+                    ranked.append((rank, ended, after))
                 continue
-            ranked.append(
-                (2 if useful else 3 if ended != NEVER else 4, ended, (done | bit, op.value, maybe_hidden & ~bit))
-            )
+            if useful:
+                rank = 2
+            elif ended != NEVER:
+                rank = 3
+            ranked.append((rank, ended, after))
             if maybe_hidden & bit:
                 ranked.append((5, ended, self._with_hidden_write(done, state, maybe_hidden, op, bit)))
         ranked.sort(key=lambda choice: choice[:2], reverse=True)
         return [after for _, _, after in ranked]
 
     def _values_needed(self, done: int) -> set[Value]:
-        """Values that what must still return waits for, by way of swaps that need not return too."""
+        """Return the values that remaining completed operations need, directly or through optional CAS operations."""
         wanted: set[Value] = set()
         optional: list[Op] = []
         for op in self._ops:
@@ -171,14 +175,17 @@ class Burst:
 def can_explain_burst(
     starts: Iterable[Config], pending: Sequence[Op], happenings: Sequence[Happening], effort: Effort
 ) -> bool:
-    """Whether the stretch can be explained from one of `starts`. Raises `TooHard`."""
+    """Return whether the burst is linearizable from one of `starts`. Raise `SearchLimitExceeded`."""
     return Burst(starts, pending, happenings, effort).is_linearizable()
 
 
 def first_inexplicable(
     starts: Sequence[Config], pending: Sequence[Op], happenings: Sequence[Happening], effort: Effort
 ) -> int:
-    """Index of the happening that ends the shortest prefix without an explanation; the whole must have none. Raises `TooHard`."""
+    """Return the index of the event that ends the shortest non-linearizable prefix.
+
+    The whole burst must be non-linearizable. Raise `SearchLimitExceeded`.
+    """
     return (
         shortest_unexplained(
             len(happenings), lambda length: can_explain_burst(starts, pending, happenings[:length], effort)

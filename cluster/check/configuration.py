@@ -1,22 +1,23 @@
-"""One way in which a register's history can still be explained: `(state, done, tuck)` (see `register`), and what its masks alone can tell.
+"""Bit operations on a register configuration, `(state, done, maybe_hidden)`.
 
-Law 1: masks hold one bit per pending operation; nothing here knows which operation that is.
+Each mask has one bit per pending operation. `register` defines configurations and maps the bits to operations.
 """
 
 from __future__ import annotations
 
 Value = str | None
 Config = tuple[Value, int, int]
-Configs = dict[Config, None]  # a set that keeps its order (`register`, Law 8)
-# What a configuration of the same state must have done, must not have done, and must not leave open, to be no better than another one.
+Configs = dict[Config, None]  # an ordered set, so that the search is deterministic
+# The bits that a dominated configuration must have in `done`, must not have in `done`, and must not have in
+# `maybe_hidden`.
 DominanceMasks = tuple[int, int, int]
 
 
-def is_dominated(config: Config, rivals: list[DominanceMasks]) -> bool:
-    """Whether one of the rivals can become `config`, or do without what that has spent."""
+def is_dominated(config: Config, others: list[DominanceMasks]) -> bool:
+    """Return whether one of `others`, which have the same state, allows every continuation that `config` allows."""
     _, done, maybe_hidden = config
     undone = ~done
-    for spent, lacking, choices in rivals:  # noqa: SIM110 - a generator takes a tenth longer
+    for spent, lacking, choices in others:  # noqa: SIM110 - a generator takes a tenth longer
         if not (spent & undone or lacking & done or choices & maybe_hidden):
             return True
     return False
@@ -27,11 +28,19 @@ def without_operation(config: Config, bit: int) -> Config:
 
 
 def lowest_first(config: Config, equals: int) -> Config:
-    """`register`, Law 6: for operations that have just become interchangeable: the spent ones lowest, then those that may be tucked."""
+    """Return the canonical form of `config` for the interchangeable operations in `equals`.
+
+    Linearized operations get the lowest bits, followed by the possibly hidden ones.
+    """
     state, done, maybe_hidden = config
-    for tucked_too in (False, True):
-        first = equals & (done | maybe_hidden if tucked_too else done)
-        while (low := equals & ~first & -(equals & ~first)) and low < (high := 1 << first.bit_length() >> 1):
+    for include_hidden in (False, True):
+        first = equals & (done | maybe_hidden if include_hidden else done)
+        while True:
+            others = equals & ~first
+            low = others & -others  # the lowest bit outside `first`
+            high = 1 << first.bit_length() >> 1  # the highest bit in `first`
+            if not low or low >= high:
+                break
             first ^= low | high
             done = _with_bits_swapped(done, low, high)
             maybe_hidden = _with_bits_swapped(maybe_hidden, low, high)

@@ -1,11 +1,11 @@
-"""A register to which nothing was written twice: then each read tells which write it saw, and one look at the whole history decides.
+"""A search-free linearizability test for registers in which no value is written twice.
 
-What saw or made one value takes effect without a break, and so does what a compare-and-set chained to it. Of two such blocks one comes
-first. A block must come before another if something in it returned before something in the other began; an order of all exists unless two
-blocks must each come before the other (Gibbons & Korach 1997, "Testing shared memories", §4, where blocks are called clusters).
+With distinct values, each read identifies the write that it observed. The operations that write or observe one value,
+and those chained to them by compare-and-set, form a contiguous *block* in any linearization. A block must precede
+another if one of its operations returned before one of the other's was invoked. A linearization exists unless two
+blocks must each precede the other (Gibbons & Korach 1997, "Testing shared memories", §4, which calls them clusters).
 
-Law 1: only a yes counts. A history that is not so, or has a value that was written twice, is the other judges' matter: they know where it
-breaks.
+Only a positive result is used. Any other history goes to the full checkers, which also locate the violation.
 """
 
 from __future__ import annotations
@@ -17,14 +17,14 @@ from itertools import pairwise
 from cluster.check.models import State
 from cluster.check.operations import NEVER, Operation
 
-# Of some operations: the place of the first return, and that of the last invocation.
+# For a set of operations: the positions of the first completion and of the last invocation.
 Span = tuple[int, int]
 _NOTHING = (NEVER, -1)
 _BEFORE_ALL = (-1, -1)
 
 
 def is_plainly_linearizable(operations: Sequence[Operation], start: State) -> bool:
-    """Whether one look tells that the operations of a register that began with `start` are linearizable."""
+    """Return True if the fast test proves the history linearizable from `start`. False is inconclusive."""
     writers: dict[State, Operation] = {}
     for o in operations:
         if o.f != "read" and o.outcome != "fail":
@@ -38,7 +38,7 @@ def is_plainly_linearizable(operations: Sequence[Operation], start: State) -> bo
     swaps = {o.expect: o for o in effective if o.f == "cas"}
     writes = [o for o in effective if o.f == "write"]
     if len(swaps) + len(writes) < len(effective):
-        return False  # two swaps met the same value
+        return False  # two successful CAS operations expected the same value
     blocks = []
     chained = 0
     for write in (None, *writes):
@@ -57,7 +57,7 @@ def is_plainly_linearizable(operations: Sequence[Operation], start: State) -> bo
 
 
 def _spans_of_reads(operations: Iterable[Operation]) -> dict[State, Span]:
-    """Of the reads of each value."""
+    """Return the span of the successful reads of each value."""
     returned: dict[State, int] = {}
     begun: dict[State, int] = {}
     for o in operations:
@@ -66,14 +66,14 @@ def _spans_of_reads(operations: Iterable[Operation]) -> dict[State, Span]:
             ended = o.ended
             if ended < returned.get(value, NEVER):
                 returned[value] = ended
-            begun[value] = o.begun  # they stand in order of invocation
+            begun[value] = o.begun  # operations are in invocation order
     return {value: (ended, begun[value]) for value, ended in returned.items()}
 
 
 def _operations_with_effect(
     writers: Mapping[State, Operation], reads: Iterable[State], start: State
 ) -> list[Operation] | None:
-    """The writes and swaps that returned, and of the others those whose value was met; None if a value that was met was never made."""
+    """Return the mutations that succeeded or whose value was observed; None if an observed value was never written."""
     effective = [o for o in writers.values() if o.outcome == "ok"]
     met = [*reads, *(o.expect for o in effective if o.f == "cas")]
     added: set[State] = set()
@@ -93,7 +93,7 @@ def _operations_with_effect(
 
 
 def _joined_in_order(spans: Iterable[Span]) -> Span | None:
-    """The span of all, if they can take effect one after the other: none returned before one that comes earlier had begun."""
+    """Merge the spans. Return None if their order contradicts real-time order."""
     returned, begun = _NOTHING
     for first_return, last_begun in spans:
         if first_return < begun:
@@ -104,8 +104,8 @@ def _joined_in_order(spans: Iterable[Span]) -> Span | None:
 
 
 def _can_be_ordered(blocks: Iterable[Span]) -> bool:
-    """Whether no two blocks must each come before the other."""
-    # Only a block in which something returned before something else began can keep another from its place.
+    """Return whether no two blocks must each precede the other."""
+    # A conflict needs a block in which one operation returned before another was invoked.
     long = sorted(block for block in blocks if block[0] < block[1])
     if any(after[0] < before[1] for before, after in pairwise(long)):
         return False

@@ -1,8 +1,9 @@
-"""Parts of one key's history that can be judged by themselves, so that a violation near the end of a long one is explained in bounded time.
+"""Checks excerpts of one key's history, so that a violation late in a long history is proven in bounded time.
 
-Law 1: an excerpt only ever allows more than the history does: the key may have held anything when it begins, and what was open then may
-still take effect or may have done so. What has no explanation here has none in the whole.
-Law 2: a bound on the work makes the answer None, never a guess.
+Invariants:
+- An excerpt is a relaxation: the key may start with any value, and operations that are pending at its start are
+  indeterminate. If an excerpt is not linearizable, neither is the whole history.
+- An exhausted budget yields None, never a guess.
 """
 
 from __future__ import annotations
@@ -23,14 +24,18 @@ from cluster.check.violation import OK, UNKNOWN
 _WORK_MAX = 60_000
 _CHECK_STEPS = 2_000
 _NEARBY = 200
-# A change that was disregarded is looked for among so many of the last ones.
+# How many of the latest mutations are examined as the one that a stale read missed.
 _OVERLOOKED_CHANGES_MAX = 8
-_ADRIFT_MAX = 8
+_INDETERMINATE_MAX = 8
 
 
 class Excerpt(msgspec.Struct, frozen=True):
-    """`operations` of one key, which held one of `starts` before them; None: anything. `left_out`: older writes of unknown outcome that
-    can still take effect at any time, but of which nothing here tells."""
+    """A part of one key's history.
+
+    Attributes:
+        starts: The possible initial values, or None for any value.
+        left_out: The number of older indeterminate writes that were omitted because nothing here observes them.
+    """
 
     operations: tuple[Operation, ...]
     starts: tuple[State, ...] | None
@@ -38,20 +43,20 @@ class Excerpt(msgspec.Struct, frozen=True):
 
 
 def excerpt(known: Sequence[Operation], first: int, starts: tuple[State, ...] | None) -> Excerpt:
-    """The history from the operation `first` on, with what was open when that began. `known`: in order of invocation."""
+    """Return the history from index `first` on, plus the mutations pending then. `known` is in invocation order."""
     if first <= 0:
         return Excerpt(tuple(o for o in known if o.constrains), starts)
     begun = known[first].begun
     recent = [o for o in known[first:] if o.constrains]
     open_ = [o for o in known[:first] if o.ended > begun and o.f != "read" and o.constrains]
-    adrift = [o for o in open_ if o.ended == NEVER]
-    needed = _useful_unknowns(adrift, [*recent, *(o for o in open_ if o.ended != NEVER)])
+    indeterminate = [o for o in open_ if o.ended == NEVER]
+    needed = _useful_unknowns(indeterminate, [*recent, *(o for o in open_ if o.ended != NEVER)])
     kept = [_with_unknown_outcome(o) for o in open_ if o.ended != NEVER or o in needed]
-    return Excerpt((*kept, *recent), None, len(adrift) - len(needed))
+    return Excerpt((*kept, *recent), None, len(indeterminate) - len(needed))
 
 
 def without_older_operations(known: Sequence[Operation], first: int) -> tuple[list[Operation], int]:
-    """`known` without most of what had ended long before the one at `first`; and how many operations that leaves out."""
+    """Drop the operations that completed long before index `first`. Return the rest and the number dropped."""
     begin = first - _NEARBY
     if begin <= 0:
         return list(known), 0
@@ -60,20 +65,20 @@ def without_older_operations(known: Sequence[Operation], first: int) -> tuple[li
 
 
 def _with_unknown_outcome(operation: Operation) -> Operation:
-    """As if it had never been known what came of it."""
+    """Return an indeterminate copy of the operation."""
     unsure = copy(operation)
     unsure.ended = NEVER
     unsure.outcome = operation.outcome and "info"
     return unsure
 
 
-def _useful_unknowns(adrift: Sequence[Operation], recent: Sequence[Operation]) -> set[Operation]:
-    """Those that can have made what was seen lately, or what others of them need for that."""
+def _useful_unknowns(indeterminate: Sequence[Operation], recent: Sequence[Operation]) -> set[Operation]:
+    """Return the indeterminate operations that `recent` may have observed, directly or through a CAS chain."""
     wanted = {observed_value(o) for o in recent if o.f in ("read", "cas")}
     found: set[Operation] = set()
     growing = True
     while growing:
-        more = [o for o in adrift if o not in found and may_have_made(o, wanted)]
+        more = [o for o in indeterminate if o not in found and may_have_made(o, wanted)]
         found.update(more)
         wanted |= {o.expect for o in more if o.f == "cas"}
         growing = bool(more)
@@ -81,39 +86,39 @@ def _useful_unknowns(adrift: Sequence[Operation], recent: Sequence[Operation]) -
 
 
 def observed_value(operation: Operation) -> State:
-    """What a read or swap met."""
+    """Return the value that a read returned or a compare-and-set expected."""
     return operation.value if operation.f == "read" else operation.expect
 
 
 def may_have_made(operation: Operation, values: set[State]) -> bool:
-    """Whether a change can have had a part in one of `values`: never a wrong no."""
+    """Return whether a mutation may have contributed to one of `values`. There are no false negatives."""
     if operation.f == "append":
         return any(may_contribute_to(operation, value or "") for value in values)
     return operation.value in values
 
 
 def _possible_first_states(operations: Sequence[Operation]) -> tuple[State, ...]:
-    """First values as states of their own: absent only where somebody saw that, and one for all that nobody saw."""
+    """Return the candidate initial states: `UNSEEN` for all unobserved values, and absent only if it was observed."""
     absent = any(observed_value(o) is None for o in operations if o.f in ("read", "cas"))
     return (UNSEEN, *first_values(operations, part=True)[not absent :])
 
 
 class BudgetedJudge:
-    """Judges excerpts until the work that may go into it is done; then every answer is None."""
+    """Checks excerpts within a shared step budget. Once the budget is spent, every result is None."""
 
     def __init__(self, grows: bool, work: int = _WORK_MAX) -> None:
         self.grows = grows
         self.left = work
 
     def explained(self, part: Excerpt) -> bool | None:
-        """Whether some order explains it, from some first value."""
+        """Return whether the excerpt is linearizable from some initial value, or None if undecided."""
         if len(part.operations) > self.left:
             return None
         self.left -= len(part.operations)
         try:
             starts = first_values(part.operations, part=True) if part.starts is None else part.starts
-            # Keeping every explanation is hopeless where much may still take effect; finding one is easy then.
-            if not self.grows and sum(o.ended == NEVER for o in part.operations) <= _ADRIFT_MAX:
+            # With many indeterminate operations, searching for one linearization beats tracking all configurations.
+            if not self.grows and sum(o.ended == NEVER for o in part.operations) <= _INDETERMINATE_MAX:
                 quick = RegisterJudge(part.operations, starts)
                 quick.judge_all()
                 self.left -= quick.steps // 10
@@ -124,7 +129,7 @@ class BudgetedJudge:
             return None
 
     def values(self, part: Excerpt) -> tuple[list[State], list[State]]:
-        """What the key can hold at some time, and after the last return; not all of it, when that is too much."""
+        """Return the values that the key can hold at any time, and at the end. The budget may truncate both lists."""
         if len(part.operations) > self.left:
             return [], []
         self.left -= len(part.operations)
@@ -144,11 +149,11 @@ class BudgetedJudge:
         return answer
 
 
-# ---- the shortest proofs --------------------------------------------------------------------------------------------
+# ---- short proofs ---------------------------------------------------------------------------------------------------
 
 
 def overlooked_write_proof(known: Sequence[Operation], at: int, starts: tuple[State, ...] | None) -> Excerpt | None:
-    """What the operation `at` saw, beside a change that was over when it began, where nothing explains the two: the commonest violation."""
+    """Try to prove the most common violation: operation `at` missed a mutation that completed before it started."""
     culprit = known[at]
     for change in _earlier_changes(known, at):
         part = excerpt(known, change, starts)
@@ -162,7 +167,7 @@ def overlooked_write_proof(known: Sequence[Operation], at: int, starts: tuple[St
 
 
 def _earlier_changes(known: Sequence[Operation], at: int) -> list[int]:
-    """The last changes that were over when the culprit began."""
+    """Return the indexes of the last successful mutations that completed before operation `at` was invoked."""
     found: list[int] = []
     for place in range(at - 1, -1, -1):
         operation = known[place]
@@ -176,7 +181,7 @@ def _earlier_changes(known: Sequence[Operation], at: int) -> list[int]:
 def without_unneeded(
     kept: Sequence[Operation], left_out: Iterable[Operation], culprit: Operation, grows: bool
 ) -> list[Operation]:
-    """`kept` without what of `left_out` may be left out (`witness`, Law 2)."""
+    """Remove `left_out` from `kept`, except for the culprit and mutations that a remaining operation may observe."""
     gone = {o for o in left_out if o is not culprit}
     while True:
         values = {observed_value(o) for o in kept if o not in gone and o.f in ("read", "cas")}

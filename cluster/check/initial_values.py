@@ -1,9 +1,12 @@
-"""What a key can have held before its history began, where nobody says: as if one write of an unknown value had come before everything.
+"""Parses a stated initial value, and infers candidates when none is stated.
 
-Law 1: a first value matters only to what saw it before any change took effect. So only what was seen that early is looked at; where
-nobody saw the first value, any will do, and absent stands for all.
-Law 2: a value that a write tried to put there, before anybody saw it, is that write's doing, even if the write was reported failed:
-first values excuse nothing that the history itself tells of.
+An unstated initial value is modelled as one write of an unknown value before the history starts.
+
+Invariants:
+- Only operations that may precede every mutation can observe the initial value. If none does, the value is irrelevant
+  and absent represents all values.
+- A value that a failed write tried to store before it was first observed is not a candidate. Otherwise the initial
+  value would mask a failed write that took effect.
 """
 
 from __future__ import annotations
@@ -16,13 +19,13 @@ from cluster.check.operations import NEVER, Operation
 from cluster.check.search import TooHard
 from cluster.core.errors import UsageError
 
-# A first value that nobody stated: no text in EDN.
+# Sentinel for an initial value that the user did not state. It is not valid EDN.
 UNSTATED = "\1"
 FIRST_VALUES_MAX = 64
 
 
 def said(text: str) -> State:
-    """A first value as somebody types it: as histories write values, in JSON or EDN. Raises `UsageError`."""
+    """Parse an initial value in JSON or EDN, and return its canonical EDN text. Raise `UsageError`."""
     try:
         value = only_value_in_text(text)
     except EdnError as error:
@@ -35,30 +38,29 @@ def said(text: str) -> State:
 
 
 def normalized_first_value(value: State, operations: Sequence[Operation], model: str) -> State:
-    """The first value that somebody states, in the form that `models.prepare` gave to those of the operations. Raises `UsageError`."""
+    """Normalize a stated initial value as `models.normalize_values` does for operations. Raise `UsageError`."""
     if any(o.f == "append" for o in operations):
         like = next((v for o in operations for v in (o.value, o.expect) if v is not None), '"')
         if value is not None and value[0] != like[0]:
             what = "a list" if like[0] == "[" else "text"
-            raise UsageError(
-                f"the initial value {value} is not {what}, which the appends to {operations[0].key or 'the key'} require"
-            )
+            key = operations[0].key or "the key"
+            raise UsageError(f"the initial value {value} is not {what}, which the appends to {key} require")
         return None if value in EMPTY else value
     meant = any(o.f in ("write", "cas") and o.value == '""' for o in operations)
     return None if model == "kv" and value == '""' and not meant else value
 
 
 def first_values(operations: Sequence[Operation], part: bool = False) -> tuple[State, ...]:
-    """Absent, and whatever else one key can have begun with as far as its operations can tell. Raises `TooHard` when that is too much.
+    """Return the candidate initial values of one key, absent first. Raise `SearchLimitExceeded` if there are too many.
 
-    `part`: they are part of a longer history, which told what had been tried (Law 2) before.
+    Set `part` for an excerpt of a longer history: values of failed writes then remain candidates.
     """
     grows = any(o.f == "append" for o in operations)
     found: dict[State, None] = {None: None}
-    for sight in _early_observations(operations):
-        seen = _observed_value(sight)
-        for value in _values_before_appends(seen, sight.ended, operations) if grows else (seen,):
-            if value not in found and (part or not _was_tried_in_vain(value, operations)):
+    for observer in _early_observations(operations):
+        seen = _observed_value(observer)
+        for value in _values_before_appends(seen, observer.ended, operations) if grows else (seen,):
+            if value not in found and (part or not _comes_from_failed_write(value, operations)):
                 found[value] = None
             if len(found) > FIRST_VALUES_MAX:
                 raise TooHard(f"more than {FIRST_VALUES_MAX} initial values are possible")
@@ -66,9 +68,9 @@ def first_values(operations: Sequence[Operation], part: bool = False) -> tuple[S
 
 
 def _early_observations(operations: Sequence[Operation]) -> Iterable[Operation]:
-    """What can have seen the first value, or what appends made of it, in order of return; one of each value that was seen.
+    """Return one operation per observed value that may be (or extend) the initial value, in completion order.
 
-    What failed in the end counts: until then it may have had an effect.
+    Mutations that eventually failed are considered, because they could have taken effect while they were pending.
     """
     changes = [o for o in operations if o.f not in ("read", "append")]
     first_begun = min((o.begun for o in changes), default=NEVER)
@@ -76,10 +78,10 @@ def _early_observations(operations: Sequence[Operation]) -> Iterable[Operation]:
     early = [o for o in operations if o.begun < first_ended and (o.f == "cas" or (o.f == "read" and o.outcome == "ok"))]
     early.sort(key=lambda o: o.ended)
     if early and early[0].ended < first_begun:
-        return early[:1]  # there was nothing else to be seen
+        return early[:1]  # it returned before any write or CAS started, so it determines the initial value
     distinct: dict[State, Operation] = {}
-    for sight in early:
-        distinct.setdefault(_observed_value(sight), sight)
+    for observer in early:
+        distinct.setdefault(_observed_value(observer), observer)
     return distinct.values()
 
 
@@ -88,7 +90,7 @@ def _observed_value(operation: Operation) -> State:
 
 
 def _values_before_appends(seen: State, before: int, operations: Sequence[Operation]) -> Iterator[State]:
-    """What appends that began `before` that place can have made `seen` of; the longest first."""
+    """Yield the prefixes that appends invoked before position `before` can extend to `seen`, starting with `seen`."""
     pieces = {quoted_content(o.value) for o in operations if o.f == "append" and o.begun < before} - {""}
     text = quoted_content(seen)
     left = [len(text)]
@@ -103,14 +105,14 @@ def _values_before_appends(seen: State, before: int, operations: Sequence[Operat
 
 
 def _value_with_content(text: str, like: State) -> State:
-    """The state whose `quoted_content` is `text`."""
+    """Return the state whose `quoted_content` is `text`, of the same type as `like`."""
     if not text or like is None:
         return None
     return f"[{text[:-1]}]" if like[0] == "[" else f'"{text}"'
 
 
-def _was_tried_in_vain(value: State, operations: Sequence[Operation]) -> bool:
-    """Law 2. Of writes that had an effect, or may have had, the search knows."""
+def _comes_from_failed_write(value: State, operations: Sequence[Operation]) -> bool:
+    """Return whether a failed write or append may have produced `value` before it was first observed."""
     first_seen = min(
         (o.ended for o in operations if o.outcome == "ok" and o.f in ("read", "cas") and _observed_value(o) == value),
         default=NEVER,

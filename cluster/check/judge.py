@@ -1,14 +1,17 @@
-"""Is a finished history linearizable? One case per key, heard in turns of bounded work.
+"""Checks a complete history for linearizability, one key at a time.
 
-Where nothing was written twice to a register, one look may tell that it is (`distinct_values`). If not, its key goes to the judge that
-works while clients go on (`linearizability`), which keeps every explanation and is quick; where that is too hard, and for keys that grow
-by appends, an order is searched (`orders`), which is patient.
-A key may have begun with any first value, if nobody says with which: only what none of them explains is a violation (`beginnings`).
+Each key goes through up to three algorithms:
+1. `distinct_values` accepts a register without repeated writes in a single pass.
+2. `register_checker` tracks all configurations of a register, which is fast at moderate concurrency.
+3. `linearizations` searches depth-first. It handles appends, and registers that are too hard for step 2.
 
-Law 1: no case is heard longer than a turn before all others had theirs: a hard key hides no easy violation on another.
-Law 2: memory is bounded by the steps that may be spent in all; what they do not decide is unknown, with the reason, never a guess.
-Law 3: a violation comes with the shortest prefix of its key that has no explanation; when a bound prevents the proof that it is the
-shortest, with one that certainly has none.
+Without a stated initial value, a key is violated only if no candidate from `initial_values` makes it linearizable.
+
+Invariants:
+- Keys are checked round-robin in slices of bounded work, so a hard key cannot hide an easy violation on another key.
+- The step limit bounds memory. A key that it leaves undecided is reported as unknown, with the reason.
+- A violation names the shortest non-linearizable prefix of its key. If a limit prevents proving minimality, it names a
+  prefix that is certainly non-linearizable.
 """
 
 from __future__ import annotations
@@ -37,20 +40,26 @@ TURN_STEPS = 500
 # A step costs about 20 microseconds, and 300 bytes at most.
 STEPS_MAX = 200_000
 _PREFIX_STEPS = 2_000
-# Of longer histories prefixes are not searched as a whole, but so much of their ends, and for so many returns.
+# In longer histories, only the last `_EXCERPT` operations of a prefix are searched, for at most `_PLACES_MAX` prefixes.
 _WHOLE_MAX = 1_000
 _EXCERPT = 25
 _PLACES_MAX = 100
 _STUCK_TURNS = 20
-# So many for each operation are no sign of a hard search.
+# Steps per operation that even an easy search takes. They do not count against the limit.
 _EASY_STEPS = 2
 
-Progress = Callable[[int, int], None]  # operations heard so far, and steps taken to search an order
+Progress = Callable[[int, int], None]  # receives the operations checked and the search steps taken so far
 
 
 class KeyViolation(msgspec.Struct, frozen=True):
-    """The prefix of `key` up to `place` in the history cannot be explained, whichever of `starts` the key began with; `operation`
-    returned there."""
+    """A non-linearizable prefix of one key's history.
+
+    Attributes:
+        place: The position at which the prefix ends.
+        operation: The operation that completed at that position.
+        grows: Whether the key has appends.
+        starts: The initial values that were tried.
+    """
 
     key: str
     place: int
@@ -60,10 +69,14 @@ class KeyViolation(msgspec.Struct, frozen=True):
 
 
 class Judgement(msgspec.Struct, frozen=True):
-    """`verdict`: "linearizable" | "not-linearizable" | "unknown". `findings`: at most one per key, earliest first; `undecided`:
-    key -> why. `steps`: the work done, the same on every machine.
+    """The result of checking a history.
 
-    `first_values`: for each key that is linearizable only if it did not begin absent, first values that explain it.
+    Attributes:
+        verdict: "linearizable", "not-linearizable" or "unknown".
+        findings: At most one violation per key, earliest first.
+        undecided: The reason for each key whose result is unknown.
+        steps: The work done, which is the same on every machine.
+        first_values: For each key that is linearizable only if it did not start absent, the initial values that work.
     """
 
     verdict: str
@@ -74,9 +87,14 @@ class Judgement(msgspec.Struct, frozen=True):
 
 
 class KeyTrial:
-    """One key on trial. `hear(steps)` until `state` is no longer "": "ok", "violated" (then `place` is set) or "unknown".
+    """The resumable check of one key. Call `advance` until `state` is set.
 
-    It began with one of `starts`; `explaining` are those that explain it, the first of them or some of the others.
+    Attributes:
+        state: "" while undecided, then "ok", "violated" (which sets `place`) or "unknown" (which sets `reason`).
+        starts: The candidate initial values.
+        explaining: The initial values from which the history was found linearizable.
+        why_unproven: If set, the reason why a violation would be inconclusive.
+        patient: Whether the depth-first search is in use, whose steps consume memory.
     """
 
     def __init__(
@@ -86,84 +104,91 @@ class KeyTrial:
         self.operations = operations
         self.grows = grows
         self.starts = tuple(starts)
-        self.state = self.reason = self.why_unproven = ""  # `why_unproven`: why a violation would prove nothing
+        self.state = self.reason = self.why_unproven = ""
         self.explaining: tuple[State, ...] = ()
         self.place = NEVER
         self.steps = 0
-        self.patient = grows  # an order is being searched: every step is remembered
+        self.patient = grows
         if not grows and is_plainly_linearizable(operations, self.starts[0]):
-            self.state, self.explaining, self.steps = OK, self.starts[:1], len(operations)
-        self._quick = None if grows or self.state else RegisterJudge(operations, starts)
+            self.state = OK
+            self.explaining = self.starts[:1]
+            self.steps = len(operations)
+        self._register_checker = None if grows or self.state else RegisterJudge(operations, starts)
         self._orders: Linearizations | None = None
-        self._trial: LinearizationSearch | None = None
+        self._search: LinearizationSearch | None = None
         self._untried_first_values = list(starts)
-        self._unwritten_read_at = NEVER  # where a value from nowhere was seen
-        self._stuck_at, self._stuck_turns = -1, 0  # the return that no order has got past yet, and for how many turns
+        self._unwritten_read_at = NEVER  # position of the first read of a value that was never written
+        self._stuck_at = -1  # position of the completion that the search has not passed yet
+        self._stuck_turns = 0
 
     @property
     def searched(self) -> bool:
-        """It has had a turn of that."""
+        """Whether the depth-first search has started."""
         return self._orders is not None
 
     @property
     def operations_judged(self) -> int:
-        """Operations that have returned, as far as the judge has got."""
-        return len(self.operations) if self.state or self._quick is None else self._quick.returned
+        """The number of completions processed so far."""
+        return len(self.operations) if self.state or self._register_checker is None else self._register_checker.returned
 
     def hear(self, steps: int) -> None:
-        if self._quick is None:
+        if self._register_checker is None:
             self._search_order(steps)
             return
-        before = self._quick.steps
-        self._quick.hear(steps)
-        self.steps += self._quick.steps - before
-        if self._quick.state == UNKNOWN:
-            stuck, self._quick, self.patient = (
-                self._quick.place,
-                None,
-                True,
-            )  # too hard for it: search, in the turns to come
+        before = self._register_checker.steps
+        self._register_checker.hear(steps)
+        self.steps += self._register_checker.steps - before
+        if self._register_checker.state == UNKNOWN:
+            # Too hard for the register checker: later slices use the depth-first search.
+            stuck = self._register_checker.place
+            self._register_checker = None
+            self.patient = True
             if stuck > 0:
                 self._seek_violation_near(stuck)
-        elif self._quick.state:
-            self.state, self.place, self.explaining = self._quick.state, self._quick.place, self._quick.explaining
-            self._quick = None
+        elif self._register_checker.state:
+            self.state = self._register_checker.state
+            self.place = self._register_checker.place
+            self.explaining = self._register_checker.explaining
+            self._register_checker = None
 
     def give_up(self, reason: str) -> None:
-        """Without a verdict, unless something was seen that needs no search."""
+        """Stop as unknown, or as violated if a read of an unwritten value was already found."""
         self.state = UNKNOWN
         self.reason = reason
         if self._unwritten_read_at < NEVER:
-            self.state, self.place = VIOLATED, self._unwritten_read_at
-        self._orders = self._trial = None
+            self.state = VIOLATED
+            self.place = self._unwritten_read_at
+        self._orders = self._search = None
 
     def _search_order(self, steps: int) -> None:
-        """Search an order from one first value after the other."""
+        """Continue the depth-first search, trying one initial value after another."""
         try:
             orders = self._orders = self._orders or self._orders_to_search()
         except TooHard as hard:
             self.give_up(str(hard))
             return
-        trial = self._trial = self._trial or LinearizationSearch(orders, self._untried_first_values.pop(0))
-        before = trial.steps
-        explained = trial.advance(steps)
-        self.steps += trial.steps - before
+        search = self._search = self._search or LinearizationSearch(orders, self._untried_first_values.pop(0))
+        before = search.steps
+        explained = search.advance(steps)
+        self.steps += search.steps - before
         if explained is None:
-            self._try_excerpt_when_stuck(trial.stuck)
+            self._try_excerpt_when_stuck(search.stuck)
             return
-        self._trial = None
+        self._search = None
         if explained:
-            self.explaining += (trial.start,)
+            self.explaining += (search.start,)
         if explained and self._unwritten_read_at < NEVER:
-            self.state, self.place = VIOLATED, self._unwritten_read_at
+            self.state = VIOLATED
+            self.place = self._unwritten_read_at
         elif self.explaining[:1] == self.starts[:1] or (self.explaining and not self._untried_first_values):
             self.state = OK
         elif not self._untried_first_values:
-            self.state, self.place = VIOLATED, self._first_inexplicable(trial.stuck)
+            self.state = VIOLATED
+            self.place = self._find_first_violation(search.stuck)
         self._orders = None if self.state else orders
 
     def _try_excerpt_when_stuck(self, stuck: int) -> None:
-        """Where no order of a long history gets past a return for many turns, an excerpt may prove that none does."""
+        """Try to prove a violation on an excerpt once the search has been stuck for `_STUCK_TURNS` slices."""
         if stuck != self._stuck_at:
             self._stuck_at = stuck
             self._stuck_turns = 0
@@ -172,55 +197,59 @@ class KeyTrial:
             self._seek_violation_near(stuck)
 
     def _seek_violation_near(self, stuck: int) -> None:
-        """Of a long history, if an excerpt proves that nothing explains the return at `stuck`, or one soon after it."""
+        """In a long history, record a violation if an excerpt proves one at or soon after position `stuck`."""
         if len(self.operations) > _WHOLE_MAX:
             ends = sorted(o.ended for o in self.operations if o.outcome == "ok" and o.ended >= stuck)
             place = self._first_violation_near(stuck, ends[:_PLACES_MAX])
             if place:
                 self.state = VIOLATED
                 self.place = place
-                self._orders = self._trial = None
+                self._orders = self._search = None
 
     def _orders_to_search(self) -> Linearizations:
-        """Search an order; before a value from nowhere, only whether something else was wrong before it."""
+        """Build the state graph. If an unwritten value was read, cover only the prefix before that read."""
         found = first_read_of_unwritten(self.operations, self.starts)
         self._unwritten_read_at = found.ended if found else NEVER
         return Linearizations(until(self.operations, self._unwritten_read_at - 1))
 
-    def _first_inexplicable(self, certain: int) -> int:
-        """Law 3. The search got as far as the return at `certain`, knowing what was to come; without that, it may get further."""
+    def _find_first_violation(self, certain: int) -> int:
+        """Return the position that ends the shortest non-linearizable prefix.
+
+        The search of the whole history reached position `certain`. A prefix may get further, because operations that
+        complete after it are still pending there.
+        """
         ends = {o.ended for o in self.operations if o.outcome in ("ok", "fail")}
         places = sorted(place for place in ends if certain <= place < min(self._unwritten_read_at, NEVER))
         if len(self.operations) > _WHOLE_MAX:
-            # Where excerpts tell too little: the return that no order got past.
+            # If the excerpts are inconclusive, report the completion that the search could not pass.
             return self._first_violation_near(certain, places[:_PLACES_MAX]) or certain
 
         def explained(length: int) -> bool:
             return _is_prefix_linearizable(self.operations, places[length - 1], self.starts) is not False
 
-        reach = 1  # the place is near: look in widening steps, then between the last two
+        reach = 1  # the position is usually close, so search exponentially before bisecting
         while reach < len(places) and explained(reach):
             reach = 2 * reach + 1
         return places[shortest_unexplained(min(reach, len(places)), explained) - 1]
 
     def _first_violation_near(self, certain: int, places: Sequence[int]) -> int:
-        """The first of `places`, near the return at `certain`, up to which an excerpt proves that nothing explains the history; 0: none."""
+        """Return the first of `places` at which an excerpt around `certain` proves a violation, or 0."""
         at = bisect_left(self.operations, certain, key=lambda o: o.begun)
         near, skipped = without_older_operations(self.operations[: at + _PLACES_MAX], at)
         starts = None if skipped else self.starts
-        bench = BudgetedJudge(self.grows)
+        checker = BudgetedJudge(self.grows)
         for place in places:
             known = until(near, place)
             last = next((n for n, o in enumerate(known) if o.ended == place), -1)
             if not self.grows and last >= 0 and overlooked_write_proof(known, last, starts):
                 return place
-            if bench.explained(excerpt(known, len(known) - _EXCERPT, starts)) is False:
+            if checker.explained(excerpt(known, len(known) - _EXCERPT, starts)) is False:
                 return place
         return 0
 
 
 def _is_prefix_linearizable(operations: Sequence[Operation], place: int, starts: Sequence[State]) -> bool | None:
-    """Whether the records up to `place` have an explanation; None when a bound leaves it open."""
+    """Return whether the history up to position `place` is linearizable, or None if a limit was reached."""
     try:
         orders = Linearizations(until(operations, place))
     except TooHard:
@@ -231,75 +260,92 @@ def _is_prefix_linearizable(operations: Sequence[Operation], place: int, starts:
 def judge(
     operations: Operations, steps_max: int = STEPS_MAX, initial: State = None, tell: Progress | None = None
 ) -> Judgement:
-    """Hear all cases in turns. Raises `Malformed` for values that no key of the model can hold, or that are written in two ways.
+    """Check every key of a history for linearizability.
 
-    `steps_max`: so many steps may be spent in search of an order, beyond those that an easy search takes.
+    Args:
+        steps_max: The search steps allowed beyond those of an easy search.
+        initial: The initial value of every key as EDN text, None for absent, or `UNSTATED`.
+        tell: A callback that periodically receives the progress.
 
-    `initial`: what every key began with, as written in EDN (None: absent), or `UNSTATED`. `tell` is told of the progress now and then.
+    Raises:
+        Malformed: A value does not fit the model, or is spelled in two ways.
     """
     refuse_mixed_spellings(operations.by_key)
-    cases = [
-        _trial_of_key(key, own, operations.model, None if key in operations.emptied else initial)
+    key_checks = [
+        _build_key_checker(key, own, operations.model, None if key in operations.emptied else initial)
         for key, own in operations.by_key.items()
     ]
-    spent = _judge_in_turns(cases, steps_max, lambda: any(case.state == VIOLATED for case in cases), tell)
-    for case in cases:
-        if case.why_unproven and case.state == VIOLATED:
-            case.state, case.reason = UNKNOWN, case.why_unproven
-    violated = sorted((case for case in cases if case.state == VIOLATED), key=lambda case: case.place)
+    spent = _run_round_robin(
+        key_checks, steps_max, lambda: any(key_check.state == VIOLATED for key_check in key_checks), tell
+    )
+    for key_check in key_checks:
+        if key_check.why_unproven and key_check.state == VIOLATED:
+            key_check.state = UNKNOWN
+            key_check.reason = key_check.why_unproven
+    violated = sorted(
+        (key_check for key_check in key_checks if key_check.state == VIOLATED), key=lambda key_check: key_check.place
+    )
     findings = tuple(
-        KeyViolation(case.key, case.place, _violating_operation(case), case.grows, case.starts) for case in violated
+        KeyViolation(key_check.key, key_check.place, _violating_operation(key_check), key_check.grows, key_check.starts)
+        for key_check in violated
     )
     first_values = {
-        case.key: case.explaining for case in cases if case.state == OK and case.starts[0] not in case.explaining
+        key_check.key: key_check.explaining
+        for key_check in key_checks
+        if key_check.state == OK and key_check.starts[0] not in key_check.explaining
     }
-    undecided = {case.key: case.reason for case in cases if case.state == UNKNOWN}
+    undecided = {key_check.key: key_check.reason for key_check in key_checks if key_check.state == UNKNOWN}
     undecided |= {
         key: f"linearizable only if the initial value was {' or '.join(value or 'nil' for value in values)}"
         for key, values in first_values.items()
     }
-    verdict = NOT_LINEARIZABLE if findings else UNKNOWN if undecided or not operations.completed else LINEARIZABLE
+    if findings:
+        verdict = NOT_LINEARIZABLE
+    elif undecided or not operations.completed:
+        verdict = UNKNOWN
+    else:
+        verdict = LINEARIZABLE
     return Judgement(verdict, findings, undecided, spent, first_values)
 
 
-def _trial_of_key(key: str, operations: Sequence[Operation], model: str, initial: State) -> KeyTrial:
+def _build_key_checker(key: str, operations: Sequence[Operation], model: str, initial: State) -> KeyTrial:
     grows = prepare(operations, model)
     if initial != UNSTATED:
         return KeyTrial(key, operations, grows, (normalized_first_value(initial, operations, model),))
     try:
         return KeyTrial(key, operations, grows, first_values(operations))
     except TooHard as hard:
-        case = KeyTrial(key, operations, grows)
-        case.why_unproven = str(hard)
-        return case
+        key_check = KeyTrial(key, operations, grows)
+        key_check.why_unproven = str(hard)
+        return key_check
 
 
-def _judge_in_turns(
-    cases: list[KeyTrial], steps_max: int, decided: Callable[[], bool], tell: Progress | None = None
+def _run_round_robin(
+    key_checks: list[KeyTrial], steps_max: int, decided: Callable[[], bool], tell: Progress | None = None
 ) -> int:
-    """Turns until every case is decided, or the steps to be remembered are spent. Returns all steps."""
-    waiting = deque(case for case in cases if not case.state)
+    """Advance the keys round-robin until all are decided or the step limit is reached. Return the total steps."""
+    waiting = deque(key_check for key_check in key_checks if not key_check.state)
     spent = 0
-    operations_judged = sum(case.operations_judged for case in cases if case.state)
-    limit = steps_max + _EASY_STEPS * sum(len(case.operations) for case in cases)
+    operations_judged = sum(key_check.operations_judged for key_check in key_checks if key_check.state)
+    limit = steps_max + _EASY_STEPS * sum(len(key_check.operations) for key_check in key_checks)
     while waiting:
-        case = waiting.popleft()
-        before = case.steps
-        heard_before = case.operations_judged
-        if case.searched and decided():
-            case.give_up("search stopped after a violation was found on another key")
+        key_check = waiting.popleft()
+        before = key_check.steps
+        checked_before = key_check.operations_judged
+        if key_check.searched and decided():
+            key_check.give_up("search stopped after a violation was found on another key")
             continue
-        case.hear(TURN_STEPS)
-        spent += case.steps - before if case.patient else 0
-        operations_judged += case.operations_judged - heard_before
+        key_check.hear(TURN_STEPS)
+        spent += key_check.steps - before if key_check.patient else 0
+        operations_judged += key_check.operations_judged - checked_before
         if tell is not None:
             tell(operations_judged, spent)
-        if not case.state and case.patient and spent >= limit:
-            case.give_up(f"search limit of {steps_max} steps reached")
-        elif not case.state:
-            waiting.append(case)
-    return sum(case.steps for case in cases)
+        if not key_check.state and key_check.patient and spent >= limit:
+            key_check.give_up(f"search limit of {steps_max} steps reached")
+        elif not key_check.state:
+            waiting.append(key_check)
+    return sum(key_check.steps for key_check in key_checks)
 
 
-def _violating_operation(case: KeyTrial) -> Operation:
-    return next(o for o in case.operations if o.ended == case.place)
+def _violating_operation(key_check: KeyTrial) -> Operation:
+    return next(o for o in key_check.operations if o.ended == key_check.place)

@@ -1,10 +1,13 @@
-"""Where a history says which key an operation is about: in `key`, in the value (`[key value]`, `[key [expected new]]`, `[key expected
-new]`), or nowhere, when all of it is one register.
+"""Detects how a history identifies the key of an operation.
 
-Law 1: a history has one way. Values are taken apart where all of them can be, or where one can mean nothing else: a read that begins with
-`[key nil]`, a compare-and-set of three parts.
-Law 2: an invocation that does not follow it is refused: it would be an operation on a key of its own. So is what a read saw if it has
-other parts than a key and a value: where commas part values, `1,5` are two.
+The key is in the `key` field, in the value (`[key value]`, `[key [expected new]]` or `[key expected new]`), or absent
+if the history has a single register.
+
+Invariants:
+- A history uses one layout. Values are split if all of them can be, or if one is unambiguous: a read invoked with
+  `[key nil]`, or a three-element compare-and-set.
+- An invocation in another layout is rejected, because it would be checked as a separate key. So is a read result that
+  is a sequence but not a pair: commas are whitespace in EDN, so `1,5` is two values.
 """
 
 from __future__ import annotations
@@ -19,13 +22,18 @@ from cluster.check.formats.entry import HistoryEntry, Malformed
 
 
 class Keying(msgspec.Struct, frozen=True):
-    """The first line whose record names a key, and the first whose value does; 0 for none. At most one of them is not 0."""
+    """The key layout of a history. At most one attribute is nonzero.
+
+    Attributes:
+        named: The first line that has a `key` field, or 0.
+        paired: The first line that shows the key to be part of the value, or 0.
+    """
 
     named: int = 0
     paired: int = 0
 
     def begun(self, entry: HistoryEntry) -> tuple[Any, Any]:
-        """The key and the bare value of an invocation. Raises `Malformed`."""
+        """Return the key and the value of an invocation. Raise `Malformed`."""
         if not self.paired:
             if self.named and entry.key is None:
                 raise Malformed(entry.line, f"{entry.f} has no key, but the operation on line {self.named} has one")
@@ -33,7 +41,7 @@ class Keying(msgspec.Struct, frozen=True):
         return _key_and_value(entry) or self._refuse_unpaired(entry)
 
     def answered(self, entry: HistoryEntry, f: str) -> tuple[Any, Any]:
-        """The same of what an `ok` says of an `f`; the key is None where it does not repeat it. Raises `Malformed`."""
+        """Return the key (None if not repeated) and the value of an `ok` completion. Raise `Malformed`."""
         parts = _key_and_value(entry) if self.paired else None
         if parts is None and self.paired and f == "read" and type(entry.value) is tuple:
             self._refuse_unpaired(entry)
@@ -47,7 +55,7 @@ class Keying(msgspec.Struct, frozen=True):
 
 
 def keying(entries: Iterable[HistoryEntry], operation_kinds: Mapping[str, str]) -> Keying:
-    """How the invocations of a history name their keys. `operation_kinds`: what it calls an operation -> what that is."""
+    """Detect the key layout from the invocations. `operation_kinds` maps operation names to model functions."""
     named = paired = certain = 0
     every = True
     for entry in entries:
@@ -72,7 +80,7 @@ def keying(entries: Iterable[HistoryEntry], operation_kinds: Mapping[str, str]) 
 
 
 def is_key_value_pair(value: tuple[Any, ...], f: str) -> bool:
-    """Whether the value of an `f` may hold its key."""
+    """Return whether the value of an `f` operation has a shape that can include a key."""
     if f == "cas":
         return len(value) == 3 or (len(value) == 2 and type(value[1]) is tuple and len(value[1]) == 2)
     return len(value) == 2 and f != ""

@@ -1,12 +1,13 @@
-"""Is what the clients saw explainable by one register per key? Answered while they go on.
+"""An online linearizability checker that models each key as a compare-and-set register.
 
-Law 1: `violated` names the first return that no order explains, with the shortest prefix of its key that shows it.
-Law 2: a bound that is reached makes that key `unknown`, never a guess; the other keys are judged as before.
-Law 3: memory is bounded per key and in keys; what can no longer matter is dropped as soon as one explanation is left.
-Law 4: a key's records wait for the reads that were open when they were made (see `register`); a verdict is late by at most the
-time in which those return, and is never early.
+Keys start absent (None). `fail` means that the operation had no effect, and an `ok` compare-and-set swapped the value.
 
-A `fail` of any kind means "had no effect"; an `ok` compare-and-set swapped. Keys begin absent (None).
+Invariants:
+- A violation names the first completion that cannot be linearized, with the shortest prefix of its key as the witness.
+- Reaching a limit makes that key unknown, never a guess. Other keys are unaffected.
+- Memory is bounded per key and in the number of keys. History is dropped whenever a single configuration remains.
+- Records are buffered until the reads pending before them return, because `register` needs a read's result at its
+  invocation. This can delay a verdict by the latency of those reads, but never makes it premature.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ VIOLATIONS_MAX = 16
 
 
 class KeyHistory:
-    """One key: what waits, what is still possible, and the tail of operations to show."""
+    """The checker state of one key: buffered records, possible configurations and recent operations for a witness."""
 
     __slots__ = (
         *("bounds", "burst", "checked", "effort", "journal", "key", "left_out"),
@@ -45,18 +46,18 @@ class KeyHistory:
         self.space = Configurations(state, self.effort, bounds.thrifty)
         self.open: dict[int, Op] = {}  # process -> its operation
         self.waiting: deque[Happening] = deque()
-        self.burst = False  # too crowded to keep every explanation: wait until all have returned, then look for one
-        self.retry_at = 0  # records that must wait before it is worth looking again
-        self.journal: deque[Op] = deque(maxlen=WITNESS_OPS_MAX)  # since the last moment with one explanation
+        self.burst = False  # too concurrent to track all configurations: buffer records, then search (see `burst`)
+        self.retry_at = 0  # buffer length at which to search the burst again
+        self.journal: deque[Op] = deque(maxlen=WITNESS_OPS_MAX)  # operations since the value was last certain
         self.left_out = 0  # operations before the journal
         self.state = OK
         self.reason = ""
         self.checked = 0
-        self.violated_us: Micros = 0  # when the return came that nothing explains, or nothing that was kept
+        self.violated_us: Micros = 0  # time of the completion that no retained configuration allows
 
     @property
     def settled(self) -> bool:
-        """Nothing waits, nothing is open, and one value is left."""
+        """Whether nothing is buffered or pending, and exactly one value is possible."""
         return not self.waiting and not self.open and self.space.certain
 
     def give_up(self, reason: str) -> None:
@@ -65,7 +66,7 @@ class KeyHistory:
         self._release_memory()
 
     def accept(self, line: HistoryLine) -> Violation | None:
-        """Take one record of this key."""
+        """Buffer one record of this key and check as far as possible."""
         if line.kind == "invoke":
             op = _invoked_operation(line)
             if line.process in self.open:
@@ -91,7 +92,7 @@ class KeyHistory:
         return self.advance(line.at_us)
 
     def take(self, kind: str, op: Op) -> Violation | None:
-        """One happening of an operation whose answer is known already (`outcome`, `value`, `returned_us`), so that nothing waits."""
+        """Check one event without buffering. The `outcome`, `value` and `returned_us` of `op` must already be set."""
         if kind == "invoke":
             self.open[op.process] = op
         else:
@@ -99,25 +100,25 @@ class KeyHistory:
         if not self.burst:
             try:
                 if kind == "ok":
-                    return None if self.space.ok(op) else self._violated(op)
-                return None if self._judge(kind, op) else self._violated(op)
+                    return None if self.space.ok(op) else self._record_violation(op)
+                return None if self._apply_event(kind, op) else self._record_violation(op)
             except TooHard:
                 self.burst = True
         self.waiting.append((kind, op))
         return self._advance_burst(final=False)
 
     def forget(self, process: int) -> None:
-        """Whether its operation, which need not have had an effect, had one matters to nothing that is still to come."""
+        """Drop the optional operation of `process`. No later operation may depend on whether it took effect."""
         if not self.burst:
             self.open.pop(process, None)
             self.space.forget(process)
 
     def has_same_future(self, other: KeyHistory) -> bool:
-        """Whether what is still to come has the same explanations here and there; both must have taken the same records."""
+        """Return whether both allow the same continuations. Both must have processed the same records."""
         return not (self.burst or other.burst) and self.space.same_as(other.space)
 
     def advance(self, now: Micros, final: bool = False) -> Violation | None:
-        """Judge what no longer waits. `final`: nothing more will come, so open reads are lost."""
+        """Check the buffered records that no pending read blocks. With `final`, pending reads are treated as lost."""
         if self.burst:
             return self._advance_burst(final)
         waiting = self.waiting
@@ -131,17 +132,17 @@ class KeyHistory:
                 waiting.popleft()
                 continue
             try:
-                explained = self._judge(kind, op)
+                explained = self._apply_event(kind, op)
             except TooHard:
                 self.burst = True
                 return self._advance_burst(final)
             waiting.popleft()
             if not explained:
-                return self._violated(op)
+                return self._record_violation(op)
         return None
 
-    def _judge(self, kind: str, op: Op) -> bool:
-        """One happening; False when nothing explains it. Raises `TooHard`, and then nothing has changed."""
+    def _apply_event(self, kind: str, op: Op) -> bool:
+        """Apply one event; return False if it is not linearizable. `SearchLimitExceeded` leaves the state unchanged."""
         if kind == "invoke":
             if op.f == "read" and op.outcome != "ok":
                 op.judged = True
@@ -179,52 +180,52 @@ class KeyHistory:
         if not final and (self.open or (len(self.waiting) < self.retry_at and not self._is_value_certain())):
             return None
         if self.retry_at == 2 * len(self.waiting) > 0:
-            self._after_burst(final)  # explained already, and nothing has come since
+            self._after_burst(final)  # already found linearizable, and no record has arrived since
             return None
         starts = list(self.space.configs)
         pending = list(self.space.pending)
-        happenings = list(self.waiting)
+        events = list(self.waiting)
         try:
-            if can_explain_burst(starts, pending, happenings, self.effort):
+            if can_explain_burst(starts, pending, events, self.effort):
                 self._after_burst(final)
                 return None
-            at = first_inexplicable(starts, pending, happenings, self.effort)
+            at = first_inexplicable(starts, pending, events, self.effort)
         except TooHard as hard:
             self.give_up(f"{self.key}: {hard}")
             return None
-        for kind, op in happenings[: at + 1]:
+        for kind, op in events[: at + 1]:
             if kind == "invoke":
                 self._add_to_journal(op)
             else:
                 op.judged = True
-        return self._violated(happenings[at][1])
+        return self._record_violation(events[at][1])
 
     def _is_value_certain(self) -> bool:
-        """The last operation stood alone and returned: it says what the value is, and nothing unknown can change it."""
-        happenings = self.waiting
-        if len(happenings) < 2 or happenings[-1][0] != "ok" or happenings[-2] != ("invoke", happenings[-1][1]):
+        """Return whether the last operation succeeded in isolation and no indeterminate write can change its value."""
+        events = self.waiting
+        if len(events) < 2 or events[-1][0] != "ok" or events[-2] != ("invoke", events[-1][1]):
             return False
-        involved = (*self.space.pending, *(op for _, op in happenings))
+        involved = (*self.space.pending, *(op for _, op in events))
         return all(op.f == "read" or op.outcome != "info" for op in involved)
 
     def _after_burst(self, final: bool) -> None:
-        """Start afresh once the value is certain; otherwise go on collecting, and look again when there is twice as much."""
+        """Leave burst mode if the value is certain. Otherwise search again when the buffer has doubled."""
         self.retry_at = 2 * len(self.waiting)
         if not final and not self._is_value_certain():
             return
-        happenings = list(self.waiting)
-        self.checked += sum(kind != "invoke" for kind, _ in happenings)
-        self.left_out += len(self.journal) + sum(kind == "invoke" for kind, _ in happenings)
+        events = list(self.waiting)
+        self.checked += sum(kind != "invoke" for kind, _ in events)
+        self.left_out += len(self.journal) + sum(kind == "invoke" for kind, _ in events)
         self.journal.clear()
-        self.space = Configurations(happenings[-1][1].value, self.effort, self.bounds.thrifty)
+        self.space = Configurations(events[-1][1].value, self.effort, self.bounds.thrifty)
         self.waiting.clear()
         self.burst = False
         self.retry_at = 0
 
     # ---- verdict ----------------------------------------------------------------------------------------------------
 
-    def _violated(self, op: Op) -> Violation | None:
-        """None where explanations had been given up: one of those might have gone on."""
+    def _record_violation(self, op: Op) -> Violation | None:
+        """Record and return a violation. If configurations were dropped, mark the key unknown and return None."""
         if self.space.partial:
             self.violated_us = op.returned_us
             self.give_up(f"{self.key}: cannot check linearizability: too many operations have unknown outcomes")
@@ -250,49 +251,49 @@ class KeyHistory:
 
 
 class LiveChecker:
-    """Fed with every client's records in real-time order; see the laws above. Malformed records raise `ProtocolError`."""
+    """Checks the records of all clients, fed in real-time order. A malformed record raises `ProtocolError`."""
 
     def __init__(self, bounds: Bounds = Bounds()) -> None:  # noqa: B008 - frozen
         self._bounds = bounds
         self._keys: dict[str, KeyHistory] = {}
         self._values_of_retired: dict[str, Value] = {}  # retired keys and the one value that each can hold
         self._retired_checked = 0
-        self._unjudged_operations = 0  # operations of keys that found no room
+        self._unchecked_operations = 0  # operations on keys beyond the key limit
         self._has_forgotten_keys = False
         self.unknown: dict[str, str] = {}  # key -> why; the first few
         self.violations: list[Violation] = []  # the first few
 
     @property
     def state(self) -> str:
-        """ "violated" outranks "unknown" outranks "ok"."""
-        return VIOLATED if self.violations else UNKNOWN if self.unknown or self._unjudged_operations else OK
+        """The overall result: "violated" takes precedence over "unknown", and that over "ok"."""
+        if self.violations:
+            return VIOLATED
+        return UNKNOWN if self.unknown or self._unchecked_operations else OK
 
     @property
     def evidence(self) -> str:
-        """One line for the light: the first violation, or why something is unknown."""
+        """One line for the check status: the first violation, or the reason for an unknown result."""
         if self.violations:
             return self.violations[0].evidence
         if self.unknown:
             return next(iter(self.unknown.values()))
-        return (
-            f"{self._unjudged_operations} operations were not checked: the limit is {self._bounds.keys} keys"
-            if self._unjudged_operations
-            else ""
-        )
+        if self._unchecked_operations:
+            return f"{self._unchecked_operations} operations were not checked: the limit is {self._bounds.keys} keys"
+        return ""
 
     @property
     def checked(self) -> int:
-        """Returns that were judged."""
+        """The number of completions checked."""
         return self._retired_checked + sum(key.checked for key in self._keys.values())
 
     @property
     def steps(self) -> int:
-        """Work done for the keys that are held, retired ones left out (see `search.Effort`)."""
+        """The search steps spent on keys that have not been retired."""
         return sum(key.effort.steps for key in self._keys.values())
 
     @property
     def waiting(self) -> int:
-        """Records that wait for open operations."""
+        """The number of buffered records."""
         return sum(len(key.waiting) for key in self._keys.values())
 
     @property
@@ -300,7 +301,7 @@ class LiveChecker:
         return len(self._keys)
 
     def feed(self, line: HistoryLine) -> Violation | None:
-        """Take one record; the violation that it brings to light, if any. Each key is violated at most once."""
+        """Process one record and return the violation that it reveals, if any. A key is violated at most once."""
         history = self._keys.get(line.key)
         if history is None:
             if line.kind != "invoke":
@@ -308,7 +309,7 @@ class LiveChecker:
             if len(self._keys) >= self._bounds.keys or (
                 self._has_forgotten_keys and line.key not in self._values_of_retired
             ):
-                self._unjudged_operations += 1
+                self._unchecked_operations += 1
                 return None
             history = self._keys[line.key] = KeyHistory(
                 line.key, self._bounds, self._values_of_retired.pop(line.key, None)
@@ -319,9 +320,9 @@ class LiveChecker:
         return None if violation is None and history.state == OK else self._record_verdict(history, violation)
 
     def retire(self, key: str) -> None:
-        """`key` is idle: free what can be freed. It may come back, with the value that it had.
+        """Free an idle key, remembering only its value in case it is used again.
 
-        A key with operations open, or with more than one possible value, stays as it is.
+        A key with pending operations or with more than one possible value is kept.
         """
         history = self._keys.get(key)
         if history is None or history.state != OK or not history.settled:
@@ -331,35 +332,34 @@ class LiveChecker:
         self._values_of_retired[key] = history.space.value
         if len(self._values_of_retired) > self._bounds.resting:
             del self._values_of_retired[next(iter(self._values_of_retired))]
-            # From here on a name that is not known may be a forgotten key, which did not begin absent.
+            # From now on, an unknown key may be a forgotten one, which does not start absent.
             self._has_forgotten_keys = True
 
     def idle(self, key: str) -> bool:
-        """No operation is open on `key`."""
+        """Return whether `key` has no pending operation."""
         history = self._keys.get(key)
         return history is None or not history.open
 
     def forget(self, key: str) -> Violation | None:
-        """`key` is idle, and nobody will ever use it again: judge it as `finish` would, and free it whatever its values may be.
+        """Finish checking an idle key and free it, even if several values are possible.
 
-        Nothing that was seen goes unjudged. What is given up is the future: a record of this key that came after all would be judged
-        as if the key were new, so whoever calls vouches that none does. (`retire` asks for no such promise, and so has to keep
-        every key with a write of unknown outcome.)
+        The caller guarantees that the key is never used again: a later record would be checked as if the key were new.
+        `retire` needs no such guarantee, but must keep every key that has an indeterminate write.
         """
         history = self._keys.get(key)
         if history is None:
             return None
-        violation = self._judge_rest_of_key(history)
+        violation = self._finish_key(history)
         del self._keys[key]
         self._retired_checked += history.checked
         return violation
 
     def finish(self) -> list[Violation]:
-        """The history is over: open reads are lost, open writes unknown. Returns the violations that this brings to light."""
-        found = [self._judge_rest_of_key(history) for history in self._keys.values()]
+        """End the history and return any new violations. Pending reads are lost; pending writes are indeterminate."""
+        found = [self._finish_key(history) for history in self._keys.values()]
         return [violation for violation in found if violation is not None]
 
-    def _judge_rest_of_key(self, history: KeyHistory) -> Violation | None:
+    def _finish_key(self, history: KeyHistory) -> Violation | None:
         if history.state != OK:
             return None
         return self._record_verdict(history, history.advance(0, final=True))
@@ -373,7 +373,7 @@ class LiveChecker:
 
 
 def check(lines: Iterable[HistoryLine], bounds: Bounds = Bounds()) -> LiveChecker:  # noqa: B008 - frozen
-    """Judge a finished history; ask the result for `state`, `checked`, `violations` and `unknown`."""
+    """Check a complete history. The returned checker has the `state`, `checked`, `violations` and `unknown`."""
     checker = LiveChecker(bounds)
     for line in lines:
         checker.feed(line)
@@ -385,7 +385,7 @@ _ARITIES = {"read": (0, 1), "write": (1,), "cas": (2,)}
 
 
 def _invoked_operation(line: HistoryLine) -> Op:
-    """The operation that an invocation begins. Raises `ProtocolError` when the line is not of this history's shape."""
+    """Convert an invocation record to an operation. Raise `ProtocolError` if it is not a register operation."""
     if len(line.value) not in _ARITIES.get(line.f, ()):
         raise ProtocolError(f"{line.f} with {len(line.value)} values is not a register operation")
     if line.f == "cas":
@@ -400,7 +400,7 @@ def _operation_text(op: Op) -> str:
 
 
 def _witness_line(op: Op, culprit: bool) -> str:
-    """One operation for people: times in seconds, what, who answered, how it ended as far as the prefix goes."""
+    """Format an operation for a witness: its interval in seconds, its node and its outcome within the prefix."""
     ended = f"{op.returned_us / SECOND:.6f}" if op.judged else "…"
     outcome = op.outcome if op.judged else "open"
     mark = "  ← not linearizable" if culprit else ""

@@ -1,9 +1,10 @@
-"""One value, or one key, that a history writes in two ways: 1 where it was written and "1" where it was read, as clients do it that turn
-numbers into text; or with a blank, an accent or a code page that one client has and the other has not.
+"""Rejects histories that spell one key or value in two ways.
 
-Law 1: to a judge these are two values: the read would be accused, or the key taken for another one, and both would be wrong. So the history
-is refused, with the lines. Where both were written, both are meant.
-Law 2: letter case and words are what a value says, and not how it is written: who reads "Red" where "red" was written saw another value.
+For example, a client writes 1 and reads "1", or clients differ in whitespace, Unicode normalization or code page. The
+checker would treat the spellings as different, and report a false violation or split one key in two.
+
+Two spellings that were both written are distinct values. Letter case is significant: reading "Red" after writing "red"
+is a violation, not a spelling difference.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ _THOUSANDS = re.compile(r"(?<=[0-9])[_.,'’ ](?=(?:[0-9]{3})+(?![0-9]))")
 
 
 def refuse_mixed_spellings(by_key: Mapping[str, list[Operation]]) -> None:
-    """Raises `Malformed`."""
+    """Raise `Malformed`, naming both lines, if a key or value is spelled in two ways."""
     names: dict[str, Operation] = {}
     for key, operations in by_key.items():
         first = names.setdefault(_visible_text(key), operations[0])
@@ -35,20 +36,20 @@ def refuse_mixed_spellings(by_key: Mapping[str, list[Operation]]) -> None:
             what = f"{operations[0].said} of key {key}, but line {first.line} has key {first.key}"
             raise Malformed(operations[0].line, what + _spelling_advice(key, first.key))
         if not any(o.f == "append" for o in operations):
-            _refuse_mixed_values(operations)
+            _reject_mixed_values(operations)
 
 
-def _refuse_mixed_values(operations: Iterable[Operation]) -> None:
+def _reject_mixed_values(operations: Iterable[Operation]) -> None:
     made = {o.value: o.line for o in operations if o.f != "read"}
     seen = (
         (o, o.value if o.f == "read" else o.expect) for o in operations if o.outcome == "ok" and o.f in ("read", "cas")
     )
-    strange = {value: operation for operation, value in seen if value is not None and value not in made}
-    if not strange:
+    unwritten = {value: operation for operation, value in seen if value is not None and value not in made}
+    if not unwritten:
         return
-    meant = {_value_whatever_spelling(value): value for value in made if value is not None}
-    for value, operation in strange.items():
-        like_it = meant.get(_value_whatever_spelling(value))
+    meant = {_canonical_value(value): value for value in made if value is not None}
+    for value, operation in unwritten.items():
+        like_it = meant.get(_canonical_value(value))
         what = f"this {operation.said} {'returned' if operation.f == 'read' else 'expected'} {value}"
         if like_it is not None:
             raise Malformed(
@@ -65,15 +66,15 @@ def _spelling_advice(one: str, other: str) -> str:
 
 
 def _visible_text(text: str) -> str:
-    """What people see of it, without quotes and colons."""
+    """Return the text without quotes, leading colons and invisible characters."""
     if text.isascii() and text.isalnum():
         return text
     plain = normalize("NFC", UNSEEN.sub(lambda sign: " " if sign[0].isspace() else "", _unescaped(text)))
     return plain.replace('"', "").lstrip(":").strip()
 
 
-def _value_whatever_spelling(value: str) -> str | Decimal:
-    """The same for every way to write it: `1234`, `"1,234"` and `0x4d2`; `"café"` and what comes of it in the wrong code page."""
+def _canonical_value(value: str) -> str | Decimal:
+    """Return a form shared by all spellings, such as `1234`, `"1,234"` and `0x4d2`, or text and its mojibake."""
     text = _unescaped(value)
     for code_page in () if text.isascii() else ("cp1252", "latin-1"):
         with suppress(UnicodeError):
@@ -88,5 +89,5 @@ def _value_whatever_spelling(value: str) -> str | Decimal:
 
 
 def _unescaped(text: str) -> str:
-    """Signs that nobody sees are written as escapes."""
+    """Decode the escapes that `edn_text` uses for invisible characters."""
     return json.loads(text) if "\\" in text and text[0] == text[-1] == '"' else text

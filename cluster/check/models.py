@@ -1,9 +1,8 @@
-"""What one key can do: register (read, write, compare-and-set) and growing object (append as well), as a step of its state.
+"""The sequential model of one key: read, write, compare-and-set and append.
 
-States and values are EDN texts (`formats.edn.written`), None for absent, so that 1 and "1" differ. An append to text lengthens the
-text, an append to a list adds an element; which of the two a key is, its own values tell.
-
-Law 1: where appends occur, absent, "" and [] are one state: appending to nothing makes the first piece.
+States and values are canonical EDN text (`formats.edn.edn_text`), or None for absent, so that 1 and "1" differ. An
+append extends a string or adds an element to a list; the key's values determine which. For a key with appends, absent,
+"" and [] are the same state.
 """
 
 from __future__ import annotations
@@ -16,7 +15,7 @@ from cluster.check.operations import Operation
 
 State = str | None
 EMPTY = ('""', "[]")
-# A state that nothing yet to come tells from others like it: no text in EDN, so that nothing sees it.
+# Represents every state that no remaining operation can observe. It is not valid EDN, so it matches no value.
 UNSEEN = "\0"
 ALWAYS = 1 << 62
 SIGHTING_CHARS_MAX = 1_000_000
@@ -27,7 +26,7 @@ class Impossible(Exception):
 
 
 def step(state: State, f: str, value: State, expect: State) -> State:
-    """The state after an operation took effect. Raises `Impossible` when it cannot have returned as it did."""
+    """Return the state after an operation. Raise `Impossible` if its result is inconsistent with `state`."""
     if f == "write":
         return value
     if f == "append":
@@ -38,7 +37,7 @@ def step(state: State, f: str, value: State, expect: State) -> State:
 
 
 def appended(state: State, piece: str) -> State:
-    """`piece` is text (`"…"`) or an element already in brackets (`[…]`)."""
+    """Return the state after appending `piece`, which is a quoted string or an element in brackets."""
     if piece in EMPTY or state == UNSEEN:
         return state
     if state is None:
@@ -48,16 +47,16 @@ def appended(state: State, piece: str) -> State:
 
 
 def quoted_content(state: State) -> str:
-    """What lies between the quotes or brackets, each element of a list with a blank after it: appends only ever add at its end."""
+    """Strip the quotes or brackets. A space follows each list element, so that an append only adds a suffix."""
     if state is None or state == UNSEEN:
         return state or ""
     return state[1:-1] + (" " if state[0] == "[" else "")
 
 
 def may_become(base: str, goal: str, pieces: Iterable[str]) -> bool:
-    """Whether appending some of `pieces`, each once, can make `goal` of `base` (all as `quoted_content`): never a wrong no.
+    """Return whether appending some of `pieces`, each at most once, can turn `base` into `goal`.
 
-    Where two different pieces fit, which one it was is not pursued.
+    All arguments are in `quoted_content` form. An ambiguous match returns True, so there are no false negatives.
     """
     if not goal.startswith(base):
         return False
@@ -73,7 +72,10 @@ def may_become(base: str, goal: str, pieces: Iterable[str]) -> bool:
 
 
 def last_sightings(pieces: Collection[str], observed: Mapping[str, int]) -> dict[str, int]:
-    """piece -> the largest number of an observation that contains it, -1 for none; all as `quoted_content`. Too much text: `ALWAYS`."""
+    """Map each piece to the highest index of an observation that contains it, or to -1.
+
+    Texts are in `quoted_content` form. If there is too much text to scan, every piece maps to `ALWAYS`.
+    """
     if sum(map(len, observed)) > SIGHTING_CHARS_MAX:
         return dict.fromkeys(pieces, ALWAYS)
     found = dict.fromkeys(pieces, -1)
@@ -88,9 +90,9 @@ def last_sightings(pieces: Collection[str], observed: Mapping[str, int]) -> dict
 
 
 def prepare(operations: Iterable[Operation], model: str) -> bool:
-    """Bring one key's values into the model's form. True: the key grows by appends. Raises `Malformed`.
+    """Normalize one key's values in place and return whether the key has appends. Raise `Malformed`.
 
-    A store that answers "" for a key that it does not hold is taken at its word, unless somebody wrote "".
+    In the kv model, a read of "" means absent unless some operation wrote "".
     """
     operations = list(operations)
     grows = any(operation.f == "append" for operation in operations)

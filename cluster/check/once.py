@@ -1,7 +1,4 @@
-"""Was everything that should happen once done once? Counting, over keys that a resource accepted.
-
-Law 1: an effect beyond the first is a violation each; a wanted key without any effect is one as well, of another rule.
-"""
+"""Checks exactly-once execution by counting the effects of each key. Duplicate and missing effects are separate."""
 
 from __future__ import annotations
 
@@ -15,7 +12,13 @@ T = TypeVar("T")
 
 
 class OnceCount(msgspec.Struct, frozen=True):
-    """`extra`: key -> effects beyond the first. `missing`: wanted keys without any. `strange`: effects that nobody wanted."""
+    """Deviations from exactly-once execution.
+
+    Attributes:
+        extra: The number of effects beyond the first, by key.
+        missing: Expected keys without an effect.
+        strange: Keys with an effect that were not expected.
+    """
 
     extra: dict[str, int]
     missing: tuple[str, ...]
@@ -23,18 +26,18 @@ class OnceCount(msgspec.Struct, frozen=True):
 
 
 def exactly_once(wanted: Iterable[str], effects: Iterable[str]) -> OnceCount:
-    """Compare the keys that should have one effect each with the keys of the effects that there were."""
+    """Compare the keys that should have exactly one effect with the keys of the observed effects."""
     counts = Counter(effects)
-    asked = tuple(dict.fromkeys(wanted))
+    expected = dict.fromkeys(wanted)
     return OnceCount(
         extra={key: count - 1 for key, count in counts.items() if count > 1},
-        missing=tuple(key for key in asked if key not in counts),
-        strange=tuple(key for key in counts if key not in dict.fromkeys(asked)),
+        missing=tuple(key for key in expected if key not in counts),
+        strange=tuple(key for key in counts if key not in expected),
     )
 
 
 def repeats(effects: Iterable[T], key: Callable[[T], Hashable]) -> Iterator[tuple[T, T]]:
-    """Each effect beyond the first of its key, behind that first one; in their order."""
+    """Yield `(first, duplicate)` for each effect whose key has occurred before."""
     first: dict[Hashable, T] = {}
     for effect in effects:
         of = key(effect)

@@ -1,12 +1,12 @@
-"""Entries of a written history -> operations, one list per register or key.
+"""Pairs the invocations and completions of a history into operations, grouped by key.
 
-Law 1: the order of the history is that of `formats.order`.
-Law 2: an operation without a return is pending to the end; a second invocation by a process whose operation is open, or a return
-without an invocation, is malformed: a history with a hole proves nothing.
-Law 3: a `reset` by no client empties the store: what is open then is lost, and every key begins anew.
+Keys can be checked independently because linearizability is local (Herlihy & Wing 1990, theorem 1). A completion
+without a key belongs to the key of its invocation. `formats.order` defines the order of the records.
 
-A history is *keyed* when its records name a key, or when every client's value is `[key value]`. A key is one register or one object:
-that is all the locality needed (Herlihy & Wing 1990, theorem 1). An answer that names no key is about that of its request.
+Invariants:
+- An operation without a completion stays pending until the end.
+- A process has at most one pending operation, and every completion has an invocation. Anything else is malformed.
+- A `reset` by the nemesis empties the store: pending operations are abandoned and every key is absent again.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from cluster.check.formats.order import follows_plainly, sorted_entries
 from cluster.check.keying import Keying, is_key_value_pair, keying
 
 NEVER = 1 << 62
-# What a history may call it -> what it is. `delete` writes "absent".
+# Operation name in a history -> model function. `delete` is a write of absent.
 REGISTER = {"read": "read", "write": "write", "cas": "cas"}
 KV = {**REGISTER, "get": "read", "put": "write", "append": "append", "delete": "delete", "del": "delete"}
 _MICRO = ("r", "w", "append")  # the operations within a transaction
@@ -33,10 +33,15 @@ MODELS = {"register": REGISTER, "cas-register": REGISTER, "kv": KV}
 
 
 class Operation(msgspec.Struct, gc=False, eq=False):
-    """`value`: what it wrote, would set, appended or saw; `expect`: a compare-and-set's condition; both as written, None for absent.
+    """An invocation and its completion. Values are canonical EDN text, or None for absent.
 
-    `begun`, `told` and `ended` are places in the history: of its invocation, of what became known of it, and of its end, which is
-    `NEVER` while it is open and when its outcome is unknown.
+    Attributes:
+        begun: The position of the invocation.
+        said: The operation name used in the history, such as "get". `f` is its model function, such as "read".
+        told: The position of the completion record of any type; `NEVER` while pending.
+        ended: The position by which it has taken effect or failed; `NEVER` if pending or indeterminate.
+        value: The value written, appended or read.
+        expect: The expected value of a compare-and-set.
     """
 
     number: int
@@ -57,11 +62,11 @@ class Operation(msgspec.Struct, gc=False, eq=False):
 
     @property
     def constrains(self) -> bool:
-        """A read without a result, and what certainly had no effect, say nothing."""
+        """Whether the operation affects linearizability. Failed operations and reads without a result do not."""
         return self.outcome == "ok" or (self.outcome != "fail" and self.f != "read")
 
     def until(self, place: int) -> Operation:
-        """As it looked at that place in the history: what returned later is open."""
+        """Return the operation as of position `place`: pending, if it completed later."""
         if self.told <= place:
             return self
         open_ = copy(self)
@@ -71,18 +76,22 @@ class Operation(msgspec.Struct, gc=False, eq=False):
         return open_
 
     def __repr__(self) -> str:
-        return f"{self.said} {self.expect + ' → ' if self.expect else ''}{self.value} [{self.begun}, {self.ended}] {self.outcome}"
+        expected = f"{self.expect} → " if self.expect else ""
+        return f"{self.said} {expected}{self.value} [{self.begun}, {self.ended}] {self.outcome}"
 
 
 def until(operations: Iterable[Operation], place: int) -> list[Operation]:
-    """What was known of them at that place in the history."""
+    """Return the prefix of the history up to position `place`."""
     return [operation.until(place) for operation in operations if operation.begun <= place]
 
 
 class Operations(msgspec.Struct, frozen=True):
-    """`by_key` in order of invocation; `count` operations in all, of which `completed` returned ok.
+    """All operations of a history.
 
-    `passed_over`: what of the history was no operation, or said nothing: the reason, in the plural, and how often.
+    Attributes:
+        by_key: The operations of each key, in invocation order.
+        completed: How many of the `count` operations returned ok.
+        passed_over: The number of skipped items, by reason (a plural noun phrase).
     """
 
     model: str
@@ -90,35 +99,38 @@ class Operations(msgspec.Struct, frozen=True):
     count: int
     completed: int
     passed_over: dict[str, int] = {}
-    emptied: frozenset[str] = frozenset()  # keys that began with a reset, and so absent
+    emptied: frozenset[str] = frozenset()  # keys that follow a reset and therefore start absent
 
 
 def operations_of_entries(
     entries: Iterable[HistoryEntry], model: str = "", passed: SkipReasons | None = None
 ) -> Operations:
-    """The operations of a history. `model` "": the smallest that knows them all. Raises `Malformed`.
+    """Sort the entries and pair them into operations. Raise `Malformed`.
 
-    `passed`: what reading passed over so far. Entries of an iterator are let go as they are taken, so that a long history is held once.
+    An empty `model` selects the smallest model that supports all operations. `passed` counts what the parser skipped.
+    Entries from an iterator are released as they are consumed, so a long history is not held in memory twice.
     """
     remaining = list(entries)
     model = _model_of(remaining, model)
     remaining = sorted_entries(remaining)
-    gathering = _OperationBuilder(model, keying(remaining, KV), SkipReasons() if passed is None else passed)
+    builder = _OperationBuilder(model, keying(remaining, KV), SkipReasons() if passed is None else passed)
     remaining.reverse()
     while remaining:
         entry = remaining.pop()
         if entry.process is not None:
-            gathering.take(entry)
+            builder.take(entry)
         elif entry.f == "reset":
-            gathering.reset()
-    return gathering.finished(model)
+            builder.reset()
+    return builder.finished(model)
 
 
 def operations_in_order(entries: Iterable[HistoryEntry], model: str, passed: SkipReasons) -> Operations | None:
-    """The same, held once: each entry is let go when it was taken. None for a history that must be seen as a whole: its order, or what its
-    operations are about, is not plain from the first record on, or it is malformed."""
+    """Build the operations in a single streaming pass.
+
+    Return None if the history needs `build_operations`: it may need sorting or key layout detection, or is malformed.
+    """
     known = MODELS[model or "kv"]
-    building = _OperationBuilder(model or "kv", Keying(), passed)
+    builder = _OperationBuilder(model or "kv", Keying(), passed)
     fs: set[str] = set()
     before: HistoryEntry | None = None
     named = 0  # the first line whose record names a key
@@ -129,40 +141,41 @@ def operations_in_order(entries: Iterable[HistoryEntry], model: str, passed: Ski
             before = entry
             if entry.process is None:
                 if entry.f == "reset":
-                    building.reset()
+                    builder.reset()
                 continue
             if entry.f not in fs:
                 if entry.f not in known:
                     return None
                 fs.add(entry.f)
             if entry.kind == "invoke":
-                if building.count == 0 and entry.key is not None:
+                if builder.count == 0 and entry.key is not None:
                     named = entry.line
-                    building.keying = Keying(named=named)
+                    builder.keying = Keying(named=named)
                 if (entry.key is None) == bool(named) or (
                     type(entry.value) is tuple and is_key_value_pair(entry.value, known[entry.f])
                 ):
                     return None
-            building.take(entry)
+            builder.take(entry)
     except Malformed:
         return None
-    return building.finished(model or ("register" if fs <= REGISTER.keys() else "kv"))
+    return builder.finished(model or ("register" if fs <= REGISTER.keys() else "kv"))
 
 
 def _model_of(entries: Iterable[HistoryEntry], model: str) -> str:
-    """The model that knows all operations. Raises `Malformed` for the first one that it does not know."""
+    """Return `model`, or infer one if it is empty. Raise `Malformed` for the first unsupported operation."""
     fs = {entry.f for entry in entries if entry.process is not None}
     model = model or ("register" if fs <= REGISTER.keys() else "kv")
     known = MODELS[model]
     if not fs <= known.keys():
-        strange = next(entry for entry in entries if entry.process is not None and entry.f not in known)
-        who = (
-            ""
-            if str(strange.process).isdecimal()
-            else f"; {strange.process} is treated as a client, like every process except `nemesis`"
+        unsupported = next(entry for entry in entries if entry.process is not None and entry.f not in known)
+        hint = ""
+        if unsupported.f == "txn":
+            hint = "; transactions are not supported: use Elle"
+        elif not str(unsupported.process).isdecimal():
+            hint = f"; {unsupported.process} is treated as a client, like every process except `nemesis`"
+        raise Malformed(
+            unsupported.line, f"model {model} has no operation {unsupported.f} (it has {', '.join(known)}){hint}"
         )
-        who = "; transactions are not supported: use Elle" if strange.f == "txn" else who
-        raise Malformed(strange.line, f"model {model} has no operation {strange.f} (it has {', '.join(known)}){who}")
     return model
 
 
@@ -171,7 +184,7 @@ class _OperationBuilder:
         self._known = MODELS[model]
         self.keying = keying
         self._open_operations: dict[str, Operation] = {}
-        self._key_names: dict[str, str] = {}  # a key that is text -> its name
+        self._key_names: dict[str, str] = {}  # cache of `_key_name` for string keys
         self._place = self._resets = self.count = self.completed = 0
         self.by_key: dict[str, list[Operation]] = {}
         self.passed = passed
@@ -182,12 +195,13 @@ class _OperationBuilder:
         known = self._open_operations.get(process)
         self._place += 1
         if self._place == entry.line:
-            self._place = entry.line  # where every line is a record, each number is held once
+            self._place = entry.line  # share the int object to save memory
         if entry.kind == "invoke":
             if known is not None:
                 raise Malformed(
                     entry.line,
-                    f"process {process} invokes {entry.f} while its {known.said} from line {known.line} is still pending",
+                    f"process {process} invokes {entry.f} "
+                    f"while its {known.said} from line {known.line} is still pending",
                 )
             self._open_operations[process] = self._invoked_operation(entry)
             return
@@ -230,7 +244,8 @@ class _OperationBuilder:
         if f == "cas":
             if not isinstance(value, tuple) or len(value) != 2:
                 raise Malformed(entry.line, f"cas of {_text(value)}: expected [expected new]")
-            operation.expect, operation.value = _text(value[0]), _text(value[1])
+            operation.expect = _text(value[0])
+            operation.value = _text(value[1])
         elif f in ("write", "append"):
             operation.value = _text(value)
             if operation.value is None:
@@ -249,7 +264,8 @@ class _OperationBuilder:
         if entry.key is not None and self._key_name(entry.key) != operation.key:
             raise Malformed(
                 entry.line,
-                f"{entry.f} of key {_text(entry.key)}, but it was invoked on line {operation.line} with key {operation.key}",
+                f"{entry.f} of key {_text(entry.key)}, "
+                f"but it was invoked on line {operation.line} with key {operation.key}",
             )
         if entry.kind == "ok":
             self.completed += 1
@@ -259,7 +275,7 @@ class _OperationBuilder:
         key, value = self.keying.answered(entry, operation.f)
         if operation.f == "read" and isinstance(value, MissingValue):
             raise Malformed(entry.line, f"{entry.f} returned ok without a value{_misnamed_value_hint(value)}")
-        # Of a pair that is no read's, only who repeats the value can be meant to repeat the key.
+        # The result of a mutation is read as `[key value]` only if it repeats the requested value.
         if (
             key is not entry.key
             and self._key_name(key) != operation.key
@@ -275,7 +291,7 @@ class _OperationBuilder:
             self.passed["answers to writes with a value of their own"] += 1
 
     def _key_name(self, key: Any) -> str:
-        """What a key is called; after a reset it is another one."""
+        """Return the display name of a key. Each reset gives the key a new name."""
         name = self._key_names.get(key) if type(key) is str else None
         if name is None:
             name = _text(key) or ""
@@ -289,7 +305,7 @@ class _OperationBuilder:
 
 
 def _text(value: Any) -> str | None:
-    """As written; what is said again soon is held once."""
+    """Return the canonical EDN text of a value, sharing repeated strings; None for nil or a missing value."""
     if type(value) is str:
         return _quoted_text(value)
     if value is None or isinstance(value, MissingValue):
@@ -297,13 +313,14 @@ def _text(value: Any) -> str | None:
     return intern(str(value) if type(value) is int else edn_text(value))
 
 
-@lru_cache(maxsize=1 << 14)  # a value is seen soon after it was written; a table of all would be larger than the values
+# Values are read soon after they are written, and an unbounded cache would use more memory than it saves.
+@lru_cache(maxsize=1 << 14)
 def _quoted_text(value: str) -> str:
     return edn_text(value)
 
 
 def _repeats_request(operation: Operation, value: Any) -> bool:
-    """Whether an answer says again what was asked for."""
+    """Return whether a completion's value echoes the invocation's value."""
     if operation.f != "cas":
         return _text(value) == operation.value
     return type(value) is tuple and [_text(part) for part in value] == [operation.expect, operation.value]
@@ -316,7 +333,7 @@ def _misnamed_value_hint(value: Any) -> str:
 
 
 def _is_transaction(value: Any) -> bool:
-    """`[[:r 9 nil] [:w 8 1]]`: what Elle's histories hold, under any name."""
+    """Return whether the value is an Elle transaction, such as `[[:r 9 nil] [:w 8 1]]`."""
     return (
         type(value) is tuple
         and len(value) > 0

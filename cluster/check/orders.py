@@ -1,14 +1,18 @@
-"""Orders in which one key's operations can have taken effect, for any model: the maze of Wing & Gong's search (see `search`).
+"""The state graph of one key's possible linearizations, for any model (Wing & Gong 1993; see `search`).
 
-A node is `(state, first, ahead, spent)`: every operation that returned before the `first`th return has taken effect; of the others
-those with a bit in `ahead` (relative to `first`); and of those whose outcome is unknown those with a bit in `spent`. What is behind
-`first` needs no bits, so a node stays as small as the overlap, however long the history.
+Successful operations are numbered in completion order. A node is `(state, first, ahead, spent)`:
+- all successful operations before index `first` are linearized;
+- `ahead` has a bit, relative to `first`, for each later one that is linearized;
+- `spent` has a bit for each indeterminate operation that is linearized.
+The size of a node therefore depends on the concurrency, not on the length of the history.
 
-Law 1: an operation takes effect between its invocation and its return; what begins after the first return still owed cannot yet.
-Law 2: a read changes nothing, so it takes effect as soon as its value stands.
-Law 3: a state that nothing owed and nothing unknown can tell from others is as good as any: all of them are one, `UNSEEN`.
-Law 4: a write hides what came just before it, so whatever nothing will see takes effect there: it is never a choice.
-Law 5: what is unknown may take effect at any time from its invocation, or never.
+An operation takes effect between its invocation and its completion, so it is eligible only if it was invoked before
+operation `first` completed. An indeterminate operation may take effect at any time after its invocation, or never.
+
+Three reductions keep the graph small:
+- A read is linearized as soon as the state matches, because it changes nothing.
+- All states that no remaining operation can observe are merged into `UNSEEN`.
+- A mutation that is never observed is linearized just before the next write, without branching.
 """
 
 from __future__ import annotations
@@ -23,50 +27,57 @@ from cluster.check.search import Search, TooHard
 
 Node = tuple[State, int, int, int]
 
-# Pairs of overlapping operations that are listed: 150 at once on a key of ten thousand operations are 1.5 million, ten on one of a million
-# ten million, which take 80 MB.
+# Limit on the pairs of overlapping operations. Concurrency 150 over 10,000 operations gives 1.5 million pairs;
+# concurrency 10 over a million gives 10 million, which take 80 MB.
 OVERLAPS_MAX = 12_000_000
-# At most so many things to be seen are looked at before a step is taken; enough are as many as operations overlap.
+# Limit on the upcoming observations examined before each step. Below it, the current concurrency is used.
 LOOK_AHEAD_MAX = 64
-# So many parts looked at cost as much as a step; and so many steps are taken before the work is counted again.
+# The number of look-ahead candidates that count as one step.
 PARTS_PER_STEP = 50
+# Steps between two checks of the budget.
 _SLICE_STEPS = 50
 
 
 class Linearizations:
-    """The maze of one key's operations. `furthest`: how many returns the best order so far explains. Raises `TooHard`."""
+    """The state graph of one key. The constructor raises `SearchLimitExceeded` if too many operations overlap.
+
+    Attributes:
+        returned: The successful operations, in completion order.
+        indeterminate: The mutations that are pending or have an unknown outcome.
+        furthest: The number of leading completions that the best partial linearization covers.
+    """
 
     def __init__(self, operations: Sequence[Operation]) -> None:
         self.returned = sorted((o for o in operations if o.outcome == "ok"), key=lambda o: o.ended)
-        self.adrift = [o for o in operations if o.constrains and o.ended == NEVER]
+        self.indeterminate = [o for o in operations if o.constrains and o.ended == NEVER]
         self.furthest = self._parts_examined = 0
         self._grows = any(o.f == "append" for o in operations)
         self._observing_operations = [n for n, o in enumerate(self.returned) if o.f in ("read", "cas")]
         self._observed = self._observations()
         self._texts = sorted(self._observed)
         self._equal_unknowns = self._groups_of_equal_unknowns()
-        self._overlaps()
+        self._index_overlaps()
         self._contributors_by_goal: dict[int, _Contributors] = {}
         self._observable_until = self._last_observers()
 
     def _observations(self) -> dict[str, int]:
-        """What is seen or expected -> the number of the last that does so; an unknown swap may at any time."""
+        """Map each observed value to the index of its last observer. Indeterminate operations come last."""
         found: dict[str, int] = {}
-        for number, operation in enumerate((*self.returned, *self.adrift)):
+        for number, operation in enumerate((*self.returned, *self.indeterminate)):
             if operation.f in ("read", "cas"):
                 found[self._observable_text(operation.value if operation.f == "read" else operation.expect)] = number
         return found
 
     def _observable_text(self, state: State) -> str:
-        """What a state and an observation have in common when they match: all of it, or, where keys grow, a beginning."""
+        """Return the text used to match a state to observations: by equality, or by prefix if the key has appends."""
         return quoted_content(state) if self._grows else state or ""
 
     def _unseen(self, state: State, first: int) -> bool:
-        """Law 3."""
+        """Return whether no operation from index `first` on can observe the state."""
         return self._last_observer(self._observable_text(state), first) < first
 
     def _last_observer(self, form: str, enough: int) -> int:
-        """The number of the last operation that can see a state; or of one that is not before `enough`."""
+        """Return the index of the last possible observer of a state, or -1. Stop early at any index >= `enough`."""
         if not self._grows:
             return self._observed.get(form, -1)
         last = -1
@@ -77,54 +88,55 @@ class Linearizations:
         return last
 
     def _last_observers(self) -> list[int]:
-        """For each returned operation the number of the last that may see its effect (Law 4)."""
+        """Return, for each successful operation, the index of the last operation that may observe its effect."""
         if not any(o.f == "write" for o in self.returned):
-            return [NEVER] * len(self.returned)  # nothing hides anything
+            return [NEVER] * len(self.returned)  # without writes, no effect is overwritten
         pieces = last_sightings({quoted_content(o.value) for o in self.returned if o.f == "append"}, self._observed)
-        return [
-            pieces[quoted_content(o.value)]
-            if o.f == "append"
-            else NEVER
-            if o.f != "write"
-            else self._last_observer(self._observable_text(o.value), NEVER)
-            for o in self.returned
-        ]
+        observers = []
+        for operation in self.returned:
+            if operation.f == "append":
+                observers.append(pieces[quoted_content(operation.value)])
+            elif operation.f == "write":
+                observers.append(self._last_observer(self._observable_text(operation.value), NEVER))
+            else:
+                observers.append(NEVER)
+        return observers
 
     @property
     def work(self) -> int:
-        """What looking ahead has cost, in steps."""
+        """The cost of look-ahead so far, in steps."""
         return self._parts_examined // PARTS_PER_STEP
 
-    def _overlaps(self) -> None:
-        """For each return owed: the reads and the changes that are open then and have not returned before."""
+    def _index_overlaps(self) -> None:
+        """List the reads and mutations that are pending at each completion."""
         begins = sorted(range(len(self.returned)), key=lambda n: self.returned[n].begun)
         self._reads: list[list[int]] = []
         self._changes: list[list[int]] = []
-        self._unknowns_begun: list[int] = []  # how many of the unknown ones have begun by then
+        self._unknowns_begun: list[int] = []  # the number of indeterminate operations invoked by then
         open_: dict[int, None] = {}
-        begun = drifting = listed = 0
+        begun = unknowns = listed = 0
         for number, operation in enumerate(self.returned):
             while begun < len(begins) and self.returned[begins[begun]].begun < operation.ended:
                 open_[begins[begun]] = None
                 begun += 1
-            while drifting < len(self.adrift) and self.adrift[drifting].begun < operation.ended:
-                drifting += 1
+            while unknowns < len(self.indeterminate) and self.indeterminate[unknowns].begun < operation.ended:
+                unknowns += 1
             listed += len(open_)
             if listed > OVERLAPS_MAX:
                 raise TooHard("too many operations overlap")
             self._reads.append([n for n in open_ if self.returned[n].f == "read"])
             self._changes.append(sorted(n for n in open_ if self.returned[n].f != "read"))
-            self._unknowns_begun.append(drifting)
+            self._unknowns_begun.append(unknowns)
             del open_[number]
-        # After the last return only what is unknown may still take effect.
+        # After the last completion, only indeterminate operations can take effect.
         self._reads.append([])
         self._changes.append([])
-        self._unknowns_begun.append(len(self.adrift))
+        self._unknowns_begun.append(len(self.indeterminate))
 
-    # ---- the maze ---------------------------------------------------------------------------------------------------
+    # ---- state graph ------------------------------------------------------------------------------------------------
 
     def settled(self, node: Node) -> Node:
-        """Laws 2 and 3."""
+        """Linearize the eligible reads of the current state, advance `first`, and merge an unobservable state."""
         state, first, ahead, spent = node
         while first < len(self.returned):
             for number in self._reads[first]:
@@ -159,12 +171,12 @@ class Linearizations:
         for number, after in self._steps_of_unknowns(state, first, spent):
             ranked.append((2 + self._rank(after[0], goal), number, (after[0], first, ahead, spent | 1 << number)))
         if self._grows:
-            ranked = [choice for choice in ranked if self._hopeful(choice[2])]
+            ranked = [choice for choice in ranked if self._is_viable(choice[2])]
         ranked.sort(key=lambda choice: choice[:2], reverse=True)
         return [after for _, _, after in ranked]
 
     def _steps_of_unknowns(self, state: State, first: int, spent: int) -> list[tuple[int, tuple[State]]]:
-        """Unknown operations that would change something now; of equal ones, which are interchangeable, the oldest."""
+        """Return the indeterminate operations that would change the state. Of identical ones, only the oldest."""
         free = ((1 << self._unknowns_begun[first]) - 1) & ~spent
         found: list[tuple[int, tuple[State]]] = []
         if not free:
@@ -177,10 +189,10 @@ class Linearizations:
         return found
 
     def _groups_of_equal_unknowns(self) -> list[tuple[int, Operation]]:
-        """For each kind of unknown operation the bits of all that are equal, and one of them."""
+        """Group identical indeterminate operations. Return each group's mask and one representative."""
         found: dict[tuple[str, State, State], int] = {}
         of_kind: dict[tuple[str, State, State], Operation] = {}
-        for number, operation in enumerate(self.adrift):
+        for number, operation in enumerate(self.indeterminate):
             kind = (operation.f, operation.value, operation.expect)
             found[kind] = found.get(kind, 0) | 1 << number
             of_kind[kind] = operation
@@ -192,10 +204,10 @@ class Linearizations:
         except Impossible:
             return None
 
-    # ---- what to try first, and what never --------------------------------------------------------------------------
+    # ---- heuristics and pruning -------------------------------------------------------------------------------------
 
     def _next_observation(self, first: int, ahead: int) -> int:
-        """The number of the next operation owed that must see something; -1: none."""
+        """Return the index of the next read or CAS that is not yet linearized, or -1."""
         for place in range(bisect_left(self._observing_operations, first), len(self._observing_operations)):
             number = self._observing_operations[place]
             if not ahead >> (number - first) & 1:
@@ -207,15 +219,15 @@ class Linearizations:
         return operation.value if operation.f == "read" else operation.expect
 
     def _rank(self, state: State, goal: int) -> int:
-        """0: brings the goal about, or nearer."""
+        """Return 0 if the state is the value that operation `goal` observes, or a prefix of it; otherwise 1."""
         if goal < 0 or state == self._value_to_observe(goal):
             return 0
         return (
             0 if self._grows and quoted_content(self._value_to_observe(goal)).startswith(quoted_content(state)) else 1
         )
 
-    def _hopeful(self, node: Node) -> bool:
-        """False: something that is to be seen soon never can be. Only for keys that grow, whose values tell how they came about."""
+    def _is_viable(self, node: Node) -> bool:
+        """Return False if an upcoming observation has become unreachable. Valid only for keys with appends."""
         _, first, ahead, _ = node
         place = bisect_left(self._observing_operations, first)
         looked = 0
@@ -230,44 +242,44 @@ class Linearizations:
         return True
 
     def _can_value_still_arise(self, node: Node, goal: int) -> bool:
-        """Whether what the goal sees can still come about: from this state, or from what some write or swap may put there first."""
+        """Return whether appends can produce the value that `goal` observes, from this state or after a write."""
         state, first, ahead, spent = node
-        makers = self._contributors_to(goal, first)
-        self._parts_examined += 1 + len(makers.returned) + len(makers.adrift)
-        left = [o for n, o in makers.returned if n >= first and not ahead >> (n - first) & 1]
-        left += [o for n, o in makers.adrift if not spent >> n & 1]
+        contributors = self._contributors_to(goal, first)
+        self._parts_examined += 1 + len(contributors.returned) + len(contributors.indeterminate)
+        left = [o for n, o in contributors.returned if n >= first and not ahead >> (n - first) & 1]
+        left += [o for n, o in contributors.indeterminate if not spent >> n & 1]
         bases = [quoted_content(state), *(quoted_content(o.value) for o in left if o.f != "append")]
         pieces = [quoted_content(o.value) for o in left if o.f == "append"]
-        return any(may_become(base, makers.wanted, pieces) for base in bases)
+        return any(may_become(base, contributors.wanted, pieces) for base in bases)
 
     def _contributors_to(self, goal: int, first: int) -> _Contributors:
-        """Whatever may be part of what the goal sees, of all that may take effect from the `first` return on and before the goal."""
-        makers = self._contributors_by_goal.get(goal)
-        if makers is None or makers.first > first:
+        """Return the mutations that may take effect between `first` and `goal` and contribute to the observed value."""
+        contributors = self._contributors_by_goal.get(goal)
+        if contributors is None or contributors.first > first:
             wanted = quoted_content(self._value_to_observe(goal))
             returned = [(n, self.returned[n]) for n in dict.fromkeys((*range(first, goal), *self._changes[goal]))]
-            adrift = list(enumerate(self.adrift[: self._unknowns_begun[goal]]))
-            parts = [[(n, o) for n, o in some if may_contribute_to(o, wanted)] for some in (returned, adrift)]
-            makers = self._contributors_by_goal[goal] = _Contributors(wanted, first, *parts)
-        return makers
+            indeterminate = list(enumerate(self.indeterminate[: self._unknowns_begun[goal]]))
+            parts = [[(n, o) for n, o in some if may_contribute_to(o, wanted)] for some in (returned, indeterminate)]
+            contributors = self._contributors_by_goal[goal] = _Contributors(wanted, first, *parts)
+        return contributors
 
 
 class _Contributors(NamedTuple):
     wanted: str
     first: int
     returned: list[tuple[int, Operation]]
-    adrift: list[tuple[int, Operation]]
+    indeterminate: list[tuple[int, Operation]]
 
 
 def may_contribute_to(operation: Operation, wanted: str) -> bool:
-    """Whether a change can have had a part in making `wanted` (as `quoted_content`): never a wrong no."""
+    """Return whether a mutation may contribute to `wanted` (in `quoted_content` form). There are no false negatives."""
     if operation.f == "append":
         return quoted_content(operation.value) in wanted
     return operation.f != "read" and wanted.startswith(quoted_content(operation.value))
 
 
 class ReachableStates(Linearizations):
-    """Goes everywhere: `states` are all that the key can be in at some time, `last` those after the last return."""
+    """An exhaustive traversal that collects every reachable state in `states`, and the final states in `last`."""
 
     def __init__(self, operations: Sequence[Operation]) -> None:
         super().__init__(operations)
@@ -275,15 +287,15 @@ class ReachableStates(Linearizations):
         self.last: dict[State, None] = {}
 
     def _unseen(self, state: State, first: int) -> bool:
-        """Every state matters here."""
+        """Never merge states."""
         return False
 
     def _last_observers(self) -> list[int]:
-        """So does the order of writes that nothing sees."""
+        """Treat every write as observable, so that all their orders are explored."""
         return [NEVER] * len(self.returned)
 
     def complete(self, node: Node) -> bool:
-        """Never, so that the search goes on."""
+        """Record the state, and return False so that the search continues."""
         self.states[node[0]] = None
         if super().complete(node):
             self.last[node[0]] = None
@@ -291,7 +303,7 @@ class ReachableStates(Linearizations):
 
 
 class LinearizationSearch:
-    """The search of `orders` from `start`, or one of `others`; `steps` counts what looking ahead has cost as well."""
+    """A resumable search from the initial value `start` or one of `others`. `steps` includes the look-ahead cost."""
 
     def __init__(self, orders: Linearizations, start: State = None, others: Sequence[State] = ()) -> None:
         self._orders = orders
@@ -304,11 +316,11 @@ class LinearizationSearch:
 
     @property
     def stuck(self) -> int:
-        """The place of the return that no order has got past so far."""
+        """The position of the first completion that the search has not passed."""
         return self._orders.returned[self._orders.furthest].ended
 
     def advance(self, steps: int) -> bool | None:
-        """As `Search.advance`; it may take a few steps more."""
+        """Continue like `Search.advance`, possibly exceeding `steps` slightly."""
         limit = self.steps + steps
         while self.steps < limit:
             answer = self._search.advance(_SLICE_STEPS)

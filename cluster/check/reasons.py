@@ -1,4 +1,4 @@
-"""What speaks against an operation that saw the impossible, where one fact does: who wrote what it saw, and what came in between."""
+"""Classifies a linearizability violation that has a single cause, such as a stale read or a read of a failed write."""
 
 from __future__ import annotations
 
@@ -19,8 +19,15 @@ INITIAL = "initial"
 
 
 class Reason(msgspec.Struct, frozen=True):
-    """Why `value` cannot have been seen: nobody wrote it ("unwritten"), or only `operation` did, which was reported "failed" or began
-    "later"; or `operation` had "overwritten" it; or only the "initial" value explains it, and `operation` needs a different one."""
+    """Why `value` cannot have been observed.
+
+    `kind` is one of:
+        "unwritten": No operation wrote the value.
+        "failed": Only `operation` wrote it, and that failed.
+        "later": Only `operation` wrote it, and that was invoked afterwards.
+        "overwritten": `operation` had overwritten it.
+        "initial": It must be the initial value, but `operation` needs a different one.
+    """
 
     kind: str
     value: State
@@ -28,18 +35,18 @@ class Reason(msgspec.Struct, frozen=True):
 
     @property
     def failed(self) -> Operation | None:
-        """The failed write: it proves nothing, and belongs into the picture all the same."""
+        """The failed write, if any. It is not part of the proof, but a witness should show it."""
         return self.operation if self.kind == FAILED else None
 
 
 def reason_of(finding: KeyViolation, operations: Sequence[Operation], shown: Sequence[Operation]) -> Reason | None:
-    """`operations`: all of the key, to the end of the history; `shown`: those that prove the finding."""
+    """Return the cause of a violation, or None. `operations` is the key's whole history, and `shown` the proof."""
     culprit = finding.operation
     if culprit.outcome != "ok" or culprit.f not in ("read", "cas"):
         return None
     value = observed_value(culprit)
-    makers = [o for o in operations if o is not culprit and o.f != "read" and _may_have_written(o, value)]
-    before = [o for o in makers if o.begun < culprit.ended]
+    writers = [o for o in operations if o is not culprit and o.f != "read" and _may_have_written(o, value)]
+    before = [o for o in writers if o.begun < culprit.ended]
     if value in finding.starts or any(o.outcome != "fail" for o in before):
         if finding.grows:
             return None
@@ -51,7 +58,7 @@ def reason_of(finding: KeyViolation, operations: Sequence[Operation], shown: Seq
         return Reason(FAILED, value, before[-1])
     if finding.grows:
         return None
-    return Reason(LATER, value, makers[0]) if makers else Reason(UNWRITTEN, value)
+    return Reason(LATER, value, writers[0]) if writers else Reason(UNWRITTEN, value)
 
 
 def _initial_value_conflict(
@@ -78,10 +85,10 @@ def _may_have_written(operation: Operation, value: State) -> bool:
 
 
 def _overwritten_reason(
-    culprit: Operation, value: State, makers: Sequence[Operation], shown: Sequence[Operation]
+    culprit: Operation, value: State, writers: Sequence[Operation], shown: Sequence[Operation]
 ) -> Reason | None:
-    """A change after all that made the value, and before the culprit."""
-    made = max((o.ended for o in makers), default=-1)
+    """Find a mutation that ran entirely after every write of `value` and before the culprit."""
+    made = max((o.ended for o in writers), default=-1)
     changes = [o for o in shown if o.f != "read" and o.outcome == "ok" and o.value != value]
     later = [o for o in changes if o.begun > made and o.ended < culprit.begun]
     return Reason(OVERWRITTEN, value, later[0]) if later else None

@@ -1,21 +1,23 @@
-"""All the ways in which one register's history can still be explained (just-in-time linearization: Lowe 2017, §4).
+"""Tracks every configuration that a register's history allows (just-in-time linearization: Lowe 2017, §4).
 
-A configuration is `(state, done, tuck)`: the register's value; the pending operations that already took effect; and the pending
-reads and writes that *may* have, unseen, just before the last blind write did. Masks hold one bit per pending operation.
+A configuration is `(state, done, maybe_hidden)`: the register's value, a mask of the pending operations that are
+already linearized, and a mask of the pending reads and writes that may have taken effect just before the last write.
 
-Law 1: an operation takes effect between its invocation and its return; it is made to, if need be, when it returns, and no sooner.
-Law 2: reads change nothing, so a read takes effect as soon as its value stands. Its value must be known when it is invoked here:
-whoever feeds the configurations holds a read back until it has returned.
-Law 3: a blind write hides whatever came just before it. Every write pending then may have been hidden there, and reads of its
-value with it: `maybe_hidden` keeps that choice open, which saves the 2ⁿ subsets of n concurrent writes.
-Law 4: what returned unknown stays pending for ever; it takes effect only where that explains something.
-Law 5: past the bounds `TooHard` is raised and nothing has changed.
-Law 6: equal operations that never return are interchangeable: of each kind those with the lowest bits are spent first, so that it does not
-matter which, only how many. Without that every choice among them would double the configurations.
-Law 7: who is `thrifty` gives up explanations that need more unknown outcomes than others, where there are many, and says so (`partial`):
-what is explained stays proven, what is not may have been. Nothing else keeps a long history of few values from slowing down.
-Law 8: configurations are followed in the order in which they were found, so that the same history takes the same steps everywhere: a set
-of them would have another order in every process.
+Algorithm:
+- An operation is linearized as late as possible: when it completes, or when another completion needs it.
+- A read is linearized as soon as the state matches. Its result must therefore be known at its invocation, so the caller
+  buffers a read until it returns.
+- A write hides whatever took effect just before it: any pending write, and reads of that write's value. `maybe_hidden`
+  defers this choice, which avoids enumerating the 2ⁿ subsets of n concurrent writes.
+- An indeterminate operation stays pending forever, and is linearized only where it is needed.
+- Identical indeterminate operations are interchangeable, so the lowest bit is always used first. Otherwise each of
+  them would double the number of configurations.
+- With `thrifty`, a large set drops the configurations that use more indeterminate operations than others, and sets
+  `partial`. Success is then still a proof, but failure is not. Without this, long histories over few values slow down.
+
+Invariants:
+- `SearchLimitExceeded` leaves the configurations unchanged.
+- Configurations are explored in discovery order, not in hash order, so a history takes the same steps in every process.
 """
 
 from __future__ import annotations
@@ -37,22 +39,22 @@ from cluster.check.search import Effort, TooHard
 from cluster.core.types import Micros
 
 PENDING_MAX = 1_024
-# Configurations kept, and steps taken to explain one return. In a crowd, keeping all explanations soon becomes hopeless and
-# costs more than looking for one (see `burst`): give up early there.
+# Limits on retained configurations and on steps per completion. With more than `CROWD` pending operations, the lower
+# limits apply, because searching for one linearization (see `burst`) is then cheaper.
 CONFIGS_MAX = 1_024
 STEPS_MAX = 4_000
 CROWD = 32
-# With so many a configuration is compared before it is followed.
-RIVALS_MAX = 32
+# The number of reached configurations that a new one is tested against for dominance.
+DOMINANCE_CANDIDATES_MAX = 32
 CROWD_CONFIGS_MAX = 64
 CROWD_STEPS_MAX = 500
-# Who is thrifty keeps so many configurations of all kinds, and so many unknown outcomes of one kind.
+# With `thrifty`: the number of configurations above which some are dropped, and of identical indeterminate operations.
 THRIFTY_CONFIGS = 16
 THRIFTY_UNKNOWNS = 16
 
 
 class Op:
-    """One operation. `value` is what it wrote, would set, or saw; `expect` is a compare-and-set's condition."""
+    """A register operation. `value` is the value written or read; `expect` is the expected value of a CAS."""
 
     __slots__ = ("bit", "expect", "f", "invoked_us", "judged", "node", "outcome", "process", "returned_us", "value")
 
@@ -63,14 +65,14 @@ class Op:
         self.invoked_us = invoked_us
         self.value = value
         self.expect = expect
-        self.outcome = ""  # "" while open, then "ok" | "fail" | "info"
+        self.outcome = ""  # "" while pending, then "ok", "fail" or "info"
         self.returned_us: Micros = 0
-        self.judged = False  # its return was taken into account
+        self.judged = False  # whether the checker has processed its completion
         self.bit = 0
 
 
 class Configurations:
-    """The configurations of one register that begins with `state`; `effort` is told of every step. `partial`: see Law 7."""
+    """The configurations of one register with initial value `state`. Search steps are counted in `effort`."""
 
     __slots__ = (
         *("_cas_from", "_effort", "_info", "_masks", "_ops", "_reads_of", "_thrifty", "_unknown_from", "_writes_of"),
@@ -85,11 +87,11 @@ class Configurations:
         self._ops: dict[int, Op] = {}
         self._masks = {"read": 0, "write": 0, "cas": 0}
         self._info = 0
-        # Indexes over pending operations, by the value that they write, expect or saw.
+        # Masks of pending operations, by the value that they write, expect or read.
         self._writes_of: dict[Value, int] = {}
         self._cas_from: dict[Value, int] = {}
         self._reads_of: dict[Value, int] = {}
-        # Of swaps that returned unknown: the value that they expect -> what they would set -> their bits.
+        # Masks of indeterminate CAS operations, by expected value and then by new value.
         self._unknown_from: dict[Value, dict[Value, int]] = {}
 
     @property
@@ -98,7 +100,7 @@ class Configurations:
 
     @property
     def quiet(self) -> bool:
-        """Nothing is pending but what returned unknown."""
+        """Whether every pending operation is indeterminate."""
         return len(self._ops) == self._info.bit_count()
 
     @property
@@ -107,23 +109,23 @@ class Configurations:
 
     @property
     def certain(self) -> bool:
-        """Exactly one explanation is left, and nothing is pending: what came before no longer matters."""
+        """Whether one configuration remains and nothing is pending, so that earlier history is irrelevant."""
         return not self._ops and len(self.configs) == 1
 
     @property
     def value(self) -> Value:
-        """The one value left; only while `certain`."""
+        """The register's value. Valid only while `certain`."""
         assert self.certain
         return next(iter(self.configs))[0]
 
     def same_as(self, other: Configurations) -> bool:
-        """Whether the same explanations are left, of the same operations."""
+        """Return whether both have the same configurations over the same pending operations."""
         if self.configs != other.configs or self._ops.keys() != other._ops.keys():
             return False
         return all(op.process == other._ops[bit].process for bit, op in self._ops.items())
 
     def invoke(self, op: Op) -> None:
-        """`op` begins. A read carries the value that it will return (Law 2)."""
+        """Add a pending operation. A read must already carry the value that it will return."""
         if len(self._ops) >= PENDING_MAX:
             raise TooHard(f"more than {PENDING_MAX} operations pending")
         masks = self._masks
@@ -141,12 +143,12 @@ class Configurations:
                     break
 
     def ok(self, op: Op) -> bool:
-        """`op` returned, having taken effect. False: no configuration explains it (and none is left)."""
+        """Complete `op` successfully. Return False if no configuration remains."""
         bit = op.bit
         for _, done, _ in self.configs:
             if not done & bit:
                 break
-        else:  # nothing is left to happen; and who can do everything for whom stays as it was
+        else:  # already linearized in every configuration, so dominance is unchanged
             self._remove_pending(
                 op, {(state, done ^ bit, maybe_hidden): None for state, done, maybe_hidden in self.configs}
             )
@@ -167,13 +169,13 @@ class Configurations:
         return bool(self.configs)
 
     def fail(self, op: Op) -> bool:
-        """`op` certainly never took effect. False: every explanation needed it."""
+        """Complete `op` without effect. Return False if every configuration relied on it."""
         bit = op.bit
         self._remove_pending(op, {(s, d, t & ~bit): None for s, d, t in self.configs if not d & bit})
         return bool(self.configs)
 
     def info(self, op: Op) -> None:
-        """`op` returned unknown: a read constrains nothing and is dropped, a mutator stays for ever (Law 4)."""
+        """Complete `op` as indeterminate. A read is dropped, and a mutation stays pending forever."""
         if op.f == "read":
             bit = op.bit
             self._remove_pending(op, {(s, d & ~bit, t & ~bit): None for s, d, t in self.configs})
@@ -190,7 +192,7 @@ class Configurations:
             self.configs = self._pruned(self.configs)
 
     def forget(self, process: int) -> None:
-        """Whether what that process began took effect makes no difference any more."""
+        """Drop the pending operation of `process`, whose effect is no longer relevant."""
         op = next((op for op in self._ops.values() if op.process == process), None)
         if op is not None:
             self._forget(op)
@@ -203,7 +205,7 @@ class Configurations:
         self._remove_pending(op, {(s, d & ~bit, t & ~bit): None for s, d, t in self.configs})
 
     def _forget_spent_unknowns(self, equals: int) -> None:
-        """Unknown outcomes of one kind that every explanation has spent; and those that are too many (Law 7)."""
+        """Drop the operations in `equals` that every configuration has linearized, and the excess if `thrifty`."""
         spent = equals
         for _, done, _ in self.configs:
             spent &= done
@@ -234,15 +236,15 @@ class Configurations:
         else:
             del index[value]
 
-    # ---- taking effect ----------------------------------------------------------------------------------------------
+    # ---- linearization ----------------------------------------------------------------------------------------------
 
     def _with_hidden_effect(self, config: Config, op: Op) -> list[Config]:
-        """`op` took effect before the last blind write: a write unseen, or a read together with a hidden write of its value."""
+        """Linearize `op` just before the last write. A read needs a hidden write of its value."""
         if op.f == "write":
             return [without_operation(self._hide_write(config, op.bit, op.value), op.bit)]
         hidden = self._writes_of.get(op.value, 0) & config[2]
         unknowns = hidden & self._info
-        # Equal writes that never return are interchangeable.
+        # Identical indeterminate writes are interchangeable.
         choices = (hidden & ~self._info) | (unknowns & -unknowns)
         return [without_operation(self._hide_write(config, bit, op.value), op.bit) for bit in bits_of(choices)]
 
@@ -252,7 +254,7 @@ class Configurations:
         return state, done | taken, maybe_hidden & ~taken
 
     def _write(self, config: Config, bit: int, value: Value) -> Config:
-        """A blind write: everything pending may have been hidden just before it (Law 3)."""
+        """Linearize a write. Every other pending read and write may be hidden just before it."""
         done = config[1] | bit | self._reads_of.get(value, 0)
         return value, done, (self._masks["read"] | self._masks["write"]) & ~done
 
@@ -262,17 +264,17 @@ class Configurations:
         return op.value, done | op.bit | taken, maybe_hidden & ~taken
 
     def _configurations_after(self, starts: list[Config], goal: Op) -> Configs:
-        """Every configuration in which `goal` took effect now, after as few others as that needs (Law 1)."""
+        """Return the configurations that result from linearizing `goal` now, after only the operations it may need."""
         bit = goal.bit
         steps_max = CROWD_STEPS_MAX if self._crowded else STEPS_MAX
         swaps = self._useful_swaps(goal)
         target = self._values_that_help(goal)
         if not swaps and goal.f != "cas":
-            return self._reach_by_a_write(starts, goal, steps_max)
+            return self._configurations_without_cas(starts, goal, steps_max)
         found: Configs = {}
         seen = set(starts)
         queue = deque(starts)
-        # Where outcomes are unknown, there are many ways to the same state, and the first one is the cheapest.
+        # Indeterminate operations give many paths to one state. Breadth-first search finds the cheapest first.
         reached: dict[Value, list[DominanceMasks]] = {}
         while queue:
             config = queue.popleft() if self._info else queue.pop()
@@ -295,8 +297,8 @@ class Configurations:
                 raise TooHard(f"one operation needs more than {steps_max} search steps")
         return found
 
-    def _reach_by_a_write(self, starts: list[Config], goal: Op, steps_max: int) -> Configs:
-        """The same where nothing needs a swap: the goal is a write, or one write puts there what it saw."""
+    def _configurations_without_cas(self, starts: list[Config], goal: Op, steps_max: int) -> Configs:
+        """Fast path of `_configurations_after` without CAS: `goal` is a write, or a read that needs one write."""
         self._effort.steps += len(starts)
         found: Configs = {}
         bit = goal.bit
@@ -315,16 +317,16 @@ class Configurations:
         return found
 
     def _is_dominated_by_reached(self, config: Config, reached: dict[Value, list[DominanceMasks]]) -> bool:
-        """Whether one of those that were reached before can do everything for it; if not, it is one of them."""
-        rivals = reached.setdefault(config[0], [])
-        if is_dominated(config, rivals):
+        """Return whether a configuration in `reached` dominates `config`. If not, add `config` while there is room."""
+        others = reached.setdefault(config[0], [])
+        if is_dominated(config, others):
             return True
-        if len(rivals) < RIVALS_MAX:
-            rivals.append(self._dominance_masks(config))
+        if len(others) < DOMINANCE_CANDIDATES_MAX:
+            others.append(self._dominance_masks(config))
         return False
 
     def _values_that_help(self, goal: Op) -> tuple[Value, ...]:
-        """Values that help `goal` itself."""
+        """Return the value that `goal` must observe, if any."""
         if goal.f == "write":
             return ()
         return (goal.value if goal.f == "read" else goal.expect,)
@@ -332,7 +334,7 @@ class Configurations:
     def _useful_next_configurations(
         self, config: Config, goal_bit: int, swaps: int, target: tuple[Value, ...]
     ) -> Iterable[Config]:
-        """Configurations after one pending operation that is of use: a swap, or a write that feeds a swap or the goal."""
+        """Yield the configurations after one CAS from `swaps`, or after one write that enables a CAS or the goal."""
         state, done, _ = config
         left = swaps & ~done
         for bit in bits_of(self._cas_from.get(state, 0) & left & ~self._info):
@@ -354,12 +356,12 @@ class Configurations:
                 yield self._write(config, bit, value)
 
     def _useful_swaps(self, goal: Op) -> int:
-        """Pending compare-and-sets worth trying: those that must return, and unknown ones whose result something wants."""
-        everyone = self._masks["cas"] & ~goal.bit
-        if not everyone:
+        """Return the mask of CAS operations to try: those not indeterminate, and those whose new value is needed."""
+        pending_swaps = self._masks["cas"] & ~goal.bit
+        if not pending_swaps:
             return 0
-        unknown = everyone & self._info
-        useful = everyone & ~unknown
+        unknown = pending_swaps & self._info
+        useful = pending_swaps & ~unknown
         if not unknown:
             return useful
         wanted = (
@@ -379,21 +381,21 @@ class Configurations:
     # ---- dominance --------------------------------------------------------------------------------------------------
 
     def _pruned(self, configs: Configs) -> Configs:
-        """Without those that another one can do everything for. Raises `TooHard` when too many are left."""
+        """Remove dominated configurations. Raise `SearchLimitExceeded` if too many remain."""
         if len(configs) < 2 or (
             len(configs) <= THRIFTY_CONFIGS and len({state for state, _, _ in configs}) == len(configs)
         ):
-            return configs  # nobody can do anything for another state
+            return configs  # dominance requires equal states
         configs_max = CROWD_CONFIGS_MAX if self._crowded else CONFIGS_MAX
         kept: list[Config] = []
         by_state: dict[Value, list[DominanceMasks]] = {}
-        # Fewest mutators done first: they dominate.
+        # Configurations with the fewest linearized mutations come first, because they dominate.
         mutators = self._masks["write"] | self._masks["cas"]
         for config in sorted(configs, key=lambda c: ((c[1] & mutators).bit_count(), -c[2].bit_count())):
-            rivals = by_state.setdefault(config[0], [])
-            self._effort.steps += 1 + len(rivals)
-            if not is_dominated(config, rivals):
-                rivals.append(self._dominance_masks(config))
+            others = by_state.setdefault(config[0], [])
+            self._effort.steps += 1 + len(others)
+            if not is_dominated(config, others):
+                others.append(self._dominance_masks(config))
                 kept.append(config)
                 if len(kept) > configs_max:
                     raise TooHard(f"more than {configs_max} configurations")
@@ -402,7 +404,7 @@ class Configurations:
         )
 
     def _with_fewest_unknowns(self, configs: list[Config]) -> Iterable[Config]:
-        """Law 7: of those that differ in nothing but unknown outcomes the first, which has spent the fewest."""
+        """Keep only the first of the configurations that differ only in their indeterminate operations."""
         known = ~self._info
         found: dict[Config, Config] = {}
         for state, done, maybe_hidden in configs:
@@ -413,6 +415,6 @@ class Configurations:
     def _dominance_masks(self, config: Config) -> DominanceMasks:
         _, done, maybe_hidden = config
         reads = self._masks["read"]
-        # What another has spent and this one has not was never needed, or is tucked in when it is.
+        # This configuration can skip an indeterminate operation, and can linearize a possibly hidden write later.
         spared = (self._info | (maybe_hidden & self._masks["write"])) & ~reads
         return done & ~reads, ~(done | spared), ~(maybe_hidden | (done & reads))

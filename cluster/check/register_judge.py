@@ -1,9 +1,10 @@
-"""The judge that works while clients go on, over one register whose whole history is known by now.
+"""Runs the online algorithm (`linearizability`) over the complete history of one register.
 
-Law 1: a register that may have begun with one of several values is as many registers, heard side by side. Two whose explanations have
-become the same stay the same: they go on as one, so that first values cost nothing once a write has covered them.
-Law 2: what need not have had an effect (it failed, or nobody knows) matters only until its value is seen for the last time. What is seen
-by nobody is not heard at all, and the rest is forgotten in time, so that a long history costs no more for each operation than a short one.
+Each candidate initial value gets its own run. Runs are merged once their configurations are equal, so the candidates
+cost nothing after the first write.
+
+A failed or indeterminate mutation matters only until its value is last observed. It is dropped at that point, or
+skipped if it is never observed, so the cost per operation does not grow with the length of the history.
 """
 
 from __future__ import annotations
@@ -18,35 +19,37 @@ from cluster.check.operations import NEVER, Operation
 from cluster.check.register import Op
 from cluster.check.violation import OK, UNKNOWN, VIOLATED
 
-# Nothing waits for a client that may still answer: all answers are known.
+# All completions are known, so no read times out.
 _BOUNDS_OF_FINISHED_HISTORY = Bounds(lost_read_us=NEVER, waiting=1_000, thrifty=True)
 _TURN_STEPS = 10_000
 
 
 class RegisterJudge:
-    """`hear(steps)` until `state` is no longer "": "ok", "violated" (nothing explains the history up to `place`) or "unknown" (then no
-    explanation that was kept got past `place`, if that is above 0).
+    """The resumable check of one register. Call `advance` until `state` is set.
 
-    `explaining`: those of `starts` from which all is explained that was heard.
+    Attributes:
+        state: "" while undecided, then "ok", "violated" or "unknown".
+        place: If violated, the position that ends the non-linearizable prefix. If unknown and positive, the position
+            that no retained configuration passed.
+        explaining: The initial values from which the history checked so far is linearizable.
     """
 
     def __init__(self, operations: Sequence[Operation], starts: Sequence[State] = (None,)) -> None:
         key = operations[0].key if operations else ""
         self._runs = [_Run((start,), KeyHistory(key, _BOUNDS_OF_FINISHED_HISTORY, start)) for start in starts]
         last = _last_observed_at(operations)
-        # Only what has a bearing: a read without a result says nothing.
+        # Keep the successful operations, and the other mutations whose value is observed later.
         self._invocations = [
             o for o in operations if o.outcome == "ok" or (o.f != "read" and last.get(o.value, -1) > o.begun)
         ]
-        self._irrelevant_after: dict[int, list[int]] = {}  # place -> operations that matter no longer after it
+        self._irrelevant_after: dict[int, list[int]] = {}  # position -> operations to drop after it
         for o in self._invocations:
             if o.outcome in ("", "info"):
-                self._irrelevant_after.setdefault(max(last[o.value], -1 if o.told == NEVER else o.told), []).append(
-                    o.number
-                )
+                last_relevant = max(last[o.value], -1 if o.told == NEVER else o.told)
+                self._irrelevant_after.setdefault(last_relevant, []).append(o.number)
         self._returns = sorted((o for o in self._invocations if o.outcome), key=lambda o: o.told)
-        self._steps_of_dropped_runs = 0  # taken by runs that have left
-        self.begun = self.returned = 0  # so many operations have
+        self._steps_of_dropped_runs = 0
+        self.begun = self.returned = 0  # invocations and completions processed
         self.state = ""
         self.place = -1
 
@@ -59,15 +62,15 @@ class RegisterJudge:
         return tuple(start for run in self._runs for start in run.starts)
 
     def hear(self, steps: int) -> None:
-        """Go on for so many steps, or records of the history."""
+        """Continue for about `steps` search steps or history records, whichever comes first."""
         limit = self.steps + steps
         if len(self._runs) == 1:
-            steps = self._hear_one(steps)
+            steps = self._advance_single_run(steps)
         for _ in range(steps):
             if self.returned == len(self._returns):
-                self._finish()  # what began after the last return constrains nothing
+                self._finish()  # operations invoked after the last completion constrain nothing
             else:
-                self._judge_next_record()
+                self._check_next_record()
             if self.state or self.steps >= limit:
                 return
 
@@ -75,8 +78,8 @@ class RegisterJudge:
         while not self.state:
             self.hear(_TURN_STEPS)
 
-    def _hear_one(self, steps: int) -> int:
-        """As `_judge_next_record`, so many times, for the one history that nearly always is left; returns how many are still to come."""
+    def _advance_single_run(self, steps: int) -> int:
+        """Fast path for the usual case of one run. Return the unused steps if the history is exhausted, else 0."""
         history = self._runs[0].history
         begins = self._invocations
         returns = self._returns
@@ -89,7 +92,7 @@ class RegisterJudge:
             steps -= 1
             operation = returns[returned]
             if begun < len(begins) and begins[begun].begun < operation.told:
-                history.take("invoke", _operation_for_live_judge(begins[begun]))
+                history.take("invoke", _to_register_op(begins[begun]))
                 begun += 1
                 continue
             returned += 1
@@ -105,14 +108,13 @@ class RegisterJudge:
         self.returned = returned
         return steps if returned == len(returns) else 0
 
-    def _judge_next_record(self) -> None:
-        """Hear the next record."""
+    def _check_next_record(self) -> None:
         operation = self._returns[self.returned]
         if self.begun < len(self._invocations) and self._invocations[self.begun].begun < operation.told:
             operation = self._invocations[self.begun]
             self.begun += 1
             for run in self._runs:
-                run.history.take("invoke", _operation_for_live_judge(operation))
+                run.history.take("invoke", _to_register_op(operation))
         else:
             self.returned += 1
             for run in self._runs:
@@ -126,7 +128,6 @@ class RegisterJudge:
             self._drop_refuted_runs()
 
     def _forget_operations(self, numbers: list[int]) -> None:
-        """Law 2."""
         for run in self._runs:
             for number in numbers:
                 run.history.forget(number)
@@ -138,9 +139,10 @@ class RegisterJudge:
         self.state = self.state or OK
 
     def _drop_refuted_runs(self) -> None:
-        """Let go what has no explanation any more; the last of them says up to where there was one."""
+        """Drop the violated runs, recording the furthest position that any of them reached."""
         if any(run.history.state == UNKNOWN for run in self._runs):
-            self.state, self.place = UNKNOWN, max(run.history.violated_us for run in self._runs)
+            self.state = UNKNOWN
+            self.place = max(run.history.violated_us for run in self._runs)
             return
         for run in self._runs:
             if run.history.state == VIOLATED:
@@ -151,7 +153,7 @@ class RegisterJudge:
             self.state = VIOLATED
 
     def _merge_equal_runs(self) -> None:
-        """Law 1."""
+        """Merge runs with equal configurations, which cannot diverge again."""
         kept: list[_Run] = []
         for run in self._runs:
             same = next((n for n, other in enumerate(kept) if other.history.has_same_future(run.history)), None)
@@ -165,14 +167,17 @@ class RegisterJudge:
 
 
 class _Run(NamedTuple):
-    """One history for all of `starts`."""
+    """The checker state shared by the initial values in `starts`."""
 
     starts: tuple[State, ...]
     history: KeyHistory
 
 
 def _last_observed_at(operations: Sequence[Operation]) -> dict[State, int]:
-    """Value -> the place of the last return that saw it. What a swap met that need not have been matters as long as what it left."""
+    """Map each value to the position of its last observation.
+
+    The expected value of a CAS that did not succeed stays relevant for as long as its new value does.
+    """
     last: dict[State, int] = {}
     swaps: list[Operation] = []
     for o in operations:
@@ -189,12 +194,13 @@ def _last_observed_at(operations: Sequence[Operation]) -> dict[State, int]:
         for o in swaps:
             left = last.get(o.value, -1)
             if left > o.begun and last.get(o.expect, -1) < left:
-                last[o.expect], growing = left, True
+                last[o.expect] = left
+                growing = True
     return last
 
 
-def _operation_for_live_judge(operation: Operation) -> Op:
-    """For the live judge, whose clock is the place in the history and whose processes are the operations."""
+def _to_register_op(operation: Operation) -> Op:
+    """Convert an operation for the online checker, using positions as times and the operation number as process."""
     op = Op(operation.f, operation.number, operation.node, operation.begun, operation.value, operation.expect)
     op.outcome = operation.outcome
     op.returned_us = operation.told

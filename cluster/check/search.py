@@ -1,10 +1,11 @@
-"""A search that can be put down and taken up again: depth first, every place visited once (Wing & Gong 1993, Lowe's memo).
+"""A resumable depth-first search with a visited set (Wing & Gong 1993, with Lowe's memoization).
 
-A *node* is (what took effect, state); a `StateGraph` knows where a node leads to. Whoever searches keeps one explanation in hand at a
-time, which costs memory in steps taken instead of in explanations possible.
+A node combines the set of linearized operations with the model state, and a `StateGraph` supplies its successors.
+Memory grows with the steps taken, not with the number of possible linearizations.
 
-Law 1: None means "not yet": the answer is a proof or it is no answer.
-Law 2: nothing here depends on time or on the order of hashes: the same maze takes the same steps everywhere.
+Invariants:
+- True and False are proofs. None means that the search is unfinished.
+- The search depends on neither time nor hash order, so a graph takes the same steps on every machine.
 """
 
 from __future__ import annotations
@@ -16,11 +17,11 @@ Node = TypeVar("Node", bound=Hashable)
 
 
 class TooHard(Exception):
-    """The bounds are reached: say unknown, never guess."""
+    """A search limit was reached. The caller must report the result as unknown."""
 
 
 class Effort:
-    """Work done, in steps: nodes expanded and configurations compared. The measure that is the same on every machine."""
+    """A machine-independent measure of work: nodes expanded plus configurations compared."""
 
     __slots__ = ("steps",)
 
@@ -29,25 +30,25 @@ class Effort:
 
 
 class StateGraph(Protocol[Node]):
-    """What there is to search."""
+    """The graph of partial linearizations that `Search` explores."""
 
     def settled(self, node: Node) -> Node:
-        """The node after everything that may as well take effect at once."""
+        """Return the node after applying every operation that needs no branching."""
 
     def complete(self, node: Node) -> bool:
-        """Whether everything that must have taken effect has."""
+        """Return whether every required operation is linearized."""
 
     def branches(self, node: Node) -> list[Node]:
-        """Where a node leads; the most promising last, where the search takes it first."""
+        """Return the successors of a node. The most promising one is last, so the search pops it first."""
 
 
 class Search(Generic[Node]):
-    """`advance(steps)` until it answers. `steps` counts the nodes expanded, each of which is remembered."""
+    """A search in progress. Call `advance` until it returns a result. `steps` counts the visited nodes."""
 
-    __slots__ = ("_maze", "_seen", "_stack")
+    __slots__ = ("_graph", "_seen", "_stack")
 
-    def __init__(self, maze: StateGraph[Node], starts: Iterable[Node]) -> None:
-        self._maze = maze
+    def __init__(self, graph: StateGraph[Node], starts: Iterable[Node]) -> None:
+        self._graph = graph
         self._stack = list(starts)
         self._seen: set[Node] = set()
 
@@ -56,28 +57,28 @@ class Search(Generic[Node]):
         return len(self._seen)
 
     def advance(self, steps: int) -> bool | None:
-        """Expand at most `steps` more nodes. True: a complete node was reached; False: there is none; None: not yet."""
-        maze = self._maze
+        """Expand at most `steps` nodes. Return whether a complete node is reachable, or None if still undecided."""
+        graph = self._graph
         stack = self._stack
         seen = self._seen
         limit = len(seen) + steps
         while stack:
             if len(seen) >= limit:
                 return None
-            node = maze.settled(stack.pop())
-            if maze.complete(node):
+            node = graph.settled(stack.pop())
+            if graph.complete(node):
                 return True
             if node in seen:
                 continue
             seen.add(node)
-            stack.extend(maze.branches(node))
+            stack.extend(graph.branches(node))
         return False
 
 
 def shortest_unexplained(length: int, explained: Callable[[int], bool]) -> int:
-    """The length of the shortest prefix that is not `explained`; the whole, of `length`, must not be.
+    """Return the length of the shortest prefix for which `explained` is false. It must be false for `length`.
 
-    What has no explanation gets none by going on, so the prefix is found by bisection.
+    Bisection works because every extension of a non-linearizable prefix is non-linearizable.
     """
     low = 1
     high = length

@@ -1,7 +1,7 @@
-"""Values from nowhere: what was seen although nothing that had begun can have made it. No search is needed to find that.
+"""Detects, without a search, observed values that no earlier invocation can have written.
 
-Law 1: never a wrong accusation: where pieces fit in several ways, the value is taken to be made of them; and what failed in the end
-may have been seen before it did.
+There are no false positives: an ambiguous sequence of appends is accepted, and a write that eventually failed counts as
+a possible source.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ Form = Callable[[State], str]
 
 
 class _WrittenValues:
-    """What writes, swaps and appends of one key can have made, and when the earliest of each kind began."""
+    """An index of one key's written values and appended pieces, with their invocation positions."""
 
     def __init__(self, operations: Sequence[Operation], starts: Sequence[State], form: Form) -> None:
         self._whole: dict[str, int] = dict.fromkeys(map(form, starts), -1)
@@ -32,7 +32,7 @@ class _WrittenValues:
         self._lengths = sorted({len(text) for text in self._pieces} - {0})
 
     def can_have_arisen(self, text: str, before: int) -> bool:
-        """Whether `text` can have come about from what began before that place."""
+        """Return whether operations invoked before position `before` can have produced `text`."""
         for length in self._base_lengths:
             base = text[:length]
             if (
@@ -57,7 +57,7 @@ class _WrittenValues:
 
 
 def first_read_of_unwritten(operations: Sequence[Operation], starts: Sequence[State] = (None,)) -> Operation | None:
-    """Of the operations of one key, which began with one of `starts`, that saw what cannot be, the one that returned first."""
+    """Return the first completed operation that observed an unwritten value. `starts` are the initial values."""
     form = quoted_content if any(o.f == "append" for o in operations) else _whole
     made = _WrittenValues(sorted(operations, key=lambda o: o.begun), starts, form)
     seeing = sorted((o for o in operations if o.outcome == "ok" and o.f in ("read", "cas")), key=lambda o: o.ended)
@@ -68,5 +68,5 @@ def first_read_of_unwritten(operations: Sequence[Operation], starts: Sequence[St
 
 
 def _whole(state: State) -> str:
-    """Where nothing grows, a value is seen as it was written or not at all."""
+    """Return the text to match for a key without appends."""
     return state or ""

@@ -1,7 +1,4 @@
-"""What a checker says when it has seen the impossible.
-
-Law 1: a violation carries its evidence; a light without evidence convinces nobody.
-"""
+"""The results that checkers report: violations with their evidence, and check statuses."""
 
 from __future__ import annotations
 
@@ -31,8 +28,8 @@ class Observation(msgspec.Struct, frozen=True):
 class Violation(msgspec.Struct, frozen=True):
     """A violated property, named by `light`.
 
-    `evidence` (one line) and `witness` (the records behind it, oldest first) are for display. Code reads `detail` and, for an invariant,
-    `observations`, which has one item per witness line.
+    `evidence` (one line) and `witness` (the records behind it, oldest first) are for display. Code reads `detail` and,
+    for an invariant, `observations`, which has one item per witness line.
     """
 
     light: str
@@ -45,7 +42,7 @@ class Violation(msgspec.Struct, frozen=True):
 
 
 class Light(NamedTuple):
-    """One property so far. `state`: "ok" | "violated" | "unknown"; `checked`: records judged; `evidence` in words."""
+    """The current status of one property. `state` is "ok", "violated" or "unknown"; `checked` counts records."""
 
     state: str
     checked: int

@@ -1,7 +1,7 @@
-"""Written histories -> entries: which format a text has is told by its content.
+"""Parses history files into entries, detecting the format from the content.
 
-Law 1: what only one format could have written decides; a text that no format could have written is refused.
-Law 2: the colours of a terminal (`jq -C`, a build's log) say nothing.
+Detection relies only on syntax that is unique to one format; unrecognized text is rejected. ANSI colour codes, as in
+`jq -C` output or CI logs, are ignored.
 """
 
 from __future__ import annotations
@@ -26,13 +26,13 @@ _JSON = re.compile(
     rf"""(?:\[[{BLANK}]*)?(?:\{{[{BLANK}]*(?:"[^"\\]*+(?:\\.[^"\\]*+)*+"[{BLANK}]*:|\w+:|\}}|['\u201c\u201d])|\])"""
 )
 _EDN = re.compile(rf"(?:\#[\w./-]++[{BLANK}]*+)*+[\[({{]")
-# What `docker logs`, `journalctl` or `grep` put before a record; and what `kubectl logs --prefix` does, which might begin a vector.
+# Prefixes added by `docker logs`, `journalctl` or `grep`; and by `kubectl logs --prefix`, which resembles a vector.
 _LOG_PREFIX = re.compile(rf"""[^\x00-\x20\[({{#"'][^{{\n]*\{{[{BLANK}]*["':]""")
 _NAME_IN_BRACKETS = re.compile(rf"""\[[^\]{{}}"\s]+\][{BLANK}]*\{{[{BLANK}]*["':]""")
 
 
 def detected_format(text: str) -> str:
-    """The name of the format. Raises `Malformed`; an empty text is "jsonl" (without a record)."""
+    """Return the name of the text's format ("jsonl" for empty text). Raise `Malformed`."""
     text = _uncoloured(text)
     start = _BLANKS_AND_REMARKS.match(text).end()  # type: ignore[union-attr]  # it matches everywhere
     if start == len(text):
@@ -55,16 +55,16 @@ def detected_format(text: str) -> str:
 
 
 def entries(text: str, name: str = "", passed: SkipReasons | None = None) -> Iterator[HistoryEntry]:
-    """The records of clients in a history of the format `name` ("": `detected_format`), one after the other. Raises `Malformed`.
+    """Parse a history in the format `name`, which is detected if empty. Raise `Malformed`.
 
-    `passed` counts what is no operation, by reason.
+    `passed` counts skipped input by reason.
     """
     text = _uncoloured(text)
     return FORMATS[name or detected_format(text)](text, SkipReasons() if passed is None else passed)
 
 
 def read(text: str, name: str = "", passed: SkipReasons | None = None) -> list[HistoryEntry]:
-    """All `entries` at once."""
+    """Parse a history into a list; see `entries`."""
     return list(entries(text, name, passed))
 
 

@@ -1,8 +1,7 @@
-"""JSON records that all have the same fields, one a line, as a program writes them: read many at a time, in a quarter of the time.
+"""A fast path for JSONL in which every line has the same fields. Batch decoding is about four times faster.
 
-Law 1: whatever is not plainly so is left to whoever reads record by record (`jsonl`), from the beginning of its part on: it knows what was
-meant, and what to say.
-Law 2: a field that is there twice would be read once. So each stands as often as there are records, and every record must have it.
+At the first batch that is not uniform, the general parser in `jsonl` takes over and reports any error. The batch
+decoder would accept duplicate fields, so each field name must occur exactly as often as there are lines.
 """
 
 from __future__ import annotations
@@ -19,8 +18,8 @@ from cluster.check.formats.records import FIELDS, READS, Records
 from cluster.core.errors import UNDECODABLE
 from cluster.text.input_limits import HISTORY_RECORD_CHARS_MAX
 
-_PART = 1 << 16  # characters that are read at once
-_PIECE = 1 << 25  # characters that are let go at once; what is smaller is seldom given back by the allocator
+_BATCH_CHARS = 1 << 16  # decoded at once
+_CHUNK_CHARS = 1 << 25  # freed at once; the allocator rarely returns smaller blocks to the OS
 _Int64 = Annotated[int, msgspec.Meta(ge=-(2**63), le=2**63 - 1)]
 _TYPES: dict[str, Any] = {
     "type": Literal["invoke", "ok", "fail", "info"],
@@ -36,11 +35,11 @@ _TYPES: dict[str, Any] = {
 
 
 def pieces_of(text: str) -> list[str]:
-    """The text in pieces that end with a line, the last one first: so each can be let go when it was read."""
+    """Split the text into chunks at line ends, in reverse order, so that each can be popped and freed once parsed."""
     pieces = []
     at = 0
     while at < len(text):
-        end = text.find("\n", at + _PIECE) + 1 or len(text)
+        end = text.find("\n", at + _CHUNK_CHARS) + 1 or len(text)
         pieces.append(text[at:end])
         at = end
     pieces.reverse()
@@ -48,12 +47,12 @@ def pieces_of(text: str) -> list[str]:
 
 
 def alike(pieces: list[str], read: Records) -> Generator[HistoryEntry, None, tuple[int, int]]:
-    """The entries of all parts that are so. Takes from the list what it has read; returns the place in what is left, and its line."""
+    """Yield entries while the text is uniform, popping parsed chunks. Return the offset and line at which to resume."""
     at = 0
     line = 1
     while pieces and pieces[-1].startswith("{", at):
-        end = pieces[-1].find("\n", at + _PART) + 1 or len(pieces[-1])
-        found = _records(pieces[-1][at:end]) if end - at <= HISTORY_RECORD_CHARS_MAX else None
+        end = pieces[-1].find("\n", at + _BATCH_CHARS) + 1 or len(pieces[-1])
+        found = _decode_batch(pieces[-1][at:end]) if end - at <= HISTORY_RECORD_CHARS_MAX else None
         if found is None:
             break
         at = end
@@ -68,8 +67,8 @@ def alike(pieces: list[str], read: Records) -> Generator[HistoryEntry, None, tup
     return at, line
 
 
-def _records(part: str) -> list[Any] | None:
-    """One for every line; None: law 1."""
+def _decode_batch(part: str) -> list[Any] | None:
+    """Decode one record per line. Return None to fall back to the general parser."""
     lines = part.count("\n") + (not part.endswith("\n"))
     fields = frozenset(field for field in FIELDS if f'"{field}":' in part)
     if "value" not in fields or "\\u" in part or any(part.count(f'"{field}":') != lines for field in fields):
@@ -83,7 +82,7 @@ def _records(part: str) -> list[Any] | None:
 
 @lru_cache(maxsize=64)
 def _decoder(fields: frozenset[str]) -> msgspec.json.Decoder[Any]:
-    """Of records that have these fields, each of them, and no others."""
+    """Build a decoder for records that have exactly these fields."""
     there = [(field, _TYPES[field]) for field in sorted(fields)]
     missing = [(field, None, None) for field in sorted(FIELDS - fields)]
     return msgspec.json.Decoder(
@@ -108,7 +107,7 @@ def _entry(record: Any, line: int, read: Records) -> HistoryEntry | None:
         kind=record.type,
         process=process,
         f=f,
-        value=_held_once(value) if type(value) is str else value,
+        value=_intern_recent(value) if type(value) is str else value,
         key=intern(key) if type(key) is str else key,
         index=record.index,
         time_ns=record.time,
@@ -117,7 +116,8 @@ def _entry(record: Any, line: int, read: Records) -> HistoryEntry | None:
     )
 
 
-@lru_cache(maxsize=1 << 14)  # a value is seen soon after it was written; a table of all would be larger than the values
-def _held_once(value: str) -> str:
-    """The same text that an entry before had."""
+# Values are read soon after they are written, and an unbounded cache would use more memory than it saves.
+@lru_cache(maxsize=1 << 14)
+def _intern_recent(value: str) -> str:
+    """Return a recently seen equal string if there is one, so that entries share it."""
     return value

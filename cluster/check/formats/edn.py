@@ -1,14 +1,14 @@
-"""Text in EDN (extensible data notation) -> values. A reader of data, not of programs: nothing is evaluated.
+"""An EDN (extensible data notation) parser and canonical printer. Nothing is evaluated.
 
-Law 1: any text gives values or `EdnError`, with the line; never another error, and never deeper nesting than `DEPTH_MAX`.
-Law 2: `edn_text` is one to one: equal texts mean equal values. Numbers are equal as numbers are (1, 1.0, 1N and 1M); 1, "1" and :1 stay
-apart.
-Law 3: what only looks like text or a number (“red”, 'red', −5) is refused, and no value of its own.
-Law 4: two texts that look alike (é as one character or as two, a no-break space) are written differently, the signs that make the
-difference as escapes.
+nil, booleans, numbers and strings become their Python equivalents. `:a` is a `Keyword`, `#{1}` an `EdnSet` and `#tag x`
+a `Tagged`. Lists and vectors are both tuples, since Clojure considers them equal. A map is a dict keyed by the EDN text
+of each key. Every other atom (symbol, character, ratio) is a `Symbol`.
 
-nil, true, 1, 1.5, "a" are Python's own; :a is a `Keyword`; (1) and [1] are tuples (Clojure holds them equal); #{1} is a `EdnSet`; a map is
-a dict from the *written* key to the value; #tag x is a `Tagged`; every other atom (symbol, character, ratio) is a `Symbol`.
+Invariants:
+- Parsing raises only `EdnError`, which has a line number. Nesting is limited to `DEPTH_MAX`.
+- `edn_text` returns equal text exactly for equal values. 1, 1.0, 1N and 1M are equal; 1, "1" and :1 are not.
+- Tokens that merely resemble strings or numbers (“red”, 'red', −5) are rejected.
+- Strings that look alike (composed and decomposed é, a no-break space) are printed with distinguishing escapes.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ NUMBER_TOO_LONG = f"a number has more than {HISTORY_VALUE_DIGITS_MAX} digits"
 
 
 class EdnError(FaultlineError):
-    """The text is no EDN; `line` counts from 1."""
+    """The text is not valid EDN. `line` is 1-based."""
 
     def __init__(self, line: int, reason: str) -> None:
         super().__init__(f"line {line}: {reason}")
@@ -40,7 +40,7 @@ class EdnError(FaultlineError):
 
 
 class Keyword(msgspec.Struct, frozen=True):
-    """`name` without the colon."""
+    """A keyword. `name` excludes the colon."""
 
     name: str
 
@@ -55,19 +55,19 @@ class Tagged(msgspec.Struct, frozen=True):
 
 
 class EdnSet(msgspec.Struct, frozen=True):
-    """A set: its elements as written, in order."""
+    """A set, stored as the sorted EDN text of its elements."""
 
     elements: tuple[str, ...]
 
 
-# Commas are white space, and so is what nobody sees: marks of direction, joiners, a byte-order mark where files were joined.
+# Whitespace includes commas and invisible characters: direction marks, joiners and the BOMs of concatenated files.
 BLANK = r"\s,\u00ad\u200b-\u200f\u2060\ufeff"
-# What looks like a space, or like nothing; joiners are left, since scripts and emoji are made with them.
+# Characters that are invisible or look like a space. Joiners are excluded, because scripts and emoji need them.
 UNSEEN = re.compile(
     "[\x7f-\xa0\xad\u034f\u061c\u1680\u180e\u2000-\u200b\u200e\u200f\u2028-\u202f\u205f-\u206f\u3000\ufeff]"
 )
 _WORD = rf"""[^{BLANK};"()\[\]{{}}\\]"""
-# One token and what separates it from the last one. Possessive, so that no text makes it backtrack.
+# One token with its leading whitespace. Possessive quantifiers prevent backtracking.
 _TOKEN = re.compile(
     rf"""(?:[{BLANK}]++|;[^\n]*+)*+(?:
       (?P<text>"[^"\\]*+(?:\\.[^"\\]*+)*+")
@@ -80,7 +80,7 @@ _TOKEN = re.compile(
     )""",
     re.VERBOSE | re.DOTALL,
 )
-# Most records are maps from keywords to simple values: read in one step, which takes a fifth of the time.
+# Most records are flat maps with keyword keys. Matching one as a whole is five times faster than tokenizing it.
 _SIMPLE = rf"""(?:"[^"\\]*+"|\[[^\[\]{{}}()\#";\\]*+\]|(?![\#:]){_WORD}++|:{_WORD}++)"""
 _PAIR = re.compile(rf"""(:{_WORD}++)[{BLANK}]++({_SIMPLE})""")
 _FLAT = re.compile(rf"""[{BLANK}]*+(\{{(?:[{BLANK}]*+:{_WORD}++[{BLANK}]++{_SIMPLE})++[{BLANK}]*+\}})""")
@@ -94,7 +94,7 @@ _CONSTANTS = {"nil": None, "true": True, "false": False}
 
 
 class _OpenBracket:
-    """A bracket, a tag or a discard that waits for what belongs to it."""
+    """A parser stack frame: an unfinished collection, tag or discard."""
 
     __slots__ = ("items", "kind", "line", "tag")
 
@@ -106,29 +106,29 @@ class _OpenBracket:
 
 
 def values_in_text(text: str) -> Iterator[tuple[Any, int]]:
-    """Every value at the top of `text` with the line on which it begins. Raises `EdnError`."""
+    """Yield each top-level value with its starting line. Raise `EdnError`."""
     return ((value, line) for value, line, _ in _top_level_values(text, inside=False))
 
 
 def items(text: str) -> Iterator[tuple[Any, int]]:
-    """As `values_in_text`, but of a vector or list at the top every item by itself, with its own line. Raises `EdnError`."""
+    """Like `values_in_text`, but yield the items of a top-level vector or list individually."""
     return ((value, line) for value, line, _ in _top_level_values(text, inside=True))
 
 
 def first_value_and_rest(text: str) -> tuple[Any, str]:
-    """The first value of `text`, and what follows it. Raises `EdnError`, also where there is none."""
+    """Return the first value and the remaining text. Raise `EdnError` if it is invalid or missing."""
     for value, _, end in _top_level_values(text, inside=False):
         return value, text[end:]
     raise EdnError(1, "expected a value")
 
 
 def _top_level_values(text: str, inside: bool) -> Iterator[tuple[Any, int, int]]:
-    """Values, the lines on which they begin, and where they end. `inside`: a sequence at the top is no value, its items are."""
+    """Yield `(value, starting line, end offset)`. With `inside`, top-level sequences are flattened."""
     stack: list[_OpenBracket] = []
     at = 0
     line = 1
     began = 1
-    base = 0  # so much of the stack is the sequence at the top whose items are given out
+    base = 0  # stack depth of the top-level sequence being flattened, or 0
     known: dict[str, Any] = {}
     value_start = 0
     while True:
@@ -179,7 +179,7 @@ def _check_record_length(length: int, line: int) -> None:
 
 
 def only_value_in_text(text: str) -> Any:
-    """The only value of `text`. Raises `EdnError`."""
+    """Parse text that contains exactly one value. Raise `EdnError`."""
     found = list(values_in_text(text))
     if len(found) != 1:
         raise EdnError(1, f"expected one value, found {len(found)}")
@@ -187,7 +187,7 @@ def only_value_in_text(text: str) -> Any:
 
 
 def _flat_map(text: str, line: int, known: dict[str, Any]) -> dict[str, Any]:
-    """A map that `_FLAT` matches. `known`: words that were read before, by what they are."""
+    """Parse a map that matches `_FLAT`. `known` caches parsed keywords and constants."""
     pairs = _PAIR.findall(text)
     found: dict[str, Any] = {}
     for key, value in pairs:
@@ -209,15 +209,14 @@ def _flat_map(text: str, line: int, known: dict[str, Any]) -> dict[str, Any]:
 
 
 def _take_token(stack: list[_OpenBracket], kind: str, token: str, line: int) -> list[Any]:
-    """Take one token; the value that it completes at the top, if any."""
+    """Process one token. Return a list of the top-level value that it completes, if any."""
     if kind in ("open", "tag", "discard"):
         if len(stack) >= DEPTH_MAX:
             raise EdnError(line, f"nested deeper than {DEPTH_MAX}")
-        stack.append(
-            _OpenBracket(token, line)
-            if kind == "open"
-            else _OpenBracket(kind, line, f"#{token}" if kind == "tag" else "#_")
-        )
+        if kind == "open":
+            stack.append(_OpenBracket(token, line))
+        else:
+            stack.append(_OpenBracket(kind, line, f"#{token}" if kind == "tag" else "#_"))
         return []
     if kind == "close":
         return _add_to_parent(stack, _closed_collection(stack, token, line))
@@ -256,7 +255,7 @@ def _closed_collection(stack: list[_OpenBracket], token: str, line: int) -> Any:
 
 
 def _text(token: str, line: int) -> str:
-    def meant(escape: re.Match[str]) -> str:
+    def unescape(escape: re.Match[str]) -> str:
         code = escape[1]
         if len(code) == 5:
             return chr(int(code[1:], 16))
@@ -264,8 +263,8 @@ def _text(token: str, line: int) -> str:
             raise EdnError(line, f"unknown escape \\{code} in a string")
         return _ESCAPES[code]
 
-    try:  # Clojure writes what lies beyond 16 bits as two escapes
-        return _ESCAPE.sub(meant, token[1:-1]).encode("utf-16", "surrogatepass").decode("utf-16")
+    try:  # Clojure escapes characters beyond U+FFFF as surrogate pairs
+        return _ESCAPE.sub(unescape, token[1:-1]).encode("utf-16", "surrogatepass").decode("utf-16")
     except UnicodeDecodeError:
         raise EdnError(line, "unpaired surrogate in a string") from None
 
@@ -283,14 +282,15 @@ def _atom(token: str, line: int) -> Any:
         number = float(token.removesuffix("M"))
         if abs(number) == float("inf"):
             raise EdnError(line, f"number out of range: {token}")
-        # An exact decimal that no float is equal to stays what it is.
+        # An exact decimal that no float represents is kept as a symbol.
         return number if token[-1] != "M" or _equals_decimal(number, token[:-1]) else Symbol(token)
     strange = "'" if token[0] == "'" else next((character for character in token if not " " <= character < "\x7f"), "")
     if strange:
         shown, sign = (text if text.isprintable() else ascii(text) for text in (token[:40], strange))
         raise EdnError(
             line,
-            f"{shown}: invalid character {sign} (U+{ord(strange):04X}) in a number or name; use double quotes for strings",
+            f"{shown}: invalid character {sign} (U+{ord(strange):04X}) in a number or name; "
+            "use double quotes for strings",
         )
     return Symbol(token)
 
@@ -303,14 +303,14 @@ def _equals_decimal(number: float, text: str) -> bool:
 
 
 def _text_with_escapes(text: str) -> str:
-    """Law 4."""
+    """Quote a string, escaping the characters that could make it look like a different string."""
     if not is_normalized("NFC", text):
         return json.dumps(text)
     return UNSEEN.sub(lambda sign: f"\\u{ord(sign[0]):04x}", json.dumps(text, ensure_ascii=False))
 
 
 def edn_text(value: Any) -> str:
-    """A value as EDN text: the same for equal values, and only for those (Law 2)."""
+    """Return the canonical EDN text of a value. Two values have the same text exactly if they are equal."""
     match value:
         case None:
             return "nil"

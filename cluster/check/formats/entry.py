@@ -1,8 +1,9 @@
-"""One record of a history as every format tells it, and the one error of all formats.
+"""The format-independent history record, the parse error, and field parsers shared by all formats.
 
-Law 1: a format loses nothing and judges nothing: which operations there are and what they mean is `cluster.check.operations`' matter.
-Law 2: what is malformed is refused with the line and the reason; a history with a hole proves nothing.
-Law 3: what is no operation is passed over for a reason that is counted (`SkipReasons`), never in silence.
+Invariants:
+- Parsers do not interpret operations; `cluster.check.operations` does.
+- Malformed input is rejected with its line and a reason, because an incomplete history proves nothing.
+- Skipped input is counted by reason in `SkipReasons`, never dropped silently.
 """
 
 from __future__ import annotations
@@ -20,14 +21,14 @@ from cluster.text.input_limits import NUMBER_DIGITS_MAX
 KINDS = ("invoke", "ok", "fail", "info")
 NEMESIS = "nemesis"
 _WHOLE_NUMBER_BOUND = 10**NUMBER_DIGITS_MAX
-# A line that is for people only, in a format that has no comments of its own.
+# A comment line in a format that has no comment syntax of its own.
 REMARK = re.compile(r"(?://|;|#(?=[\s!#]))[^\n]*")
-# Why something is passed over, in the plural -> how often.
+# Counts of skipped input, by reason (a plural noun phrase).
 SkipReasons = Counter[str]
 
 
 class Malformed(FaultlineError):
-    """`line` of the history cannot be what it claims to be."""
+    """The history is invalid at `line`."""
 
     def __init__(self, line: int, reason: str) -> None:
         super().__init__(f"line {line}: {reason}")
@@ -36,16 +37,15 @@ class Malformed(FaultlineError):
 
 
 class MissingValue(msgspec.Struct, frozen=True):
-    """The value of a record that has none where it could be expected: `instead` names what it has."""
+    """A placeholder for a missing `value` field. `instead` names an unknown field that may hold the value."""
 
     instead: str
 
 
 class HistoryEntry(msgspec.Struct, frozen=True, kw_only=True, gc=False):
-    """`value` and `key` are plain values (see `edn`); `key` is None when the record names none.
+    """One invocation or completion. `value` and `key` use the types of `edn`; fields that the record lacks are None.
 
-    `process` is None for what no client did: only a `reset`, which empties the store, is told to the judge. `time_ns` and `index` where
-    the format tells them.
+    `process` is None for a `reset`, which empties the store and is the only non-client record that parsers emit.
     """
 
     line: int
@@ -61,7 +61,7 @@ class HistoryEntry(msgspec.Struct, frozen=True, kw_only=True, gc=False):
 
 
 def name_of(value: Any) -> str:
-    """A keyword, symbol or string as a plain word; "" for anything else."""
+    """Return the name of a keyword or symbol, a string itself, or "" for any other value."""
     if type(value) is str:
         return value
     match value:
@@ -73,7 +73,7 @@ def name_of(value: Any) -> str:
 
 
 def kind_of(value: Any, line: int) -> str:
-    """One of `KINDS`, in any letter case. Raises `Malformed`."""
+    """Parse a record type into one of `KINDS`, ignoring case. Raise `Malformed`."""
     name = name_of(value).strip(" :").lower()
     for kind in KINDS:
         if kind == name:
@@ -84,7 +84,7 @@ def kind_of(value: Any, line: int) -> str:
 
 
 def process_of(value: Any, line: int) -> str:
-    """The name of a client or of the nemesis: a number or a word. Raises `Malformed`."""
+    """Parse a process ID, which is a number or a name, into a string. Raise `Malformed`."""
     name = name_of(value).strip(" :")
     if name:
         return NEMESIS if name.lower() == NEMESIS else name
@@ -98,7 +98,7 @@ def process_of(value: Any, line: int) -> str:
 
 
 def whole_of(value: Any, what: str, line: int, otherwise: str = "") -> int | None:
-    """A whole number, also one that is written as text, or nothing. Raises `Malformed`; `otherwise` says what to do then."""
+    """Parse an optional integer, which may be a string. Raise `Malformed`, with the hint `otherwise` appended."""
     if value is None or (type(value) is int and abs(value) < _WHOLE_NUMBER_BOUND):
         return value
     is_digits = isinstance(value, str) and value.strip().isdecimal()

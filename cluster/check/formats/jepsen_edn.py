@@ -1,8 +1,7 @@
-"""Jepsen's operation maps in EDN: `{:type :invoke, :f :write, :value 1, :process 0, :time 123, :index 0}`.
+"""Parses Jepsen's EDN operation maps: `{:type :invoke, :f :write, :value 1, :process 0, :time 123, :index 0}`.
 
-One map after the other (`history.edn`), or all in one vector or list (Knossos); a tag before a map (`#jepsen.history.Op{…}`) says
-nothing new. `records` tells what the fields are. Some histories name the register in `:key`, others make the value `[key value]`.
-What EDN itself leaves out (comments, `#_`) is counted.
+The maps follow one another (`history.edn`) or are in one vector or list (Knossos). Tags such as `#jepsen.history.Op`
+are ignored. Comments and `#_` forms are counted as skipped. See `records` for the fields.
 """
 
 from __future__ import annotations
@@ -19,7 +18,7 @@ _COMMENT = re.compile(rf"^(?:(?!\n)[{BLANK}])*+;", re.MULTILINE)
 
 
 def entries(text: str, passed: SkipReasons | None = None) -> Iterator[HistoryEntry]:
-    """Every record of a client. Raises `Malformed`."""
+    """Yield the client records. Raise `Malformed`."""
     passed = SkipReasons() if passed is None else passed
     read = Records(passed, resets=False)
     if ";" in text and (comments := sum(1 for _ in _COMMENT.finditer(text))):

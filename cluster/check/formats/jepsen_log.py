@@ -1,16 +1,17 @@
-"""Operations in columns, as Jepsen logs them (`jepsen.log`) and lists them (`history.txt`): process, type, f, value, perhaps an error.
+"""Parses Jepsen's column format (`jepsen.log`, `history.txt`): process, type, f, value and an optional error.
 
     INFO  jepsen.util - 4  :invoke  :cas  [2 4]
     2026-01-05 10:00:01,100{GMT}  INFO  [jepsen worker 4] jepsen.print: 4  :ok  :cas  [2 4]
     4  :fail  :read  nil  the store did not answer
 
-The logger was `jepsen.util` for years and is `jepsen.print` in newer releases; forks write a time in brackets before the process. The
-error is free text to the end of the line, and may go on over the next ones. A value of `:timed-out` (any keyword, on a `:fail` or
-`:info`) is the error of an operation without a result.
+Older Jepsen releases log through `jepsen.util` and newer ones through `jepsen.print`; some forks put a bracketed time
+before the process. The error is free text and may continue on the following lines. On `:fail` or `:info`, a keyword
+value such as `:timed-out` is the error.
 
-Law 1: in a log, lines of other loggers are passed over, and counted; what looks like an operation there must be one that is understood.
-       A byte that is no text (`plaintext.STRAY`) does no harm in a line that is none, nor in the text of an error.
-Law 2: in a list every line is an operation, or goes on with an error; anything else is refused.
+Invariants:
+- In a log, other loggers' lines are skipped and counted, but a line that resembles an operation must parse.
+  Undecodable bytes are tolerated in skipped lines and in error text.
+- In a plain list, every line is an operation, an error continuation, a comment or the header.
 """
 
 from __future__ import annotations
@@ -36,26 +37,29 @@ from cluster.text.plaintext import undecodable_byte_in
 
 _KIND = r":?(?:invoke|ok|fail|info)"
 _NAME = rf"""[^{BLANK}:;"()\[\]{{}}][^{BLANK};"()\[\]{{}}]*"""
-_COLUMNS = rf"""(?P<process>:?{_NAME}|"[^"]*")[{BLANK}]+(?P<kind>{_KIND}|:{_NAME})[{BLANK}]+(?P<f>:?{_NAME}|"[^"]*")(?P<rest>[{BLANK}].*|$)"""
-# Where the logger's name is, what it says follows; before it a fork may have put the time.
+_COLUMNS = (
+    rf"""(?P<process>:?{_NAME}|"[^"]*")[{BLANK}]+(?P<kind>{_KIND}|:{_NAME})[{BLANK}]+"""
+    rf"""(?P<f>:?{_NAME}|"[^"]*")(?P<rest>[{BLANK}].*|$)"""
+)
+# The logger name, and an optional bracketed time, before the message.
 LOGGER = re.compile(rf"\bjepsen\.(?:util|print)(?:[{BLANK}]+-|:)?[{BLANK}]+(?:\[[\d{BLANK}]*\][{BLANK}]*)?")
 _LOGGED = re.compile(rf"""^(?>[^"\n]*?\bjepsen\.(?:util|print)\b)[^"\n]*[{BLANK}]:\w""", re.MULTILINE)
 OPERATION = re.compile(rf"[{BLANK}]*{_COLUMNS}", re.IGNORECASE)
-# A type and an operation side by side, as columns have them and maps (`:type :ok, :f :read`) do not.
+# A type directly followed by an operation name. This occurs in columns but not in maps (`:type :ok, :f :read`).
 _OPERATION_OF_UNKNOWN_LOGGER = re.compile(
     rf"(?<!:type)(?<![{BLANK}])[{BLANK}]+:(?:invoke|ok|fail|info)[{BLANK}]+:\w", re.IGNORECASE
 )
 # A type anywhere but in a map.
 _OPERATION_TYPE = re.compile(r"(?<!:type)(?<!:type )(?<!:type\t):(?:invoke|ok|fail|info)\b", re.IGNORECASE)
-# What Jepsen's logger says of a process, and of nothing else.
+# The start of a logged operation: a process column.
 _BEGUN = re.compile(rf":?{_NAME}\t|(?:-?\d+|:{_NAME})[{BLANK}]+:")
 _NEXT_TEST = re.compile(r"\bjepsen\.core(?: -|:)? Running test")
-_TABS_BEFORE_ERROR = 3  # between process, type, f and value; an error stands behind one more
+_TABS_BEFORE_ERROR = 3  # between process, type, f and value; a fourth tab precedes the error
 _HEADER = ("process", "type", "f")
 
 
 def entries(text: str, passed: SkipReasons | None = None) -> Iterator[HistoryEntry]:
-    """Every record of a client. Raises `Malformed`."""
+    """Yield the client records. Raise `Malformed`."""
     counted = SkipReasons() if passed is None else passed
     lines = _logged_operations if is_jepsen_log(text) else _listed_operations
     for process, columns, number in lines(text, counted):
@@ -66,18 +70,18 @@ def entries(text: str, passed: SkipReasons | None = None) -> Iterator[HistoryEnt
 
 
 def is_jepsen_log(text: str) -> bool:
-    """Whether it is a log with operations of Jepsen's in it."""
+    """Return whether the text is a log that contains Jepsen operations."""
     return "jepsen." in text and _LOGGED.search(text) is not None
 
 
 def begins_operation_list(line: str) -> bool:
-    """Whether a list of operations may begin so."""
+    """Return whether the line can be the first line of a plain operation list."""
     found = OPERATION.fullmatch(line)
     return (found is not None and _word(found["kind"]).lower() in KINDS) or _names_columns(line)
 
 
 def _numbered_lines(text: str) -> Iterator[tuple[int, str]]:
-    """Lines that are not empty."""
+    """Yield each non-blank line with its number."""
     at = 0
     number = 1
     while at <= len(text):
@@ -94,7 +98,7 @@ Columns = tuple[str, re.Match[str], int]
 
 
 def _logged_operations(text: str, passed: SkipReasons) -> Iterator[Columns]:
-    """Law 1."""
+    """Yield the operations in a log, skipping other lines unless they resemble an operation."""
     begun = False
     for number, line in _numbered_lines(text):
         logger = LOGGER.search(line)
@@ -107,7 +111,8 @@ def _logged_operations(text: str, passed: SkipReasons) -> Iterator[Columns]:
         elif not logger and _OPERATION_OF_UNKNOWN_LOGGER.search(line):
             raise Malformed(
                 number,
-                "this line looks like an operation, but it was not logged by jepsen.util or jepsen.print like the others",
+                "this line looks like an operation, "
+                "but it was not logged by jepsen.util or jepsen.print like the others",
             )
         elif begun and _NEXT_TEST.search(line):
             raise Malformed(number, "another test starts here: split the log and check each test separately")
@@ -116,14 +121,16 @@ def _logged_operations(text: str, passed: SkipReasons) -> Iterator[Columns]:
 
 
 def _listed_operations(text: str, passed: SkipReasons) -> Iterator[Columns]:
-    """Law 2."""
-    erring = False  # the last operation ended in an error, whose text may go on
+    """Yield the operations in a plain list, rejecting unrecognized lines."""
+    in_error_text = False  # whether the last operation has error text that may continue
     for position, (number, line) in enumerate(_numbered_lines(text)):
         found = OPERATION.fullmatch(line)
         if found is not None:
-            erring = _word(found["kind"]).lower() in ("fail", "info") and line.strip().count("\t") > _TABS_BEFORE_ERROR
+            in_error_text = (
+                _word(found["kind"]).lower() in ("fail", "info") and line.strip().count("\t") > _TABS_BEFORE_ERROR
+            )
             yield process_of(_word(found["process"]), number), found, number
-        elif erring and not _OPERATION_TYPE.search(line):
+        elif in_error_text and not _OPERATION_TYPE.search(line):
             passed["lines of errors"] += 1
         elif REMARK.match(line.strip()):
             passed["lines of comment"] += 1
@@ -156,7 +163,7 @@ def _entry(process: str, columns: re.Match[str], line: int) -> HistoryEntry:
 
 
 def _value(rest: str, kind: str, line: int) -> tuple[Any, str]:
-    """The value, and the text of an error after it."""
+    """Return the value and the error text that follows it."""
     if not rest.strip():
         return MissingValue("") if kind == "ok" else None, ""
     try:

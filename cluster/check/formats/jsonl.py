@@ -1,7 +1,7 @@
-"""Histories in JSON: one object after the other, on one line each or on several, or in arrays. `records` tells what their fields are.
+"""Parses JSON histories: a sequence or array of objects, each on one or more lines. See `records` for the fields.
 
-`faultline export --to history` writes them. A `reset` by the nemesis, without a value, empties every key: our labs empty their store so.
-(Jepsen's nemesis resets clocks by that name, and says of which nodes in the value.)
+`faultline export --to history` writes this format. A nemesis `reset` without a value empties every key. (Jepsen's
+nemesis uses the same name for clock resets, but lists the nodes in the value.)
 """
 
 from __future__ import annotations
@@ -26,23 +26,23 @@ from cluster.text.input_limits import HISTORY_RECORD_CHARS_MAX, HISTORY_VALUE_DI
 _LISTS_AND_FLOATS: frozenset[type] = frozenset((list, dict, float))
 _GAP = re.compile(f"[{BLANK}]*")
 _COMMA_AND_END = re.compile(r",\s*([]}])")
-_UNEXPECTED_WORD = re.compile(r"[^\s\"',:;{}\[\]]{1,40}|.", re.DOTALL)  # the word or sign at which reading ended
+_UNEXPECTED_WORD = re.compile(r"[^\s\"',:;{}\[\]]{1,40}|.", re.DOTALL)  # the token at a parse error
 _QUOTES = "'\u2018\u2019\u201c\u201d\u201e"
 
 
 def entries(text: str, passed: SkipReasons | None = None) -> Iterator[HistoryEntry]:
-    """Every record of a client, and every reset. Raises `Malformed`."""
+    """Yield the client records and resets. Raise `Malformed`."""
     passed = SkipReasons() if passed is None else passed
     read = Records(passed, resets=True)
     pieces = pieces_of(text)
-    del text  # a long history would be held twice: as text and as entries
+    del text  # otherwise a long history stays in memory both as text and as entries
     at, line = yield from alike(pieces, read)
     pieces.reverse()
     yield from _entries_of_records(_values("".join(pieces), passed, at, line), read)
 
 
 def entries_of_recording(lines: Iterable[HistoryLine], passed: SkipReasons | None = None) -> Iterator[HistoryEntry]:
-    """What a recording holds, as if it had been exported; a "line" is the number of the record."""
+    """Convert the history of a recording to entries, as if it were exported. Line numbers count records."""
     return _entries_of_records(
         ((_plain_fields(record(line), number, _LISTS_AND_FLOATS), number) for number, line in enumerate(lines, 1)),
         Records(SkipReasons() if passed is None else passed, resets=True),
@@ -50,7 +50,7 @@ def entries_of_recording(lines: Iterable[HistoryLine], passed: SkipReasons | Non
 
 
 def _entries_of_records(records: Iterable[tuple[Any, int]], read: Records) -> Iterator[HistoryEntry]:
-    """The records' fields are plain values."""
+    """Convert decoded records, whose values already use the types of `edn`, to entries."""
     for found, line in records:
         if not isinstance(found, dict):
             raise Malformed(line, f"not a JSON object: {json.dumps(found)[:40]}")
@@ -65,7 +65,7 @@ def _entries_of_records(records: Iterable[tuple[Any, int]], read: Records) -> It
 
 
 def _plain_fields(found: Any, line: int, looked_at: frozenset[type]) -> Any:
-    """The same record. `looked_at`: the types of values that are not yet as `edn` would give them, or may be none at all."""
+    """Convert, in place, the fields whose type is in `looked_at` to the types of `edn`. Raise `Malformed`."""
     if type(found) is dict:
         for name, value in found.items():
             if type(value) in looked_at:
@@ -74,7 +74,7 @@ def _plain_fields(found: Any, line: int, looked_at: frozenset[type]) -> Any:
 
 
 def _plain(value: Any, line: int, depth: int = 0) -> Any:
-    """A JSON value as `edn` would give it."""
+    """Convert a JSON value to the types of `edn`. Raise `Malformed`."""
     if depth > DEPTH_MAX:
         raise Malformed(line, f"nested deeper than {DEPTH_MAX}")
     if isinstance(value, str):
@@ -89,7 +89,7 @@ def _plain(value: Any, line: int, depth: int = 0) -> Any:
     return value
 
 
-# ---- the text -------------------------------------------------------------------------------------------------------
+# ---- decoding -------------------------------------------------------------------------------------------------------
 
 
 def _object_without_duplicates(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
@@ -100,7 +100,7 @@ def _object_without_duplicates(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     return found
 
 
-def _refuse_constant(name: str) -> None:
+def _reject_constant(name: str) -> None:
     raise ValueError(f"{name} is not a valid number")
 
 
@@ -111,7 +111,7 @@ def _bounded_int(digits: str) -> int:
 
 
 _value = json.JSONDecoder(
-    object_pairs_hook=_object_without_duplicates, parse_constant=_refuse_constant, parse_int=_bounded_int
+    object_pairs_hook=_object_without_duplicates, parse_constant=_reject_constant, parse_int=_bounded_int
 ).raw_decode
 
 
@@ -148,10 +148,10 @@ class _BoundedDecoder:
 _quick_value = msgspec.json.Decoder().decode
 
 
-def _record_alone(line: str) -> dict[str, Any] | None:
-    """A record that fills its line, with plain values, as nearly all do; None: `_value` knows what is there.
+def _decode_single_line(line: str) -> dict[str, Any] | None:
+    """Decode a record that fills one line. Return None to fall back to `_BoundedDecoder`.
 
-    It takes a quarter of the time, and of a field that is there twice the second: so there must be a colon for each.
+    This decoder is four times faster but accepts duplicate fields, so the line must have exactly one colon per field.
     """
     try:
         found: dict[str, Any] = _quick_value(line)
@@ -167,10 +167,11 @@ def _record_alone(line: str) -> dict[str, Any] | None:
 
 
 def _values(text: str, passed: SkipReasons, at: int = 0, line: int = 1) -> Iterator[tuple[Any, int]]:
-    """Every value behind place `at` on `line`, with its line; of an array at the top, every item. Raises `Malformed`."""
-    # The characters of a text are whole; only an escape can make half of one.
+    """Yield each value from offset `at` on, with its line. Top-level arrays are flattened. Raise `Malformed`."""
+    # Only an escape can produce an unpaired surrogate.
     looked_at = _LISTS_AND_FLOATS | {str} if "\\ud" in text or "\\uD" in text else _LISTS_AND_FLOATS
-    began, opened = at, 0  # `opened`: the line of an array that is not closed
+    began = at
+    opened = 0  # the line of the unclosed top-level array, if any
     decoder = _BoundedDecoder(text)
     line_end = -1
     while True:
@@ -196,7 +197,7 @@ def _values(text: str, passed: SkipReasons, at: int = 0, line: int = 1) -> Itera
             line_end = text.find("\n", at)
             line_end = len(text) if line_end < 0 else line_end
             is_short = line_end - at <= HISTORY_RECORD_CHARS_MAX
-            found = _record_alone(text[at:line_end]) if is_short and text.endswith("}", at, line_end) else None
+            found = _decode_single_line(text[at:line_end]) if is_short and text.endswith("}", at, line_end) else None
             if found is not None:
                 yield found, line
                 at = line_end
@@ -208,8 +209,8 @@ def _values(text: str, passed: SkipReasons, at: int = 0, line: int = 1) -> Itera
 
 
 def _json_error(text: str, at: int, line: int, error: json.JSONDecodeError) -> Malformed:
-    """Where something is missing, the line is that after which it should stand."""
-    # Python 3.13 points at a comma too many, its predecessors at what follows it.
+    """Describe a JSON syntax error. A missing token is reported on the line of the token before it."""
+    # Python 3.13 points at a trailing comma; earlier versions point at the next token.
     comma = text.rfind(",", at, error.pos + 1)
     closed = _COMMA_AND_END.match(text, comma) if comma >= 0 else None
     if closed is not None and closed.end() > error.pos:
@@ -222,5 +223,7 @@ def _json_error(text: str, at: int, line: int, error: json.JSONDecodeError) -> M
     elif found[0][0] in _QUOTES:
         what += f": strings need double quotes, not {found[0][0]}"
     elif found[0][0] != '"':
-        what += f"{', not' if what.startswith('Expecting') else ':'} {found[0] if found[0].isprintable() else ascii(found[0])}"
+        separator = ", not" if what.startswith("Expecting") else ":"
+        token = found[0] if found[0].isprintable() else ascii(found[0])
+        what += f"{separator} {token}"
     return Malformed(line + text.count("\n", at, at + wrong), f"invalid JSON: {what}")

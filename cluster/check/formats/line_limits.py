@@ -1,4 +1,4 @@
-"""The limits on a history that can be checked on its raw bytes, before it is decompressed completely and decoded."""
+"""History size limits that can be enforced on raw bytes, before the input is fully decompressed and decoded."""
 
 from __future__ import annotations
 

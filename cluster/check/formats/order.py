@@ -1,8 +1,8 @@
-"""The order of a history's entries.
+"""Sorts history entries.
 
-Law 1: it is that of `index` where all records have one, else of `time` where all have one and they differ, else of the text.
-Law 2: records of one clock tick are taken to overlap as far as each process's own order allows.
-Law 3: a record without what orders the others is refused, unless the others stand in order anyway.
+Entries are ordered by `index` if all have one, else by `time` if all have one and the times are not all equal, else by
+their order in the file. Records with equal times are treated as concurrent, as far as each process's own order allows.
+If only some records have the sort field, the history is rejected unless those are already in order.
 """
 
 from __future__ import annotations
@@ -14,14 +14,15 @@ from cluster.check.formats.entry import HistoryEntry, Malformed
 
 
 def sorted_entries(entries: list[HistoryEntry]) -> list[HistoryEntry]:
-    """The same list, sorted. Raises `Malformed` for an index used twice, and for a record that might belong anywhere."""
+    """Sort the list in place and return it. Raise `Malformed` for a duplicate index or a missing sort field."""
     if _all_have("index", entries):
         entries.sort(key=attrgetter("index"))
         for before, entry in pairwise(entries):
             if before.index == entry.index:
                 raise Malformed(
                     entry.line,
-                    f"duplicate index {entry.index}: each record needs its own index, including the two records of one operation",
+                    f"duplicate index {entry.index}: each record needs its own index, "
+                    "including the two records of one operation",
                 )
     elif (
         all(entry.index is None for entry in entries)
@@ -34,7 +35,7 @@ def sorted_entries(entries: list[HistoryEntry]) -> list[HistoryEntry]:
 
 
 def follows_plainly(before: HistoryEntry, entry: HistoryEntry) -> bool:
-    """Whether they stand in order by all that both tell, so that nobody need look at the whole."""
+    """Return whether two adjacent entries are strictly in order, so that no sorting is needed."""
     if entry.index is not None and before.index is not None:
         return before.index < entry.index
     if entry.time_ns is not None and before.time_ns is not None:
@@ -47,22 +48,22 @@ def _have_different_times(entries: list[HistoryEntry]) -> bool:
 
 
 def _all_have(field: str, entries: list[HistoryEntry]) -> bool:
-    """Where only some have it, the text has the order, and they must agree with it (Law 3)."""
-    told = list(map(attrgetter(field), entries))
-    if None not in told:
-        return bool(told)
-    having = [value for value in told if value is not None]
+    """Return whether every entry has `field`. If only some do, raise `Malformed` unless they are already sorted."""
+    values = list(map(attrgetter(field), entries))
+    if None not in values:
+        return bool(values)
+    having = [value for value in values if value is not None]
     if any(before > after for before, after in pairwise(having)):
         name = field.removesuffix("_ns")
         raise Malformed(
-            entries[told.index(None)].line,
+            entries[values.index(None)].line,
             f"record has no {name}, which is needed to sort the records: add it, or remove it from all records",
         )
     return False
 
 
 def _let_same_time_overlap(entries: list[HistoryEntry]) -> None:
-    """Law 2, in place."""
+    """Reorder each run of entries with equal times, in place, to maximize concurrency."""
     start = 0
     for place in range(1, len(entries) + 1):
         if place == len(entries) or entries[place].time_ns != entries[start].time_ns:
@@ -72,7 +73,7 @@ def _let_same_time_overlap(entries: list[HistoryEntry]) -> None:
 
 
 def _invocations_first(tick: list[HistoryEntry]) -> list[HistoryEntry]:
-    """What begins comes before what ends, unless it is the same process's next operation."""
+    """Move invocations before completions, preserving the order within each process."""
     first: list[HistoryEntry] = []
     later: list[HistoryEntry] = []
     busy: set[str | None] = set()

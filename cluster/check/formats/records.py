@@ -1,12 +1,16 @@
-"""Records with named fields -> entries: what JSON objects and EDN maps have in common.
+"""Converts records with named fields (JSON objects and EDN maps) to history entries.
 
-`type`: invoke | ok | fail | info. `process`: a number or a name; only `nemesis` is no client. `f`: what was asked. `value`: read: what was
-seen; write, append: the new value; cas: [expected, new]. `time` (nanoseconds), `key`, `node` (who answered), `index` and `error` may be
-missing. Letter case does not matter in any of these words.
+Field names, types and operation names are case-insensitive:
+- `type`: invoke, ok, fail or info.
+- `process`: a number or a name. Every process except `nemesis` is a client.
+- `f`: the operation name.
+- `value`: the value read, written or appended; `[expected, new]` for cas.
+- Optional: `time` (nanoseconds), `key`, `node` (the responding node), `index` and `error`.
 
-Law 1: a record without a process is a marker only where it can be no operation (type `info` or none, and no `f`).
-Law 2: a field that is none of these is counted by its name: where somebody calls the value `val`, it must not be lost in silence. One that
-must be the key under another name is refused, since all keys would be taken for one register.
+Invariants:
+- A record without a process is skipped as a *marker* only if it cannot be an operation.
+- Unknown fields are counted by name, so that a value stored under `val` is not lost silently. A field that looks like a
+  misnamed key is rejected, because all keys would be checked as one register.
 """
 
 from __future__ import annotations
@@ -32,21 +36,23 @@ FIELDS = frozenset(("type", "process", "f", "value", "key", "index", "time", "no
 READS = ("read", "get")
 _WITHOUT_TIMES = "; if the lines are already in order, omit `time`"
 _KEYS = frozenset(("k", "keys", "obj", "object", "register", "reg", "variable", "var"))
-_CLOCKS = frozenset(
-    ("timestamp", "ts", "at", "when", "clock", "date", "datetime", "time_ns", "at_us")
-)  # what may have been meant as `time`
-_STRANGE_MAX = 20  # distinct names of unknown fields that are counted each by itself
+# Likely misnamings of `time`.
+_CLOCKS = frozenset(("timestamp", "ts", "at", "when", "clock", "date", "datetime", "time_ns", "at_us"))
+_UNKNOWN_FIELDS_MAX = 20  # distinct unknown field names that are counted individually
 
 
 class Records:
-    """Reads one history's records; what it passes over is counted in `passed`."""
+    """Parses the records of one history.
+
+    Skipped input is counted in `passed`. With `resets`, a nemesis `reset` empties the store, as in faultline's
+    histories; in Jepsen's it resets clocks.
+    """
 
     def __init__(self, passed: SkipReasons, resets: bool) -> None:
-        """`resets`: a `reset` by the nemesis empties the store (our own histories), rather than setting clocks (Jepsen's)."""
         self._passed = passed
         self._resets = resets
-        self._fields: dict[str, str] = {}  # a name as it is written -> the field, or "" for one that is unknown
-        # What a history says again and again, as it is written -> as it is meant.
+        self._fields: dict[str, str] = {}  # name as written -> canonical name, or "" if unknown
+        # Caches from the spelling in the history to the canonical form.
         self._kinds: dict[str, str] = {}
         self.fs: dict[str, str] = {}
         self.processes: dict[int | str, str] = {}
@@ -59,11 +65,12 @@ class Records:
         self._unknown_field_reasons: set[str] = set()
 
     def finish(self) -> None:
-        """Check the history as a whole, after its last record. Raise `Malformed` if it has no operations, or no read has a result."""
+        """Validate the whole history. Raise `Malformed` if it has only markers, or if no read has a result."""
         if self._valueless_read_line and not self.has_read_value:
             raise Malformed(
                 self._valueless_read_line,
-                "no successful read has a `value` field: record the result of each read in `value`, and write null (nil) for an absent key",
+                "no successful read has a `value` field: record the result of each read in `value`, "
+                "and write null (nil) for an absent key",
             )
         if self._marker_line and not self._has_operation:
             fields = ", ".join(self._marker_fields[:8])
@@ -75,13 +82,13 @@ class Records:
             )
 
     def entry(self, found: dict[str, Any], line: int) -> HistoryEntry | None:
-        """None for what is passed over. Raises `Malformed`."""
+        """Convert a record to an entry, or return None if it is skipped. Raise `Malformed`."""
         unknown: list[str] = []
         if not found.keys() <= FIELDS:
             found, unknown = self._fields_by_name(found, line)
         process = found.get("process")
         if process is None:
-            self._pass_over_marker(found, line, unknown)
+            self._skip_marker(found, line, unknown)
             return None
         name = self.processes.get(process) if type(process) in (int, str) else None
         if name is None:
@@ -99,7 +106,7 @@ class Records:
             self._count_unknown_field(
                 field, "" if ordered or field.lower() not in _CLOCKS else ", so that the lines' order counts"
             )
-        said = name_of(found.get("f"))
+        spelling = name_of(found.get("f"))
         kind = name_of(found.get("type"))
         value = found.get("value")
         key = found.get("key")
@@ -113,7 +120,7 @@ class Records:
             line=line,
             kind=self._kinds.get(kind) or self._kind(kind, line, unknown),
             process=name,
-            f=self.fs.get(said) or self._f(said, line, unknown),
+            f=self.fs.get(spelling) or self._f(spelling, line, unknown),
             value=intern(value) if type(value) is str else value,
             key=intern(key) if type(key) is str else key,
             index=index if index is None else whole_of(index, "index", line),
@@ -126,7 +133,7 @@ class Records:
         return entry
 
     def _note_read(self, line: int, *, has_value: bool) -> None:
-        """A result under an unknown field name counts as a value here: `MissingValue` reports it, with that name."""
+        """Record a successful read. An unknown field counts as a value, because `MissingValue` reports it by name."""
         self.has_read_value = has_value
         self._valueless_read_line = self._valueless_read_line or line
 
@@ -136,21 +143,21 @@ class Records:
             self.processes[process] = name
         return name
 
-    def _kind(self, said: str, line: int, unknown: list[str]) -> str:
-        if not said.strip(" :"):
+    def _kind(self, spelling: str, line: int, unknown: list[str]) -> str:
+        if not spelling.strip(" :"):
             raise Malformed(line, f"record has no `type` (invoke, ok, fail or info).{_other_fields_hint(unknown)}")
-        kind = self._kinds[said] = kind_of(said, line)
+        kind = self._kinds[spelling] = kind_of(spelling, line)
         return kind
 
-    def _f(self, said: str, line: int, unknown: list[str]) -> str:
-        f = intern(said.strip(" :").lower())
+    def _f(self, spelling: str, line: int, unknown: list[str]) -> str:
+        f = intern(spelling.strip(" :").lower())
         if not f:
             raise Malformed(line, f"record has no `f` (the operation name).{_other_fields_hint(unknown)}")
-        self.fs[said] = f
+        self.fs[spelling] = f
         return f
 
     def _fields_by_name(self, found: dict[str, Any], line: int) -> tuple[dict[str, Any], list[str]]:
-        """The fields by their names, and the names that are none. Raises `Malformed` for a field that is there twice."""
+        """Return the known fields by canonical name, and the unknown names. Raise `Malformed` for a duplicate."""
         fields: dict[str, Any] = {}
         unknown: list[str] = []
         for written_name, value in found.items():
@@ -166,7 +173,7 @@ class Records:
                 fields[name] = value
         return fields, unknown
 
-    def _pass_over_marker(self, found: dict[str, Any], line: int, unknown: list[str]) -> None:
+    def _skip_marker(self, found: dict[str, Any], line: int, unknown: list[str]) -> None:
         kind = name_of(found.get("type")).strip().lower()
         if kind in ("invoke", "ok", "fail") or (found.get("f") is not None and kind != "info"):
             raise Malformed(line, f"record has no `process` (the client id).{_other_fields_hint(unknown)}")
@@ -189,11 +196,11 @@ class Records:
 
     def _count_unknown_field(self, unknown: str, consequence: str) -> None:
         reason = f"fields called {unknown[:40]}{consequence}"
-        if len(self._unknown_field_reasons) < _STRANGE_MAX:
+        if len(self._unknown_field_reasons) < _UNKNOWN_FIELDS_MAX:
             self._unknown_field_reasons.add(reason)
         self._passed[reason if reason in self._unknown_field_reasons else "fields of other names"] += 1
 
 
 def _other_fields_hint(unknown: list[str]) -> str:
-    """The fields that a record has under names of its own, one of which may be the missing one."""
+    """Return a hint that lists a record's unknown fields, one of which may be the missing one."""
     return f" Its other fields are {', '.join(unknown[:5])}" if unknown else ""

@@ -1,7 +1,6 @@
-"""The monitors: Raft's properties, each judged from what nodes reported, clients saw and the supervisor knows.
+"""Monitors for Raft's safety properties, driven by node telemetry, client histories and supervisor events.
 
-Law 1: one file, one property, named as the paper names it.
-Law 2: a light shows state, how much was judged, and the first evidence; lost evidence is not green.
+Each module checks one property. `monitor` defines the base class and the rules that all monitors follow.
 """
 
 from __future__ import annotations
@@ -47,14 +46,14 @@ MONITORS: tuple[type[Monitor], ...] = (
 
 
 class Monitors:
-    """All of them, fed together."""
+    """One instance of every monitor, with event dispatch."""
 
     def __init__(self) -> None:
         self.monitors = tuple(kind() for kind in MONITORS)
         self._handlers: dict[type, list[Handler]] = {
             TelemetryLost: [monitor.on_telemetry_lost for monitor in self.monitors]
         }
-        self._handlers_of_followers: list[Handler] = []  # of states, when a node does not lead
+        self._handlers_of_followers: list[Handler] = []  # for the `NodeState` of a non-leader
         for monitor in self.monitors:
             for event_type, handler in monitor.handlers().items():
                 self._handlers.setdefault(event_type, []).append(handler)
@@ -62,7 +61,7 @@ class Monitors:
                     self._handlers_of_followers.append(handler)
 
     def feed(self, event: Event | HistoryLine) -> list[Violation]:
-        """Judge one event, or one line of a client's history; the violations that it proves."""
+        """Dispatch one event or history line, and return the violations that it reveals."""
         if type(event) is NodeState and event.role != Role.LEADER:
             handlers: Sequence[Handler] = self._handlers_of_followers
         else:
@@ -75,9 +74,9 @@ class Monitors:
         return violations
 
     def handlers_of(self, event_type: type) -> Sequence[Handler]:
-        """Who judges these, for whoever has many of them; `feed` finds them anew for each."""
+        """Return the handlers of an event type, so that a hot loop can skip the lookup in `feed`."""
         return tuple(self._handlers.get(event_type, ()))
 
     def lights(self) -> dict[str, Light]:
-        """Name -> (state, checked, evidence), in a fixed order."""
+        """Return the status of each monitor by name, in a fixed order."""
         return {monitor.name: monitor.light() for monitor in self.monitors}

@@ -1,6 +1,6 @@
-"""The commit index never falls while a process lives (Raft figure 2: commitIndex increases monotonically).
+"""Monotonic commit index (Raft figure 2): the commit index never decreases while a process runs.
 
-After a restart it begins again at what is known to be applied: that is no fall.
+After a restart it may start lower, at the index known to be applied.
 """
 
 from __future__ import annotations
@@ -19,23 +19,23 @@ class CommitNeverFalls(Monitor):
 
     def __init__(self) -> None:
         super().__init__()
-        self._last_commit_told: dict[NodeId, tuple[int, int, Micros]] = {}  # node -> epoch, commit, when
-        self._last_commit_led: dict[NodeId, tuple[int, int, Micros]] = {}  # node -> term, commit, when
+        self._last_commit_reported: dict[NodeId, tuple[int, int, Micros]] = {}  # node -> epoch, commit, time
+        self._last_commit_led: dict[NodeId, tuple[int, int, Micros]] = {}  # node -> term, commit, time
 
     def handlers(self) -> Mapping[type, Handler]:
         return {NodeState: self._on_node_state, LeaderCommit: self._on_leader_commit}
 
     def _on_node_state(self, event: NodeState) -> Violation | None:
         self.checked += 1
-        epoch, commit, at_us = self._last_commit_told.get(event.node, (event.epoch, 0, event.at_us))
+        epoch, commit, at_us = self._last_commit_reported.get(event.node, (event.epoch, 0, event.at_us))
         if event.epoch < epoch:
             return None
-        self._last_commit_told[event.node] = (event.epoch, event.commit, event.at_us)
-        if len(self._last_commit_told) > NODES_KEPT_MAX:
-            forget_oldest(self._last_commit_told, NODES_KEPT_MAX)
+        self._last_commit_reported[event.node] = (event.epoch, event.commit, event.at_us)
+        if len(self._last_commit_reported) > NODES_KEPT_MAX:
+            forget_oldest(self._last_commit_reported, NODES_KEPT_MAX)
         if event.epoch > epoch or event.commit >= commit:
             return None
-        return self._violation_of_fall(event.node, commit, at_us, event.commit, event.at_us)
+        return self._report_decrease(event.node, commit, at_us, event.commit, event.at_us)
 
     def _on_leader_commit(self, event: LeaderCommit) -> Violation | None:
         self.checked += 1
@@ -47,9 +47,9 @@ class CommitNeverFalls(Monitor):
             forget_oldest(self._last_commit_led, NODES_KEPT_MAX)
         if event.term > term or event.index >= commit:
             return None
-        return self._violation_of_fall(event.node, commit, at_us, event.index, event.at_us)
+        return self._report_decrease(event.node, commit, at_us, event.index, event.at_us)
 
-    def _violation_of_fall(self, node: NodeId, commit: int, at_us: Micros, later: int, later_us: Micros) -> Violation:
+    def _report_decrease(self, node: NodeId, commit: int, at_us: Micros, later: int, later_us: Micros) -> Violation:
         evidence = f"the commit index of {node} decreased from {commit} to {later}"
         return self._violated(
             later_us,

@@ -1,14 +1,15 @@
-"""What the nodes of a lab bring along when they start, compared once: is what was committed still with a majority?
+"""Checks once, at lab startup, that the recovered logs still contain every committed entry.
 
-A log that was cut at a record, or emptied, looks like one that ends there; alone its node cannot know. But each log remembers up to
-where entries were known to be committed, and what one of them knows, a majority had on its disks. Where all were damaged alike, the lab
-that had these disks before still knows (`LabOpened.committed`).
+A node cannot detect that its log was emptied or truncated at a record boundary. But each log records a commit index,
+and a committed entry was durable on a majority. If all logs are damaged alike, `LabOpened.committed` still has the
+commit index of the previous lab that used these disks.
 
-Law 1: a log lacks an entry for certain when a voter that holds it would refuse it as out of date (§5.4.1): an older last term, or the
-       same and a shorter log. Any other may hold it.
-Law 2: who counts is the configuration in force at the newest entry known to be committed. The next one may have decided already, but
-       its majorities meet those of this one (§6).
-Law 3: judged when every node of the lab has spoken, or has ended without a word: until then a stale log may be the newest.
+Invariants:
+- A log certainly lacks an entry if it is less up to date (Raft §5.4.1): an older last term, or the same term and a
+  shorter log. Any other log may contain it.
+- Quorums come from the configuration at the newest committed entry. The next configuration may already be active, but
+  its majorities overlap with these (§6).
+- The check runs only after every node has started or exited, because the newest log may be the last to report.
 """
 
 from __future__ import annotations
@@ -30,12 +31,12 @@ class MissingEntries(NamedTuple):
 
 
 class CommittedAtStart:
-    """Feed it the opening of a lab, then what follows; `judged` once all have been heard."""
+    """Collects startup reports. Pass it `LabOpened`, then every `NodeReady` and `ProcessChanged`."""
 
     def __init__(self) -> None:
         self._awaited: set[NodeId] = set()
         self._ready: list[NodeReady] = []
-        self._committed_before_lab = (0, 0)  # (term, index) that the lab here before knew to be committed
+        self._committed_before_lab = (0, 0)  # (term, index) that the previous lab knew to be committed
 
     def opened(self, event: LabOpened) -> None:
         self._awaited = set(event.nodes)
@@ -43,7 +44,7 @@ class CommittedAtStart:
         self._committed_before_lab = (event.committed_term, event.committed)
 
     def ended(self, event: ProcessChanged) -> MissingEntries | None:
-        """As `started`: a node that ended says nothing any more."""
+        """Stop waiting for a node that exited. Return the evidence as `started` does."""
         return self._node_reported(event.node) if event.state == "down" else None
 
     def started(self, event: NodeReady) -> MissingEntries | None:
@@ -60,13 +61,13 @@ class CommittedAtStart:
 
 
 def _evidence_of_missing_entries(ready: Collection[NodeReady], before: tuple[int, int]) -> MissingEntries | None:
-    knower = max(ready, key=lambda event: event.committed, default=None)
-    if knower is None or knower.group is None:
+    newest = max(ready, key=lambda event: event.committed, default=None)
+    if newest is None or newest.group is None:
         return None
-    entry, who = max(((knower.committed_term, knower.committed), knower.node), (before, "the previous lab"))
-    said = {event.node: event for event in ready if (event.last_term, event.recovered) < entry}
-    lacking = {node: said[node] for node in sorted_by_number(said)}
-    if not _can_elect_leader(knower.group, lacking):
+    entry, who = max(((newest.committed_term, newest.committed), newest.node), (before, "the previous lab"))
+    behind = {event.node: event for event in ready if (event.last_term, event.recovered) < entry}
+    lacking = {node: behind[node] for node in sorted_by_number(behind)}
+    if not _can_elect_leader(newest.group, lacking):
         return None
     first = min(max(event.recovered for event in lacking.values()) + 1, entry[1])
     last = entry[1]
@@ -74,9 +75,9 @@ def _evidence_of_missing_entries(ready: Collection[NodeReady], before: tuple[int
     ends = ", ".join(f"{event.node}'s log ends at {event.recovered}" for event in lacking.values())
     observations = (
         Observation(
-            knower.node,
-            knower.at_us,
-            f"{who} recorded entry {last} (term {entry[0]}) as committed, voters {knower.group}",
+            newest.node,
+            newest.at_us,
+            f"{who} recorded entry {last} (term {entry[0]}) as committed, voters {newest.group}",
         ),
         *(
             Observation(event.node, event.at_us, f"log ends at {event.recovered} (term {event.last_term})")
@@ -89,5 +90,5 @@ def _evidence_of_missing_entries(ready: Collection[NodeReady], before: tuple[int
 
 
 def _can_elect_leader(group: Membership, nodes: Collection[NodeId]) -> bool:
-    """Whether these could elect one of their own: a joint configuration needs both of its majorities."""
+    """Return whether `nodes` form a quorum. A joint configuration needs a majority of both halves."""
     return all(2 * sum(node in nodes for node in half) > len(half) for half in group.halves)

@@ -1,9 +1,9 @@
-"""Committed entries stay (Raft §5.3, §5.4): a node never overwrites what it knew to be committed, nor an entry that was applied.
+"""Commit durability (Raft §5.3, §5.4): a node never overwrites an entry that is applied or that it knew was committed.
 
-Overwriting *some* entry below the cluster's commit index is ordinary: a deposed leader's leftovers. So an entry is told by its
-index and its term: the log's last reported shape says which entry the node held, the marks say which one was applied.
+Overwriting a deposed leader's entries below the cluster's commit index is normal. Entries are therefore identified by
+index and term: a node's last reported term runs show which entry it held, and `AppliedMark` shows which was applied.
 
-And when a lab starts from disks that were used before, a majority still has what was committed then (`held_at_start`).
+This monitor also runs the startup check in `committed_at_start`.
 """
 
 from __future__ import annotations
@@ -34,10 +34,10 @@ class CommittedEntriesStay(Monitor):
     def __init__(self) -> None:
         super().__init__()
         self._states: dict[NodeId, NodeState] = {}
-        self._states_before_restart: dict[NodeId, NodeState] = {}  # the last word of the process before
+        self._states_before_restart: dict[NodeId, NodeState] = {}  # the last state of the previous process
         self._applied: dict[NodeId, AppliedMark] = {}
         self._terms: dict[int, int] = {}  # applied index -> its term
-        self._indexes: list[int] = []  # of `_terms`, rising
+        self._indexes: list[int] = []  # the keys of `_terms`, sorted
         self._disks_at_start = CommittedAtStart()
 
     def handlers(self) -> Mapping[type, Handler]:
@@ -68,7 +68,7 @@ class CommittedEntriesStay(Monitor):
 
     def _on_log_truncated(self, event: LogTruncated) -> Violation | None:
         self.checked += 1
-        cut = Observation(
+        truncation = Observation(
             event.node, event.at_us, f"overwrites entries {event.from_index}–{event.to_index} (term {event.term})"
         )
         mark = self._applied.get(event.node)
@@ -76,38 +76,44 @@ class CommittedEntriesStay(Monitor):
         if mark is not None and mark.index >= event.from_index and mark.at_us <= event.at_us:
             evidence = f"{event.node} overwrites entry {event.from_index} after applying up to {mark.index}"
             return self._violated(
-                event.at_us, evidence, Observation(mark.node, mark.at_us, f"applied {mark.index}"), cut
+                event.at_us, evidence, Observation(mark.node, mark.at_us, f"applied {mark.index}"), truncation
             )
         if state is None or state.at_us > event.at_us:
             return None
         if state.commit >= event.from_index:
             evidence = f"{event.node} overwrites entry {event.from_index} although its commit index is {state.commit}"
             return self._violated(
-                event.at_us, evidence, Observation(state.node, state.at_us, f"commit {state.commit}"), cut
+                event.at_us, evidence, Observation(state.node, state.at_us, f"commit {state.commit}"), truncation
             )
-        return self._applied_elsewhere(event, state, cut) or self._committed_before(event, state, cut)
+        return self._applied_elsewhere(event, state, truncation) or self._committed_before(event, state, truncation)
 
-    def _committed_before(self, event: LogTruncated, state: NodeState, cut: Observation) -> Violation | None:
-        """Entries that the process before had reported as committed, and that came back as they were: told by their terms."""
+    def _committed_before(self, event: LogTruncated, state: NodeState, truncation: Observation) -> Violation | None:
+        """Detect an overwritten entry that the node had reported as committed before its restart."""
         former = self._states_before_restart.get(event.node)
         if former is None:
             return None
         for index in range(event.from_index, min(event.to_index, former.commit, state.last_index) + 1):
             term = term_at(state.log, index)
             if term and term == term_at(former.log, index):
-                evidence = f"{event.node} overwrites entry {index} of term {term} although its commit index was {former.commit} before the restart"
+                evidence = (
+                    f"{event.node} overwrites entry {index} of term {term} "
+                    f"although its commit index was {former.commit} before the restart"
+                )
                 return self._violated(
-                    event.at_us, evidence, Observation(former.node, former.at_us, f"commit {former.commit}"), cut
+                    event.at_us, evidence, Observation(former.node, former.at_us, f"commit {former.commit}"), truncation
                 )
         return None
 
-    def _applied_elsewhere(self, event: LogTruncated, state: NodeState, cut: Observation) -> Violation | None:
+    def _applied_elsewhere(self, event: LogTruncated, state: NodeState, truncation: Observation) -> Violation | None:
         for index in self._indexes[bisect_left(self._indexes, event.from_index) :]:
             if index > min(event.to_index, state.last_index):
                 return None
             if term_at(state.log, index) == self._terms[index]:
-                evidence = f"{event.node} overwrites entry {index} of term {self._terms[index]}, which other nodes have applied"
-                return self._violated(event.at_us, evidence, cut)
+                evidence = (
+                    f"{event.node} overwrites entry {index} of term {self._terms[index]}, "
+                    "which other nodes have applied"
+                )
+                return self._violated(event.at_us, evidence, truncation)
         return None
 
     def _on_process_changed(self, event: ProcessChanged) -> Violation | None:
@@ -117,9 +123,10 @@ class CommittedEntriesStay(Monitor):
         return None if found is None else self._violated(at_us, found.evidence, *found.observations)
 
     def _on_node_ready(self, event: NodeReady) -> Violation | None:
-        """What a former process had applied need not have been on its own disk: it was on a majority's.
+        """Reset the node's applied index after a restart.
 
-        Leftovers that come back in its place may be overwritten. That they are not what was applied is judged by their terms.
+        An applied entry was durable on a majority, but not necessarily on this node. The node may recover a stale entry
+        at that index, which may be overwritten; its term distinguishes it from the applied one.
         """
         former = self._states.pop(event.node, None)
         if former is not None:

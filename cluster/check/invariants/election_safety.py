@@ -16,14 +16,14 @@ class ElectionSafety(Monitor):
 
     def __init__(self) -> None:
         super().__init__()
-        self._leaders: dict[int, tuple[NodeId, Micros]] = {}  # term -> who led first, since when
+        self._leaders: dict[int, tuple[NodeId, Micros]] = {}  # term -> first leader, time
 
     def handlers(self) -> Mapping[type, Handler]:
-        return {RoleTaken: self._on_role_told, NodeState: self._on_role_told}
+        return {RoleTaken: self._on_role_reported, NodeState: self._on_role_reported}
 
-    def _on_role_told(self, event: RoleTaken | NodeState) -> Violation | None:
+    def _on_role_reported(self, event: RoleTaken | NodeState) -> Violation | None:
         if event.role != Role.LEADER:
-            return None  # a role that was taken, which it hears of whatever the role
+            return None  # `reads_only_leaders` does not filter `RoleTaken`
         known = self._leaders.get(event.term)
         if known is None:
             self.checked += 1

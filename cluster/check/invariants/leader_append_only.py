@@ -1,4 +1,4 @@
-"""Leader append-only (Raft §5.3): a leader never overwrites or deletes entries of its own log; it only adds to them."""
+"""Leader append-only (Raft §5.3): a leader never overwrites or deletes entries in its own log."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ class LeaderAppendOnly(Monitor):
 
     def __init__(self) -> None:
         super().__init__()
-        self._leads: dict[NodeId, tuple[int, Micros]] = {}  # node -> term it leads, since when
-        self._last_log_end: dict[NodeId, tuple[int, int, int, Micros]] = {}  # leader -> epoch, term, last index, when
+        self._leads: dict[NodeId, tuple[int, Micros]] = {}  # leader -> term, start time
+        self._last_log_end: dict[NodeId, tuple[int, int, int, Micros]] = {}  # leader -> epoch, term, last index, time
 
     def handlers(self) -> Mapping[type, Handler]:
         return {

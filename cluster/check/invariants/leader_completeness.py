@@ -1,4 +1,4 @@
-"""Leader completeness (Raft §5.4): what was committed in a term is in the log of every leader of a higher term."""
+"""Leader completeness (Raft §5.4): an entry committed in a term is in the log of every leader of a higher term."""
 
 from __future__ import annotations
 
@@ -16,10 +16,8 @@ class LeaderCompleteness(Monitor):
     def __init__(self) -> None:
         super().__init__()
         self._committed: dict[int, LeaderCommit] = {}  # term -> its highest commit
-        self._highest_commit_before: tuple[int, LeaderCommit | None] = (
-            0,
-            None,
-        )  # a term, and the highest commit of those before it
+        # Cache of `_highest_before`: its argument and its result.
+        self._highest_commit_before: tuple[int, LeaderCommit | None] = (0, None)
 
     def handlers(self) -> Mapping[type, Handler]:
         return {LeaderCommit: self._on_leader_commit, NodeState: self._on_node_state}
@@ -32,7 +30,7 @@ class LeaderCompleteness(Monitor):
         if event.term < self._highest_commit_before[0]:
             self._highest_commit_before = (0, None)
         if len(self._committed) > TERMS_MAX:
-            # Forgetting a low term loses little: later terms commit more.
+            # The lowest term matters least, because later terms commit higher indexes.
             del self._committed[min(self._committed)]
 
     def _on_node_state(self, event: NodeState) -> Violation | None:
@@ -42,16 +40,14 @@ class LeaderCompleteness(Monitor):
             return None
         if commit.index > event.last_index:
             return self._violation_of_missing_entry(event, commit, f"log ends at {event.last_index}")
-        # Whoever commits in a term holds nothing newer than that term.
+        # An entry committed in a term cannot have a higher term.
         held = term_at(event.log, commit.index)
-        return (
-            self._violation_of_missing_entry(event, commit, f"has an entry of term {held} at that index")
-            if held > commit.term
-            else None
-        )
+        if held > commit.term:
+            return self._violation_of_missing_entry(event, commit, f"has an entry of term {held} at that index")
+        return None
 
     def _highest_before(self, term: int) -> LeaderCommit | None:
-        """Of all that was committed in terms before `term`, what lies furthest on. Asked again and again about one term."""
+        """Return the highest commit in any term before `term`, caching the last result."""
         if self._highest_commit_before[0] != term:
             before = [commit for commit in self._committed.values() if commit.term < term]
             self._highest_commit_before = (term, max(before, key=lambda commit: commit.index, default=None))
@@ -60,7 +56,8 @@ class LeaderCompleteness(Monitor):
     def _violation_of_missing_entry(self, event: NodeState, commit: LeaderCommit, words: str) -> Violation:
         return self._violated(
             event.at_us,
-            f"{event.node} is leader in term {event.term} without entry {commit.index}, committed in term {commit.term}",
+            f"{event.node} is leader in term {event.term} without entry {commit.index}, "
+            f"committed in term {commit.term}",
             Observation(commit.node, commit.at_us, f"commits entry {commit.index} in term {commit.term}"),
             Observation(event.node, event.at_us, f"is leader in term {event.term}, {words}"),
         )

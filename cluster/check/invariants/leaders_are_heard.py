@@ -1,6 +1,6 @@
-"""Check-quorum (dissertation §6.2): a leader that no majority answers gives up its office.
+"""Check-quorum (Raft dissertation §6.2): a leader steps down if it loses contact with a majority.
 
-Without it a leader behind a cut goes on for ever: its clients wait, and whoever believes it serves nothing.
+Otherwise a partitioned leader stays leader indefinitely, and its clients wait for requests that cannot commit.
 """
 
 from __future__ import annotations
@@ -12,8 +12,8 @@ from cluster.check.violation import Observation, Violation
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import LabOpened, NodeState
 
-# In smallest election timeouts: twice the largest one in every profile, which is when a leader must have noticed.
-PATIENCE = 4
+# The deadline for stepping down, in minimum election timeouts. In every profile this is twice the maximum timeout.
+STEP_DOWN_TIMEOUTS = 4
 
 
 class LeadersAreHeard(Monitor):
@@ -23,15 +23,15 @@ class LeadersAreHeard(Monitor):
 
     def __init__(self) -> None:
         super().__init__()
-        self._limit_us: Micros = 0  # 0: not told yet
-        # What was too old when it was told first. A process that was frozen tells one old age, and then looks at its clock.
+        self._limit_us: Micros = 0  # 0 until `LabOpened`
+        # Each leader's first overdue report. One is not enough: a paused process sends one before it checks its timers.
         self._overdue: dict[NodeId, NodeState] = {}
 
     def handlers(self) -> Mapping[type, Handler]:
         return {LabOpened: self._on_lab_opened, NodeState: self._on_node_state}
 
     def _on_lab_opened(self, event: LabOpened) -> None:
-        self._limit_us = PATIENCE * event.election_min_us
+        self._limit_us = STEP_DOWN_TIMEOUTS * event.election_min_us
 
     def _on_node_state(self, event: NodeState) -> Violation | None:
         if not self._limit_us:
@@ -49,11 +49,12 @@ class LeadersAreHeard(Monitor):
             self._overdue[event.node] = event
             forget_oldest(self._overdue, NODES_KEPT_MAX)
             return None
-        if event.at_us - first.at_us < self._limit_us // PATIENCE:
+        if event.at_us - first.at_us < self._limit_us // STEP_DOWN_TIMEOUTS:
             return None
         return self._violated(
             event.at_us,
-            f"{event.node} is still leader in term {event.term} after {event.quorum_age_us // 1_000} ms without contact with a quorum",
+            f"{event.node} is still leader in term {event.term} "
+            f"after {event.quorum_age_us // 1_000} ms without contact with a quorum",
             Observation(
                 first.node,
                 first.at_us,

@@ -1,7 +1,7 @@
-"""Log matching (Raft §5.3): two logs that hold an entry of one index and term are the same up to there.
+"""Log matching (Raft §5.3): if two logs have an entry with the same index and term, they are identical up to it.
 
-So the entries of one term begin at the same index, after an entry of the same term, in every log that holds their beginning: a
-log is told by its term runs. (That equal indexes and terms carry equal commands is judged by state-machine safety.)
+It follows that a term's entries start at the same index, after the same term, in every log, so comparing term runs is
+sufficient. `state_machine_safety` checks that the commands are equal.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from cluster.telemetry.events import NodeState, TermRun
 
 
 class _Beginning(msgspec.Struct, frozen=True):
-    """The entries of a term begin at `index`, after an entry of `after_term` (0: after nothing); `node` said so first."""
+    """The start of a term's entries: at `index`, after an entry of `after_term` (or 0), as first reported by `node`."""
 
     index: int
     after_term: int
@@ -46,7 +46,7 @@ class LogMatching(Monitor):
         forget_oldest(self._last_runs_judged, NODES_KEPT_MAX)
         self.checked += 1
         first = runs[0]
-        # The oldest run shown may have begun before what is shown, unless it begins the log.
+        # The oldest reported run may start before its reported index, unless that is 1.
         violation = (
             self._check_run_beginning(event, first, 0)
             if first.first_index == 1

@@ -1,4 +1,4 @@
-"""applied ≤ commit ≤ last (Raft figure 2): nothing is applied before it is committed, nor committed before it is held."""
+"""applied ≤ commit ≤ last (Raft figure 2): an entry is first appended, then committed, then applied."""
 
 from __future__ import annotations
 

@@ -1,8 +1,9 @@
-"""What every monitor is: one property, fed with events, that turns red with evidence and stays red.
+"""The base class of invariant monitors.
 
-Law 1: a monitor goes red only on what no correct cluster can report; it never guesses from silence or order of arrival.
-Law 2: a monitor whose evidence is known to be missing is not green: it says unknown (and red outranks unknown).
-Law 3: memory is bounded: records of the oldest terms and indexes are forgotten, and no longer judged.
+Invariants:
+- A monitor reports only what no correct cluster can produce. It never infers a violation from silence or arrival order.
+- A violation is permanent. Lost telemetry makes the status unknown, unless it is already violated.
+- Memory is bounded: the oldest terms and indexes are evicted and no longer checked.
 """
 
 from __future__ import annotations
@@ -20,17 +21,17 @@ V = TypeVar("V")
 Handler = Callable[[Any], Violation | None]
 
 TERMS_MAX = 1_024
-# Nodes are bounded by the lab; this bounds what a recording may claim.
+# A lab limits its node count itself; this limit protects against damaged recordings.
 NODES_KEPT_MAX = 1_000
 
 
 class Monitor:
-    """One property. A subclass names it and says which events it reads."""
+    """Checks one property. A subclass sets `name` and implements `handlers`."""
 
     name: ClassVar[str]
-    # False for what is sampled from periodic states anyway: one sample less proves as much as the others do.
+    # False if lost node events do not weaken the check, for example because it only samples periodic states.
     needs_every_event: ClassVar[bool] = True
-    # True for what looks only at states of nodes that lead: the others need not be shown to it.
+    # True if the monitor needs `NodeState` only from leaders.
     reads_only_leaders: ClassVar[bool] = False
 
     def __init__(self) -> None:
@@ -41,14 +42,14 @@ class Monitor:
         self._detail: ViolationDetail | None = None
 
     def handlers(self) -> Mapping[type, Handler]:
-        """Event type -> what judges it."""
+        """Return the handler for each event type that this monitor checks."""
         raise NotImplementedError
 
     def light(self) -> Light:
         return Light(self._state, self.checked, self._evidence, self._detail)
 
     def on_telemetry_lost(self, lost: TelemetryLost) -> None:
-        """Safety events of a node are missing."""
+        """Mark the status unknown if the monitor depends on the lost events."""
         if self.needs_every_event and self._state == OK:
             self._state = UNKNOWN
             self._evidence = f"{lost.count} safety events from {lost.node} were lost at {lost.at_us / SECOND:.3f} s"
@@ -56,7 +57,7 @@ class Monitor:
     def _violated(
         self, at_us: Micros, evidence: str, *observations: Observation, detail: ViolationDetail | None = None
     ) -> Violation:
-        """Record a violation. The check status keeps the first one. By default, the nodes involved are the observed ones."""
+        """Record a violation; the status keeps the first one. `detail` defaults to the observed nodes."""
         detail = detail or ViolationDetail(tuple(dict.fromkeys(observation.node for observation in observations)))
         self.violations += 1
         if self._state != VIOLATED:
@@ -69,7 +70,7 @@ class Monitor:
 
 
 def term_at(log: Sequence[TermRun], index: int) -> int:
-    """Term of the entry at `index` by the reported runs; 0 below the oldest run."""
+    """Return the term of the entry at `index`, or 0 if it precedes the oldest reported run."""
     term = 0
     for run in log:
         if run.first_index > index:
@@ -79,6 +80,6 @@ def term_at(log: Sequence[TermRun], index: int) -> int:
 
 
 def forget_oldest(records: dict[K, V], limit: int) -> None:
-    """Forget the oldest records past `limit` (Law 3)."""
+    """Evict the oldest records until at most `limit` remain."""
     while len(records) > limit:
         del records[next(iter(records))]

@@ -1,7 +1,7 @@
-"""Quorums overlap (Raft §6; dissertation §4.1): of two configurations that follow each other, any two majorities share a node.
+"""Quorum overlap (Raft §6; dissertation §4.1): any majorities of two consecutive configurations share a node.
 
-And a leader goes on to the next only when the one before is committed: of two that nobody is bound by yet, a third leader may
-know neither. Both are judged from what one leader says of its own log, in order.
+A leader must also commit one configuration before it appends the next, because a later leader might know neither of
+two uncommitted ones. Both rules are checked on the ordered reports of a single leader.
 """
 
 from __future__ import annotations
@@ -52,14 +52,14 @@ class QuorumsOverlap(Monitor):
 
 
 def overlap(one: Membership, other: Membership) -> bool:
-    """Whether any majority of `one` shares a node with any of `other`. A joint one needs both of its halves, so either will do."""
+    """Return whether all quorums of `one` and `other` intersect. For a joint configuration, one half is enough."""
     return any(
         _must_majorities_meet(set(half), set(half_of_other)) for half in one.halves for half_of_other in other.halves
     )
 
 
 def _must_majorities_meet(one: Collection[NodeId], other: Collection[NodeId]) -> bool:
-    """Two majorities avoid each other if what they cannot take from their own nodes is there twice among the common ones."""
+    """Return whether two majorities must intersect: together they need more shared nodes than exist."""
     common = len([node for node in one if node in other])
     wanted = sum(max(0, len(half) // 2 + 1 - (len(half) - common)) for half in (one, other))
     return wanted > common

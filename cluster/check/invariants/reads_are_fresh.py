@@ -1,7 +1,7 @@
-"""Reads are fresh (linearizability, its most often broken half): no read returns what a write had replaced before the read began.
+"""No stale reads: a read never returns a value that was overwritten before the read started.
 
-Judged from client histories: write V was acknowledged before write W was asked for, W was acknowledged before the read was asked
-for, and the read returned V. Values are written once, which is what tells V from W. Keys begin absent.
+This is the most commonly violated part of linearizability. A read of V is stale if write V was acknowledged before
+write W was invoked, and W was acknowledged before the read was invoked. Values must be unique, and keys start absent.
 """
 
 from __future__ import annotations
@@ -14,25 +14,25 @@ from cluster.core.types import Micros
 from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.violations import ViolationDetail
 
-KEYS_MAX = 256  # the newest: clients leave hot keys behind
+KEYS_MAX = 256  # the newest keys; clients rotate their hot keys
 VALUES_MAX = 256  # per key
 OPEN_MAX = 4_096
 
 
 class _Write:
-    """`acked_us` 0: no answer yet, or none that says it happened."""
+    """A write in the history. `acked_us` is 0 until it is acknowledged."""
 
-    __slots__ = ("acked_us", "asked_us", "node", "value")
+    __slots__ = ("acked_us", "invoked_us", "node", "value")
 
-    def __init__(self, value: str | None, asked_us: Micros) -> None:
+    def __init__(self, value: str | None, invoked_us: Micros) -> None:
         self.value = value
-        self.asked_us = asked_us
+        self.invoked_us = invoked_us
         self.acked_us: Micros = 0
         self.node = ""
 
 
 class _Key:
-    """`newest`: of the acknowledged writes the one that was asked for last."""
+    """The recent writes of one key. `newest` is the acknowledged write that was invoked last."""
 
     __slots__ = ("newest", "writes")
 
@@ -43,12 +43,13 @@ class _Key:
 
 class ReadsAreFresh(Monitor):
     name = "reads are fresh"
-    needs_every_event = False  # of nodes: it reads none of theirs
+    needs_every_event = False  # it reads only client histories
 
     def __init__(self) -> None:
         super().__init__()
         self._keys: dict[str, _Key] = {}
-        self._open: dict[int, tuple[HistoryLine, _Write | None]] = {}  # process -> what it asked, the newest write then
+        # Process -> its pending invocation, and the key's newest write at that time.
+        self._open: dict[int, tuple[HistoryLine, _Write | None]] = {}
 
     def handlers(self) -> Mapping[type, Handler]:
         return {HistoryLine: self._on_history_line}
@@ -57,11 +58,11 @@ class ReadsAreFresh(Monitor):
         if line.kind == "invoke":
             self._record_invocation(line)
             return None
-        asked, newest = self._open.pop(line.process, (None, None))
-        if line.kind != "ok" or asked is None or asked.key != line.key:
+        invocation, newest = self._open.pop(line.process, (None, None))
+        if line.kind != "ok" or invocation is None or invocation.key != line.key:
             return None
         if line.f == "read":
-            return self._check_read(line, asked, newest)
+            return self._check_read(line, invocation, newest)
         self._record_acknowledgement(line)
         return None
 
@@ -86,27 +87,28 @@ class ReadsAreFresh(Monitor):
             return
         write.acked_us = line.at_us
         write.node = line.node
-        if key.newest is None or write.asked_us > key.newest.asked_us:
+        if key.newest is None or write.invoked_us > key.newest.invoked_us:
             key.newest = write
 
-    def _check_read(self, line: HistoryLine, asked: HistoryLine, newest: _Write | None) -> Violation | None:
+    def _check_read(self, line: HistoryLine, invocation: HistoryLine, newest: _Write | None) -> Violation | None:
         self.checked += 1
         value = line.value[0] if line.value else None
         key = self._keys.get(line.key)
         if key is None or newest is None or value == newest.value:
             return None
-        if newest.acked_us >= asked.at_us:
-            return None  # the read had begun: a busy machine only told of it later
+        if newest.acked_us >= invocation.at_us:
+            return None  # the read started before the acknowledgement, but its record arrived later
         seen = key.writes.get(value)
-        if value is not None and (seen is None or not seen.acked_us or seen.acked_us >= newest.asked_us):
-            return None  # as new, or nobody can say how old
+        if value is not None and (seen is None or not seen.acked_us or seen.acked_us >= newest.invoked_us):
+            return None  # the value is not provably older
         return self._violated(
             line.at_us,
-            f"{line.key}: {line.node} returned {value!r}, which {newest.value!r} had overwritten before the read started",
+            f"{line.key}: {line.node} returned {value!r}, "
+            f"which {newest.value!r} had overwritten before the read started",
             *([Observation(seen.node, seen.acked_us, f"acknowledged {value!r}")] if seen else []),
-            Observation(newest.node, newest.asked_us, f"received a write of {newest.value!r}"),
+            Observation(newest.node, newest.invoked_us, f"received a write of {newest.value!r}"),
             Observation(newest.node, newest.acked_us, f"acknowledged {newest.value!r}"),
-            Observation(line.node, asked.at_us, "received the read"),
+            Observation(line.node, invocation.at_us, "received the read"),
             Observation(line.node, line.at_us, f"returned {value!r}"),
             detail=ViolationDetail((line.node,), line.key, (value, newest.value)),
         )

@@ -1,6 +1,7 @@
-"""State-machine safety (Raft §5.4.3): whoever has applied up to an index has applied the same.
+"""State-machine safety (Raft §5.4.3): all nodes apply the same entries up to any index.
 
-Every node marks the same indexes with one digest chained over all that it applied; equal marks must carry equal digests.
+At the same indexes, every node reports an `AppliedMark` with a chained digest of its applied entries. Marks for the
+same index must have the same digest.
 """
 
 from __future__ import annotations

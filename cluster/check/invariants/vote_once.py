@@ -1,8 +1,8 @@
-"""A vote never changes within a term (Raft §5.2, figure 2: votedFor is persistent), across restarts too.
+"""One vote per term (Raft §5.2; votedFor is persistent in figure 2), including across restarts.
 
-A vote is reported when it is decided and leaves the node when it is durable. What a crash forgot before that was never sent, so
-of the votes before a restart only those count that a later state told beside an idle disk. Of those, every later state of that term
-must know: a vote forgotten is a vote that can be given twice.
+A node reports a vote when it decides, but sends it only once it is durable, so a crash before then may lose it safely.
+A vote counts as durable once a later `NodeState` shows it with an idle disk. Every later state in that term must still
+show it, because a forgotten vote can be cast twice.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ class VoteOnce(Monitor):
 
     def _on_node_state(self, event: NodeState) -> Violation | None:
         if event.epoch < self._epochs.get(event.node, 0):
-            return None  # the last words of a former process, read late
+            return None  # a late report from the previous process
         if event.vote is None:
             return self._check_forgotten_vote(event)
         violation = self._check_vote(event.node, event.term, event.vote, event.at_us)

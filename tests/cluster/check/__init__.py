@@ -1,1 +1,1 @@
-"""The judges, each shown right and each shown wrong histories."""
+"""Tests of the checkers, on valid and invalid histories."""

@@ -1,4 +1,4 @@
-"""Histories to judge: written by hand, drawn at random, made by a true register; and a judge too simple to be wrong."""
+"""Register histories for tests (literal, random or from a correct register) and a brute-force reference checker."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ class _Seen:
 
 
 def linearizable(lines: list[HistoryLine], first: Value = None) -> bool:
-    """Try every order, beginning with `first` (Herlihy & Wing 1990, the definition itself). Exponential: for a handful of operations."""
+    """Try every order from the initial value `first` (Herlihy & Wing 1990). Exponential: for tiny histories only."""
     operations: list[_Seen] = []
     open_: dict[int, _Seen] = {}
     for at, line in enumerate(lines):
@@ -67,7 +67,7 @@ def _explained(left: list[_Seen], state: Value) -> bool:
 
 
 def first_inexplicable(lines: list[HistoryLine], first: Value = None) -> int | None:
-    """Time of the record that ends the shortest prefix without an explanation; None when the whole has one."""
+    """Return the time of the record that ends the shortest non-linearizable prefix, or None."""
     for end, line in enumerate(lines, 1):
         if line.kind in ("ok", "fail") and not linearizable(lines[:end], first):
             return line.at_us
@@ -75,7 +75,7 @@ def first_inexplicable(lines: list[HistoryLine], first: Value = None) -> int | N
 
 
 def scattered(dice: random.Random, operations: int, processes: int, values: list[str]) -> list[HistoryLine]:
-    """Operations with arbitrary results: most such histories have no explanation, many do."""
+    """Generate operations with arbitrary results. Most such histories are not linearizable, but many are."""
     lines: list[HistoryLine] = []
     open_: dict[int, tuple[str, tuple[Value, ...]]] = {}
     free, started, next_process = list(range(processes)), 0, processes
@@ -102,7 +102,7 @@ def scattered(dice: random.Random, operations: int, processes: int, values: list
 
 
 def with_distinct_writes(dice: random.Random, lines: list[HistoryLine]) -> list[HistoryLine]:
-    """The same operations, no two of which write the same value; they see one of the last that were written."""
+    """Rewrite the history so that written values are distinct and reads return a recent one."""
     written: list[Value] = [None]
     asked: dict[int, tuple[Value, ...]] = {}
     changed = []
@@ -126,10 +126,7 @@ def small_histories(draw: Any) -> list[HistoryLine]:
 
 
 class TrueRegisters:
-    """Registers that behave: operations take effect at one moment between invocation and return.
-
-    `values`: there are so many and no swaps; otherwise every change has a value of its own.
-    """
+    """Correct registers. `values` limits the distinct values and disables CAS; by default every value is unique."""
 
     def __init__(self, seed: int, clients: int, keys: int, unknown: float = 0.0, values: int = 0) -> None:
         self.dice, self.unknown, self.keys, self.values = random.Random(seed), unknown, keys, values
@@ -203,7 +200,7 @@ class TrueRegisters:
 def all_at_once(
     dice: random.Random, operations: int, shares: tuple[float, float, float], values: list[str]
 ) -> list[HistoryLine]:
-    """`operations` on one key, all open together, over a true register. `shares` of read, write, cas."""
+    """Generate fully concurrent operations on one correct register. `shares` weights read, write and CAS."""
     state: Value = None
     begun: list[HistoryLine] = []
     ended: list[HistoryLine] = []

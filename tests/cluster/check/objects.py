@@ -1,4 +1,4 @@
-"""Histories of keyed objects as JSON records, and a judge that tries every order: text and lists as Python has them."""
+"""Key-value histories as JSON records, and a brute-force reference checker on Python strings and lists."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ def text(records: list[Record]) -> str:
 
 
 def applied(state: Any, f: str, value: Any, empty: Any) -> Any:
-    """The state after an operation that returned ok; raises `LookupError` when it could not have. `empty` stands for absent."""
+    """Return the state after a successful operation, or raise `LookupError`. `empty` represents absent."""
     if f in ("get", "read"):
         if state != (empty if value is None else value):
             raise LookupError
@@ -43,7 +43,7 @@ class Seen:
 
 
 def seen(records: list[Record]) -> list[Seen]:
-    """Operations that say anything; `records` are of one key."""
+    """Return the operations of one key that constrain its history."""
     found: list[Seen] = []
     open_: dict[Any, Seen] = {}
     for at, record in enumerate(records):
@@ -83,7 +83,7 @@ def _explained(left: list[Seen], state: Any, empty: Any) -> bool:
 
 
 def first_inexplicable(records: list[Record], empty: Any, first: Any = None) -> int | None:
-    """Line (from 1) that ends the shortest prefix without an explanation."""
+    """Return the 1-based line that ends the shortest non-linearizable prefix."""
     for end, record in enumerate(records, 1):
         if record["type"] in ("ok", "fail") and not linearizable(records[:end], empty, first):
             return end
@@ -94,7 +94,7 @@ EVERYTHING = "get get put append append append cas delete"
 
 
 class Store:
-    """Draws a history of one key from a store that behaves, except that a get now and then returns what it returned earlier."""
+    """Generates one key's history from a store that is correct except for occasional stale reads."""
 
     def __init__(
         self, dice: random.Random, empty: Any, lies: float, fs: str = EVERYTHING, repeats: float = 0.5

@@ -1,4 +1,4 @@
-"""Counting acknowledged writes again."""
+"""Detection of lost acknowledged writes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""How long clients asked in vain."""
+"""Measurement of gaps and outages in a client history."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""One look at a register to which nothing was written twice says what trying every order says."""
+"""The fast test for distinct values agrees with the brute-force checker."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""First values that nobody states: only what none of them explains is a violation. Against judges that try every value and order."""
+"""With an unstated initial value, the checker agrees with a brute-force search over all values and orders."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from tests.cluster.check.test_witness import proves
 
 @pytest.fixture(params=["quick", "patient"])
 def who(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str:
-    """The judge of registers, or the search of orders, which must agree with it."""
+    """Select the register checker or the depth-first search, which must agree."""
     monkeypatch.setattr(judging, "is_plainly_linearizable", lambda operations, start: False)
     if request.param == "patient":
         monkeypatch.setattr(judging.RegisterJudge, "hear", lambda self, steps: setattr(self, "state", "unknown"))
@@ -36,7 +36,7 @@ def unstated(lines: list[HistoryLine]) -> Judgement:
 
 
 def tried(lines: list[HistoryLine], value: str) -> bool:
-    """Whether a write of `value` that failed in the end had begun before anybody saw it."""
+    """Return whether a failed write of `value` was invoked before the value was first observed."""
     ended = next(
         (n for n, x in enumerate(lines) if x.kind == "ok" and x.f != "write" and x.value[0] == value), len(lines)
     )
@@ -88,7 +88,7 @@ def test_registers_agree_with_the_definition_whatever_they_began_with(who: str) 
 
 
 def beginnings(records: list[objects.Record], empty: Any) -> list[Any]:
-    """Every beginning of every value that occurs."""
+    """Return every prefix of every value in the history."""
     whole = [r["value"] for r in records if r["f"] in ("get", "put") and r["value"]]
     whole += [value for r in records if r["f"] == "cas" for value in r["value"] if value]
     found = {

@@ -1,4 +1,4 @@
-"""Finished histories: against judges that try every order, against hard histories, and at the bounds."""
+"""The offline checker against brute-force checkers, on hard histories, and at its limits."""
 
 from __future__ import annotations
 
@@ -49,13 +49,13 @@ def places(judgement: Judgement) -> list[int]:
 
 @pytest.fixture
 def step_by_step(monkeypatch: pytest.MonkeyPatch) -> None:
-    """As if one look told nothing: every history goes to those that hear it from its beginning."""
+    """Disable the fast test for distinct values, so that every history reaches the full checkers."""
     monkeypatch.setattr(judging, "is_plainly_linearizable", lambda operations, start: False)
 
 
 @pytest.fixture(params=["quick", "thrifty", "patient"])
 def who(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, step_by_step: None) -> str:
-    """The judge of registers, also as if every history were crowded with unknown outcomes; or the search of orders, which must agree."""
+    """Select the register checker (also with aggressive pruning) or the depth-first search, which must agree."""
     if request.param == "thrifty":
         for name in ("THRIFTY_CONFIGS", "THRIFTY_UNKNOWNS"):
             monkeypatch.setattr(register, name, 1)
@@ -105,7 +105,7 @@ def test_growing_objects_agree_with_the_definition(seed: int) -> None:
 
 
 def test_many_growing_objects_agree_with_the_definition() -> None:
-    """The same histories every time: a lie that only one pruning overlooks is rare among them."""
+    """The histories are fixed, because few of them expose a bug in a single pruning rule."""
     found = 0
     for seed in range(2_000):
         records, empty = scattered_objects(random.Random(seed))
@@ -115,9 +115,9 @@ def test_many_growing_objects_agree_with_the_definition() -> None:
     assert found > 100
 
 
-@pytest.mark.parametrize("weakened", ["_unseen", "_hopeful"])
+@pytest.mark.parametrize("weakened", ["_unseen", "_is_viable"])
 def test_without_its_short_cuts_the_search_says_the_same(weakened: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(orders.Linearizations, weakened, lambda self, *_: weakened == "_hopeful")
+    monkeypatch.setattr(orders.Linearizations, weakened, lambda self, *_: weakened == "_is_viable")
     for seed in range(300):
         records, empty = scattered_objects(random.Random(seed))
         expected = objects.first_inexplicable(records, empty)
@@ -127,7 +127,7 @@ def test_without_its_short_cuts_the_search_says_the_same(weakened: str, monkeypa
 @interpreted
 @pytest.mark.parametrize(
     ("broken", "planted"),
-    [("_unseen", lambda self, state, first: state is not None), ("_hopeful", lambda self, node: node[0] is None)],
+    [("_unseen", lambda self, state, first: state is not None), ("_is_viable", lambda self, node: node[0] is None)],
 )
 def test_a_short_cut_that_goes_too_far_is_found(broken: str, planted: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(orders.Linearizations, broken, planted)
@@ -148,27 +148,46 @@ def kv(text: str) -> Judgement:
     for line in text.strip().splitlines():
         process, kind, f, *value = line.split(None, 3)
         records.append(
-            f'{{"type": "{kind}", "process": {process}, "f": "{f}", "key": "k", "value": {value[0] if value else "null"}}}'
+            f'{{"type": "{kind}", "process": {process}, "f": "{f}", "key": "k", '
+            f'"value": {value[0] if value else "null"}}}'
         )
     return judge(operations_of_entries(read("\n".join(records))))
 
 
 GOOD_KV = {
-    "absent is empty text": '1 invoke append "a"\n2 invoke get\n2 ok get ""\n1 ok append "a"\n2 invoke get\n2 ok get "a"',
-    "absent is an empty list": "1 invoke append 1\n2 invoke get\n2 ok get []\n1 ok append 1\n2 invoke get\n2 ok get [1]",
-    "two orders": '1 invoke append "a"\n2 invoke append "b"\n2 ok append "b"\n1 ok append "a"\n1 invoke get\n1 ok get "ba"',
-    "a put hides an append": '1 invoke append "a"\n2 invoke put "b"\n2 ok put "b"\n1 ok append "a"\n1 invoke get\n1 ok get "b"',
-    "an unknown append shows up late": '1 invoke append "a"\n1 info append\n2 invoke get\n2 ok get\n2 invoke get\n2 ok get "a"',
+    "absent is empty text": (
+        '1 invoke append "a"\n2 invoke get\n2 ok get ""\n1 ok append "a"\n2 invoke get\n2 ok get "a"'
+    ),
+    "absent is an empty list": (
+        "1 invoke append 1\n2 invoke get\n2 ok get []\n1 ok append 1\n2 invoke get\n2 ok get [1]"
+    ),
+    "two orders": (
+        '1 invoke append "a"\n2 invoke append "b"\n2 ok append "b"\n1 ok append "a"\n1 invoke get\n1 ok get "ba"'
+    ),
+    "a put hides an append": (
+        '1 invoke append "a"\n2 invoke put "b"\n2 ok put "b"\n1 ok append "a"\n1 invoke get\n1 ok get "b"'
+    ),
+    "an unknown append shows up late": (
+        '1 invoke append "a"\n1 info append\n2 invoke get\n2 ok get\n2 invoke get\n2 ok get "a"'
+    ),
     "a store that answers empty text for absent": '1 invoke get\n1 ok get ""\n1 invoke put "a"\n1 ok put "a"',
     "deleted": '1 invoke put "a"\n1 ok put "a"\n1 invoke delete\n1 ok delete\n1 invoke get\n1 ok get null',
-    "swapped on a list": "1 invoke append 1\n1 ok append 1\n1 invoke cas [[1], [7]]\n1 ok cas [[1], [7]]\n1 invoke get\n1 ok get [7]",
-    "quotes within": '1 invoke append "\\""\n1 ok append "\\""\n1 invoke append "é"\n1 ok append "é"\n1 invoke get\n1 ok get "\\"é"',
+    "swapped on a list": (
+        "1 invoke append 1\n1 ok append 1\n1 invoke cas [[1], [7]]\n1 ok cas [[1], [7]]\n1 invoke get\n1 ok get [7]"
+    ),
+    "quotes within": (
+        '1 invoke append "\\""\n1 ok append "\\""\n1 invoke append "é"\n1 ok append "é"\n1 invoke get\n1 ok get "\\"é"'
+    ),
 }
 BAD_KV = {
-    "an append is lost": '1 invoke append "a"\n1 ok append "a"\n1 invoke append "b"\n1 ok append "b"\n1 invoke get\n1 ok get "b"',
+    "an append is lost": (
+        '1 invoke append "a"\n1 ok append "a"\n1 invoke append "b"\n1 ok append "b"\n1 invoke get\n1 ok get "b"'
+    ),
     "an append happens twice": '1 invoke append "a"\n1 ok append "a"\n1 invoke get\n1 ok get "aa"',
     "a failed append is seen": "1 invoke append 1\n1 fail append 1\n1 invoke get\n1 ok get [1]",
-    "elements run together": "1 invoke append 1\n1 ok append 1\n1 invoke append 2\n1 ok append 2\n1 invoke get\n1 ok get [12]",
+    "elements run together": (
+        "1 invoke append 1\n1 ok append 1\n1 invoke append 2\n1 ok append 2\n1 invoke get\n1 ok get [12]"
+    ),
     "numbers are not text": '1 invoke put "1"\n1 ok put "1"\n2 invoke put 1\n2 ok put 1\n1 invoke get\n1 ok get "1"',
     "empty text was written and is gone": '1 invoke put ""\n1 ok put ""\n1 invoke get\n1 ok get null',
     "undeleted": '1 invoke put "a"\n1 ok put "a"\n1 invoke delete\n1 ok delete\n1 invoke get\n1 ok get "a"',
@@ -217,7 +236,7 @@ PUT_APPEND_GET = "get get put append append append"
 
 @pytest.mark.usefixtures("step_by_step")
 def test_the_steps_do_not_depend_on_what_values_are_called() -> None:
-    """Nor, with that, on the order that a process gives to its sets."""
+    """The steps therefore do not depend on hash order either."""
     lines = TrueRegisters(seed=3, clients=12, keys=1, unknown=0.05).run(600)
     steps = set()
     for prefix in "abcdefgh":
@@ -233,7 +252,7 @@ def test_the_steps_do_not_depend_on_what_values_are_called() -> None:
 
 @pytest.mark.parametrize("clients", [5, 10, 30])
 def test_long_histories_of_a_growing_key_take_few_steps(clients: int) -> None:
-    """A depth-first search without looking ahead is lost after some hundred operations."""
+    """Without look-ahead, a depth-first search is infeasible after a few hundred operations."""
     records = Store(random.Random(1), "", 0, PUT_APPEND_GET, repeats=0).run(1_000, clients, unknown=0.0)
     judgement = judged_records(records)
     assert (judgement.verdict, judgement.steps < 10_000) == ("linearizable", True), judgement.steps
@@ -257,7 +276,7 @@ def test_ten_thousand_operations_on_two_hundred_registers() -> None:
 
 @pytest.mark.usefixtures("step_by_step")
 def test_unknown_writes_do_not_add_up() -> None:
-    """Each could take effect for ever; but most of them are never seen, and the others not for long."""
+    """Each write could take effect at any time, but most are never observed and the rest only briefly."""
     per_operation = []
     for operations in (2_000, 20_000):
         lines = TrueRegisters(5, 8, 1, unknown=0.1).run(operations)
@@ -268,7 +287,7 @@ def test_unknown_writes_do_not_add_up() -> None:
 
 
 def test_unknown_writes_of_few_values_do_not_add_up_either() -> None:
-    """Each may be what a later read saw, up to the end."""
+    """Any of the writes may be the source of any later read."""
     per_operation = []
     for operations in (2_000, 20_000):
         lines = TrueRegisters(5, 6, 1, unknown=0.02, values=5).run(operations)
@@ -282,7 +301,7 @@ def test_unknown_writes_of_few_values_do_not_add_up_either() -> None:
 def test_a_long_history_of_few_values_and_unknown_outcomes_is_judged_by_excerpts(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """Every unknown write may explain any later read of its value, so that no search gets to the end of all orders."""
+    """Any indeterminate write may be the source of a later read, so an exhaustive search never finishes."""
     monkeypatch.setattr(judging.RegisterJudge, "hear", lambda self, steps: setattr(self, "state", "unknown"))
     for seed in range(6):
         lines = TrueRegisters(seed, 6, 1, unknown=0.01).run(2_000)
@@ -297,7 +316,7 @@ def test_a_long_history_of_few_values_and_unknown_outcomes_is_judged_by_excerpts
 @interpreted
 @pytest.mark.parametrize("size", [1, 3, 6])
 def test_an_excerpt_accuses_nobody_wrongly(size: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    """As if every history were long, and every search stuck at once."""
+    """Treat every history as long and every search as stuck, so that excerpts are always used."""
     monkeypatch.setattr(judging.RegisterJudge, "hear", lambda self, steps: setattr(self, "state", "unknown"))
     for name, value in (("_WHOLE_MAX", 0), ("_STUCK_TURNS", 1), ("TURN_STEPS", 1), ("_EXCERPT", size)):
         monkeypatch.setattr(judging, name, value)
@@ -314,7 +333,7 @@ def test_an_excerpt_accuses_nobody_wrongly(size: int, monkeypatch: pytest.Monkey
 
 
 def hard(key: str) -> list[Record]:
-    """Appends of two and of four letters, all at once, and a read of an odd number: every subset has to be tried."""
+    """Build concurrent appends of even length and a read of odd length, which forces trying every subset."""
     fs = [{"process": f"{key}{n}", "f": "append", "key": key, "value": "aaaa"[: 2 + 2 * (n % 2)]} for n in range(24)]
     reader = {"process": f"{key}r", "f": "get", "key": key}
     seen = 71 * "a"
@@ -358,7 +377,7 @@ def test_a_register_that_is_too_hard_for_the_quick_judge_is_searched(monkeypatch
         lines = scattered(dice, 12, 6, list("ab"))
         expected = histories.first_inexplicable(lines)
         cases = [judging.KeyTrial("x", operations_of_entries(entries(lines)).by_key['"x"'], grows=False)]
-        judging._judge_in_turns(cases, 10_000, lambda: False)
+        judging._run_round_robin(cases, 10_000, lambda: False)
         searched += cases[0].patient
         assert cases[0].state == ("violated" if expected else "ok"), seed
     assert searched > 20

@@ -1,4 +1,4 @@
-"""Which key an operation is about, wherever a history says it."""
+"""Detection of the key of an operation in each supported layout."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from cluster.check.operations import operations_of_entries
 
 
 def keys(*maps: str) -> dict[str, list[tuple[str, str | None, str | None]]]:
-    """key -> f, what was expected and the value, of a history whose records are told in short."""
+    """Return `(f, expected, value)` by key for a history in shorthand."""
     operations = operations_of_entries(read("\n".join(f"{{{one}}}" for one in maps)))
     return {key: [(o.f, o.expect, o.value) for o in own] for key, own in operations.by_key.items()}
 

@@ -1,4 +1,4 @@
-"""The live checker against histories written by hand, against the definition itself, and against its own bounds."""
+"""The online checker on literal histories, against a brute-force checker, and at its limits."""
 
 from __future__ import annotations
 
@@ -209,7 +209,7 @@ def test_agrees_with_the_definition_and_names_the_same_record(lines: list[Histor
 
 @pytest.fixture(params=[None, 1, 3], ids=["every explanation", "one explanation", "few explanations"])
 def room(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> int | None:
-    """How many configurations may be kept before the search for a single explanation takes over."""
+    """Set the number of configurations above which the burst search takes over."""
     if request.param is not None:
         monkeypatch.setattr(register, "CROWD", -1)
         monkeypatch.setattr(register, "CROWD_CONFIGS_MAX", request.param)
@@ -219,7 +219,7 @@ def room(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> int
 
 
 def test_wider_histories_agree_with_the_definition_whoever_judges_them(room: int | None) -> None:
-    """The same histories every time: what tells a subtle mistake apart is rare among them."""
+    """The histories are fixed, because few of them expose a subtle bug."""
     verdicts = {"ok": 0, "violated": 0}
     for seed in range(4_000):
         dice = random.Random(seed)
@@ -232,7 +232,7 @@ def test_wider_histories_agree_with_the_definition_whoever_judges_them(room: int
 
 
 def test_what_is_unknown_outlives_a_burst(room: int | None) -> None:
-    """A quiet read after the crowd does not settle the value while a write of unknown outcome is adrift."""
+    """An isolated read after a burst does not settle the value while a write is indeterminate."""
     lines = history("""
         1 invoke w a
         9 invoke w late
@@ -258,7 +258,7 @@ def test_what_is_unknown_outlives_a_burst(room: int | None) -> None:
 @settings(max_examples=600, deadline=None)
 @given(lines=small_histories(), allowed=st.sampled_from([1, 3, 10]))
 def test_at_its_bounds_it_is_right_or_unknown(lines: list[HistoryLine], allowed: int) -> None:
-    """With hardly any room for configurations, the search for one explanation takes over: the verdict stays the same."""
+    """With very low configuration limits, the burst search takes over and gives the same verdict."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(register, "CROWD", -1)
         patch.setattr(register, "CROWD_CONFIGS_MAX", allowed)

@@ -1,4 +1,4 @@
-"""The live checker at its bounds: lost reads, hard keys, too many keys, retired keys, memory, and what it costs."""
+"""Limits of the online checker: lost reads, hard keys, too many keys, retired keys, memory and cost."""
 
 from __future__ import annotations
 
@@ -13,7 +13,10 @@ from cluster.core.types import SECOND
 from cluster.telemetry.control import HistoryLine
 from tests.cluster.check.histories import TrueRegisters, all_at_once, history
 
-CROWD = "1 invoke w a\n2 invoke w b\n3 invoke c a d\n1 info w a\n2 ok w b\n5 invoke w e\n5 ok w e\n6 invoke w f\n6 ok w f\n3 fail c a d"
+CROWD = (
+    "1 invoke w a\n2 invoke w b\n3 invoke c a d\n1 info w a\n2 ok w b\n"
+    "5 invoke w e\n5 ok w e\n6 invoke w f\n6 ok w f\n3 fail c a d"
+)
 STALE_READ = "1 invoke w a\n1 ok w a\n1 invoke w b\n1 ok w b\n2 invoke r\n2 ok r a"
 
 
@@ -114,7 +117,7 @@ def test_a_key_with_an_operation_open_is_not_idle() -> None:
 
 
 def test_what_still_waits_on_a_key_is_judged_when_it_is_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A crowd, a write adrift in it, and then a read of what nobody wrote: not looked at until there is more, or the end."""
+    """A burst with an indeterminate write, then a read of an unwritten value, stays buffered until the end."""
     monkeypatch.setattr(register, "CROWD", -1)
     monkeypatch.setattr(register, "CROWD_CONFIGS_MAX", 1)
     monkeypatch.setattr(register, "CROWD_STEPS_MAX", 1)
@@ -141,7 +144,7 @@ def test_memory_stays_bounded_over_a_long_history() -> None:
 @pytest.mark.parametrize("shares", [(1, 1, 0), (1, 1, 1), (2, 1, 4)])
 @pytest.mark.parametrize("values", [[], list("01234")], ids=["unique", "few"])
 def test_a_hundred_and_fifty_at_once_take_few_steps(shares: tuple[float, float, float], values: list[str]) -> None:
-    """Found: at most 8,726 steps, of about a microsecond each; the orders of 150 operations are 10^262."""
+    """Measured: at most 8,726 steps of about 1 µs each, although 150 operations have 10^262 orders."""
     for seed in range(5):
         lines = all_at_once(random.Random(seed), 150, shares, values)
         checker = check(lines)

@@ -1,4 +1,4 @@
-"""One value or key that is written in two ways is no violation, and hides none: the history is refused."""
+"""A history that spells one key or value in two ways is rejected instead of checked."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Extra, missing and strange effects are told apart."""
+"""Duplicate, missing and unexpected effects are counted separately."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""From records to operations: order, keys, pairs, resets, and what is no history."""
+"""Building operations from records: ordering, keys, pairing, resets and malformed histories."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from cluster.check.operations import NEVER, Operations, operations_in_order
 def operations_of_entries(
     entries: Iterable[HistoryEntry], model: str = "", passed: SkipReasons | None = None
 ) -> Operations:
-    """Every history of these tests is read in both ways: who does not look at the whole says the same, or leaves it to who does."""
+    """Build the operations both ways. The streaming builder must give the same result or decline."""
     entries = list(entries)
     once = operations_in_order(entries, model, SkipReasons(passed or ()))
     try:
@@ -98,7 +98,7 @@ def test_the_index_orders_before_the_time_and_the_time_before_the_text() -> None
 
 @pytest.mark.parametrize("field", ["index", "time_ns"])
 def test_a_record_without_a_place_is_refused_where_it_matters(field: str) -> None:
-    """The others stand in order, so the text has it; or they do not, and nobody knows where the record belongs."""
+    """File order is used if the other records are sorted; otherwise the record's position is unknown."""
     lines = [entry(n, "invoke", str(n), "write", n, **{field: at}) for n, at in ((1, 10), (2, None), (3, 30))]
     assert [o.line for o in operations_of_entries(lines).by_key[""]] == [1, 2, 3]
     with pytest.raises(Malformed, match="needed to sort") as refused:
@@ -107,7 +107,7 @@ def test_a_record_without_a_place_is_refused_where_it_matters(field: str) -> Non
 
 
 def test_times_that_are_all_the_same_order_nothing() -> None:
-    """A writer that leaves the time at zero: the text has the order, and the second write is the last one."""
+    """If every time is zero, file order applies and the second write is the last."""
     lines = [("invoke", 1), ("ok", 1), ("invoke", 2), ("ok", 2)]
     writes = [entry(line, kind, "1", "write", value, time_ns=0) for line, (kind, value) in enumerate(lines, 1)]
     read = [entry(5, "invoke", "2", "read", time_ns=0), entry(6, "ok", "2", "read", 1, time_ns=0)]
@@ -116,7 +116,7 @@ def test_times_that_are_all_the_same_order_nothing() -> None:
 
 
 def test_a_long_tick_is_put_in_order_in_time() -> None:
-    """Every process has one record in the tick; none is compared with all others."""
+    """Every process has one record at the same time, and sorting must not be quadratic."""
     tick = [entry(n, "invoke", str(n), "write", n, time_ns=7) for n in range(1, 20_001)]
     first = [entry(0, "invoke", "0", "write", 0, time_ns=1), entry(0, "ok", "0", "write", 0, time_ns=7)]
     assert operations_of_entries([*first, *tick]).by_key[""][0].ended == 20_002
@@ -127,7 +127,7 @@ def _fields(one: HistoryEntry) -> dict[str, Any]:
 
 
 def test_records_of_one_tick_overlap_but_a_process_keeps_its_own_order() -> None:
-    """The write's return and the read's invocation share a tick: the read may have seen what was there before."""
+    """The write's completion and the read's invocation have the same time, so the read may see the old value."""
     tick = [
         entry(1, "invoke", "1", "write", 1, time_ns=1),
         entry(2, "ok", "1", "write", 1, time_ns=5),
@@ -181,7 +181,7 @@ def test_a_transaction_is_no_value(text: str) -> None:
 
 
 def test_a_history_is_let_go_while_it_is_gathered() -> None:
-    """Of an iterator, no list of entries is left beside the operations."""
+    """Entries from an iterator are not retained alongside the operations."""
     entries = iter([entry(1, "invoke", "1", "write", 1), entry(2, "ok", "1", "write", 1)])
     assert operations_of_entries(entries).count == 1
     kept = [entry(1, "invoke", "1", "write", 1)]

@@ -1,4 +1,4 @@
-"""What is shown of a violation: few operations, which prove it by themselves, and what each could have seen."""
+"""A witness is small, proves the violation by itself, and lists the values that each read could have seen."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ def test_a_failure_after_its_effect_was_seen_shows_the_failure() -> None:
 
 
 def test_it_begins_with_a_value_that_the_key_could_have() -> None:
-    """The order of the first two writes is told by a later read alone."""
+    """Only a later read determines the order of the first two writes."""
     found = first_witness(
         entries(
             history("""
@@ -111,7 +111,7 @@ def test_the_reason_is_named_and_shown(kind: str) -> None:
 
 
 def proves(found: Witness) -> bool:
-    """Whether the operations shown have no explanation by themselves."""
+    """Return whether the operations shown are non-linearizable by themselves."""
     shown = [entry.operation for entry in found.shown if entry.operation.outcome != "fail"]
     return LinearizationSearch(Linearizations(shown), found.before).advance(100_000) is False
 

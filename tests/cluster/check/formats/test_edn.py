@@ -1,4 +1,4 @@
-"""The reader of EDN: what it must read, what it must refuse, and that nothing else can happen."""
+"""The EDN parser accepts valid input, rejects invalid input, and raises only `EdnError`."""
 
 from __future__ import annotations
 
@@ -77,8 +77,12 @@ REFUSED = {
     "9" * 5_000: "line 1: a number has more than 4300 digits",
     "[" * (DEPTH_MAX + 1): f"line 1: nested deeper than {DEPTH_MAX}",
     "#_" * (DEPTH_MAX + 1): f"line 1: nested deeper than {DEPTH_MAX}",
-    "[1\n \u22125]": "line 2: \u22125: invalid character \u2212 (U+2212) in a number or name; use double quotes for strings",
-    "\u201cred\u201d": "line 1: \u201cred\u201d: invalid character \u201c (U+201C) in a number or name; use double quotes for strings",
+    "[1\n \u22125]": (
+        "line 2: \u22125: invalid character \u2212 (U+2212) in a number or name; use double quotes for strings"
+    ),
+    "\u201cred\u201d": (
+        "line 1: \u201cred\u201d: invalid character \u201c (U+201C) in a number or name; use double quotes for strings"
+    ),
     "'red'": "line 1: 'red': invalid character ' (U+0027) in a number or name; use double quotes for strings",
     "1\n\0": "line 2: '\\x00': invalid character '\\x00' (U+0000) in a number or name; use double quotes for strings",
     "1 2": "line 1: expected one value, found 2",
@@ -126,7 +130,7 @@ RECORDS = [
 
 
 def test_items_of_a_sequence_are_as_they_are_alone_and_know_their_lines() -> None:
-    """Simple maps are read in one step, others token by token: nobody can tell."""
+    """The fast path for flat maps gives the same result as the tokenizer."""
     alone = [only_value_in_text(text) for text in RECORDS]
     for opening, closing in (("", ""), ("[", "]"), ("(", "\n)"), ("#h [\n\n", "]"), ("#_ 7 [", "] []")):
         text = opening + "\n".join(RECORDS) + closing

@@ -1,4 +1,4 @@
-"""Three ways to write a history: each is read, told from the others, and refused with line and reason where it is broken."""
+"""Each history format is detected and parsed, and malformed input is rejected with its line and reason."""
 
 from __future__ import annotations
 
@@ -10,7 +10,8 @@ from cluster.check.formats import FORMATS, detected_format, jsonl, read
 from cluster.check.formats.entry import KINDS, HistoryEntry, Malformed, SkipReasons
 from cluster.telemetry.control import RESET, HistoryLine
 
-# One history, three times: p1 writes 1, a nemesis does something, p2 swaps 1 for 2, p1's read times out, p3's write stays open.
+# One history in three formats: p1 writes 1, the nemesis acts, p2 swaps 1 for 2, p1's read times out,
+# and p3's write stays pending.
 JSONL = """\
 {"index": 0, "time": 10, "type": "invoke", "process": 1, "f": "write", "value": 1}
 {"index": 1, "time": 20, "type": "ok", "process": 1, "f": "write", "value": 1, "node": "n2"}

@@ -1,4 +1,4 @@
-"""Records that fill their line are read in a quicker way: it must give what the other one gives, and refuse nothing by itself."""
+"""The JSONL fast paths give the same results and errors as the general parser."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ ENDS = ("", "\n", "\n\n", "\r\n", " ", ",", "}", " // a remark")
 
 
 def changed(line: str, dice: random.Random) -> str:
-    """The record with another field, with a wrong sign somewhere, or as it is."""
+    """Return the record unchanged, with an extra field, or with a corrupted character."""
     value = dice.choice(VALUES)
     match dice.randrange(5):
         case 0:
@@ -70,7 +70,7 @@ def test_both_ways_of_reading_agree(monkeypatch: pytest.MonkeyPatch) -> None:
     texts = [changed(dice.choice(lines), dice) + dice.choice(ENDS) for _ in range(3_000)]
     texts += ["\n".join((*lines[:4], changed(lines[4], dice), *lines[5:7])) for _ in range(1_000)]
     quick = [read(text) for text in texts]
-    monkeypatch.setattr(jsonl, "_record_alone", lambda _line: None)
+    monkeypatch.setattr(jsonl, "_decode_single_line", lambda _line: None)
     monkeypatch.setattr(jsonl, "alike", nothing_alike)
     assert [(text, told) for text, told in zip(texts, quick, strict=True) if read(text) != told] == []
     assert sum("Entry" in told for told in quick) > 1_000

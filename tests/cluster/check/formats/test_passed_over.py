@@ -1,4 +1,4 @@
-"""Nothing of a history is lost in silence: what is no operation is counted, what might be one and is not understood is refused."""
+"""Skipped input is counted, and input that resembles an operation but does not parse is rejected."""
 
 from __future__ import annotations
 
@@ -72,7 +72,10 @@ def test_an_error_is_free_text_and_may_go_on() -> None:
 
 def test_comments_and_colours() -> None:
     listed = "# run 7\n\x1b[32m1\t:invoke\t:read\tnil\x1b[0m\n; half time\n1\t:ok\t:read\t2\n"
-    lines = '# run 7\n{"type":"invoke","process":1,"f":"read"}\n// half time\n{"type":"ok","process":1,"f":"read","value":2}'
+    lines = (
+        '# run 7\n{"type":"invoke","process":1,"f":"read"}\n// half time\n'
+        '{"type":"ok","process":1,"f":"read","value":2}'
+    )
     maps = "; run 7\n{:type :invoke, :process 1, :f :read}\n ; half time\n{:type :ok, :process 1, :f :read, :value 2}"
     for text in (maps, listed, listed.replace("# run 7\n", "; run 7\n"), lines):
         assert told(text) == ([("invoke", "1", None), ("ok", "1", 2)], {"lines of comment": 2})
@@ -84,8 +87,11 @@ def test_comments_and_colours() -> None:
 
 
 def test_what_was_copied_with_its_colours() -> None:
-    """As `jq -C` writes records, and a pager shows maps."""
-    record = '\x1b[1;39m{\x1b[0m\x1b[34;1m"type"\x1b[0m\x1b[1;39m:\x1b[0;32m"invoke"\x1b[1;39m,"process":1,"f":"read"}\x1b[0m\x1b[K'
+    """Colour codes as written by `jq -C` or a pager."""
+    record = (
+        '\x1b[1;39m{\x1b[0m\x1b[34;1m"type"\x1b[0m\x1b[1;39m:\x1b[0;32m"invoke"\x1b[1;39m,'
+        '"process":1,"f":"read"}\x1b[0m\x1b[K'
+    )
     for text in (record, "\x1b[36m{:type :invoke, \x1b[0m:process 1, :f :read}"):
         assert told(text) == ([("invoke", "1", None)], {})
 
@@ -111,7 +117,8 @@ java.lang.IllegalStateException: 7
 2026-01-05 10:00:01,250{GMT}\tINFO\t[jepsen worker nemesis] jepsen.LOGGER: :nemesis\t:info\t:kill\t#<Atom@1: {>
 2026-01-05 10:00:01,300{GMT}\tINFO\t[jepsen worker 1] jepsen.LOGGER: 1\t:invoke\t:read\tnil
 2026-01-05 10:00:01,400{GMT}\tINFO\t[jepsen worker 1] jepsen.LOGGER: 1\t:ok\t:read\t1
-2026-01-05 10:00:02,000{GMT}\tINFO\t[jepsen test runner] jepsen.core: {:valid? true, :op {:process 1, :type :ok, :f :read, :value 1}}
+2026-01-05 10:00:02,000{GMT}\tINFO\t[jepsen test runner] jepsen.core: {:valid? true, :op \
+{:process 1, :type :ok, :f :read, :value 1}}
 """
 OLD = "INFO [2018-11-06 13:46:47,969] jepsen worker 1 - jepsen.util 1\t:ok\t:read\t1"
 
@@ -119,7 +126,7 @@ OLD = "INFO [2018-11-06 13:46:47,969] jepsen worker 1 - jepsen.util 1\t:ok\t:rea
 @pytest.mark.parametrize("logger", ["util", "print"])
 @pytest.mark.parametrize("between", ["", "[ 2327886777 ] "])
 def test_a_whole_log_is_read(logger: str, between: str) -> None:
-    """Releases differ in the logger's name; a fork writes the time before the process."""
+    """Releases differ in the logger name, and one fork writes the time before the process."""
     text = LOG.replace("jepsen.LOGGER: ", f"jepsen.{logger}: {between}")
     found, passed = told(text)
     assert detected_format(text) == "jepsen-log"
@@ -206,7 +213,10 @@ def test_only_the_nemesis_is_no_client(process: str, name: str) -> None:
 
 
 def test_positions_are_lines_also_inside_an_array() -> None:
-    pretty = '[\n {\n  "type": "invoke",\n  "process": 0,\n  "f": "read"\n },\n\n {"type": "ok", "process": 0, "f": "read", "value": 1}\n]\n'
+    pretty = (
+        '[\n {\n  "type": "invoke",\n  "process": 0,\n  "f": "read"\n },\n\n'
+        ' {"type": "ok", "process": 0, "f": "read", "value": 1}\n]\n'
+    )
     assert [entry.line for entry in read(pretty)] == [2, 8]
     with pytest.raises(Malformed) as refused:
         read(pretty.replace('"invoke",', '"invoke"'))
@@ -214,7 +224,7 @@ def test_positions_are_lines_also_inside_an_array() -> None:
 
 
 def test_a_reset_empties_the_store_in_our_own_histories_only() -> None:
-    """Jepsen's nemesis resets clocks by that name, and says of which nodes."""
+    """Jepsen's nemesis uses `reset` for clocks, with the nodes as its value."""
     ours = '{"type":"info","process":"nemesis","f":"reset","value":null}'
     assert told(ours) == ([("info", None, None)], {})
     assert told(ours.replace("null", '["n1"]')) == ([], {"records of the nemesis": 1})

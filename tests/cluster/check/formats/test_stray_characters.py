@@ -1,4 +1,4 @@
-"""A character too many, wherever it slips in, hides no violation: the history is read as before, or refused."""
+"""A stray character never hides a violation: the history parses as before, or is rejected."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Every monitor stays green on a correct stream and goes red on a planted fault."""
+"""Every monitor accepts a correct event stream and detects an injected violation."""

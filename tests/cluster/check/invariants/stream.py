@@ -1,4 +1,4 @@
-"""A correct cluster's telemetry, written by hand: two terms, a crash, a deposed leader's leftovers overwritten."""
+"""Telemetry of a correct cluster: two terms, a crash, and a deposed leader whose entries are overwritten."""
 
 from __future__ import annotations
 
@@ -77,7 +77,7 @@ def role(node: str, at_us: int, name: str, term: int, cause: RoleReason | None =
 def group(
     node: str, at_us: int, index: int, term: int, voters: str, outgoing: str = "", *, committed: bool = True
 ) -> GroupChanged:
-    """A leader's newest configuration; voters as a text: "n1 n2 n3"."""
+    """Build a leader's configuration event. Voters are given as text: "n1 n2 n3"."""
     membership = Membership(tuple(voters.split()), tuple(outgoing.split()))
     return GroupChanged(node, at_us, index, term, membership, committed)
 
@@ -89,7 +89,7 @@ def opened(quorum: int = 2) -> LabOpened:
 
 
 def line(process: int, at_us: int, kind: str, f: str, value: str | None = None, node: str = "n2") -> HistoryLine:
-    """One line of a client's history of key `k`; a read has no value until it is answered."""
+    """Build a history line for key `k`. A read has a value only on completion."""
     return HistoryLine(process, kind, f, "k", () if f == "read" and kind == "invoke" else (value,), at_us, node)
 
 
@@ -118,7 +118,7 @@ def wiped(node: str, at_us: int) -> FaultBegan:
 
 
 def correct() -> list[Event | HistoryLine]:
-    """n1 leads term 1 and commits 16; cut off, it appends 17–20 that nobody gets; n2 leads term 2; n1 returns and gives way."""
+    """n1 commits 16 in term 1, then appends 17–20 while partitioned; n2 leads term 2; n1 rejoins and steps down."""
     return [
         opened(),
         *(ready(node, 1, 1, 0) for node in ("n1", "n2", "n3")),

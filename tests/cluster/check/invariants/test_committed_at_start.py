@@ -1,4 +1,4 @@
-"""A lab starts from disks that were used before: what was committed is still with a majority, or that is said."""
+"""A lab that starts from existing disks reports committed entries that a majority has lost."""
 
 from __future__ import annotations
 
@@ -51,7 +51,8 @@ def test_what_all_logs_have_lost_is_known_by_the_lab_that_was_here_before() -> N
 def test_a_longer_log_of_an_older_term_has_lost_them_too() -> None:
     lost = said(lab("n1", "n2", "n3"), ready("n1", (50, 3), (50, 3)), ready("n2", (90, 2)), ready("n3", (70, 2)))
     assert lost == [
-        "entry 50 is committed according to n1, but missing from a majority of logs: n2's log ends at 90, n3's log ends at 70"
+        "entry 50 is committed according to n1, "
+        "but missing from a majority of logs: n2's log ends at 90, n3's log ends at 70"
     ]
 
 
@@ -69,7 +70,7 @@ def test_what_may_be_so_without_damage_is_no_violation(starts: list[Event]) -> N
 
 
 def test_the_newest_configuration_counts_and_not_a_stale_ones() -> None:
-    """n1 and n2 left, and their disks were emptied; n3 slept through all of that."""
+    """n1 and n2 were removed and their disks wiped, while n3 was down."""
     now = Membership(("n3", "n4", "n5"))
     starts = [ready("n1", (0, 0)), ready("n2", (0, 0)), ready("n3", (50, 1), (50, 1))]
     starts += [ready(node, (500, 4), (499, 4), now) for node in ("n4", "n5")]
@@ -111,7 +112,7 @@ def test_a_node_that_cannot_start_is_not_waited_for() -> None:
 
 @pytest.mark.parametrize("seed", [*range(8), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(8, 300))])
 def test_after_an_honest_crash_of_all_at_once_nothing_is_missing(seed: int) -> None:
-    """Simulated nodes with all their faults, killed in the middle of their writes, start again from their disks as another lab."""
+    """Simulated nodes under faults are killed in the middle of their writes, then start a new lab from their disks."""
     heard = list[Event | HistoryLine]()
     world = World(Setup(seed=seed), heard.append)
     world.begin()

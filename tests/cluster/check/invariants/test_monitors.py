@@ -1,4 +1,4 @@
-"""Planted faults: each turns its own monitor red, and a correct stream turns none."""
+"""Each injected violation trips its own monitor, and a correct stream trips none."""
 
 from __future__ import annotations
 
