@@ -1,1 +1,5 @@
-"""What happened (events), what it adds up to (view), and how the one becomes the other (fold)."""
+"""The telemetry of a lab: `events` defines what is reported, and `fold` reduces the events to a `view.ClusterView`.
+
+`control` defines the other messages between processes, `turns` the debugger's trace records, and `report` the JSON
+report of a headless run.
+"""

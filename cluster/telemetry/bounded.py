@@ -1,7 +1,4 @@
-"""What a view keeps where more is told than it has room for.
-
-Law 1: the newest stays; of the log's lines those that explain the others stay longer.
-"""
+"""Truncation and eviction rules that keep a `ClusterView` bounded."""
 
 from __future__ import annotations
 
@@ -14,18 +11,18 @@ Value = TypeVar("Value")
 
 
 def kept(log: tuple[LogLine, ...]) -> tuple[LogLine, ...]:
-    """The log within its bound: the oldest line that is no landmark goes, and of landmarks only those past half of the log."""
+    """Evict one line from an overfull log: the oldest non-landmark in the older half, or else the oldest line."""
     if len(log) <= LOG_LINES_MAX:
         return log
-    goes = next((place for place, line in enumerate(log[: LOG_LINES_MAX // 2]) if line.kind not in LANDMARKS), 0)
-    return log[:goes] + log[goes + 1 :]
+    evicted = next((place for place, line in enumerate(log[: LOG_LINES_MAX // 2]) if line.kind not in LANDMARKS), 0)
+    return log[:evicted] + log[evicted + 1 :]
 
 
 def shortened(text: str) -> str:
-    """A line's text, as far as it is kept."""
+    """Truncate the text to `LINE_CHARS_MAX` characters, ending with an ellipsis."""
     return text if len(text) <= LINE_CHARS_MAX else f"{text[: LINE_CHARS_MAX - 1]}…"
 
 
 def keep_newest(known: dict[Key, Value], most: int) -> dict[Key, Value]:
-    """Of what only an event of its own takes away again."""
+    """Return the last `most` items of a dict."""
     return known if len(known) <= most else dict(list(known.items())[-most:])

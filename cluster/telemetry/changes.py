@@ -1,7 +1,4 @@
-"""What a turn changes of a node: the fields of `turns.FIELDS`, read from the machine itself.
-
-Law 1: reading changes nothing, and the same is told of a simulated node and of a living one.
-"""
+"""Reads the traced fields (`turns.FIELDS`) from a replica and computes their changes, for live and simulated nodes."""
 
 from __future__ import annotations
 
@@ -17,7 +14,7 @@ TIMES: Final = tuple(field.endswith("_us") for field in FIELDS)
 
 
 class Fields:
-    """Of one node, as they were told last: `raw` as it has them, `shown` with times that its own clock has no part in."""
+    """The last reported fields of one node. `raw` has times on the node's clock; `shown` has them without skew."""
 
     __slots__ = ("raw", "shown")
 
@@ -26,7 +23,7 @@ class Fields:
         self.shown = list(NEW_NODE)
 
     def changes(self, raw: tuple[Value, ...], ahead_us: Micros) -> tuple[FieldChange, ...]:
-        """Since the last call. `raw`: what `fields_of` says now. `ahead_us`: of the node's own clock."""
+        """Return the changes since the last call. `raw` comes from `read_fields`; `ahead_us` is the clock skew."""
         known = self.raw
         if raw == known:
             return ()
@@ -41,7 +38,7 @@ class Fields:
 
 
 def fields_of(replica: Replica) -> tuple[Value, ...]:
-    """In the order of FIELDS; times are the node's own."""
+    """Return the replica's values in the order of `FIELDS`, with times on the node's own clock."""
     if replica.raft is None:
         return (replica.role.value, *NEW_NODE[1:])
     raft = replica.raft.state

@@ -1,9 +1,11 @@
-"""The chapters of a recording: what was done to the lab or befell it, each after a quiet, and what came of it.
+"""Divides a recording into chapters for navigation. A chapter is a cause, such as a fault, and its consequences.
 
-Law 1: pure, and made of the few events that `ChapterEventFilter` picks: nobody has to fold a whole recording to find the way in it.
-Law 2: what is done begins a chapter after a short quiet; what may follow from it, such as a new leader, only after a long one.
-Law 3: a broken law always begins one; others that break with it are told there.
-Law 4: a chapter begins where the first effect of its cause can be seen.
+Chapters are built only from the events that `ChapterEventFilter` selects, so the whole recording need not be folded.
+
+Invariants:
+- An operator action starts a chapter after a short quiet period, and a consequence (a new leader) after a longer one.
+- A violation always starts a chapter, unless the current chapter also started with a violation.
+- A chapter's position is where the first effect of its cause is visible.
 """
 
 from __future__ import annotations
@@ -43,10 +45,10 @@ _CHAPTER_EVENTS: Final = frozenset(
     }
 )
 QUIET_US: Micros = SECOND
-# An operator's deeds are apart where what follows from one of them is not.
-QUIET_OF_DEEDS_US: Micros = SECOND // 2
+# Shorter, so that consecutive operator actions get separate chapters while their consequences do not.
+OPERATOR_QUIET_US: Micros = SECOND // 2
 _OPERATOR_EVENTS = (e.LabOpened, e.FaultBegan, e.FaultEnded, e.FreezeChanged)
-# By then a killed process is reaped, and a cut is in force.
+# Within this time, a killed process is reaped and a partition is in effect.
 _SEEN_AFTER_US: Micros = SECOND // 10
 _EFFECTS = (e.PlanChanged, e.ProcessChanged)
 SAID_MAX = 6
@@ -55,9 +57,13 @@ _VIOLATED = {"acked": "acknowledged writes are lost", "linearizable": "the clien
 
 
 class Chapter(msgspec.Struct, frozen=True):
-    """`at_us`: since the lab opened. `told`: how many events are told where it begins. `said`: what happened in it, in order.
+    """One chapter of a recording.
 
-    `harm`: it begins with a law that was broken.
+    Attributes:
+        at_us: The start time, relative to the start of the lab.
+        told: The number of events replayed at the start of the chapter.
+        said: Descriptions of its events, in order.
+        harm: Whether it starts with a violation.
     """
 
     at_us: Micros
@@ -71,16 +77,16 @@ class Chapter(msgspec.Struct, frozen=True):
 
 
 class LeaderSpan(msgspec.Struct, frozen=True):
-    """From `at_us` on, since the lab opened, somebody led this term; 0: nobody led."""
+    """From `at_us` on (relative to the start of the lab), the leader's term is `term`; 0 means no leader."""
 
     at_us: Micros
     term: int
 
 
 class Outline(msgspec.Struct, frozen=True, eq=False):
-    """What a recording holds, from its beginning to its end. There is one for each, so that what is drawn from it can be kept.
+    """The chapters and leader spans of a recording. Compared by identity, so that it is a cheap cache key.
 
-    `calm`: between its beginning and its end nothing was done to the lab, and nothing befell it.
+    `calm` is true if nothing happened between startup and shutdown.
     """
 
     chapters: tuple[Chapter, ...] = ()
@@ -88,12 +94,12 @@ class Outline(msgspec.Struct, frozen=True, eq=False):
     calm: bool = False
 
     def at(self, told: int) -> int:
-        """Which chapter one is in when so many events are told, from 1 on; 0 before the first."""
+        """Return the 1-based chapter number after `told` events, or 0 before the first chapter."""
         return bisect_right(self.chapters, told, key=lambda chapter: chapter.told)
 
 
 class Hits(msgspec.Struct, frozen=True):
-    """Lines that somebody looks for: where they are, since the lab opened, and how many there are; `whole`: in all of the recording."""
+    """Search matches: their times since the start of the lab, and their count. `whole`: the search is complete."""
 
     at_us: tuple[Micros, ...] = ()
     lines: int = 0
@@ -101,7 +107,7 @@ class Hits(msgspec.Struct, frozen=True):
 
 
 class Position(msgspec.Struct, frozen=True):
-    """Where a recording stands, `at_us` of `length_us`, in which of its chapters, from 1 on, and where lines are that are looked for."""
+    """The playback position in a recording, with its 1-based chapter number and any search matches."""
 
     at_us: Micros
     length_us: Micros
@@ -111,7 +117,7 @@ class Position(msgspec.Struct, frozen=True):
 
 
 class ChapterEventFilter:
-    """Picks the events that chapters are made of, as they come: lights are told again and again, and count when they change."""
+    """A stateful predicate that selects the events needed for chapters. Repeated check statuses are dropped."""
 
     def __init__(self) -> None:
         self._lights: dict[str, str] = {}
@@ -119,16 +125,17 @@ class ChapterEventFilter:
     def __call__(self, event: e.Event) -> bool:
         if not isinstance(event, e.LightChanged):
             return type(event) in _CHAPTER_EVENTS
-        before, self._lights[event.light] = self._lights.get(event.light, "ok"), event.state
+        before = self._lights.get(event.light, "ok")
+        self._lights[event.light] = event.state
         return event.state != before
 
 
 def outline(events: Iterable[tuple[int, e.Event]]) -> Outline:
-    """Of what `ChapterEventFilter` picks from a recording, each event with its number, from 0 on."""
-    writer = _Writer()
+    """Build the outline from the events that `ChapterEventFilter` selected, each paired with its 0-based index."""
+    builder = _OutlineBuilder()
     for number, event in events:
-        writer.hear(number, event)
-    return writer.finish()
+        builder.feed(number, event)
+    return builder.finish()
 
 
 class _OpenChapter:
@@ -136,7 +143,7 @@ class _OpenChapter:
 
     def __init__(self, at_us: Micros, told: int, *, harm: bool) -> None:
         self.at_us = self.last_us = at_us
-        self.cause_us: Micros = 0  # of the first deed since the last leader
+        self.cause_us: Micros = 0  # time of the first of the latest consecutive operator actions
         self.told = told
         self.harm = harm
         self.said: list[str] = []
@@ -147,24 +154,23 @@ class _OpenChapter:
         return Chapter(self.at_us - zero_us, self.told, (*self.said, *more), self.harm)
 
 
-class _Writer:
-    """One pass over the events."""
+class _OutlineBuilder:
+    """Builds an outline in one pass over the events."""
 
     def __init__(self) -> None:
         self._view = EMPTY
         self._open_chapters: list[_OpenChapter] = []
         self._led: list[LeaderSpan] = []
         self._is_calm = True
-        self._lost_leader: tuple[int, Micros, LeaderTerm] | None = (
-            None  # the event with which the last leader was lost, when, and whose reign it was
-        )
+        # While there is no leader: the event index and time at which the last one was lost, and its term.
+        self._lost_leader: tuple[int, Micros, LeaderTerm] | None = None
 
-    def hear(self, number: int, event: e.Event) -> None:
+    def feed(self, number: int, event: e.Event) -> None:
         before = self._view
         self._view = fold(self._view, event)
         at_us = max(self._view.heard_us, event.changed_us) if isinstance(event, e.FaultBegan) else self._view.heard_us
         followed = isinstance(event, e.RoleTaken) and event.role == "leader"
-        self._tell_if_leaderless(
+        self._note_lost_leader(
             at_us, followed=followed and self._lost_leader is not None and at_us - self._lost_leader[1] < QUIET_US
         )
         said = _EVENT_TEXTS[type(event)](before, self._view, event) if type(event) in _EVENT_TEXTS else ""
@@ -182,27 +188,27 @@ class _Writer:
 
     def finish(self) -> Outline:
         if not self._view.closed:
-            self._tell_if_leaderless(self._view.heard_us + QUIET_US)
+            self._note_lost_leader(self._view.heard_us + QUIET_US)
         zero_us = self._view.lab.at_us if self._view.lab is not None else 0
         led = tuple(LeaderSpan(max(0, led.at_us - zero_us), led.term) for led in self._led)
         return Outline(tuple(chapter.closed(zero_us) for chapter in self._open_chapters), led, calm=self._is_calm)
 
     def _add(self, number: int, at_us: Micros, said: str, event: e.Event | None = None) -> None:
-        deed = isinstance(event, _OPERATOR_EVENTS)
+        by_operator = isinstance(event, _OPERATOR_EVENTS)
         harm = isinstance(event, e.LightChanged) and event.state == "violated"
-        of_the_opening = isinstance(event, e.RoleTaken) and len(self._open_chapters) == len(self._view.reigns) == 1
-        if not (of_the_opening or isinstance(event, e.LabOpened | e.LabClosed)):
+        is_first_election = isinstance(event, e.RoleTaken) and len(self._open_chapters) == len(self._view.reigns) == 1
+        if not (is_first_election or isinstance(event, e.LabOpened | e.LabClosed)):
             self._is_calm = False
-        quiet_us = QUIET_OF_DEEDS_US if deed else QUIET_US
+        quiet_us = OPERATOR_QUIET_US if by_operator else QUIET_US
         if (
             not self._open_chapters
             or (harm and not self._open_chapters[-1].harm)
-            or (at_us - self._open_chapters[-1].last_us >= quiet_us and not of_the_opening)
+            or (at_us - self._open_chapters[-1].last_us >= quiet_us and not is_first_election)
         ):
             self._open_chapters.append(_OpenChapter(at_us, number + 1, harm=harm))
         chapter = self._open_chapters[-1]
         chapter.last_us = max(chapter.last_us, at_us)
-        if not deed:
+        if not by_operator:
             chapter.cause_us = 0
         elif not chapter.cause_us:
             chapter.cause_us = at_us
@@ -211,14 +217,14 @@ class _Writer:
         else:
             chapter.more += 1
 
-    # ---- who leads --------------------------------------------------------------------------------------------------
+    # ---- leadership -------------------------------------------------------------------------------------------------
 
     def _follow_leaders(self, number: int, at_us: Micros) -> None:
         reigns = self._view.reigns
         term = reigns[-1].term if reigns and not reigns[-1].ended_us else 0
         if self._view.closed:
             if self._lost_leader is not None and len(self._led) > 1:
-                self._led.pop()  # the processes ended a moment before the lab did: nobody missed their leader
+                self._led.pop()  # the leader stopped as part of the shutdown
             self._lost_leader = None
             return
         if self._led and self._led[-1].term == term:
@@ -226,33 +232,36 @@ class _Writer:
         self._lost_leader = (number, at_us, reigns[-1]) if reigns and not term else None
         self._led.append(LeaderSpan(at_us, term))
 
-    def _tell_if_leaderless(self, now_us: Micros, *, followed: bool = False) -> None:
-        """A leader that is lost for longer, or for no reason that was told; `followed`: another leads now."""
+    def _note_lost_leader(self, now_us: Micros, *, followed: bool = False) -> None:
+        """Note a lost leader if the gap is long or has no recorded cause. `followed`: a successor was just elected."""
         if self._lost_leader is None or self._view.closed:
             return
-        number, at_us, reign = self._lost_leader
+        number, at_us, leader_term = self._lost_leader
         caused = at_us - self._open_chapters[-1].last_us < QUIET_US
         if followed and not caused:
-            said = f"{reign.node} loses leadership ({reign.why})"
+            said = f"{leader_term.node} loses leadership ({leader_term.why})"
         elif not followed and now_us - at_us >= QUIET_US:
-            said = "no leader" if caused else f"{reign.node} loses leadership ({reign.why}), leaving no leader"
+            said = (
+                "no leader" if caused else f"{leader_term.node} loses leadership ({leader_term.why}), leaving no leader"
+            )
         else:
             return
         self._lost_leader = None
         self._add(number, at_us, said)
 
     def _delay_text(self, at_us: Micros) -> str:
-        """How long nobody led before this leader; else how long after the last deed it came."""
+        """Describe how long there was no leader, or else the time since the operator action."""
         if len(self._view.reigns) < 2 or not self._open_chapters:
             return ""
         leaderless = bool(self._led) and not self._led[-1].term
         since_us = self._led[-1].at_us if leaderless else self._open_chapters[-1].cause_us
         if not since_us or (not leaderless and at_us - self._open_chapters[-1].last_us >= QUIET_US):
             return ""
-        return f" after {seconds(lab_us(self._view, at_us) - lab_us(self._view, since_us))}{' without a leader' if leaderless else ''}"
+        delay = seconds(lab_us(self._view, at_us) - lab_us(self._view, since_us))
+        return f" after {delay}{' without a leader' if leaderless else ''}"
 
     def _two_leaders_text(self, before: ClusterView) -> str:
-        """When the leader before has only now noticed, in the chapter in which the new one was elected."""
+        """Describe a deposed leader that steps down late, in the chapter in which its successor was elected."""
         if len(self._view.reigns) < 2:
             return ""
         old, new = self._view.reigns[-2:]
@@ -265,7 +274,7 @@ class _Writer:
         return f"{old.node} and {new.node} both act as leader for {seconds(overlap_us)}"
 
 
-# ---- what an event says; "" when it is no landmark --------------------------------------------------------------------
+# ---- event descriptions ("" if the event is not noteworthy) ---------------------------------------------------------
 
 
 def _leader_text(before: ClusterView, view: ClusterView, event: e.RoleTaken) -> str:
@@ -273,25 +282,25 @@ def _leader_text(before: ClusterView, view: ClusterView, event: e.RoleTaken) -> 
 
 
 def _fault_began_text(before: ClusterView, view: ClusterView, event: e.FaultBegan) -> str:
-    """Describe a new fault. A known fault is reported again with another deadline, or with fewer targets after a partial restart."""
+    """Describe a new fault, or a partial restart, which is reported as a known crash with fewer targets."""
     if known := before.faults.get(event.id):
         restarted = tuple(node for node in known.fault.targets if node not in event.targets)
         return _restart_text(restarted, view) if restarted and event.kind == "crash" else ""
-    whom, are = _nodes_with_verb(event.targets, view)
+    subject, are = _nodes_with_verb(event.targets, view)
     match event.kind:
         case "crash":
-            return f"{whom} {are} killed"
+            return f"{subject} {are} killed"
         case "pause":
-            return f"{whom} {are} paused"
+            return f"{subject} {are} paused"
         case "isolate":
-            return f"{whom} {are} isolated"
+            return f"{subject} {are} isolated"
         case "cut":
             return _without_time(event.text)
         case "disk":
             command = _parse_fault(event.text)
-            return f"disk {_DISK[command.mode] if isinstance(command, model.Disk) else 'fault'} on {whom}"
+            return f"disk {_DISK[command.mode] if isinstance(command, model.Disk) else 'fault'} on {subject}"
         case "wipe":
-            return f"disk wiped on {whom}"
+            return f"disk wiped on {subject}"
     return f"{_without_time(event.text)} starts"
 
 
@@ -299,42 +308,42 @@ def _fault_ended_text(before: ClusterView, view: ClusterView, event: e.FaultEnde
     known = before.faults.get(event.id)
     if known is None or known.fault.kind == "wipe" or event.why in (e.ENDED_WITH_LAB, e.ENDED_BY_CRASH):
         return ""
-    whom, are = _nodes_with_verb(known.fault.targets, view)
+    subject, are = _nodes_with_verb(known.fault.targets, view)
     match known.fault.kind:
         case "crash":
             return _restart_text(known.fault.targets, view)
         case "pause":
-            return f"{whom} {'resume' if are == 'are' else 'resumes'}"
+            return f"{subject} {'resume' if are == 'are' else 'resumes'}"
         case "isolate":
-            return f"{whom} {are} reconnected"
+            return f"{subject} {are} reconnected"
         case "disk":
-            return f"disk recovers on {whom}"
+            return f"disk recovers on {subject}"
         case "cut":
             return f"{_without_time(known.fault.text)} heals"
     return f"{_without_time(known.fault.text)} ends"
 
 
 def _restart_text(nodes: tuple[NodeId, ...], view: ClusterView) -> str:
-    whom, _ = _nodes_with_verb(nodes, view)
-    return f"{whom} {'restarts' if len(nodes) == 1 else 'restart'}"
+    subject, _ = _nodes_with_verb(nodes, view)
+    return f"{subject} {'restarts' if len(nodes) == 1 else 'restart'}"
 
 
-def _light_text(before: ClusterView, view: ClusterView, event: e.LightChanged) -> str:
+def _check_text(before: ClusterView, view: ClusterView, event: e.LightChanged) -> str:
     known = before.lights.get(event.light)
     same = known.state == event.state if known is not None else event.state == "ok"
     if same:
         return ""
-    return (
-        _VIOLATED.get(event.light) if event.state == "violated" else None
-    ) or f"{display_check(event.light)} {event.state}"
+    if event.state == "violated" and event.light in _VIOLATED:
+        return _VIOLATED[event.light]
+    return f"{display_check(event.light)} {event.state}"
 
 
 def _missed_expectation_text(before: ClusterView, view: ClusterView, event: e.CommandDone) -> str:
-    """What was refused has changed nothing; what was expected and missed is what one looks for."""
+    """Describe a missed expectation. Rejected commands are omitted, because they change nothing."""
     return f"missed: {event.text}" if event.outcome is CommandOutcome.MISSED else ""
 
 
-def _standstill_text(before: ClusterView, view: ClusterView, event: e.FreezeChanged) -> str:
+def _freeze_text(before: ClusterView, view: ClusterView, event: e.FreezeChanged) -> str:
     return (
         f"lab resumes after a freeze of {seconds(event.at_us - before.now_us)}"
         if before.frozen and not view.frozen
@@ -349,8 +358,8 @@ _EVENT_TEXTS: dict[type, Callable[[ClusterView, ClusterView, Any], str]] = {
     e.RoleTaken: _leader_text,
     e.FaultBegan: _fault_began_text,
     e.FaultEnded: _fault_ended_text,
-    e.FreezeChanged: _standstill_text,
-    e.LightChanged: _light_text,
+    e.FreezeChanged: _freeze_text,
+    e.LightChanged: _check_text,
     e.CommandDone: _missed_expectation_text,
     e.TelemetryLost: lambda before, view, event: f"{event.count} safety events from {event.node} are lost",
     e.LabClosed: lambda before, view, event: f"the lab ends: {event.why}" if event.why else "the lab ends",
@@ -358,9 +367,9 @@ _EVENT_TEXTS: dict[type, Callable[[ClusterView, ClusterView, Any], str]] = {
 
 
 def _nodes_with_verb(nodes: tuple[NodeId, ...], view: ClusterView) -> tuple[str, str]:
-    """`n1, n2`, and the verb that goes with so many."""
-    whom = "all nodes" if len(nodes) > 1 and set(nodes) == set(view.nodes) else ", ".join(nodes)
-    return whom, "is" if len(nodes) == 1 else "are"
+    """Return the subject, such as "n1, n2" or "all nodes", and the matching "is" or "are"."""
+    subject = "all nodes" if len(nodes) > 1 and set(nodes) == set(view.nodes) else ", ".join(nodes)
+    return subject, "is" if len(nodes) == 1 else "are"
 
 
 def _without_time(text: str) -> str:

@@ -1,4 +1,4 @@
-"""Outcome codes of commands, and the exceptions that select them. The codes are stored in recordings and appear in JSON reports."""
+"""Command outcome codes, which recordings and JSON reports store, and the exceptions that select them."""
 
 from __future__ import annotations
 

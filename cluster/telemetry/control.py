@@ -1,7 +1,7 @@
-"""What supervisor, nodes, workload clients and seats say to each other besides events.
+"""The control protocol between the supervisor and its nodes, workload clients and attached clients.
 
-Law 1: one Unix stream per party, in the run directory (0700), carrying `wire` frames both ways.
-Law 2: the first frame says who speaks (`Hello`); everything before it is refused.
+Each party has one Unix stream socket in the run directory (mode 0700), which carries `wire` frames in both directions.
+The first frame must be `Hello`. On the wire, an attached client (a dashboard or CLI process) is called a "seat".
 """
 
 from __future__ import annotations
@@ -16,11 +16,11 @@ from cluster.faults.plan import FaultPlan
 from cluster.telemetry.events import Event, NodeEvent
 from cluster.telemetry.view import ClusterView
 
-# ---- how a process is started (argument of the zygote's fork) -----------------------------------------------------
+# ---- process startup (the argument of the zygote's fork) ------------------------------------------------------------
 
 
 class NodeSpec(msgspec.Struct, frozen=True):
-    """Everything a node process needs. `secret` authenticates peers and clients of this run."""
+    """The configuration of a node process. `secret` authenticates the peers and clients of this run."""
 
     node: NodeId
     epoch: int
@@ -33,13 +33,13 @@ class NodeSpec(msgspec.Struct, frozen=True):
     seed: int
     state_interval_us: Micros
     plan: FaultPlan = FaultPlan()  # faults already in force when the process starts
-    niceness: int = 5  # a lab's nodes yield to the screen; where nobody looks on they need not
-    clock_path: str = ""  # of the lab's time (`lab_clock`); "": the machine's
-    turns: bool = False  # reports each from its first on
+    niceness: int = 5  # nodes yield the CPU to the dashboard; headless runs do not need this
+    clock_path: str = ""  # the shared `lab_clock` file; "" for the machine's clock
+    turns: bool = False  # trace every turn from startup
 
 
 class WorkloadSpec(msgspec.Struct, frozen=True):
-    """One client process. `rate` is this client's share, operations per second; 0 waits for `SetRate`."""
+    """The configuration of a workload client. `rate` is its operations per second; at 0 it waits for `SetRate`."""
 
     client: str  # "c1"…
     members: dict[NodeId, int]
@@ -49,54 +49,54 @@ class WorkloadSpec(msgspec.Struct, frozen=True):
     seed: int
     rate: float
     timeout_us: Micros = 1_000_000
-    # Raised when a client is started anew (`reset`): its logical processes and values must not repeat those before.
+    # Incremented when `reset` restarts the client, so that its process numbers and values do not repeat.
     incarnation: int = 0
-    clients: int = 4  # how many of them share the work
+    clients: int = 4  # the number of clients that share the load
     policy: ClientPolicy = ClientPolicy()
-    clock_path: str = ""  # as a node's
+    clock_path: str = ""  # as in `NodeSpec`
 
 
-# ---- how a lab is started (from the front to the supervisor, before any socket exists) ----------------------------
+# ---- lab startup (from the UI process to the supervisor, before any socket exists) ----------------------------------
 
 
-# Nodes derive theirs from it by multiplication, and msgpack's integers end at 64 bits.
+# Node seeds are derived from this one by multiplication, and must fit in msgpack's 64-bit integers.
 SEED_MAX = 2**32 - 1
 
 
 class LabSpec(msgspec.Struct, frozen=True, kw_only=True):
-    """What a lab is to be. Zero and empty mean: choose for me."""
+    """The configuration of a lab. Zero and empty values select a default."""
 
     nodes: int = 5  # 0: those of the data directory, or 5
     voters: int = 0  # 0: min(nodes, 5)
-    members: tuple[NodeId, ...] = ()  # the nodes by name, and
-    founders: tuple[NodeId, ...] = ()  # those who vote at first, when a data directory says so
-    seed: int | None = None  # None: drawn; 0 is a seed like any other
+    members: tuple[NodeId, ...] = ()  # node names, from an existing data directory
+    founders: tuple[NodeId, ...] = ()  # initial voters, from an existing data directory
+    seed: int | None = None  # None: random; 0 is a valid seed
     profile: str = "demo"  # "demo" | "lan" | "wan"
-    policy: Policy | None = None  # instead of the profile's
-    mistakes: tuple[str, ...] = ()  # Raft policy fields to be set wrong
-    keep: bool = False  # the lab outlives its operators' seats
+    policy: Policy | None = None  # overrides the profile's policy
+    mistakes: tuple[str, ...] = ()  # injected bugs, as names of Raft policy fields
+    keep: bool = False  # keep running after the last operator detaches
     record: str = ""  # journal file; "": none
-    history: str = ""  # client history as JSONL, kept there; "": in the run directory, gone with it
-    data_dir: str = ""  # node directories that stay; "": in the run directory
+    history: str = ""  # JSONL client history file; "": temporary, in the run directory
+    data_dir: str = ""  # persistent node directories; "": temporary, in the run directory
     base_port: int = 0  # nodes use this port and the following; 0: free ones
     workload_rate: float = 40.0  # operations per second of all clients together
     clients: int = 4
     run_base: str = ""  # where run directories are made; "": the user's runtime directory
     preloads: tuple[str, ...] = ("cluster.node.process", "cluster.workload.process")
-    turns: bool = False  # nodes report them from the beginning, as after `messages on`
+    turns: bool = False  # trace from startup, as after `messages on`
     node_entry: str = "cluster.node.process:run"
     client_entry: str = "cluster.workload.process:run"
 
 
 class Opened(msgspec.Struct, frozen=True, array_like=True, tag="opened"):
-    """The supervisor's only line on standard output: where seats may sit down."""
+    """The supervisor's only output on a successful start: the run directory at which clients attach."""
 
     run_dir: str
     pid: int
 
 
 class NotOpened(msgspec.Struct, frozen=True, array_like=True, tag="not-opened"):
-    """Or why there will be no lab. `usage`: the one who asked can mend it; otherwise the environment failed."""
+    """The supervisor's output on a failed start. `usage` distinguishes a user error from an environment failure."""
 
     why: str
     usage: bool
@@ -106,7 +106,7 @@ class NotOpened(msgspec.Struct, frozen=True, array_like=True, tag="not-opened"):
 
 
 class Hello(msgspec.Struct, frozen=True, array_like=True, tag="hello"):
-    """`kind`: "node" | "client" | "seat". `name`: node id, client id, or the seat's name. `epoch` for nodes."""
+    """Identifies the sender. `kind` is "node", "client" (workload) or "seat" (attached). Only nodes set `epoch`."""
 
     kind: str
     name: str
@@ -123,21 +123,21 @@ class SetPlan(msgspec.Struct, frozen=True, array_like=True, tag="set-plan"):
 
 
 class SetPolicy(msgspec.Struct, frozen=True, array_like=True, tag="set-policy"):
-    """Another policy for Raft while the node runs; what comes after a restart is in the node's spec."""
+    """Changes the Raft policy of a running node. After a restart, the policy in `NodeSpec` applies."""
 
     raft: RaftPolicy
 
 
 class RecordTurns(msgspec.Struct, frozen=True, array_like=True, tag="record"):
-    """Report each turn and each lost message from now on, or none."""
+    """Turns the tracing of turns and lost messages on or off."""
 
     on: bool
 
 
 class StopAt(msgspec.Struct, frozen=True, array_like=True, tag="stop-at"):
-    """Everybody stands as soon as a node is about to read or has done one of these (`causes.traps`). Newest wins; none: nobody stops.
+    """Replaces the breakpoints. The whole lab freezes when any node hits one; an empty `at` clears them.
 
-    Also from a seat, which gives no `version`.
+    The newest `version` wins. Attached clients send this message too, without a version.
     """
 
     at: tuple[str, ...]
@@ -145,16 +145,16 @@ class StopAt(msgspec.Struct, frozen=True, array_like=True, tag="stop-at"):
 
 
 class GoOn(msgspec.Struct, frozen=True, array_like=True, tag="go-on"):
-    """To nodes that were caught: they take their turns again. `lose`: these do so without the message that they stand before.
+    """Resumes the nodes stopped at a breakpoint. Those in `lose` drop the message that they were about to handle.
 
-    Also from a seat.
+    Attached clients send this message too.
     """
 
     lose: tuple[NodeId, ...] = ()
 
 
 class NodeOrder(msgspec.Struct, frozen=True, array_like=True, tag="do"):
-    """A protocol-level order, as `core.effects.Order` lists them. One with a `request` is answered with `Obeyed`."""
+    """A protocol-level command (see `core.effects.Order`). If `request` is set, the node sends an `OrderResult`."""
 
     verb: str
     argument: str
@@ -162,10 +162,10 @@ class NodeOrder(msgspec.Struct, frozen=True, array_like=True, tag="do"):
 
 
 class MembersChanged(msgspec.Struct, frozen=True, array_like=True, tag="meet"):
-    """Every node there is now, and its port, and who votes: said to nodes and clients when that changes, and when they come."""
+    """All nodes with their ports, and the voters. Sent to nodes and workload clients on connect and on each change."""
 
     members: dict[NodeId, int]
-    voters: tuple[NodeId, ...] = ()  # none: not known yet
+    voters: tuple[NodeId, ...] = ()  # empty if not known yet
 
 
 # ---- node -> supervisor -------------------------------------------------------------------------------------------
@@ -176,9 +176,9 @@ class Batch(msgspec.Struct, frozen=True, array_like=True, tag="batch"):
 
 
 class Turns(msgspec.Struct, frozen=True, array_like=True, tag="turns"):
-    """Of a node that was told to report them, to seats that want to hear them and into the recording. `body`: `turn_reports.packed`.
+    """A node's trace records, which are recorded and forwarded to subscribed clients.
 
-    `missed`: so many reports before these found no room.
+    `body` comes from `turn_reports.encode_turn_reports`. `missed` counts earlier records dropped for lack of space.
     """
 
     node: NodeId
@@ -187,19 +187,19 @@ class Turns(msgspec.Struct, frozen=True, array_like=True, tag="turns"):
 
 
 class Caught(msgspec.Struct, frozen=True, array_like=True, tag="caught"):
-    """`node` takes no further turn: it stands before it reads `message` of `sender`, or has done what it was to be stopped at.
+    """`node` has stopped at a breakpoint: before handling `message` from `sender`, or after a watched action.
 
-    To seats that hear turns as well.
+    Also forwarded to clients that subscribe to the trace.
     """
 
     node: NodeId
-    version: int  # of `StopAt`
+    version: int  # of the breakpoints
     sender: NodeId = ""
     message: RaftMessage | GossipMessage | None = None
 
 
 class Obeyed(msgspec.Struct, frozen=True, array_like=True, tag="obeyed"):
-    """What became of an order: `refused` is the reason, "" when it was carried out. `passing`: the reason may be gone in a moment."""
+    """The response to a `NodeOrder`. `refused` is the rejection reason or ""; `passing` marks it as temporary."""
 
     request: int
     refused: str
@@ -210,19 +210,19 @@ class Obeyed(msgspec.Struct, frozen=True, array_like=True, tag="obeyed"):
 
 
 class SetRate(msgspec.Struct, frozen=True, array_like=True, tag="rate"):
-    """Operations per second for this client; 0 stops it after its open operation."""
+    """Sets a client's operations per second. At 0, the client stops after its pending operation."""
 
     rate: float
 
 
 class CountAcked(msgspec.Struct, frozen=True, array_like=True, tag="count"):
-    """Look for every write you were promised; answer with `Counted`."""
+    """Requests that a client verify all its acknowledged writes and respond with `AckedCountResult`."""
 
     request: int
 
 
 class Counted(msgspec.Struct, frozen=True, array_like=True, tag="counted"):
-    """`complete=False`: the cluster could not be read (say nothing about loss)."""
+    """The response to `CountAcked`. If not `complete`, the cluster could not be read and `lost` is meaningless."""
 
     request: int
     acked: int
@@ -233,9 +233,9 @@ class Counted(msgspec.Struct, frozen=True, array_like=True, tag="counted"):
 
 
 class RunOnce(msgspec.Struct, frozen=True, array_like=True, tag="once"):
-    """An operator's own `put` or `get`, done by a workload client, which asks until it has an answer or `within_us` is over.
+    """Requests that a workload client run an operator's `put` or `get`, retrying for up to `within_us`.
 
-    `mode` is for gets.
+    `mode` is the read mode of a `get`.
     """
 
     request: int
@@ -247,27 +247,33 @@ class RunOnce(msgspec.Struct, frozen=True, array_like=True, tag="once"):
 
 
 class RanOnce(msgspec.Struct, frozen=True, array_like=True, tag="ran"):
+    """The response to `RunOnce`."""
+
     request: int
     outcome: str
     text: str
     value: str | None = None  # read by a `get`
 
 
-# `error` of a compare-and-set that met another value: to a checker it failed, to a client it was answered well.
+# The `error` of a compare-and-set that found another value. The checker sees a `fail`, although the request succeeded.
 NOT_SWAPPED = "not swapped"
-# Keys with one writer, judged by the count of acknowledged writes instead of the linearizability checker.
+# The prefix of single-writer keys, which are checked for lost writes instead of linearizability.
 SLOT_PREFIX = "slot/"
 
 
-# `f` of the one line that no client writes: the operator gave the lab an empty cluster.
+# The `f` of the history line that records an operator's `reset` of the cluster.
 RESET = "reset"
 
 
 class HistoryLine(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """One line of a Jepsen-like history. `kind`: "invoke" | "ok" | "fail" | "info". `f`: "read" | "write" | "cas".
+    """One record of a Jepsen-style history.
 
-    `value`: write: [new]; cas: [expected, new]; read: [] at invoke, [seen] (or [None]) at ok. `process` is unique per logical
-    process: after an `info` a client goes on under a new one. `node` answered (or was asked).
+    Attributes:
+        process: The logical process. A client continues under a new number after an `info`.
+        kind: "invoke", "ok", "fail" or "info".
+        f: "read", "write" or "cas".
+        value: `[new]` for a write, `[expected, new]` for a CAS; for a read, `[]` at invoke and `[value or None]` at ok.
+        node: The node that responded, or else the one that received the request.
     """
 
     process: int
@@ -281,45 +287,47 @@ class HistoryLine(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class History(msgspec.Struct, frozen=True, array_like=True, tag="hist"):
-    """Sent at once for completions and invocations alike, batched over a few milliseconds at most, in order."""
+    """A client's invocations and completions, in order. They are batched for a few milliseconds at most."""
 
     lines: tuple[HistoryLine, ...]
     latencies_us: tuple[Micros, ...]
 
 
-# ---- seat <-> supervisor ------------------------------------------------------------------------------------------
+# ---- attached client <-> supervisor ---------------------------------------------------------------------------------
 
 
 class Ask(msgspec.Struct, frozen=True, array_like=True, tag="ask"):
-    """One line of the operators' grammar."""
+    """Submits one operator command."""
 
     request: int
     text: str
 
 
 class Welcome(msgspec.Struct, frozen=True, array_like=True, tag="welcome"):
-    """First answer to a seat: all that is known so far."""
+    """The first message to an attached client: its name and the current view."""
 
     seat: str
     view: ClusterView
 
 
 class Heard(msgspec.Struct, frozen=True, array_like=True, tag="heard"):
+    """A batch of events for an attached client."""
+
     events: tuple[Event, ...]
 
 
 class PauseEvents(msgspec.Struct, frozen=True, array_like=True, tag="rest"):
-    """The seat stays taken and hears nothing (`rests`), or hears again: then it is welcomed anew, to what is known by then."""
+    """Pauses (`rests`) or resumes event delivery while staying attached. Resuming sends a new `Welcome`."""
 
     rests: bool
 
 
 class HearTurns(msgspec.Struct, frozen=True, array_like=True, tag="listen"):
-    """The seat wants to hear `Turns` as well, from now on."""
+    """Subscribes an attached client to the trace."""
 
 
 class Goodbye(msgspec.Struct, frozen=True, array_like=True, tag="bye"):
-    """The seat leaves on purpose (an operator's leaving ends the lab unless it is kept; `end=True` ends it in any case)."""
+    """Detaches a client. The lab stops with its last operator unless it is kept; `end` stops it in any case."""
 
     end: bool = False
 

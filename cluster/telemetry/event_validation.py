@@ -1,7 +1,7 @@
-"""Whether what a file says could have happened: of the right shape it may still name a role, a state or a node that does not exist.
+"""Plausibility checks for recorded events, which may decode correctly yet name an unknown role, state or node.
 
-Law 1: pure; only what a view and its panes look up by, count up to or keep is asked about. Everything that a lab tells passes.
-Law 2: nobody tells of the future: a time that is later than everything told afterwards is damaged.
+Only values that the view and its panes use as keys, bounds or retained state are checked. Every event from a real lab
+passes. A timestamp far ahead of all later ones is treated as corruption.
 """
 
 from __future__ import annotations
@@ -19,12 +19,12 @@ from cluster.telemetry import events as e
 from cluster.telemetry.fold import PROCESS_STATES
 from cluster.telemetry.group_events import GroupChanged
 
-# News of one moment comes in any order, and a node that stood still tells of the past; but all read the clock of one machine.
+# Events arrive out of order, and a paused node reports late, but all timestamps come from one machine's clock.
 CLOCK_TOLERANCE_US: Micros = 60 * SECOND
-# After the last words nothing can contradict them, and a lab may have stood still before it was ended: but for hours, not for years.
+# No later event can contradict the last one. A lab may have been frozen for hours before it stopped, but not for years.
 LAST_TIME_TOLERANCE_US: Micros = 24 * 3_600 * SECOND
 
-# The longest text that anybody tells is the answer to a `get`: a value, and a few words around it.
+# The longest text in any event is the response to a `get`: a value and a few words.
 TEXT_CHARS_MAX: Final = VALUE_BYTES_MAX + 4_096
 
 _NAME = re.compile(r"n[1-9][0-9]{0,8}", re.ASCII)
@@ -34,9 +34,9 @@ _ROLES = frozenset(map(str, Role))
 def nodes_if_plausible(
     batch: Iterable[e.Event], known: frozenset[NodeId], *, whole: bool = True
 ) -> frozenset[NodeId] | None:
-    """The nodes that exist after `batch`, `known` being those before it. None: one of these events cannot have happened.
+    """Return the nodes that exist after `batch`, given those `known` before it, or None if an event is implausible.
 
-    Not `whole`: something before is lost, and a node may have joined in it. Without any `known` the lab's opening is.
+    If earlier events were lost (`whole` is false, or `known` is empty), any well-formed node name is accepted.
     """
     for event in batch:
         if isinstance(event, e.LabOpened):
@@ -52,7 +52,7 @@ def nodes_if_plausible(
 
 
 def batches_with_wrong_times(spans: Sequence[tuple[Micros, Micros]]) -> frozenset[int]:
-    """Which batches hold a time that cannot be (Law 2). `spans`: the oldest and the newest time in each, as they were told."""
+    """Return the indexes of batches with implausible times. `spans` has each batch's oldest and newest time."""
     if len(spans) < 2:
         return frozenset()
     later = [*accumulate((newest_us for _, newest_us in reversed(spans[1:])), max)][::-1]
@@ -61,7 +61,7 @@ def batches_with_wrong_times(spans: Sequence[tuple[Micros, Micros]]) -> frozense
         return frozenset((0,))
     found = set[int]()
     for place, (oldest_us, newest_us) in enumerate(spans[1:], 1):
-        # Later than what was told before and after: either alone may be a lab that stood still.
+        # A jump is implausible only if it exceeds both the earlier and the later batches; a freeze explains either one.
         after_us = later[place] + CLOCK_TOLERANCE_US if place < len(later) else before_us + LAST_TIME_TOLERANCE_US
         if oldest_us < opened_us - CLOCK_TOLERANCE_US or newest_us > max(before_us + CLOCK_TOLERANCE_US, after_us):
             found.add(place)
@@ -71,7 +71,7 @@ def batches_with_wrong_times(spans: Sequence[tuple[Micros, Micros]]) -> frozense
 
 
 def _is_within_bounds(event: e.Event) -> bool:
-    """Nothing in it is longer than it can be: of everything a view keeps the newest, however much that is."""
+    """Return whether all strings and tuples are within limits. The view retains events whatever their size."""
     for value in astuple(event):
         kind = type(value)
         if (kind is str and len(value) > TEXT_CHARS_MAX) or (kind is tuple and len(value) > NODES_MAX):
@@ -94,7 +94,7 @@ def _is_plausible(event: e.Event, known: frozenset[NodeId]) -> bool:
                 not known or known.issuperset((*group.voters, *group.outgoing, *group.learners, *group.goal))
             )
         case e.NodeState(role=role, leader=leader) | e.RoleTaken(role=role, leader=leader):
-            # Somebody of an earlier group may be named who is not here.
+            # The leader may be a former member that is not part of this lab.
             return role in _ROLES and (not leader or leader in known or _is_node_name(leader))
         case e.ProcessChanged(state=state):
             return state in PROCESS_STATES
@@ -102,7 +102,7 @@ def _is_plausible(event: e.Event, known: frozenset[NodeId]) -> bool:
 
 
 def _is_possible_lab(lab: e.LabOpened, known: frozenset[NodeId]) -> bool:
-    """Whether a lab can be so: panes measure by its numbers."""
+    """Return whether the lab's parameters are valid. Panes scale by them."""
     named = 0 < len(lab.nodes) == len(known) and all(map(_is_node_name, lab.nodes)) and known.issuperset(lab.voters)
     return named and 0 < lab.threshold < math.inf and lab.fanout >= 0
 
@@ -112,7 +112,7 @@ def _is_node_name(node: NodeId) -> bool:
 
 
 def _nodes_mentioned(event: e.Event) -> tuple[NodeId, ...]:
-    """Of whom an event speaks: they must be there."""
+    """Return the nodes that must exist for the event to be valid."""
     match event:
         case e.NodeState(node=node, progress=progress, beliefs=beliefs):
             return (node, *(peer.node for peer in progress), *(belief.node for belief in beliefs))

@@ -1,8 +1,12 @@
-"""Every fact that can reach a screen, a monitor or a recording, as one closed union.
+"""All telemetry events, as one closed union. Screens, monitors and recordings consume them.
 
-Law 1: `at_us` is the machine's monotonic clock (one clock for all processes of a machine), read where the thing happened.
-Law 2: a node's events are beliefs; the supervisor's are truth. They are different types and are shown side by side.
-Law 3: what is periodic may be lost (and the loss is counted); what concerns safety may not.
+Recordings store each event's tag and field order, and `faultline export` writes its class name and field names, so none
+of these may change.
+
+Invariants:
+- `at_us` is the machine's monotonic clock, which all processes share, read where the event occurred.
+- A `NodeEvent` is one node's local view. A `TruthEvent` is ground truth from the supervisor.
+- Periodic events may be dropped and are then counted. The loss of a safety event is reported as `TelemetryLost`.
 """
 
 from __future__ import annotations
@@ -20,23 +24,26 @@ from cluster.telemetry.group_events import NodeReady as NodeReady
 from cluster.telemetry.group_events import SnapshotMade as SnapshotMade
 from cluster.telemetry.violations import ViolationDetail
 
-# ---- what a node says of itself (beliefs) -------------------------------------------------------------------------
+# ---- events from nodes ----------------------------------------------------------------------------------------------
 
 
 class PeerProgress(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """What a leader knows of one follower. `state`: "probe" | "replicate" | "snapshot". `ack_age_us`: since its last answer."""
+    """A leader's replication progress for one follower. `state` is "probe", "replicate" or "snapshot"."""
 
     node: NodeId
     next_index: int
     match_index: int
     state: str
-    ack_age_us: Micros
+    ack_age_us: Micros  # since the follower's last response
 
 
 class Belief(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """What one node thinks of another. φ is in tenths, capped at 999; -1 when there is no evidence yet.
+    """One node's failure detector and gossip state for a peer.
 
-    `countdown_us`: silence still needed until conviction (0: convicted; -1: unknown). `version`: newest key version known.
+    Attributes:
+        phi_tenths: φ in tenths, capped at 999; -1 without samples.
+        version: The newest known version of the peer's gossip keys.
+        countdown_us: The remaining silence until conviction; 0 if convicted, -1 if unknown.
     """
 
     node: NodeId
@@ -49,18 +56,18 @@ class Belief(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class TermRun(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """A stretch of the log with one term: the entries `first_index`..(next run's first - 1)."""
+    """Consecutive log entries with the same term, from `first_index` up to the next run."""
 
     first_index: int
     term: int
 
 
 class NodeState(msgspec.Struct, frozen=True, array_like=True, tag="state"):
-    """The periodic snapshot, up to ten per second. `role` as in `Role`. Counters only rise within one process's life."""
+    """A node's periodic status, up to ten per second. `role` is a `Role` value. Counters restart with the process."""
 
     node: NodeId
     at_us: Micros
-    epoch: int  # rises with every process started for this node
+    epoch: int  # incremented for each process started for this node
     role: str
     term: int
     vote: NodeId | None
@@ -114,7 +121,7 @@ class VoteGiven(msgspec.Struct, frozen=True, array_like=True, tag="vote"):
 
 
 class Verdict(msgspec.Struct, frozen=True, array_like=True, tag="verdict"):
-    """The observer's deciding detector changed its mind."""
+    """The active failure detector of `node` convicted or cleared `subject`."""
 
     node: NodeId
     at_us: Micros
@@ -126,7 +133,7 @@ class Verdict(msgspec.Struct, frozen=True, array_like=True, tag="verdict"):
 
 
 class Shadow(msgspec.Struct, frozen=True, array_like=True, tag="shadow"):
-    """A detector that does not decide would have convicted."""
+    """A shadow failure detector, which runs only for comparison, would have convicted `subject`."""
 
     node: NodeId
     at_us: Micros
@@ -136,6 +143,8 @@ class Shadow(msgspec.Struct, frozen=True, array_like=True, tag="shadow"):
 
 
 class RumourLearned(msgspec.Struct, frozen=True, array_like=True, tag="rumour"):
+    """`node` learned a rumour from `teller`."""
+
     node: NodeId
     at_us: Micros
     key: str
@@ -146,6 +155,8 @@ class RumourLearned(msgspec.Struct, frozen=True, array_like=True, tag="rumour"):
 
 
 class LogTruncated(msgspec.Struct, frozen=True, array_like=True, tag="trunc"):
+    """`node` discarded conflicting entries from the end of its log."""
+
     node: NodeId
     at_us: Micros
     from_index: int
@@ -154,7 +165,7 @@ class LogTruncated(msgspec.Struct, frozen=True, array_like=True, tag="trunc"):
 
 
 class AppliedMark(msgspec.Struct, frozen=True, array_like=True, tag="mark"):
-    """Safety evidence: what this node applied up to `index`, as one chained digest."""
+    """Safety evidence: a chained digest of the entries that the node applied up to `index`."""
 
     node: NodeId
     at_us: Micros
@@ -164,7 +175,7 @@ class AppliedMark(msgspec.Struct, frozen=True, array_like=True, tag="mark"):
 
 
 class LeaderCommit(msgspec.Struct, frozen=True, array_like=True, tag="lcommit"):
-    """Safety evidence: a leader moved the commit index."""
+    """Safety evidence: a leader advanced its commit index."""
 
     node: NodeId
     at_us: Micros
@@ -173,7 +184,7 @@ class LeaderCommit(msgspec.Struct, frozen=True, array_like=True, tag="lcommit"):
 
 
 class ClockGap(msgspec.Struct, frozen=True, array_like=True, tag="gap"):
-    """The node noticed that its own clock had stopped: it was frozen."""
+    """The node detected from a jump in its clock that it had been paused."""
 
     node: NodeId
     at_us: Micros
@@ -181,7 +192,7 @@ class ClockGap(msgspec.Struct, frozen=True, array_like=True, tag="gap"):
 
 
 class DiskStalled(msgspec.Struct, frozen=True, array_like=True, tag="stall"):
-    """A leader gave up because its own disk stands still."""
+    """A leader stepped down because its disk stalled."""
 
     node: NodeId
     at_us: Micros
@@ -197,7 +208,7 @@ class FaultHeard(msgspec.Struct, frozen=True, array_like=True, tag="fault-ack"):
 
 
 class TelemetryLost(msgspec.Struct, frozen=True, array_like=True, tag="lost"):
-    """Safety events had to be dropped: the invariants light must say unknown."""
+    """Safety events were dropped, so the checks that depend on them must report unknown."""
 
     node: NodeId
     at_us: Micros
@@ -205,18 +216,18 @@ class TelemetryLost(msgspec.Struct, frozen=True, array_like=True, tag="lost"):
 
 
 class NodeComplaint(msgspec.Struct, frozen=True, array_like=True, tag="complaint"):
-    """Garbage on a port, a refused secret, a failing disk: counted, and one line for the operator."""
+    """A warning from a node, such as invalid input on a port, failed authentication or a disk error."""
 
     node: NodeId
     at_us: Micros
     what: str
 
 
-# ---- what the supervisor knows (truth) ----------------------------------------------------------------------------
+# ---- events from the supervisor -------------------------------------------------------------------------------------
 
 
 class LabOpened(msgspec.Struct, frozen=True, array_like=True, tag="lab"):
-    """The first event of every recording: `at_us` is the zero of all clocks on screen."""
+    """The first event of every recording. Displayed times are relative to its `at_us`."""
 
     at_us: Micros
     run: str
@@ -225,21 +236,21 @@ class LabOpened(msgspec.Struct, frozen=True, array_like=True, tag="lab"):
     voters: tuple[NodeId, ...]
     profile: str
     quorum: int
-    threshold: float  # of the deciding detector, in φ
+    threshold: float  # of the active failure detector, in φ
     detector: str
     heartbeat_us: Micros
     election_min_us: Micros
     gossip_interval_us: Micros
     fanout: int
-    started_wall_s: float  # seconds since 1970, for people
+    started_wall_s: float  # Unix time, for display
     version: str
-    mistakes: tuple[str, ...]  # policy fields deliberately set wrong
-    committed: int = 0  # up to here by the lab that had this data before
+    mistakes: tuple[str, ...]  # injected bugs, as names of policy fields
+    committed: int = 0  # the commit index of the previous lab that used this data directory
     committed_term: int = 0
 
 
 class ProcessChanged(msgspec.Struct, frozen=True, array_like=True, tag="proc"):
-    """`state`: "starting" | "up" | "paused" | "down". `why` in words: "started", "SIGKILL (crash #3)", "exited with 4"."""
+    """A node's process is now "starting", "up", "paused" or "down". `why` is for display: "SIGKILL (crash #3)"."""
 
     at_us: Micros
     node: NodeId
@@ -250,7 +261,15 @@ class ProcessChanged(msgspec.Struct, frozen=True, array_like=True, tag="proc"):
 
 
 class FaultBegan(msgspec.Struct, frozen=True, array_like=True, tag="fault+"):
-    """`kind` is the verb. `text` is canonical grammar with roles resolved, `asked` what was typed. `until_us` 0: no deadline."""
+    """A fault started, or an active fault changed its deadline or targets.
+
+    Attributes:
+        kind: The command verb.
+        text: The canonical command, with roles resolved to nodes.
+        asked: The command as typed.
+        until_us: The deadline, or 0 for none.
+        changed_us: When an active fault lost some of its targets. `at_us` remains its start time.
+    """
 
     at_us: Micros
     id: int
@@ -260,7 +279,7 @@ class FaultBegan(msgspec.Struct, frozen=True, array_like=True, tag="fault+"):
     targets: tuple[NodeId, ...]
     until_us: Micros
     by: str
-    changed_us: Micros = 0  # when a fault that was reported before lost some of its targets; `at_us` stays its start
+    changed_us: Micros = 0
 
 
 # Values of `FaultEnded.why` that readers act on. Recordings store them, so they must not be reworded.
@@ -269,7 +288,12 @@ ENDED_BY_CRASH = "the process was killed"
 
 
 class FaultEnded(msgspec.Struct, frozen=True, array_like=True, tag="fault-"):
-    """`why`: "expired" | "undone" | "healed" | "done" | one of the values above. `residue`: what cannot be undone ("" if nothing)."""
+    """A fault ended.
+
+    Attributes:
+        why: "expired", "undone", "healed", "done", or one of the constants above.
+        residue: The effects that cannot be undone, or "".
+    """
 
     at_us: Micros
     id: int
@@ -278,19 +302,19 @@ class FaultEnded(msgspec.Struct, frozen=True, array_like=True, tag="fault-"):
 
 
 class PlanChanged(msgspec.Struct, frozen=True, array_like=True, tag="plan"):
-    """The link, clock and disk faults now in force, and the sides a cut has made (one side: no cut)."""
+    """The active link, clock and disk faults, and the sides of the partition (one side if there is none)."""
 
     at_us: Micros
     plan: FaultPlan
     sides: tuple[tuple[NodeId, ...], ...]
 
 
-# Who answers for the recording; it answers once, when recording had to end before the lab did.
+# The `seat` of the `CommandDone` that reports that recording stopped before the lab did.
 RECORDER = "recorder"
 
 
 class CommandDone(msgspec.Struct, frozen=True, array_like=True, tag="cmd"):
-    """The response to a command. `answer` is one line for display; the last three fields are those of `CommandResult`."""
+    """The response to a command. `answer` is one line for display; the last three fields mirror `CommandResult`."""
 
     at_us: Micros
     seat: str
@@ -314,6 +338,8 @@ class CommandDone(msgspec.Struct, frozen=True, array_like=True, tag="cmd"):
 
 
 class SeatChanged(msgspec.Struct, frozen=True, array_like=True, tag="seat"):
+    """A client attached to the lab or detached from it."""
+
     at_us: Micros
     seat: str
     joined: bool
@@ -321,13 +347,13 @@ class SeatChanged(msgspec.Struct, frozen=True, array_like=True, tag="seat"):
 
 
 class LabKept(msgspec.Struct, frozen=True, array_like=True, tag="kept"):
-    """From now on the lab outlives its operators' seats."""
+    """From now on, the lab keeps running after its last operator detaches."""
 
     at_us: Micros
 
 
 class OpsCounted(msgspec.Struct, frozen=True, array_like=True, tag="ops"):
-    """The workload so far (totals), and the last interval's latency. `rate` is the target in operations per second, 0 when off."""
+    """Workload totals and the latency of the last interval. `rate` is the target in operations per second, or 0."""
 
     at_us: Micros
     invoked: int
@@ -337,13 +363,13 @@ class OpsCounted(msgspec.Struct, frozen=True, array_like=True, tag="ops"):
     p50_us: Micros
     p99_us: Micros
     rate: int
-    # Time in which operations were asked for and none succeeded (`check.availability`), so far.
+    # The total time in which operations were requested and none succeeded (see `check.availability`).
     unavailable_us: Micros = 0
     longest_gap_us: Micros = 0  # the longest single such period
 
 
 class LightChanged(msgspec.Struct, frozen=True, array_like=True, tag="light"):
-    """`light`: "linearizable" | "acked" | an invariant's name. `state`: "ok" | "violated" | "unknown". `evidence` in words."""
+    """The status of a check: "ok", "violated" or "unknown". `light` is "linearizable", "acked" or an invariant name."""
 
     at_us: Micros
     light: str
@@ -354,7 +380,7 @@ class LightChanged(msgspec.Struct, frozen=True, array_like=True, tag="light"):
 
 
 class AckedCounted(msgspec.Struct, frozen=True, array_like=True, tag="acked"):
-    """After a heal: every write ever acknowledged was looked for again."""
+    """The result of verifying all acknowledged writes after a heal."""
 
     at_us: Micros
     acked: int
@@ -363,7 +389,7 @@ class AckedCounted(msgspec.Struct, frozen=True, array_like=True, tag="acked"):
 
 
 class FreezeChanged(msgspec.Struct, frozen=True, array_like=True, tag="freeze"):
-    """The operator made the whole lab stand still to look around, or let it go on; `until`: it will stand by itself then."""
+    """The whole lab was frozen or resumed. `until` is the condition on which it will freeze automatically."""
 
     at_us: Micros
     frozen: bool
@@ -371,7 +397,7 @@ class FreezeChanged(msgspec.Struct, frozen=True, array_like=True, tag="freeze"):
 
 
 class Heartbeat(msgspec.Struct, frozen=True, array_like=True, tag="tick"):
-    """The supervisor is alive; `at_us` moves the clock on screen even when nothing else happens. CPU is its own, so far."""
+    """A periodic event from the supervisor that advances the displayed clock. `cpu_us` is its total CPU time."""
 
     at_us: Micros
     cpu_us: Micros

@@ -1,7 +1,4 @@
-"""Ends of processes that nobody ordered. Part of the one union in `events`.
-
-Law: what a command, a script or the end of the lab has ended is none of these.
-"""
+"""The event for a process exit that no command, script or lab shutdown caused. It is part of `events.Event`."""
 
 from __future__ import annotations
 
@@ -11,14 +8,18 @@ import msgspec
 
 from cluster.core.types import Micros
 
-EXIT_DEFECT: Final = 1  # a node's code for a law of its own that it has caught itself breaking
+EXIT_DEFECT: Final = 1  # the exit code of a node that detected a violation of its own invariants
 
 
 class UnexpectedExit(msgspec.Struct, frozen=True, array_like=True, tag="exit"):
-    """The supervisor's word of a node or a workload client.
+    """The supervisor's report that a node or workload client exited unexpectedly.
 
-    `how` in words: "SIGKILL from outside", "exited with 1: defect: …". `signal` by its name, "" for none; `exit_code` None after a signal,
-    and where the system did not let the process begin. `last_words`: the last lines of its standard error.
+    Attributes:
+        how: A description for display, such as "SIGKILL from outside".
+        signal: The signal name, or "".
+        exit_code: None after a signal, or if the process could not be started.
+        last_words: The last lines of its standard error.
+        by_itself: Whether the process failed by itself, rather than being killed from outside.
     """
 
     at_us: Micros
@@ -28,4 +29,4 @@ class UnexpectedExit(msgspec.Struct, frozen=True, array_like=True, tag="exit"):
     signal: str
     exit_code: int | None
     last_words: tuple[str, ...]
-    by_itself: bool  # nobody else ended it: it broke, or could not go on
+    by_itself: bool

@@ -1,8 +1,9 @@
-"""`fold(view, event) -> view`: the only way a view comes to be.
+"""The reducer that builds a `ClusterView` from events: `fold(view, event) -> view`.
 
-Law 1: pure and total: every event of the union has one rule here, and an event about an unknown node changes nothing.
-Law 2: truth about a verdict is judged at the moment of the verdict, from what the supervisor had said by then.
-Law 3: nothing grows without bound (`view` names the bounds).
+Invariants:
+- `fold` is pure and total. Every event type has one rule, and an event about an unknown node changes no node's state.
+- A suspicion is classified as correct or false when it occurs, from what the supervisor has reported by then.
+- Every collection is bounded by a limit, most of which are in `view`.
 """
 
 from __future__ import annotations
@@ -48,20 +49,20 @@ PAST_FAULTS_MAX = 100
 
 
 def fold(view: ClusterView, event: e.Event) -> ClusterView:
-    """The view after `event`."""
+    """Return the view after `event`."""
     if event.at_us > view.now_us:
         view = replace(view, stood_us=event.at_us - view.now_us) if view.frozen else replace(view, now_us=event.at_us)
     return RULES[type(event)](view, event)
 
 
 def fold_all(view: ClusterView, batch: Iterable[e.Event]) -> ClusterView:
-    """The view after every event of `batch`, in order."""
+    """Return the view after applying the events of `batch` in order."""
     for event in batch:
         view = fold(view, event)
     return view
 
 
-# ---- small steps that the rules share -----------------------------------------------------------------------------
+# ---- shared helpers -------------------------------------------------------------------------------------------------
 
 
 def _replace_node(view: ClusterView, node: NodeId, **changes: Any) -> ClusterView:
@@ -122,7 +123,7 @@ def _process_changed(view: ClusterView, event: e.ProcessChanged) -> ClusterView:
         return view
     state = process_state(view, known, event)
     if (state, event.pid, event.epoch) == (known.process, known.pid, known.epoch):
-        return view  # it stands with all others, or goes on with them
+        return view  # the process only stopped or resumed as part of a freeze
     changes: dict[str, Any] = {
         "process": state,
         "pid": event.pid,
@@ -135,7 +136,7 @@ def _process_changed(view: ClusterView, event: e.ProcessChanged) -> ClusterView:
     view = _replace_node(view, event.node, **changes)
     if state == "down":  # a paused leader still believes that it leads
         view = resign(
-            end_leader_terms(view, event.at_us, lambda reign: reign.node == event.node),
+            end_leader_terms(view, event.at_us, lambda leader_term: leader_term.node == event.node),
             event.node,
             event.at_us,
             readable(event.why),
@@ -181,23 +182,23 @@ def _role_taken(view: ClusterView, event: e.RoleTaken) -> ClusterView:
         view = begin_leader_term(view, event)
         return _add_log_line(view, event.at_us, event.node, "LEADER", f"term {event.term}: {event.why}")
     if event.role in ("candidate", "precandidate"):
-        wanted = event.term + (event.role == "precandidate")  # who only asks for pre-votes is still in the term before
+        wanted = event.term + (event.role == "precandidate")  # a pre-candidate has not incremented its term yet
         role = "pre-candidate" if event.role == "precandidate" else "candidate"
         return _add_log_line(view, event.at_us, event.node, "ELECT", f"{role} for term {wanted}: {event.why}")
     after = resign(
-        end_leader_terms(view, event.at_us, lambda reign: reign.node == event.node),
+        end_leader_terms(view, event.at_us, lambda leader_term: leader_term.node == event.node),
         event.node,
         event.at_us,
         readable(event.why),
     )
     if after is view:
         return view
-    led = next(reign.term for reign in reversed(after.reigns) if reign.node == event.node)
+    led = next(leader_term.term for leader_term in reversed(after.reigns) if leader_term.node == event.node)
     return _add_log_line(after, event.at_us, event.node, "RESIGN", f"term {led}: {event.why}")
 
 
 def _update_role(view: ClusterView, event: e.RoleTaken) -> ClusterView:
-    """What a node says at once of its role is newer than its last periodic state: a new leader must not look like a follower."""
+    """Apply a role change to the node's last periodic state, so that a new leader is not shown as a follower."""
     node = view.nodes.get(event.node)
     if node is None or node.state is None or event.at_us <= node.state.at_us:
         return view
@@ -207,7 +208,7 @@ def _update_role(view: ClusterView, event: e.RoleTaken) -> ClusterView:
         role=event.role,
         term=event.term,
         leader=event.leader,
-        # It has just been elected by a majority; of its followers it will tell in its next state.
+        # A new leader has just heard from a quorum. Its next state reports follower progress.
         quorum_age_us=0 if leads else -1,
         progress=node.state.progress if leads else (),
     )
@@ -248,17 +249,14 @@ def _snapshot_made(view: ClusterView, event: e.SnapshotMade) -> ClusterView:
 
 
 def _group_changed(view: ClusterView, event: e.GroupChanged) -> ClusterView:
-    """The newest leader's word counts. Voters and quorum on screen are those in force, committed or not."""
+    """Adopt the newest leader's configuration. Its voters and quorum apply whether or not it is committed."""
     known = view.group
     lab = view.lab
     if lab is None:
         return view
-    # Only the first leader of an empty log speaks of index 0 in an older term than was known: the lab was reset.
-    stale = known is not None and (known.term, known.index, known.committed) > (
-        event.term,
-        event.index,
-        event.committed,
-    )
+    # An older configuration at index 0 comes from the first leader of an empty log, which means that the lab was reset.
+    reported = (event.term, event.index, event.committed)
+    stale = known is not None and (known.term, known.index, known.committed) > reported
     if stale and event.index:
         return view
     now = event.membership
@@ -277,7 +275,7 @@ def _disk_stalled(view: ClusterView, event: e.DiskStalled) -> ClusterView:
 
 
 def _evidence_only(view: ClusterView, event: e.Event) -> ClusterView:
-    """For monitors and the clock; nothing to show."""
+    """Ignore an event that only the monitors and the clock need."""
     return view
 
 
@@ -329,11 +327,11 @@ def _node_complaint(view: ClusterView, event: e.NodeComplaint) -> ClusterView:
     return _add_log_line(view, event.at_us, event.node, "WARN", event.what)
 
 
-# ---- faults, commands, judges -------------------------------------------------------------------------------------
+# ---- faults, commands and checks ------------------------------------------------------------------------------------
 
 
 def _fault_began(view: ClusterView, event: e.FaultBegan) -> ClusterView:
-    """Told again under its own number it has another deadline, or fewer targets: no news of its own."""
+    """Record a fault. An update to an active fault's deadline or targets adds no log line."""
     again = event.id in view.faults
     view = replace(view, faults=keep_newest({**view.faults, event.id: FaultView(fault=event)}, FAULTS_MAX))
     if event.kind == "pause":
@@ -375,7 +373,7 @@ def _command_done(view: ClusterView, event: e.CommandDone) -> ClusterView:
 
 
 def _ops_counted(view: ClusterView, event: e.OpsCounted) -> ClusterView:
-    if view.frozen and view.ops is not None:  # nothing is answered while all stand: the last latencies stay
+    if view.frozen and view.ops is not None:  # no responses arrive during a freeze, so keep the last latencies
         event = replace(event, p50_us=view.ops.p50_us, p99_us=view.ops.p99_us)
     return with_new_sample(replace(view, ops=event), event.at_us)
 
@@ -392,7 +390,7 @@ def _light_changed(view: ClusterView, event: e.LightChanged) -> ClusterView:
 
 def _acked_counted(view: ClusterView, event: e.AckedCounted) -> ClusterView:
     view = replace(view, acked=event)
-    # Not all that is committed: keys that clients share are judged by their history instead.
+    # Only single-writer keys are counted. Shared keys are checked for linearizability instead.
     text = f"{event.lost} of {event.acked} acknowledged writes lost (per-client keys)"
     return _add_log_line(
         view, event.at_us, "", "COUNT", text + (f": {', '.join(event.examples)}" if event.lost else "")
@@ -400,7 +398,7 @@ def _acked_counted(view: ClusterView, event: e.AckedCounted) -> ClusterView:
 
 
 def _freeze_changed(view: ClusterView, event: e.FreezeChanged) -> ClusterView:
-    """Told when it is over: while the lab stands, what happened last is the last line."""
+    """Log a freeze only when it ends, so that the log's last line shows the last event during it."""
     after = freeze_changed(view, event)
     if after.frozen or not view.frozen:
         return after
@@ -413,7 +411,7 @@ def _heartbeat(view: ClusterView, event: e.Heartbeat) -> ClusterView:
 
 def _lab_closed(view: ClusterView, event: e.LabClosed) -> ClusterView:
     view = end_leader_terms(
-        replace(view, closed=event.why or "the lab ended", clean=event.clean), event.at_us, lambda reign: True
+        replace(view, closed=event.why or "the lab ended", clean=event.clean), event.at_us, lambda leader_term: True
     )
     return _add_log_line(view, event.at_us, "", "LAB", event.why)
 

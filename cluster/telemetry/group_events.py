@@ -1,4 +1,4 @@
-"""What nodes tell of their Raft group beside roles, votes and commits, and what they begin with. Part of the one union in `events`."""
+"""Events about node startup, cluster membership and snapshots. They are part of `events.Event`."""
 
 from __future__ import annotations
 
@@ -9,9 +9,12 @@ from cluster.core.types import Micros, NodeId
 
 
 class NodeReady(msgspec.Struct, frozen=True, array_like=True, tag="ready"):
-    """A process is up and serves. What follows `pid` came from its disk: the log ends with entry `recovered` of `last_term`, and
+    """A node process has started and is serving. The fields after `pid` were recovered from its disk.
 
-    `committed` of `committed_term` is the newest entry known to be committed (0: none is), by the majorities of `group`.
+    Attributes:
+        recovered: The index of the last log entry, whose term is `last_term`.
+        committed: The index of the newest entry known to be committed (or 0), whose term is `committed_term`.
+        group: The configuration in effect at that entry.
     """
 
     node: NodeId
@@ -27,7 +30,7 @@ class NodeReady(msgspec.Struct, frozen=True, array_like=True, tag="ready"):
 
 
 class GroupChanged(msgspec.Struct, frozen=True, array_like=True, tag="group"):
-    """A leader says who counts from entry `index` of its log on; `committed` tells whether that can still be undone."""
+    """A leader's report of the configuration at log entry `index`, and whether that entry is committed."""
 
     node: NodeId
     at_us: Micros
@@ -38,7 +41,7 @@ class GroupChanged(msgspec.Struct, frozen=True, array_like=True, tag="group"):
 
 
 class SnapshotMade(msgspec.Struct, frozen=True, array_like=True, tag="snap"):
-    """The state up to `index` is a snapshot; `leader` sent it, or "" when the node made it. The log begins at `first_index`."""
+    """A node took a snapshot at `index`, or installed one from `leader`. Its log now starts at `first_index`."""
 
     node: NodeId
     at_us: Micros
@@ -50,7 +53,7 @@ class SnapshotMade(msgspec.Struct, frozen=True, array_like=True, tag="snap"):
 
 
 class NodeEnlisted(msgspec.Struct, frozen=True, array_like=True, tag="enlist"):
-    """The lab has one node more than when it was opened (the supervisor's word)."""
+    """The supervisor added a node to the running lab."""
 
     at_us: Micros
     node: NodeId

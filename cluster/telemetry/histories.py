@@ -1,6 +1,7 @@
-"""What a client writes down of an operation: one rule for live clients and simulated ones, since the checkers read both.
+"""Converts operations and replies to history records, identically for live and simulated clients.
 
-Law 1: what certainly did not happen is `fail`, what may have happened is `info`; a read that failed constrains nothing and is `fail`.
+An operation that certainly had no effect is `fail`, and one that may have had an effect is `info`. An unsuccessful read
+constrains nothing, so it is always `fail`.
 """
 
 from __future__ import annotations
@@ -10,23 +11,23 @@ from cluster.core.types import NodeId
 from cluster.telemetry.control import NOT_SWAPPED
 
 Value = tuple[str | None, ...]
-# A client is another process whenever it goes on after an unknown outcome, and again whenever it is started anew.
+# A client takes a new process number after each indeterminate operation, and a new range after each restart.
 _PROCESSES_PER_LIFE = 100_000
 _CLIENTS_MAX = 100
 
 
 def first_process(client: str, life: int) -> int:
-    """The number under which client "c3" begins its history."""
+    """Return the first process number of a client, such as "c3", in its incarnation `life`."""
     return (life * _CLIENTS_MAX + int(client[1:])) * _PROCESSES_PER_LIFE
 
 
 def client_of(process: int) -> str:
-    """Who a process of a lab's history is."""
+    """Return the name of the client that owns a process number."""
     return f"c{process // _PROCESSES_PER_LIFE % _CLIENTS_MAX}"
 
 
 def asked(operation: Operation) -> Value:
-    """The value of the line that begins an operation: what is written; for a compare-and-set, what is expected and written."""
+    """Return the `value` of the operation's invocation record."""
     if isinstance(operation, Put):
         return (operation.value,)
     if isinstance(operation, Cas):
@@ -35,7 +36,7 @@ def asked(operation: Operation) -> Value:
 
 
 def outcome(operation: Operation, reply: Reply) -> tuple[str, Value, str]:
-    """(kind, value, error) of the line that ends it (law 1)."""
+    """Return the `(kind, value, error)` of the operation's completion record."""
     if isinstance(operation, Get):
         return ("ok", (reply.value,), "") if reply.outcome == "ok" else ("fail", (), reply.error or reply.outcome)
     wanted = asked(operation)

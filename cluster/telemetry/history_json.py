@@ -1,6 +1,7 @@
-"""What a client asked or heard, as the fields of a JSON object: `faultline check` reads them (`cluster/check/formats/records.py`).
+"""Converts a history line to the JSON object that `faultline check` reads (see `cluster.check.formats.records`).
 
-It stands alone since the supervisor writes such lines and reads none: the readers of all formats would take a tenth of its start.
+This is separate from the parsers because the supervisor only writes histories, and importing the parsers would add
+about a tenth to its startup time.
 """
 
 from __future__ import annotations
@@ -9,11 +10,11 @@ from typing import Any
 
 from cluster.telemetry.control import RESET, HistoryLine
 
-_NEMESIS = "nemesis"  # who does what no client did
+_NEMESIS = "nemesis"  # Jepsen's process name for non-client actions
 
 
 def record(line: HistoryLine) -> dict[str, Any]:
-    """It has no index: clients are heard in any order, and their clocks say which is right."""
+    """Return the JSON fields of a line. There is no index: lines arrive in any order, and `time` orders them."""
     value: Any = list(line.value)
     if line.f != "cas":
         value = line.value[0] if line.value else None

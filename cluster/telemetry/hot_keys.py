@@ -1,6 +1,7 @@
-"""The hot keys of a live lab: `RUN/ERA/kNUMBER`. All clients of a machine leave an era behind together, by the clock they share.
+"""Names of the workload's shared hot keys: `RUN/ERA/kNUMBER`.
 
-Law: `ERA` is the second at which the keys came into use, and no era is longer than `LONGEST_ERA_S`: by then nobody picks the key again.
+`ERA` is the second, on the machine's monotonic clock, at which the keys came into use, so all clients rotate keys
+together. No era lasts longer than `LONGEST_ERA_S`.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ def hot_key(run: str, key_generation: int, number: int) -> str:
 
 
 def hot_key_unused_from(key: str) -> Micros | None:
-    """From when on no client picks `key` (µs of the machine's monotonic clock); None for a key that belongs to no era."""
+    """Return the monotonic time after which no client chooses `key`, or None if it is not a hot key."""
     parts = key.split("/")
     if len(parts) != 3 or not parts[2].startswith("k") or not (parts[1].isascii() and parts[1].isdecimal()):
         return None

@@ -1,7 +1,7 @@
-"""Pure functions that are asked about the same things many times a second: each keeps its last answer.
+"""Decorators that memoize the last result of frequently called pure functions.
 
-Law 1: the same is the same object: comparing two reports of a node costs more than reading one. So only for what never changes once made.
-Law 2: what is kept is bounded: one answer for a function, or one for each node.
+The first argument is compared by identity, because comparing two node states costs more than recomputing the result.
+It must therefore be immutable. A cache holds one result per function, or one per node.
 """
 
 from __future__ import annotations
@@ -14,42 +14,42 @@ from cluster.core.types import NodeId
 
 
 class OfNode(Protocol):
-    """What a node reported, or what is known of it."""
+    """A value that belongs to one node."""
 
     @property
     def node(self) -> NodeId: ...
 
 
-Asked = TypeVar("Asked")
+Argument = TypeVar("Argument")
 Report = TypeVar("Report", bound=OfNode)
 Rest = ParamSpec("Rest")
 Found = TypeVar("Found")
 
 
-def keeps_last_answer(function: Callable[[Asked], Found]) -> Callable[[Asked], Found]:
-    """For as long as it is asked about the same object."""
-    kept: list[tuple[Asked, Found]] = []
+def keeps_last_answer(function: Callable[[Argument], Found]) -> Callable[[Argument], Found]:
+    """Cache the result for as long as the function is called with the same object."""
+    cache: list[tuple[Argument, Found]] = []
 
-    def answer(asked: Asked) -> Found:
-        if not kept or kept[0][0] is not asked:
-            kept[:] = [(asked, function(asked))]
-        return kept[0][1]
+    def wrapper(argument: Argument) -> Found:
+        if not cache or cache[0][0] is not argument:
+            cache[:] = [(argument, function(argument))]
+        return cache[0][1]
 
-    return wraps(function)(answer)
+    return wraps(function)(wrapper)
 
 
 def keeps_last_answer_per_node(
     function: Callable[Concatenate[Report, Rest], Found],
 ) -> Callable[Concatenate[Report, Rest], Found]:
-    """For as long as a node has reported nothing new, and the other arguments are equal. They are given by position."""
-    kept: dict[NodeId, tuple[Report, tuple[object, ...], Found]] = {}
+    """Cache one result per node while its report is the same object and the other positional arguments are equal."""
+    cache: dict[NodeId, tuple[Report, tuple[object, ...], Found]] = {}
 
-    def answer(report: Report, /, *rest: Rest.args, **named: Rest.kwargs) -> Found:
-        known = kept.get(report.node)
+    def wrapper(report: Report, /, *rest: Rest.args, **named: Rest.kwargs) -> Found:
+        known = cache.get(report.node)
         if known is not None and known[0] is report and known[1] == rest:
             return known[2]
         found = function(report, *rest, **named)
-        kept[report.node] = (report, rest, found)
+        cache[report.node] = (report, rest, found)
         return found
 
-    return wraps(function)(answer)
+    return wraps(function)(wrapper)

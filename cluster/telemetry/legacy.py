@@ -1,7 +1,7 @@
 """Derives codes and fields for events in recordings that were written before those fields existed.
 
-This is the only module that parses message text, and only recording readers call it. Its patterns are the wording of those releases:
-they must not follow later changes to the messages. Text that matches no pattern leaves the event as it is.
+This is the only module that parses message text, and only recording readers call it. Its patterns are the wording of
+those releases and must not follow later changes to the messages. Unmatched text leaves the event as it is.
 """
 
 from __future__ import annotations
@@ -99,10 +99,8 @@ def _build_vote_reason(code: VoteRule, fields: dict[str, str]) -> VoteReason:
         term=number("term"),
         age_ms=number("ms"),
         candidate_log=(number("candidate_index"), number("candidate_term")),
-        voter_log=(
-            number("voter_index"),
-            number("voter_term"),
-        ),  # the text of a granted vote has no term for the voter's log
+        # The text of a granted vote has no term for the voter's log.
+        voter_log=(number("voter_index"), number("voter_term")),
     )
 
 
@@ -126,10 +124,12 @@ _NOT_LINEARIZABLE: Final = re.compile(
     rf" by process (?P<process>{_NUMBER}) at (?P<node>\S+) cannot be explained"
 )
 _STALE_READ: Final = re.compile(
-    rf"(?P<key>\S+): (?P<node>{_NODE}) answered (?P<values>(?:{_VALUE}), which (?:{_VALUE})) had replaced before the read began"
+    rf"(?P<key>\S+): (?P<node>{_NODE}) answered (?P<values>(?:{_VALUE}), which (?:{_VALUE}))"
+    r" had replaced before the read began"
 )
 _LOST_WRITES: Final = re.compile(
-    rf"(?P<lost>{_NUMBER}) acknowledged writes are gone: (?P<key>\S+): (?P<acked>{_NUMBER}) was acknowledged, (?P<present>\w+) is there"
+    rf"(?P<lost>{_NUMBER}) acknowledged writes are gone: (?P<key>\S+): (?P<acked>{_NUMBER}) was acknowledged,"
+    r" (?P<present>\w+) is there"
 )
 
 
@@ -163,7 +163,8 @@ _NEEDLESS_RESPONSE: Final = re.compile(
     rf"nobody was down|no fault touched any of them|no fault is in force|{_NODE} leads already|nothing to change: .*"
 )
 _FAILED_RESPONSE: Final = re.compile(
-    rf"(?:fail|unknown): |no answer within |no client can be asked |a clean cluster, but |no leader is known now who could "
+    r"(?:fail|unknown): |no answer within |no client can be asked |a clean cluster, but "
+    r"|no leader is known now who could "
     rf"|an earlier change of the group |{_NODE} has begun it, |{_NODE} leads, but "
 )
 _STARTED_FAULT: Final = re.compile(rf"#({_NUMBER}) ")

@@ -1,4 +1,4 @@
-"""Who sits before a lab, and whether it outlives them."""
+"""Tracks the clients attached to a lab, and whether the lab stops when they detach."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from cluster.telemetry.view import SEATS_MAX, ClusterView
 
 
 def seat_changed(view: ClusterView, event: e.SeatChanged) -> ClusterView:
-    """Somebody sits down, or leaves."""
+    """Return the view after a client attached or detached."""
     seats, operators = (tuple(seat for seat in known if seat != event.seat) for known in (view.seats, view.operators))
     if event.joined:
         seats = (*seats, event.seat)[-SEATS_MAX:]
@@ -18,5 +18,5 @@ def seat_changed(view: ClusterView, event: e.SeatChanged) -> ClusterView:
 
 
 def ends_when_seat_leaves(view: ClusterView, seat: str) -> bool:
-    """Whether the lab ends when this operator leaves."""
+    """Return whether the lab stops when this operator detaches."""
     return not (view.closed or view.kept) and set(view.operators) <= {seat}

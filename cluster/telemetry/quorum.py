@@ -1,9 +1,9 @@
-"""Who counts, and whether a write given now would commit: one answer for every heading, sentence and question.
+"""Determines from a view whether each side of a partition can commit a write. All screens use this one result.
 
-Law 1: truth (processes, links, disks) comes from the supervisor's fields, belief (roles, terms) from the nodes' last states. Belief decides
-       only who leads.
-Law 2: QUORUM is said of a side only when a majority of all voters runs there, answers its leader and can store, and when nothing has waited
-       in vain for too long, whatever is thought to be well.
+Invariants:
+- Process, link and disk faults come from the supervisor. Node reports identify the leader and reveal stalls.
+- A side has `QUORUM` only if a majority of all voters runs there, reaches its leader and has working disks, and commits
+  have not stalled.
 """
 
 from __future__ import annotations
@@ -21,15 +21,19 @@ QUORUM = "QUORUM"
 NO_WRITES = "NO WRITES"
 NO_LEADER = "NO LEADER"
 NO_QUORUM = "NO QUORUM"
-# A disk that has not finished a write for so long is taken for one that hangs, whoever made it so.
+# A disk that has not completed a write for this long counts as hung, even without an injected fault.
 _DISK_STUCK_US: Micros = 1_000 * MS
 _COMMIT_STALLED_US: Micros = 1_000 * MS  # and at least four heartbeats
 
 
 class Quorum(msgspec.Struct, frozen=True):
-    """What one side can do. `count`: of all voters those that say yes now, could store, could vote, or are there, by `word`.
+    """The write availability of one side.
 
-    `why`: what keeps the writes back, in a few words; "" when it is plain, or nothing does.
+    Attributes:
+        word: `QUORUM`, `NO_WRITES`, `NO_LEADER` or `NO_QUORUM`.
+        count: The voters that can acknowledge a write (`QUORUM`, `NO_WRITES`), can vote (`NO_LEADER`) or are
+            connected (`NO_QUORUM`).
+        why: A short reason for `NO_WRITES`; otherwise "".
     """
 
     word: str
@@ -40,7 +44,7 @@ class Quorum(msgspec.Struct, frozen=True):
 
 @keeps_last_answer
 def quorums(view: ClusterView) -> tuple[Quorum, ...]:
-    """One for each side; without a cut there is one."""
+    """Return the status of each side. Without a partition there is one side."""
     cuts = cut_links(view)
     return tuple(_quorum_of_side(view, cuts, frozenset(side)) for side in view.sides or (tuple(view.nodes),))
 
@@ -65,14 +69,14 @@ def _quorum_of_side(view: ClusterView, cuts: dict[Pair, int], side: frozenset[No
             f"{stuck} disk{'s' if stuck > 1 else ''} {_disk_fault_verb(view, answering)}",
         )
     since_us = view.waiting.since_us
-    waited_us = lab_us(view, view.now_us) - lab_us(view, since_us) if since_us else 0  # as long as it was for the nodes
+    waited_us = lab_us(view, view.now_us) - lab_us(view, since_us) if since_us else 0  # in lab time
     if waited_us >= max(_COMMIT_STALLED_US, 4 * (view.lab.heartbeat_us if view.lab else 0)):
         return Quorum(NO_WRITES, len(storing), leader.node, f"nothing committed for {waited_us // SECOND} s")
     return Quorum(QUORUM, len(storing), leader.node)
 
 
 def _largest_connected_group(voters: list[NodeId], cuts: dict[Pair, int]) -> list[NodeId]:
-    """The most of these that one of them can talk with: what a candidate could win at best."""
+    """Return the largest set of `voters` that one of them reaches in both directions."""
     if not cuts:
         return voters
     return max((reachable_both_ways(voter, voters, cuts) for voter in voters), key=len, default=[])
@@ -88,13 +92,13 @@ def _leader_among(view: ClusterView, side: frozenset[NodeId]) -> NodeState | Non
 
 
 def can_store(view: ClusterView, node: NodeId) -> bool:
-    """Its disk takes writes, as far as anybody knows."""
+    """Return whether the node's disk is neither faulted nor stalled."""
     state = view.nodes[node].state
     return node not in unable_to_store(view) and (state is None or state.disk_busy_us < _DISK_STUCK_US)
 
 
 def unable_to_store(view: ClusterView) -> dict[NodeId, str]:
-    """Whose disks are made to hang or to fail -> which of the two."""
+    """Return the mode, "hang" or "fail", of each node with such a disk fault."""
     return {fault.node: fault.disk for fault in view.plan.nodes if fault.disk in ("hang", "fail")}
 
 
@@ -108,7 +112,7 @@ def voters_of(view: ClusterView) -> tuple[NodeId, ...]:
 
 
 def quorum_of(view: ClusterView) -> int:
-    """Voters needed: a majority of all voters, wherever they are."""
+    """Return the size of a majority of all voters, reachable or not."""
     return len(voters_of(view)) // 2 + 1
 
 
@@ -118,7 +122,7 @@ def running(node: NodeView) -> bool:
 
 @keeps_last_answer
 def present_leader(view: ClusterView) -> NodeState | None:
-    """The last words of whoever leads the highest term, if its process still exists (a frozen leader is still one)."""
+    """Return the last state of the highest-term leader that is running or paused."""
     leading = [
         node.state
         for node in view.nodes.values()
@@ -128,7 +132,7 @@ def present_leader(view: ClusterView) -> NodeState | None:
 
 
 def leader_of_side(view: ClusterView, side: int) -> NodeState | None:
-    """The highest-term leader among the nodes of one side: whom they answer to, stale or not."""
+    """Return the last state of the highest-term leader on one side, even if it is stale."""
     leading = [
         node.state
         for node in view.nodes.values()
@@ -138,15 +142,15 @@ def leader_of_side(view: ClusterView, side: int) -> NodeState | None:
 
 
 def cut_links(view: ClusterView) -> dict[Pair, int]:
-    """(source, target) -> the fault that cuts this direction."""
+    """Map each blocked `(source, target)` link to the ID of its fault."""
     return {(link.source, link.target): link.lease for link in view.plan.links if link.cut}
 
 
 def reach(view: ClusterView, cuts: dict[Pair, int], node: NodeId) -> list[NodeId]:
-    """The running voters that `node` can talk with in both directions, itself included if it runs."""
+    """Return the running voters that `node` reaches in both directions, including itself if it is one."""
     return reachable_both_ways(node, [voter for voter in voters_of(view) if running(view.nodes[voter])], cuts)
 
 
 def best_reach(view: ClusterView, cuts: dict[Pair, int]) -> list[NodeId]:
-    """The largest group of running voters that one of them can reach: the most that any candidate could win."""
+    """Return the largest set of running voters that any candidate could get votes from."""
     return _largest_connected_group([voter for voter in voters_of(view) if running(view.nodes[voter])], cuts)

@@ -1,7 +1,7 @@
 """Builds the report of a headless run from the events that any client receives.
 
 Invariants:
-- A figure that was not measured is `None`, never zero.
+- A metric that was not measured is `None`, never zero.
 - Long lists keep their first entries. `totals` counts all entries, and `truncated` names each list that is incomplete.
 """
 
@@ -42,7 +42,7 @@ class _FaultRecord(msgspec.Struct):
 
 
 class Reporter:
-    """Feed it every event of a lab, and call `document` at any time. `script` tracks the lines that this client submits."""
+    """Accumulates a report. Feed it every event and call `document` at any time. `script` tracks submitted lines."""
 
     def __init__(self, initial: ClusterView = EMPTY, script: ScriptTracker | None = None) -> None:
         self.view = initial
@@ -60,8 +60,8 @@ class Reporter:
         self._expectations = CappedList[Entry](EXPECTATIONS_REPORTED_MAX)
         self._missed = 0
         self._other_commands = CappedList[Entry](OTHER_COMMANDS_REPORTED_MAX)
-        self._repetitions: dict[str, bool] = {}  # seat of an `every` -> whether its command ever succeeded
-        self._refused_repetitions: dict[str, Entry] = {}  # the first refusal of those that never did
+        self._repetitions: dict[str, bool] = {}  # client name of an `every` -> whether its command ever succeeded
+        self._refused_repetitions: dict[str, Entry] = {}  # the first rejection of those that never did
         self._acked_lost_max = 0
         self.violated = False
         self.has_failed_process = False  # a process ended without a signal from outside
@@ -180,17 +180,17 @@ class Reporter:
 
     @property
     def has_leader(self) -> bool:
-        """Some node announced leadership and neither died nor resigned since."""
+        """Whether a node announced leadership and has neither exited nor stepped down since."""
         return any(not reign.ended_us for reign in self.view.reigns)
 
     @property
     def all_ready(self) -> bool:
-        """Whether every node that the lab started with has served at least once. Nodes that join later do not count."""
+        """Whether every initial node has served at least once. Nodes that join later do not count."""
         return bool(self._initial_nodes) and all(node in self._ready for node in self._initial_nodes)
 
     @property
     def unjudged(self) -> str:
-        """Why there is no whole verdict though nothing was found wrong, in words: what a judge could not see, or that there was nothing."""
+        """The reason why the checks are inconclusive, or "" if they are complete."""
         if self.view.ops is None or not self.view.ops.ok:
             return "no client operation succeeded"
         blind = [light for light in self.view.lights.values() if light.state == "unknown"]
@@ -214,7 +214,7 @@ class Reporter:
         }
 
     def document(self) -> dict[str, Any]:
-        """The report, ready for JSON."""
+        """Return the report as JSON-compatible data."""
         view = self.view
         lab = self.view.lab
         ops = view.ops
@@ -260,7 +260,7 @@ class Reporter:
                 "unknown": ops.unknown if ops else 0,
             },
             "acked": view.acked.acked if view.acked else None,
-            # The most that any count missed: a slot written anew hides what was lost from it.
+            # The maximum over all counts, because a later write to a slot hides an earlier loss.
             "acked_lost": self._acked_lost_max if view.acked else None,
             "linearizable": self._linearizable(),
             "invariants": self._invariants(),
@@ -326,7 +326,7 @@ class Reporter:
         return max((state.gossip_rounds for state in states), default=0)
 
     def _convergence_ms(self) -> float | None:
-        """From a rumour's birth to the moment its last node learned it: of the newest rumour that all nodes know."""
+        """Return how long the newest fully spread rumour took to reach its last node."""
         complete = [r for r in self.view.rumours if len(r.learned) == len(self.view.nodes)]
         return _spread_ms(complete[-1]) if complete else None
 

@@ -1,6 +1,6 @@
-"""A replica's reports as telemetry: the same events from a node process and from the simulator.
+"""Converts a replica's events to telemetry events, identically for node processes and the simulator.
 
-Law 1: `at_us` is true time, whatever the node's own clock believes.
+`at_us` is true time, unaffected by the node's clock skew.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ PHI_TENTHS_MAX: Final = 999
 
 
 def event_of(node: NodeId, at_us: Micros, event: ReplicaEvent) -> events.NodeEvent | None:
-    """The telemetry of a replica's report; None for what nobody outside needs."""
+    """Return the telemetry event for a replica event, or None if it is not reported."""
     return _EVENTS[type(event)](node, at_us, event)
 
 
@@ -90,7 +90,7 @@ def _committed(node: NodeId, at_us: Micros, e: LeaderCommitted) -> events.NodeEv
 
 
 def _ignore_vote_heard(node: NodeId, at_us: Micros, e: VoteHeard) -> None:
-    """The voter itself has reported its vote; the candidate's hearing of it would only double the line."""
+    """Report nothing: the voter has already reported this vote."""
 
 
 _EVENTS: dict[type, Callable[[NodeId, Micros, Any], events.NodeEvent | None]] = {

@@ -1,8 +1,7 @@
-"""Who is there, who leads, and whose word counts, out of a view: what the operators' grammar resolves its roles against.
+"""Builds the roster against which command targets such as `leader` are resolved.
 
-The one answer, for the supervisor that strikes and for the dashboard that says beforehand whom.
-
-Law 1: `leader` is the running node with the highest term that believes it leads; a paused or dead one is nobody's target by that name.
+The supervisor and the dashboard's preview both use it, so they agree on the targets. `leader` is the running node with
+the highest term that claims leadership, never a paused or crashed one.
 """
 
 from __future__ import annotations
@@ -16,7 +15,7 @@ STALE_OBSERVER_US: Micros = 2 * SECOND
 
 
 def roster_of(view: ClusterView, draw: int = 0) -> Roster:
-    """`draw` decides what `any` is; the supervisor draws it from the lab's seed."""
+    """Build the roster. `draw` selects the node for `any`; the supervisor samples it from the lab's seed."""
     return Roster(
         nodes=view.lab.nodes if view.lab else (),
         voters=view.lab.voters if view.lab else (),
@@ -31,10 +30,10 @@ def roster_of(view: ClusterView, draw: int = 0) -> Roster:
 
 
 def leader_of(view: ClusterView) -> NodeId | None:
-    """From announcements (at once) and periodic states (in case an announcement was lost)."""
+    """Return the running leader with the highest term, using periodic states in case a role change was lost."""
     running = {node for node, known in view.nodes.items() if known.process == "up"}
     claims = [(reign.term, reign.node) for reign in view.reigns if not reign.ended_us and reign.node in running]
-    # A node's last state may be older than its news that it leads no more.
+    # A node's last state may predate its report of stepping down.
     over = {(reign.term, reign.node): reign.ended_us for reign in view.reigns if reign.ended_us}
     for node in sorted(running):
         state = view.nodes[node].state
@@ -44,7 +43,7 @@ def leader_of(view: ClusterView) -> NodeId | None:
 
 
 def observers(view: ClusterView) -> list[NodeId]:
-    """The nodes whose opinion counts as one of now: a frozen node's last words do not."""
+    """Return the running nodes whose last state is recent enough to count."""
     return [
         name
         for name, node in view.nodes.items()

@@ -1,6 +1,7 @@
-"""Half-second samples for every sparkline, taken while folding.
+"""Samples the view every half second for the sparklines.
 
-Law 1: a rate is the difference of two totals over the time between them; a process that restarted starts from zero again.
+A rate is the difference between two totals divided by the interval. It is clamped at zero, because a restarted process
+resets its counters.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ from cluster.telemetry.view import SAMPLE_US, SERIES_MAX, ClusterView, Sample, T
 
 
 def with_new_sample(view: ClusterView, now_us: int) -> ClusterView:
-    """The view with one more sample, if half a second has passed since the last and the lab does not stand still."""
+    """Add a sample to the view if one is due and the lab is not frozen."""
     last = view.series[-1].at_us if view.series else (view.lab.at_us if view.lab else 0)
     if view.frozen or now_us - last < SAMPLE_US:
         return view

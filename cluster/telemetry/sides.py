@@ -1,6 +1,6 @@
-"""Which side of a cut each node is on, and what was lost between the sides since they have stood like that.
+"""Assigns nodes to the sides of a partition and counts the messages dropped between the sides.
 
-Law 1: nodes count lost messages since their process started; what an earlier cut had taken is no loss of the present one.
+Nodes count drops since their process started, so the counts at the start of the current partition are subtracted.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from cluster.telemetry.view import ClusterView, NodeView
 
 
 def sides_changed(view: ClusterView, sides: tuple[tuple[NodeId, ...], ...]) -> ClusterView:
-    """The view with `sides` in force; sides that stay as they are go on counting."""
+    """Apply new sides to the view. The drop counts restart only if the sides differ."""
     if set(map(frozenset, sides)) == set(map(frozenset, view.sides)):
         return replace(view, sides=sides, nodes=_placed(view.nodes, sides))
     counted = {
@@ -33,7 +33,7 @@ def _placed(nodes: dict[NodeId, NodeView], sides: Sequence[Sequence[NodeId]]) ->
 
 
 def dropped_between_sides(view: ClusterView) -> dict[tuple[int, int], int]:
-    """(side of the sender, side of the receiver) -> messages, for those with any."""
+    """Return the nonzero drop counts by `(sender's side, receiver's side)`."""
     totals: dict[tuple[int, int], int] = {}
     for node in view.nodes.values():
         before = dict(node.dropped_before)

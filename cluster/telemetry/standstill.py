@@ -1,8 +1,9 @@
-"""What a view keeps while the whole lab stands still, and how long something took by the lab's own time.
+"""Updates the view for a freeze of the whole lab, and converts machine time to lab time.
 
-Law 1: a node stays what it was when its process stops only because all do; whom a fault has paused is shown as paused.
-Law 2: `now_us` stands with the lab, so that every age does; `stood_us` counts on.
-Law 3: when the lab goes on, last words and curves are as old as they were when it stopped.
+Invariants:
+- A freeze does not change the displayed state of a node. Only a `pause` fault shows it as paused.
+- During a freeze, `now_us` stops, so every displayed age does too. `stood_us` counts the duration of the freeze.
+- After a freeze, node states and the last sample have the same age as before it.
 """
 
 from __future__ import annotations
@@ -15,13 +16,13 @@ from cluster.telemetry.view import SPEEDS_MAX, ClusterView, NodeView, Speed
 
 
 def process_state(view: ClusterView, known: NodeView, event: e.ProcessChanged) -> str:
-    """The state of a process that `event` tells, but for a stop that it shares with all others (Law 1)."""
+    """Return the process state to display, ignoring a stop that only the freeze caused."""
     alone = not view.frozen or _paused_by_fault(view, known.node)
     return event.state if event.state != "paused" or alone else known.process
 
 
 def pauses_changed(view: ClusterView, targets: tuple[NodeId, ...], at_us: Micros) -> ClusterView:
-    """A pause of `targets` has begun or ended. While all stand no process tells of it: the faults in force do."""
+    """Apply the start or end of a pause fault during a freeze, when no process event reports it."""
     if not view.frozen:
         return view
     nodes = dict(view.nodes)
@@ -29,7 +30,10 @@ def pauses_changed(view: ClusterView, targets: tuple[NodeId, ...], at_us: Micros
         known = nodes.get(node)
         if known is None or known.process == "down":
             continue
-        process = "paused" if _paused_by_fault(view, node) else "up" if known.state is not None else "starting"
+        if _paused_by_fault(view, node):
+            process = "paused"
+        else:
+            process = "up" if known.state is not None else "starting"
         if process != known.process:
             nodes[node] = replace(known, process=process, since_us=at_us)
     return replace(view, nodes=nodes)
@@ -40,13 +44,13 @@ def _paused_by_fault(view: ClusterView, node: NodeId) -> bool:
 
 
 def freeze_changed(view: ClusterView, event: e.FreezeChanged) -> ClusterView:
-    """The view once the lab has stopped, goes on, or is to stop by itself."""
+    """Return the view after the lab froze, resumed, or got a freeze condition."""
     view = with_clock_pace(replace(view, until=event.until), event.at_us, 0.0 if event.frozen else view.plan.pace)
     return replace(view, frozen=event.frozen) if event.frozen or not view.frozen else _resume_view(view, event.at_us)
 
 
 def _resume_view(view: ClusterView, at_us: Micros) -> ClusterView:
-    """Law 3."""
+    """End the freeze, shifting timestamps forward by its duration so that ages are preserved."""
     stood_us = max(0, at_us - view.now_us)
     nodes = {
         name: node
@@ -66,20 +70,18 @@ def _resume_view(view: ClusterView, at_us: Micros) -> ClusterView:
 
 
 def with_clock_pace(view: ClusterView, at_us: Micros, pace: float) -> ClusterView:
-    """From `at_us` on the lab's time runs at `pace`, or stands."""
+    """Record that lab time runs at `pace` (0 when frozen) from `at_us` on."""
     known = view.speeds[-1].pace if view.speeds else 1.0
-    return (
-        view
-        if pace == known
-        else replace(view, speeds=(*view.speeds, Speed(at_us, lab_us(view, at_us), pace))[-SPEEDS_MAX:])
-    )
+    if pace == known:
+        return view
+    return replace(view, speeds=(*view.speeds, Speed(at_us, lab_us(view, at_us), pace))[-SPEEDS_MAX:])
 
 
 def lab_us(view: ClusterView, at_us: Micros) -> Micros:
-    """The lab's time when the machine's clock showed `at_us`: differences tell how long something took for the lab."""
+    """Convert a machine time to lab time, which accounts for freezes and slow motion."""
     if not view.speeds:
         return at_us
     speed = next((speed for speed in reversed(view.speeds) if speed.since_us <= at_us), None)
-    if speed is None:  # before anybody touched its clock
+    if speed is None:  # before the first recorded change of pace
         return view.speeds[0].lab_us + at_us - view.speeds[0].since_us
     return speed.lab_us + int((at_us - speed.since_us) * speed.pace)

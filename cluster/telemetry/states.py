@@ -1,9 +1,6 @@
-"""What a node says of itself from time to time: its state.
+"""Builds a node's periodic `NodeState` event, identically for node processes and the simulator.
 
-The same from a node process and from the simulator.
-
-Law 1: `at_us` is the machine's true time, whatever the node's own clock believes.
-Law 2: reading the state changes nothing, and costs the same whatever the length of the log.
+Reading the state has no side effects, and its cost does not depend on the length of the log.
 """
 
 from __future__ import annotations
@@ -21,7 +18,7 @@ TERM_RUNS_MAX: Final = 12
 
 
 class EdgeFigures(msgspec.Struct, frozen=True):
-    """What the process around the replica adds to its state."""
+    """The metrics that the hosting process or simulator adds to a replica's state."""
 
     epoch: int
     disk_busy_us: Micros
@@ -36,7 +33,7 @@ class EdgeFigures(msgspec.Struct, frozen=True):
 
 
 def state_of(replica: Replica, edge: EdgeFigures, now: Micros, at_us: Micros) -> events.NodeState:
-    """The periodic snapshot. `now` is the node's own time, `at_us` the true one."""
+    """Build the periodic state. `now` is the node's own, possibly skewed, time; `at_us` is true time."""
     raft = replica.raft
     leads = replica.role is Role.LEADER
     beliefs = _beliefs(replica, now)

@@ -1,4 +1,4 @@
-"""Durations, as people read them."""
+"""Formats durations for display."""
 
 from __future__ import annotations
 
@@ -8,10 +8,10 @@ _LONG = re.compile(r"\b(\d{4,}) ms\b")
 
 
 def seconds(duration_us: int) -> str:
-    """A duration as people read it: `420 ms`, `3.2 s`."""
+    """Format a duration as `420 ms` or `3.2 s`."""
     return f"{duration_us / 1000:.0f} ms" if duration_us < 1_000_000 else f"{duration_us / 1_000_000:.1f} s"
 
 
 def readable(reason: str) -> str:
-    """A node's reason as people read it: it counts milliseconds, however many."""
+    """Rewrite each duration of 1000 ms or more in the text as seconds."""
     return _LONG.sub(lambda found: seconds(int(found[1]) * 1_000), reason) if " ms" in reason else reason

@@ -1,8 +1,9 @@
-"""Turns as a living node reports them, packed into bytes that only a reader of the record unpacks.
+"""Encodes and decodes the trace records of live nodes. Only the reader of a trace decodes them.
 
-Law 1: a node says what it took, what it has become and what it sent, and numbers nothing: the numbers are given where the reports of all
-       nodes come together (`causes.merging`).
-Law 2: what is unpacked is untrusted, as all that comes from a file: nonsense raises `ProtocolError`, nothing else.
+A node reports each turn's input, resulting state and sent messages. It assigns no step or message numbers;
+`cluster.causes` does that when it merges the reports of all nodes.
+
+Encoded reports are untrusted: invalid input raises only `ProtocolError`.
 """
 
 from __future__ import annotations
@@ -24,9 +25,13 @@ from cluster.telemetry.turns import FIELDS, RECORD, START, Value
 
 
 class TurnReport(msgspec.Struct, frozen=True, gc=False):
-    """`at_us`: by the machine's clock; `now`: by the node's own. `input`: or else START, or RECORD: it took nothing, and is heard of first.
+    """One turn of a live node.
 
-    `fields`: all of `turns.FIELDS`, or empty when they are as they were.
+    Attributes:
+        at_us: The time on the machine's clock.
+        now: The time on the node's clock.
+        input: The input handled, or `START` or `RECORD` for the node's first record.
+        fields: The values of all `turns.FIELDS`, or empty if none changed.
     """
 
     at_us: Micros
@@ -39,7 +44,7 @@ class TurnReport(msgspec.Struct, frozen=True, gc=False):
 
 
 class LossReport(msgspec.Struct, frozen=True, array_like=True, tag="l", gc=False):
-    """What `sender` sent to `receiver` is lost, as `turns.Lost` says it."""
+    """A message from `sender` to `receiver` was lost. See `turns.LostMessage` for the fields."""
 
     at_us: Micros
     sender: NodeId
@@ -51,7 +56,7 @@ class LossReport(msgspec.Struct, frozen=True, array_like=True, tag="l", gc=False
 
 
 class _Packed(msgspec.Struct, frozen=True, array_like=True, tag="t", gc=False):
-    """A `TurnReport`, with the names of types whose values do not say them."""
+    """The wire form of a `TurnReport`. Untagged values are stored with their type names."""
 
     at_us: Micros
     now: Micros
@@ -63,8 +68,8 @@ class _Packed(msgspec.Struct, frozen=True, array_like=True, tag="t", gc=False):
     reports: tuple[tuple[str, msgspec.Raw], ...]
 
 
-Note = tuple[Any, ...]  # a turn, as a node writes it down: the fields of `_Packed`, behind its tag
-SENT: Final = 6  # where a note has the messages
+Note = tuple[Any, ...]  # an unencoded turn: the tag and the fields of `_Packed`
+SENT: Final = 6  # the index of the sent messages in a `Note`
 _encoder: Final = msgspec.msgpack.Encoder()
 _decoder: Final = msgspec.msgpack.Decoder(tuple[_Packed | LossReport, ...])
 _INPUTS: Final[dict[str, msgspec.msgpack.Decoder[Any]]] = {
@@ -95,7 +100,7 @@ def turn_note(
     writes: Sequence[int] = (),
     reports: Sequence[RaftEvent] = (),
 ) -> Note:
-    """Nothing is encoded yet."""
+    """Capture a turn cheaply, for later encoding by `encode_turn_reports`."""
     kind = input if isinstance(input, str) else type(input).__name__
     return ("t", at_us, now, kind, input, fields, sent, writes, [(type(report).__name__, report) for report in reports])
 
@@ -105,7 +110,7 @@ def encode_turn_reports(notes: Sequence[Note | LossReport]) -> bytes:
 
 
 def decode_turn_reports(body: bytes) -> list[TurnReport | LossReport]:
-    """Raises `ProtocolError`."""
+    """Decode a batch of reports. Raise `ProtocolError`."""
     try:
         return [each if isinstance(each, LossReport) else _decode_turn(each) for each in _decoder.decode(body)]
     except (*UNDECODABLE, KeyError) as error:

@@ -1,9 +1,10 @@
-"""What happened to a cluster, turn by turn: who took what, what it changed, what it sent; and what became of every message.
+"""The records of a debugger trace. In a *turn*, one node handles one input, changes its state and sends messages.
 
-Law 1: a step is one thing that happens: `step 877` is the 877th, as `sim` counts them. Step 0 is the beginning, before anything happened.
-Law 2: whatever is under way (a message, a timer, a write of a disk, a request) has a number, given when it set out. Numbers only rise.
-Law 3: a turn names the number that it took, its trigger. So causes are recorded, and never concluded from times.
-Law 4: every type here is a value: nothing refers back, so the collector of cycles need not know of any (`gc=False`).
+Invariants:
+- Steps are numbered as `sim` counts them. Step 0 is the initial state.
+- Every message, timer, disk write and request gets an increasing number when it is created.
+- A turn records the number of its trigger, so causality is never inferred from timestamps.
+- Records contain no reference cycles, so the garbage collector need not track them (`gc=False`).
 """
 
 from __future__ import annotations
@@ -22,9 +23,9 @@ from cluster.telemetry.events import FaultBegan, FaultEnded, LightChanged, Proce
 
 Value = int | str | None
 
-# What a node is made of, as far as a turn says what changed. Times are those of the run, whatever the node's own clock believes.
-# `durable_index`: the log is on its disk up to here. `election_due_us`: when its election timer fires. `leader_heard_us`: when it last
-# heard a leader.
+# The node fields whose changes a turn records. Times are true times, without the node's clock skew.
+# `durable_index`: the last persisted entry. `election_due_us`: the election timer's deadline. `leader_heard_us`: the
+# last contact with a leader.
 FIELDS: Final = (
     "role",
     "term",
@@ -39,10 +40,10 @@ FIELDS: Final = (
     "leader_heard_us",
     "first_index",
 )
-# Before a node's first turn.
+# The field values before a node's first turn.
 NEW_NODE: Final[tuple[Value, ...]] = ("follower", 0, None, None, 0, 0, 0, 0, 0, None, None, 1)
 
-# Messages by the names of the Raft paper and of etcd. A heartbeat is an AppendEntries without entries.
+# Message names from the Raft paper and etcd. A heartbeat is an AppendEntries without entries.
 REQUEST_VOTE = "RequestVote"
 VOTE_RESPONSE = "VoteResponse"
 PRE_VOTE = "PreVote"
@@ -69,8 +70,8 @@ MESSAGE_KINDS: Final = (
     TIMEOUT_NOW,
     GOSSIP,
 )
-# What else a node takes: its process began; a timer fired; its disk has finished a write; clients ask; an operator asks; it stood still,
-# and wakes up; it hears of new nodes; it has run for a while, and its record begins.
+# The inputs other than messages: process start, timer, completed disk write, client request, operator command,
+# resumption after a pause, new nodes, and the start of tracing on a running node.
 START = "start"
 TIMER = "timer"
 DISK = "disk"
@@ -80,7 +81,7 @@ WAKE = "wake"
 NODES = "nodes"
 RECORD = "record"
 
-_KINDS: dict[type[msgspec.Struct], tuple[str, str]] = {  # the second: a pre-vote, or a heartbeat and its answer
+_KINDS: dict[type[msgspec.Struct], tuple[str, str]] = {  # type -> (usual name, name as a pre-vote or heartbeat)
     RequestVote: (REQUEST_VOTE, PRE_VOTE),
     Vote: (VOTE_RESPONSE, PRE_VOTE_RESPONSE),
     Append: (APPEND, HEARTBEAT),
@@ -89,7 +90,7 @@ _KINDS: dict[type[msgspec.Struct], tuple[str, str]] = {  # the second: a pre-vot
     Installing: (SNAPSHOT_RESPONSE, SNAPSHOT_RESPONSE),
     TimeoutNow: (TIMEOUT_NOW, TIMEOUT_NOW),
 }
-# What messages say, by the names of their types.
+# The field names of all Raft messages.
 MESSAGE_FIELDS: Final = tuple(sorted({name for kind in _KINDS for name in kind.__struct_fields__}))
 _INPUTS: dict[type, str] = {
     Tick: TIMER,
@@ -104,7 +105,7 @@ _INPUTS: dict[type, str] = {
 
 
 class SentMessage(msgspec.Struct, frozen=True, gc=False):
-    """A message that set out in `step`. One that a fault delivers twice is two, with numbers of their own and the same content."""
+    """A message sent in `step`. A duplicated message has two records with different numbers."""
 
     number: int
     step: int
@@ -116,13 +117,13 @@ class SentMessage(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def term(self) -> int:
-        """0 for gossip."""
+        """The message's term, or 0 for gossip."""
         term: int = getattr(self.message, "term", 0)
         return term
 
     @property
     def fields(self) -> dict[str, int | str]:
-        """What it says, by the names of its type. Of lists and bytes, how long they are."""
+        """The message's scalar fields by name. Tuples and bytes are replaced by their lengths."""
         found = {name: getattr(self.message, name) for name in self.message.__struct_fields__}
         return {
             name: len(value) if isinstance(value, tuple | bytes) else value
@@ -132,11 +133,13 @@ class SentMessage(msgspec.Struct, frozen=True, gc=False):
 
 
 class LostMessage(msgspec.Struct, frozen=True, gc=False):
-    """Nobody will ever take message `number`.
+    """Message `number` will never be delivered.
 
-    `where`: "sender": it never left; "receiver": it was lost on arrival. `why`: "cut" | "loss" | "throttle" (the link's buffer was full) |
-    "down" (no process listens) | "full" (the receiver stands still, and its buffers are full) | "dropped" (by hand).
-    `fault`: the number of the fault that is to blame, 0 without one.
+    Attributes:
+        where: "sender" if it was never sent, or "receiver" if it was lost on arrival.
+        why: "cut" (partition), "loss", "throttle" (link buffer full), "down" (no process), "full" (the paused
+            receiver's buffers are full) or "dropped" (by the user).
+        fault: The ID of the responsible fault, or 0.
     """
 
     number: int
@@ -154,11 +157,13 @@ class FieldChange(msgspec.Struct, frozen=True, gc=False):
 
 
 class Turn(msgspec.Struct, frozen=True, gc=False):
-    """`node` took one input, and this came of it. Mostly a step has one turn or none; a node that wakes up takes all its mail in one step.
+    """The handling of one input by one node. A step usually has at most one turn; a resumed node may have several.
 
-    `took`: of MESSAGE_KINDS, or START, TIMER, DISK … `trigger`: the number of what it took. `input`: that as the node got it. `writes`:
-    tokens of what it gave its disk to write; `Persisted` comes back with the last of those that are done. `reports`: what the node said
-    of it, with its reasons in words.
+    Attributes:
+        took: The input kind: one of `MESSAGE_KINDS`, or `START`, `TIMER`, `DISK` and so on.
+        trigger: The number of the input.
+        writes: The tokens of the disk writes that it issued. `Persisted` returns the last completed one.
+        reports: The Raft events that it emitted.
     """
 
     step: int
@@ -173,30 +178,29 @@ class Turn(msgspec.Struct, frozen=True, gc=False):
     reports: tuple[RaftEvent, ...]
 
     def change(self, field: str) -> FieldChange | None:
-        """What became of `field`, if it changed."""
+        """Return the change to `field`, or None if it did not change."""
         return next((changed for changed in self.changed if changed.field == field), None)
 
     @property
     def sender(self) -> NodeId:
-        """Who sent the message that it took; "" when it took none."""
+        """The sender of the input message, or "" if the input is not a message."""
         return self.input.sender if isinstance(self.input, FromPeer | FromGossip) else ""
 
     @property
     def why(self) -> str:
-        """Why its role changed, or whom it follows, in the node's own words."""
+        """The node's reasons for changing its role or leader in this turn."""
         return "; ".join([report.why for report in self.reports if isinstance(report, RoleChanged)])
 
     @property
     def cut(self) -> tuple[int, int] | None:
-        """The first and the last entry that it removed from the end of its log, because its leader has others there."""
+        """The first and last index of the conflicting entries that the turn truncated, if any."""
         return next(
             ((report.from_index, report.to_index) for report in self.reports if isinstance(report, Truncated)), None
         )
 
 
 class Happening(msgspec.Struct, frozen=True, gc=False):
-    """What was done to the cluster in `step`: a fault began or ended; a process started, stood still, or was gone. Or what judges outside
-    the nodes saw: a law is broken.
+    """An event outside the nodes in `step`: a fault started or ended, a process changed state, or a check failed.
 
     `previous_state`: for a `ProcessChanged`, the state that the process had before; "" at its first start.
     """
@@ -226,13 +230,13 @@ Record = Turn | LostMessage | Happening | TraceInterrupted
 
 
 def kind_of(message: RaftMessage | GossipMessage, *, beat: bool) -> str:
-    """`beat`: it is a heartbeat, or was sent while its sender handled one."""
+    """Return the display name of a message. `beat`: it is a heartbeat, or was sent while handling one."""
     plain, special = _KINDS.get(type(message), (GOSSIP, GOSSIP))
     return special if getattr(message, "pre", beat) else plain
 
 
 def input_of(input: ReplicaInput) -> str:
-    """What a node took, if it is no message of another's."""
+    """Return the kind of an input that is not a Raft message."""
     return _INPUTS[type(input)]
 
 

@@ -1,7 +1,7 @@
-"""Truth beside belief: was a suspicion right, and how late did it come?
+"""Classifies a failure detector's verdict as correct or a false positive, and measures its detection latency.
 
-Law 1: judged only from what the supervisor has said: process states, and links cut.
-Law 2: a subject that cannot reach the observer is rightly suspected by it, even while it is healthy elsewhere.
+Only the supervisor's ground truth is used: process states and blocked links. Suspecting a node that cannot reach the
+observer is correct, even if that node is otherwise healthy.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from cluster.telemetry.view import ClusterView, VerdictView
 
 
 def judge(view: ClusterView, event: Verdict) -> VerdictView:
-    """`truth` is "true", "false" or "cleared"; `late_us` counts from the moment the subject really went silent."""
+    """Compare a verdict with the ground truth in `view`."""
     truth, late_us = ("cleared", 0) if not event.convicted else _truth(view, event)
     return VerdictView(
         at_us=event.at_us,
@@ -38,22 +38,22 @@ def _truth(view: ClusterView, event: Verdict) -> tuple[str, int]:
 
 
 def _lab_duration_us(view: ClusterView, since_us: Micros, at_us: Micros) -> Micros:
-    """By the lab's time: what stood still, or lived slowly, was not late for that."""
+    """Return the elapsed lab time, so that freezes and slow motion do not count as detection latency."""
     return max(0, lab_us(view, at_us) - lab_us(view, since_us))
 
 
 def _unreachable_since(view: ClusterView, subject: NodeId, observer: NodeId) -> int | None:
-    """When the cut that keeps the subject's news from the observer began; None if there is none.
+    """Return when the partition that separates the subject from the observer started, or None if there is none.
 
-    Gossip relays: only a cut that puts the two on different sides silences a node. Where sides do not tell (a one-way cut of
-    everything a node says), every link out of the subject must be cut.
+    Gossip is relayed, so a node is silenced only if it is on another side, or if all of its outgoing links or all of
+    the observer's incoming links are blocked.
     """
     nodes = view.nodes
     links = view.plan.links
     if subject not in nodes or observer not in nodes:
         return None
     if nodes[subject].side != nodes[observer].side:
-        # A cut of fifty nodes in halves has 1 250 links, and as many verdicts follow from it: the first link of a fault will do.
+        # Halving 50 nodes blocks 1,250 links and causes as many verdicts, so stop at the first link of each fault.
         blamed = {number for number in view.faults if any(link.cut and link.lease == number for link in links)}
     else:
         out = {link.target: link.lease for link in links if link.cut and link.source == subject}

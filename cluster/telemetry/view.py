@@ -1,8 +1,9 @@
-"""What is known of a lab at one moment: one frozen value, made only by `fold`.
+"""`ClusterView`, the immutable state of a lab at one moment, and its parts.
 
-Law 1: a view is never changed; `fold(view, event)` makes the next one.
-Law 2: truth (from the supervisor) and belief (from nodes) stand in different fields, never merged.
-Law 3: everything is bounded: tails and series keep the newest.
+Invariants:
+- Only `fold(view, event)` produces a new view.
+- Ground truth from the supervisor and reports from nodes are kept in separate fields.
+- Every collection is bounded and keeps its newest items.
 """
 
 from __future__ import annotations
@@ -26,11 +27,10 @@ from cluster.telemetry.events import (
 )
 
 LOG_LINES_MAX = 1_000
-LINE_CHARS_MAX = (
-    600  # as many as the journal shows of one: the whole view has to fit into a frame, for whoever sits down
-)
-# Kinds of lines that explain those after them. Up to half of the log they outlive the others: fifty nodes that suspect one
-# another must not push the cut that made them do so out of memory.
+# Short enough that the whole view fits in the one frame that an attaching client receives.
+LINE_CHARS_MAX = 600
+# Kinds of lines that explain later ones. They are evicted last, while they fill at most half of the log, so that fifty
+# nodes suspecting each other cannot evict the partition that caused it.
 LANDMARKS = frozenset({"LAB", "FAULT", "HEAL", "STANDS", "LEADER", "LIGHT", "REFUSED", "MISSED", "LOST"})
 SERIES_MAX = 240  # samples of half a second
 SAMPLE_US: Micros = 500_000
@@ -39,7 +39,7 @@ VOTES_MAX = 200
 VERDICTS_MAX = 200
 RUMOURS_MAX = 8
 EXITS_MAX = 100
-# More than there can be at once (`leases`, `check.invariants`, `supervisor.seats`), whatever is told.
+# Higher than a real lab can reach. These limits protect against damaged recordings.
 FAULTS_MAX = 300
 LIGHTS_MAX = 100
 SEATS_MAX = 100
@@ -47,29 +47,28 @@ SPEEDS_MAX = 64
 
 
 class NodeView(msgspec.Struct, frozen=True):
-    """One node: the truth about its process, and its own last words."""
+    """One node: the actual state of its process, and its last reported state."""
 
     node: NodeId
-    # truth
+    # From the supervisor.
     process: str = "starting"  # "starting" | "up" | "paused" | "down"
     pid: int = 0
     epoch: int = 0
     since_us: Micros = 0  # of the process state
     why: str = ""
-    side: int = 0  # which side of the present cut, 0-based; all 0 without a cut
-    # belief (None until the first state arrives; kept, and aging, after a pause or a crash)
+    side: int = 0  # 0-based side of the current partition; 0 if there is none
+    # From the node. `state` is None until the first report, and goes stale after a pause or crash.
     state: NodeState | None = None
     cpu_percent: float = 0.0  # of one core, over the last interval
     frozen_us: Micros = 0  # the last clock gap it noticed
     complaints: int = 0
     last_complaint: str = ""
-    dropped_before: tuple[
-        tuple[NodeId, int], ...
-    ] = ()  # of `state.dropped`, what was lost before the present sides parted
+    # The value of `state.dropped` when the current partition started.
+    dropped_before: tuple[tuple[NodeId, int], ...] = ()
 
 
 class FaultView(msgspec.Struct, frozen=True):
-    """One fault in force."""
+    """An active fault."""
 
     fault: FaultBegan
 
@@ -82,21 +81,25 @@ class PastFault(msgspec.Struct, frozen=True):
 
 
 class LeaderTerm(msgspec.Struct, frozen=True):
-    """One leader of one term, as announced; `ended_us` 0 while it lasts. Another may lead before its node has noticed and `resigned_us`."""
+    """One node's leadership in one term. `ended_us` is 0 while it lasts.
+
+    The term ends when a successor is elected, which may be before the node notices and sets `resigned_us`.
+    """
 
     node: NodeId
     term: int
     began_us: Micros
     ended_us: Micros = 0
-    resigned_us: Micros = 0  # when the node itself gave up, or died
+    resigned_us: Micros = 0  # when the node stepped down or exited
     why: str = ""
 
 
 class VerdictView(msgspec.Struct, frozen=True):
-    """A conviction or its withdrawal, with the truth beside it at that moment.
+    """A conviction or its withdrawal, compared with the ground truth at that moment.
 
-    `truth`: "true" (the subject was dead, paused or unreachable), "false" (it was fine), "cleared". `late_us`: how long after the
-    subject really went silent, when that is known.
+    Attributes:
+        truth: "true" (the subject was down, paused or unreachable), "false" (it was healthy) or "cleared".
+        late_us: The detection latency of a correct conviction.
     """
 
     at_us: Micros
@@ -110,7 +113,7 @@ class VerdictView(msgspec.Struct, frozen=True):
 
 
 class Rumour(msgspec.Struct, frozen=True):
-    """One rumour's spread: who learned it when, and from whom, in order of learning."""
+    """The spread of one rumour. `learned` lists the nodes in the order in which they received it."""
 
     key: str
     origin: NodeId
@@ -137,7 +140,7 @@ def display_tag(kind: str) -> str:
 
 
 class LogLine(msgspec.Struct, frozen=True):
-    """One line of the event pane. `kind` is an upper-case code (FAULT, HEAL, LEADER, VOTE …); screens show `display_tag(kind)`."""
+    """One line of the event pane. `kind` is a code such as FAULT or VOTE; screens show `display_tag(kind)`."""
 
     at_us: Micros
     node: NodeId  # "" for the lab itself
@@ -172,7 +175,7 @@ class Totals(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Speed(msgspec.Struct, frozen=True, array_like=True):
-    """From `since_us` on the lab's time, which was `lab_us` then, runs at `pace`; 0: it stands."""
+    """A change of pace: at machine time `since_us`, lab time was `lab_us` and began to run at `pace` (0: frozen)."""
 
     since_us: Micros
     lab_us: Micros
@@ -180,14 +183,14 @@ class Speed(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Waiting(msgspec.Struct, frozen=True, array_like=True):
-    """Writes that wait for the leader of `term`: since when none of them was committed, 0 while nothing waits."""
+    """Commit progress of the leader of `term`. Pending writes have made none since `since_us` (0: none pending)."""
 
     term: int = 0
     commit: int = 0
     since_us: Micros = 0
 
     def after(self, leader: NodeState) -> Waiting:
-        """What a node's newest state makes of it, if it leads."""
+        """Return the progress updated from a node's state. Non-leaders and stale leaders are ignored."""
         if leader.role != "leader" or leader.term < self.term:
             return self
         if leader.last_index <= leader.commit and not leader.proposals_waiting:
@@ -197,12 +200,12 @@ class Waiting(msgspec.Struct, frozen=True, array_like=True):
 
 
 class ClusterView(msgspec.Struct, frozen=True):
-    """Everything on screen comes from here. `now_us` is the newest time heard, and stands while the lab does (`frozen`)."""
+    """The state behind every screen. `now_us` is the newest event time, and does not advance while `frozen`."""
 
     lab: LabOpened | None = None
     now_us: Micros = 0
     nodes: dict[NodeId, NodeView] = {}
-    group: GroupChanged | None = None  # the newest configuration that a leader told of
+    group: GroupChanged | None = None  # the newest configuration that a leader reported
     plan: FaultPlan = FaultPlan()
     sides: tuple[tuple[NodeId, ...], ...] = ()
     faults: dict[int, FaultView] = {}
@@ -227,18 +230,18 @@ class ClusterView(msgspec.Struct, frozen=True):
     closed: str = ""  # why the lab ended, "" while it runs
     clean: bool = True
     totals: Totals = Totals()
-    speeds: tuple[Speed, ...] = ()  # since its time first ran otherwise than the machine's, the newest last
-    until: str = ""  # the moment at which the lab will stand still by itself, "role leader"
+    speeds: tuple[Speed, ...] = ()  # changes to the pace of lab time, oldest first
+    until: str = ""  # the condition on which the lab will freeze, such as "role leader"
     waiting: Waiting = Waiting()
-    stood_us: Micros = 0  # for so long the lab has stood still at `now_us`
-    operators: tuple[str, ...] = ()  # the seats that may give commands
-    kept: bool = False  # the lab outlives them
+    stood_us: Micros = 0  # duration of the current freeze
+    operators: tuple[str, ...] = ()  # the attached clients (`seats`) that may send commands
+    kept: bool = False  # the lab keeps running after they detach
     faults_total: int = 0  # including those that `past_faults` no longer holds
     leader_terms_total: int = 0  # including those that `reigns` no longer holds
 
     @property
     def heard_us(self) -> Micros:
-        """The newest time heard."""
+        """The newest event time, including during a freeze."""
         return self.now_us + self.stood_us
 
 
@@ -246,7 +249,7 @@ EMPTY = ClusterView()
 
 
 def without_unknown_nodes(view: ClusterView, state: NodeState) -> NodeState:
-    """`state` without what it says of nodes that the view does not know: panes look them up."""
+    """Remove references to nodes that are not in the view, because panes look them up."""
     nodes = view.nodes
     if nodes.keys() >= {*[peer.node for peer in state.progress], *[belief.node for belief in state.beliefs]}:
         return state

@@ -1,4 +1,4 @@
-"""The description of a check status that screens show: clients and keys by their short names, not by internal identifiers."""
+"""Describes a check status for display, with short client and key names instead of internal identifiers."""
 
 from __future__ import annotations
 

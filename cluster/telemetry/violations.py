@@ -10,9 +10,13 @@ from cluster.core.types import NodeId
 class ViolationDetail(msgspec.Struct, frozen=True, array_like=True):
     """The subject of a violation, for code that needs more than its text.
 
-    `nodes`: the nodes involved. `key` and `values`: the key and the values involved, if any (None: the key was empty).
-    A linearizability violation also has the `operation` ("read", "write" or "cas") and its client `process`.
-    Lost writes have their count in `lost`; `key` is the first of them, and `values` its acknowledged and its present value.
+    Attributes:
+        nodes: The nodes involved.
+        key: The key involved, if any. For lost writes, the first lost key.
+        values: The values involved (None for absent). For lost writes, the acknowledged and the present value.
+        operation: For a linearizability violation: "read", "write" or "cas".
+        process: For a linearizability violation: the client process.
+        lost: The number of lost writes.
     """
 
     nodes: tuple[NodeId, ...] = ()

@@ -1,5 +1,5 @@
-"""The script evaluator that `live` and `sim` share. It is pure: the supervisor and the simulator supply events and time.
+"""The pure script evaluator that `live` and `sim` share. The supervisor and the simulator supply events and time.
 
-`expectation` decides `expect` lines, `preconditions` and `leader_request` classify the other commands, `schedule` computes how long a
-script runs, `results` collects the outcome of every line, and `verdict` derives the exit code.
+`expectation` decides `expect` lines, `preconditions` and `leader_request` classify the other commands, `schedule`
+computes how long a script runs, `results` collects the outcome of every line, and `verdict` derives the exit code.
 """

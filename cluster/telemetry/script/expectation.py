@@ -4,7 +4,7 @@ Invariants:
 - A leader counts only if it runs and reaches a quorum in both directions.
 - A fault counts as soon as it is in force, before the kernel or any node has reported it.
 - A node is suspected if most other running nodes suspect it, because an isolated node suspects every peer.
-- Writes have stopped after `WRITES_STOPPED_US` without an acknowledgement, or after the whole window if that is shorter.
+- Writes have stopped after `WRITES_STOPPED_US` (or the whole window, if shorter) without an acknowledgement.
 """
 
 from __future__ import annotations
@@ -29,8 +29,9 @@ _JITTER_US: Micros = 25 * MS
 class ExpectationCheck:
     """One open expectation.
 
-    Call `record_write` for every acknowledged write and `evaluate` after every change, until it returns a result or the deadline
-    passes. Then `conclude` gives the result. Roles are resolved once, at the start; a role that matches no node is a miss.
+    Call `record_write` for every acknowledged write and `evaluate` after every change, until it returns a result or the
+    deadline passes. Then `conclude` gives the result. Roles are resolved once, at the start; a role that matches no
+    node is a miss.
     """
 
     def __init__(self, expect: Expect, roster: Roster, began_us: Micros) -> None:
@@ -60,7 +61,8 @@ class ExpectationCheck:
     def ends_before(self, command_at_us: Micros) -> bool:
         """Return whether a `for` window must be concluded before a command that runs at this time.
 
-        In `at 1 expect leader for 2s` and `at 3 crash leader`, the crash is outside the window, even if it arrives slightly early.
+        With `at 1 expect leader for 2s` and `at 3 crash leader`, the crash is outside the window even if it arrives
+        slightly early.
         """
         return bool(self.expect.for_us) and command_at_us >= self.deadline_us - min(
             _JITTER_US, self.expect.for_us // 10
@@ -117,7 +119,10 @@ class ExpectationCheck:
             return ""
         if self.last_write_us is None:
             return f"no write was acknowledged for {seconds(stall_us)}"
-        return f"writes stopped after {seconds(last_us - self.began_us)}: none was acknowledged in the next {seconds(stall_us)}"
+        return (
+            f"writes stopped after {seconds(last_us - self.began_us)}: "
+            f"none was acknowledged in the next {seconds(stall_us)}"
+        )
 
 
 def leader_in_office(view: ClusterView) -> NodeId | None:

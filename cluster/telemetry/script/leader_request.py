@@ -1,8 +1,8 @@
 """Tracks a command that only the leader can execute: a leadership transfer or a membership change.
 
 Invariants:
-- A transfer is done when its target leads, not when the old leader accepts it. An accepted transfer is not sent again, because the leader
-  rejects writes while it transfers.
+- A transfer is done when its target leads, not when the old leader accepts it. An accepted transfer is not sent again,
+  because the leader rejects writes while it transfers.
 - A membership change is done when it is committed. If it is lost with its leader, it is sent to the next one.
 """
 
@@ -26,8 +26,8 @@ LeaderCommand = model.Transfer | model.Add | model.Remove | model.Replace
 class LeaderRequest:
     """The state of one resolved command.
 
-    Until `evaluate` returns a result, the caller sends `order` to `recipient` whenever there is one, and reports what happened through
-    the `record_*` methods. After `COMMAND_TIMEOUT_US`, `conclude` gives the result.
+    Until `evaluate` returns a result, the caller sends `order` to `recipient` whenever there is one, and reports what
+    happened through the `record_*` methods. After `COMMAND_TIMEOUT_US`, `conclude` gives the result.
     """
 
     def __init__(self, command: LeaderCommand) -> None:

@@ -1,7 +1,8 @@
 """Decides whether a command can run, from the state that the supervisor or the simulator passes in.
 
-Every function raises `UsageError` for a command that is rejected and `Needless` for one whose goal already holds. Restarting or healing
-a group such as `all` is needless if nothing is wrong; naming a healthy node is rejected, because it is probably the wrong node.
+Every function raises `UsageError` for a command that is rejected and `Needless` for one whose goal already holds.
+Restarting or healing a group such as `all` is needless if nothing is wrong; naming a healthy node is rejected, because
+it is probably the wrong node.
 """
 
 from __future__ import annotations

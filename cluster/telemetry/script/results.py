@@ -1,7 +1,8 @@
 """Collects the outcome of every script line.
 
-A line may be executed many times: `every` repeats it, and `sim` runs it in many seeds. One rule covers both. A line is missed if any
-execution missed. Otherwise it succeeded if any execution did, because a role such as `leader` may match no node at some moment by chance.
+A line may be executed many times: `every` repeats it, and `sim` runs it in many seeds. In both cases, a line is missed
+if any execution missed. Otherwise it succeeded if any execution did, because a role such as `leader` may match no node
+at some moment by chance.
 """
 
 from __future__ import annotations
@@ -66,7 +67,7 @@ class LineResult(msgspec.Struct):
 
     @property
     def overall(self) -> CommandResult:
-        """The result that stands for the whole line."""
+        """The result that represents the whole line."""
         return next((self.first[outcome] for outcome in _PRECEDENCE if outcome in self.first), NOT_RUN)
 
     def describe(self) -> str:
@@ -125,7 +126,7 @@ class ScriptTracker:
         self.seat = seat
         self.results = ScriptResults(lines)
         self._pending: dict[int, int] = {}  # request -> line index
-        self._repetitions: dict[str, int] = {}  # seat of a repetition -> line index
+        self._repetitions: dict[str, int] = {}  # client name of a repetition -> line index
 
     @property
     def pending(self) -> list[ScriptLine]:

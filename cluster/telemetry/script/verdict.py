@@ -30,7 +30,10 @@ def derive_verdict(
 ) -> RunVerdict:
     """Return the most severe finding.
 
-    `violated`: a safety check failed. `environment`: how the machine failed the run. `unknown`: why the checks have no complete result.
+    Args:
+        violated: Whether a safety check failed.
+        environment: A description of an environment failure, if any.
+        unknown: The reason why the checks are inconclusive, if they are.
     """
     if missed := [line for line in lines if line.overall.outcome is CommandOutcome.MISSED]:
         return RunVerdict(ExitCode.VIOLATION, f"missed: {_describe_first(missed)}")

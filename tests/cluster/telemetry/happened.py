@@ -1,4 +1,4 @@
-"""Events for tests, in few words."""
+"""Shorthand constructors for test events."""
 
 from __future__ import annotations
 

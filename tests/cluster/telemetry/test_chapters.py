@@ -1,4 +1,4 @@
-"""Chapters of a recording: what belongs together, what is said of it, and where one lands."""
+"""Chapters of a recording: grouping, descriptions and start positions."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ BEGUN = [opened(SECOND), *up(at_us=SECOND + MS), role("n1", "leader", 1, 2 * SEC
 
 
 def of(*events: e.Event) -> Outline:
-    """Of a recording that goes on so after its first leader. It began when the machine's clock showed a second."""
+    """Outline a recording that starts at 1 s and has these events after its first election."""
     tells = ChapterEventFilter()
     return outline((number, event) for number, event in enumerate([*BEGUN, *events]) if tells(event))
 

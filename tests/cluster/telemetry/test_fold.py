@@ -1,4 +1,4 @@
-"""Folding: every event has a rule, truth stands beside belief, and nothing grows without bound."""
+"""`fold` handles every event, keeps ground truth apart from node reports, and bounds the view."""
 
 from __future__ import annotations
 
@@ -199,7 +199,7 @@ def test_everything_is_bounded() -> None:
 
 
 def test_what_only_its_own_end_takes_away_is_bounded_too() -> None:
-    """More faults, lights and seats than there can be: what a file says that nobody wrote so."""
+    """A damaged recording may have more faults, checks and clients than a real lab can."""
     flood: list[e.Event] = []
     for number in range(400):
         flood += [

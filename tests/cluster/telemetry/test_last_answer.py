@@ -1,4 +1,4 @@
-"""What is asked again about the same object is not worked out again; what is asked about another one is."""
+"""A result is reused for the same object and recomputed for a different one."""
 
 from __future__ import annotations
 

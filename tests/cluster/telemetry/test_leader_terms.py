@@ -1,4 +1,4 @@
-"""Reigns in the order in which they began, in whatever order their news arrives."""
+"""Leader terms are ordered by start time, regardless of the arrival order of events."""
 
 from __future__ import annotations
 

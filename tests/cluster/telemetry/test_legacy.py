@@ -84,7 +84,8 @@ def test_vote_gets_its_cause(text, expected):
             ViolationDetail(("n2",), "k1", ("a", "b")),
         ),
         (
-            "2 acknowledged writes are gone: slot/r/c1.1/17: 18 was acknowledged, nothing is there, slot/r/c2.1/3: 9 was acknowledged",
+            "2 acknowledged writes are gone: slot/r/c1.1/17: 18 was acknowledged, "
+            "nothing is there, slot/r/c2.1/3: 9 was acknowledged",
             ViolationDetail(key="slot/r/c1.1/17", values=("18", None), lost=2),
         ),
         ("n1 and n10 both lead term 3", ViolationDetail(("n1", "n10"))),

@@ -1,4 +1,4 @@
-"""The word for a side says what a write given now would meet, by what is true of processes, links and disks."""
+"""The quorum status of a side reflects the state of its processes, links and disks."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def _ended(view: ClusterView, *nodes: str) -> ClusterView:
 
 
 def _leads(view: ClusterView, seconds: float, last: int, commit: int) -> ClusterView:
-    """What n3 says of itself so long after `view`."""
+    """Apply a later leader state from n3 to `view`."""
     at_us = view.now_us + int(seconds * SECOND)
     return fold_all(
         view, [sample.state("n3", at_us, 5, role="leader", last_index=last, commit=commit, quorum_age_us=20 * MS)]

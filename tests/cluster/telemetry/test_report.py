@@ -1,4 +1,4 @@
-"""The report of a headless run: a fold of what any seat hears, where nothing measured is None and nothing found is told twice."""
+"""The report of a headless run: unmeasured values are None, and no finding is listed twice."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ def test_ready_is_the_last_nodes_first_time_and_the_leader_the_first() -> None:
 
 
 def test_a_seat_that_sat_down_late_knows_what_had_happened() -> None:
-    """A lab may be up before its first seat has said hello."""
+    """A lab may be running before its first client attaches."""
     before = fold_all(
         EMPTY, [opened(), *up(at_us=70_000), role("n2", "leader", 1, 90_000), fault(1, "pause n3", 95_000)]
     )
@@ -187,7 +187,7 @@ def test_a_light_that_was_red_makes_a_bad_run_even_if_a_reset_made_it_green() ->
 
 
 def test_the_greatest_loss_counts() -> None:
-    """The clients write on: what is missing now may be hidden by the next write to the same slot."""
+    """Clients keep writing, so the next write to a slot may hide a loss."""
     reporter = _reporter(e.AckedCounted(5, 40, 3, ("slot/1",)), e.AckedCounted(9, 90, 0, ()))
     assert reporter.violated
     assert (reporter.document()["acked_lost"], reporter.document()["acked"]) == (3, 90)

@@ -1,4 +1,4 @@
-"""Who leads, out of what has been heard: the running node with the highest term that has not said otherwise since."""
+"""The leader is the running node with the highest term that has not stepped down."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Half-second samples: rates between totals, and a restart is no negative rate."""
+"""Samples are rates between totals, and a restart does not produce a negative rate."""
 
 from __future__ import annotations
 

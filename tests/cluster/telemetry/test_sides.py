@@ -1,4 +1,4 @@
-"""Messages lost between the sides of a cut are counted from that cut on."""
+"""Dropped messages between sides are counted from the start of the current partition."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def _plan(at_us: int, sides: tuple[tuple[str, ...], ...], version: int = 0) -> e
 
 
 def _second_cut(*later: e.Event) -> ClusterView:
-    """An earlier cut had taken 90 messages of n1 to n3 and 40 of n3 to n1."""
+    """An earlier partition dropped 90 messages from n1 to n3 and 40 from n3 to n1."""
     first = (
         _plan(10, CUT),
         state("n1", 20, dropped=(("n3", 90),)),

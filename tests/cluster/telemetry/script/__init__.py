@@ -1,1 +1,1 @@
-"""Folds and reports over events written by hand."""
+"""Tests of the script evaluator."""
