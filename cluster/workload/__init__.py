@@ -1,1 +1,1 @@
-"""Clients outside the nodes: they put, get and compare-and-set, and record what they were told."""
+"""The key-value client library, and the workload processes that generate load and record a history."""

@@ -1,6 +1,6 @@
-"""What this client was promised: the last acknowledged number of every slot, to be looked for again after a heal.
+"""Tracks a client's acknowledged writes, so that they can be verified after a heal.
 
-Law 1: a slot has one writer and its numbers rise, so the newest promise covers all before it.
+A slot is a key with one writer and increasing numbers, so its last acknowledged number covers all earlier ones.
 """
 
 from __future__ import annotations
@@ -11,11 +11,11 @@ from cluster.check.acked import AckedCount, count_acked
 
 
 class AcknowledgedWrites:
-    """At most one number per slot of the ring. Slots go by their keys."""
+    """The last acknowledged number of each slot, by key."""
 
     def __init__(self) -> None:
         self._acked: dict[str, int] = {}
-        self.total = 0  # every acknowledgement ever, also of numbers that a later one has replaced
+        self.total = 0  # all acknowledgements, including superseded ones
 
     def acknowledge(self, slot: str, number: int) -> None:
         assert number > self._acked.get(slot, 0), "each slot has one writer and increasing numbers"
@@ -23,12 +23,12 @@ class AcknowledgedWrites:
         self.total += 1
 
     def snapshot(self) -> AcknowledgedWrites:
-        """What was promised until now."""
+        """Return an independent copy."""
         copy = AcknowledgedWrites()
         copy._acked = dict(self._acked)
         copy.total = self.total
         return copy
 
     def compare(self, items: Iterable[tuple[str, str]]) -> AckedCount:
-        """With what a linearizable scan found. What is no number counts as nothing: somebody else has written there."""
+        """Count the losses given the items of a linearizable scan. A non-numeric value counts as missing."""
         return count_acked(self._acked, {key: int(value) for key, value in items if value.isdecimal()})

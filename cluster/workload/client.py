@@ -1,8 +1,9 @@
-"""One client: operations at a steady pace, one after the other, and an exact history of what it asked and heard.
+"""A workload client: runs one operation at a time at a target rate, and reports its history to the supervisor.
 
-Law 1: open loop: the pace does not slow down because the cluster does; what could not be asked in time is skipped, not saved up.
-Law 2: an unknown outcome ends the logical process that asked; the client goes on as another one.
-Law 3: reads have no effect, so one without an answer has failed; writes without an answer are unknown.
+Invariants:
+- The schedule does not slow down with the cluster. Operations that could not start in time are skipped, not queued.
+- After an indeterminate operation, the client continues as a new logical process.
+- A read without a response is `fail`, since it has no effect. A write without a response is `info`.
 """
 
 from __future__ import annotations
@@ -37,29 +38,29 @@ from cluster.workload.route import Route
 
 _COUNT_TRIES = 12
 _COUNT_PAUSE_S = 0.25
-# An operator's own write is asked again until it is answered: it needs a number, so that it happens once.
+# An operator's write is retried. More than one attempt enables the session that deduplicates the retries.
 _OPERATOR_POLICY = ClientPolicy(attempts=2)
 
 
 class Client:
-    """`run(link)` until cancelled; `obey` for the supervisor's orders."""
+    """One workload client. `run` generates load until cancelled; `handle_message` handles supervisor messages."""
 
     def __init__(self, spec: WorkloadSpec, tasks: asyncio.TaskGroup) -> None:
         self._spec = spec
         self._tasks = tasks
-        dice = random.Random(spec.seed)
-        self._route = Route(spec.client, spec.members, spec.voters, spec.secret, dice)
-        # Orders have their own connections: an operator's `get` must not wait behind a hanging operation.
-        self._operator_route = Route(f"{spec.client}.orders", spec.members, spec.voters, spec.secret, dice)
+        rng = random.Random(spec.seed)
+        self._route = Route(spec.client, spec.members, spec.voters, spec.secret, rng)
+        # Operator commands use separate connections, so that they do not wait behind a hanging operation.
+        self._operator_route = Route(f"{spec.client}.orders", spec.members, spec.voters, spec.secret, rng)
         self._kv = KeyValueClient(self._route, spec.policy, spec.timeout_us)
         self._operator_client = KeyValueClient(self._operator_route, _OPERATOR_POLICY, spec.timeout_us)
-        self._chooser = Chooser(spec.client, spec.incarnation, spec.secret, spec.clients, dice)
-        self._promises = AcknowledgedWrites()
+        self._chooser = Chooser(spec.client, spec.incarnation, spec.secret, spec.clients, rng)
+        self._acknowledged = AcknowledgedWrites()
         self._pace = Pace(spec.rate)
         self._process = first_process(spec.client, spec.incarnation)
         self._link: Link
 
-    # ---- the steady work ----------------------------------------------------------------------------------------
+    # ---- load generation --------------------------------------------------------------------------------------------
 
     async def run(self, link: Link) -> None:
         self._link = link
@@ -91,7 +92,7 @@ class Client:
 
     def _remember_reply(self, chosen: ChosenOperation, reply: Reply) -> None:
         if chosen.slot >= 0:
-            self._promises.acknowledge(self._chooser.slot_key(chosen.slot), chosen.number)
+            self._acknowledged.acknowledge(self._chooser.slot_key(chosen.slot), chosen.number)
         elif isinstance(chosen.operation, Get):
             self._chooser.saw(chosen.operation.key, reply.value)
 
@@ -111,7 +112,7 @@ class Client:
         f = {Get: "read", Put: "write", Cas: "cas"}[type(operation)]
         return HistoryLine(self._process, kind, f, operation.key, value, at_us, node, error)
 
-    # ---- orders -------------------------------------------------------------------------------------------------
+    # ---- supervisor messages ----------------------------------------------------------------------------------------
 
     def obey(self, order: MessageToClient) -> None:
         match order:
@@ -126,22 +127,27 @@ class Client:
                 self._tasks.create_task(self._run_once(order))
 
     async def _count_acknowledged(self, request: int) -> None:
-        """Scan the own slots until the cluster answers; no answer is said to be none."""
-        # Promises first: what is acknowledged while the scan runs might not be in it.
-        promised = self._promises.snapshot()
+        """Scan this client's slots and report lost writes, or an incomplete result if every attempt fails."""
+        # Take the snapshot first: a write acknowledged during the scan might not be in its result.
+        acknowledged = self._acknowledged.snapshot()
         prefix = self._chooser.slot_prefix
         for _ in range(_COUNT_TRIES):
             reply, _ = await self._operator_route.ask(Scan(prefix, SLOTS), self._spec.timeout_us)
             if reply.outcome == "ok":
-                count = promised.compare(reply.items)
+                count = acknowledged.compare(reply.items)
                 self._link.send(
                     Counted(
-                        request, promised.total, count.lost, count.examples, complete=True, first_lost=count.first_lost
+                        request,
+                        acknowledged.total,
+                        count.lost,
+                        count.examples,
+                        complete=True,
+                        first_lost=count.first_lost,
                     )
                 )
                 return
             await asyncio.sleep(_COUNT_PAUSE_S)
-        self._link.send(Counted(request, promised.total, 0, (), complete=False))
+        self._link.send(Counted(request, acknowledged.total, 0, (), complete=False))
 
     async def _run_once(self, order: RunOnce) -> None:
         operation = Put(order.key, order.value) if order.verb == "put" else Get(order.key, order.mode)

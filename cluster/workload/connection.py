@@ -1,8 +1,9 @@
-"""A client's connection to one node: pipelined requests, each with an honest outcome.
+"""A client's connection to one node, with pipelined requests.
 
-Law 1: "fail" only for what was certainly not done: it never left this process, or the node said so.
-Law 2: whatever was sent and not answered is "unknown", however the connection ended: it may have happened, or may yet.
-Law 3: a request is sent at most once.
+Invariants:
+- The outcome is "fail" only if the request certainly had no effect: it was never sent, or the node rejected it.
+- A request that was sent but got no response is "unknown", however the connection ended.
+- A request is sent at most once.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ INFLIGHT_MAX: Final = 1_024
 
 
 class Connection:
-    """To one node's `port`. Connects by itself when a request needs it, and again after a loss."""
+    """A connection to the node at `port`. It connects on demand, and reconnects after a loss."""
 
     def __init__(self, name: str, port: int, secret: bytes) -> None:
         self.name = name
@@ -37,7 +38,7 @@ class Connection:
         return self._node_connection is not None and self._node_connection.up
 
     async def request(self, operation: Operation, timeout_us: Micros) -> Reply:
-        """Ask the node; never raises but for cancellation. The timeout covers connecting, too."""
+        """Send a request and return its reply; errors become replies too. The timeout includes connecting."""
         sent = False
         try:
             async with asyncio.timeout(timeout_us / 1e6):
@@ -56,7 +57,7 @@ class Connection:
             return Reply("fail", error=str(error))
 
     async def watch(self, watch: Watch, timeout_us: Micros) -> WatchStream:
-        """Begin a watch; never raises but for cancellation. Without a connection in time the stream ends at once, as unknown."""
+        """Start a watch. If connecting fails, the returned stream ends at once with an unknown outcome."""
         try:
             async with asyncio.timeout(timeout_us / 1e6):
                 connection = await self._connect()
@@ -68,13 +69,13 @@ class Connection:
             return _ended_stream(f"no connection: {error}")
 
     def close(self) -> None:
-        """Hang up; open requests are unknown."""
+        """Close the connection. Pending requests become unknown."""
         if self._node_connection is not None:
             self._node_connection.close()
             self._node_connection = None
 
     async def _connect(self) -> _NodeConnection:
-        """The open connection, or a new one. Raises `OSError` or `ProtocolError` when there is none to be had."""
+        """Return the open connection, connecting if necessary. Raise `OSError` or `ProtocolError`."""
         async with self._connecting:
             if self._node_connection is None or not self._node_connection.up:
                 fresh = _NodeConnection(self.name, self._secret)
@@ -102,7 +103,7 @@ class _NodeConnection(asyncio.Protocol):
 
     @property
     def up(self) -> bool:
-        """Accepted, and not yet lost."""
+        """Whether the handshake is complete and the connection is still open."""
         return self._transport is not None and self.accepted.done() and not self._transport.is_closing()
 
     def ask(self, request_id: int, operation: Operation) -> asyncio.Future[Reply]:
@@ -111,7 +112,7 @@ class _NodeConnection(asyncio.Protocol):
         assert self._transport is not None, "a request needs an accepted connection"
         answer: asyncio.Future[Reply] = asyncio.get_running_loop().create_future()
         self.waiting[request_id] = answer
-        # Also when the caller gives up: a late answer then finds nobody, and the entry is gone.
+        # This also runs if the caller times out, so a late reply is ignored.
         answer.add_done_callback(lambda _: self.waiting.pop(request_id, None))
         self._transport.write(frame)
         return answer
@@ -122,7 +123,7 @@ class _NodeConnection(asyncio.Protocol):
         return stream
 
     def _send(self, request_id: int, operation: Operation) -> None:
-        """Without waiting for an answer of its own. What is sent to nobody is lost, as its stream will say."""
+        """Send a request without awaiting a reply. On a closed connection it is dropped; the stream reports that."""
         if self._transport is not None:
             self._transport.write(wire.CLIENT.encode(wire.ClientRequest(request_id, operation)))
 
@@ -169,10 +170,10 @@ class _NodeConnection(asyncio.Protocol):
             answer.set_result(message.reply)
 
     def _fail(self, error: ProtocolError) -> None:
-        """Whoever waits for the handshake hears why there is none; whoever waits for an answer will not know."""
+        """Fail a pending handshake with `error`, and end all pending requests and streams as unknown."""
         if not self.accepted.done():
             self.accepted.set_exception(error)
-            self.accepted.exception()  # nobody may be waiting any more, and that is no defect
+            self.accepted.exception()  # mark it as retrieved, because there may be no waiter left
         waiting = self.waiting
         self.waiting = {}
         for answer in waiting.values():

@@ -1,8 +1,9 @@
-"""The key-value store as a program uses it: writes that are asked again safely, leases that are kept, watches that go on elsewhere.
+"""The high-level key-value client: safely retried writes, renewed leases, and watches that survive a failover.
 
-Law 1: "ok" and "fail" are certain. Once an attempt ended unknown, only an answer from the store itself makes the write certain again.
-Law 2: a lease is good until its time has passed since the last request that renewed it was *sent*: its holder stops first.
-Law 3: a watch yields every change once, in order, whichever node tells it, or ends with the reason why it cannot.
+Invariants:
+- "ok" and "fail" are definite. After an unknown attempt, only a response from the store makes a write definite again.
+- A lease's TTL counts from when its last renewal was *sent*, so the holder stops before the store expires it.
+- A watch yields every change once and in order, across nodes, or raises an error with the reason.
 """
 
 from __future__ import annotations
@@ -31,21 +32,21 @@ from cluster.core.types import MS, Micros, NodeId
 from cluster.workload.lab_loop import loop_time_us
 from cluster.workload.route import Route
 
-# Before a write is asked again, or somebody else is asked to go on with a watch.
+# The delay before retrying a request or resuming a watch.
 _PAUSE_US: Micros = 50 * MS
 _SHORTEST_ATTEMPT_US: Micros = 50 * MS
 
 
 class WatchEnded(Exception):
-    """No node will tell what comes next; the text says why (compacted, too slow, too many)."""
+    """The watch cannot continue. The message gives the reason, such as compaction or a slow consumer."""
 
 
 class LeaseLost(Exception):
-    """A lease could not be had or kept; the text says why."""
+    """A lease could not be granted or renewed. The message gives the reason."""
 
 
 class KeyValueClient:
-    """Over one route. Writes may overlap; they share a session if `policy` asks more than once."""
+    """A client over one router. Writes may be concurrent, and share a session if `policy` allows retries."""
 
     def __init__(self, route: Route, policy: ClientPolicy = ClientPolicy(), timeout_us: Micros = 1_000 * MS) -> None:
         self._route = route
@@ -54,22 +55,23 @@ class KeyValueClient:
         self._session_lock = asyncio.Lock()
 
     async def ask(self, operation: Operation) -> Reply:
-        """Once, whoever leads."""
+        """Send an operation to the leader, without retries."""
         reply, _ = await self._route.ask(operation, self._timeout_us)
         return reply
 
     async def read(self, read: Get, within_us: Micros) -> tuple[Reply, NodeId]:
-        """As often as it takes within that time; the reply, and the node that was asked last."""
+        """Retry a read for up to `within_us`. Return the reply and the last node tried."""
         reply, node = await self._retry_until_answered(lambda: read, loop_time_us() + within_us, attempts=0)
-        # It has no effect: without an answer it has failed, certainly.
+        # A read has no effect, so one without a response is a definite failure.
         return (reply if reply.outcome == "ok" else Reply("fail", error=reply.error, leader=reply.leader)), node
 
     # ---- writes -------------------------------------------------------------------------------------------------
 
     async def write(self, write: Write, within_us: Micros = 0) -> tuple[Reply, NodeId]:
-        """As often as the policy says within the time-out, or as often as it takes within `within_us`.
+        """Send a write and return the reply and the last node tried.
 
-        The reply, and the node that was asked last. More than one attempt needs a policy with more than one.
+        Without `within_us`, retry as the policy allows within the timeout. With it, retry until that time is over;
+        this requires a policy with more than one attempt.
         """
         attempts = 0 if within_us else self._retries.attempts
         if attempts == 1:
@@ -77,9 +79,8 @@ class KeyValueClient:
         ends_us = loop_time_us() + (within_us or self._timeout_us)
         reply, node = await self._write_in_session(write, ends_us, attempts)
         if (reply.outcome, reply.error) == ("fail", NO_SESSION):
-            reply, node = await self._write_in_session(
-                write, ends_us, attempts
-            )  # the old session had been silent for too long
+            # The old session expired while idle.
+            reply, node = await self._write_in_session(write, ends_us, attempts)
         return reply, node
 
     async def _write_in_session(self, write: Write, ends_us: Micros, attempts: int) -> tuple[Reply, NodeId]:
@@ -89,22 +90,21 @@ class KeyValueClient:
                     self._retries.open_session_request, ends_us, min(attempts, 1)
                 )
                 if not self._retries.opened(reply):
-                    return Reply(
-                        "fail", error=reply.error, leader=reply.leader
-                    ), node  # the write itself was never sent
-        wish = self._retries.begin(write)
+                    # The write itself was never sent.
+                    return Reply("fail", error=reply.error, leader=reply.leader), node
+        pending = self._retries.begin(write)
         try:
-            reply, node = await self._retry_until_answered(lambda: self._retries.ask(wish), ends_us, attempts)
+            reply, node = await self._retry_until_answered(lambda: self._retries.ask(pending), ends_us, attempts)
         finally:
-            self._retries.settle(wish)
+            self._retries.settle(pending)
         if reply.error == NO_SESSION:
-            self._retries.expired(wish)
+            self._retries.expired(pending)
         return reply, node
 
     async def _retry_until_answered(
         self, ask: Callable[[], Operation], ends_us: Micros, attempts: int
     ) -> tuple[Reply, NodeId]:
-        """Until the store itself has answered, after so many attempts at most (0: as many as there is time for)."""
+        """Retry until the store responds or `ends_us` passes, at most `attempts` times (0 for no limit)."""
         attempt = 0
         unsure = False
         while True:
@@ -113,7 +113,7 @@ class KeyValueClient:
             share_us = left_us // (attempts - attempt + 1) if attempts else min(left_us, self._timeout_us)
             reply, node = await self._route.ask(ask(), max(_SHORTEST_ATTEMPT_US, share_us))
             if reply.error == NO_SESSION:
-                # No attempt before this one: the session that is gone cannot have let one in.
+                # The failure is definite only if no earlier attempt may have been applied.
                 return (reply if unsure else Reply("fail", error=NO_SESSION)), node
             if reply.outcome == "ok" or self._is_final(reply):
                 return reply, node
@@ -123,16 +123,16 @@ class KeyValueClient:
             await asyncio.sleep(_PAUSE_US / 1e6)
 
     def _is_final(self, reply: Reply) -> bool:
-        """Whether this failure speaks for all attempts: the store's own does, a node's refusal only for the one it refused.
+        """Return whether a failure covers all attempts. The store's does; a node's rejection covers only one.
 
-        A client that retries blindly takes every failure at its word; that is part of its mistake.
+        A client with the blind-retry bug treats every failure as final.
         """
         return reply.outcome == "fail" and (reply.revision > 0 or self._retries.blind)
 
     # ---- leases -------------------------------------------------------------------------------------------------
 
     async def grant(self, ttl_us: Micros) -> Lease:
-        """A lease to be kept with `Lease.keep`. Raises `LeaseLost` when there is none to be had."""
+        """Acquire a lease, which `Lease.keep_alive` renews. Raise `LeaseLost` if it is not granted."""
         sent_us = now_us()
         reply = await self.ask(Grant(ttl_us))
         if not isinstance(reply.body, Leased):
@@ -142,10 +142,9 @@ class KeyValueClient:
     # ---- watches ------------------------------------------------------------------------------------------------
 
     async def watch(self, first: str, end: str | None, revision: int = 0) -> AsyncIterator[KeyValue]:
-        """Changes of a range from `revision` (0: from now) on, over lost connections. Raises `WatchEnded`."""
-        yielded_keys: set[str] = (
-            set()
-        )  # keys whose change under `revision` is told already: a batch may end within a revision
+        """Yield a range's changes from `revision` (0 for now) on, reconnecting as needed. Raise `WatchEnded`."""
+        # The keys already yielded for `revision`, because a batch may end within a revision.
+        yielded_keys: set[str] = set()
         while True:
             stream = await self._route.watch(Watch(first, end, revision), self._timeout_us)
             try:
@@ -154,7 +153,8 @@ class KeyValueClient:
                     revision = revision or reply.revision + 1
                     for change in reply.body.changes:
                         if change.mod_revision != revision:
-                            revision, yielded_keys = change.mod_revision, set()
+                            revision = change.mod_revision
+                            yielded_keys = set()
                         if change.key not in yielded_keys:
                             yielded_keys.add(change.key)
                             yield change
@@ -166,7 +166,7 @@ class KeyValueClient:
 
 
 class Lease:
-    """One lease and until when its holder may trust in it."""
+    """A granted lease, and the deadline until which its holder may rely on it."""
 
     def __init__(self, client: KeyValueClient, lease: int, ttl_us: Micros, good_until_us: Micros) -> None:
         self.id = lease
@@ -176,11 +176,11 @@ class Lease:
 
     @property
     def left_us(self) -> Micros:
-        """How long the holder may go on without asking."""
+        """The remaining time for which the lease is valid without a renewal."""
         return max(0, self._good_until_us - now_us())
 
     async def keep(self) -> None:
-        """Renew it three times per its time, until cancelled. Raises `LeaseLost` once the holder must stop."""
+        """Renew the lease three times per TTL until cancelled. Raise `LeaseLost` when the holder must stop."""
         while True:
             await asyncio.sleep(min(self._ttl_us // 3, self.left_us) / 1e6)
             sent_us = now_us()
@@ -191,6 +191,6 @@ class Lease:
                 raise LeaseLost(reply.error)
 
     async def revoke(self) -> Reply:
-        """End it, and the keys that are bound to it."""
+        """Revoke the lease, which deletes the keys attached to it."""
         self._good_until_us = 0
         return await self._client.ask(Revoke(self.id))

@@ -1,7 +1,4 @@
-"""An event loop that lives by the lab's time: while the lab stands no time-out passes, and at half its pace all take twice as long.
-
-Law 1: `time()` is the lab's, so every sleep, deadline and rate of a client is, too.
-"""
+"""An asyncio event loop that runs on lab time, so every sleep and timeout follows freezes and slow motion."""
 
 from __future__ import annotations
 
@@ -14,19 +11,19 @@ from cluster.core.types import SECOND, Micros
 
 
 class LabLoop(asyncio.SelectorEventLoop):
-    """By `clock`. When that begins to run faster, the loop must hear of something to notice."""
+    """A loop whose `time()` comes from `clock`. It notices a faster clock only when something wakes it."""
 
     def __init__(self, clock: LabClock) -> None:
         self._clock = clock
         super().__init__(_LabSelector(clock))
-        self._clock_resolution = 1 / SECOND  # of `time()`: a timer that is due within it is due
+        self._clock_resolution = 1 / SECOND  # a timer this close to its deadline is due
 
     def time(self) -> float:
         return self._clock.now(now_us()) / SECOND
 
 
 class _LabSelector(selectors.DefaultSelector):
-    """Waits as long as the lab's time needs."""
+    """A selector that converts timeouts from lab time to real time."""
 
     def __init__(self, clock: LabClock) -> None:
         super().__init__()
@@ -39,5 +36,5 @@ class _LabSelector(selectors.DefaultSelector):
 
 
 def loop_time_us() -> Micros:
-    """The running loop's time: the lab's in a client of a lab."""
+    """Return the running loop's time, which is lab time in a `LabLoop`."""
     return round(asyncio.get_running_loop().time() * SECOND)

@@ -1,8 +1,9 @@
-"""A client's line to its supervisor: orders in, history out; its end is the client's end.
+"""A workload client's control connection: it receives supervisor messages and sends the history.
 
-Law 1: an `invoke` is in the kernel before its operation is sent (`settled`): the judge may then trust that it has every cause
-       once it has read all sockets.
-Law 2: EOF ends the process at once: nothing of a lab outlives its supervisor.
+Invariants:
+- An `invoke` record reaches the kernel (`drain`) before its operation is sent. Once the checker has read all sockets,
+  it therefore has the invocation behind every effect.
+- EOF ends the process at once, so that no client outlives its supervisor.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ MessageToClient = SetRate | CountAcked | RunOnce | MembersChanged
 
 
 class Link(asyncio.Protocol):
-    """`obey(message)` for every order; `end()` once when the line is cut."""
+    """Calls `obey` for each message, and `end` when the connection closes or a message is invalid."""
 
     def __init__(self, client: str, obey: Callable[[MessageToClient], None], end: Callable[[], None]) -> None:
         self._client = client
@@ -36,14 +37,14 @@ class Link(asyncio.Protocol):
         self._transport.write(CONTROL.encode(message))
 
     async def settled(self) -> None:
-        """Until everything sent has left this process."""
+        """Wait until the write buffer is empty."""
         await self._is_buffer_empty.wait()
 
     # ---- asyncio.Protocol ---------------------------------------------------------------------------------------
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = transport = cast(asyncio.Transport, transport)  # uvloop's is no subclass
-        # Any byte that the kernel did not take at once counts as unsettled.
+        # Pause as soon as any byte is buffered, so that `drain` waits for it.
         transport.set_write_buffer_limits(high=0)
         self.send(Hello("client", self._client))
 

@@ -1,9 +1,10 @@
-"""Which operation comes next: reads, writes and compare-and-sets on a few hot keys, and single-writer slots.
+"""Generates the workload: reads, writes and compare-and-sets on a few shared hot keys, and writes to private slots.
 
-Law 1: pure: time and dice come in. No value is ever written twice.
-Law 2: hot keys are left behind after about two hundred operations each, by the clock that all clients of a machine share:
-       operations with unknown outcomes stay open in a checker for ever, and must not pile up on one key.
-Law 3: a slot belongs to one client and holds a number that only rises, so that any older one found there is a lost write.
+Invariants:
+- The generator is pure: time and the RNG are arguments. No value is written twice.
+- All clients rotate hot keys together, after about 200 operations per key. Indeterminate operations stay pending in the
+  checker forever, and must not accumulate on one key.
+- A slot has one writer and an increasing number, so finding an older number proves a lost write.
 """
 
 from __future__ import annotations
@@ -21,14 +22,14 @@ HOT_KEYS = 5
 OPERATIONS_PER_KEY = 200
 SLOTS = 4_096
 
-# Out of a hundred.
+# Percentages of all operations.
 _READS = 45
 _WRITES = 25
 _SWAPS = 10  # the rest goes to slots
 
 
 class ChosenOperation(msgspec.Struct, frozen=True):
-    """`slot` is -1 unless the operation writes one, then `number` is what it writes."""
+    """A generated operation. For a slot write, `slot` is the slot and `number` its value; otherwise `slot` is -1."""
 
     operation: Operation
     slot: int = -1
@@ -36,33 +37,33 @@ class ChosenOperation(msgspec.Struct, frozen=True):
 
 
 class Chooser:
-    """One client's choices. `run` tells this lab's keys from those of another lab on the same disks."""
+    """One client's generator. Keys include a hash of `secret`, to separate labs that reuse a data directory."""
 
     def __init__(self, client: str, incarnation: int, secret: bytes, clients: int, dice: Dice) -> None:
         self._client = client
         self._incarnation = incarnation
         self._clients = max(1, clients)
-        self._dice = dice
+        self._rng = dice
         self._run = hashlib.blake2b(secret, digest_size=3).hexdigest()
         self._written = 0
         self._last_read_values: dict[str, str] = {}  # the last value read per key: what a compare-and-set expects
 
     def next(self, now: Micros, rate: float) -> ChosenOperation:
-        """`rate` is this client's, in operations per second."""
-        luck = self._dice.randrange(100)
-        if luck >= _READS + _WRITES + _SWAPS:
+        """Generate the next operation. `rate` is this client's operations per second."""
+        percentile = self._rng.randrange(100)
+        if percentile >= _READS + _WRITES + _SWAPS:
             return self._next_slot_write()
-        key = hot_key(self._run, key_generation(now, rate * self._clients), self._dice.randrange(HOT_KEYS))
-        if luck < _READS:
+        key = hot_key(self._run, key_generation(now, rate * self._clients), self._rng.randrange(HOT_KEYS))
+        if percentile < _READS:
             return ChosenOperation(Get(key))
         value = self._unique_value()
         expected = self._last_read_values.get(key)
-        if luck >= _READS + _WRITES and expected is not None:
+        if percentile >= _READS + _WRITES and expected is not None:
             return ChosenOperation(Cas(key, expected, value))
         return ChosenOperation(Put(key, value))
 
     def saw(self, key: str, value: str | None) -> None:
-        """A read returned this: the next compare-and-set on the key may expect it."""
+        """Remember a read result as the expected value of the key's next compare-and-set."""
         if value is not None:
             if len(self._last_read_values) >= 4 * HOT_KEYS:
                 self._last_read_values.pop(next(iter(self._last_read_values)))
@@ -86,7 +87,7 @@ class Chooser:
 
 
 def key_generation(now: Micros, total_rate: float) -> int:
-    """The number of seconds at which the present hot keys came into use: the same for all clients, whose clocks are one."""
+    """Return the second at which the current hot keys came into use. Clients share a clock, so they agree."""
     length_s = 1
     while length_s < LONGEST_ERA_S and length_s * total_rate < HOT_KEYS * OPERATIONS_PER_KEY:
         length_s *= 2

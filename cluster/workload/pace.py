@@ -1,19 +1,15 @@
-"""When the next operation is due.
-
-Law 1: turns come at a steady rate however long the operations take; after a stall at most a few are made up for.
-Law 2: a rate of 0 waits until there is another one.
-"""
+"""Schedules operations at a steady rate, however long each one takes. A rate of 0 waits until the rate changes."""
 
 from __future__ import annotations
 
 import asyncio
 
-# Turns that may be caught up on after an operation that took long: a burst of the whole backlog would measure the burst.
+# Missed operations to make up after a stall. Sending the whole backlog at once would distort the measurements.
 CATCH_UP_TURNS = 2
 
 
 class Pace:
-    """`await turn()` before every operation."""
+    """A rate limiter. Await `wait` before every operation."""
 
     def __init__(self, rate: float) -> None:
         self.rate = rate
@@ -21,7 +17,7 @@ class Pace:
         self._changed = asyncio.Event()
 
     def set(self, rate: float) -> None:
-        """Operations per second, from now on."""
+        """Change the rate, in operations per second."""
         if rate != self.rate:
             self.rate = rate
             self._due = 0.0
@@ -40,7 +36,7 @@ class Pace:
                 return
 
     def _seconds_until_turn(self, now: float) -> float | None:
-        """Take the next turn: seconds until it is due, None when there is none at this rate."""
+        """Reserve the next start time and return the seconds until it, or None if the rate is 0."""
         if self.rate <= 0:
             return None
         interval = 1.0 / self.rate

@@ -1,7 +1,6 @@
-"""A workload client as an operating-system process: what the zygote's child runs.
+"""The entry point of a workload client process, which the zygote forks.
 
-Law 1: when the line to the supervisor ends, so does the process.
-Law 2: its rate and its patience are measured by the lab's time.
+The process exits when its supervisor connection closes. Its rate and timeouts follow lab time.
 """
 
 from __future__ import annotations
@@ -22,7 +21,7 @@ _NICENESS = 5
 
 
 def run(spec: bytes) -> None:
-    """Be the client that `spec` (a msgpack `WorkloadSpec`) describes; ends the process."""
+    """Run the client that `spec`, a msgpack `WorkloadSpec`, describes. This never returns."""
     decoded = msgspec.msgpack.decode(spec, type=WorkloadSpec)
     os.nice(_NICENESS)
     signal.signal(signal.SIGINT, signal.SIG_IGN)

@@ -1,7 +1,8 @@
-"""Which node to ask: whoever led last, then whom a refusal names, then somebody else.
+"""Routes requests to the leader: the last known one, then the one that a rejection names, then another node.
 
-Law 1: an operation is sent at most once; only a definite "not leader" is asked again elsewhere, a few times, at once.
-Law 2: a group may lose all the voters that a client knows: when none of them answers, any other node is asked who leads.
+Invariants:
+- An operation is resent only after a definite "not leader" rejection, immediately and a limited number of times.
+- If no known voter responds, the other nodes are tried, because membership changes may have replaced all voters.
 """
 
 from __future__ import annotations
@@ -12,12 +13,12 @@ from cluster.workload.connection import Connection
 from cluster.workload.stream import WatchStream
 
 _REDIRECTS_MAX = 3
-# One node that accepts and never answers must not eat the whole time-out of a request that was never sent.
+# The lower bound on the timeout of a single request.
 _SHORTEST_TIMEOUT_US: Micros = 20 * MS
 
 
 class Route:
-    """Connections to all nodes, made when they are first needed. Voters are asked first; whoever a refusal names, next."""
+    """Lazy connections to all nodes. `target` is the node that receives the next request."""
 
     def __init__(
         self, client: str, members: dict[NodeId, int], voters: tuple[NodeId, ...], secret: bytes, dice: Dice
@@ -26,20 +27,20 @@ class Route:
         self._secret = secret
         self._connections: dict[NodeId, Connection] = {}
         self._voters = list(voters)
-        self._unresponsive_nodes: set[NodeId] = set()  # asked in vain since somebody answered
+        self._unresponsive_nodes: set[NodeId] = set()  # since the last successful request
         self.meet(members)
-        self._dice = dice
-        self.target: NodeId = self._choose_node(but=None)
+        self._rng = dice
+        self.target: NodeId = self._choose_node(excluding=None)
 
     def meet(self, members: dict[NodeId, int], voters: tuple[NodeId, ...] = ()) -> None:
-        """These nodes are there, at these ports, and `voters` vote now; none named: the same as before."""
+        """Add new nodes with their ports and replace the voters. Empty `voters` keeps the current ones."""
         for node, port in members.items():
             if node not in self._connections:
                 self._connections[node] = Connection(self._client, port, self._secret)
         self._voters = [node for node in voters if node in self._connections] or self._voters
 
     async def ask(self, operation: Operation, timeout_us: Micros) -> tuple[Reply, NodeId]:
-        """The reply, and the node that gave it (or was asked last)."""
+        """Send an operation, following redirects. Return the reply and the last node tried."""
         reply = Reply("fail", error="nobody was asked")
         asked = self.target
         for _ in range(_REDIRECTS_MAX + 1):
@@ -51,30 +52,30 @@ class Route:
                 return reply, asked
             if reply.outcome == "unknown" or not self._connections[asked].connected:
                 self._unresponsive_nodes.add(asked)
-                self.target = self._choose_node(but=asked)
+                self.target = self._choose_node(excluding=asked)
                 return reply, asked
             if reply.leader == asked or reply.leader not in self._connections:
-                self.target = self._choose_node(but=asked)
+                self.target = self._choose_node(excluding=asked)
                 return reply, asked
             self.target = reply.leader
         return reply, asked
 
     async def watch(self, watch: Watch, timeout_us: Micros) -> WatchStream:
-        """A watch at whoever is asked now; any voter can tell it, and the next one is told by another."""
+        """Start a watch on the current target; any voter can serve it. If connecting fails, change the target."""
         asked = self.target
         stream = await self._connections[asked].watch(watch, max(timeout_us, _SHORTEST_TIMEOUT_US))
         if not self._connections[asked].connected:
             self._unresponsive_nodes.add(asked)
-            self.target = self._choose_node(but=asked)
+            self.target = self._choose_node(excluding=asked)
         return stream
 
-    def _choose_node(self, but: NodeId | None) -> NodeId:
-        others = [node for node in self._voters if node != but and node not in self._unresponsive_nodes]
-        if not others and self._unresponsive_nodes:  # law 2; the voters get another chance after that
+    def _choose_node(self, excluding: NodeId | None) -> NodeId:
+        others = [node for node in self._voters if node != excluding and node not in self._unresponsive_nodes]
+        if not others and self._unresponsive_nodes:  # try the non-voters, then the voters again
             self._unresponsive_nodes.clear()
-            others = [node for node in self._connections if node != but and node not in self._voters]
-        others = others or [node for node in self._voters if node != but] or self._voters
-        return others[self._dice.randrange(len(others))]
+            others = [node for node in self._connections if node != excluding and node not in self._voters]
+        others = others or [node for node in self._voters if node != excluding] or self._voters
+        return others[self._rng.randrange(len(others))]
 
     def close(self) -> None:
         for connection in self._connections.values():

@@ -1,6 +1,6 @@
-"""The time by which a process of an incident's run lives: the machine's, or that of a run which can stand still as a whole.
+"""The process-wide clock of an incident's processes: the machine's clock, or a lab clock that can be frozen.
 
-Law 1: whoever measures a span in such a process asks here, or the loop: both leave out for how long the run stood.
+Measure durations with this module or with the event loop's time. Both exclude the time for which the run was frozen.
 """
 
 from __future__ import annotations
@@ -18,18 +18,18 @@ LoopFactory = Callable[[], asyncio.AbstractEventLoop]
 
 
 class _ProcessClock:
-    """One a process."""
+    """Holds the process-wide lab clock, if any."""
 
     clock: LabClock | None = None
 
 
 def live_by(clock: LabClock) -> None:
-    """From now on, in this process."""
+    """Use `clock` for this process from now on."""
     _ProcessClock.clock = clock
 
 
 def loop_with_lab_clock(path: str, otherwise: LoopFactory = asyncio.new_event_loop) -> LoopFactory:
-    """This process lives by the page at `path`, and so does its loop; without one by the machine's time."""
+    """Install the lab clock at `path` and return a factory for loops that use it; without a path, `otherwise`."""
     if not path:
         return otherwise
     clock = LabClock(path)
@@ -38,7 +38,7 @@ def loop_with_lab_clock(path: str, otherwise: LoopFactory = asyncio.new_event_lo
 
 
 def has_lab_clock() -> bool:
-    """Whether this process lives by the time of a run that can stand still."""
+    """Return whether this process uses a lab clock."""
     return _ProcessClock.clock is not None
 
 
@@ -48,11 +48,11 @@ def now_us() -> Micros:
 
 
 def then_us(true_us: Micros) -> Micros:
-    """The run's time when the machine's clock showed `true_us`, by which others tell when something happened."""
+    """Convert a machine timestamp, such as one from another process, to the run's time."""
     return true_us if _ProcessClock.clock is None else _ProcessClock.clock.then(true_us)
 
 
 def wall_us() -> Micros:
-    """The time of day. That, too, leaves out for how long the run stood."""
+    """Return the wall-clock time, excluding the time for which the run was frozen."""
     true_us = monotonic.now_us()
     return time.time_ns() // 1_000 - (0 if _ProcessClock.clock is None else true_us - _ProcessClock.clock.now(true_us))

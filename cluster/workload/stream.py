@@ -1,7 +1,8 @@
-"""A watch as its client sees it: batches of changes, each acknowledged when the next one is asked for, and a reason at the end.
+"""The client side of a watch: a stream of change batches with credit-based flow control.
 
-Law 1: whoever does not take batches gets no more of them: the node holds back, and at last cancels the watch.
-Law 2: a stream always ends with a reply: "ok" closed, "fail" with the node's reason, "unknown" when the connection was lost.
+Invariants:
+- A batch is acknowledged when the next is requested. A node stops sending to a slow consumer, and eventually cancels.
+- A stream always ends with a reply: "ok" if closed, "fail" with the node's reason, or "unknown" on a lost connection.
 """
 
 from __future__ import annotations
@@ -13,12 +14,12 @@ from cluster.core.errors import ProtocolError
 from cluster.core.kv.ops import Acknowledge, Changes, Operation, Reply, Unwatch
 from cluster.core.kv.watch import CREDIT
 
-# What may wait: the notice that the watch stands, the batches that a node sends unasked, its end and that of the connection.
+# Room for the unacknowledged batches, plus the watch confirmation, the final reply and a connection loss.
 _WAITING_MAX = CREDIT + 3
 
 
 class WatchStream:
-    """`async for reply in stream`: replies with `Changes`, the first of them empty; afterwards `end` is the last reply."""
+    """An async iterator of replies with `Changes`, the first of which is empty. `end` is set to the final reply."""
 
     def __init__(self, request_id: int, send: Callable[[Operation], None]) -> None:
         self.end: Reply | None = None
@@ -29,7 +30,7 @@ class WatchStream:
         self._closing = False
 
     def feed(self, reply: Reply) -> bool:
-        """The connection's half: a reply came. Whether the stream goes on."""
+        """Queue a reply from the connection, and return whether the stream continues."""
         goes_on = isinstance(reply.body, Changes)
         if goes_on and self._waiting.qsize() > CREDIT:
             raise ProtocolError("a node sent more unacknowledged watch batches than allowed")
@@ -37,7 +38,7 @@ class WatchStream:
         return goes_on
 
     def close(self) -> None:
-        """Ask for the end; it comes as the stream's last reply."""
+        """Request cancellation. The confirmation arrives as the stream's final reply."""
         if self.end is None and not self._closing:
             self._closing = True
             self._send(Unwatch(self._id))

@@ -1,4 +1,4 @@
-"""A shop and a client at its port."""
+"""Fixtures: a fake node and a client connected to it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A real client port without a replica behind it: the test gives the answers."""
+"""A real client port without a replica behind it. The test supplies the replies."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What was promised is remembered per slot, counted whole, and compared with what is there."""
+"""Acknowledged writes are tracked per slot, counted, and compared with a scan."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A client's history: an invocation before it is sent, an honest ending after, and another logical process after doubt."""
+"""A client records an invocation before sending, then the outcome, and changes process after an `info`."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ from cluster.workload.route import Route
 
 
 class PretendLink:
-    """What would reach the supervisor, and whether it has left this process."""
+    """A fake supervisor connection that records messages and controls draining."""
 
     def __init__(self) -> None:
         self.sent: list[ControlMessage] = []
@@ -50,7 +50,7 @@ class PretendLink:
 
 
 class PretendRoute:
-    """A cluster that answers from a list."""
+    """A fake router that returns scripted replies."""
 
     target = "n1"
 
@@ -66,7 +66,7 @@ class PretendRoute:
 
 
 class PretendWriter:
-    """Writes as they are, without the session and its retries, which have tests of their own."""
+    """Sends writes directly, without sessions and retries, which have their own tests."""
 
     def __init__(self, route: PretendRoute) -> None:
         self._route = route
@@ -76,7 +76,7 @@ class PretendWriter:
 
 
 class Bench:
-    """A client between a pretended cluster and a pretended supervisor."""
+    """A client between a fake cluster and a fake supervisor."""
 
     def __init__(self, *replies: Reply, incarnation: int = 0) -> None:
         spec = WorkloadSpec(
@@ -183,7 +183,7 @@ async def test_a_promise_is_what_was_acknowledged_and_nothing_else() -> None:
         await bench.client._run_operation(
             ChosenOperation(Put(bench.client._chooser.slot_key(number), str(number)), number, number)
         )
-    assert bench.client._promises.total == 1
+    assert bench.client._acknowledged.total == 1
 
 
 # ---- orders -------------------------------------------------------------------------------------------------------
@@ -192,7 +192,7 @@ async def test_a_promise_is_what_was_acknowledged_and_nothing_else() -> None:
 async def test_the_count_looks_for_every_promise_with_a_scan_of_the_own_slots() -> None:
     key = "slot"
     bench = Bench(Reply("ok", items=((key, "4"),)))
-    bench.client._promises.acknowledge(key, 5)
+    bench.client._acknowledged.acknowledge(key, 5)
     answer = await bench.answered(CountAcked(9))
     assert isinstance(answer, Counted)
     assert (answer.request, answer.acked, answer.lost, answer.complete) == (9, 1, 1, True)
@@ -205,7 +205,7 @@ async def test_the_count_looks_for_every_promise_with_a_scan_of_the_own_slots() 
 async def test_a_cluster_that_cannot_be_read_is_said_to_be_that(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(client_module, "_COUNT_PAUSE_S", 0.0)
     bench = Bench(UNKNOWN)
-    bench.client._promises.acknowledge("slot", 5)
+    bench.client._acknowledged.acknowledge("slot", 5)
     assert await bench.answered(CountAcked(9)) == Counted(9, 1, 0, (), complete=False)
     assert len(bench.route.asked) == client_module._COUNT_TRIES
 
@@ -247,7 +247,7 @@ async def test_an_operators_own_operation(order: RunOnce, reply: Reply, outcome:
 async def test_an_operators_own_operation_is_asked_until_somebody_answers(
     verb: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Dead nodes, an election, an answer that was lost: more of them than any fixed number of tries. A write happens once all the same."""
+    """Retries outlast dead nodes, an election and a lost response, and the write is still applied only once."""
     monkeypatch.setattr(kv_module, "_PAUSE_US", 0)
     bench = Bench(*[Reply("fail", error="no connection")] * 30, UNKNOWN, REFUSED, Reply("ok", value="v", revision=7))
     answer = await bench.answered(RunOnce(1, verb, "k", "v", "linearizable", 60 * SECOND))

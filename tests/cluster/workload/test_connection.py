@@ -1,4 +1,4 @@
-"""A client's connection: every request ends with an honest outcome, whatever the other side does."""
+"""Every request on a connection ends with an accurate outcome, whatever the node does."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ async def test_it_connects_again_after_a_loss(shop: Shop, client: Connection) ->
 
 
 async def test_a_node_that_never_greets_is_a_failure_in_time() -> None:
-    """A frozen process: the kernel accepts, nobody speaks. Nothing was sent, so nothing can have happened."""
+    """The kernel accepts for a paused process, but no handshake follows. Nothing is sent, so failure is definite."""
     async with silent_server(lambda reader, writer: None) as port:
         client = Connection("c1", port, SECRET)
         reply = await client.request(Put("k", "v"), 50 * MS)

@@ -1,4 +1,4 @@
-"""The client that programs use, at a port whose node the test plays: what it calls certain, and what it goes on with."""
+"""The key-value client against a fake node: definite outcomes, retries, leases and watches."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ async def route(shop: Shop) -> AsyncIterator[Route]:
 
 
 async def play(shop: Shop, asked: asyncio.Task[tuple[Reply, str]], *answers: Reply) -> list[Operation]:
-    """Answer one request after the other, or hang up instead, then wait for the client's verdict."""
+    """Reply to each request in turn, or close the connection, then wait for the client's result."""
     heard = []
     for answer in answers:
         ((token, operation),) = await shop.requests(1)

@@ -1,4 +1,4 @@
-"""A client's loop lives by the lab's time."""
+"""A client's event loop runs on lab time."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from cluster.workload import lab_loop
 
 
 def lived_us(clock: LabClockSetter, life: Coroutine[object, object, None]) -> int:
-    """How long it took by the machine's clock."""
+    """Return the elapsed time on the machine's clock."""
     began_us = now_us()
     with asyncio.Runner(loop_factory=lambda: lab_loop.LabLoop(clock)) as runner:
         runner.run(life)
@@ -37,7 +37,7 @@ def test_a_time_out_does_not_pass_while_the_lab_stands(monkeypatch: pytest.Monke
     monkeypatch.setattr(lab_loop, "now_us", lambda: now_us() + stood_us)
 
     def stand() -> None:
-        """As a process knows it that was stopped meanwhile: the machine's clock has leapt."""
+        """Simulate a freeze as a stopped process sees it: the machine's clock jumps."""
         nonlocal stood_us
         clock.run(0, lab_loop.now_us())
         stood_us += 14 * SECOND

@@ -1,4 +1,4 @@
-"""Choices: no value twice, one writer per slot, and hot keys left behind by a clock that all clients share."""
+"""Generated operations: unique values, one writer per slot, and hot keys rotated by a shared clock."""
 
 from __future__ import annotations
 

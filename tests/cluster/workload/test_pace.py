@@ -1,4 +1,4 @@
-"""Turns at a steady rate, in a time that the test makes."""
+"""Operations are scheduled at a steady rate, on a fake clock."""
 
 from __future__ import annotations
 

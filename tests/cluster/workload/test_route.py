@@ -1,4 +1,4 @@
-"""Whom to ask: redirects are followed a few times, and nothing that may have happened is sent again."""
+"""Routing follows a limited number of redirects, and never resends a request that may have taken effect."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ DEAD = Reply("fail", error="no connection")
 
 
 class PretendConnection:
-    """A node that answers as it was told."""
+    """A fake connection that returns scripted replies."""
 
     def __init__(self, node: str, replies: list[Reply], log: list[tuple[str, Operation, Micros]]) -> None:
         self.node, self.replies, self.log = node, replies, log
@@ -35,7 +35,7 @@ class PretendConnection:
 
 
 class Town:
-    """A route over three nodes that answer from lists."""
+    """A router over three nodes with scripted replies."""
 
     def __init__(self, target: str = "n1", **replies: list[Reply]) -> None:
         self.log: list[tuple[str, Operation, Micros]] = []
@@ -75,7 +75,7 @@ async def test_two_nodes_that_name_each_other_are_not_followed_for_ever() -> Non
 
 
 async def test_an_unknown_outcome_is_never_asked_again_and_the_next_goes_elsewhere() -> None:
-    """Law 1: even if the reply names a leader."""
+    """This holds even if the reply names a leader."""
     town = Town("n1", n1=[Reply("unknown", error="timeout", leader="n2")])
     reply, node = await town.route.ask(Put("k", "v"), SECOND)
     assert (reply.outcome, node) == ("unknown", "n1")
@@ -85,7 +85,7 @@ async def test_an_unknown_outcome_is_never_asked_again_and_the_next_goes_elsewhe
 
 @pytest.mark.parametrize("leader", [None, "n1", "n9"])
 async def test_a_refusal_that_helps_nobody_ends_the_attempt(leader: str | None) -> None:
-    """Nobody known, itself, or one without a vote."""
+    """The rejection names no leader, the node itself, or a non-voter."""
     town = Town("n1", n1=[_elsewhere(leader)])
     reply, node = await town.route.ask(Put("k", "v"), SECOND)
     assert (reply.outcome, node) == ("fail", "n1")
@@ -131,7 +131,7 @@ async def test_those_that_do_not_answer_are_asked_last() -> None:
 
 
 async def test_when_no_voter_answers_any_other_node_is_asked_who_leads() -> None:
-    """The group has moved on: all the voters that this client was told of are gone."""
+    """All the voters that this client knows have been replaced."""
     town = Town("n1", n1=[DEAD] * 9, n2=[DEAD] * 9, n3=[DEAD] * 9)
     for node, replies in (("n4", [_elsewhere("n5")]), ("n5", [OK, OK])):
         town.route.meet({node: 4})

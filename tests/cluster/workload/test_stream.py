@@ -1,4 +1,4 @@
-"""A watch through a real port: batches and their acknowledgements, and every way to end."""
+"""A watch over a real port: batches, acknowledgements, and every way to end."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def batch(*values: str) -> Reply:
 
 
 async def watched(shop: Shop, client: Connection) -> tuple[WatchStream, int]:
-    """A watch that stands, and the node's token of it."""
+    """Return an established watch and the node's token for it."""
     stream = await client.watch(Watch("k"), 10 * SECOND)
     ((token, operation),) = await shop.requests(1)
     assert operation == Watch("k")
