@@ -1,4 +1,4 @@
-"""`python -m cluster.node SPECFILE`: one node from a file with its msgpack `NodeSpec`, without zygote."""
+"""`python -m cluster.node SPECFILE` runs one node from a msgpack `NodeSpec` file, without the zygote."""
 
 from __future__ import annotations
 

@@ -1,9 +1,10 @@
-"""Clients of the key-value store, on the node's TCP port: pipelined requests, answers as they become known.
+"""Key-value client sessions on the node's TCP port, with pipelined requests and out-of-order replies.
 
-Law 1: a request that was not taken in is answered "fail": it has certainly not happened.
-Law 2: a client may have so many requests open and no more, and is not read from while it does not read its answers.
-Law 3: a watch is a request with many answers; it counts as open until its last one, and ends with its client.
-Law 4: all that becomes known for a client in one turn is one frame and one write.
+Invariants:
+- A rejected request gets the reply "fail", and has definitely had no effect.
+- In-flight requests are limited per client. The node stops reading from a client that does not read its replies.
+- A watch is a request with many replies. It is in flight until its last reply, and ends when its client disconnects.
+- The replies that one step produces for a client are sent in one write, and in one frame if they fit.
 """
 
 from __future__ import annotations
@@ -18,13 +19,13 @@ from cluster.net import wire
 from cluster.node.inbox import Inbox
 
 INFLIGHT_MAX: Final = 1_024
-# A scan's answer must fit one frame; the rest is left out and the client told so.
+# Replaces a reply, such as a large scan, that does not fit in one frame.
 _ANSWER_TOO_LARGE = "the answer does not fit a frame: ask for fewer keys"
 _WATCH_COMMANDS: Final = frozenset({Acknowledge, Unwatch})
 
 
 class ClientPort:
-    """All client sessions of a node, and which open request belongs to whom."""
+    """Routes requests from all client sessions to the inbox, and replies back to their sessions."""
 
     def __init__(self, inbox: Inbox) -> None:
         self._inbox = inbox
@@ -33,11 +34,11 @@ class ClientPort:
         self._sessions_to_flush: dict[ClientSession, None] = {}
 
     def open(self, proof: wire.Proof, transport: asyncio.Transport) -> ClientSession:
-        """A client has proved itself."""
+        """Create the session of an authenticated client."""
         return ClientSession(self, transport)
 
     def ask(self, session: ClientSession, requests: list[wire.ClientRequest]) -> None:
-        """Hand the requests of one read to the node, or refuse them."""
+        """Queue the requests from one socket read, and reject those that exceed a limit."""
         accepted_requests: list[FromClient] = []
         room = self._inbox.room
         for request in requests:
@@ -49,7 +50,7 @@ class ClientPort:
                 room = self._inbox.room
                 self._forward_watch_command(session, operation)  # type: ignore[arg-type]
             elif session.inflight >= INFLIGHT_MAX or request.id in session.watches or len(accepted_requests) >= room:
-                self._refuse(session, request, full=len(accepted_requests) >= room)
+                self._reject(session, request, full=len(accepted_requests) >= room)
             else:
                 self._token = token = self._token + 1
                 accepted_requests.append(FromClient(token, operation))
@@ -59,11 +60,11 @@ class ClientPort:
                     session.watches[request.id] = token
         self._enqueue_requests(accepted_requests)
 
-    def _enqueue_requests(self, taken: list[FromClient]) -> None:
-        if taken:
-            self._inbox.clients(taken)
+    def _enqueue_requests(self, requests: list[FromClient]) -> None:
+        if requests:
+            self._inbox.clients(requests)
 
-    def _refuse(self, session: ClientSession, request: wire.ClientRequest, *, full: bool) -> None:
+    def _reject(self, session: ClientSession, request: wire.ClientRequest, *, full: bool) -> None:
         if session.inflight >= INFLIGHT_MAX:
             error = "too many requests in flight"
         elif request.id in session.watches:
@@ -77,18 +78,15 @@ class ClientPort:
         session.replies.append(wire.ClientReply(request.id, Reply("fail", error=error)))
 
     def _forward_watch_command(self, session: ClientSession, order: Acknowledge | Unwatch) -> None:
-        """What concerns an open watch goes under its token; there is nothing to say to a watch that has ended meanwhile."""
+        """Queue a watch command under the watch's token. Ignore it if the watch has ended."""
         token = session.watches.get(order.watch)
         if token is not None:
             if isinstance(order, Unwatch):
-                session.watches[order.watch] = None  # said once, and the id stays taken until the watch has ended
+                session.watches[order.watch] = None  # cancel only once; the id stays reserved until the watch ends
             self._inbox.watch(token, order)
 
     def answer(self, token: int, reply: Reply, more: bool = False) -> None:
-        """The node's answer to the request that it knows as `token`, the last one unless `more`; the client may be gone by now.
-
-        It leaves with `flush`.
-        """
+        """Buffer a reply until `flush`, or drop it if the client has left. `more` keeps the request open."""
         entry = self._open.get(token) if more else self._open.pop(token, None)
         if entry is not None:
             session, request_id = entry
@@ -101,14 +99,14 @@ class ClientPort:
             session.replies.append(wire.ClientReply(request_id, reply))
 
     def flush(self) -> None:
-        """One write per session for all answers of this turn."""
+        """Send the buffered replies, with one write per session."""
         if self._sessions_to_flush:
             for session in self._sessions_to_flush:
                 session.flush()
             self._sessions_to_flush.clear()
 
     def forget(self, session: ClientSession) -> None:
-        """The client is gone; what it asked goes on, unheard, but for its watches."""
+        """Cancel the watches of a disconnected client. Its other requests proceed, and their replies are dropped."""
         self._sessions_to_flush.pop(session, None)
         for request_id, token in session.watches.items():
             if token is not None:
@@ -122,7 +120,7 @@ class ClientSession:
 
     def __init__(self, port: ClientPort, transport: asyncio.Transport) -> None:
         self.inflight = 0
-        self.watches: dict[int, int | None] = {}  # request id -> token; None: its end is asked for
+        self.watches: dict[int, int | None] = {}  # request id -> token, or None while it is being cancelled
         self.replies: list[wire.ClientReply] = []
         self._port = port
         self._transport = transport
@@ -130,7 +128,7 @@ class ClientSession:
     def bodies(self, bodies: list[bytes]) -> None:
         self._port.ask(self, wire.REQUEST.decode_bodies(bodies))
         if len(self.replies) > INFLIGHT_MAX:
-            self.flush()  # refusals of a flood must not pile up until the turn ends
+            self.flush()  # under a flood, rejections must not accumulate until the step ends
 
     def flush(self) -> None:
         if self.replies and not self._transport.is_closing():
@@ -148,7 +146,7 @@ class ClientSession:
 
 
 def _encode_replies(replies: list[wire.ClientReply]) -> bytes:
-    """In one frame if they fit, else each in its own."""
+    """Encode replies as one frame if they fit, otherwise as one frame each."""
     try:
         return wire.CLIENT.encode(replies[0] if len(replies) == 1 else wire.ClientReplies(tuple(replies)))
     except ProtocolError:

@@ -1,7 +1,4 @@
-"""What went wrong at a node's edge: every case is counted, and at most one line a second reaches the operator.
-
-Law 1: a flood of garbage costs a counter each, never a line each.
-"""
+"""Rate-limited node warnings. Every warning is counted, and at most one per second is logged."""
 
 from __future__ import annotations
 
@@ -15,7 +12,7 @@ LINE_BYTES_MAX: Final = 300
 
 
 class Complaints:
-    """`tell(text)` is called at most once a second, with the number of those kept back since."""
+    """Counts warnings by kind, and passes at most one line per second to `tell`, with the number suppressed."""
 
     def __init__(self, tell: Callable[[str], None], clock: Callable[[], Micros]) -> None:
         self.counts: Counter[str] = Counter()
@@ -25,7 +22,7 @@ class Complaints:
         self._suppressed_lines = 0
 
     def add(self, kind: str, text: str) -> None:
-        """`kind` names the counter ("garbage", "refused", "oversized" …); `text` is the line."""
+        """Increment the counter `kind`, such as "garbage" or "oversized", and log `text` unless rate-limited."""
         self.counts[kind] += 1
         now_us = self._clock()
         if self._last_line_us is not None and now_us - self._last_line_us < SECOND:

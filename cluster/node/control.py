@@ -1,12 +1,12 @@
-"""The node's line to its supervisor: plans and orders come in, telemetry goes out, and its end is the node's end.
+"""The node's control connection, which receives fault plans and commands from the supervisor and sends telemetry.
 
-Law 1: EOF ends the process at once: nothing of a lab outlives its supervisor.
-Law 2: of the periodic state only the newest waits; what it replaces is counted.
-Law 3: urgent events wait in order, up to a bound; beyond it they are dropped, and `TelemetryLost` says how many as
-       soon as anything can be said again.
-Law 4: what only a monitor reads (how far a leader has committed, what was applied) leaves with the next urgent event, or
-       within `EVIDENCE_US`: a write to the supervisor for each commit would cost as much as the commit's answer. Killed in
-       between, a node takes that much of its evidence with it; what clients were told is judged from their own records.
+Invariants:
+- EOF ends the process immediately, so no node outlives its supervisor.
+- Only the newest periodic state is queued. Replaced states are counted.
+- Events are queued in order, up to a limit. Further events are dropped, and `TelemetryLost` reports their number.
+- Events that only checkers read (commit and apply progress) are sent with the next urgent event or within
+  `EVIDENCE_US`, because one write per commit would cost as much as the client's reply. A killed node loses at most
+  that much of this evidence; client results are checked against the clients' own histories.
 """
 
 from __future__ import annotations
@@ -42,89 +42,92 @@ from cluster.telemetry.events import NodeEvent, NodeState, TelemetryLost
 MessageToNode = SetPlan | SetPolicy | RecordTurns | StopAt | GoOn | NodeOrder | MembersChanged
 URGENT_MAX: Final = 4_096
 BATCH_MAX: Final = 256
-# How long evidence may wait for company.
+# The longest time that checker evidence is buffered.
 EVIDENCE_US: Final[Micros] = 20 * MS
-# Beyond this the supervisor is not reading: what comes next waits here, where it can be counted and replaced.
+# Above this, the supervisor is not reading. Telemetry then stays in our queue, where it can be counted and replaced.
 BUFFER_BYTES_HIGH: Final = 128 * 1024
 
-_TURNS_BYTES_MAX: Final = FRAME_BYTES_MAX - 1_024
+_STEP_REPORTS_BYTES_MAX: Final = FRAME_BYTES_MAX - 1_024
 
 
 class ControlLink(asyncio.Protocol):
-    """`obey(message)` gets plans and orders; `end(reason)` is called once when the line is cut ("" for a plain EOF)."""
+    """The connection to the supervisor.
+
+    `obey` receives each incoming message. `end` is called once on disconnect, with the error or "" for a plain EOF.
+    """
 
     def __init__(self, node: NodeId, obey: Callable[[MessageToNode], None], end: Callable[[str], None]) -> None:
         self.telemetry_lost = 0
         self._node = node
-        self._obey = obey
-        self._end = end
+        self._on_message = obey
+        self._on_close = end
         self._splitter = FrameSplitter()
         self._transport: asyncio.Transport | None = None
         self._is_buffer_full = False
         self._urgent: deque[NodeEvent] = deque()
-        self._has_urgent_event = False  # something of it is more than evidence
+        self._has_urgent_event = False  # the queue holds more than checker evidence
         self._flushed_us: Micros = 0
-        self._safety_lost = 0
+        self._events_dropped = 0
         self._state: NodeState | None = None
-        self._turns_missed = 0
+        self._step_reports_missed = 0
 
     # ---- telemetry
 
     def urgent(self, event: NodeEvent) -> None:
-        """Queue an event that may not be lost; it leaves with the next `flush` or `flush_if_due`."""
+        """Queue an event for the next `flush` or `flush_if_due`."""
         self._has_urgent_event = True
         self.evidence(event)
 
     def evidence(self, event: NodeEvent) -> None:
-        """The same for one that nobody waits for (Law 4)."""
+        """Queue an event that may be delayed by up to `EVIDENCE_US`."""
         if len(self._urgent) >= URGENT_MAX:
-            self._safety_lost += 1
+            self._events_dropped += 1
             self.telemetry_lost += 1
             return
         self._urgent.append(event)
 
     def periodic(self, state: NodeState) -> None:
-        """Offer the newest state, in place of one that could not leave yet."""
+        """Queue the newest state, replacing one that has not been sent."""
         if self._state is not None:
             self.telemetry_lost += 1
         self._state = state
 
     def flush_if_due(self, now_us: Micros) -> None:
-        """The end of a turn: send what waits, if it is time (Law 4)."""
+        """Flush at the end of a step, unless the queue holds only evidence that can still wait."""
         if (
             (self._urgent and (self._has_urgent_event or now_us - self._flushed_us >= EVIDENCE_US))
-            or self._safety_lost
+            or self._events_dropped
             or self._state is not None
         ):
             self._flushed_us = now_us
             self.flush()
 
     def flush(self) -> None:
-        """Send what waits, as far as the supervisor reads."""
+        """Send queued telemetry until the socket buffer is full."""
         self._has_urgent_event = False
-        while not self._is_buffer_full and (self._urgent or self._state is not None or self._safety_lost):
+        while not self._is_buffer_full and (self._urgent or self._state is not None or self._events_dropped):
             self._write(Batch(tuple(self._next_events())))
 
     def turns(self, body: bytes) -> None:
-        """Reports of turns, at once. While the supervisor does not read they are counted instead."""
-        if self._is_buffer_full or len(body) > _TURNS_BYTES_MAX:
-            self._turns_missed += 1
+        """Send encoded step reports immediately. Count them as missed if they are too large or the buffer is full."""
+        if self._is_buffer_full or len(body) > _STEP_REPORTS_BYTES_MAX:
+            self._step_reports_missed += 1
             return
-        self._write(Turns(self._node, body, self._turns_missed))
-        self._turns_missed = 0
+        self._write(Turns(self._node, body, self._step_reports_missed))
+        self._step_reports_missed = 0
 
     def caught(self, caught: Caught) -> None:
-        """At once: until the supervisor hears of it everybody else goes on."""
+        """Report a breakpoint hit immediately, because the other nodes keep running until the supervisor knows."""
         self._write(caught)
 
     def _next_events(self) -> list[NodeEvent]:
         events: list[NodeEvent] = []
         while self._urgent and len(events) < BATCH_MAX:
             events.append(self._urgent.popleft())
-        if not self._urgent and self._safety_lost:
-            # Where the gap is: after everything that was queued before the bound was reached.
-            events.append(TelemetryLost(self._node, true_us(), self._safety_lost))
-            self._safety_lost = 0
+        if not self._urgent and self._events_dropped:
+            # The marker goes at the gap: after all events that were queued before the limit was reached.
+            events.append(TelemetryLost(self._node, true_us(), self._events_dropped))
+            self._events_dropped = 0
         if not self._urgent and self._state is not None:
             events.append(self._state)
             self._state = None
@@ -135,18 +138,18 @@ class ControlLink(asyncio.Protocol):
             self._transport.write(wire.CONTROL.encode(message))
 
     def obeyed(self, request: int, refused: str, passing: bool) -> None:
-        """Answer an order at once, after what it has caused: whoever gave it waits."""
+        """Send the result of a command immediately, after the events that it caused."""
         self.flush()
         self._write(Obeyed(request, refused, passing))
 
     # ---- the connection
 
     def greet(self, epoch: int) -> None:
-        """The first frame: who speaks."""
+        """Send the first frame, which identifies this node."""
         self._write(Hello("node", self._node, epoch))
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = transport = cast(asyncio.Transport, transport)  # uvloop's is no subclass
+        self._transport = transport = cast(asyncio.Transport, transport)  # uvloop's transport is not a subclass
         transport.set_write_buffer_limits(high=BUFFER_BYTES_HIGH)
 
     def data_received(self, data: bytes) -> None:
@@ -155,9 +158,9 @@ class ControlLink(asyncio.Protocol):
                 message = wire.CONTROL.decode_body(body)
                 if not isinstance(message, MessageToNode):
                     raise ProtocolError(f"unexpected {type(message).__name__} from the supervisor")
-                self._obey(message)
+                self._on_message(message)
         except ProtocolError as error:
-            # Garbage from the one party that a node must obey: it cannot know what it missed, so it ends.
+            # The node cannot know which command it missed, so it exits.
             self._finish(f"control connection: {error}")
 
     def eof_received(self) -> None:
@@ -175,23 +178,23 @@ class ControlLink(asyncio.Protocol):
         self.flush()
 
     def close(self) -> None:
-        """Hang up after what was written is on its way; `end` is not called."""
-        self._end = _ignore_end
+        """Close the connection once buffered data is sent, without calling `end`."""
+        self._on_close = _ignore_end
         if self._transport is not None:
             self._transport.close()
 
     def _finish(self, reason: str) -> None:
-        end = self._end
-        self._end = _ignore_end
+        end = self._on_close
+        self._on_close = _ignore_end
         end(reason)
 
 
 def _ignore_end(reason: str) -> None:
-    """The end has been told already."""
+    """Replace the `end` callback once it must no longer be called."""
 
 
 async def connect(link: ControlLink, path: str, epoch: int) -> None:
-    """Connect `link` to the supervisor's socket and say who speaks. Raises `NoSupervisor`."""
+    """Connect `link` to the supervisor's socket and identify the node. Raises `SupervisorUnreachable`."""
     try:
         await asyncio.get_running_loop().create_unix_connection(lambda: link, path)
     except OSError as error:

@@ -1,6 +1,6 @@
-"""Gossip over UDP on the node's own port number: signed, bounded, and lost without ceremony.
+"""Signed, best-effort gossip over UDP, on the same port number as the node's TCP listener.
 
-Law 1: a datagram that this run's nodes did not sign, or that was meant for another node, is counted and forgotten.
+Invariant: a datagram that was not signed by this run, or is addressed to another node, is counted and dropped.
 """
 
 from __future__ import annotations
@@ -17,12 +17,12 @@ from cluster.node.complaints import Complaints
 from cluster.node.listener import Identity
 from cluster.runtime.platform import allow_datagram_size
 
-# Loopback takes datagrams at once; what piles up beyond this is old news by the time it could leave.
+# Loopback sends immediately. A backlog beyond this would be stale by the time it was sent.
 BUFFER_BYTES_MAX: Final = 256 * 1024
 
 
 class DatagramOut(Protocol):
-    """What asyncio's and uvloop's datagram transports have in common (the abstract class lacks the buffer's size)."""
+    """The common interface of asyncio and uvloop datagram transports. The abstract class lacks the buffer size."""
 
     def sendto(self, data: bytes, addr: tuple[str, int]) -> None: ...
     def get_write_buffer_size(self) -> int: ...
@@ -31,7 +31,7 @@ class DatagramOut(Protocol):
 
 
 class Datagrams(asyncio.DatagramProtocol):
-    """The node's UDP endpoint. `hear(sender, message)` gets what is authentic and addressed to this node."""
+    """The node's UDP endpoint. `hear(sender, message)` receives authenticated messages addressed to this node."""
 
     def __init__(
         self, identity: Identity, hear: Callable[[NodeId, GossipMessage], None], complaints: Complaints
@@ -39,7 +39,7 @@ class Datagrams(asyncio.DatagramProtocol):
         self.overflowed = 0
         self._identity = identity
         self._deliver_message = hear
-        self._complaints = complaints
+        self._warnings = complaints
         self._transport: DatagramOut | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -48,12 +48,12 @@ class Datagrams(asyncio.DatagramProtocol):
         allow_datagram_size(transport.get_extra_info("socket"), DATAGRAM_BYTES_MAX)
 
     def seal(self, to: NodeId, message: GossipMessage) -> bytes:
-        """The datagram for `to`. Raises `ProtocolError` when it would be too large."""
+        """Encode and sign a datagram for `to`. Raises `ProtocolError` if it is too large."""
         me = self._identity
         return wire.seal(me.secret, wire.GossipDatagram(me.node, to, me.epoch, message))
 
     def send(self, to: NodeId, data: bytes) -> None:
-        """Send a sealed datagram now, or count it as lost."""
+        """Send a signed datagram, or drop and count it if the buffer is full."""
         transport = self._transport
         if transport is None or transport.is_closing():
             return
@@ -66,15 +66,15 @@ class Datagrams(asyncio.DatagramProtocol):
         try:
             datagram = wire.unseal(self._identity.secret, data)
         except ProtocolError as error:
-            self._complaints.add("garbage", f"datagram ignored: {error}")
+            self._warnings.add("garbage", f"datagram ignored: {error}")
             return
         if datagram.target != self._identity.node or datagram.sender not in self._identity.members:
-            self._complaints.add("stray", f"datagram ignored: {datagram.sender!r} to {datagram.target!r}")
+            self._warnings.add("stray", f"datagram ignored: {datagram.sender!r} to {datagram.target!r}")
             return
         self._deliver_message(datagram.sender, datagram.message)
 
     def error_received(self, error: Exception) -> None:
-        """The kernel says that a peer's port is closed: a dead peer, which the detector will notice by itself."""
+        """Ignore "port unreachable" errors. The failure detector notices dead peers by itself."""
 
     def close(self) -> None:
         if self._transport is not None:

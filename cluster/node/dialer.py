@@ -1,7 +1,7 @@
-"""One outgoing connection to one peer, for ever: dial, prove, send, and dial again.
+"""The outgoing TCP connection to one peer: connect, authenticate, and reconnect after a failure.
 
-Law 1: a connection carries messages one way, from the opener to the acceptor; answers come on the peer's own.
-Law 2: pauses between attempts grow from 10 ms to half a second, with jitter, so that a restarted node is not stormed.
+A connection carries messages in one direction only; the peer replies on its own outgoing connection. Retries back off
+from 10 ms to 500 ms with jitter, so that a restarted node is not hit by all its peers at once.
 """
 
 from __future__ import annotations
@@ -19,47 +19,47 @@ from cluster.node.listener import HANDSHAKE_BYTES_MAX, HANDSHAKE_TIMEOUT_S, Iden
 
 BACKOFF_MIN_S: Final = 0.010
 BACKOFF_MAX_S: Final = 0.500
-# What may wait in asyncio's buffer before it asks us to stop (the kernel's own buffer comes on top).
+# High-water mark of asyncio's write buffer. The kernel's buffer is additional.
 BUFFER_BYTES_HIGH: Final = 256 * 1024
 
 
 class Dialer:
-    """Keeps the connection to `peer` on which `lane` sends."""
+    """Maintains the connection to `peer` for its `SendQueue`."""
 
     def __init__(self, identity: Identity, peer: NodeId, complaints: Complaints, dice: Dice) -> None:
         self.peer = peer
         self.lane = SendQueue()
         self._identity = identity
-        self._complaints = complaints
-        self._dice = dice
+        self._warnings = complaints
+        self._rng = dice
         self._redial_requested = asyncio.Event()
 
     def redial_now(self) -> None:
-        """The peer has just been heard from: do not wait out the pause."""
+        """Skip the current backoff, because the peer is known to be up."""
         self._redial_requested.set()
 
     async def run(self) -> None:
-        """Keep a connection until cancelled."""
+        """Connect and reconnect until cancelled."""
         backoff_s = BACKOFF_MIN_S
         try:
             while True:
                 if await self._attempt():
                     backoff_s = BACKOFF_MIN_S
-                await self._pause(backoff_s * (0.5 + self._dice.random()))
+                await self._pause(backoff_s * (0.5 + self._rng.random()))
                 backoff_s = min(2 * backoff_s, BACKOFF_MAX_S)
         finally:
             self.lane.ended()
 
     async def _attempt(self) -> bool:
-        """One connection, from dialling to its end; says whether the peer accepted it."""
+        """Run one connection until it closes. Return whether the peer accepted the handshake."""
         loop = asyncio.get_running_loop()
-        link = Link(self, self._identity, self._complaints)
+        link = Link(self, self._identity, self._warnings)
         self._redial_requested.clear()
         try:
             async with asyncio.timeout(HANDSHAKE_TIMEOUT_S):
                 await loop.create_connection(lambda: link, self._identity.host, self._identity.members[self.peer])
         except (OSError, TimeoutError):
-            return False  # refused: the peer is down, which is what this loop is for
+            return False  # the peer is down; the caller retries
         try:
             await link.gone
         finally:
@@ -75,12 +75,12 @@ class Dialer:
 
 
 class Link(asyncio.Protocol):
-    """One connection of a `Dialer`."""
+    """One connection of a `Dialer`. It performs the connecting side of the handshake."""
 
     def __init__(self, dialer: Dialer, identity: Identity, complaints: Complaints) -> None:
         self._dialer = dialer
         self._identity = identity
-        self._complaints = complaints
+        self._warnings = complaints
         self._splitter = FrameSplitter(HANDSHAKE_BYTES_MAX)
         self._deadline: asyncio.TimerHandle | None = None
         self.transport: asyncio.Transport
@@ -88,7 +88,7 @@ class Link(asyncio.Protocol):
         self.accepted = False
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self.transport = transport = cast(asyncio.Transport, transport)  # uvloop's is no subclass
+        self.transport = transport = cast(asyncio.Transport, transport)  # uvloop's transport is not a subclass
         transport.set_write_buffer_limits(high=BUFFER_BYTES_HIGH)
         send_at_once(transport)
         self._deadline = asyncio.get_running_loop().call_later(HANDSHAKE_TIMEOUT_S, transport.abort)
@@ -98,7 +98,7 @@ class Link(asyncio.Protocol):
             for body in self._splitter.feed(data):
                 self._handle_handshake(wire.HANDSHAKE.decode_body(body))
         except ProtocolError as error:
-            self._complaints.add("garbage", f"connection to {self._dialer.peer} closed: {error}")
+            self._warnings.add("garbage", f"connection to {self._dialer.peer} closed: {error}")
             self.transport.abort()
 
     def pause_writing(self) -> None:

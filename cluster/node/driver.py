@@ -1,11 +1,11 @@
-"""One turn of a node: look at the clock, handle what waits, perform the effects in order, arm the timer.
+"""Runs a replica on the event loop. Each step reads the clock, handles inputs, performs effects and arms the timer.
 
-Law 1: the clock is looked at first. After a freeze the replica hears `Froze` before anything that queued up meanwhile; while the
-       whole lab stood still its time stood, too (`lab_clock`), and nothing has happened.
-Law 2: inputs come before timers: a heartbeat that has arrived is handled before the election timer that it was to
-       prevent.
-Law 3: this is the one place where effects are performed, in the order given.
-Law 4: a broken invariant ends the process: a node that no longer keeps its own laws must not speak.
+Invariants:
+- The clock is read first, so after a process pause the replica receives `Froze` before any queued input. A freeze of
+  the whole lab also stops the lab clock, so the replica sees no gap.
+- Inputs are handled before timers, so a heartbeat that has arrived prevents the election timeout.
+- Effects are performed only here, in the order in which the replica returned them.
+- A violated invariant ends the process before it sends anything else.
 """
 
 from __future__ import annotations
@@ -51,12 +51,12 @@ from cluster.telemetry.reports import event_of
 from cluster.telemetry.states import EdgeFigures, state_of
 from cluster.telemetry.turns import RECORD
 
-# With so many writes unanswered a leader does not wait for its own disk.
+# With this many proposals pending, a leader writes on the storage thread instead of waiting for its own disk.
 PROPOSALS_UNDER_LOAD = 8
 
 
 class Driver:
-    """The replica and everything that acts for it. `broken(error)` is told when the node must not go on."""
+    """Connects a replica to its clock, transport, storage and telemetry. `broken` is called on an internal error."""
 
     def __init__(
         self,
@@ -71,34 +71,33 @@ class Driver:
         broken: Callable[[BaseException], None],
     ) -> None:
         self._lab_clock = lab_clock
-        self._machine_time_us = true_us()  # when the clock was looked at last, by the machine's
+        self._machine_time_us = true_us()  # the latest reading of the machine clock
         now_us = lab_clock.now(self._machine_time_us)
         self.inbox = Inbox(self.wake)
         self.clients = ClientPort(self.inbox)
         self._replica = replica
         self._epoch = epoch
         self._shim = shim
-        self._complaints = complaints
+        self._warnings = complaints
         self._control = control
-        self._on_defect = broken
+        self._on_internal_error = broken
         self._clock = NodeClock(now_us)
         self._freeze_watch = FreezeWatch(freeze_gap_us, now_us)
         self._round_trips = RoundTrips()
         self._loop = asyncio.get_running_loop()
-        self._turn_is_due = False
-        self._was_just_elected = (
-            False  # since this turn: its state goes with the news, for whoever stops everything at that moment
-        )
+        self._is_step_scheduled = False
+        # A new leader sends its state with the election event, in case that event triggers a freeze.
+        self._was_just_elected = False
         self._stopped = True
         self._timer: asyncio.TimerHandle | None = None
         self._timer_due_us: Micros = 0
         self._recorder: Recorder | None = None
-        self._traps: Traps | None = None
+        self._breakpoints: Traps | None = None
         self._transport: Transport
         self._storage: Storage
 
     def start(self, transport: Transport, storage: Storage, plan: FaultPlan) -> None:
-        """Begin to take turns."""
+        """Apply the initial fault plan and schedule the first step."""
         self._transport = transport
         self._storage = storage
         self._stopped = False
@@ -111,24 +110,24 @@ class Driver:
 
     @property
     def commit(self) -> int:
-        """Entries are known to be committed up to here."""
+        """The commit index, or 0 on a node without Raft."""
         return 0 if self._replica.raft is None else self._replica.raft.commit
 
     def stop(self) -> None:
-        """Take no further turn."""
+        """Stop running steps."""
         self._stopped = True
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
 
     def wake(self) -> None:
-        """Take a turn once the loop has read all its sockets."""
-        if not (self._turn_is_due or self._stopped):
-            self._turn_is_due = True
-            self._loop.call_soon(self._turn)
+        """Schedule a step for after the event loop has read its sockets."""
+        if not (self._is_step_scheduled or self._stopped):
+            self._is_step_scheduled = True
+            self._loop.call_soon(self._step)
 
     def apply(self, plan: FaultPlan) -> None:
-        """Put a fault plan in force, unless a newer one is, and say so."""
+        """Apply a fault plan unless a newer one is active, and report the active version."""
         at_us = true_us()
         now_us = self._lab_clock.now(at_us)
         if self._shim.apply(plan, now_us):
@@ -139,50 +138,52 @@ class Driver:
         self.wake()
 
     def retune(self, policy: RaftPolicy) -> None:
-        """Between two turns: another policy for Raft."""
+        """Replace the Raft policy. Call this between steps."""
         self._replica.retune(policy)
         self.wake()
 
     def record(self, tell: Tell | None, begins: str = RECORD) -> None:
-        """Between two turns: report each of them from now on, or none.
+        """Start passing step reports to `tell`, or stop if it is None. Call this between steps.
 
-        Who reports them stands in the place of replica and transport, and who stops the node in that of the inbox: the turns themselves
-        know nothing of it. `begins`: `turns.START` for a process that has taken no turn yet.
+        Recording wraps the replica and the transport, and breakpoints wrap the inbox, so the step code is unaware of
+        both. `begins` is `START` if the process has not run a step yet.
         """
         if self._recorder is not None:
             self.go_on(lose=False)
-            self._replica, self._transport = self._recorder.replica, self._recorder.transport
-            self.inbox = self.inbox if self._traps is None else self._traps.inbox
-            self._recorder = self._traps = self._shim.lost = self._shim.doubled = None
+            self._replica = self._recorder.replica
+            self._transport = self._recorder.transport
+            if self._breakpoints is not None:
+                self.inbox = self._breakpoints.inbox
+            self._recorder = self._breakpoints = self._shim.lost = self._shim.doubled = None
         if tell is not None:
             now = self._clock.now(self._lab_clock.now(true_us()))
             self._recorder = recorder = Recorder(self._replica, self._transport, tell, now, begins)
-            self._replica, self._transport = recorder, ReportsFirst(recorder)  # type: ignore[assignment]
+            self._replica = recorder  # type: ignore[assignment]
+            self._transport = ReportsFirst(recorder)  # type: ignore[assignment]
             self._shim.lost = recorder.lost
             self._shim.doubled = recorder.doubled
 
     def stop_at(self, patterns: tuple[Pattern, ...], version: int) -> None:
-        """Take no further turn where one of these is met. The node records its turns."""
-        if self._traps is None and patterns and self._recorder is not None:
+        """Set the breakpoints. They take effect only while steps are being recorded."""
+        if self._breakpoints is None and patterns and self._recorder is not None:
             self._recorder.look()
-            self._traps = Traps(self.inbox, self._recorder)
-            self.inbox = self._traps  # type: ignore[assignment]
-        if self._traps is not None:
-            self._traps.patterns = patterns
-            self._traps.version = version
+            self._breakpoints = Traps(self.inbox, self._recorder)
+            self.inbox = self._breakpoints  # type: ignore[assignment]
+        if self._breakpoints is not None:
+            self._breakpoints.patterns = patterns
+            self._breakpoints.version = version
 
     def go_on(self, *, lose: bool) -> None:
-        """After it was caught. `lose`: the message that it stands before."""
-        if self._traps is not None and self._traps.stands:
-            self._traps.go_on(lose=lose)
-            self._freeze_watch.turn(
-                self._lab_clock.now(true_us())
-            )  # it stood a moment longer than the others, and froze no more than they
-            self._turn_is_due = False
+        """Resume after a breakpoint. `lose` drops the message at which the node stopped."""
+        if self._breakpoints is not None and self._breakpoints.stands:
+            self._breakpoints.go_on(lose=lose)
+            # This node stopped slightly earlier than the others, which must not count as a process pause.
+            self._freeze_watch.turn(self._lab_clock.now(true_us()))
+            self._is_step_scheduled = False
             self.wake()
 
     def state(self) -> NodeState:
-        """The periodic snapshot."""
+        """Build the periodic state report."""
         at_us = true_us()
         now_us = self._lab_clock.now(at_us)
         rtt = self._round_trips.smoothed
@@ -200,25 +201,25 @@ class Driver:
         )
         return state_of(self._replica, edge, self._clock.now(now_us), at_us)
 
-    # ---- a turn
+    # ---- steps
 
-    def _turn(self) -> None:
-        self._turn_is_due = False
+    def _step(self) -> None:
+        self._is_step_scheduled = False
         if self._stopped:
             return
         try:
-            self._take_turn()
-        except Stands as stands:
-            self._turn_is_due = True  # until `go_on`: nobody wakes it
+            self._run_step()
+        except Stands as hit:
+            self._is_step_scheduled = True  # makes `wake` a no-op until the node resumes
             self._flush()
-            self._control.caught(stands.caught)
+            self._control.caught(hit.caught)
         except Exception as error:  # noqa: BLE001
-            # Law 4: not swallowed: `broken` ends the process with this error.
+            # Not swallowed: the callback ends the process with this error.
             self.stop()
-            self._on_defect(error)
+            self._on_internal_error(error)
 
-    def _take_turn(self) -> None:
-        """Messages leave before the disk is written: the followers' disks work meanwhile (dissertation §10.2.1)."""
+    def _run_step(self) -> None:
+        """Run one step. Messages go out before the disk write, so followers write in parallel (Raft thesis §10.2.1)."""
         replica = self._replica
         now, now_us = self._read_clocks()
         for input in self.inbox.take():
@@ -239,7 +240,7 @@ class Driver:
         self._arm_timer(now_us, due)
 
     def _read_clocks(self) -> tuple[Micros, Micros]:
-        """Law 1. The time: the node's own, and the lab's."""
+        """Return the node's time and the lab time. If the process was paused, notify the replica first."""
         self._machine_time_us = true_us()
         now_us = self._lab_clock.now(self._machine_time_us)
         gap_us = self._freeze_watch.turn(now_us)
@@ -250,7 +251,7 @@ class Driver:
         return now, now_us
 
     def _flush(self) -> None:
-        """What peers wait for goes first: their disks work while this goes on."""
+        """Send buffered output, peers first so that their disk writes start early."""
         self._transport.flush()
         self.clients.flush()
         if self._was_just_elected:
@@ -271,18 +272,18 @@ class Driver:
         self._perform(self._replica.handle(input, now), now_us)  # type: ignore[arg-type]
 
     def _execute_order(self, order: Order, request: int, now: Micros, now_us: Micros) -> None:
-        """Whoever waits for the answer gets it; a refusal that nobody waits for is complained of."""
-        refused = ""
-        passing = False
+        """Run an operator command and send its result. If no result was requested, log a rejection as a warning."""
+        rejection = ""
+        is_transient = False
         try:
             self._perform(self._replica.handle(order, now), now_us)
         except UsageError as error:
-            refused = str(error)
-            passing = isinstance(error, NotNow)
+            rejection = str(error)
+            is_transient = isinstance(error, NotNow)
         if request:
-            self._control.obeyed(request, refused, passing)
-        elif refused:
-            self._complaints.add("order", f"{order.verb} rejected: {refused}")
+            self._control.obeyed(request, rejection, is_transient)
+        elif rejection:
+            self._warnings.add("order", f"{order.verb} rejected: {rejection}")
 
     def _perform(self, effects: list[Effect], now_us: Micros) -> None:
         for effect in effects:
@@ -314,7 +315,7 @@ class Driver:
     # ---- the timer
 
     def _arm_timer(self, now_us: Micros, due: Micros) -> None:
-        """One timer for all: the replica's deadline (`due`, in its own time), the shim's, and the freeze watch."""
+        """Arm the timer for the earliest of the replica's deadline (in node time), the shim's and the pause check."""
         wait_us = min(self._freeze_watch.interval_us, self._clock.until(due, now_us))
         shim_due_us = self._shim.due_us()
         if shim_due_us is not None:
@@ -328,12 +329,15 @@ class Driver:
             if self._timer_due_us <= due_us:
                 return
             self._timer.cancel()
-        # Whole milliseconds, rounded up: uvloop counts in them, and would fire early and be armed again for the rest.
+        # Round up to milliseconds, uvloop's resolution. Otherwise the timer would fire early and need rearming.
         self._timer = self._loop.call_later(-(-wait_us // MS) / 1_000, self._timer_fired)
         self._timer_due_us = due_us
 
     def _timer_fired(self) -> None:
-        """Law 2: uvloop fires timers before it reads sockets, asyncio after. Two hops later both have read them."""
+        """Schedule a step if one is due.
+
+        uvloop fires timers before it reads sockets, and asyncio after. Deferring the step twice lets both read first.
+        """
         self._timer = None
         at_us = true_us()
         now_us = self._lab_clock.now(at_us)
@@ -346,7 +350,7 @@ class Driver:
             self._loop.call_soon(self.wake)
 
     def _nothing_due(self, now_us: Micros) -> bool:
-        """The timer fired for the freeze watch only: no reason for a whole turn, thirty times a second in fifty nodes."""
+        """Return whether the timer fired only for the pause check, which is too frequent to justify a full step."""
         shim_due_us = self._shim.due_us()
         return (
             not self._freeze_watch.gap_us(now_us)

@@ -1,4 +1,4 @@
-"""Why a node cannot start: each text is the one line that an operator reads."""
+"""Errors that prevent a node from starting. Each message is a single line for the operator."""
 
 from __future__ import annotations
 
@@ -6,12 +6,12 @@ from cluster.core.errors import FaultlineError
 
 
 class StorageFailed(FaultlineError):
-    """The directory or the device cannot be used; the text is the one line an operator reads."""
+    """The data directory or its device cannot be used."""
 
 
 class PortTaken(FaultlineError):
-    """The node's port cannot be had; the text is the one line an operator reads."""
+    """The node cannot bind its port."""
 
 
 class NoSupervisor(FaultlineError):
-    """The control socket cannot be reached; the text is the one line an operator reads."""
+    """The supervisor's control socket or clock page cannot be opened."""

@@ -1,11 +1,10 @@
-"""Everything that waits for the node's next turn.
+"""Bounded queues of the inputs for a node's next step.
 
-Law 1: whoever hears something only puts it here: nothing is judged by the clock until the driver has looked at the
-       clock.
-Law 2: bounded: beyond the bound a peer's message is dropped (Raft and gossip send again) and a client is refused, and
-       both are counted.
-Law 3: completions of the disk are never dropped; they need no room, since the highest token says it all. Nor is the
-       end of a watch, of which a node has few.
+Invariants:
+- I/O callbacks only enqueue. No input is handled until the driver has read the clock.
+- When a queue is full, peer messages are dropped (Raft and gossip retransmit) and client requests are rejected. Both
+  are counted.
+- Disk completions and watch cancellations are never dropped. Only the highest disk token is kept, and watches are few.
 """
 
 from __future__ import annotations
@@ -25,21 +24,21 @@ from cluster.core.types import NodeId
 MESSAGES_MAX: Final = 8_192
 CLIENTS_MAX: Final = 8_192
 ORDERS_MAX: Final = 64
-# Inputs taken per turn: what a turn may cost before the loop reads its sockets again.
+# Inputs per queue and step. Limits how long the event loop goes without reading its sockets.
 TURN_MAX: Final = 512
 
 T = TypeVar("T")
 
 
 class NumberedOrder(msgspec.Struct, frozen=True):
-    """An order whose answer somebody waits for, under this number."""
+    """An operator command whose result is to be reported under the id `request`."""
 
     order: Order
     request: int
 
 
 class Inbox:
-    """`wake` is called whenever something was put in."""
+    """The node's input queues. `wake` is called whenever an input is added."""
 
     def __init__(self, wake: Callable[[], None]) -> None:
         self.received = 0
@@ -54,7 +53,7 @@ class Inbox:
         return len(self._messages) + len(self._clients) + len(self._orders) + (self._durable_token > 0)
 
     def peer(self, sender: NodeId, messages: Sequence[RaftMessage]) -> None:
-        """What one read of a peer's connection brought."""
+        """Queue the messages from one read of a peer's connection."""
         self._add_messages([FromPeer(sender, message) for message in messages])
 
     def gossip(self, sender: NodeId, message: GossipMessage) -> None:
@@ -62,21 +61,21 @@ class Inbox:
 
     @property
     def room(self) -> int:
-        """For so many requests of clients."""
+        """The number of client requests that still fit."""
         return CLIENTS_MAX - len(self._clients)
 
     def clients(self, requests: list[FromClient]) -> None:
-        """Not more than there is `room` for: what finds none is not taken in, and counted by `refused`."""
+        """Queue client requests. The caller must check the capacity first, and reject the excess."""
         assert len(requests) <= self.room, "the caller checks for room first"
         self._clients += requests
         self._wake()
 
     def refused(self) -> None:
-        """A client was told that there is no room."""
+        """Count a client request that was rejected because the queue was full."""
         self.overflowed += 1
 
     def watch(self, token: int, order: Acknowledge | Unwatch) -> None:
-        """Concerning an open watch. An acknowledgement without room is lost: the watch ends as too slow, and says so."""
+        """Queue a watch command. If the queue is full an acknowledgement is dropped, and the watch ends as too slow."""
         if isinstance(order, Unwatch) or len(self._clients) < CLIENTS_MAX:
             self._clients.append(FromClient(token, order))
             self._wake()
@@ -92,17 +91,17 @@ class Inbox:
         self._wake()
 
     def met(self, nodes: tuple[NodeId, ...]) -> None:
-        """There are more nodes than this one was told of when it started."""
+        """Queue an updated list of nodes, which includes those added since this node started."""
         self._orders.append(Met(nodes))
         self._wake()
 
     def durable(self, token: int) -> None:
-        """The disk has finished `token` (from 1 on) and all before it."""
+        """Record that all writes up to `token` are durable. Tokens start at 1."""
         self._durable_token = token
         self._wake()
 
     def take(self) -> list[ReplicaInput | NumberedOrder]:
-        """What the next turn handles, oldest first of each sort: disk, orders, peers, and the clients as one batch."""
+        """Remove and return the next step's inputs: disk, commands, peer messages, then one batch of requests."""
         inputs: list[ReplicaInput | NumberedOrder] = []
         if self._durable_token:
             inputs.append(Persisted(self._durable_token))
@@ -118,7 +117,7 @@ class Inbox:
         return inputs
 
     def put_back(self, inputs: Sequence[ReplicaInput | NumberedOrder]) -> None:
-        """What `take` has given and nobody has handled: it is taken first the next time."""
+        """Return unhandled inputs from `take` to the front of their queues."""
         self._messages[:0] = [input for input in inputs if isinstance(input, FromPeer | FromGossip)]
         self._orders[:0] = [input for input in inputs if isinstance(input, Order | Met | NumberedOrder)]
         for input in inputs:
@@ -138,7 +137,7 @@ class Inbox:
 
 
 def _take_batch(waiting: list[T]) -> list[T]:
-    """Takes what one turn may handle."""
+    """Remove and return as many items as one step may handle."""
     taken = waiting[:TURN_MAX]
     del waiting[:TURN_MAX]
     return taken

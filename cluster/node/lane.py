@@ -1,10 +1,9 @@
-"""What goes to one peer: frames wait for the end of a turn, and leave in one write on the connection that there is.
+"""The send queue for one peer. Frames are buffered during a step and sent in one write.
 
-Law 1: without a connection a message is dropped at once: Raft sends again what still matters, and stale news only
-       harms. Only the first few for a peer that was never reached wait for it: nodes that start together ask for votes
-       before they are connected.
-Law 2: when the peer reads too slowly, the newest messages are dropped, not the oldest: what is delivered then has no
-       gap.
+Invariants:
+- Without a connection, messages are dropped: Raft retransmits, and stale messages only do harm. The exception is the
+  first few messages before the first connection, because nodes that start together request votes before they connect.
+- If the peer reads too slowly, the newest messages are dropped, so the delivered sequence has no gap.
 """
 
 from __future__ import annotations
@@ -14,17 +13,17 @@ from typing import Final
 
 from cluster.core.types import FRAME_BYTES_MAX
 
-# What may wait in the process for one peer: some of the largest frames.
+# Per peer: room for a few frames of the maximum size.
 QUEUE_BYTES_MAX: Final = 4 * FRAME_BYTES_MAX
 FIRST_MESSAGES_MAX: Final = 4
 
 
 class SendQueue:
-    """`send` queues, `flush` writes what was queued. `full`: the connection asks to wait."""
+    """Buffers frames until `flush`. `full` is set while the connection applies backpressure."""
 
     def __init__(self) -> None:
         self.overflowed = 0  # messages dropped because the peer reads too slowly
-        self.unconnected = 0  # messages dropped for want of a connection
+        self.unconnected = 0  # messages dropped because there was no connection
         self.full = False
         self._was_open = False
         self._connection: asyncio.Transport | None = None
@@ -36,7 +35,7 @@ class SendQueue:
         return self._connection is not None
 
     def send(self, frame: bytes) -> bool:
-        """Queue one frame for `flush`; False when it was dropped, and counted."""
+        """Queue a frame for `flush`. Return False if it was dropped."""
         if self._connection is None and (self._was_open or len(self._queue) == FIRST_MESSAGES_MAX):
             self.unconnected += 1
             return False
@@ -48,7 +47,7 @@ class SendQueue:
         return True
 
     def flush(self) -> None:
-        """One write for all that was queued since the last, unless the connection is full."""
+        """Send all queued frames in one write, unless the connection is missing or full."""
         if self._queue and self._connection is not None and not self.full:
             queue = self._queue
             self._connection.write(queue[0] if len(queue) == 1 else b"".join(queue))
@@ -56,14 +55,14 @@ class SendQueue:
             self._queued_bytes = 0
 
     def opened(self, connection: asyncio.Transport) -> None:
-        """The peer has accepted this one."""
+        """Start sending on a connection that the peer has accepted."""
         self._connection = connection
         self.full = False
         self._was_open = True
         self.flush()
 
     def ended(self) -> None:
-        """Nothing that waited for the old connection goes to the new one."""
+        """Abort the connection and discard the queue, so that no stale frame reaches the next connection."""
         if self._connection is not None:
             self._connection.abort()
         self._connection = None

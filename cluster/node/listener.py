@@ -1,10 +1,9 @@
-"""The node's one TCP port: whoever proves to hold the run's secret becomes a peer's or a client's session.
+"""Accepts TCP connections, authenticates them with the run's secret, and turns them into peer or client sessions.
 
-Law 1: before the proof a connection may send one small frame and has two seconds; afterwards it is bounded by its
-       session.
-Law 2: whatever is malformed, too large, unproven or too much closes the connection and is counted; nothing else
-       happens.
-Law 3: nothing is believed before `Accepted` went out: bytes sent ahead of it are a breach.
+Invariants:
+- Before authentication a connection may send one small frame, within two seconds. Then its session's limits apply.
+- Malformed, oversized, unauthenticated or excess input closes the connection, is counted, and has no other effect.
+- Data sent before `Accepted` is a protocol error.
 """
 
 from __future__ import annotations
@@ -25,8 +24,8 @@ from cluster.node.complaints import Complaints
 from cluster.runtime.platform import set_connection_option
 
 CONNECTIONS_MAX: Final = 512
-# Strangers at the door. Beyond this the oldest is turned away: a peer proves itself within milliseconds, and must not
-# find the door blocked by a crowd that waits.
+# Above this many unauthenticated connections, the oldest is closed. A real peer authenticates within milliseconds and
+# must not be locked out by idle connections.
 UNPROVEN_MAX: Final = 64
 HANDSHAKE_TIMEOUT_S: Final = 2.0
 HANDSHAKE_BYTES_MAX: Final = 1_024
@@ -34,7 +33,7 @@ NONCE_BYTES: Final = 16
 
 
 class Identity(msgspec.Struct, frozen=True):
-    """Who a node is in this run."""
+    """A node's name and epoch, with the addresses and the shared secret of its run."""
 
     node: NodeId
     epoch: int
@@ -44,18 +43,18 @@ class Identity(msgspec.Struct, frozen=True):
 
 
 class Session(Protocol):
-    """What a connection becomes once its other end is known."""
+    """The handler of an authenticated connection."""
 
     def bodies(self, bodies: list[bytes]) -> None:
-        """The frames of one read. Raises `ProtocolError` when one is not what this session speaks."""
+        """Handle the frames from one read. Raises `ProtocolError` for a frame that is invalid for this session."""
         ...
 
     def paused(self, paused: bool) -> None:
-        """The other end reads too slowly (or reads again)."""
+        """Handle the start or end of write backpressure."""
         ...
 
     def lost(self) -> None:
-        """The connection is gone."""
+        """Handle the loss of the connection."""
         ...
 
 
@@ -63,7 +62,7 @@ OpenSession = Callable[[wire.Proof, asyncio.Transport], Session]
 
 
 class ConnectionRegistry:
-    """Everything the connections of one port share."""
+    """Tracks and limits the connections of one port."""
 
     def __init__(self, identity: Identity, openers: dict[str, OpenSession], complaints: Complaints) -> None:
         self.identity = identity
@@ -78,9 +77,10 @@ class ConnectionRegistry:
         return len(self._unproven_connections)
 
     def enter(self, connection: InboundConnection) -> bool:
-        """Let one in, in the place of the oldest stranger if need be; False when all places belong to those who proved themselves.
+        """Register a connection, evicting the oldest unauthenticated one if necessary.
 
-        Nobody comes in behind the last: a connection may have been accepted just before the port was closed.
+        Return False if all slots are held by authenticated connections, or if the registry is closed: a connection
+        may have been accepted just before the port was closed.
         """
         if self._closed:
             return False
@@ -103,7 +103,7 @@ class ConnectionRegistry:
         self._unproven_connections.pop(connection, None)
 
     def hang_up(self) -> None:
-        """On everybody who is in."""
+        """Abort all connections."""
         for connection in list(self.connections):
             connection.abort()
 
@@ -113,19 +113,19 @@ class ConnectionRegistry:
 
 
 class InboundConnection(asyncio.Protocol):
-    """One accepted connection."""
+    """An accepted connection. It performs the handshake, then forwards frames to its session."""
 
     def __init__(self, door: ConnectionRegistry) -> None:
         self._registry = door
         self._splitter = FrameSplitter(HANDSHAKE_BYTES_MAX)
         self._nonce = secrets.token_bytes(NONCE_BYTES)
         self._session: Session | None = None
-        self._is_rejected = False  # it broke the rules, or was turned away: what is still read of it counts for nothing
+        self._is_rejected = False  # once set, further data is ignored
         self._transport: asyncio.Transport
         self._deadline: asyncio.TimerHandle | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = transport = cast(asyncio.Transport, transport)  # uvloop's is no subclass
+        self._transport = transport = cast(asyncio.Transport, transport)  # uvloop's transport is not a subclass
         if not self._registry.enter(self):
             self.abort()
             return
@@ -161,12 +161,12 @@ class InboundConnection(asyncio.Protocol):
             self._session.lost()
 
     def abort(self) -> None:
-        """Close now; what is buffered for a peer that broke the rules is not worth sending."""
+        """Close the connection immediately and discard buffered output."""
         self._is_rejected = True
         self._transport.abort()
 
     def _accept_proof(self, bodies: list[bytes]) -> None:
-        """The first frame must be the proof, and the last one until it is accepted."""
+        """Verify that the only frame so far is a valid proof, and open the session."""
         if not bodies:
             return
         proof = wire.HANDSHAKE.decode_body(bodies[0])
@@ -197,7 +197,7 @@ class InboundConnection(asyncio.Protocol):
 
 
 def send_at_once(transport: asyncio.Transport) -> None:
-    """Nagle would hold a heartbeat back for the answer to the one before."""
+    """Set TCP_NODELAY. Nagle's algorithm would delay a heartbeat until the previous one was acknowledged."""
     connection = transport.get_extra_info("socket")
     if connection is not None and connection.family in (socket.AF_INET, socket.AF_INET6):
         set_connection_option(connection, socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

@@ -1,9 +1,10 @@
-"""A damaged log gives way to what can be read of it, when its owner asks for that: the node then starts, and knows less.
+"""Replaces a damaged log with its readable part, on request, so that the node can start with less data.
 
-Law 1: the damaged files stay, under another name.
-Law 2: the new log is whole before the damaged one leaves its place. Who dies between the two leaves the place to the new one, which the
-       next start puts there (`Segments`): a node without a log would begin as if it had never been.
-Law 3: how it voted last may be among what was lost. So it begins with a term in which it has not voted, as far as its log can tell.
+Invariants:
+- The damaged files are kept under another name.
+- The new log is complete before the damaged one is moved away. After a crash between the two renames, `Segments`
+  finishes the repair; otherwise the node would start with no state at all.
+- The node's last vote may be lost, so the new log starts in the term after the last one that is readable.
 """
 
 from __future__ import annotations
@@ -22,9 +23,9 @@ from cluster.node.segments import Segments, repaired_log_path
 
 
 def mend(directory: Path) -> tuple[Salvaged, Path | None]:
-    """What could be read, and where the damaged files are now; None when nothing was damaged, and nothing done.
+    """Repair a damaged log. Return the readable part and the new path of the damaged files (None if undamaged).
 
-    Raises `CorruptLog` when nothing can be read, `NewerFormat` or `StorageFailed`.
+    Raises `CorruptLog` if nothing is readable, `NewerFormat` or `StorageFailed`.
     """
     try:
         salvaged = salvage(directory)
@@ -34,11 +35,11 @@ def mend(directory: Path) -> tuple[Salvaged, Path | None]:
 
 
 def _replace_damaged_log(directory: Path, recovered_log: Recovered) -> Path:
-    """Law 2."""
+    """Write the repaired log beside the damaged one, swap them, and return the damaged log's new path."""
     unfinished_log = directory.with_name(f"{directory.name}.mending")
     repaired_log = repaired_log_path(directory)
-    for left in (unfinished_log, repaired_log):
-        shutil.rmtree(left, ignore_errors=True)  # of an attempt that was broken off
+    for leftover in (unfinished_log, repaired_log):
+        shutil.rmtree(leftover, ignore_errors=True)  # from an interrupted repair
     _write_repaired_log(unfinished_log, recovered_log)
     unfinished_log.rename(repaired_log)
     names = (directory.with_name(f"{directory.name}.damaged-{number}") for number in count(1))
@@ -56,10 +57,13 @@ def _replace_damaged_log(directory: Path, recovered_log: Recovered) -> Path:
 def _write_repaired_log(directory: Path, recovered_log: Recovered) -> None:
     log = Segments(directory)
     try:
-        hard, first, entries = HardState(recovered_log.hard.term + 1), recovered_log.base[0] + 1, recovered_log.entries
+        hard = HardState(recovered_log.hard.term + 1)
+        first = recovered_log.base[0] + 1
+        entries = recovered_log.entries
         snapshot = recovered_log.snapshot
         if snapshot is not None:
-            entries, first = entries[snapshot.index + 1 - first :], snapshot.index + 1
+            entries = entries[snapshot.index + 1 - first :]
+            first = snapshot.index + 1
             log.append([Persist(1, hard, None, first, (), snapshot, installed=True, keep_from=first)])
         log.append([Persist(2, hard, None, first, tuple(entries), commit=recovered_log.committed[0])])
     finally:

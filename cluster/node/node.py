@@ -1,10 +1,9 @@
-"""One node put together: clock, disk, sockets and supervisor's line around one replica.
+"""Assembles a node from a replica, a clock, storage, sockets and the control connection.
 
-Law 1: the supervisor hears first: the control line stands before the disk is read, so that every failure has a
-       listener.
-Law 2: nothing is served before the disk has been read and the port is ours.
-Law 3: `stop` gives everything back; the same node can then be started again from its directory, in this process or
-       another.
+Invariants:
+- The control connection is opened before the disk is read, so that every failure reaches the supervisor.
+- Nothing is served until the log has been recovered and the port is bound.
+- `stop` releases all resources, so the node can be restarted from its directory in this process or another.
 """
 
 from __future__ import annotations
@@ -46,26 +45,26 @@ EXIT_ENVIRONMENT = 4  # disk, port or supervisor cannot be used
 
 
 class Node:
-    """A node in this process. `hung_up(reason)` is called when the supervisor's line ends."""
+    """A node running in this process. `hung_up(reason)` is called when the control connection closes."""
 
     def __init__(self, spec: NodeSpec, hung_up: Callable[[str], None]) -> None:
         self.spec = spec
         self.ended: asyncio.Future[int] = asyncio.get_running_loop().create_future()
         self._control = ControlLink(spec.node, self._handle_supervisor_message, hung_up)
-        self._complaints = Complaints(self._report_line, true_us)
-        # Election timeouts and gossip partners, repeatable from the seed; nothing secret comes from it.
-        self._dice = random.Random(f"{spec.seed}/{spec.node}/{spec.epoch}")
+        self._warnings = Complaints(self._report_line, true_us)
+        # Seeded, so that election timeouts and gossip partners are reproducible. Never used for secrets.
+        self._rng = random.Random(f"{spec.seed}/{spec.node}/{spec.epoch}")
         self._plan = spec.plan
         self._raft_policy = spec.policy.raft
         self._members = dict(spec.members)
-        self._records_turns = spec.turns
+        self._is_recording = spec.turns
         self._stop_at = StopAt(())
         self._driver: Driver | None = None
         self._storage: Storage | None = None
         self._transport: Transport | None = None
 
     async def run(self) -> int:
-        """Live until `end`, a failure or cancellation; returns the exit code. Everything is given back."""
+        """Run until `end`, a failure or cancellation, then release all resources. Return the exit code."""
         try:
             await self.start()
             async with asyncio.TaskGroup() as tasks:
@@ -86,21 +85,24 @@ class Node:
             self.stop()
 
     async def start(self) -> None:
-        """Connect, recover, listen, begin. Raises `NoSupervisor`, `StorageFailed`, `CorruptLog`, `NewerFormat`, `PortTaken`."""
+        """Connect to the supervisor, recover the log, bind the port and start the driver.
+
+        Raises `SupervisorUnreachable`, `StorageFailed`, `CorruptLog`, `NewerFormat` or `PortUnavailable`.
+        """
         spec = self.spec
         await connect(self._control, spec.control_path, spec.epoch)
         lab_clock = _open_lab_clock(spec)
         segments = Segments(Path(spec.data_dir))
         recovered = segments.recovered
-        shim = FaultShim(spec.node, self._dice)
-        replica = self._replica(recovered)
+        shim = FaultShim(spec.node, self._rng)
+        replica = self._build_replica(recovered)
         self._driver = driver = Driver(
             replica,
             epoch=spec.epoch,
             freeze_gap_us=spec.policy.freeze_gap_us,
             lab_clock=lab_clock,
             shim=shim,
-            complaints=self._complaints,
+            complaints=self._warnings,
             control=self._control,
             broken=self.broken,
         )
@@ -112,40 +114,40 @@ class Node:
             lab_clock=lab_clock,
         )
         identity = Identity(spec.node, spec.epoch, self._members, spec.secret)
-        self._transport = Transport(identity, shim, driver.inbox, driver.clients.open, self._complaints, self._dice)
+        self._transport = Transport(identity, shim, driver.inbox, driver.clients.open, self._warnings, self._rng)
         await self._transport.listen()
         driver.start(self._transport, self._storage, self._plan)
-        if self._records_turns:
+        if self._is_recording:
             driver.record(self._control.turns, START)
             driver.stop_at(traps(self._stop_at.at), self._stop_at.version)
         self._report_ready(recovered, replica)
 
     def end(self, code: int = EXIT_GOOD) -> None:
-        """Let `run` return."""
+        """Make `run` return `code`."""
         if not self.ended.done():
             self.ended.set_result(code)
 
     def complain(self, kind: str, text: str) -> None:
-        """Count it, and tell the operator unless they were told something within the last second."""
-        self._complaints.add(kind, text)
+        """Count a warning, and report it unless another was reported within the last second."""
+        self._warnings.add(kind, text)
 
     def fail(self, text: str) -> None:
-        """The environment has failed: one clear line, and the end. Nothing is answered from here on."""
+        """Report an environment failure in one line, stop serving, and end the node."""
         if self.ended.done():
-            return  # what fails on the way out would hide the cause
+            return  # an error during shutdown would hide the original cause
         if self._driver is not None:
             self._driver.stop()
-        self._report_last_line(text)
+        self._report_fatal_error(text)
         self.end(EXIT_ENVIRONMENT)
 
     def broken(self, error: BaseException) -> None:
-        """A law of our own is broken: the traceback for the log, one line for the operator, and the end."""
+        """Log the traceback of an internal error, report it in one line, and end the node."""
         traceback.print_exception(error, file=sys.stderr)
-        self._report_last_line(f"internal error: {type(error).__name__}: {error}")
+        self._report_fatal_error(f"internal error: {type(error).__name__}: {error}")
         self.end(EXIT_DEFECT)
 
     def stop(self) -> None:
-        """Give back sockets, threads and files."""
+        """Release sockets, threads and files."""
         if self._driver is not None:
             self._driver.stop()
         if self._transport is not None:
@@ -155,21 +157,21 @@ class Node:
         self._control.close()
         self._driver = self._storage = self._transport = None
 
-    def _replica(self, recovered: Recovered) -> Replica:
+    def _build_replica(self, recovered: Recovered) -> Replica:
         spec = self.spec
         replica = Replica(
             spec.node,
             tuple(self._members),
             spec.voters,
             msgspec.structs.replace(spec.policy, raft=self._raft_policy),
-            self._dice,
+            self._rng,
             spec.epoch,
             recovered.hard,
             recovered.entries,
             recovered.snapshot,
             recovered.base,
         )
-        # A long log is many small objects that never die: keep the collector from walking them again and again.
+        # A long log is many small, long-lived objects. Keep the garbage collector from scanning them repeatedly.
         gc.freeze()
         return replica
 
@@ -181,7 +183,7 @@ class Node:
             if self._driver is not None:
                 self._driver.retune(message.raft)
         elif isinstance(message, RecordTurns):
-            self._record_turns(on=message.on)
+            self._set_recording(on=message.on)
         elif isinstance(message, StopAt):
             self._stop_at = message
             if self._driver is not None:
@@ -197,17 +199,17 @@ class Node:
             self._driver.inbox.order(message.verb, message.argument, message.request)
 
     def _set_plan(self, plan: FaultPlan) -> None:
-        """The latest version wins; one that comes before the node serves is put in force when it does."""
+        """Keep the newest plan. One that arrives during startup is applied when the driver starts."""
         if plan.version >= self._plan.version:
             self._plan = plan
         if self._driver is not None and self._driver.started:
             self._driver.apply(plan)
 
-    def _record_turns(self, *, on: bool) -> None:
-        """One that is told twice goes on."""
-        if self._driver is not None and on != self._records_turns:
+    def _set_recording(self, *, on: bool) -> None:
+        """Start or stop recording steps. Repeating the current setting has no effect."""
+        if self._driver is not None and on != self._is_recording:
             self._driver.record(self._control.turns if on else None)
-        self._records_turns = on
+        self._is_recording = on
 
     def _report_ready(self, recovered: Recovered, replica: Replica) -> None:
         spec = self.spec
@@ -229,10 +231,10 @@ class Node:
         self._control.urgent(ready)
 
     async def _report_states(self) -> None:
-        """Nodes started together must not all report in the same millisecond: each begins at its own phase."""
+        """Report the state periodically, with a random phase so that nodes started together do not report at once."""
         loop = asyncio.get_running_loop()
         interval_s = self.spec.state_interval_us / 1e6
-        due = loop.time() + interval_s * self._dice.random()
+        due = loop.time() + interval_s * self._rng.random()
         while self._driver is not None:
             self._control.periodic(self._driver.state())
             self._control.flush()
@@ -240,19 +242,19 @@ class Node:
             await asyncio.sleep(due - loop.time())
 
     def _report_line(self, text: str) -> None:
-        """The supervisor first (Law 1): the log may lie on the very disk that is full."""
+        """Send a line to the supervisor, then to stderr, whose file may be on the disk that is full."""
         self._control.urgent(NodeComplaint(self.spec.node, true_us(), text))
         self._control.flush()
         sys.stderr.write(f"{self.spec.node}: {text}\n")
         sys.stderr.flush()
 
-    def _report_last_line(self, text: str) -> None:
-        """Not through `Complaints`: the last line must not be the one that is kept back."""
+    def _report_fatal_error(self, text: str) -> None:
+        """Report a fatal error, bypassing the rate limit so that it cannot be suppressed."""
         self._report_line(text)
 
 
 def _open_lab_clock(spec: NodeSpec) -> LabClock:
-    """Raises `NoSupervisor`: it lies beside the supervisor's socket."""
+    """Open the clock page. Raises `SupervisorUnreachable`, because the supervisor provides the page."""
     try:
         return LabClock(spec.clock_path)
     except OSError as error:

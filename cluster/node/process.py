@@ -1,8 +1,12 @@
-"""A node as an operating-system process: what the zygote's child runs.
+"""The entry point of a node process, run by a child of the zygote.
 
-Law 1: when the control connection ends, the process is gone within milliseconds: no farewell, no waiting for the disk.
-Law 2: exit codes: 0 asked to end or left by its supervisor · 1 an own invariant is broken · 2 malformed spec · 4
-       disk, port or supervisor cannot be used (one line on standard error says which).
+Exit codes:
+    0  Asked to stop, or the supervisor disconnected.
+    1  Internal error.
+    2  Malformed spec.
+    4  The disk, port or supervisor cannot be used. One line on standard error says which.
+
+Invariant: when the control connection closes, the process exits within milliseconds, without waiting for the disk.
 """
 
 from __future__ import annotations
@@ -22,19 +26,19 @@ from cluster.processes.limits import refusal
 from cluster.telemetry.control import NodeSpec
 
 EXIT_USAGE = 2
-# The storage thread must get the interpreter back quickly after fdatasync: at the default of 5 ms a busy loop would add
-# that to every commit.
+# The storage thread must reacquire the GIL quickly after fdatasync. With the default interval, a busy event loop would
+# add 5 ms to every commit.
 SWITCH_INTERVAL_S = 0.0005
 
 
 def run(spec: bytes) -> None:
-    """Be the node that `spec` (a msgpack `NodeSpec`) describes; ends the process."""
+    """Run the node that `spec`, a msgpack `NodeSpec`, describes. Exit the process when it ends."""
     try:
         decoded = msgspec.msgpack.decode(spec, type=NodeSpec)
     except UNDECODABLE as error:
         _exit(EXIT_USAGE, f"malformed node spec: {error}")
     os.nice(decoded.niceness)
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C in the terminal is the front's to answer
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # the UI process handles Ctrl-C
     sys.setswitchinterval(SWITCH_INTERVAL_S)
     with asyncio.Runner(loop_factory=loop_factory()) as runner:
         code = runner.run(_run_node(decoded))
@@ -48,7 +52,7 @@ async def _run_node(spec: NodeSpec) -> int:
     loop.set_exception_handler(lambda _, context: _callback_failed(node, context))
     try:
         return await node.run()
-    except Exception as error:  # noqa: BLE001 - not swallowed: told, traced, and the exit code
+    except Exception as error:  # noqa: BLE001 - reported, logged and reflected in the exit code
         if why := refusal(error):
             node.fail(why)
             return EXIT_ENVIRONMENT
@@ -57,7 +61,7 @@ async def _run_node(spec: NodeSpec) -> int:
 
 
 def _callback_failed(node: Node, context: dict[str, Any]) -> None:
-    """The loop has caught something. What the system refuses (descriptors, say) is a complaint, anything else a defect."""
+    """Handle an event loop exception. An `OSError`, such as running out of descriptors, is only a warning."""
     error = context.get("exception")
     message = str(context.get("message"))
     if isinstance(error, OSError):
@@ -71,7 +75,7 @@ def _exit_on_hang_up(reason: str) -> None:
 
 
 def _exit(code: int, line: str = "") -> NoReturn:
-    """At once: interpreter shutdown would join the storage thread, and a hanging disk would keep the process."""
+    """Exit immediately. Interpreter shutdown would join the storage thread, which a hung disk can block."""
     if line:
         sys.stderr.write(line + "\n")
     sys.stderr.flush()
@@ -80,7 +84,7 @@ def _exit(code: int, line: str = "") -> NoReturn:
 
 
 def loop_factory() -> Callable[[], asyncio.AbstractEventLoop]:
-    """uvloop when it is there; nothing requires it."""
+    """Return uvloop's event loop factory if it is installed, otherwise asyncio's."""
     try:
         import uvloop
     except ImportError:
@@ -88,6 +92,6 @@ def loop_factory() -> Callable[[], asyncio.AbstractEventLoop]:
     return uvloop.new_event_loop
 
 
-loop_factory()  # loads it here, and so once, in the zygote: each of fifty nodes would need 10 ms for it
+loop_factory()  # imports uvloop once in the zygote, which saves 10 ms per node
 
 __all__ = ["EXIT_DEFECT", "EXIT_ENVIRONMENT", "EXIT_GOOD", "EXIT_USAGE", "loop_factory", "run"]

@@ -1,7 +1,8 @@
-"""Reports every turn of a node, and every message that is lost at its edge, while somebody wants to know.
+"""Records a node's steps and dropped messages for the debugger.
 
-Law 1: it stands in the place of the replica, and asks that one: a node whose turns nobody records does not know that they could be.
-Law 2: what a node does is reported before others hear of it, also when it is killed right after.
+The recorder wraps the replica, so a node that is not recording pays nothing for it.
+
+Invariant: a step is reported before its messages are sent, so the report survives a kill right after the send.
 """
 
 from __future__ import annotations
@@ -25,31 +26,31 @@ Tell = Callable[[bytes], None]
 
 
 class Recorder:
-    """`tell` gets what was noted, packed. For all else it is its `replica`."""
+    """A proxy for a replica that records each step and passes batches of encoded reports to `tell`."""
 
     def __init__(self, replica: Replica, transport: Transport, tell: Tell, now: Micros, begins: str) -> None:
-        """`begins`: `turns.START` or `turns.RECORD`."""
+        """Record the initial state. `begins` is `START` for a new process and `RECORD` for a running one."""
         self.replica = replica
         self.transport = transport
-        self._tell = tell
+        self._send_reports = tell
         self._loop = asyncio.get_running_loop()
         self._notes: list[Note | LossReport] = []
         self._fields = fields_of(replica)
         self._known = Fields()
-        self.last: list[Turn] | None = None  # since somebody looked at them; None: nobody will
+        self.last: list[Turn] | None = None  # steps since the last breakpoint check; None without breakpoints
         self._add(turn_note(true_us(), now, begins, self._fields))
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.replica, name)
 
     def handle(self, input: ReplicaInput, now: Micros) -> list[Effect]:
-        """As `Replica.handle`."""
+        """Call `Replica.handle` and record the step."""
         at_us = true_us()
         effects = self.replica.handle(input, now)
         fields = fields_of(self.replica)
         if fields == self._fields:
             if not effects and type(input) is Tick:
-                return effects  # a timer that came to nothing
+                return effects  # a tick that changed nothing
             fields = ()
         else:
             self._fields = fields
@@ -60,48 +61,48 @@ class Recorder:
         reports = [effect.event for effect in effects if type(effect) is Report and isinstance(effect.event, RaftEvent)]
         self._add(turn_note(at_us, now, input, fields, sent, writes, reports))
         if self.last is not None:
-            self.last.append(self._turn(input, tuple(reports)))
+            self.last.append(self._build_step(input, tuple(reports)))
         return effects
 
     def look(self) -> None:
-        """From now on the turns are in `last` as well."""
+        """Start keeping recent steps in memory for breakpoint checks."""
         self._known.changes(self._fields, 0)
         self.last = []
 
-    def _turn(self, input: ReplicaInput, reports: tuple[RaftEvent, ...]) -> Turn:
-        """As far as a break asks for it: nothing has a number here."""
+    def _build_step(self, input: ReplicaInput, reports: tuple[RaftEvent, ...]) -> Turn:
+        """Build the parts of a step that breakpoints match on. Its sequence numbers are all 0."""
         took = "" if isinstance(input, FromPeer | FromGossip) else input_of(input)
         return Turn(0, 0, self.replica.node, took, 0, input, self._known.changes(self._fields, 0), (), (), reports)
 
     def lost(self, sender: NodeId, receiver: NodeId, message: Any, why: str, fault: int) -> None:
-        """Of `FaultShim.lost`."""
+        """Record a message that the fault shim dropped."""
         where = "sender" if sender == self.replica.node else "receiver"
-        spoken = wire.decode_sent_message(message) if isinstance(message, bytes) else message
-        self._add(LossReport(true_us(), sender, receiver, where, why, fault, spoken))
+        decoded = wire.decode_sent_message(message) if isinstance(message, bytes) else message
+        self._add(LossReport(true_us(), sender, receiver, where, why, fault, decoded))
 
     def doubled(self, receiver: NodeId, data: bytes) -> None:
-        """Of `FaultShim.doubled`: the turn that has just sent it has sent it twice."""
+        """Add a message that the fault shim duplicated to the step that sent it."""
         copy = (receiver, wire.decode_sent_message(data))
-        for noted in reversed(self._notes):
-            if isinstance(noted, tuple) and copy in (sent := noted[SENT]):
+        for report in reversed(self._notes):
+            if isinstance(report, tuple) and copy in (sent := report[SENT]):
                 sent.append(copy)
                 return
 
-    def _add(self, noted: Note | LossReport) -> None:
+    def _add(self, report: Note | LossReport) -> None:
         if not self._notes:
             self._loop.call_soon(self.flush)
-        self._notes.append(noted)
+        self._notes.append(report)
 
     def flush(self) -> None:
-        """Tell what was noted."""
+        """Encode and send the buffered reports."""
         if self._notes:
             notes = self._notes
             self._notes = []
-            self._tell(encode_turn_reports(notes))
+            self._send_reports(encode_turn_reports(notes))
 
 
 class ReportsFirst:
-    """In the place of the node's transport (law 2). For all else it is that one."""
+    """A proxy for the transport that flushes the recorder before it sends messages."""
 
     def __init__(self, recorder: Recorder) -> None:
         self.transport = recorder.transport
@@ -111,6 +112,5 @@ class ReportsFirst:
         return getattr(self.transport, name)
 
     def flush(self) -> None:
-        """As `Transport.flush`."""
         self._recorder.flush()
         self.transport.flush()

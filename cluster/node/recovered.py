@@ -1,4 +1,4 @@
-"""What a node finds on its disk when it starts."""
+"""The state that a node recovers from its disk at startup."""
 
 from __future__ import annotations
 
@@ -8,9 +8,12 @@ from cluster.core.raft.messages import Entry, HardState, Snapshot
 
 
 class Recovered(msgspec.Struct, frozen=True):
-    """What the disk held: a snapshot perhaps, and the log, whose `entries` follow `base` (index and term).
+    """The recovered hard state, log and snapshot.
 
-    `cut_bytes` of an unfinished write were thrown away. `committed`: the newest entry of which this is known (index and term).
+    Attributes:
+        cut_bytes: The size of the torn write that was discarded.
+        base: The index and term of the entry before `entries`.
+        committed: The index and term of the newest entry known to be committed.
     """
 
     hard: HardState
@@ -22,5 +25,5 @@ class Recovered(msgspec.Struct, frozen=True):
 
     @property
     def last(self) -> tuple[int, int]:
-        """The log's last entry: index and term."""
+        """The index and term of the last entry."""
         return (self.base[0] + len(self.entries), self.entries[-1].term) if self.entries else self.base

@@ -1,12 +1,13 @@
-"""Disaster recovery: a new cluster from one survivor's directory, when the quorum is lost for good.
+"""Disaster recovery: creates a new cluster from one survivor's directory after a permanent loss of quorum.
 
-Law 1: it is a new cluster. All of its nodes begin with the same snapshot of everything that the survivor holds, and a log that is
-       empty behind it; they elect among themselves, and the dead have no say if they come back.
-Law 2: whatever the survivor's log holds counts as committed: nobody is left who could tell. So a write may appear whose client
-       heard nothing, and one may be missing that only others held. That is the loss, and it is told.
-Law 3: the survivor's directory is left as a restart would leave it, and must not be in use. A damaged one is refused, unless what can
-       be read of it is asked for (`salvage`): then it is left as it is.
-Law 4: a new cluster that cannot be made whole is not there at all, so that the next attempt finds the place empty.
+Invariants:
+- All new nodes start from the same snapshot of the survivor's data, with an empty log. They form a new cluster, in
+  which the lost nodes have no vote if they return.
+- The survivor's whole log is treated as committed. An unacknowledged write may therefore appear, and a write that only
+  other nodes had is lost.
+- The survivor's directory must not be in use, and changes no more than in a restart. A damaged log is rejected unless
+  the caller asks to salvage it, and is then not modified.
+- A failed recovery removes what it created, so that it can be retried.
 """
 
 from __future__ import annotations
@@ -32,9 +33,14 @@ from cluster.storage.snapshot_files import snapshots_in
 
 
 class Recovery(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What was saved: the state up to `index`, of `term`; `entries` of it came from the log, `cut_bytes` of an unfinished write not.
+    """The result of a recovery.
 
-    `damage`: where the log was damaged, a line each; `last_seen`: the newest entry of which there was a trace, if it was left out.
+    Attributes:
+        index: The last entry that was recovered. `term` is its term.
+        entries: The number of entries that came from the log rather than the snapshot.
+        cut_bytes: The size of the torn write that was discarded.
+        damage: One line for each damaged place in the log.
+        last_seen: The highest index seen in the damaged log if it was not recovered, otherwise 0.
     """
 
     index: int
@@ -48,7 +54,7 @@ class Recovery(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 def recover(survivor: Path, target: Path, count: int, *, damaged: bool = False) -> Recovery:
-    """Make node directories `target/n1` … from `survivor`, or, when it is `damaged`, from what can be read of it.
+    """Create `count` node directories in `target` from `survivor`. With `damaged`, use the readable part of its log.
 
     Raises `UsageError`, `CorruptLog` or `StorageFailed`.
     """
@@ -62,19 +68,13 @@ def recover(survivor: Path, target: Path, count: int, *, damaged: bool = False) 
     if not store.applied:
         raise UsageError(f"{survivor} has no log entries to recover")
     nodes = tuple(f"n{number}" for number in range(1, count + 1))
-    term = (
-        recovered_log.entries[-1].term
-        if recovered_log.entries
-        else recovered_log.snapshot.term
-        if recovered_log.snapshot
-        else 0
-    )
+    term = _last_term(recovered_log)
     snapshot = Snapshot(store.applied, term, Membership(nodes), store.dump())
     is_new_target = not target.exists()
     new_directories = list[Path]()
     try:
         for node in nodes:
-            (target / node).mkdir(mode=0o700, parents=True)  # its first owner is the only one
+            (target / node).mkdir(mode=0o700, parents=True)  # fails if a concurrent recovery created it
             new_directories.append(target / node)
             _write_initial_log(target / node, snapshot, recovered_log.hard.term)
     except BaseException as error:
@@ -90,15 +90,21 @@ def recover(survivor: Path, target: Path, count: int, *, damaged: bool = False) 
     )
 
 
+def _last_term(recovered_log: Recovered) -> int:
+    if recovered_log.entries:
+        return recovered_log.entries[-1].term
+    return recovered_log.snapshot.term if recovered_log.snapshot else 0
+
+
 def _read_undamaged_log(survivor: Path) -> Salvaged:
-    """As a node that starts: damage is refused."""
+    """Read the log as a starting node does, which rejects any damage."""
     log = Segments(survivor)
     log.close()
     return Salvaged(log.recovered, (), 0)
 
 
 def _rebuild_store(recovered_log: Recovered) -> tuple[Store, int]:
-    """The state machine after everything held, and how many entries beyond the snapshot that took."""
+    """Apply the whole log to the snapshot. Return the store and the number of entries applied."""
     store = Store() if recovered_log.snapshot is None else Store.load(recovered_log.snapshot.data)
     first = store.applied + 1
     for index, entry in enumerate(recovered_log.entries, recovered_log.base[0] + 1):
@@ -107,22 +113,16 @@ def _rebuild_store(recovered_log: Recovered) -> tuple[Store, int]:
     return store, store.applied + 1 - first
 
 
-def _remove_new_directories(target: Path, made: Iterable[Path], fresh: bool) -> None:
-    """Law 4."""
-    for directory in made:
+def _remove_new_directories(target: Path, created: Iterable[Path], is_new_target: bool) -> None:
+    for directory in created:
         shutil.rmtree(directory, ignore_errors=True)
-    if fresh:
+    if is_new_target:
         with suppress(OSError):
             target.rmdir()
 
 
 def _write_initial_log(directory: Path, snapshot: Snapshot, term: int) -> None:
     log = Segments(directory)
-    log.append(
-        [
-            Persist(
-                1, HardState(term), None, snapshot.index + 1, (), snapshot, installed=True, keep_from=snapshot.index + 1
-            )
-        ]
-    )
+    first = snapshot.index + 1
+    log.append([Persist(1, HardState(term), None, first, (), snapshot, installed=True, keep_from=first)])
     log.close()

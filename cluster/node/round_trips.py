@@ -1,7 +1,7 @@
-"""How long a peer takes to answer, measured on the node's own messages, so that the faults in force are part of it.
+"""Round-trip times to peers, measured on protocol messages so that they include injected faults.
 
-Law 1: one sample at a time per peer: a heartbeat and the answer with its number, or a gossip SYN and the ACK to it.
-Law 2: smoothed as TCP does (RFC 6298: an eighth of each new sample).
+A sample is a Raft heartbeat and its response, or a gossip SYN and its ACK. At most one sample per peer and protocol is
+pending. Samples are smoothed as in TCP (RFC 6298), with a weight of 1/8.
 """
 
 from __future__ import annotations
@@ -12,22 +12,21 @@ from cluster.core.gossip.messages import Ack, GossipMessage, Syn
 from cluster.core.raft.messages import Append, Appended, RaftMessage
 from cluster.core.types import SECOND, Micros, NodeId
 
-# An answer that has not come by now is lost; a new sample may begin.
+# After this long the response counts as lost, and a new sample may start.
 SAMPLE_TIMEOUT_US: Final[Micros] = 5 * SECOND
 _SYN: Final = -1
 
 
 class RoundTrips:
-    """`smoothed[peer]` in µs of true time."""
+    """Estimates round-trip times. `smoothed` maps each peer to its estimate in microseconds."""
 
     def __init__(self) -> None:
         self.smoothed: dict[NodeId, Micros] = {}
-        self._pending_samples: dict[
-            tuple[NodeId, bool], tuple[int, Micros]
-        ] = {}  # (peer, by gossip) -> (number, sent at)
+        # (peer, is gossip) -> (sequence number, send time)
+        self._pending_samples: dict[tuple[NodeId, bool], tuple[int, Micros]] = {}
 
     def sent(self, to: NodeId, message: RaftMessage | GossipMessage, now_us: Micros) -> None:
-        """A message goes out. Heartbeats only: an answer to entries includes the follower's disk."""
+        """Start a sample for a heartbeat or SYN. Appends with entries are skipped: they include a disk write."""
         kind = type(message)
         if kind is Append and not message.entries:  # type: ignore[union-attr]
             self._begin_sample((to, False), message.seq, now_us)  # type: ignore[union-attr]
@@ -35,7 +34,7 @@ class RoundTrips:
             self._begin_sample((to, True), _SYN, now_us)
 
     def heard(self, sender: NodeId, message: RaftMessage | GossipMessage, now_us: Micros) -> None:
-        """A message came in."""
+        """Finish the pending sample that this response belongs to, if any."""
         if not self._pending_samples:
             return
         kind = type(message)
@@ -54,7 +53,7 @@ class RoundTrips:
             return
         del self._pending_samples[key]
         if number > sample[0]:
-            return  # the answer to a later one: that of the sample was lost
+            return  # a response to a later heartbeat, so the sampled one was lost
         peer = key[0]
         took_us = now_us - sample[1]
         before = self.smoothed.get(peer)

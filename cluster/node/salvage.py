@@ -1,9 +1,10 @@
-"""What can still be read of a damaged log, for whoever wants it nevertheless.
+"""Reads the usable part of a damaged log.
 
-Law 1: nothing is changed, and the directory must not be in use.
-Law 2: a log counts up to its first damage. What stands behind it counts only if a snapshot has everything before that: no entry is
-       ever applied without those before it.
-Law 3: what was left out is told: where the damage is, and how far the log went as far as one can see.
+Invariants:
+- The directory is not modified, and must not be in use.
+- The log is used up to the first damage. Later entries are used only if a snapshot covers everything before them, so
+  no entry is applied without its predecessors.
+- The result reports each damaged place and the highest index that was seen.
 """
 
 from __future__ import annotations
@@ -24,8 +25,11 @@ from cluster.text.input_limits import NODE_FILE_BYTES_MAX
 
 
 class Salvaged(msgspec.Struct, frozen=True):
-    """`damage`: one line for each place. `last_seen`: the newest entry of which there is a trace, whether or not it is in
-    `recovered_log`.
+    """The readable part of a log.
+
+    Attributes:
+        damage: One line for each damaged place.
+        last_seen: The highest index found anywhere in the files, whether or not it was recovered.
     """
 
     recovered_log: Recovered
@@ -34,7 +38,10 @@ class Salvaged(msgspec.Struct, frozen=True):
 
 
 def salvage(directory: Path) -> Salvaged:
-    """Raises `CorruptLog` when nothing before the damage is there, `NewerFormat`, `StorageFailed` or `OSError`."""
+    """Lock a log's directory and read as much of the log as is usable.
+
+    Raises `CorruptLog` if nothing is usable, `NewerFormat`, `StorageFailed` or `OSError`.
+    """
     directory_fd = lock(directory)
     try:
         return _read_damaged_log(directory)
@@ -52,25 +59,25 @@ def _read_damaged_log(directory: Path) -> Salvaged:
     last_seen = max([*(replay.last_index for replay, _ in stretches), *map(_last_index_after_damage, damage)])
     best = None
     cut_bytes = 0
-    refused = None
+    first_error = None
     for replay, torn_bytes in stretches:
         try:
             replay.meet(snapshot, str(directory))
         except CorruptLog as error:
-            refused = refused or error
+            first_error = first_error or error
             continue
         if best is None or replay.last_index > best.last_index:
             best = replay
             cut_bytes = torn_bytes
     if best is None:
-        raise refused or CorruptLog(str(directory), 0, "no part of the log is readable")
+        raise first_error or CorruptLog(str(directory), 0, "no part of the log is readable")
     base = best.first_index - 1, best.base_term or 0
     recovered_log = Recovered(best.hard, best.entries, cut_bytes, snapshot, base, best.committed)
     return Salvaged(recovered_log, tuple(map(str, damage)), max(last_seen, best.last_index))
 
 
 def _readable_snapshot(directory: Path, damage: list[CorruptLog]) -> Snapshot | None:
-    """The newest that is whole: an older one is left when its successor was just made."""
+    """Return the newest intact snapshot. An older one may remain if its successor had only just been written."""
     for path in reversed(snapshot_files.snapshots_in(directory)):
         try:
             return snapshot_files.decode(read_file(path, NODE_FILE_BYTES_MAX), str(path))
@@ -80,7 +87,7 @@ def _readable_snapshot(directory: Path, damage: list[CorruptLog]) -> Snapshot | 
 
 
 def _undamaged_replays(paths: Sequence[Path], damage: list[CorruptLog]) -> Iterator[tuple[wal.Replay, int]]:
-    """What can be read in one go, and the bytes of an unfinished write at its end; after each damage it begins anew with the next file."""
+    """Yield each undamaged stretch of the log with the size of its torn write. After damage, skip to the next file."""
     replay = wal.Replay()
     cut_bytes = 0
     for path in paths:
@@ -94,6 +101,6 @@ def _undamaged_replays(paths: Sequence[Path], damage: list[CorruptLog]) -> Itera
 
 
 def _last_index_after_damage(damage: CorruptLog) -> int:
-    """The newest entry of which the damaged file still speaks, beyond what can be read."""
+    """Return the highest index that is still readable after the damage in the same file, or 0."""
     path = Path(damage.path)
     return wal.last_entry_after(read_file(path, NODE_FILE_BYTES_MAX), damage.offset) if path.is_file() else 0

@@ -1,17 +1,18 @@
-"""Durability as a mailbox: `Persist` goes in, and comes back as a token once it and all before it are on the disk.
+"""A node's write queue, with group commit and injected disk faults.
 
-Law 1: nothing is reported durable before it is on the device (`tail`); what waits meanwhile goes into the next write
-       together (group commit).
-Law 2: a real error of the disk ends the node. After a failed fsync nobody knows what the disk holds, and trying again
-       would only look like success; a restart reads what is really there.
-Law 3: disk faults of the plan act before the first byte is written, so whatever is held up is *lost* when the process
-       is killed. "slow" holds each write for the delay, "hang" until the fault ends. "fail" complains once and then
-       holds as well: the injected error comes before any byte, so unlike a real one it can be retried, and healing
-       lets the node recover by itself.
-Law 4: while the disk is quick, the loop itself writes, at the end of its turn: handing a write to a thread and back
-       costs more than the write. After one that was slow, the thread takes over for a while, so that heartbeats go on
-       beside a disk that drags; it also serves every disk fault of the plan, every new segment, and a leader under load,
-       who has requests and acknowledgements to see to meanwhile: followers that are done commit without its disk.
+The driver submits `Persist` requests, and gets a request's token back once it and all earlier ones are durable.
+
+While the disk is fast, the event loop writes at the end of each step, because a thread handoff costs more than the
+write. The storage thread writes instead for a while after a slow write (so that heartbeats continue), during a disk
+fault, for a new segment or snapshot, and on a loaded leader, whose followers can commit without its disk.
+
+Invariants:
+- Nothing is reported durable before it is on the device.
+- A real disk error ends the node. After a failed fsync the disk's content is unknown, and a retry would only appear
+  to succeed.
+- Injected faults act before the first byte is written, so a blocked write is lost if the process is killed. "slow"
+  delays each write, "hang" blocks until healed, and "fail" logs an error and then blocks. Unlike a real error, an
+  injected one is safe to retry, so the node recovers when it is healed.
 """
 
 from __future__ import annotations
@@ -31,18 +32,18 @@ from cluster.core.raft.ready import Persist
 from cluster.core.types import Micros
 from cluster.node.segments import Segments
 
-# Persists in one write. Each is bounded by the protocol, so this bounds the write.
+# Requests per write. The protocol limits the size of each, so this also limits the size of the write.
 GROUP_MAX: Final = 256
-# Persists not yet durable. Raft's own windows keep far below; beyond it the disk is as good as gone.
+# Requests that are not yet durable. Raft's flow control stays far below this, so reaching it counts as a disk failure.
 WAITING_MAX: Final = 8_192
 _SAMPLES = 32
-# One write of the loop that took longer, and the thread writes for the next while.
+# After a write on the event loop that takes longer than this, the storage thread takes over for a while.
 QUICK_US: Final = 20_000
 THREAD_AFTER_SLOW_WRITE_US: Final = 1_000_000
 
 
 class _DiskFault:
-    """A disk fault in force; `ended` wakes the storage thread out of it."""
+    """An active disk fault. `ended` wakes the storage thread when the fault changes."""
 
     def __init__(self, mode: str, delay_us: Micros) -> None:
         self.mode = mode
@@ -51,10 +52,10 @@ class _DiskFault:
 
 
 class Storage:
-    """The node's disk. All methods are called on the loop; it writes, or one thread of its own does (Law 4).
+    """Writes to the log, on the event loop or on its own thread.
 
-    `durable(token)` (of what the thread wrote), `complain(text)` and `failed(why)` are called on the loop; after `failed` nothing is
-    durable any more.
+    All public methods and callbacks run on the event loop. `durable(token)` reports writes by the thread, `complain`
+    a warning, and `failed` a fatal error, after which nothing becomes durable.
     """
 
     def __init__(
@@ -67,39 +68,39 @@ class Storage:
     ) -> None:
         self._segments = segments
         self._lab_clock = lab_clock
-        self._durable = durable
-        self._complain = complain
-        self._failed = failed
+        self._on_durable = durable
+        self._warn = complain
+        self._on_failure = failed
         self._loop = asyncio.get_running_loop()
         self._queue: queue.SimpleQueue[Persist | None] = queue.SimpleQueue()
         self._fault = _DiskFault("ok", 0)
         self._closing = False
-        self._waiting: deque[tuple[int, Micros]] = deque()
-        self._submitted_this_turn: list[Persist] = []  # of this turn: to be written by `write` or handed to the thread
-        self._writes_in_thread = 0  # given to the thread and not yet durable
+        self._pending: deque[tuple[int, Micros]] = deque()
+        self._submitted_this_step: list[Persist] = []
+        self._writes_in_thread = 0  # handed to the thread and not yet durable
         self._use_thread_until_us: Micros = 0
-        self._has_disk_failed = False  # Law 2
+        self._has_disk_failed = False
         self._fsyncs_us: deque[Micros] = deque(maxlen=_SAMPLES)
         self._thread = threading.Thread(target=self._run_thread, name="storage", daemon=True)
         self._thread.start()
 
     def submit(self, persist: Persist, now_us: Micros) -> None:
-        """Make it durable, after everything submitted before. `now_us` is the lab's time."""
-        if len(self._waiting) >= WAITING_MAX:
-            self._failed(f"write queue full: {WAITING_MAX} writes are pending")
+        """Queue a request for the next `write`. `now_us` is lab time."""
+        if len(self._pending) >= WAITING_MAX:
+            self._on_failure(f"write queue full: {WAITING_MAX} writes are pending")
             return
-        self._waiting.append((persist.token, now_us))
-        self._submitted_this_turn.append(persist)
+        self._pending.append((persist.token, now_us))
+        self._submitted_this_step.append(persist)
 
     def write(self, *, aside: bool = False) -> int:
-        """The end of a turn: write what it submitted, or have it written. The token up to which all is durable now, 0 when nothing
+        """Write the requests of this step, or hand them to the storage thread. `aside` forces the latter.
 
-        was written here: then `durable` will be told. `aside`: the loop has better things to do than to wait for the disk.
+        Return the highest durable token, or 0 if nothing was written here. The thread reports through `durable`.
         """
-        if not self._submitted_this_turn or self._has_disk_failed:
+        if not self._submitted_this_step or self._has_disk_failed:
             return 0
-        group = self._submitted_this_turn
-        self._submitted_this_turn = []
+        group = self._submitted_this_step
+        self._submitted_this_step = []
         began_us = true_us()
         if (
             aside
@@ -116,7 +117,7 @@ class Storage:
             self._segments.append(group)
         except OSError as error:
             self._has_disk_failed = True
-            self._failed(error.strerror or str(error))
+            self._on_failure(error.strerror or str(error))
             return 0
         took_us = true_us() - began_us
         if took_us > QUICK_US:
@@ -125,48 +126,48 @@ class Storage:
         return group[-1].token
 
     def record_commit(self, commit: int) -> None:
-        """The node ends on purpose: entries up to `commit` are known to be committed, and the next write that would say so never comes."""
-        if not (self._waiting or self._has_disk_failed) and self._fault.mode == "ok":
-            with suppress(OSError):  # nobody was promised this
+        """Persist the commit index at a clean shutdown, since no later write will carry it."""
+        if not (self._pending or self._has_disk_failed) and self._fault.mode == "ok":
+            with suppress(OSError):  # best effort
                 self._segments.record_commit(commit)
 
     def busy_us(self, now_us: Micros) -> Micros:
-        """Age of the oldest write not yet durable; 0 when idle. `now_us` is the lab's time."""
-        return now_us - self._waiting[0][1] if self._waiting else 0
+        """Return the age of the oldest write that is not yet durable, or 0 if idle. `now_us` is lab time."""
+        return now_us - self._pending[0][1] if self._pending else 0
 
     def fsync_us(self) -> Micros:
-        """Median of the last few writes, fsync included."""
+        """Return the median duration of recent writes, including fsync."""
         return int(statistics.median_low(self._fsyncs_us)) if self._fsyncs_us else 0
 
     def set_fault(self, mode: str, delay_us: Micros) -> None:
-        """`mode`: "ok" | "slow" | "hang" | "fail". Takes effect on the write now held up, too."""
+        """Set the disk mode to "ok", "slow", "hang" or "fail". It also applies to a write that is blocked now."""
         old = self._fault
         if (old.mode, old.delay_us) != (mode, delay_us):
             self._fault = _DiskFault(mode, delay_us)
             old.ended.set()
 
     def close(self) -> None:
-        """Stop after the write in progress; what waits is not written. The files are closed."""
+        """Finish the write in progress, discard queued writes and close the files."""
         self._closing = True
         self._fault.ended.set()
         self._queue.put(None)
         self._thread.join()
         self._segments.close()
 
-    # ---- on the loop, called from the thread
+    # ---- write completion, on the event loop
 
     def _thread_write_done(self, count: int, token: int, took_us: Micros) -> None:
         self._writes_in_thread -= count
         self._mark_durable(token, took_us)
-        self._durable(token)
+        self._on_durable(token)
 
     def _mark_durable(self, token: int, took_us: Micros) -> None:
-        waiting = self._waiting
-        while waiting and waiting[0][0] <= token:
-            waiting.popleft()
+        pending = self._pending
+        while pending and pending[0][0] <= token:
+            pending.popleft()
         self._fsyncs_us.append(took_us)
 
-    # ---- the thread
+    # ---- the storage thread
 
     def _run_thread(self) -> None:
         while (first := self._queue.get()) is not None:
@@ -178,10 +179,10 @@ class Storage:
             try:
                 self._segments.append(group)
             except OSError as error:
-                self._call_on_loop(self._failed, error.strerror or str(error))
+                self._call_on_loop(self._on_failure, error.strerror or str(error))
                 return
-            except Exception as error:  # noqa: BLE001 - a thread that dies in silence would leave every later write waiting
-                self._call_on_loop(self._failed, f"{type(error).__name__}: {error}")
+            except Exception as error:  # noqa: BLE001 - if the thread died silently, all later writes would hang
+                self._call_on_loop(self._on_failure, f"{type(error).__name__}: {error}")
                 return
             self._call_on_loop(self._thread_write_done, len(group), group[-1].token, true_us() - began_us)
 
@@ -198,7 +199,7 @@ class Storage:
         return group
 
     def _wait_out_disk_fault(self) -> None:
-        """Wait as long as the disk fault in force says."""
+        """Block for as long as the active disk fault requires."""
         clock = self._lab_clock
         began_us = clock.now(true_us())
         while not self._closing and (fault := self._fault).mode != "ok":
@@ -210,7 +211,7 @@ class Storage:
                 continue
             if fault.mode == "fail":
                 self._call_on_loop(
-                    self._complain, "disk: input/output error (injected); writes block until the fault is healed"
+                    self._warn, "disk: input/output error (injected); writes block until the fault is healed"
                 )
             fault.ended.wait()
 
@@ -218,5 +219,5 @@ class Storage:
         try:
             self._loop.call_soon_threadsafe(callback, *arguments)
         except RuntimeError:
-            # The loop is closed: the process is ending and nobody is left to hear.
+            # The loop is closed, so the process is exiting.
             self._closing = True

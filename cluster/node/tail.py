@@ -1,10 +1,12 @@
-"""The open end of a log: the segment that is being written. Blocking.
+"""Durable appends to the last segment of a log. All calls block.
 
-Law 1: `append` returns when its bytes are on the device.
-Law 2: where the file system can, bytes go around the page cache in whole blocks, each write durable by itself (`O_DIRECT`
-       with `O_DSYNC`): one system call instead of two, and half the CPU. Elsewhere it is a write and an fdatasync.
-Law 3: the block in which the log ends is written again by the next append. What was in it stays the same byte for byte,
-       so a write that is torn between sectors can only harm what is new; through the page cache it is no different.
+Where the file system allows it, whole blocks are written with `O_DIRECT | O_DSYNC`, which takes one system call and
+half the CPU time. Elsewhere each append is a write and a sync.
+
+Invariants:
+- `append` returns only when the data is on the device.
+- An append rewrites the last partial block with its existing bytes unchanged, so a torn write can damage only new
+  data. The page cache behaves the same way.
 """
 
 from __future__ import annotations
@@ -21,34 +23,33 @@ from cluster.storage.segment_files import data_sync, write_at
 # A multiple of every device's sector and of the memory page.
 BLOCK: Final = 4_096
 _BUFFER_BYTES: Final = 64 * 1024
-# How a file system says that it does not write around the page cache.
+# Errors with which a file system rejects direct I/O.
 _NOT_DIRECT: Final = (errno.EINVAL, errno.ENOTSUP, errno.EOPNOTSUPP)
 
 
 class Tail:
-    """Segment `number` at `path`, of `size` bytes, zero from `offset` on. The bytes before `offset` are durable."""
+    """The segment being appended to. It has `size` bytes, which are durable before `offset` and zero from there on."""
 
     __slots__ = ("_buffer", "_direct", "fd", "number", "offset", "size")
 
     def __init__(self, path: Path, number: int, size: int, offset: int) -> None:
-        """Raises `OSError` for what the disk refuses."""
+        """Open and sync the segment. Raises `OSError`."""
         self.number = number
         self.size = size
         self.offset = offset
-        # Page-aligned, as direct writes need it. It begins with the block in which the log ends, as far as that goes.
+        # Page-aligned, as direct I/O requires. It starts with the log's last partial block.
         self._buffer = mmap.mmap(-1, _BUFFER_BYTES)
         self.fd = os.open(path, os.O_RDWR | os.O_CLOEXEC)
-        data_sync(
-            self.fd
-        )  # what was read back may be in the page cache only: a former life can have died before its sync
+        # The previous process may have crashed before its sync, leaving recovered data only in the page cache.
+        data_sync(self.fd)
         self._direct = False
-        begins = offset - offset % BLOCK
-        self._buffer[: offset - begins] = os.pread(self.fd, offset - begins, begins)
-        if size % BLOCK == 0 and begins < size:
-            self._go_direct(path, begins)
+        block_start = offset - offset % BLOCK
+        self._buffer[: offset - block_start] = os.pread(self.fd, offset - block_start, block_start)
+        if size % BLOCK == 0 and block_start < size:
+            self._try_direct_io(path, block_start)
 
     def append(self, data: bytes) -> None:
-        """Make `data` durable behind what is there. Raises `OSError`; the log is then unusable."""
+        """Append `data` durably. Raises `OSError`; the log is then unusable."""
         if self._direct:
             self._append_blocks(data)
         else:
@@ -73,14 +74,14 @@ class Tail:
         left = end % BLOCK
         self._buffer[:left] = buffer[end - left : end]
 
-    def _go_direct(self, path: Path, begins: int) -> None:
-        """Try it with the last block as it is: some file systems refuse the flag, some only the write. Other errors are the disk's own."""
+    def _try_direct_io(self, path: Path, block_start: int) -> None:
+        """Switch to direct I/O if rewriting the last block works. File systems may reject the flag or the write."""
         if not DIRECT_WRITE_FLAGS:
             return
         fd = -1
         try:
             fd = os.open(path, os.O_RDWR | os.O_CLOEXEC | DIRECT_WRITE_FLAGS)
-            _write_blocks(fd, self._buffer, BLOCK, begins)
+            _write_blocks(fd, self._buffer, BLOCK, block_start)
         except OSError as error:
             if fd >= 0:
                 os.close(fd)

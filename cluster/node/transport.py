@@ -1,9 +1,9 @@
-"""How a node's messages reach the other nodes: TCP for Raft, UDP for gossip, on one port number.
+"""Messaging between nodes: TCP for Raft and UDP for gossip, on the same port number.
 
-Law 1: the sender of a message is whom the connection proved to be, or who signed the datagram; never what a message
-       says.
-Law 2: every message passes the fault shim on its way out and on its way in.
-Law 3: one encoding per message object, even when it goes to several peers; one write per peer and turn.
+Invariants:
+- A message's sender is the authenticated connection or the datagram's signer, never a field of the message.
+- Every incoming and outgoing message is subject to the fault shim.
+- A broadcast message is encoded once, and each peer gets one write per step.
 """
 
 from __future__ import annotations
@@ -30,14 +30,14 @@ BACKLOG = 128
 
 
 class MessageReceiver(Protocol):
-    """Where the messages of peers go."""
+    """The destination of incoming peer and gossip messages."""
 
     def peer(self, sender: NodeId, messages: Sequence[Any], /) -> None: ...
     def gossip(self, sender: NodeId, message: GossipMessage, /) -> None: ...
 
 
 class Transport:
-    """All of a node's sockets. `open_client` makes the sessions of clients; messages of peers, in the frames of `codec`, go to `inbox`."""
+    """All of a node's sockets. Peer messages are framed by `codec`, and `open_client` creates client sessions."""
 
     def __init__(
         self,
@@ -54,21 +54,21 @@ class Transport:
         self._identity = identity
         self._shim = shim
         self._inbox = inbox
-        self._complaints = complaints
+        self._warnings = complaints
         self._registry = ConnectionRegistry(identity, {"peer": self._open_peer, "client": open_client}, complaints)
         self._sessions: dict[NodeId, PeerSession] = {}
         self._epochs: dict[NodeId, int] = {}
-        self._dice = dice
+        self._rng = dice
         self._dialers: dict[NodeId, Dialer] = {}
         self._tasks: asyncio.TaskGroup | None = None
-        self._datagrams = Datagrams(identity, self._gossip_heard, complaints)
+        self._datagrams = Datagrams(identity, self._on_gossip, complaints)
         self._server: asyncio.Server | None = None
         self._last_encoded: tuple[Any, bytes] | None = None
-        self._lanes_to_flush: dict[SendQueue, None] = {}  # in the order of what was sent
+        self._queues_to_flush: dict[SendQueue, None] = {}  # an ordered set, in send order
         self._dial_tasks: list[asyncio.Task[None]] = []
 
     async def listen(self) -> None:
-        """Take the port. Raises `PortTaken`."""
+        """Bind the TCP and UDP ports. Raises `PortUnavailable`."""
         loop = asyncio.get_running_loop()
         host = self._identity.host
         port = self._identity.members[self._identity.node]
@@ -83,10 +83,10 @@ class Transport:
             raise PortTaken(f"{self._identity.node}: port {host}:{port} {what}") from error
 
     def dial(self, tasks: asyncio.TaskGroup, peers: Iterable[NodeId]) -> None:
-        """Begin to keep a connection to each of these; to others once there is something to say to them."""
+        """Start connecting to `peers`. Other nodes are dialed when the first message is sent to them."""
         self._tasks = tasks
-        for dialer in self._dialers.values():  # of peers that found the port open, and were answered, before this
-            self._run(dialer)
+        for dialer in self._dialers.values():  # created for replies to peers that connected before this call
+            self._start_dialer(dialer)
         for peer in peers:
             self._dialer_to(peer)
 
@@ -94,22 +94,22 @@ class Transport:
         dialer = self._dialers.get(peer)
         if dialer is None:
             assert peer in self._identity.members, f"{self._identity.node} sends to unknown peer {peer}"
-            dialer = self._dialers[peer] = Dialer(self._identity, peer, self._complaints, self._dice)
-            self._run(dialer)
+            dialer = self._dialers[peer] = Dialer(self._identity, peer, self._warnings, self._rng)
+            self._start_dialer(dialer)
         return dialer
 
-    def _run(self, dialer: Dialer) -> None:
+    def _start_dialer(self, dialer: Dialer) -> None:
         if self._tasks is not None:
             self._dial_tasks.append(self._tasks.create_task(dialer.run(), name=f"dial {dialer.peer}"))
 
     def hang_up(self) -> None:
-        """Stop dialling."""
+        """Cancel all dialers."""
         self._tasks = None
         for dial in self._dial_tasks:
             dial.cancel()
 
     def send_peer(self, to: NodeId, message: Any, now_us: Micros) -> None:
-        """Queue a message; it leaves with `flush`, or when the faults in force let it. `now_us` is true time."""
+        """Queue a message for `flush`, subject to the active faults. `now_us` is lab time."""
         if self._last_encoded is None or self._last_encoded[0] is not message:
             self._last_encoded = message, self.codec.encode(message)
         self.sent += 1
@@ -119,33 +119,33 @@ class Transport:
             self._queue(to, self._last_encoded[1])
 
     def send_gossip(self, to: NodeId, message: GossipMessage, now_us: Micros) -> None:
-        """Send a datagram, or hand it to the faults in force."""
+        """Send a gossip datagram, subject to the active faults."""
         try:
             data = self._datagrams.seal(to, message)
         except ProtocolError as error:
-            self._complaints.add("oversized", f"gossip for {to} not sent: {error}")
+            self._warnings.add("oversized", f"gossip for {to} not sent: {error}")
             return
         self.sent += 1
         self._shim.send(to, data, self._datagrams.send, now_us)
 
     def flush(self) -> None:
-        """Write what this turn queued: one write per peer."""
-        if self._lanes_to_flush:
-            for lane in self._lanes_to_flush:
+        """Send the queued messages, with one write per peer."""
+        if self._queues_to_flush:
+            for lane in self._queues_to_flush:
                 lane.flush()
-            self._lanes_to_flush.clear()
+            self._queues_to_flush.clear()
             self._last_encoded = None
 
     def lost(self) -> int:
-        """Messages that full queues or missing connections have cost so far (not the fault shim)."""
+        """Return the number of messages dropped by full queues or missing connections, excluding injected faults."""
         return self._datagrams.overflowed + sum(d.lane.overflowed + d.lane.unconnected for d in self._dialers.values())
 
     def connected(self) -> list[NodeId]:
-        """Voters to whom a connection stands."""
+        """Return the peers to which an outgoing connection is open."""
         return [peer for peer, dialer in self._dialers.items() if dialer.lane.connected]
 
     def close(self) -> None:
-        """Give all sockets back, without waiting for anyone."""
+        """Close all sockets without waiting for buffered data."""
         if self._server is not None:
             self._server.close()
         self._datagrams.close()
@@ -156,12 +156,12 @@ class Transport:
     def _queue(self, to: NodeId, frame: bytes) -> None:
         lane = (self._dialers.get(to) or self._dialer_to(to)).lane
         if lane.send(frame):
-            self._lanes_to_flush[lane] = None
+            self._queues_to_flush[lane] = None
         elif self._shim.lost is not None:
             self._shim.lost(self._identity.node, to, frame, "full" if lane.connected else "down", 0)
 
     def _open_peer(self, proof: wire.Proof, transport: asyncio.Transport) -> PeerSession:
-        """A peer has proved itself. Its newest process and newest connection count; older ones are closed or refused."""
+        """Open an authenticated peer's session. Reject a stale epoch, and close the peer's previous connection."""
         sender = proof.name
         if sender not in self._identity.members or sender == self._identity.node:
             raise ProtocolError(f"{sender!r} is not a peer of {self._identity.node}")
@@ -179,7 +179,7 @@ class Transport:
         return session
 
     def peer_heard(self, session: PeerSession, messages: list[Any]) -> None:
-        """Messages came in on `session`."""
+        """Deliver messages from `session`, unless it was replaced or the link is partitioned."""
         peer = session.peer
         if self._sessions.get(peer) is session and messages:
             if self._shim.admits(peer, len(messages)):
@@ -188,11 +188,11 @@ class Transport:
                 self._shim.refused(peer, messages)
 
     def peer_lost(self, session: PeerSession) -> None:
-        """`session` has ended."""
+        """Forget a session whose connection has closed."""
         if self._sessions.get(session.peer) is session:
             del self._sessions[session.peer]
 
-    def _gossip_heard(self, sender: NodeId, message: GossipMessage) -> None:
+    def _on_gossip(self, sender: NodeId, message: GossipMessage) -> None:
         if self._shim.admits(sender):
             self._inbox.gossip(sender, message)
         else:
@@ -200,7 +200,7 @@ class Transport:
 
 
 class PeerSession:
-    """An incoming connection of a proven peer: messages, one way."""
+    """The receive-only connection from an authenticated peer."""
 
     def __init__(self, peer: NodeId, owner: Transport, transport: asyncio.Transport) -> None:
         self.peer = peer
@@ -211,7 +211,7 @@ class PeerSession:
         self._owner.peer_heard(self, self._owner.codec.decode_bodies(bodies))
 
     def paused(self, paused: bool) -> None:
-        """Nothing is written here, so nothing can pile up."""
+        """Ignore backpressure, since this session never writes."""
 
     def lost(self) -> None:
         self._owner.peer_lost(self)

@@ -1,8 +1,10 @@
-"""Stops a node before it reads a message, or right after it has done something: a debugger's break.
+"""Debugger breakpoints, which stop a node before it handles a message or right after a step.
 
-Law 1: a node without traps takes its inputs as ever, and does not know that there could be any.
-Law 2: who is caught has read neither the message that it stands before nor anything behind it, and takes no turn until it goes on.
-Law 3: what it stood before is read when it goes on, or lost: it is never caught by the same message again.
+The breakpoints wrap the inbox, so a node without any pays nothing for them.
+
+Invariants:
+- A stopped node has handled neither the matching message nor any later input, and runs no step until it resumes.
+- On resume, that message is handled or dropped. It never triggers a breakpoint twice.
 """
 
 from __future__ import annotations
@@ -21,7 +23,7 @@ from cluster.telemetry.control import Caught
 
 
 class Stands(Exception):
-    """Not an error: the node takes no further turn for now."""
+    """Raised to interrupt a step at a breakpoint. It is not an error."""
 
     def __init__(self, caught: Caught) -> None:
         super().__init__("stopped at a breakpoint")
@@ -29,16 +31,16 @@ class Stands(Exception):
 
 
 class Traps:
-    """In the place of the node's inbox. For all but `take` it is that one."""
+    """A proxy for the inbox whose `take` checks breakpoints."""
 
     def __init__(self, inbox: Inbox, recorder: Recorder) -> None:
         self.inbox = inbox
         self._recorder = recorder
         self.patterns: tuple[Pattern, ...] = ()
         self.version = 0
-        self.stands = False  # until it goes on
-        self._held: FromPeer | FromGossip | None = None  # what it stood before last
-        self._loses = False
+        self.stands = False  # stopped at a breakpoint
+        self._stopped_before: FromPeer | FromGossip | None = None  # the message that triggered the last stop
+        self._drop_on_resume = False
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.inbox, name)
@@ -47,31 +49,31 @@ class Traps:
         return len(self.inbox)
 
     def take(self) -> Iterator[ReplicaInput | NumberedOrder]:
-        """Raises `Stands` in the place of what would be taken next."""
+        """Yield the next step's inputs. At a breakpoint, requeue the rest and raise `BreakpointHit`."""
         inputs = self.inbox.take()
         for at, input in enumerate(inputs):
-            if self._recorder.last is not None and self._has_done():
-                raise self._stand(inputs[at:])
+            if self._recorder.last is not None and self._matches_recent_step():
+                raise self._stop(inputs[at:])
             if isinstance(input, FromPeer | FromGossip):
-                if input is self._held:
-                    self._held = None
-                    if self._loses:
+                if input is self._stopped_before:
+                    self._stopped_before = None
+                    if self._drop_on_resume:
                         self._recorder.lost(input.sender, self._recorder.replica.node, input.message, "dropped", 0)
-                        self._loses = False
+                        self._drop_on_resume = False
                         continue
-                elif self._waits_for(input):
-                    self._held = input
-                    raise self._stand(inputs[at:], input)
+                elif self._matches_message(input):
+                    self._stopped_before = input
+                    raise self._stop(inputs[at:], input)
             yield input
-        if self._recorder.last is not None and self._has_done():
-            raise self._stand(())
+        if self._recorder.last is not None and self._matches_recent_step():
+            raise self._stop(())
 
     def go_on(self, *, lose: bool) -> None:
-        """Law 3."""
+        """Resume. `lose` drops the message at which the node stopped."""
         self.stands = False
-        self._loses = lose and self._held is not None
+        self._drop_on_resume = lose and self._stopped_before is not None
 
-    def _stand(
+    def _stop(
         self, unread: Sequence[ReplicaInput | NumberedOrder], before: FromPeer | FromGossip | None = None
     ) -> Stands:
         self.inbox.put_back(unread)
@@ -79,12 +81,12 @@ class Traps:
         caught = Caught(self._recorder.replica.node, self.version)
         return Stands(caught if before is None else replace(caught, sender=before.sender, message=before.message))
 
-    def _waits_for(self, input: FromPeer | FromGossip) -> bool:
+    def _matches_message(self, input: FromPeer | FromGossip) -> bool:
         node = self._recorder.replica.node
         leader = self._recorder.replica.leader_hint
         return any(stops_before(pattern, node, input, leader) for pattern in self.patterns)
 
-    def _has_done(self) -> bool:
+    def _matches_recent_step(self) -> bool:
         turns = self._recorder.last or []
         self._recorder.last = []
         leader = self._recorder.replica.leader_hint

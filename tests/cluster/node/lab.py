@@ -107,7 +107,7 @@ class Supervisor:
                 await asyncio.shield(self._news)
 
     async def leader(self, nodes: list[NodeId], since: int = 0) -> RoleTaken:
-        """The first leader of the newest term that these nodes agree on, as a role event heard from number `since` on."""
+        """Wait for the first leader role event from one of `nodes`, searching from event number `since`."""
         return await self.heard("role", lambda e: e.role == "leader" and e.node in nodes, since)
 
     async def state(self, wanted: Callable[[NodeState], bool]) -> NodeState:

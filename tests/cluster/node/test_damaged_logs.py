@@ -1,4 +1,4 @@
-"""Logs that were cut, emptied, flipped, robbed of a file or mixed up: each opens to a prefix of what was written, or is refused."""
+"""A truncated, corrupted, incomplete or mixed-up log either opens to a prefix of what was written or is rejected."""
 
 from __future__ import annotations
 
@@ -131,7 +131,7 @@ def test_what_cut_logs_no_longer_hold_is_named_by_whoever_goes_on_with_the_rest(
     assert lost == {False, len(nodes) > 1}  # the last hundredths of a segment are empty
 
 
-# ---- what earlier releases wrote: it says neither its length nor whether it is followed --------------------------------
+# ---- segments of earlier releases, without a length or a `followed` flag ---------------------------------------------
 
 
 def test_a_released_log_that_was_cut_is_refused(tmp_path: Path) -> None:
@@ -156,7 +156,7 @@ def test_an_older_log_is_marked_when_it_is_opened(data: Path, monkeypatch: pytes
     assert "missing" in refusal(data / "n1").reason
 
 
-# ---- all kinds of damage ----------------------------------------------------------------------------------------------
+# ---- all kinds of damage ---------------------------------------------------------------------------------------------
 
 
 def red(held: dict[str, Recovered], lab: LabOpened | None = None) -> str:

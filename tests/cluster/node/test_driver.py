@@ -1,4 +1,4 @@
-"""A turn's order: the clock, then what arrived, then timers; effects as given. The replica is a script, the clock the test's."""
+"""The order within a step: clock, inputs, timers, then effects in order. Uses a scripted replica and a fake clock."""
 
 from __future__ import annotations
 
@@ -127,13 +127,13 @@ class Bench:
             broken=self.errors.append,
         )
         self.driver.start(self.around, self.around, FaultPlan())  # type: ignore[arg-type]
-        self.driver._turn()
+        self.driver._step()
         self.replica.inputs.clear()
         self.around.done.clear()
 
     def turn(self, after_us: Micros) -> None:
         self.now += after_us
-        self.driver._turn()
+        self.driver._step()
 
     def did(self, kind: type | Callable[[Any], bool]) -> list[Any]:
         return [each for each in self.around.done if isinstance(each, kind)]  # type: ignore[arg-type]

@@ -1,4 +1,4 @@
-"""The key-value store over real sockets and disks: transactions, leases, sessions and watches as a program meets them."""
+"""The key-value store over real sockets and disks: transactions, leases, sessions and watches."""
 
 from __future__ import annotations
 

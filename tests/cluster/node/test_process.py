@@ -97,7 +97,7 @@ async def test_a_malformed_spec_is_a_usage_error(processes: Processes, spec: byt
 async def test_a_frozen_follower_notices_and_disturbs_nobody(
     run_dir: Path, supervisor: Supervisor, processes: Processes
 ) -> None:
-    """Stopped for several election timeouts. What it must not do is campaign before it reads the heartbeats that queued."""
+    """After a pause of several election timeouts, a node must read the queued heartbeats before it campaigns."""
     for spec in specs(run_dir, 3).values():
         processes.start(spec)
     leader = await supervisor.leader(["n1", "n2", "n3"])

@@ -129,7 +129,7 @@ def test_a_whole_log_is_whole_and_one_in_use_is_refused(node: Path, tmp_path: Pa
         recover(node, tmp_path / "new", 3, damaged=True)
 
 
-# ---- a node that is to go on ------------------------------------------------------------------------------------------
+# ---- repairing a node's log ------------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("snapshot_at", [0, 25])
