@@ -1,8 +1,8 @@
-"""What an operator may ask, and the one text grammar for it: used by `:` in the dashboard, scripts, headless runs and remote seats.
+"""Operator commands and their text grammar, shared by the dashboard's `:` prompt, scripts and remote clients.
 
-`parse(text) -> Command` · `command.canonical() -> text` · `resolve(targets, roster) -> nodes` · `consequence(command, roster)` ·
-`complete(text, roster) -> lines` · `parse_script(text, name) -> [(at_us, Command)]` ·
-`unrolled(steps, until_us)`, the same with each repetition of `every` in its place · `VERBS`, the table that help is made from.
+`parse` turns a line into a `Command`, and `Command.canonical` turns it back. `resolve` maps roles such as `leader` to
+nodes, `consequence` warns about dangerous commands, and `complete` provides tab completion. `parse_script` reads timed
+commands, and `unrolled` expands their repetitions. `VERBS` is the table from which help is generated.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
-"""What every command can say of itself; each overrides what is not so for it.
+"""The base classes of all commands.
 
-Law 1: a command holds target *expressions*; roles are computed by `resolved` when it fires, never when it is parsed.
-Law 2: after `resolved`, nothing depends on the moment any more: what a fault hit is written in its text.
+Invariants:
+- A parsed command holds target expressions. Roles are resolved when the command runs, never when it is parsed.
+- A resolved command names concrete nodes, so its text records exactly what a fault affected.
 """
 
 from __future__ import annotations
@@ -18,53 +19,53 @@ from cluster.core.types import Micros, NodeId, sorted_by_number
 
 
 class BaseCommand(msgspec.Struct, frozen=True):
-    """Of no node, until told otherwise. `touched`, `links_touched` and `silenced` are asked of a *resolved* command."""
+    """A command that by default affects no node. Query the affected nodes and links only on a resolved command."""
 
     def canonical(self) -> str:
-        """One line of the grammar: what it is parsed from, equal to what it was."""
+        """Format the command as a line that parses back to an equal command."""
         raise NotImplementedError
 
     @property
     def verb(self) -> str:
-        """As it stands in `VERBS`."""
+        """The verb's stored form, as in `Verb.verb`."""
         return self.canonical().split(" ", 1)[0]
 
     def expressions(self) -> tuple[Targets, ...]:
-        """Every target expression in it."""
+        """Return all target expressions of the command."""
         return ()
 
     @property
     def drawn(self) -> bool:
-        """Whether chance decides whom it means: `any` is drawn when the command fires, and nobody can say before who it will be."""
+        """Whether a target is `any`, which picks a random node when the command runs."""
         return any("any" in targets for targets in self.expressions())
 
     def resolved(self, roster: Roster) -> Self:
-        """With nodes instead of roles. Raises `UsageError` when an expression means nothing now."""
+        """Return a copy with roles replaced by nodes. Raises `UsageError` if a target matches nothing."""
         return self
 
     def touched(self, roster: Roster) -> tuple[NodeId, ...]:
-        """Whom it concerns, for lists and for `heal T`."""
+        """Return the affected nodes, for fault lists and for `heal T`."""
         return ()
 
     def links_touched(self, roster: Roster) -> tuple[Pair, ...]:
-        """The directed links that it spoils or cuts, each once."""
+        """Return the affected directed links, without duplicates."""
         return ()
 
     @property
     def cuts(self) -> bool:
-        """Whether those links carry nothing at all any more."""
+        """Whether the affected links drop all messages."""
         return False
 
     def silenced(self) -> tuple[NodeId, ...]:
-        """Nodes that cannot vote while it lasts, nor store."""
+        """Return the nodes that can neither vote nor persist while the fault lasts."""
         return ()
 
     def diskless(self) -> tuple[NodeId, ...]:
-        """Nodes that cannot store while it lasts."""
+        """Return the nodes that cannot write to disk while the fault lasts."""
         return ()
 
     def predicted_effect(self) -> str:
-        """What will come of it, in a sentence, where that is not plain; "" otherwise."""
+        """Describe the command's effect in one sentence, or return "" if it is obvious."""
         return ""
 
 
@@ -88,11 +89,11 @@ class NodeCommand(BaseCommand, frozen=True):
 
 
 def for_text(for_us: Micros) -> str:
-    """How a fault's length ends its line; 0: it lasts as long as it usually does."""
+    """Format the " for 3s" suffix of a fault, or return "" for 0, which means the default duration."""
     return f" for {write_duration(for_us)}" if for_us else ""
 
 
 def could_mean_something(command: BaseCommand, nodes: Sequence[NodeId]) -> None:
-    """Raises `UsageError` for what would mean nothing at any time, since it names a node that is none of these."""
+    """Raise `UsageError` if the command could never resolve in a cluster of `nodes`, whichever of them leads."""
     known = tuple(sorted_by_number(nodes))
     command.resolved(Roster(nodes=known, voters=known, leader=known[0] if known else None))

@@ -1,7 +1,6 @@
-"""What could stand next on the command line.
+"""Tab completion for operator commands, derived from the verb table and the roster.
 
-Law 1: everything offered comes from the table of verbs and from the roster; nothing is listed twice.
-Law 2: nothing is offered that the grammar would refuse at that place.
+Invariant: every completion is a valid command or the prefix of one, and none is offered twice.
 """
 
 from __future__ import annotations
@@ -22,7 +21,7 @@ _REPEATED = re.compile(r"\s*every\s+\S+\s+(?:for\s+\S+\s+)?(?!for\b)")
 
 
 def complete(text: str, roster: Roster) -> list[str]:
-    """Whole lines that begin with `text`, most useful first, at most `OFFERS_MAX`."""
+    """Return up to `OFFERS_MAX` completed lines that start with `text`, most useful first."""
     if len(text) > 500:
         return []
     if repeated := _REPEATED.match(text):
@@ -30,19 +29,19 @@ def complete(text: str, roster: Roster) -> list[str]:
     partial = _LAST_WORD.search(text)
     assert partial is not None, "the pattern also matches the empty end"
     stem = text[: partial.start()]
-    begun = partial.group().lower()
+    prefix = partial.group().lower()
     words = stem.split()
     if not words:
-        return [stem + name for name in _verbs_starting_with(begun)]
+        return [stem + name for name in _verbs_starting_with(prefix)]
     verb = verb_at(words[0])
     if verb is None:
         return []
     if verb.verb == "get" and len(words) == 1:
-        return []  # a key, which only the user knows
-    offers = _next_words(verb.words, words, roster) if verb.verb != "set" else _toggles_or_values(words)
+        return []  # keys cannot be completed
+    offers = _next_words(verb.words, words, roster) if verb.verb != "set" else _settings_or_values(words)
     if verb.lasts and "for" not in words and stem[-1].isspace():
         offers.append("for")
-    lines = [stem + offer for offer in dict.fromkeys(offers) if offer.startswith(begun) and offer != begun]
+    lines = [stem + offer for offer in dict.fromkeys(offers) if offer.startswith(prefix) and offer != prefix]
     return [line for line in lines if _is_command_or_beginning(line)][:OFFERS_MAX]
 
 
@@ -52,14 +51,14 @@ def _verbs_starting_with(prefix: str) -> list[str]:
     return names or [spelling for verb in VERBS for spelling in verb.spellings if spelling.startswith(prefix)]
 
 
-def _complete_repeated(stem: str, begun: str, roster: Roster) -> list[str]:
-    """After `every 5s` any command may stand but another `every`, and before it how long that goes on."""
-    commands = [stem + line for line in complete(begun, roster) if not line.startswith("every")]
-    return [*commands, stem + "for"] if " for " not in stem and begun in ("", "f", "fo") else commands
+def _complete_repeated(stem: str, prefix: str, roster: Roster) -> list[str]:
+    """Complete the text after `every 5s`: an optional `for`, then any command except another `every`."""
+    commands = [stem + line for line in complete(prefix, roster) if not line.startswith("every")]
+    return [*commands, stem + "for"] if " for " not in stem and prefix in ("", "f", "fo") else commands
 
 
 def _is_command_or_beginning(line: str) -> bool:
-    """Law 2: a command, or the beginning of one."""
+    """Return whether `line` is a valid command or the prefix of one."""
     try:
         parse(f"{line} 3s" if line.endswith(" for") else line)
     except LineEnds:
@@ -88,8 +87,8 @@ def _next_words(slots: tuple[str, ...], words: list[str], roster: Roster) -> lis
     return offers
 
 
-def _toggles_or_values(words: list[str]) -> list[str]:
-    """Which field, then what it may be."""
+def _settings_or_values(words: list[str]) -> list[str]:
+    """Return the candidates for the next word of `set`: setting names first, then the setting's values."""
     if len(words) == 1:
         return sorted(toggles())
     return list(values(words[1])) if words[1] in toggles() else []

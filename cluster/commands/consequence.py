@@ -1,7 +1,6 @@
-"""What a command would cost, computed before it is done: the sentence of the dashboard's dialog.
+"""Predicts whether a command would lose quorum or data, and words the warning for the confirmation dialog.
 
-Law 1: None means: reversible, and the quorum stays (or was lost already). It is arithmetic on the roster, never a guess.
-Law 2: of `any` it names nobody: whoever may be drawn is considered, and the gravest is said.
+The prediction is computed from the roster alone. For the random target `any`, every possible choice is considered.
 """
 
 from __future__ import annotations
@@ -16,7 +15,10 @@ from cluster.core.types import NodeId
 
 
 def consequence(command: BaseCommand, roster: Roster) -> str | None:
-    """What to say when the command would lose the quorum or data, None otherwise. Raises `UsageError` like `resolve`."""
+    """Return a warning if the command would lose quorum or data. Raises `UsageError` if it does not resolve.
+
+    None means that the command is reversible, and that quorum is kept or was already lost.
+    """
     if isinstance(command, model.Every):
         command.resolved(roster)
         return consequence(command.command, roster)
@@ -24,17 +26,17 @@ def consequence(command: BaseCommand, roster: Roster) -> str | None:
         return _consequence_now(command, roster)
     if isinstance(command, model.Wipe):
         return "Erases the disk of a randomly chosen node. This cannot be undone."
-    sentences = list[str]()
-    refused = list[UsageError]()
+    warnings = list[str]()
+    errors = list[UsageError]()
     draws = range(max(1, len(roster.running)))
     for draw in draws:
         try:
-            sentences += filter(None, [_consequence_now(command, replace(roster, draw=draw))])
+            warnings += filter(None, [_consequence_now(command, replace(roster, draw=draw))])
         except UsageError as error:
-            refused.append(error)
-    if len(refused) == len(draws):
-        raise refused[0]
-    return f"'any' picks a random node. Worst case: {sentences[0]}" if sentences else None
+            errors.append(error)
+    if len(errors) == len(draws):
+        raise errors[0]
+    return f"'any' picks a random node. Worst case: {warnings[0]}" if warnings else None
 
 
 def _consequence_now(command: BaseCommand, roster: Roster) -> str | None:
@@ -57,48 +59,43 @@ def _consequence_now(command: BaseCommand, roster: Roster) -> str | None:
     )
     needed = roster.quorum
     voters = len(roster.voters)
-    back = "the fault ends" if not isinstance(concrete, model.Crash) else "enough nodes restart"
-    if _largest_connected_group(after) < needed <= _largest_connected_group(roster):
-        left = (
-            f"at most {_largest_connected_group(after)} of {voters} voters stay connected"
-            if _largest_connected_group(after)
-            else "no voter is left"
-        )
-        return f"Quorum will be lost: {left}, and {needed} are needed. No write can commit until {back}."
-    if _largest_storing_group(after) < needed <= _largest_storing_group(roster):
-        who = (
-            f"Only {_largest_storing_group(after)} of {voters}"
-            if _largest_storing_group(after)
-            else f"None of the {voters}"
-        )
-        return f"{who} voters will be able to write to disk, and {needed} are needed. No write can commit until {back}."
+    until = "enough nodes restart" if isinstance(concrete, model.Crash) else "the fault ends"
+    impact = f"and {needed} are needed. No write can commit until {until}."
+    connected = _largest_connected_group(after)
+    if connected < needed <= _largest_connected_group(roster):
+        left = f"at most {connected} of {voters} voters stay connected" if connected else "no voter is left"
+        return f"Quorum will be lost: {left}, {impact}"
+    writable = _largest_storing_group(after)
+    if writable < needed <= _largest_storing_group(roster):
+        count = f"Only {writable} of {voters}" if writable else f"None of the {voters}"
+        return f"{count} voters will be able to write to disk, {impact}"
     return None
 
 
 def _consequence_of_remove(targets: tuple[NodeId, ...], roster: Roster) -> str | None:
-    """The group that stays must be able to decide without those who leave."""
+    """Return a warning if too few of the remaining voters are running to form a quorum."""
     stay = [node for node in roster.voters if node not in targets]
     running = [node for node in stay if node in roster.running]
     needed = len(stay) // 2 + 1
     if not stay or len(running) >= needed:
-        return None  # nobody staying at all is refused by the leader
+        return None  # the leader rejects the removal of all voters
     return (
         f"{len(running)} of the {len(stay)} remaining voters are running and {needed} are needed: quorum will be lost."
     )
 
 
 def _largest_connected_group(roster: Roster) -> int:
-    """Voters on the best side: the most that one working voter still reaches in both directions, itself included."""
+    """Return the most voters that any running voter reaches in both directions, including itself."""
     return max(map(len, _voters_reached(roster)), default=0)
 
 
 def _largest_storing_group(roster: Roster) -> int:
-    """The same, of those whose disks take writes: the leader's own may be the one that does not."""
+    """Return the most voters with a working disk that any running voter reaches. Its own disk need not work."""
     return max((sum(node not in roster.diskless for node in group) for group in _voters_reached(roster)), default=0)
 
 
 def _voters_reached(roster: Roster) -> list[list[NodeId]]:
-    """Whom each working voter reaches."""
+    """Return, for each running voter, the running voters that it reaches in both directions."""
     working = [node for node in roster.voters if node in roster.running]
     cut = {*roster.severed}
     return [reachable_both_ways(node, working, cut) for node in working]
@@ -107,11 +104,12 @@ def _voters_reached(roster: Roster) -> list[list[NodeId]]:
 def _consequence_of_wipe(targets: tuple[NodeId, ...], roster: Roster) -> str:
     voters = [node for node in targets if node in roster.voters]
     who = ", ".join(targets)
+    disks = "disk" if len(targets) == 1 else "disks"
     if not voters:
-        return f"Erases the {'disk' if len(targets) == 1 else 'disks'} of {who}. This cannot be undone."
+        return f"Erases the {disks} of {who}. This cannot be undone."
     if len(voters) >= roster.quorum:
         return (
-            f"Erases the {'disk' if len(targets) == 1 else 'disks'} of {who}: a quorum ({len(voters)} of {len(roster.voters)} voters). "
+            f"Erases the {disks} of {who}: a quorum ({len(voters)} of {len(roster.voters)} voters). "
             "Acknowledged writes will be lost, and this cannot be undone."
         )
     what = f"Erases the log, term and vote of {who}. After a restart it"

@@ -1,7 +1,6 @@
-"""Whom the grammar may name, and what `set` may set: nodes and roles of a lab, or the processes of an incident's run.
+"""The names that commands may use: nodes and roles in a lab, or processes and settings in an incident run.
 
-Law 1: a dialect changes names only; durations and the shape of a line are everybody's, and so are verbs, but that a run has some besides
-(`run_grammar`).
+Dialects share the syntax and the verbs, except that an incident run also accepts `RUN_VERBS`.
 """
 
 from __future__ import annotations
@@ -22,36 +21,52 @@ _NUMBERED = re.compile(r"(?:n|node)?[ _-]?0*([1-9][0-9]{0,2})\Z")
 
 
 class Dialect(msgspec.Struct, frozen=True):
-    """`atom`: what one target looks like; `one`, `either`, `named`: how errors call it; `known`: what a misspelt one may have meant."""
+    """The valid targets and settings of a lab or an incident run.
+
+    Attributes:
+        atom: The pattern of a single target.
+        one: How errors refer to one target: "a node or a role".
+        either: The same, as the start of a longer list of alternatives.
+        named: The same, with examples.
+        known: The candidates for "did you mean" hints.
+        check_setting: Returns the canonical name and value of a setting, or raises `UsageError`.
+        of_run: Whether this is the dialect of an incident run.
+        failpoints: The failpoints that `arm` accepts, such as "pay.before_charge@w1".
+        editors: The processes that `type` accepts.
+    """
 
     atom: re.Pattern[str]
     one: str
     either: str
     named: str
     known: tuple[str, ...]
-    check_setting: Callable[[Word, Word], tuple[str, str]]  # toggle and value by their right names; raises `UsageError`
+    check_setting: Callable[[Word, Word], tuple[str, str]]
     of_run: bool = False
-    failpoints: tuple[str, ...] = ()  # "pay.before_charge@w1": what `arm` may name
-    editors: tuple[str, ...] = ()  # in which `type` may write
+    failpoints: tuple[str, ...] = ()
+    editors: tuple[str, ...] = ()
 
     def atoms(self, text: str) -> tuple[str, ...]:
-        """The target that this is, in whatever letters; of a lab also `n1-n3`, which are three. Empty: it is none."""
+        """Parse one target, ignoring case, and expand a node range such as `n1-n3`. Return () if it is invalid."""
         name = text.lower()
         if self.atom.match(name):
             return (name,)
         span = None if self.of_run else _SPAN.match(name)
-        first, last = (int(span[1]), int(span[2])) if span is not None else (1, 0)
+        if span is None:
+            return ()
+        first = int(span[1])
+        last = int(span[2])
         return tuple(f"n{number}" for number in range(first, last + 1)) if last <= NODES_MAX else ()
 
     def suggestions_for(self, text: str) -> tuple[str, ...]:
-        """What a word that is no target may have meant."""
+        """Return the "did you mean" candidates for an invalid target."""
         number = None if self.of_run else _NUMBERED.match(text.lower())
         return (f"n{number[1]}", *self.known) if number is not None else self.known
 
 
 LAB = Dialect(
     re.compile(
-        r"n[1-9][0-9]{0,3}\Z|leader(\+[0-9]{1,3})?\Z|followers(\.[1-9][0-9]{0,2})?\Z|any\Z|minority\Z|majority\Z|rest\Z|all\Z"
+        r"n[1-9][0-9]{0,3}\Z|leader(\+[0-9]{1,3})?\Z|followers(\.[1-9][0-9]{0,2})?\Z"
+        r"|any\Z|minority\Z|majority\Z|rest\Z|all\Z"
     ),
     "a node or a role",
     "a node, a role",
@@ -67,10 +82,7 @@ def of_run(
     failpoints: tuple[str, ...] = (),
     editors: tuple[str, ...] = (),
 ) -> Dialect:
-    """Of a run with these processes, these toggles (name -> values that can be set while it goes on) and these failpoints of its card.
-
-    `editors`: processes in which somebody can write.
-    """
+    """Build the dialect of an incident run. `settings` maps each setting that can change at runtime to its values."""
 
     def check(toggle: Word, value: Word) -> tuple[str, str]:
         name = named(toggle.text, settings)

@@ -1,7 +1,8 @@
-"""One line of the operators' grammar -> a `Command`.
+"""Parses one line of operator input into a `Command`.
 
-Law 1: parsing knows no cluster: whether n7 exists, and who `leader` is, is asked when the command fires.
-Law 2: whatever cannot be understood raises `UsageError` with one line that names the column and what was expected.
+Invariants:
+- Parsing is independent of cluster state. Nodes and roles are resolved when the command runs.
+- Invalid input raises a one-line `UsageError`. A syntax error gives the column and what was expected.
 """
 
 from __future__ import annotations
@@ -33,12 +34,12 @@ _VERB_SYNONYMS = {
     "check": "expect",
     "repeat": "every",
 }
-# Their words are the user's own, in which `|` and `>` are letters like others.
+# The arguments of these verbs are user data, in which `|` and `>` have no special meaning.
 _VERBS_WITH_FREE_TEXT = ("put", "get", "rumour", "type")
 
 
 class UnknownVerb(ParseError):
-    """The first word is no verb. `suggestion` is the hint at the end of the message, or ""."""
+    """The first word is not a verb. `suggestion` is the hint at the end of the message, or ""."""
 
     def __init__(self, word: Word, suggestion: str) -> None:
         super().__init__(word.column, f"unknown command {word.text!r}{suggestion}")
@@ -46,7 +47,7 @@ class UnknownVerb(ParseError):
 
 
 def parse(text: str, dialect: Dialect = LAB) -> Command:
-    """One command, as a lab or as an incident's run understands it. Raises `UsageError`."""
+    """Parse one command in the dialect of a lab or an incident run. Raises `UsageError`."""
     text = without_stray_marks(without_outer_quotes(text))
     words = _words(text, dialect)
     if not words:
@@ -68,16 +69,15 @@ def parse(text: str, dialect: Dialect = LAB) -> Command:
 
 
 def _words(text: str, dialect: Dialect) -> list[Word]:
-    """Without what typing and pasting make of a line, but for the words of data, which are the user's own."""
-    even = without_quotes(with_keyboard_signs(text))
-    words = split(even)
-    sets = bool(words) and _verb_name(words[0]) == "set"
-    if sets:  # a value may hold any sign, and `fencing=on` is a habit
-        words = split(even.replace("=", " ", 1), signs=False)
-    rest = words_put_together(
-        even, words[1:], lambda word: bool(dialect.atoms(word))
-    )  # the verb stands alone, also in `rumour , he said`
-    return [*words[:1], *(Word(">", word.column) if word.text == "->" and not sets else word for word in rest)]
+    """Normalize quotes and typographic characters, and split the line into words."""
+    normalized = without_quotes(with_keyboard_signs(text))
+    words = split(normalized)
+    is_set = bool(words) and _verb_name(words[0]) == "set"
+    if is_set:  # a value may contain `|` or `>`, and `set fencing=on` is accepted too
+        words = split(normalized.replace("=", " ", 1), signs=False)
+    # The verb is never merged with the next word, even in `rumor , he said`.
+    rest = words_put_together(normalized, words[1:], lambda word: bool(dialect.atoms(word)))
+    return [*words[:1], *(Word(">", word.column) if word.text == "->" and not is_set else word for word in rest)]
 
 
 def _verb_name(word: Word) -> str:
@@ -96,10 +96,10 @@ def _suggested_verb(verb: str, dialect: Dialect) -> str:
 
 
 def _take_duration_at_end(line: Line) -> None:
-    """`for 3s` at the end of any fault, or a bare duration where the verb itself takes none."""
+    """Move a trailing `for 3s` into `line.for_us`. A bare duration counts too, unless the verb takes one itself."""
     words = line.words
     for word in words:
-        if word.text == "-" or "—" in word.text:  # before what stands behind it is taken for something else
+        if word.text == "-" or "—" in word.text:  # checked first, so that the text after it is not misparsed
             dash = line.text[word.column - 1 : word.column - 1 + len(word.text)]
             raise ParseError(word.column, f"{dash!r} is not valid in a command; in a script, comments start with '#'")
     if len(words) >= 1 and words[-1].key == "for":

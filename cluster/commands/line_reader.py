@@ -1,6 +1,6 @@
-"""A line of the operators' grammar while it is read from left to right, and what all verbs read alike: targets and links.
+"""A cursor over the words of a command, and the argument parsers that verbs share: targets, links and durations.
 
-Law 1: whoever takes a word that is not there, or leaves one over, raises `UsageError` with its column.
+A missing or surplus word raises `UsageError` with its column.
 """
 
 from __future__ import annotations
@@ -16,13 +16,20 @@ from cluster.commands.words import ParseError, Word, missing, wrong
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros
 
-# The longest that a fault may last, or anything else that is asked for.
+# The longest duration that any command accepts.
 LEASE_MAX_US: Micros = 3_600_000_000
 _Command = TypeVar("_Command", bound=BaseCommand)
 
 
 class Line:
-    """A line being read from left to right, behind its verb. `lasts`: it may end with `for 3s`. `parse` reads a command within it."""
+    """The arguments of a command, consumed from left to right.
+
+    Attributes:
+        words: The words that have not been consumed.
+        lasts: Whether the verb accepts a trailing `for 3s`.
+        for_us: That duration, or 0 if none was given.
+        parse: Parses a nested command, as in `every 5s COMMAND`.
+    """
 
     def __init__(
         self,
@@ -53,31 +60,29 @@ class Line:
             raise ParseError(extra.column, f"unexpected argument {extra.text!r}{self._duration_hint(extra.text)}")
 
     def end_with(self, command: _Command) -> _Command:
-        """The command, if nothing is left over."""
+        """Return `command`, or raise `ParseError` if any word is left."""
         self.end()
         return command
 
     def _duration_hint(self, extra: str) -> str:
-        """What somebody may have wanted to say of a fault's length."""
+        """Return a hint for a surplus word that may have been meant as the fault's duration."""
         if not self.lasts:
             return ""
         if self.for_us:
             return " (give one duration, such as 90s)" if read_duration(extra) is not None else ""
         bare = len(self.words) == 1 and read_number(extra) is not None
-        ways = (f"{extra}s", f"{extra}ms") if bare else both_readings(extra)
-        return (
-            f" (for a duration, write {' or '.join(ways)})"
-            if ways
-            else " (only a duration such as 'for 3s' can follow)"
-        )
+        spellings = (f"{extra}s", f"{extra}ms") if bare else both_readings(extra)
+        if spellings:
+            return f" (for a duration, write {' or '.join(spellings)})"
+        return " (only a duration such as 'for 3s' can follow)"
 
     def remainder(self) -> str:
-        """The raw text from the next word to the end of the line."""
+        """Return the raw text from the next word to the end of the line."""
         return self.text[self.words[0].column - 1 :].strip() if self.words else ""
 
 
 def atoms_in(line: Line, word: Word) -> Targets:
-    """A comma list, which is one word also where blanks stand beside the commas."""
+    """Parse a word that is a comma-separated list of targets. It may contain spaces around the commas."""
     atoms: list[str] = []
     column = word.column
     for piece in word.text.split(","):
@@ -93,12 +98,12 @@ def atoms_in(line: Line, word: Word) -> Targets:
 
 
 def begins_targets(line: Line, word: Word) -> bool:
-    """Whether a list of targets can begin with this word."""
+    """Return whether `word` starts with a valid target."""
     return bool(line.dialect.atoms(word.text.split(",")[0].strip()))
 
 
 def targets_in(line: Line) -> Targets:
-    """One comma list, and more words as long as they are targets too; `and` between them says nothing."""
+    """Consume one or more targets, separated by commas, spaces or `and`."""
     atoms = list(atoms_in(line, line.take(line.dialect.one)))
     while line.words:
         if line.words[0].key in ("and", "&") and len(line.words) > 1 and begins_targets(line, line.words[1]):
@@ -118,7 +123,7 @@ def links_in(line: Line) -> Links:
 
 
 def duration_in(word: Word, expected: str) -> Micros:
-    """How long something lasts: above zero, without a sign, at most an hour."""
+    """Parse an unsigned, nonzero duration of at most an hour."""
     duration = read_duration(word.text)
     if duration is None or duration <= 0 or word.text[0] == "+" or duration > LEASE_MAX_US:
         raise wrong_amount(word, expected, "ms", "s")
@@ -126,7 +131,7 @@ def duration_in(word: Word, expected: str) -> Micros:
 
 
 def wrong_amount(word: Word, expected: str, *units: str) -> UsageError:
-    """As `wrong`; a bare number is answered with the units that it may have."""
+    """Build the error for an invalid quantity. For a bare number, suggest it with each of `units`."""
     if read_number(word.text) is None:
         return wrong(word, expected)
     return ParseError(

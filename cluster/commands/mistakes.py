@@ -1,6 +1,6 @@
-"""What each known mistake of the protocols does, and how to see it in a running lab.
+"""The protocol bugs that `--break` can inject, each with a description and the commands that expose it.
 
-Law 1: every mistake that can be made is here, and every line to see one by is a line of the operators' grammar.
+Invariant: every injectable bug is listed, and all of its commands parse.
 """
 
 from __future__ import annotations
@@ -9,7 +9,12 @@ import msgspec
 
 
 class Mistake(msgspec.Struct, frozen=True):
-    """`does`: in words. `shown_by`: commands after which the judges turn red; none: only the simulator finds it soon."""
+    """An injectable bug.
+
+    Attributes:
+        does: What the bug makes a node or client do.
+        shown_by: Commands that make a checker fail in a live lab. Empty if only the simulator finds the bug quickly.
+    """
 
     does: str
     shown_by: tuple[str, ...] = ()

@@ -1,4 +1,4 @@
-"""Every command there is, in one closed union. Each is declared with its verb, in `cluster.commands.verbs`."""
+"""The closed union of all commands. Each command is declared with its verb in `cluster.commands.verbs`."""
 
 from __future__ import annotations
 
@@ -17,16 +17,16 @@ from cluster.commands.verbs.repair import Heal, Reset, Undo
 from cluster.commands.verbs.settings import SetToggle
 from cluster.core.types import Micros
 
-# A fault that nobody ends ends by itself: long enough for a talk, short enough not to outlive the operator's memory.
+# Every fault expires. The default is long enough for a demo, and short enough that it is not forgotten.
 LEASE_DEFAULT_US: Micros = 600_000_000
-PAUSE_DEFAULT_US: Micros = 10_000_000  # a pause stands for a GC or a stalled VM, and those are short
+PAUSE_DEFAULT_US: Micros = 10_000_000  # a pause models a GC or a stalled VM, which are short
 
 Fault = Cut | CutShape | Isolate | Pause | Crash | Slow | Spoil | Throttle | Skew | Drift | Disk
 GroupCommand = Add | Remove | Replace
-RunCommand = DropResponse | HoldResponse | Arm | Type  # of an incident's run alone
-TimeCommand = Freeze | Thaw | RunTo | Pace | PaceStep  # of the time of a whole lab
-Leased = Fault | Every  # what is in force until it ends
-DrillCommand = Every | Expect  # of a lab alone: what makes a script a drill
+RunCommand = DropResponse | HoldResponse | Arm | Type  # only in an incident run
+TimeCommand = Freeze | Thaw | RunTo | Pace | PaceStep  # control the lab clock
+Leased = Fault | Every  # stay active until they expire or are healed
+DrillCommand = Every | Expect  # only in a lab
 Command = (
     Fault
     | Restart
@@ -51,7 +51,7 @@ Command = (
 
 
 def lasting(command: Leased) -> Micros:
-    """How long it is to last when nobody ends it earlier; 0: as long as there is a lab."""
+    """Return how long a command stays active unless it is healed. 0 means until the lab ends."""
     if command.for_us or isinstance(command, Every):
         return command.for_us
     return PAUSE_DEFAULT_US if isinstance(command, Pause) else LEASE_DEFAULT_US

@@ -1,8 +1,9 @@
-"""Durations, chances, rates, factors and ranges: text <-> number, both ways exact.
+"""Parses and formats durations, percentages, rates, factors and ranges.
 
-Law 1: what `write_*` gives, `read_*` takes back unchanged.
-Law 2: a reader takes what people write (`2 sec`, `1,5s`, `20 %`) and returns None for what it does not understand, or what could mean
-two things: `both_readings` then has both, to be offered.
+The parsers accept informal spellings (`2 sec`, `1,5s`, `20 %`), and return None for invalid or ambiguous text.
+`ambiguous_readings` lists the alternatives for an error message.
+
+Invariant: parsing a formatted value returns exactly that value.
 """
 
 from __future__ import annotations
@@ -13,9 +14,9 @@ from decimal import Decimal
 from cluster.commands.spelling import with_keyboard_signs
 from cluster.core.types import Micros
 
-# Eighteen digits before the point are more than anything here may be, and few enough never to overflow.
+# Eighteen integer digits exceed every valid value, and cannot overflow 64 bits.
 _DECIMAL = r"(?:[0-9]{1,18}(?:\.[0-9]{1,400})?|\.[0-9]{1,400})"
-# As people write one: with a comma for the point, or with signs between the thousands.
+# Also accepts a decimal comma and thousands separators.
 _NUMBER_PATTERN = r"[0-9][0-9.,]{0,420}|[.,][0-9]{1,400}"
 _STRICT = re.compile(rf"{_DECIMAL}\Z")
 _COMMA = re.compile(r"([0-9]{0,18}),([0-9]{1,400})\Z")
@@ -40,38 +41,38 @@ _PREFIXES = {"": 1, "k": 1_000, "m": 1_000_000, "g": 1_000_000_000, "ki": 1 << 1
 _RANGE = re.compile(r"([0-9]{1,18})(?:\s*(?:\.{2,3}|…|-|—|to)\s*([0-9]{1,18}))?\Z")
 _OPERATIONS = re.compile(r"\s*(?:(?:ops?|operations?)\s*)?(?:/\s*s(?:ec)?|per second)?\Z")
 
-# A word that belongs to the number before it, whatever stands between.
+# Words that attach to the preceding number, even across a space.
 UNITS = frozenset((*_UNIT_OF, "%", "percent", "pct"))
 _RATE_UNIT = re.compile(r"[kmg]?i?(?:bits?|bytes?|b)(?:/s(?:ec)?|ps)?\Z", re.IGNORECASE)
 
 
 def is_unit(word: str) -> bool:
-    """Whether a word alone is the unit of some amount."""
+    """Return whether `word` is a unit of time, percentage or data rate."""
     return word.lower().rstrip(".,:;") in UNITS or _RATE_UNIT.match(word) is not None
 
 
 def _decimal(text: str) -> Decimal | None:
-    """`1.5`, `1,5`, `1,500.5`, `1.500,5`. A comma before three digits may be either, so `1,500` is None; `1.500` is 1.5."""
+    """Parse `1.5`, `1,5`, `1,500.5` or `1.500,5`. `1.500` is 1.5, but `1,500` is ambiguous and gives None."""
     if _STRICT.match(text):
         return Decimal(text)
     if comma := _COMMA.match(text):
-        doubtful = _AMBIGUOUS_COMMA.match(text)
-        return None if doubtful else Decimal(f"{comma[1] or 0}.{comma[2]}")
+        ambiguous = _AMBIGUOUS_COMMA.match(text)
+        return None if ambiguous else Decimal(f"{comma[1] or 0}.{comma[2]}")
     if thousands := _THOUSANDS.match(text):
         return Decimal(re.sub(r"[.,]", "", thousands[1]) + (f".{thousands[3]}" if thousands[3] else ""))
     return None
 
 
 def both_readings(text: str) -> tuple[str, ...]:
-    """The two ways to write what `text` may mean (`1,500s`: `1.5s` or `1500s`); nothing where it is not in doubt."""
-    if doubtful := _AMBIGUOUS_COMMA.match(with_keyboard_signs(text)):
-        before, whole, rest, after = doubtful.groups()
+    """Return both unambiguous spellings of an ambiguous number (`1,500s`: `1.5s` and `1500s`), or ()."""
+    if ambiguous := _AMBIGUOUS_COMMA.match(with_keyboard_signs(text)):
+        before, whole, rest, after = ambiguous.groups()
         return f"{before}{_shortest_decimal(Decimal(f'{whole}.{rest}'))}{after}", f"{before}{whole}{rest}{after}"
     return ()
 
 
 def read_duration(text: str) -> Micros | None:
-    """`2s`, `80ms`, `1.5s`, `250us`, `2min`, `2 seconds`, `1m30s`; with a sign where the caller wants one."""
+    """Parse a duration such as `80ms`, `1.5s`, `2 seconds` or `1m30s`, with an optional sign."""
     match = _DURATION.match(text)
     if match is not None:
         sign, digits, unit = match.groups()
@@ -87,7 +88,7 @@ def read_duration(text: str) -> Micros | None:
 
 
 def _duration_parts(text: str) -> list[Decimal] | None:
-    """`1h 30min` in microseconds: one amount, or several whose units become smaller."""
+    """Parse a duration such as `1h 30min` into its parts, in microseconds. The units must decrease."""
     parts: list[Decimal] = []
     before = max(_UNITS_US.values()) + 1
     place = 0
@@ -103,8 +104,9 @@ def _duration_parts(text: str) -> list[Decimal] | None:
 
 
 def write_duration(duration_us: Micros) -> str:
-    """The shortest of s, ms and us that is exact."""
-    sign, amount = ("-", -duration_us) if duration_us < 0 else ("", duration_us)
+    """Format a duration exactly, in s, ms or us."""
+    sign = "-" if duration_us < 0 else ""
+    amount = abs(duration_us)
     for unit, size in (("s", 1_000_000), ("ms", 1_000)):
         if amount >= size and amount % (size // 1_000) == 0:
             return f"{sign}{_shortest_decimal(Decimal(amount) / size)}{unit}"
@@ -112,7 +114,7 @@ def write_duration(duration_us: Micros) -> str:
 
 
 def read_percent(text: str) -> float | None:
-    """`20%`, `0.5 %` -> 0…1."""
+    """Parse a percentage such as `20%` or `0.5 %` into a fraction from 0 to 1."""
     match = _PERCENT.match(with_keyboard_signs(text).strip())
     number = _decimal(match[1]) if match is not None else None
     return float(number / 100) if number is not None and number <= 100 else None
@@ -123,12 +125,12 @@ def write_percent(chance: float) -> str:
 
 
 def read_rate(text: str) -> int | None:
-    """`64kB/s`, `64kb/s`, `1MB/s`, `900B/s`, `1MiB/s`, and in bits `8Mbit/s`, `512kbps` -> bytes per second (k is 1 000)."""
+    """Parse a data rate such as `64kB/s`, `1MiB/s`, `8Mbit/s` or `512kbps` into bytes per second. k is 1,000."""
     match = _RATE.match(with_keyboard_signs(text).strip())
     number = _decimal(match[1]) if match is not None else None
     if match is None or number is None:
         return None
-    # Bits are counted by who says `bit`, or `bps` as networks do; any other b is a byte, since scripts have always been read so.
+    # Only `bit` and `bps` mean bits. Any other `b` means bytes, which existing scripts rely on.
     bits = match[3].lower().startswith("bit") or (match[3] == "b" and match[4] is not None)
     return int(number * _PREFIXES[match[2].lower()] / (8 if bits else 1))
 
@@ -141,7 +143,7 @@ def write_rate(bytes_per_s: int) -> str:
 
 
 def read_number(text: str) -> float | None:
-    """`1.02`, `1,02`; no sign and no unit."""
+    """Parse a number without a sign or unit, such as `1.02` or `1,02`."""
     number = _decimal(text.strip())
     return float(number) if number is not None else None
 
@@ -151,7 +153,7 @@ def write_number(value: float) -> str:
 
 
 def read_pace(text: str) -> float | None:
-    """Operations per second: `40`, `40/s`, `40 ops/s`."""
+    """Parse a rate in operations per second, such as `40`, `40/s` or `40 ops/s`."""
     match = re.match(_NUMBER_PATTERN, text.strip())
     if match is None or not _OPERATIONS.match(text.strip().lower(), match.end()):
         return None
@@ -159,7 +161,7 @@ def read_pace(text: str) -> float | None:
 
 
 def read_range(text: str) -> tuple[int, int] | None:
-    """`0..99`, `0-99`, `0 to 99`, both included, or one number."""
+    """Parse an inclusive range such as `0..99`, `0-99` or `0 to 99`, or a single number."""
     match = _RANGE.match(with_keyboard_signs(text).strip().lower())
     return (int(match[1]), int(match[2] or match[1])) if match is not None else None
 

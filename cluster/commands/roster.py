@@ -1,7 +1,7 @@
-"""Who is there when a command fires, and what a target expression means then.
+"""Resolves target expressions such as `leader` or `minority` against a snapshot of the cluster.
 
-Law 1: roles are computed from the roster of this moment; the same expression may mean other nodes a second later.
-Law 2: the same roster always gives the same answer: `any` takes its luck from `roster.draw`.
+The same expression may name other nodes a moment later, but the same roster always gives the same result: `any` gets
+its randomness from `Roster.draw`.
 """
 
 from __future__ import annotations
@@ -19,7 +19,14 @@ Pair = tuple[NodeId, NodeId]
 
 
 class Roster(msgspec.Struct, frozen=True, kw_only=True):
-    """The truth about processes, and who leads. `severed`: directed links that are cut now. `diskless`: whose disks hang or fail."""
+    """A snapshot of the cluster's nodes, roles and faults.
+
+    Attributes:
+        faults: The ids of the active faults.
+        severed: The directed links that are partitioned.
+        diskless: The nodes whose disks hang or fail.
+        draw: A random number that selects the node for `any`.
+    """
 
     nodes: tuple[NodeId, ...]
     voters: tuple[NodeId, ...]
@@ -33,7 +40,7 @@ class Roster(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def running(self) -> tuple[NodeId, ...]:
-        """Processes that are neither down nor stopped."""
+        """The nodes that are neither down nor paused."""
         return tuple(node for node in self.nodes if node not in self.down and node not in self.paused)
 
     @property
@@ -47,14 +54,15 @@ class Roster(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def reachable_both_ways(node: NodeId, others: Iterable[NodeId], cut: Container[Pair]) -> list[NodeId]:
-    """Those of `others` that `node` can talk with in both directions, itself included if it is one of them."""
+    """Return the nodes in `others` that `node` reaches in both directions, including `node` if it is listed."""
     return [other for other in others if other == node or ((node, other) not in cut and (other, node) not in cut)]
 
 
 def resolve(targets: Targets, roster: Roster, named: Iterable[NodeId] = ()) -> tuple[NodeId, ...]:
-    """The nodes meant, each once, in the order they were named; `rest` is whoever is neither in `named` nor among the others.
+    """Return the nodes that `targets` name, in order and without duplicates.
 
-    Raises `UsageError` for a node or role that does not exist now, naming what does.
+    `rest` is every node that is neither another target nor in `named`. Raises `UsageError` for an unknown node or a
+    role that is currently empty.
     """
     found: list[NodeId] = []
     for atom in targets:
@@ -140,7 +148,7 @@ def _after_leader(ahead: int, roster: Roster) -> NodeId:
 
 
 def _minority(roster: Roster) -> tuple[NodeId, ...]:
-    """As many voters as can be lost without losing the quorum, beginning with the leader: the more instructive half."""
+    """Return the most voters that can fail without losing quorum, starting with the leader as the most instructive."""
     first = roster.voters.index(roster.leader) if roster.leader in roster.voters else 0
     ring = roster.voters[first:] + roster.voters[:first]
     return ring[: len(roster.voters) - roster.quorum]

@@ -1,9 +1,11 @@
-"""A file of `at 3.0 pause leader 2s` lines -> commands in time. `every 5s pause any 1s` needs no time: it begins with the run.
+"""Parses scripts: files of timed commands such as `at 3.0 pause leader 2s`.
 
-Law 1: every bad line is reported, all together, with file, line, column and reason; a script with one bad line does not run.
-Law 2: time counts from the moment all nodes are up and a leader is known.
-Law 3: roles mean something only when a line fires; a node that the lab does not have, and no line adds, is a fault of the script.
-Law 4: what repeats is one command (`Every`); whoever plays a script by itself, without a lab that repeats, gets it `unrolled`.
+Times count from the moment when all nodes are up and a leader is known. An `every` line needs no time, and then starts
+at 0. It parses to a single `Every` command; `unrolled` expands it for callers that run a script without a lab.
+
+Invariants:
+- All invalid lines are reported together, each with its file, line, column and reason. An invalid script does not run.
+- Roles are resolved when a line runs, but a node that the lab lacks and no line adds is reported as a script error.
 """
 
 from __future__ import annotations
@@ -32,8 +34,8 @@ _PROBLEM_CHARS_MAX = 300
 _AT = re.compile(r"(\s*at\s+)(\S+)(\s+|\Z)", re.IGNORECASE)
 _UNIT = re.compile(r"([a-zµ]+)[:,;]?(\s+|\Z)", re.IGNORECASE)
 _COMMENT = re.compile(r"^\s*#|\s#(?!\d)")
-# Where nothing else parts the lines of a text: next line, line and paragraph separator.
-_RARE_ENDS = re.compile("[\x85\u2028\u2029](?=\\s*(?:at\\s|every\\s|#|\\Z))", re.IGNORECASE)
+# NEL and the Unicode line and paragraph separators. They end lines only in a text without newlines.
+_UNICODE_LINE_ENDS = re.compile("[\x85\u2028\u2029](?=\\s*(?:at\\s|every\\s|#|\\Z))", re.IGNORECASE)
 _EVERY = re.compile(r"\s*every\s", re.IGNORECASE)
 
 
@@ -54,7 +56,7 @@ class ScriptLine(msgspec.Struct, frozen=True):
 
 
 def parse_script_lines(text: str, name: str = "script", nodes: Sequence[NodeId] = ()) -> list[ScriptLine]:
-    """Parse a script that is about to run, and return its lines in time order. Raises `UsageError`, also if it has no command."""
+    """Parse a script into its lines, in time order. Raises `UsageError` if it is invalid or has no command."""
     lines = _parse_lines(text, name, nodes)
     if not lines:
         raise UsageError(f"{name}: the script has no commands; add a line such as 'at 3 crash leader'")
@@ -70,9 +72,9 @@ def parse_script(text: str, name: str = "script", nodes: Sequence[NodeId] = ()) 
 
 
 def _parse_lines(text: str, name: str, nodes: Sequence[NodeId]) -> list[ScriptLine]:
-    # Lines as every editor counts them: `splitlines` would also cut at form feeds and the like.
+    # Count lines as editors do. `splitlines` would also split at form feeds and similar characters.
     text = text.removeprefix("\ufeff").replace("\r\n", "\n").replace("\r", "\n")
-    lines = (text if "\n" in text else _RARE_ENDS.sub("\n", text)).removesuffix("\n").split("\n")
+    lines = (text if "\n" in text else _UNICODE_LINE_ENDS.sub("\n", text)).removesuffix("\n").split("\n")
     if len(lines) > SCRIPT_LINES_MAX:
         raise UsageError(f"{name}: script too long: {len(lines)} lines (maximum {SCRIPT_LINES_MAX})")
     parsed: list[ScriptLine] = []
@@ -82,13 +84,13 @@ def _parse_lines(text: str, name: str, nodes: Sequence[NodeId]) -> list[ScriptLi
         if not with_keyboard_signs(line).strip():
             continue
         try:
-            parsed.append(ScriptLine(number, *_time_and_command(line)))
+            parsed.append(ScriptLine(number, *_parse_line(line)))
         except ParseError as error:
             bad.append(f"{name}:{number}:{error.column}: {_shorten(error.problem)}")
         except UsageError as error:
             bad.append(f"{name}:{number}:1: {error}")
     if nodes:
-        reasons = _why_never_meaningful([line.command for line in parsed], nodes)
+        reasons = _find_unresolvable([line.command for line in parsed], nodes)
         bad += [f"{name}:{line.number}:1: {reason}" for line, reason in zip(parsed, reasons, strict=True) if reason]
     reject_bad_lines(bad)
     return sorted(parsed, key=lambda line: line.at_us)
@@ -108,7 +110,7 @@ def reject_bad_lines(errors: list[str]) -> None:
 
 
 def unrolled(steps: Sequence[tuple[Micros, Command]], until_us: Micros) -> Iterator[tuple[Micros, Command]]:
-    """Return the script without `Every`: each repetition before `until_us` in its place, in time order."""
+    """Return the script with each `Every` expanded into its repetitions before `until_us`, in time order."""
     commands = [cast("Command", command.command) if isinstance(command, Every) else command for _, command in steps]
     parts = [
         zip(times, itertools.repeat(command))
@@ -134,8 +136,8 @@ def repetition_times(steps: Sequence[tuple[Micros, Command]], until_us: Micros) 
     return times
 
 
-def _why_never_meaningful(commands: Sequence[Command], nodes: Sequence[NodeId]) -> list[str]:
-    """Why each command could mean nothing at any time, "" when it could (law 3)."""
+def _find_unresolvable(commands: Sequence[Command], nodes: Sequence[NodeId]) -> list[str]:
+    """Return, for each command, why it can never resolve with these nodes and those that the script adds, or ""."""
     known = tuple(dict.fromkeys((*nodes, *(node for command in commands for node in _nodes_added(command)))))
     reasons = []
     for command in commands:
@@ -150,27 +152,29 @@ def _why_never_meaningful(commands: Sequence[Command], nodes: Sequence[NodeId]) 
 def _nodes_added(command: BaseCommand) -> tuple[NodeId, ...]:
     if isinstance(command, Every):
         return _nodes_added(command.command)
-    return command.nodes if isinstance(command, Add) else (command.node,) if isinstance(command, Replace) else ()
+    if isinstance(command, Add):
+        return command.nodes
+    return (command.node,) if isinstance(command, Replace) else ()
 
 
 def _without_comment(line: str) -> str:
-    """A `#` begins a comment at the start of a line or after a space; `heal #3` keeps its number."""
+    """Strip a comment, which starts with `#` at the line start or after a space. `heal #3` is not a comment."""
     comment = _COMMENT.search(with_keyboard_signs(line))
     return line[: comment.start()] if comment is not None else line
 
 
-def _time_and_command(line: str) -> tuple[Micros, Command]:
-    even = with_keyboard_signs(line)
-    match = _AT.match(even)
-    if match is None and _EVERY.match(even):
+def _parse_line(line: str) -> tuple[Micros, Command]:
+    normalized = with_keyboard_signs(line)
+    match = _AT.match(normalized)
+    if match is None and _EVERY.match(normalized):
         return 0, parse(line)
     if match is None:
-        split(line)  # colours of a terminal, say, are told as what they are
+        split(line)  # raises a more specific error for control characters, such as terminal colors
         start = len(line) - len(line.lstrip()) + 1
         raise ParseError(start, "a line must start with a time, as in 'at 3.0 pause leader 2s'")
     time = match[2]
     end = match.end()
-    unit = _UNIT.match(even, end)
+    unit = _UNIT.match(normalized, end)
     if unit is not None and read_number(time) is not None and is_unit(unit[1]):  # at 3 s
         time = f"{time} {unit[1]}"
         end = unit.end()
@@ -181,13 +185,16 @@ def _time_and_command(line: str) -> tuple[Micros, Command]:
         raise ParseError(match.start(2) + 1, f"{time!r} is not a time in seconds, such as 3 or 3.5, up to a day{hint}")
     if end == len(line):
         raise missing(line, "a command")
-    # Blanks instead of the time, so that the columns of the grammar's own errors are right.
+    # Replace the time with spaces, so that parse errors have the right column.
     return at_us, parse(" " * end + line[end:])
 
 
 def _time_us(text: str) -> Micros | None:
     seconds = read_number(text)
-    at_us = (
-        round(seconds * SECOND) if seconds is not None else read_duration(text) if text[:1] not in ("+", "-") else None
-    )
+    if seconds is not None:
+        at_us: Micros | None = round(seconds * SECOND)
+    elif text.startswith(("+", "-")):
+        return None
+    else:
+        at_us = read_duration(text)
     return at_us if at_us is not None and at_us <= AT_MAX_US else None

@@ -1,7 +1,8 @@
-"""What people type and what documents, chats and phones make of it -> the letters of the grammar, each in its own column.
+"""Normalizes typed or pasted commands: typographic punctuation, invisible characters, quotes and letter case.
 
-Law 1: `with_keyboard_signs` changes letters one for one, so that a column is the same in both texts.
-Law 2: only spelling is evened out here: letters that mean one thing. What could mean two things is left as it is, to be asked about.
+Invariants:
+- Characters are replaced one for one, so error columns match the original text.
+- Only unambiguous variants are normalized. Ambiguous input is left for the parser to reject.
 """
 
 from __future__ import annotations
@@ -9,49 +10,49 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 
-# Without the em dash: it parts words, and never was a hyphen or a minus.
+# Excludes the em dash, which is punctuation and never a hyphen or minus sign.
 _HYPHENS = "\u2010\u2011\u2012\u2013\u2212\ufe63"
 _DOUBLE = "\u201c\u201d\u201e\u201f\u00ab\u00bb\u2033"
 _SINGLE = "\u2018\u2019\u201a\u201b\u2032\u00b4`"
 _ARROWS = "\u2192\u21d2\u27a1\u279c\u203a"
-# Marks without a width: what stands on both sides of one are two words, as with a space.
-_UNSEEN = "\u00ad\u200b\u200c\u200d\u200e\u200f\u202a\u202b\u202c\u202d\u202e\u2060\u2066\u2067\u2068\u2069\ufeff"
+# Zero-width characters. They separate words as a space does.
+_ZERO_WIDTH = "\u00ad\u200b\u200c\u200d\u200e\u200f\u202a\u202b\u202c\u202d\u202e\u2060\u2066\u2067\u2068\u2069\ufeff"
 _PLAIN = {
     **dict.fromkeys(map(ord, _HYPHENS), "-"),
     **dict.fromkeys(map(ord, _DOUBLE), '"'),
     **dict.fromkeys(map(ord, _SINGLE), "'"),
     **dict.fromkeys(map(ord, _ARROWS), ">"),
-    **dict.fromkeys(map(ord, _UNSEEN), " "),
-    0x3BC: "µ",  # the Greek letter looks like the sign
-    **{full: chr(full - 0xFEE0) for full in range(0xFF01, 0xFF5F)},  # letters as wide as Chinese ones
+    **dict.fromkeys(map(ord, _ZERO_WIDTH), " "),
+    0x3BC: "µ",  # Greek mu -> micro sign
+    **{full: chr(full - 0xFEE0) for full in range(0xFF01, 0xFF5F)},  # fullwidth forms -> ASCII
 }
 ON_OFF_WORDS = {"on": "on", "true": "on", "yes": "on", "off": "off", "false": "off", "no": "off"}
 _QUOTED = re.compile(r"""(\s*)(["'])(.*)\2\s*\Z""")
-# At the edge of a word a quote is no letter of it; in `field="a b"` it is one of the value.
+# A quote at the edge of a word is not part of the word. In `field="a b"` it is part of the value.
 _QUOTES_AT_WORD_EDGE = re.compile(r"""(?<![^\s,|>])["']|["'](?![^\s,|>])""")
 _TOKEN = re.compile(r"\S+")
-_STRAY_MARKS = re.compile(rf"(?<!\S)[{_UNSEEN}]+|[{_UNSEEN}]+(?!\S)")
+_ZERO_WIDTH_AT_WORD_EDGE = re.compile(rf"(?<!\S)[{_ZERO_WIDTH}]+|[{_ZERO_WIDTH}]+(?!\S)")
 
 
 def with_keyboard_signs(text: str) -> str:
-    """Typographic dashes, quotes, arrows, wide letters and invisible marks as a keyboard has them (law 1)."""
+    """Replace typographic dashes, quotes, arrows, fullwidth and zero-width characters with their plain forms."""
     return text if text.isascii() else text.translate(_PLAIN)
 
 
 def without_stray_marks(text: str) -> str:
-    """Marks without a width are blanks where they stand beside one; within a word of somebody's data they may be meant, as in an emoji."""
-    return text if text.isascii() else _STRAY_MARKS.sub(lambda marks: " " * len(marks[0]), text)
+    """Replace zero-width characters at word edges with spaces. Inside a word they may be intended, as in an emoji."""
+    return text if text.isascii() else _ZERO_WIDTH_AT_WORD_EDGE.sub(lambda marks: " " * len(marks[0]), text)
 
 
 def without_quotes(text: str) -> str:
-    """Of a plain text: quotes around words are blanks."""
+    """Replace the ASCII quotes around words with spaces."""
     if '"' not in text and "'" not in text:
         return text
     return _TOKEN.sub(lambda token: token[0] if "=" in token[0] else _QUOTES_AT_WORD_EDGE.sub(" ", token[0]), text)
 
 
 def without_outer_quotes(text: str) -> str:
-    """A line that stands in quotes as a whole, as in a document, without them; columns stay."""
+    """Remove quotes that enclose the whole line, and keep the columns unchanged."""
     found = _QUOTED.match(with_keyboard_signs(text))
     if found is None:
         return text
@@ -60,7 +61,7 @@ def without_outer_quotes(text: str) -> str:
 
 
 def named(text: str, known: Iterable[str]) -> str | None:
-    """Which of `known` is meant: as it is written, or the only one that differs in letter case, `-`, `_` and blanks alone."""
+    """Return the name in `known` that matches exactly, or uniquely ignoring case and separators. Otherwise None."""
     names = list(known)
     if text in names:
         return text
@@ -69,7 +70,7 @@ def named(text: str, known: Iterable[str]) -> str | None:
 
 
 def chosen_of(text: str, values: Iterable[str]) -> str | None:
-    """As `named`, of a toggle's values: where it is on or off, `true` and `no` are answers as well."""
+    """Match a setting's value like a name. An on/off setting also accepts true, false, yes and no."""
     known = list(values)
     found = named(text, known)
     answer = ON_OFF_WORDS.get(_without_case_or_hyphens(text))

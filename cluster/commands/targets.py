@@ -1,4 +1,4 @@
-"""Target expressions: whom a command names, in the operator's words."""
+"""Target expressions: the nodes, roles and links that a command names, before they are resolved."""
 
 from __future__ import annotations
 
@@ -6,17 +6,17 @@ import msgspec
 
 ROLES = ("leader", "followers", "any", "minority", "majority", "rest", "all")
 
-# Atoms of a target expression, in the order they were named: "n3", "leader", "followers.2", "leader+1", "rest", "all" …
+# The atoms of a target expression, in the order given: "n3", "leader", "followers.2", "leader+1", "rest", "all" …
 Targets = tuple[str, ...]
 
 
 class Links(msgspec.Struct, frozen=True):
-    """Directed links: from every `source` to every `target`. An empty `target`: all links from and to `source`."""
+    """The directed links from each `source` to each `target`. Without a `target`, all links from and to `source`."""
 
     source: Targets
     target: Targets = ()
 
 
 def joined_with_commas(targets: Targets) -> str:
-    """As the grammar writes them."""
+    """Format targets in command syntax."""
     return ",".join(targets)

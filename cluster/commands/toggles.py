@@ -1,7 +1,8 @@
-"""`set FIELD VALUE`: which fields of the policy exist, and a policy with one of them changed.
+"""The protocol settings that `set NAME VALUE` changes, and the injected bugs among them.
 
-Law 1: a field keeps its type; a value that does not fit is refused before anything is changed.
-Law 2: a field may be set to a mistake, never to what no process could start with.
+Invariants:
+- A value of the wrong type or out of range is rejected before anything changes.
+- A setting may inject a bug, but can never prevent a process from starting.
 """
 
 from __future__ import annotations
@@ -24,15 +25,15 @@ _DEFAULT_POLICIES: dict[str, RaftPolicy | GossipPolicy | DetectPolicy | ClientPo
     "detect": DetectPolicy(),
     "client": ClientPolicy(),
 }
-# Where mistakes are chosen, and the cures that one switches off; every other boolean there is a mistake that is switched on.
-_PARTS_WITH_MISTAKES = ("raft", "client")
-_CURES = ("pre_vote", "check_quorum")
+# Every boolean in these sections injects a bug: a safeguard when it is off, any other field when it is on.
+_SECTIONS_WITH_BUGS = ("raft", "client")
+_SAFEGUARDS = ("pre_vote", "check_quorum")
 DECIDERS = ("akka", "normal", "cassandra", "timeout")
 
-# A value that stands in a command as it was given; others have one way to be written.
+# A value that matches is stored as it was typed. Other values are rewritten in canonical form.
 _KEPT_AS_WRITTEN = re.compile(r"[A-Za-z0-9.µ]+\Z")
 
-# Smallest and largest value. Durations: below a millisecond a node would do nothing but this; above an hour nobody waits.
+# Inclusive limits. With a timer below a millisecond, a node would do nothing else.
 _DURATION_US = (MS, 3_600 * SECOND)
 _RANGES: dict[str, tuple[float, float]] = {
     "inflight_max": (1, 4_096),
@@ -40,10 +41,8 @@ _RANGES: dict[str, tuple[float, float]] = {
     "snapshot_trailing": (0, 10_000_000),
     "fanout": (1, NODES_MAX),
     "random_entries": (0, NODES_MAX),
-    "mtu_bytes": (
-        512,
-        GossipPolicy().mtu_bytes,
-    ),  # deltas and digests share a datagram, and the default takes all the room
+    # Deltas and digests share one datagram, and the default already fills it.
+    "mtu_bytes": (512, GossipPolicy().mtu_bytes),
     "threshold": (0.1, 1_000.0),
     "window": (2, 10_000),
     "attempts": (1, 16),
@@ -51,34 +50,36 @@ _RANGES: dict[str, tuple[float, float]] = {
 
 
 def toggles() -> dict[str, str]:
-    """Every field -> its part of the policy ("raft", "gossip", "detect", "client"). Names are unique over the parts."""
+    """Map each setting to its policy section: "raft", "gossip", "detect" or "client". Setting names are unique."""
     return {field: part for part, policy in _DEFAULT_POLICIES.items() for field in policy.__struct_fields__}
 
 
 def check_toggle(toggle: Word, value: Word) -> tuple[str, str]:
-    """Field and value by their right names. Raises `UsageError` for a field that does not exist or a value of another type."""
+    """Return a setting's canonical name and value. Raises `UsageError` for an unknown setting or an invalid value."""
     known = toggles()
     field = named(toggle.text, known)
     if field is None:
         raise wrong(toggle, "a known setting", known)
-    read = _parsed_value(field, value.text)
-    if read is None:
+    parsed = _parse_value(field, value.text)
+    if parsed is None:
         raise wrong(value, f"a valid value for {field}: {_expected_values_text(field)}")
-    return field, value.text if _KEPT_AS_WRITTEN.match(value.text) and not isinstance(read, str) else _value_text(
-        field, read
-    )
+    if _KEPT_AS_WRITTEN.match(value.text) and not isinstance(parsed, str):
+        return field, value.text
+    return field, _format_value(field, parsed)
 
 
-def _value_text(field: str, read: bool | int | float | str) -> str:
-    if isinstance(read, bool | str):
-        return read if isinstance(read, str) else "on" if read else "off"
-    return write_duration(int(read)) if field.endswith("_us") else write_number(read)
+def _format_value(field: str, value: bool | int | float | str) -> str:
+    if isinstance(value, str):
+        return value
+    if isinstance(value, bool):
+        return "on" if value else "off"
+    return write_duration(int(value)) if field.endswith("_us") else write_number(value)
 
 
 def with_toggle(policy: Policy, toggle: str, value: str) -> Policy:
-    """The policy with one field changed."""
+    """Return a copy of `policy` with one setting changed. Raises `UsageError` for an invalid value."""
     part = toggles()[toggle]
-    read = _parsed_value(toggle, value)
+    read = _parse_value(toggle, value)
     if read is None:
         raise UsageError(f"{value!r} is not a valid value for {toggle}: {_expected_values_text(toggle)}")
     changed = msgspec.structs.replace(getattr(policy, part), **{toggle: read})
@@ -92,15 +93,15 @@ def with_toggle(policy: Policy, toggle: str, value: str) -> Policy:
 
 
 def mistakes() -> dict[str, str]:
-    """Name of each mistake -> the setting that makes it ("pre_vote" -> "off")."""
+    """Map each injectable bug to the value of its setting that enables it, such as "pre_vote" -> "off"."""
     fields = (
-        field for field, part in toggles().items() if part in _PARTS_WITH_MISTAKES and isinstance(_default(field), bool)
+        field for field, part in toggles().items() if part in _SECTIONS_WITH_BUGS and isinstance(_default(field), bool)
     )
-    return {field: "off" if field in _CURES else "on" for field in fields}
+    return {field: "off" if field in _SAFEGUARDS else "on" for field in fields}
 
 
 def check_mistakes(names: Iterable[str]) -> None:
-    """Raises `UsageError` for a name that is no mistake's, with all that are."""
+    """Raise `UsageError`, with the valid choices, if any name is not an injectable bug."""
     known = mistakes()
     for name in names:
         if name not in known:
@@ -108,14 +109,14 @@ def check_mistakes(names: Iterable[str]) -> None:
 
 
 def with_mistakes(policy: Policy, names: Iterable[str]) -> Policy:
-    """The policy that makes these mistakes, by name."""
+    """Return a copy of `policy` with the named bugs injected."""
     for name in names:
         policy = with_toggle(policy, name, mistakes()[name])
     return policy
 
 
 def mistakes_in(policy: Policy) -> tuple[str, ...]:
-    """Which mistakes a policy makes, by name."""
+    """Return the names of the bugs that `policy` injects."""
     parts = toggles()
     return tuple(
         name for name, setting in mistakes().items() if getattr(getattr(policy, parts[name]), name) is (setting == "on")
@@ -127,7 +128,7 @@ def _default(toggle: str) -> bool | int | float | str:
     return found
 
 
-def _parsed_value(toggle: str, text: str) -> bool | int | float | str | None:
+def _parse_value(toggle: str, text: str) -> bool | int | float | str | None:
     default = _default(toggle)
     if isinstance(default, bool):
         answer = ON_OFF_WORDS.get(text.lower())
@@ -159,6 +160,8 @@ def _expected_values_text(toggle: str) -> str:
 
 
 def values(toggle: str) -> tuple[str, ...]:
-    """What a field may be set to, where it can be listed; for completion."""
+    """Return a setting's possible values for completion, or () if it is numeric."""
     default = _default(toggle)
-    return ("on", "off") if isinstance(default, bool) else DECIDERS if isinstance(default, str) else ()
+    if isinstance(default, bool):
+        return ("on", "off")
+    return DECIDERS if isinstance(default, str) else ()

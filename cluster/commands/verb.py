@@ -1,4 +1,4 @@
-"""What is declared of a verb: help, palette, completion and the dashboard's dialogs are derived from it."""
+"""The declaration of a verb, from which parsing, help, completion, the palette and dialogs are derived."""
 
 from __future__ import annotations
 
@@ -17,13 +17,18 @@ def _no_parser(line: Line) -> BaseCommand:
 
 
 class Verb(msgspec.Struct, frozen=True, kw_only=True):
-    """`danger`: "none" | "reversible" (undo brings all of it back) | "residue" (undo cannot bring memory back) | "data".
+    """A command verb, with its parser and its help.
 
-    `words`: what may follow, for completion: "T" stands for targets, "N" for nodes outside the group and the next new one, "ID" for
-    faults in force, the rest for themselves. `read`: what stands behind the verb -> the command; raises `UsageError`.
-
-    `verb` is the stored form (events, JSON, repro files) and never changes. `shown_as` replaces it in help and on screens, and
-    `aliases` are further spellings that the parser accepts.
+    Attributes:
+        verb: The stored form, used in events, JSON and repro files. It never changes.
+        read: Parses the arguments into a command. Raises `UsageError`.
+        danger: "none", "reversible" (undo restores everything), "residue" (in-memory state is lost) or "data".
+        undo: What undoing the command does.
+        words: The completions for its arguments. "T" expands to targets, "N" to non-voters and the next new node, and
+            "ID" to active fault ids. Other words are literal.
+        lasts: Whether it accepts `for 3s`.
+        shown_as: Replaces `verb` in help and on screens.
+        aliases: Further spellings that the parser accepts.
     """
 
     verb: str
@@ -35,7 +40,7 @@ class Verb(msgspec.Struct, frozen=True, kw_only=True):
     undo: str = ""
     example: str
     words: tuple[str, ...] = ()
-    lasts: bool = False  # takes `for 3s`
+    lasts: bool = False
     shown_as: str = ""
     aliases: tuple[str, ...] = ()
 

@@ -1,7 +1,8 @@
-"""One line of text -> words that remember their columns, and the errors that point at them.
+"""Splits a command into words with their columns, and builds the parse errors that point at them.
 
-Law 1: an error is one line: what is wrong, at which column (from 1), and what was expected.
-Law 2: a line is one line of printable text: it ends up on screens, in journals and in other people's terminals.
+Invariants:
+- An error is one line, with the column (from 1), the problem and what was expected.
+- Control characters are rejected, because commands appear in logs and in other users' terminals.
 """
 
 from __future__ import annotations
@@ -22,10 +23,10 @@ _WORD_OR_SIGN = re.compile(r"[|>]|->|(?:(?!->)[^\s|>])+")
 _PLAIN_PIECE = re.compile(r"\S+")
 _SIGN = re.compile(r"\+|-|±|\+/?-")
 _AMOUNT = re.compile(r"(?:\+/?-|[+±-])?\s*[0-9.,]*[0-9]\Z")
-# C0 and C1 controls but the tab, line and paragraph separators, and halves of surrogate pairs (bytes that were not UTF-8).
+# C0 and C1 controls except tab, line and paragraph separators, and lone surrogates (bytes that were not UTF-8).
 _UNPRINTABLE = re.compile(r"[\x00-\x08\x0a-\x1f\x7f-\x9f\u2028\u2029\ud800-\udfff]")
 
-# What other systems call our roles: no letters of theirs lead there.
+# Role names from other systems, which fuzzy matching would not find.
 _OTHER_ROLES = {
     "primary": "leader",
     "master": "leader",
@@ -46,7 +47,7 @@ class Word(msgspec.Struct, frozen=True):
 
     @property
     def key(self) -> str:
-        """For comparing with words of the grammar: letter case means nothing there."""
+        """The text in lower case, for comparison with keywords."""
         return self.text.lower()
 
 
@@ -63,11 +64,11 @@ class ParseError(UsageError):
 
 
 class LineEnds(ParseError):
-    """Right as far as it goes, and not yet a command."""
+    """The line is a valid prefix of a command, but ends too early."""
 
 
 def split(text: str, *, signs: bool = True) -> list[Word]:
-    """Words by white space. `signs`: `|` and `>` stand alone even when nothing separates them."""
+    """Split a line at whitespace. With `signs`, `|`, `>` and `->` are separate words even without spaces."""
     if len(text) > LINE_CHARS_MAX:
         raise UsageError(f"line too long: {len(text)} characters (maximum {LINE_CHARS_MAX})")
     unprintable = _UNPRINTABLE.search(text)
@@ -82,7 +83,7 @@ def split(text: str, *, signs: bool = True) -> list[Word]:
 
 
 def words_put_together(text: str, words: list[Word], is_name: Callable[[str], bool]) -> list[Word]:
-    """Words of `text` that belong together as one: `n1, n2`, `2 s`, `± 20 ms`. `is_name`: what is no unit here."""
+    """Merge words that form one argument: `n1, n2`, `2 s`, `± 20 ms`. A word that passes `is_name` is not a unit."""
     found: list[Word] = []
     for word in words:
         before = found[-1] if found else None
@@ -104,14 +105,14 @@ def _belong_together(before: str, word: str, is_name: Callable[[str], bool]) -> 
 
 
 def wrong(word: Word, expected: str, among: Iterable[str] = ()) -> UsageError:
-    """`word` is not what was expected there; what could mean two things is asked about."""
+    """Build the error for an invalid word. It suggests a close match in `among`, or how to disambiguate a number."""
     either = " or ".join(both_readings(word.text))
     hint = f" (write {either})" if either else did_you_mean(word.text, among)
     return ParseError(word.column, f"{word.text!r} is not {expected}{hint}")
 
 
 def missing(line: str, expected: str) -> LineEnds:
-    """The line ended where something was still expected."""
+    """Build the error for a line that ends before a required argument."""
     return LineEnds(len(line.rstrip()) + 1, f"incomplete command: expected {expected}")
 
 
@@ -121,7 +122,7 @@ def did_you_mean(text: str, among: Iterable[str]) -> str:
     close = (
         [role] if role.partition(".")[0] in known else difflib.get_close_matches(text.lower(), known, n=1, cutoff=0.5)
     )
-    if not close:  # the beginning of a long name is not close to it
+    if not close:  # a short prefix of a long name scores too low for difflib
         begun = [name for name in known if text and name.startswith(text.lower())]
         close = begun if len(begun) == 1 else []
     return f" (did you mean {known.get(close[0], close[0])!r}?)" if close else ""

@@ -1,6 +1,6 @@
-"""Every verb, declared once: a file for each family has its commands, how they are read and written, and whom they touch.
+"""The table of all verbs. Each submodule declares one family: its command types, parsers and help.
 
-Law 1: a verb that is not here does not exist, and every verb here parses its own example.
+Invariant: the parser accepts only the verbs listed here, and each verb's example parses.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ VERBS: tuple[Verb, ...] = (
 )
 BY_NAME: dict[str, Verb] = {verb.verb: verb for verb in VERBS}
 BY_SPELLING: dict[str, Verb] = {spelling: verb for verb in VERBS for spelling in verb.spellings}
-# Only an incident's run has these.
+# Available only in an incident run.
 RUN_VERBS: tuple[Verb, ...] = of_runs.VERBS
 RUN_BY_NAME: dict[str, Verb] = {verb.verb: verb for verb in RUN_VERBS}
 # Words that can precede a verb, each followed by one argument: `at 3`, `before 700`, `every 5s for 1min`.

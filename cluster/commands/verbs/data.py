@@ -1,4 +1,4 @@
-"""What a client asks of the store, and how much all clients ask."""
+"""Client commands: `put`, `get` and `workload`."""
 
 from __future__ import annotations
 
@@ -31,12 +31,14 @@ class Get(BaseCommand, frozen=True):
 
 
 class Workload(BaseCommand, frozen=True):
-    """`rate`: operations per second of all clients together; 0 is off, None is on at the lab's own rate."""
+    """Sets the clients' total operations per second. A `rate` of 0 stops them, and None selects the lab's own rate."""
 
     rate: int | None
 
     def canonical(self) -> str:
-        return "workload " + ("on" if self.rate is None else str(self.rate) if self.rate else "off")
+        if self.rate is None:
+            return "workload on"
+        return f"workload {self.rate or 'off'}"
 
 
 def _put(line: Line) -> Put:

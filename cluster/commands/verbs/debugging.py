@@ -1,4 +1,4 @@
-"""What a debugger asks of a living cluster: that its nodes report what they say to each other."""
+"""The `messages` command, which turns message recording for the debugger on or off."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from cluster.commands.words import wrong
 
 
 class Messages(BaseCommand, frozen=True):
-    """Every node reports its turns and messages from now on, to whoever debugs the lab and into its recording; or none does."""
+    """Makes all nodes start or stop reporting their steps and messages, for the debugger and the recording."""
 
     on: bool
 

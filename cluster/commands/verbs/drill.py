@@ -1,7 +1,4 @@
-"""The verbs that make a script a drill: `every 5s pause any 1s` repeats a command, `expect leader within 2s` is judged.
-
-Law 1: `within` means that it comes true in that time, `for` that it is true all of it.
-"""
+"""Scripting commands: `every 5s pause any 1s` repeats a command, and `expect leader within 2s` asserts a condition."""
 
 from __future__ import annotations
 
@@ -18,20 +15,20 @@ from cluster.commands.verb import Verb
 from cluster.commands.words import ParseError, missing, wrong
 from cluster.core.types import MS, Micros
 
-EXPECTED = ("leader", "writes")  # of the whole cluster
+EXPECTED = ("leader", "writes")  # conditions on the whole cluster
 EXPECTED_OF_NODES = ("up", "paused", "down", "suspected", "leader", "voter")
 
-# More often than this a lab would do nothing else.
+# With a shorter interval, the lab would do nothing else.
 EVERY_LEAST_US: Micros = 100 * MS
 _DURATION_WORDS = ("within", "in", "for")
-# What other tools and people call these states.
-_SAME_STATE = {"convicted": "suspected", "dead": "down", "crashed": "down", "alive": "up", "running": "up"}
+# Common synonyms of the node states.
+_STATE_SYNONYMS = {"convicted": "suspected", "dead": "down", "crashed": "down", "alive": "up", "running": "up"}
 
 
 class Every(BaseCommand, frozen=True, kw_only=True):
-    """`command` at once, and again after every `every_us`: for `for_us`, or (0) until it is healed or the run ends.
+    """Runs `command` now and then every `every_us`, resolving its roles each time.
 
-    Its roles are computed each time anew.
+    It ends after `for_us`. If that is 0, it runs until it is healed or the run ends.
     """
 
     every_us: Micros
@@ -51,10 +48,11 @@ class Every(BaseCommand, frozen=True, kw_only=True):
 
 
 class Expect(BaseCommand, frozen=True, kw_only=True):
-    """What must come true `within_us`, or (`for_us`) be true all the time.
+    """Asserts that a condition becomes true within `within_us`, or stays true for `for_us`.
 
-    `what`: of the cluster (`targets` empty) "leader" | "writes"; of targets "up" | "paused" | "down" | "suspected" | "leader" | "voter".
-    `absent`: there must be none of it, or no target may be so.
+    Attributes:
+        what: One of the node states if there are `targets`, otherwise "leader" or "writes".
+        absent: Negates the condition. With targets, none of them may be in the state.
     """
 
     what: str
@@ -69,7 +67,7 @@ class Expect(BaseCommand, frozen=True, kw_only=True):
 
     @property
     def wanted(self) -> str:
-        """`no leader`, `n3 not up`: without the time."""
+        """The condition without its duration, such as `no leader` or `n3 not up`."""
         if self.targets:
             return f"{joined_with_commas(self.targets)} {'not ' if self.absent else ''}{self.what}"
         return f"{'no ' if self.absent else ''}{self.what}"
@@ -82,12 +80,12 @@ class Expect(BaseCommand, frozen=True, kw_only=True):
 
     @property
     def lasts_us(self) -> Micros:
-        """How long it takes at most until it is known."""
+        """The longest time until the result is known."""
         return self.within_us or self.for_us
 
 
 def _every(line: Line) -> Every:
-    """`5s [for 1min] COMMAND`, which is parsed in a text whose columns are those of the line."""
+    """Parse `5s [for 1min] COMMAND`. The nested command is padded so that its errors have the right column."""
     interval = line.take("an interval such as 5s")
     every_us = duration_in(interval, "an interval such as 5s")
     if every_us < EVERY_LEAST_US:
@@ -108,7 +106,7 @@ def _every(line: Line) -> Every:
 
 
 def _expect(line: Line) -> Expect:
-    """`[no] leader|writes`, or targets and `[not]` their state; then `within 2s` or `for 5s`."""
+    """Parse `[no] leader|writes` or `TARGETS [not] STATE`, followed by `within 2s` or `for 5s`."""
     absent = bool(line.words) and line.words[0].key == "no"
     if absent or (line.words and line.words[0].key == "a"):
         line.words.pop(0)
@@ -122,14 +120,14 @@ def _expect(line: Line) -> Expect:
         raise wrong(first, expected, EXPECTED if absent else (*EXPECTED, *line.dialect.suggestions_for(first.text)))
     else:
         line.words.insert(0, first)
-        what, targets, absent = _state_in(line)
-    within_us, for_us = _length_in(line)
+        what, targets, absent = _parse_node_state(line)
+    within_us, for_us = _parse_time_limit(line)
     line.end()
     return Expect(what=what, targets=targets, absent=absent, within_us=within_us, for_us=for_us)
 
 
-def _state_in(line: Line) -> tuple[str, Targets, bool]:
-    """Of `n1 leader` the last word is the state, though it could be a target as well. True: they are `not` to be in it."""
+def _parse_node_state(line: Line) -> tuple[str, Targets, bool]:
+    """Parse `TARGETS [not] STATE` into (state, targets, negated). In `n1 leader`, the last word is the state."""
     expected = f"a state: {', '.join(EXPECTED_OF_NODES)}"
     ends = next((place for place, word in enumerate(line.words) if word.key in _DURATION_WORDS), len(line.words))
     if ends < 2:
@@ -137,7 +135,7 @@ def _state_in(line: Line) -> tuple[str, Targets, bool]:
     state = line.words.pop(ends - 1)
     if state.key == "not":
         raise missing(line.text, expected)
-    what = _SAME_STATE.get(state.key, state.key)
+    what = _STATE_SYNONYMS.get(state.key, state.key)
     if what not in EXPECTED_OF_NODES:
         raise wrong(state, expected, EXPECTED_OF_NODES)
     absent = ends > 2 and line.words[ends - 2].key == "not"
@@ -146,7 +144,7 @@ def _state_in(line: Line) -> tuple[str, Targets, bool]:
     return what, targets_in(line), absent
 
 
-def _length_in(line: Line) -> tuple[Micros, Micros]:
+def _parse_time_limit(line: Line) -> tuple[Micros, Micros]:
     word = line.take("'within 2s' or 'for 5s'")
     if word.key not in _DURATION_WORDS:
         raise wrong(word, "'within 2s' or 'for 5s'")

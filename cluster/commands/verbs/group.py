@@ -1,4 +1,4 @@
-"""What is asked of the protocols: who leads, who belongs to the Raft group, and what is gossiped."""
+"""Protocol commands: leadership transfer, membership changes and gossip rumors."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class Transfer(NodeCommand, frozen=True):
 
 
 class Add(BaseCommand, frozen=True):
-    """Nodes to join the Raft group: with a vote once they have caught up, or as learners. Those that do not exist are started."""
+    """Adds nodes to the cluster as learners, or as voters once they have caught up. New nodes are started."""
 
     nodes: Targets
     learner: bool = False
@@ -32,14 +32,14 @@ class Add(BaseCommand, frozen=True):
 
 
 class Remove(NodeCommand, frozen=True):
-    """Nodes to leave the Raft group. Their processes go on, outside it."""
+    """Removes nodes from the cluster membership. Their processes keep running."""
 
     def canonical(self) -> str:
         return f"remove {self.whom}"
 
 
 class Replace(NodeCommand, frozen=True):
-    """One voter to leave, and `node` to take its place, in one change."""
+    """Replaces one voter with `node` in a single membership change."""
 
     node: str
 
@@ -69,7 +69,7 @@ def _add(line: Line) -> Add:
 
 
 def _nodes(line: Line) -> list[str]:
-    """A comma list of nodes that need not exist yet."""
+    """Consume a comma-separated list of node ids, which need not exist yet."""
     word = line.take("a node such as n6")
     nodes = [node.strip() for node in word.key.split(",")]
     for node in nodes:

@@ -1,4 +1,4 @@
-"""`keep`: what becomes of a lab when everybody has left it."""
+"""The `keep` command."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from cluster.commands.verb import Verb
 
 
 class Keep(BaseCommand, frozen=True):
-    """The lab outlives its operators' seats from now on."""
+    """Keeps the lab running after all clients have detached."""
 
     def canonical(self) -> str:
         return "keep"

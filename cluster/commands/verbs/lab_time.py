@@ -1,4 +1,4 @@
-"""The time of a whole lab: it stands still to be looked at, goes on, runs to a moment that is too short to be met by hand, or slowly."""
+"""Commands that control lab time: freeze, resume, run until an event, and slow motion."""
 
 from __future__ import annotations
 
@@ -10,26 +10,26 @@ from cluster.commands.verbs.processes import Resume
 from cluster.commands.words import ParseError, wrong
 from cluster.core.errors import UsageError
 
-# How fast a lab may live, the quickest first: slower than the last, and an election would take half a minute.
+# The speeds of lab time, fastest first. Any slower, and an election would take half a minute.
 PACES = {"1": 1.0, "1/2": 0.5, "1/4": 0.25, "1/10": 0.1}
 
 
 class Freeze(BaseCommand, frozen=True):
-    """Stops every node and client, and the clocks of all faults, to look around."""
+    """Stops all nodes, clients and fault timers for inspection."""
 
     def canonical(self) -> str:
         return "freeze"
 
 
 class Thaw(BaseCommand, frozen=True):
-    """Lets everything go on, and takes back that it is to stand at some moment."""
+    """Resumes a frozen lab, and cancels a pending `RunTo`."""
 
     def canonical(self) -> str:
         return "thaw"
 
 
 class RunTo(BaseCommand, frozen=True):
-    """Everything goes on until `moment`, and stands still then, once."""
+    """Runs the lab until the next occurrence of `moment`, then freezes it."""
 
     moment: str
 
@@ -38,7 +38,7 @@ class RunTo(BaseCommand, frozen=True):
 
 
 class Pace(BaseCommand, frozen=True):
-    """How fast all clocks of the lab run: those of nodes, clients and faults."""
+    """Sets the speed of the clocks of all nodes, clients and faults."""
 
     pace: float
 
@@ -47,7 +47,7 @@ class Pace(BaseCommand, frozen=True):
 
 
 class PaceStep(BaseCommand, frozen=True):
-    """The next pace in `PACES`, from the one that is in force when this is carried out."""
+    """Selects the next slower or faster entry of `PACES`, relative to the pace when the command runs."""
 
     slower: bool
 
@@ -55,7 +55,7 @@ class PaceStep(BaseCommand, frozen=True):
         return "pace slower" if self.slower else "pace faster"
 
     def after(self, pace: float) -> float:
-        """Raises `UsageError` at either end."""
+        """Return the pace that follows `pace`. Raises `UsageError` at either end of the range."""
         paces = list(PACES.values())
         place = paces.index(pace) + (1 if self.slower else -1)
         if not 0 <= place < len(paces):
@@ -66,7 +66,7 @@ class PaceStep(BaseCommand, frozen=True):
 
 
 def pace_text(pace: float) -> str:
-    """`1/4`, as it is asked for."""
+    """Format a pace in command syntax, such as `1/4`."""
     return next((text for text, known in PACES.items() if known == pace), f"{pace:g}")
 
 

@@ -1,4 +1,4 @@
-"""Faults of what a node runs on: its clock and its disk."""
+"""Clock and disk faults: `skew`, `drift` and `disk`."""
 
 from __future__ import annotations
 
@@ -18,9 +18,8 @@ class Skew(NodeCommand, frozen=True, kw_only=True):
     for_us: Micros = 0
 
     def canonical(self) -> str:
-        return (
-            f"skew {self.whom} {'+' if self.skew_us > 0 else ''}{write_duration(self.skew_us)}{for_text(self.for_us)}"
-        )
+        sign = "+" if self.skew_us > 0 else ""
+        return f"skew {self.whom} {sign}{write_duration(self.skew_us)}{for_text(self.for_us)}"
 
 
 class Drift(NodeCommand, frozen=True, kw_only=True):
@@ -32,7 +31,7 @@ class Drift(NodeCommand, frozen=True, kw_only=True):
 
 
 class Disk(NodeCommand, frozen=True, kw_only=True):
-    """`mode`: "slow" (by `delay_us`) | "hang" | "fail"."""
+    """A disk fault. `mode` is "slow" (each write takes `delay_us` longer), "hang" or "fail"."""
 
     mode: str
     delay_us: Micros = 0

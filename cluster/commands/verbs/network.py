@@ -1,4 +1,4 @@
-"""Faults of the network: cuts, and links that delay, lose, repeat, reorder or throttle messages."""
+"""Network faults: partitions, latency, loss, duplication, reordering and bandwidth limits."""
 
 from __future__ import annotations
 
@@ -26,14 +26,14 @@ from cluster.core.types import Micros, NodeId
 
 CUT_SHAPES = ("ring", "bridge")
 _SIDES_MAX = 16
-# More than loopback carries; what is larger is a slip of the keyboard.
+# More than loopback can carry, so a larger value is a typo.
 _BYTES_PER_S_MAX = 10_000_000_000
 
 
 class Cut(BaseCommand, frozen=True, kw_only=True):
-    """Sides that cannot reach each other; `one_way`: two sides, and only messages from the first to the second are lost.
+    """A partition into `sides`. With `one_way` there are two, and only messages from the first to the second are lost.
 
-    A node that is on no side keeps contact with all of them (it is a bridge); say `rest` to put it on one.
+    A node on no side stays connected to all of them. The target `rest` puts such nodes on a side.
     """
 
     sides: tuple[Targets, ...]
@@ -41,17 +41,14 @@ class Cut(BaseCommand, frozen=True, kw_only=True):
     for_us: Micros = 0
 
     def canonical(self) -> str:
-        return (
-            "cut "
-            + (" > " if self.one_way else " | ").join(map(joined_with_commas, self.sides))
-            + for_text(self.for_us)
-        )
+        separator = " > " if self.one_way else " | "
+        return f"cut {separator.join(map(joined_with_commas, self.sides))}{for_text(self.for_us)}"
 
     def expressions(self) -> tuple[Targets, ...]:
         return self.sides
 
     def resolved(self, roster: Roster) -> Self:
-        """Sides in order; `rest` on one of them is whoever no side names."""
+        """Resolve each side. `rest` is every node that no side names."""
         named: list[NodeId] = []
         for side in self.sides:
             named += resolve(_without_rest(side), roster)
@@ -82,7 +79,11 @@ class Cut(BaseCommand, frozen=True, kw_only=True):
 
 
 class CutShape(BaseCommand, frozen=True, kw_only=True):
-    """`ring`: every voter keeps only the neighbours that make up its own majority. `bridge`: two halves and one voter that sees both."""
+    """A partition with a predefined topology.
+
+    In a `ring`, each voter reaches just enough neighbors for a majority of its own. A `bridge` is two halves and one
+    voter that reaches both.
+    """
 
     shape: str
     for_us: Micros = 0
@@ -106,7 +107,7 @@ class CutShape(BaseCommand, frozen=True, kw_only=True):
 
 
 class Isolate(NodeCommand, frozen=True, kw_only=True):
-    """Each target alone, cut off from everyone, the other targets included."""
+    """Partitions each target from all other nodes, including the other targets."""
 
     for_us: Micros = 0
 
@@ -143,17 +144,14 @@ class LinkCommand(BaseCommand, frozen=True, kw_only=True):
 
     def links_touched(self, roster: Roster) -> tuple[Pair, ...]:
         links = self.links
-        return (
-            _links_between(links.source, links.target) if links.target else _links_touching(links.source, roster.nodes)
-        )
+        if links.target:
+            return _links_between(links.source, links.target)
+        return _links_touching(links.source, roster.nodes)
 
     @property
     def which(self) -> str:
-        return (
-            f"{joined_with_commas(self.links.source)} > {joined_with_commas(self.links.target)}"
-            if self.links.target
-            else joined_with_commas(self.links.source)
-        )
+        source = joined_with_commas(self.links.source)
+        return f"{source} > {joined_with_commas(self.links.target)}" if self.links.target else source
 
 
 class Slow(LinkCommand, frozen=True, kw_only=True):
@@ -167,7 +165,7 @@ class Slow(LinkCommand, frozen=True, kw_only=True):
 
 
 class Spoil(LinkCommand, frozen=True, kw_only=True):
-    """`verb`: "loss" | "dup" | "reorder", each with a chance of 0…1."""
+    """Drops ("loss"), duplicates ("dup") or reorders ("reorder") each message with probability `chance`."""
 
     verb: str
     chance: float
@@ -202,9 +200,10 @@ def _links_touching(some: tuple[NodeId, ...], nodes: tuple[NodeId, ...]) -> tupl
 
 
 def shape_pairs(shape: str, voters: tuple[NodeId, ...], others: tuple[NodeId, ...] = ()) -> tuple[Pair, ...]:
-    """What `cut ring` and `cut bridge` sever (Jepsen's "majorities ring" and "bridge").
+    """Return the links that a ring or bridge partition blocks (Jepsen's "majorities ring" and "bridge").
 
-    The shape is one of voters, or it would part no quorum; each other node shares the links of one voter, never those of the bridge.
+    The shape is formed from the voters, since only they count for quorum. Each of `others` gets the same links as one
+    voter, which is never the bridge.
     """
     count = len(voters)
     middle = count // 2
@@ -214,16 +213,16 @@ def shape_pairs(shape: str, voters: tuple[NodeId, ...], others: tuple[NodeId, ..
         apart = {(i, j) for i in range(count) for j in range(count) if i < middle < j or j < middle < i}
         hosts = [i for i in range(count) if i != middle]
     else:
-        reach = (middle + 1) // 2  # neighbours to each side that, with the voter itself, make a majority
+        reach = (middle + 1) // 2  # neighbors on each side that form a majority with the voter itself
         if 2 * reach + 1 >= count:
             raise UsageError(f"a ring partition needs at least 4 voters; the cluster has {count}")
         apart = {(i, j) for i in range(count) for j in range(count) if min((i - j) % count, (j - i) % count) > reach}
         hosts = list(range(count))
-    seats = [*enumerate(voters), *((hosts[k % len(hosts)], node) for k, node in enumerate(others))]
-    return tuple((a, b) for i, a in seats for j, b in seats if (i, j) in apart)
+    positions = [*enumerate(voters), *((hosts[k % len(hosts)], node) for k, node in enumerate(others))]
+    return tuple((a, b) for i, a in positions for j, b in positions if (i, j) in apart)
 
 
-# ---- reading -------------------------------------------------------------------------------------------------------
+# ---- parsing -------------------------------------------------------------------------------------------------------
 
 
 def _cut(line: Line) -> Cut | CutShape:

@@ -1,8 +1,4 @@
-"""The verbs that only an incident's run has: what becomes of answers to calls, failpoints of its card, and words for its editors.
-
-Law 1: as for all verbs: whatever cannot be understood is one line with the column and what was expected.
-Law 2: `predicted_effect` says in one sentence what will come of such a command, before it is given.
-"""
+"""Commands that exist only in incident runs: dropping or delaying responses, arming failpoints, and typing text."""
 
 from __future__ import annotations
 
@@ -25,9 +21,9 @@ _FIELD = re.compile(r"([a-z][a-z_]*)=([^=]+)\Z")
 
 
 class ResponseCommand(BaseCommand, frozen=True):
-    """Of the next `hits` calls from `caller` to `called` the answers are late or lost; the calls have had their effect.
+    """A fault on the responses to the next `hits` calls from `caller` to `called`. The calls still take effect.
 
-    `field`: only of calls that carry it with one of `values`, and so many for each of them; "": of any.
+    If `field` is set, only calls in which it has one of `values` match, and `hits` applies to each value.
     """
 
     caller: str
@@ -44,14 +40,14 @@ class DropResponse(ResponseCommand, frozen=True):
     values: tuple[str, ...] = ()
 
     def canonical(self) -> str:
-        return f"drop-response {self.link}{_calls_as_written(self)}"
+        return f"drop-response {self.link}{_format_call_filter(self)}"
 
     def predicted_effect(self) -> str:
-        return f"{self.called} handles {_calls_in_words(self)}, but no response arrives."
+        return f"{self.called} handles {_describe_calls(self)}, but no response arrives."
 
 
 class HoldResponse(ResponseCommand, frozen=True):
-    """The answers come `hold_us` late."""
+    """Delays the responses by `hold_us`."""
 
     hold_us: Micros
     hits: int = 1
@@ -59,17 +55,17 @@ class HoldResponse(ResponseCommand, frozen=True):
     values: tuple[str, ...] = ()
 
     def canonical(self) -> str:
-        return f"hold-response {self.link} {write_duration(self.hold_us)}{_calls_as_written(self)}"
+        return f"hold-response {self.link} {write_duration(self.hold_us)}{_format_call_filter(self)}"
 
     def predicted_effect(self) -> str:
         late = write_duration(self.hold_us)
-        return f"{self.called} handles {_calls_in_words(self)}, but responds {late} late."
+        return f"{self.called} handles {_describe_calls(self)}, but responds {late} late."
 
 
 class Arm(BaseCommand, frozen=True):
-    """What a process does to itself when it next comes to a failpoint. `action`: "pause" | "crash" | "term" | "delay".
+    """Makes a process "pause", "crash", "term" or "delay" when it next reaches a failpoint.
 
-    `for_us`: how long it stands still, is down (0: for good), or is held up there.
+    `for_us` is how long it is paused, down or delayed. After a crash or termination, 0 means that it stays down.
     """
 
     failpoint: str
@@ -83,11 +79,11 @@ class Arm(BaseCommand, frozen=True):
 
     def predicted_effect(self) -> str:
         length = write_duration(self.for_us) if self.for_us else ""
-        return f"When {self.process} next reaches {self.failpoint}, it {_action_in_words(self.action, length)}."
+        return f"When {self.process} next reaches {self.failpoint}, it {_describe_action(self.action, length)}."
 
 
 class Type(BaseCommand, frozen=True):
-    """Words for an editor of the run, where its user writes."""
+    """Inserts text at the user's cursor in an editor process."""
 
     editor: str
     text: str
@@ -99,20 +95,21 @@ class Type(BaseCommand, frozen=True):
         return f"{self.editor} inserts {self.text!r} as user input."
 
 
-def _calls_as_written(command: DropResponse | HoldResponse) -> str:
+def _format_call_filter(command: DropResponse | HoldResponse) -> str:
     count = f" {command.hits}" if command.hits > 1 else ""
     return f"{count} {command.field}={','.join(command.values)}" if command.field else count
 
 
-def _calls_in_words(command: DropResponse | HoldResponse) -> str:
+def _describe_calls(command: DropResponse | HoldResponse) -> str:
     calls = "the next call" if command.hits == 1 else f"the next {command.hits} calls"
+    text = f"{calls} from {command.caller}"
+    if not command.field:
+        return text
     which = "for each of" if len(command.values) > 1 else "with"
-    return f"{calls} from {command.caller}" + (
-        f" {which} {command.field}={','.join(command.values)}" if command.field else ""
-    )
+    return f"{text} {which} {command.field}={','.join(command.values)}"
 
 
-def _action_in_words(action: str, length: str) -> str:
+def _describe_action(action: str, length: str) -> str:
     back = f" and restarts after {length}" if length else " and stays down"
     return {
         "pause": f"pauses there (SIGSTOP) for {length}",
@@ -138,8 +135,8 @@ def _one_process(line: Line) -> str:
     return atoms[0]
 
 
-def _calls_meant(line: Line) -> tuple[int, str, tuple[str, ...]]:
-    """`[N] [FIELD=V,V]`, which end the line."""
+def _parse_call_filter(line: Line) -> tuple[int, str, tuple[str, ...]]:
+    """Parse the trailing `[N] [FIELD=V,V]` into (hits, field, values)."""
     hits = 1
     if line.words and line.words[0].text.isdigit():
         word = line.words.pop(0)
@@ -159,14 +156,14 @@ def _calls_meant(line: Line) -> tuple[int, str, tuple[str, ...]]:
 
 def _read_drop_response(line: Line) -> DropResponse:
     caller, called = _caller_and_called(line)
-    return DropResponse(caller, called, *_calls_meant(line))
+    return DropResponse(caller, called, *_parse_call_filter(line))
 
 
 def _read_hold_response(line: Line) -> HoldResponse:
     caller, called = _caller_and_called(line)
     expected = "a delay such as 800ms"
     hold_us = duration_in(line.take(expected), expected)
-    return HoldResponse(caller, called, hold_us, *_calls_meant(line))
+    return HoldResponse(caller, called, hold_us, *_parse_call_filter(line))
 
 
 def _arm(line: Line) -> Arm:

@@ -1,4 +1,4 @@
-"""Faults of processes, and their repair: pauses, crashes, restarts, wiped disks."""
+"""Process commands: `pause`, `resume`, `crash`, `restart` and `wipe`."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ class Crash(NodeCommand, frozen=True, kw_only=True):
 
 
 class Resume(NodeCommand, frozen=True):
-    """Ends the pauses of these nodes and leaves their other faults active. Without targets, `resume` parses to `Thaw`."""
+    """Ends the pauses of these nodes, and no other faults. Without targets, `resume` parses to `Thaw` instead."""
 
     def canonical(self) -> str:
         return f"resume {self.whom}"

@@ -1,4 +1,4 @@
-"""What ends faults."""
+"""Commands that end faults: `heal`, `undo` and `reset`."""
 
 from __future__ import annotations
 
@@ -19,13 +19,16 @@ _FAULT_ID = re.compile(r"#?([0-9]{1,9})\Z")
 
 
 class Heal(BaseCommand, frozen=True):
-    """Ends the faults with these ids and all that touch these targets; both empty: every fault."""
+    """Ends the faults with these ids and all faults on these targets. With neither, it ends every fault."""
 
     ids: tuple[int, ...] = ()
     targets: Targets = ()
 
     def canonical(self) -> str:
-        return " ".join(("heal", *map(str, self.ids), *((joined_with_commas(self.targets),) if self.targets else ())))
+        words = ["heal", *map(str, self.ids)]
+        if self.targets:
+            words.append(joined_with_commas(self.targets))
+        return " ".join(words)
 
     def expressions(self) -> tuple[Targets, ...]:
         return (self.targets,)
@@ -35,14 +38,14 @@ class Heal(BaseCommand, frozen=True):
 
 
 class Undo(BaseCommand, frozen=True):
-    """Ends the newest fault of the seat that asks."""
+    """Ends the requesting client's most recent fault."""
 
     def canonical(self) -> str:
         return "undo"
 
 
 class Reset(BaseCommand, frozen=True):
-    """A clean cluster: no fault, empty disks, new processes."""
+    """Heals all faults, erases all disks and restarts all nodes."""
 
     def canonical(self) -> str:
         return "reset"
@@ -50,9 +53,12 @@ class Reset(BaseCommand, frozen=True):
 
 def _heal(line: Line) -> Heal:
     ids: list[int] = []
-    while line.words and all(numbers := [_FAULT_ID.match(piece.strip()) for piece in line.words[0].text.split(",")]):
+    while line.words:
+        matches = [_FAULT_ID.match(piece.strip()) for piece in line.words[0].text.split(",")]
+        if not all(matches):
+            break
         line.words.pop(0)
-        ids += [number for number in dict.fromkeys(int(found[1]) for found in numbers if found) if number not in ids]
+        ids += [number for number in dict.fromkeys(int(found[1]) for found in matches if found) if number not in ids]
     if not line.words:
         return Heal(ids=tuple(ids))
     if not begins_targets(line, line.words[0]):
@@ -61,7 +67,7 @@ def _heal(line: Line) -> Heal:
 
 
 def _reader_without_words(command: Undo | Reset) -> Callable[[Line], Undo | Reset]:
-    """Of a verb with nothing behind it."""
+    """Return the parser of a verb that takes no arguments."""
     return lambda line: line.end_with(command)
 
 

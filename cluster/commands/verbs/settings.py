@@ -1,4 +1,4 @@
-"""`set`: a field of the policy in a lab, a toggle in an incident's run."""
+"""The `set` command, which changes a protocol setting in a lab or an incident's setting in a run."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from cluster.commands.verb import Verb
 
 
 class SetToggle(BaseCommand, frozen=True):
-    """For every process that starts from now on."""
+    """Changes a setting. In a lab, each node applies it when it next starts."""
 
     toggle: str
     value: str

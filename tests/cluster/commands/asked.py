@@ -28,7 +28,7 @@ new_nodes = st.lists(st.integers(1, 100).map(lambda number: f"n{number}"), min_s
 )
 lengths_us = st.integers(1, LEASE_MAX_US)
 links = st.builds(model.Links, targets, st.one_of(st.just(()), targets))
-# What a person could type: no controls, no lone surrogates, no white space within a word, and nothing invisible at its ends.
+# Typeable words: no controls, lone surrogates or whitespace, and no invisible character at either end.
 letters = st.characters(exclude_categories=("Cc", "Cs", "Zs", "Zl", "Zp"))
 words = st.text(letters, min_size=1, max_size=12).filter(lambda word: without_stray_marks(word) == word)
 texts = st.lists(words, min_size=1, max_size=4).map(" ".join)

@@ -1,4 +1,4 @@
-"""The table of verbs against the grammar: nothing is promised that cannot be typed, and nothing can be typed without help."""
+"""The verb table matches the grammar: everything in the help parses, and every verb has help."""
 
 from __future__ import annotations
 
