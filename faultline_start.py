@@ -1,8 +1,9 @@
-"""Where the command begins, installed or in a checkout: it settles whose modules are imported.
+"""The entry point of the `faultline` command. It sets up the import path and starts the CLI.
 
-Law 1: `cluster`, `scenarios` and `tui` are common words. Ours are those beside this file, wherever the search path leads first; this file
-is found because its own name is nobody else's.
-Law 2: what the caller of `./faultline` names in PYTHONPATH is searched last: it adds what is not here, and replaces nothing.
+Invariants:
+- `cluster`, `scenarios` and `tui` are common package names, so they are always imported from this file's directory.
+  This module's own name is unique.
+- The PYTHONPATH of the caller of `./faultline` is searched last, so it can add packages but not shadow any.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ ENVIRONMENT = 4  # the exit code, as in tui/cli/exits.py
 
 
 def main() -> None:
-    """Run the command line. A failure while loading it, such as a broken dependency, must not exit with 1, which means "violation"."""
+    """Run the CLI. An import failure, such as a broken dependency, must not exit with 1, which means "violation"."""
     try:
         _start()
     except Exception as error:  # noqa: BLE001 - it is reported
@@ -32,13 +33,13 @@ def main() -> None:
 
 def _start() -> None:
     here = str(Path(__file__).resolve().parent)
-    # On the path, so that processes which inherit it find the same.
+    # Change `sys.path` itself, so that child processes that inherit it import the same packages.
     sys.path[:] = [here, *sys.path, *filter(None, os.environ.get(SEARCHED_LAST, "").split(os.pathsep))]
     for name in PACKAGES:
         if not _is_ours(name):
-            sys.stderr.write(f"faultline: {_replaced(here, name)}\n")
+            sys.stderr.write(f"faultline: {_describe_overwritten_package(here, name)}\n")
             sys.exit(ENVIRONMENT)
-    gc.disable()  # what is imported stays: looking through it for garbage takes a fifth of the start
+    gc.disable()  # imports create long-lived objects, and scanning them takes a fifth of the startup time
     if _opens_a_lab(sys.argv[1:]):
         from cluster.processes import prestart
 
@@ -52,23 +53,23 @@ def _start() -> None:
 
 
 def _opens_a_lab(arguments: list[str]) -> bool:
-    """As far as it can be told so early; a process that turns out not to be needed is ended with this one."""
-    named = [argument for argument in arguments if argument in ("-h", "--help", "--version", "?")]
-    return not named and (not arguments or arguments[0] == "live" or arguments[0].startswith("-"))
+    """Guess whether the arguments start a lab. If the guess is wrong, the prestarted process exits with this one."""
+    wants_info = any(argument in ("-h", "--help", "--version", "?") for argument in arguments)
+    return not wants_info and (not arguments or arguments[0] == "live" or arguments[0].startswith("-"))
 
 
 def _is_ours(name: str) -> bool:
-    """Two projects that were installed into one folder have the same files there, and the later one's count."""
+    """Return whether a package is faultline's. A project installed later into the same directory may overwrite it."""
     try:
         return getattr(import_module(name), "PROJECT", "") == "faultline"
-    except Exception:  # noqa: BLE001  # ours needs nothing but Python; another's may need anything
+    except Exception:  # noqa: BLE001  # ours has no dependencies, but another project's may fail in any way
         return False
 
 
-def _replaced(here: str, name: str) -> str:
-    from importlib import metadata  # takes longer to load than all the rest here
+def _describe_overwritten_package(here: str, name: str) -> str:
+    from importlib import metadata  # slow to import
 
     others = [project for project in metadata.packages_distributions().get(name, ()) if project != "faultline"]
-    whose = f"the project {others[0]}" if others else "another project"
-    cure = "install faultline in its own environment (uv tool install or pipx install)"
-    return f"{whose} has overwritten faultline's package {name!r} in {here}: {cure}"
+    owner = f"the project {others[0]}" if others else "another project"
+    remedy = "install faultline in its own environment (uv tool install or pipx install)"
+    return f"{owner} has overwritten faultline's package {name!r} in {here}: {remedy}"

@@ -1,14 +1,14 @@
 """Builds the environment that `./faultline` runs in: a virtual environment holding exactly the locked wheels.
 
-Called by the start script when its stamp does not match; never on the usual start. Standard library only.
+The start script calls this only when the environment's stamp does not match. It uses only the standard library.
 
-Laws:
-1. Nothing is installed whose SHA-256 is not in `requirements/*.txt` or `uv.lock`, and no source distribution is built.
-2. One builder at a time: the lock is held for as long as any installer lives, also one orphaned by a killed start.
-3. A mark of work in progress is written first and removed last, so a half-made environment is known and remade.
-4. A directory that is not a virtual environment is never removed.
-5. What goes wrong is one line for a person, and exit code 4.
-6. What only incidents or speed need is left out where it has no wheel, and named once; what the lab needs is not.
+Invariants:
+- Only wheels whose SHA-256 is in `requirements/*.txt` or `uv.lock` are installed. Nothing is built from source.
+- One build runs at a time. The lock is held while any installer runs, even one orphaned by a killed start.
+- A marker file is written first and removed last, so an incomplete environment is detected and rebuilt.
+- A directory that is not a virtual environment is never removed.
+- A failure prints one line and exits with code 4.
+- An optional package (for incidents or speed) without a wheel is skipped and reported once. A required one is an error.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import IO
 
-if __name__ == "__main__":  # started by its path, with -I: its own folder's parent is not on the import path
+if __name__ == "__main__":  # run by path with -I, so the checkout is not on the import path
     sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
 from requirements.installers import (
@@ -42,13 +42,13 @@ from requirements.locked import CHECKOUT, Trouble, parts
 
 EXIT_ENVIRONMENT = 4
 EXIT_INTERRUPTED = 130
-# The processes of a lab with a dashboard; what they import is all that a first start needs.
+# The entry points of a lab with a dashboard. Importing them compiles everything that the first start needs.
 STARTED = ("tui.cli.live", "tui.cli.dashboard", "cluster.supervisor.process", "cluster.node.process")
 
 
 @dataclass(frozen=True)
 class Environment:
-    """One virtual environment and the requirements it must hold (`kind`: runtime, dev for the tests, native for `compile`)."""
+    """A virtual environment and its requirements. `kind` is "runtime", "dev" (tests) or "native" (`compile`)."""
 
     kind: str
     venv: Path
@@ -63,7 +63,7 @@ class Environment:
 
     @property
     def unfinished(self) -> Path:
-        """Exists from before the first change until after the last one; with it, no stamp counts."""
+        """The marker that exists while the environment is being changed. It invalidates all stamps."""
         return self.venv / "faultline-unfinished"
 
     @property
@@ -72,23 +72,23 @@ class Environment:
 
     @property
     def made_with(self) -> Path:
-        """Holds the FAULTLINE_PYTHON that was asked for, empty when none was."""
+        """The file that records the requested FAULTLINE_PYTHON. It is blank if none was requested."""
         return self.venv / "faultline-python.txt"
 
     @property
     def left_out(self) -> Path:
-        """Names what had no wheel, a line each; there only when something was left out."""
+        """The file that lists the skipped packages, one per line. It exists only if there are any."""
         return self.venv / "faultline-left-out.txt"
 
     def stamp(self, kind: str) -> Path:
         return self.venv / f"faultline-{kind}.txt"
 
 
-# -------------------------------------------------------------------------------------------------------------- the state
+# ---- inspecting the environment --------------------------------------------------------------------------------------
 
 
 def is_ready(env: Environment, asked_python: str) -> bool:
-    """The same question as the start script's `ready`."""
+    """Return whether the environment is complete and up to date. This must match `ready` in the start script."""
     stamp = env.stamp(env.kind)
     if env.unfinished.exists() or not os.access(env.python, os.X_OK):
         return False
@@ -98,18 +98,21 @@ def is_ready(env: Environment, asked_python: str) -> bool:
 
 
 def is_usable(env: Environment, asked_python: str) -> bool:
-    """Whether the environment on disk can be brought up to date rather than made anew."""
+    """Return whether the existing environment can be updated instead of recreated."""
     if env.unfinished.exists() or not os.access(env.python, os.X_OK):
         return False
     if asked_python and env.python.resolve() != Path(sys.executable).resolve():
         return False
-    # A machine whose python3 was upgraded has an interpreter here that looks for its packages in a folder of another name.
-    probe = "import os, sys, sysconfig; sys.exit(sys.version_info < (3, 11) or not os.path.isdir(sysconfig.get_path('purelib')))"
+    # After an upgrade of the system's python3, the interpreter looks for packages in a directory that does not exist.
+    probe = (
+        "import os, sys, sysconfig; "
+        "sys.exit(sys.version_info < (3, 11) or not os.path.isdir(sysconfig.get_path('purelib')))"
+    )
     return runs([env.python, "-I", "-c", probe])
 
 
 def remove(env: Environment) -> None:
-    """Clears the place for a new environment."""
+    """Delete the environment. Raises `BootstrapError` if the path holds anything else."""
     if not env.venv.exists():
         return
     if not env.venv.is_dir() or (
@@ -121,7 +124,7 @@ def remove(env: Environment) -> None:
 
 @contextmanager
 def exclusive(env: Environment) -> Iterator[int]:
-    """Holds the builders' lock, beside the environment because the environment itself may be replaced."""
+    """Hold the build lock and yield its descriptor. The lock file is outside the environment, which may be deleted."""
     path = env.venv.with_name(env.venv.name + ".lock")
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -139,33 +142,32 @@ def exclusive(env: Environment) -> Iterator[int]:
         yield lock.fileno()
 
 
-# ---------------------------------------------------------------------------------------------------------- the building
+# ---- building the environment ----------------------------------------------------------------------------------------
 
 
 def create(env: Environment) -> None:
-    """An empty environment without pip, which Debian's Python may lack the parts for."""
+    """Create an empty environment without pip, because Debian's Python may lack `ensurepip`."""
     env.venv.mkdir(parents=True, exist_ok=True)
     env.unfinished.touch()
-    # The real path has the version in its name, so an upgrade of the machine's python3 cannot change it under the packages.
+    # The resolved path includes the version, so upgrading the system's python3 does not switch this interpreter.
     base = Path(sys.executable).resolve()
     clean = installer_environ(os.environ)
     done = subprocess.run(
         [base, "-I", "-m", "venv", "--without-pip", env.venv], capture_output=True, text=True, check=False, env=clean
     )
     if done.returncode != 0:
-        raise Trouble(
-            f"{base} cannot create a virtual environment ({last_line(done.stderr)}); install the venv module {DEBIAN_HINT}"
-        )
+        reason = last_line(done.stderr)
+        raise Trouble(f"{base} cannot create a virtual environment ({reason}); install the venv module {DEBIAN_HINT}")
 
 
 def install(env: Environment, lock: int) -> list[str]:
-    """Installs the requirements with the first installer that manages it. Returns what had to be left out (law 6)."""
+    """Install the requirements with the first installer that succeeds. Return the optional packages it skipped."""
     failed = Diagnosis("no package installer found")
     with env.log.open("w+", encoding="utf-8", errors="replace") as log:
         for installer in installers(env.python, env.venv):
             work = Work(env, installer, log, lock)
             outcome = work.all_at_once()
-            if isinstance(outcome, Diagnosis) and outcome.is_for_want_of_a_wheel:
+            if isinstance(outcome, Diagnosis) and outcome.is_missing_wheel:
                 outcome = work.part_by_part()
             if not isinstance(outcome, Diagnosis):
                 return outcome
@@ -177,7 +179,7 @@ def install(env: Environment, lock: int) -> list[str]:
 
 @dataclass(frozen=True)
 class Work:
-    """One installer at work on one environment. What it did is the names that were left out, or why it failed."""
+    """An attempt to fill an environment with one installer. It gives the skipped packages, or a `Diagnosis`."""
 
     env: Environment
     installer: Installer
@@ -188,14 +190,14 @@ class Work:
         return self.perform(self.env.requirements) or []
 
     def part_by_part(self) -> list[str] | Diagnosis:
-        """Some wheel is missing: the lab's own packages, then one by one those that serve incidents or speed."""
+        """Install the required packages, then each optional one separately, skipping those without a wheel."""
         left_out: list[str] = []
         listed = self.env.venv / "faultline-part.txt"
         lock_text = (CHECKOUT / "uv.lock").read_text(encoding="utf-8")
         for part in parts(self.env.kind, self.env.requirements.read_text(encoding="utf-8"), lock_text):
             listed.write_text(part.requirements, encoding="utf-8")
             failed = self.perform(listed)
-            if failed and not (part.name and failed.is_for_want_of_a_wheel):
+            if failed and not (part.name and failed.is_missing_wheel):
                 return replace(failed, is_harmless=False)  # other parts may be installed by now
             if failed:
                 left_out.append(part.name)
@@ -203,12 +205,12 @@ class Work:
         return left_out
 
     def perform(self, requirements: Path) -> Diagnosis | None:
-        """Why it failed, or None."""
+        """Run the installer on a requirements file. Return None on success, otherwise the diagnosis."""
         command = [*self.installer.command, "-r", str(requirements)]
         self.log.write(f"$ {' '.join(command)}\n")
         self.log.flush()
         began = self.log.tell()
-        # Law 2: the installer inherits the lock, which is free only when the last holder of the file is gone.
+        # The installer inherits the lock, so the lock stays held even if this process is killed.
         done = subprocess.run(
             command,
             stdin=subprocess.DEVNULL,
@@ -220,19 +222,19 @@ class Work:
             check=False,
         )
         self.log.seek(began)
-        said = self.log.read()
-        return diagnose(said) if done.returncode != 0 else None
+        output = self.log.read()
+        return diagnose(output) if done.returncode != 0 else None
 
 
 @contextmanager
 def compiled_meanwhile(env: Environment) -> Iterator[None]:
-    """Our own modules become bytecode while packages are fetched, and theirs afterwards: the first start has nothing left to compile.
+    """Compile our modules to bytecode while the block runs, and the dependencies after it, for a fast first start.
 
-    A failure here is not told: what is missing is compiled by the start, which says what is wrong.
+    Failures are ignored. The start compiles whatever is missing and reports any error.
     """
     environ = installer_environ(os.environ) | {"PYTHONPATH": str(CHECKOUT)}
     if not os.access(CHECKOUT, os.W_OK):
-        environ["PYTHONPYCACHEPREFIX"] = str(env.venv / "pycache")  # where the start script has it
+        environ["PYTHONPYCACHEPREFIX"] = str(env.venv / "pycache")  # as in the start script
 
     def begin(*arguments: str) -> subprocess.Popen[bytes]:
         quiet = subprocess.DEVNULL
@@ -252,10 +254,10 @@ def compiled_meanwhile(env: Environment) -> Iterator[None]:
 
 
 def prepare(env: Environment, asked_python: str) -> None:
-    """Brings the environment to hold exactly what its requirements say, whatever it is now."""
+    """Create, repair or update the environment so that it matches its requirements."""
     with exclusive(env) as lock:
         if is_ready(env, asked_python):
-            return  # another start was faster
+            return  # a concurrent start has built it
         say(f"preparing {shown(env.venv)} (first run, up to 20 s; longer on a busy machine) ...")
         if not is_usable(env, asked_python):
             remove(env)
@@ -266,11 +268,10 @@ def prepare(env: Environment, asked_python: str) -> None:
         env.left_out.unlink(missing_ok=True)
         if left_out:
             env.left_out.write_text("".join(f"{name}\n" for name in left_out), encoding="utf-8")
-            say(
-                f"no locked wheel of {', '.join(left_out)} for this platform; continuing without (see ./faultline doctor)"
-            )
+            names = ", ".join(left_out)
+            say(f"no locked wheel of {names} for this platform; continuing without (see ./faultline doctor)")
         env.made_with.write_text(f"{asked_python}\n")
-        # The development requirements contain those of the product.
+        # The development requirements include the runtime requirements.
         for kind in ("runtime", "dev") if env.kind == "dev" else (env.kind,):
             shutil.copyfile(CHECKOUT / "requirements" / f"{kind}.txt", env.stamp(kind))
         env.unfinished.unlink()
@@ -281,7 +282,7 @@ def shown(path: Path) -> str:
 
 
 def main(argv: Sequence[str]) -> int:
-    """`bootstrap.py runtime|dev|native VENV`; returns the exit code."""
+    """Run `bootstrap.py runtime|dev|native VENV` and return the exit code."""
     env = Environment(kind=argv[1], venv=Path(argv[2]))
     try:
         prepare(env, os.environ.get("FAULTLINE_PYTHON", ""))

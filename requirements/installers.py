@@ -1,9 +1,9 @@
-"""The installers that a machine has, the settings they are given, and what their output means to a person.
+"""Finds and configures the package installers (uv and pip), and diagnoses their failures.
 
-Laws:
-1. Of the caller's settings count those that say where packages come from and how to get there. Where they go and which are taken is
-   the lock's and the environment's business, whatever `pip.conf` or the variables of another project say.
-2. Every installer checks hashes and builds nothing.
+Invariants:
+- Only the user's index and network settings apply. Settings that change which packages are installed, or where, are
+  ignored, whether they come from `pip.conf` or from environment variables.
+- Every installer checks hashes and builds nothing from source.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from requirements.locked import CHECKOUT, Trouble, locked_pip
 DOWNLOAD_TIMEOUT_S = 60
 PIP_WHEEL_BYTES_MAX = 16 * 2**20
 
-# Law 1, by the names of pip's options.
+# The pip options that are passed through: index and network settings.
 _PIP_KEPT = frozenset(
     (
         "cache-dir",
@@ -48,7 +48,7 @@ _PIP_KEPT = frozenset(
         "use-feature",
     )
 )
-# Law 1, for uv, whose settings about the way there are many and have names of the caller's own.
+# For uv this is a denylist, because its index and network variables are numerous and can have user-defined names.
 _UV_DROPPED = frozenset(
     (
         "UV_BUILD_CONSTRAINT",
@@ -70,23 +70,30 @@ DEBIAN_HINT = "(Debian, Ubuntu: apt-get install python3-venv)"
 
 @dataclass(frozen=True)
 class Diagnosis:
-    """Why an installer failed, in one line for a person. `is_harmless`: before it changed anything (they download all they need first)."""
+    """Why an installer failed.
+
+    Attributes:
+        meaning: The one-line message for the user.
+        is_harmless: The environment is unchanged, because installers download everything before they install.
+        is_missing_wheel: A package has no locked wheel for this Python and platform.
+    """
 
     meaning: str
     is_harmless: bool = False
-    is_for_want_of_a_wheel: bool = False
+    is_missing_wheel: bool = False
 
 
-# By what an installer says; the first match counts.
+# Patterns in the installer's output. The first match wins.
 _DIAGNOSES = (
     (
-        # Also of a wheel that was published after the lock was made, as for a Python that is newer.
+        # Also matches a wheel that was published after the lock was made, such as one for a newer Python.
         r"do not match the hashes|hash mismatch",
         Diagnosis("a downloaded file does not match its locked hash; check your mirror or proxy", True, True),
     ),
     (r"no space left", Diagnosis("the disk is full; free about 150 MB")),
     (
-        r"failed to establish|connection|timed? ?out|unreachable|network|dns error|proxy|certificate|error sending request",
+        r"failed to establish|connection|timed? ?out|unreachable|network|dns error|proxy|certificate"
+        r"|error sending request",
         Diagnosis(
             "the package index cannot be reached; connect to the internet, or set PIP_INDEX_URL to a mirror", True
         ),
@@ -100,7 +107,7 @@ _DIAGNOSES = (
 
 @dataclass(frozen=True)
 class Installer:
-    """`command` goes before `-r FILE`."""
+    """An installer's command line, to which `-r FILE` is appended, and its environment variables."""
 
     name: str
     command: tuple[str, ...]
@@ -113,7 +120,7 @@ def say(line: str) -> None:
 
 
 def installers(python: Path, folder: Path) -> Iterator[Installer]:
-    """Those that can install into the environment of `python`, the quickest first. `folder` may be written."""
+    """Yield the installers for the environment of `python`, fastest first. pip may be downloaded into `folder`."""
     locked = ("--no-deps", "--require-hashes", "--only-binary", ":all:")
     environ = installer_environ(os.environ)
     uv = shutil.which("uv")
@@ -125,7 +132,7 @@ def installers(python: Path, folder: Path) -> Iterator[Installer]:
 
 
 def installer_environ(environ: Mapping[str, str]) -> dict[str, str]:
-    """The caller's environment without what misleads installers (law 1); pip's index and certificate serve uv as well."""
+    """Return `environ` without settings that would misdirect an installer. uv gets pip's index and certificate."""
     clean = {
         name: value
         for name, value in environ.items()
@@ -146,8 +153,8 @@ def _is_kept_by_pip(name: str) -> bool:
 
 
 def pip_settings(pip: Sequence[str]) -> dict[str, str]:
-    """What `pip.conf` files say and law 1 lets count, as variables; and the one that keeps pip from reading the files again."""
-    # `user = true`, in a file, is for `pip config` a question about the user's own file alone.
+    """Return the allowed `pip.conf` settings as variables, plus one that stops pip from reading those files."""
+    # With `user = true` in a file, `pip config` would list only the user's own file.
     environ = {**installer_environ(os.environ), "PIP_USER": "0"}
     if "PIP_CONFIG_FILE" in os.environ:
         environ["PIP_CONFIG_FILE"] = os.environ["PIP_CONFIG_FILE"]
@@ -156,7 +163,7 @@ def pip_settings(pip: Sequence[str]) -> dict[str, str]:
     )
     if done.returncode != 0:
         say(f"ignoring pip's configuration, which cannot be read: {' '.join(done.stderr.split())}")
-    # As pip itself: the section of a command before the one for all, the environment before both.
+    # pip's precedence: the environment, then the command's section, then the global section.
     found: dict[str, str] = {}
     for section in ("global", "install", ":env:"):
         for key, value in re.findall(rf"^{section}\.([\w-]+)=(['\"].*['\"])$", done.stdout, re.MULTILINE):
@@ -166,7 +173,7 @@ def pip_settings(pip: Sequence[str]) -> dict[str, str]:
 
 
 def runs(command: Sequence[str | Path]) -> bool:
-    """Whether a command can be started and succeeds; its output is not wanted."""
+    """Run a command silently, and return whether it started and succeeded."""
     environ = installer_environ(os.environ)
     try:
         done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, env=environ, check=False)
@@ -176,9 +183,9 @@ def runs(command: Sequence[str | Path]) -> bool:
 
 
 def pip_command(python: Path, folder: Path) -> list[str]:
-    """A pip that installs into the environment: this interpreter's, the environment's own, or the locked wheel run as it is."""
+    """Return a pip command for the environment: this interpreter's pip, the environment's, or a downloaded wheel."""
     into = ["--python", str(python)]
-    if runs([sys.executable, "-m", "pip", *into, "--version"]):  # before 22.3 it has no such option
+    if runs([sys.executable, "-m", "pip", *into, "--version"]):  # --python requires pip 22.3
         return [sys.executable, "-m", "pip", *into]
     if runs([python, "-I", "-m", "ensurepip"]):
         return [str(python), "-m", "pip"]
@@ -186,7 +193,7 @@ def pip_command(python: Path, folder: Path) -> list[str]:
 
 
 def fetch_pip(folder: Path) -> Path:
-    """Downloads pip's wheel, checks it against the lock and returns its path; a wheel is a zip that Python runs."""
+    """Download pip's wheel, verify its locked hash and return its path. Python can run the wheel as a zip file."""
     url, sha256 = locked_pip((CHECKOUT / "uv.lock").read_text())
     name = url.rsplit("/", 1)[1]
     reasons = []
@@ -202,12 +209,13 @@ def fetch_pip(folder: Path) -> Path:
         path.write_bytes(body)
         return path
     raise Trouble(
-        f"this Python has no pip, and downloading it failed ({reasons[-1]}); check your connection, or install pip {DEBIAN_HINT}"
+        f"this Python has no pip, and downloading it failed ({reasons[-1]}); "
+        f"check your connection, or install pip {DEBIAN_HINT}"
     )
 
 
 def wheel_sources(url: str, name: str, index: str) -> Iterator[str]:
-    """Where the wheel may be had: the caller's own index first, then the locked address."""
+    """Yield the URLs of pip's wheel: from the user's index first, then the locked URL."""
     if index:
         page_url = f"{index.rstrip('/')}/pip/"
         try:
@@ -222,31 +230,31 @@ def wheel_sources(url: str, name: str, index: str) -> Iterator[str]:
 
 
 def download(url: str) -> bytes:
-    """The body of an http(s) or file address, bounded in size and time; raises OSError or ValueError."""
+    """Fetch an http(s) or file URL, with a size limit and a timeout. Raises `OSError` or `ValueError`."""
     if not url.startswith(("https://", "http://", "file://")):
         raise ValueError(f"unsupported download URL: {url}")
     context = ssl.create_default_context(cafile=os.environ.get("PIP_CERT") or None)
-    with urllib.request.urlopen(url, timeout=DOWNLOAD_TIMEOUT_S, context=context) as answer:  # noqa: S310  # the scheme is checked above
-        body: bytes = answer.read(PIP_WHEEL_BYTES_MAX + 1)
+    with urllib.request.urlopen(url, timeout=DOWNLOAD_TIMEOUT_S, context=context) as response:  # noqa: S310  # scheme checked
+        body: bytes = response.read(PIP_WHEEL_BYTES_MAX + 1)
     if len(body) > PIP_WHEEL_BYTES_MAX:
         raise ValueError(f"the download from {url} exceeds {PIP_WHEEL_BYTES_MAX} bytes")
     return body
 
 
-# ------------------------------------------------------------------------------------------------------- what they said
+# ---- diagnosing failures ---------------------------------------------------------------------------------------------
 
 
 def diagnose(output: str) -> Diagnosis:
-    said = "\n".join(
-        line for line in output.splitlines() if not line.startswith("$ ")
-    )  # the commands' paths prove nothing
+    """Classify the output of a failed installer."""
+    # Skip the logged command lines, whose paths could match a pattern by accident.
+    text = "\n".join(line for line in output.splitlines() if not line.startswith("$ "))
     for pattern, diagnosis in _DIAGNOSES:
-        if re.search(pattern, said, re.IGNORECASE):
-            package = re.search(r"(?:found for|because) ([\w.-]+)==", said, re.IGNORECASE)
+        if re.search(pattern, text, re.IGNORECASE):
+            package = re.search(r"(?:found for|because) ([\w.-]+)==", text, re.IGNORECASE)
             return replace(
                 diagnosis, meaning=diagnosis.meaning.format(package=package[1] if package else "a locked package")
             )
-    return Diagnosis(f"the packages could not be installed: {last_line(said)}")
+    return Diagnosis(f"the packages could not be installed: {last_line(text)}")
 
 
 def last_line(text: str) -> str:

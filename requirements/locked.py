@@ -1,6 +1,6 @@
-"""What `uv.lock` says beyond the exported requirements: pip's own wheel, and which packages the lab can do without.
+"""Reads from `uv.lock` what the exported requirements lack: pip's own wheel, and which packages are optional.
 
-Standard library only, and read only when something is missing: it takes a fifth of a second.
+It uses only the standard library. Parsing the lock takes 0.2 s, so that happens only when pip or a wheel is missing.
 """
 
 from __future__ import annotations
@@ -14,35 +14,36 @@ from typing import Any
 
 CHECKOUT = Path(__file__).resolve().parent.parent
 PROJECT = "faultline"
-# One requirement of an export, with the lines of its hashes.
+# One exported requirement, including its hash lines.
 _REQUIREMENT = re.compile(r"^([A-Za-z0-9._-]+)==(?:.*\\\n)*.*\n", re.MULTILINE)
 
 
 class Trouble(Exception):
-    """What is missing and how to get it, in one line."""
+    """The environment cannot be built. The message is one line with the cause and the remedy."""
 
 
 @dataclass(frozen=True)
 class Part:
-    """Requirements that are of use only together. `name`: the package wanted for itself; empty: what the lab cannot do without."""
+    """An optional package `name` with its dependencies, or the required packages if `name` is empty."""
 
     name: str
     requirements: str
 
 
 def locked_pip(lock_text: str) -> tuple[str, str]:
-    """URL and SHA-256 (hex) of pip's wheel in `uv.lock`."""
+    """Return the URL and the hex SHA-256 of pip's wheel in `uv.lock`."""
     for package in tomllib.loads(lock_text)["package"]:
         if package["name"] == "pip":
             wheel = package["wheels"][0]
             return wheel["url"], wheel["hash"].removeprefix("sha256:")
     raise Trouble(
-        "this Python has no pip, and uv.lock does not list it; install pip (Debian, Ubuntu: apt-get install python3-venv)"
+        "this Python has no pip, and uv.lock does not list it; "
+        "install pip (Debian, Ubuntu: apt-get install python3-venv)"
     )
 
 
 def parts(kind: str, requirements: str, lock_text: str) -> list[Part]:
-    """The requirements in parts: first what must be there, then one for each package that serves incidents or speed."""
+    """Split the requirements into the required packages, followed by one group per optional package."""
     packages = {package["name"]: package for package in tomllib.loads(lock_text)["package"]}
     project = packages.get(PROJECT)
     if project is None or kind == "native":
@@ -66,7 +67,7 @@ def _names(dependencies: Iterable[Mapping[str, Any]]) -> list[str]:
 
 
 def _with_dependencies(names: Iterable[str], packages: Mapping[str, Mapping[str, Any]]) -> set[str]:
-    """These and all that they need. The lock names of a package's extras only those that somebody asked for: they count."""
+    """Return `names` and their transitive dependencies, including extras: the lock lists only those in use."""
     found: set[str] = set()
     waiting = list(names)
     while waiting:

@@ -1,4 +1,4 @@
-"""The builder of the environment: its states, its lock, its installers and its one-line reasons; no network but loopback."""
+"""The environment builder: its states, lock, installers and error messages. Uses no network except loopback."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The installers: which there are, whose settings they get, what they said; and pip where there is none. No network but loopback."""
+"""Installer selection, settings and diagnosis, and the pip download. Uses no network except loopback."""
 
 from __future__ import annotations
 
@@ -132,7 +132,7 @@ def test_an_installers_output_becomes_one_line(output: str, words: str) -> None:
     assert "\n" not in line
 
 
-# -------------------------------------------------------------------------------------------------- pip where there is none
+# ---- downloading pip -------------------------------------------------------------------------------------------------
 
 
 class Registry(http.server.BaseHTTPRequestHandler):

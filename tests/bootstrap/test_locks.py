@@ -1,4 +1,4 @@
-"""The three places that name packages agree: pyproject.toml, uv.lock and the exports that machines without uv install."""
+"""pyproject.toml, uv.lock and the exported requirements files list the same packages."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Every package that `./faultline` installs has a locked wheel for every supported platform: the bootstrap never builds from source."""
+"""Every package has a locked wheel for every supported platform, because the bootstrap never builds from source."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """`./faultline` with fakes on the path: what it starts, when it builds, and the one line it says when it cannot.
 
-Law: nothing here builds an environment or needs a network; the interpreters are shell scripts that tell how they were called.
+No test builds an environment or uses the network. The interpreters are shell scripts that print their arguments.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ case "$*" in *print*) echo 'found only 3.9' ;; *) exit 1 ;; esac
 
 @dataclass(frozen=True)
 class Place:
-    """A copy of what the start needs of a checkout, a folder of programs that is all of the path, and somebody's folder."""
+    """A minimal copy of the checkout, a directory that is the whole PATH, and a working directory."""
 
     checkout: Path
     programs: Path
@@ -114,7 +114,8 @@ def test_settings_for_other_pythons_do_not_reach_ours(place: Place) -> None:
     place.make_ready("runtime")
     write_program(
         place.venv / "bin" / "python",
-        '#!/bin/sh\necho "$PYTHONPATH ${PYTHONHOME-none} ${PYTHONOPTIMIZE-none} ${PYTHONDONTWRITEBYTECODE-none} $FAULTLINE_PYTHONPATH"\n',
+        '#!/bin/sh\necho "$PYTHONPATH ${PYTHONHOME-none} ${PYTHONOPTIMIZE-none} '
+        '${PYTHONDONTWRITEBYTECODE-none} $FAULTLINE_PYTHONPATH"\n',
     )
     told = place.start(
         PYTHONPATH="/opt/ros/python3.8", PYTHONHOME="/nowhere", PYTHONOPTIMIZE="2", PYTHONDONTWRITEBYTECODE="1"

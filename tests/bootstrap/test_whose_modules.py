@@ -52,7 +52,10 @@ def test_a_package_that_was_replaced_is_named(tmp_path: Path) -> None:
         stranger(tmp_path, name, content)
         done = start(tmp_path)
         assert (done.returncode, done.stdout, done.stderr.count("\n")) == (4, "", 1)
-        told = f"the project words has overwritten faultline's package {name!r} in {tmp_path}: install faultline in its own environment"
+        told = (
+            f"the project words has overwritten faultline's package {name!r} in {tmp_path}: "
+            "install faultline in its own environment"
+        )
         assert done.stderr.startswith(f"faultline: {told}")
         shutil.copy(CHECKOUT / name / "__init__.py", tmp_path / name)
 
