@@ -1,13 +1,13 @@
 """The cluster: protocol cores, the processes that run them, and the supervisor that breaks them."""
 
-# First of all: what is imported below this package may be compiled.
-from cluster.runtime import native
+# Must come first: it installs the finder for the compiled modules of this package.
+from cluster.runtime import native  # noqa: F401
 
 # isort: split
 from cluster import compat
 
 __version__ = "0.1.0"
-# So that another project's package of this name is known from ours (`faultline_start`).
+# Lets `faultline_start` distinguish this package from another project's package of the same name.
 PROJECT = "faultline"
 
 compat.install(__name__)

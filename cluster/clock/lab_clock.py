@@ -1,12 +1,13 @@
-"""The time of a lab: it stands while the lab stands still, and runs at the lab's pace. All its processes read it from one page.
+"""The lab clock: shared time that stops while the lab is frozen and otherwise runs at the lab's pace.
 
-Nodes and clients measure every span by it (heartbeats, elections, leases, suspicion, time-outs, delays), so that standing still
-costs none of them anything. When something happened is told by the machine's clock (`monotonic`), which never stands.
+All processes of a lab read it from one memory-mapped page. Nodes and clients measure every duration with it
+(heartbeats, elections, leases, suspicion, timeouts, delays), so a freeze expires nothing. Event timestamps come from
+the machine's monotonic clock, which never stops. Without a page, lab time equals machine time.
 
-Law 1: it never falls, though a process may be stopped between any two steps of reading it: a reader looks at the machine's clock
-       first, and at the page then.
-Law 2: the supervisor alone writes: that time stands before it stops anybody, and that it runs before it lets them go on.
-Law 3: without a page it is the machine's clock.
+Invariants:
+- Lab time never decreases, even if a reader is stopped midway: readers read the machine clock first, then the page.
+- Only the supervisor writes the page. It stops the clock before it stops any process, and restarts the clock before
+  it resumes them.
 """
 
 from __future__ import annotations
@@ -20,68 +21,68 @@ from typing import Final, TypeVar
 from cluster.clock.monotonic import now_us
 from cluster.core.types import SECOND, Micros
 
-# Speeds are whole parts of a million: 1 000 000 is the machine's own, 0 stands.
+# Speeds are in parts per million: 1,000,000 is real time and 0 is stopped.
 PARTS: Final = 1_000_000
-# The page, in words of eight bytes: how many entries were written after the first, and the newest of them, of three words each: since
-# when by the machine's clock, the lab's time then, and its speed from then on. They take turns, so that nobody reads one that changes.
+# The page consists of 8-byte words: the number of the newest entry, then a ring of entries. An entry is the machine
+# time at which it starts, the lab time at that moment, and the speed. The ring ensures that no reader sees an entry
+# while it is being written.
 _ENTRIES: Final = 64
 _ENTRY_WORDS: Final = 3
 _BYTES: Final = 8 * (1 + _ENTRIES * _ENTRY_WORDS)
 _NO_ENTRY: Final = -1
-# What waits for a lab that stands looks again after so long.
-_LOOK_AGAIN_S: Final = 0.1
+# The longest wait before the clock is read again.
+_POLL_INTERVAL_S: Final = 0.1
 
 T = TypeVar("T")
 
 
 class LabClock:
-    """One process's view of the page at `path`. Raises `OSError`."""
+    """A read-only view of the clock page at `path`. The constructor raises `OSError`."""
 
     def __init__(self, path: str = "") -> None:
         self._words = memoryview(_map_page(path, mmap.ACCESS_READ) if path else _first_page()).cast("q")
-        # An entry at the machine's own speed: its number, since when it is true, and how far the lab's time is ahead. A node asks in
-        # every turn, and nearly always that is all there is to look up.
+        # Cache of the last real-time entry: its number, its start, and the offset of lab time from machine time.
+        # A node reads the clock on every step, and nearly always hits this cache.
         self._at_full_speed = _NO_ENTRY, 0, 0
 
     def now(self, true_us: Micros) -> Micros:
-        """The lab's time when the machine's clock shows `true_us`, which was read just before."""
+        """Convert a fresh reading of the machine clock to lab time."""
         number, since_us, ahead_us = self._at_full_speed
         if self._words[0] == number and true_us > since_us:
             return true_us + ahead_us
         number = self._words[0]
-        place = _place_of(number)
-        if self._words[place + 2] == PARTS:
-            self._at_full_speed = number, self._words[place], self._words[place + 1] - self._words[place]
-        return self._lab_time_at(place, true_us)
+        offset = _offset_of(number)
+        if self._words[offset + 2] == PARTS:
+            self._at_full_speed = number, self._words[offset], self._words[offset + 1] - self._words[offset]
+        return self._lab_time_at(offset, true_us)
 
     def then(self, true_us: Micros) -> Micros:
-        """The same for a time that is past: as far back as the page tells."""
+        """Convert a past machine time to lab time, as far back as the page's entries reach."""
         number = self._words[0]
-        oldest = max(0, number - _ENTRIES + 2)  # the one before it may be written anew at this moment
-        while number > oldest and self._words[_place_of(number)] > true_us:
+        oldest = max(0, number - _ENTRIES + 2)  # the entry before this one may be being overwritten
+        while number > oldest and self._words[_offset_of(number)] > true_us:
             number -= 1
-        return self._lab_time_at(_place_of(number), true_us)
+        return self._lab_time_at(_offset_of(number), true_us)
 
     def lasts_us(self, span_us: Micros) -> Micros:
-        """How long `span_us` of the lab's time last for the machine. While it stands, as if it ran: whoever waited must look again."""
+        """Convert a lab duration to machine time. A stopped clock counts as real time, so waiters must check again."""
         if self._words[0] == self._at_full_speed[0]:
             return span_us
-        speed = self._words[_place_of(self._words[0]) + 2]
+        speed = self._words[_offset_of(self._words[0]) + 2]
         return span_us if speed in (0, PARTS) else -(-span_us * PARTS // speed)
 
-    def _lab_time_at(self, place: int, true_us: Micros) -> Micros:
-        passed_us = max(
-            0, true_us - self._words[place]
-        )  # law 1: stopped before it read the page, it brings an old time
-        return self._words[place + 1] + passed_us * self._words[place + 2] // PARTS
+    def _lab_time_at(self, offset: int, true_us: Micros) -> Micros:
+        # A reader that was stopped before it read the page passes a time earlier than the entry's start.
+        passed_us = max(0, true_us - self._words[offset])
+        return self._words[offset + 1] + passed_us * self._words[offset + 2] // PARTS
 
     async def sleep(self, span_us: Micros) -> None:
-        """For so long by the lab's time."""
+        """Sleep for `span_us` of lab time."""
         with suppress(TimeoutError):
             await self.wait_for(asyncio.get_running_loop().create_future(), span_us)
 
     async def wait_for(self, future: asyncio.Future[T], within_us: Micros) -> T:
-        """`asyncio.wait_for` by the lab's time."""
+        """Await `future` like `asyncio.wait_for`, with the timeout measured in lab time."""
         ends_us = self.now(now_us()) + within_us
         while not future.done():
             left_us = ends_us - self.now(now_us())
@@ -92,12 +93,12 @@ class LabClock:
         return future.result()
 
     def _wait_s(self, left_us: Micros) -> float:
-        """Never long: pace may change, or time stand, meanwhile."""
-        return min(self.lasts_us(left_us) / SECOND, _LOOK_AGAIN_S)
+        """Return the next wait, which is kept short because the pace may change or the lab may freeze."""
+        return min(self.lasts_us(left_us) / SECOND, _POLL_INTERVAL_S)
 
 
 class LabClockSetter(LabClock):
-    """The supervisor's, of a page that `make` has written."""
+    """The supervisor's writable view of a page that `create_clock_page` has written."""
 
     def __init__(self, path: str = "") -> None:
         super().__init__()
@@ -105,29 +106,34 @@ class LabClockSetter(LabClock):
             self._words = memoryview(_map_page(path, mmap.ACCESS_WRITE)).cast("q")
 
     def run(self, speed: int, true_us: Micros) -> None:
-        """From now on at `speed`, in parts of a million; 0: it stands."""
+        """Set the speed from `true_us` on, in parts per million. 0 stops the clock."""
         number = self._words[0] + 1
         lab_us = self.now(true_us)
-        place = _place_of(number)
-        self._words[place], self._words[place + 1], self._words[place + 2] = true_us, lab_us, speed
+        offset = _offset_of(number)
+        self._words[offset] = true_us
+        self._words[offset + 1] = lab_us
+        self._words[offset + 2] = speed
         self._words[0] = number
 
 
 def make(path: str) -> None:
-    """The page of a lab that is to begin. Raises `OSError`: on a full disk, say, where writing through the mapping would kill us later."""
+    """Write the clock page of a new lab.
+
+    Raises `OSError`. A full disk must fail here, because a later write through the mapping would kill the process.
+    """
     Path(path).write_bytes(_first_page())
 
 
 def _first_page() -> bytearray:
-    """The lab's time is the machine's."""
+    """Build a page on which lab time equals machine time."""
     page = bytearray(_BYTES)
     words = memoryview(page).cast("q")
     words[3] = PARTS
     return page
 
 
-def _place_of(number: int) -> int:
-    """Where this entry stands on the page."""
+def _offset_of(number: int) -> int:
+    """Return the index of an entry's first word."""
     return 1 + number % _ENTRIES * _ENTRY_WORDS
 
 

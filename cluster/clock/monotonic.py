@@ -1,4 +1,4 @@
-"""The one clock of a machine that all processes of the lab share. Who reads it is no pure code; what a node makes of it is `core.clock`."""
+"""The machine's monotonic clock, shared by all lab processes. Pure code uses `cluster.core.clock` instead."""
 
 from __future__ import annotations
 
@@ -8,5 +8,5 @@ from cluster.core.types import Micros
 
 
 def now_us() -> Micros:
-    """Of the kernel's monotonic clock."""
+    """Return the kernel's monotonic time in microseconds."""
     return time.monotonic_ns() // 1_000

@@ -1,10 +1,10 @@
-"""Import hooks that keep the Python names of earlier releases working. The old names are listed in `cluster.compat.table`.
+"""Import hooks that keep the Python names of earlier releases working. `cluster.compat.table` lists the old names.
 
 The hooks run only after a lookup has failed, and only then load the table:
 
 - A finder at the end of `sys.meta_path` handles a module that does not exist.
-- A module-level `__getattr__` (PEP 562) handles a name that a module does not have. Python binds every imported module to its parent
-  package, so the packages add this hook to their modules at that moment.
+- A module-level `__getattr__` (PEP 562) handles a name that a module does not have. Python binds every imported module
+  to its parent package, so the packages add this hook to their modules at that moment.
 
 Invariant: an existing module or name is never replaced by an old one.
 """
@@ -61,7 +61,7 @@ def install(package: str) -> None:
 
 
 def module_exists(name: str) -> bool:
-    """Return whether a module has this path today. Unlike `importlib.util.find_spec`, ignore old paths and do not load the table."""
+    """Return whether a module has this path. Unlike `find_spec`, ignore old paths and do not load the table."""
     if name in sys.modules:
         return not isinstance(sys.modules[name], MovedModule)
     path = import_module(name.rpartition(".")[0]).__path__
@@ -87,7 +87,7 @@ def _is_submodule(package: ModuleType, name: str, value: object) -> bool:
 
 
 def _find_old_name(module: ModuleType, name: str) -> object:
-    # The import system probes for `__path__`, and `from package import module` looks for an attribute before it imports the module.
+    # The import system probes for `__path__`, and `from package import module` looks for an attribute before importing.
     if name.startswith("_") or (isinstance(module, _Package) and module_exists(f"{module.__name__}.{name}")):
         raise missing_attribute(module, name)
     from cluster.compat import resolver

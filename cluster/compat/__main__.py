@@ -67,7 +67,7 @@ def _has_adapter(key: str, call: table.Call) -> bool:
 
 
 def _locate_function(key: str, call: table.Call) -> tuple[str, str]:
-    """Return the module of the function that must accept the old keywords, and the function's path in that module."""
+    """Return the module of the function that must accept the old keywords, and the function's path in it."""
     if call.positional is not None or call.defaults:
         raise InvalidEntry(
             f"{key}: current code uses this name, so keep the positional order and give new parameters a default"
@@ -79,7 +79,8 @@ def _locate_function(key: str, call: table.Call) -> tuple[str, str]:
         return found.__module__, found.__qualname__
     if not can_patch_constructor(found, call):
         raise InvalidEntry(
-            f"{key}: the constructor of a struct or compiled class cannot be wrapped; keep the keyword, or move the class"
+            f"{key}: the constructor of a struct or compiled class cannot be wrapped; "
+            "keep the keyword, or move the class"
         )
     return found.__module__, f"{found.__qualname__}.__init__"
 

@@ -1,7 +1,7 @@
 """Old members and keywords of current classes and functions.
 
-Python has no cheap hook for a missing member or an unknown keyword, so they are added when the module that defines the class or function
-is imported. `cluster.compat.index`, which is generated from the table, lists them by module.
+Python has no cheap hook for a missing member or an unknown keyword, so they are added when the module that defines the
+class or function is imported. `cluster.compat.index`, which is generated from the table, lists them by module.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 class OldMember:
-    """A descriptor for an old member of a class. `target` is the current member's name, or `module:name` of a function or property."""
+    """A descriptor for an old member. `target` is the current member's name, or the `module:name` of an adapter."""
 
     def __init__(self, target: str) -> None:
         self.target = target

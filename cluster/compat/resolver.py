@@ -1,4 +1,4 @@
-"""Resolution of old module paths and names through the compatibility table. Imported only after a lookup has failed."""
+"""Resolves old module paths and names through the compatibility table. Imported only after a lookup has failed."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ class _ForwardingLoader(Loader):
         module = _ForwardingModule(spec.name, f"Moved to `{self._target}`.")
         module.__target__ = import_module(self._target)
         if hasattr(module.__target__, "__path__"):
-            # Empty, so that the modules of a moved package come from this loader too and are not executed a second time.
+            # Empty, so that the modules of a moved package also come from this loader and are not executed twice.
             module.__path__ = []
         return module
 
@@ -79,7 +79,7 @@ def find_moved_module(name: str) -> ModuleSpec | None:
 
 
 def _new_path(name: str) -> str | None:
-    """Return where a module went, by its own entry or by that of a package above it. The result may be an old path itself."""
+    """Return a module's new path, from its own entry or a parent package's. The result may itself be an old path."""
     if name in table.MODULES:
         return table.MODULES[name]
     package, _, module = name.rpartition(".")
@@ -116,7 +116,7 @@ def _adapt(key: str, current: Any) -> object:
 
 
 def can_patch_constructor(current: object, call: table.Call) -> bool:
-    """Return whether `current` is a class whose own `__init__` can accept the old calls. Unlike an adapter, that keeps its identity."""
+    """Return whether `current` is a class whose `__init__` can be patched, which unlike an adapter keeps identity."""
     if not isinstance(current, type) or call.positional is not None or call.defaults:
         return False
     return current.__module__ not in native.MODULES and inspect.isfunction(current.__init__)  # type: ignore[misc]
@@ -220,7 +220,7 @@ class _ClassAdapter(type):
 
 
 def _base_class(adapter: _ClassAdapter) -> type:
-    """Return the class to derive from: the current one, with an `__init__` that accepts old calls if it can have one."""
+    """Return the class to derive from: the current one, with an `__init__` that accepts old calls if possible."""
     current: Any = adapter.__current__
     if not inspect.isfunction(current.__init__):
         return adapter.__current__

@@ -1,8 +1,9 @@
-"""Every fault in force, as leases: who asked, what it does, until when, and what its end cannot bring back.
+"""Active faults as leases, each with an owner, an effect and a deadline.
 
-Law 1: faults overlap freely. What holds for a node or link is computed from *all* leases, never from the last one to begin or end.
-Law 2: a crash ends the pauses of that node: a dead process is not paused, and the one that follows it was never stopped.
-Law 3: while the lab stands still no deadline comes nearer, and at half its pace each is twice as far.
+Invariants:
+- Faults may overlap. The state of a node or link is computed from all leases, never from the latest change alone.
+- A crash ends the node's pauses, because the process that replaces it was never stopped.
+- Deadlines follow lab time: they do not approach during a freeze, and are twice as far away at half pace.
 """
 
 from __future__ import annotations
@@ -23,9 +24,13 @@ MEMORY_LOST = "in-memory state is lost"
 
 
 class Lease(msgspec.Struct, frozen=True, kw_only=True):
-    """One fault in force, or a command that is repeated. `plan` is its own share of the fault plan (empty for pauses and crashes).
+    """An active fault or repeating command.
 
-    `until_us` is 0 where only an operator ends it.
+    Attributes:
+        asked: The command as it was requested, before its targets were resolved.
+        by: The client that requested it.
+        until_us: The deadline, or 0 if only an operator ends the lease.
+        plan: This lease's part of the fault plan. Empty for pauses and crashes.
     """
 
     id: int
@@ -47,12 +52,12 @@ class Lease(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def residue(self) -> str:
-        """What ending it cannot bring back."""
+        """The damage that remains after the lease ends, or ""."""
         return MEMORY_LOST if isinstance(self.command, model.Crash) else ""
 
 
 class Leases:
-    """The table of leases. Pure: time comes in, decisions come out; whoever holds the processes acts on them."""
+    """The table of active leases. It does no I/O: the caller supplies the time and acts on the results."""
 
     def __init__(self) -> None:
         self._leases: dict[int, Lease] = {}
@@ -61,7 +66,7 @@ class Leases:
         self._frozen_since: Micros | None = None
         self.pace = 1.0
 
-    # ---- questions ----------------------------------------------------------------------------------------------
+    # ---- queries ------------------------------------------------------------------------------------------------
 
     def __len__(self) -> int:
         return len(self._leases)
@@ -70,7 +75,7 @@ class Leases:
         return number in self._leases
 
     def active(self) -> tuple[Lease, ...]:
-        """Oldest first."""
+        """Return all leases, oldest first."""
         return tuple(self._leases.values())
 
     def paused(self, node: NodeId) -> bool:
@@ -80,53 +85,51 @@ class Leases:
         return any(isinstance(lease.command, model.Crash) and node in lease.targets for lease in self._leases.values())
 
     def plan(self) -> FaultPlan:
-        """The links, clocks and disks of all leases together."""
+        """Return the combined link, clock and disk faults of all leases."""
         return compose((lease.plan for lease in self._leases.values()), self._version, self.pace)
 
     def deadline(self) -> Micros | None:
-        """When the next lease expires; None while all stands still or when none will."""
+        """Return the next expiry time, or None if the lab is frozen or no lease expires."""
         if self._frozen_since is not None:
             return None
         return min((lease.until_us for lease in self._leases.values() if lease.until_us), default=None)
 
     def due(self, now: Micros) -> tuple[Lease, ...]:
-        """Leases whose time is over, in the order of their deadlines: after a stall several may be, and the log must not invert them."""
+        """Return the expired leases in deadline order, so that they are logged in order after a stall."""
         if self._frozen_since is not None:
             return ()
-        over = (lease for lease in self._leases.values() if lease.until_us and lease.until_us <= now)
-        return tuple(sorted(over, key=lambda lease: lease.until_us))
+        ended = (lease for lease in self._leases.values() if lease.until_us and lease.until_us <= now)
+        return tuple(sorted(ended, key=lambda lease: lease.until_us))
 
     def newest_of(self, seat: str) -> Lease | None:
         return next((lease for lease in reversed(self._leases.values()) if lease.by == seat), None)
 
     def meant(self, heal: model.Heal) -> tuple[Lease, ...]:
-        """The leases that a *resolved* `heal` ends. Raises `UsageError` for an id that is not in force."""
+        """Return the leases that a resolved `heal` ends. Raises `UsageError` for an id that is not active."""
         if not heal.ids and not heal.targets:
             return self.active()
         for wanted in heal.ids:
             if wanted not in self._leases:
-                raise UsageError(f"fault #{wanted} is not active{self._ids_in_force()}")
+                raise UsageError(f"fault #{wanted} is not active{self._describe_active_ids()}")
         touching = (
             lease for lease in self._leases.values() if lease.id in heal.ids or set(heal.targets) & set(lease.targets)
         )
         return tuple(touching)
 
-    def _ids_in_force(self) -> str:
-        return (
-            "; active faults: " + ", ".join(f"#{lease}" for lease in self._leases)
-            if self._leases
-            else "; there are no active faults"
-        )
+    def _describe_active_ids(self) -> str:
+        if not self._leases:
+            return "; there are no active faults"
+        return "; active faults: " + ", ".join(f"#{lease}" for lease in self._leases)
 
     # ---- changes ------------------------------------------------------------------------------------------------
 
     def next_id(self) -> int:
-        """A number for something that is over as soon as it is done (`wipe`), and so is no lease."""
+        """Allocate an id for an instantaneous fault such as `wipe`, which gets no lease."""
         self._last_id += 1
         return self._last_id
 
     def grant(self, command: model.Leased, roster: Roster, asked: str, by: str, now: Micros) -> Lease:
-        """Begin a *resolved* fault. Raises `UsageError` when too many are in force or when it would change nothing."""
+        """Create the lease of a resolved fault. Raises `UsageError` at the limit, or if the fault has no effect."""
         if len(self._leases) >= LEASES_MAX:
             raise UsageError(f"the limit of {LEASES_MAX} active faults is reached: heal some first")
         number = self._last_id + 1
@@ -146,53 +149,53 @@ class Leases:
             plan=plan,
         )
         self._leases[number] = lease
-        self._raise_plan_version(lease)
+        self._bump_plan_version(lease)
         return lease
 
     def _now_or_freeze_time(self, now: Micros) -> Micros:
-        """A lease granted while the lab stands still begins to run when that goes on."""
+        """Return the start of the current freeze, or else `now`. A lease granted in a freeze runs from the thaw."""
         return now if self._frozen_since is None else self._frozen_since
 
     def end(self, number: int) -> Lease:
         lease = self._leases.pop(number)
-        self._raise_plan_version(lease)
+        self._bump_plan_version(lease)
         return lease
 
     def release(
         self, kind: type[model.Pause] | type[model.Crash], nodes: Iterable[NodeId]
     ) -> tuple[list[Lease], list[Lease]]:
-        """Take `nodes` out of all pauses or crashes: (leases that are over, leases that go on with fewer targets)."""
-        over: list[Lease] = []
+        """Remove `nodes` from all leases of `kind`. Return the leases that ended and those that have targets left."""
+        ended: list[Lease] = []
         smaller: list[Lease] = []
         for lease in self.active():
             left = tuple(node for node in lease.targets if node not in nodes)
             if not isinstance(lease.command, kind) or left == lease.targets:
                 continue
             if not left:
-                over.append(self.end(lease.id))
+                ended.append(self.end(lease.id))
                 continue
             command = msgspec.structs.replace(lease.command, targets=left)
             self._leases[lease.id] = msgspec.structs.replace(lease, command=command, targets=left)
             smaller.append(self._leases[lease.id])
-        return over, smaller
+        return ended, smaller
 
     def freeze(self, now: Micros) -> None:
         if self._frozen_since is None:
             self._frozen_since = now
 
     def thaw(self, now: Micros) -> tuple[Lease, ...]:
-        """Law 3: every deadline moves by the time the world stood still. Returns the leases with their new deadlines."""
+        """End a freeze, postpone every deadline by its duration, and return the updated leases."""
         if self._frozen_since is None:
             return ()
-        stood_us = now - self._frozen_since
+        frozen_us = now - self._frozen_since
         self._frozen_since = None
         for number, lease in self._leases.items():
             if lease.until_us:
-                self._leases[number] = msgspec.structs.replace(lease, until_us=lease.until_us + stood_us)
+                self._leases[number] = msgspec.structs.replace(lease, until_us=lease.until_us + frozen_us)
         return self.active()
 
     def set_pace(self, pace: float, now: Micros) -> tuple[Lease, ...]:
-        """Law 3: what is left of every lease lasts longer, or shorter. Returns the leases with their new deadlines."""
+        """Scale the remaining time of every lease to a new pace, and return the updated leases."""
         at_us = self._now_or_freeze_time(now)
         longer = self.pace / pace
         self.pace = pace
@@ -208,7 +211,7 @@ class Leases:
     def frozen(self) -> bool:
         return self._frozen_since is not None
 
-    def _raise_plan_version(self, lease: Lease) -> None:
+    def _bump_plan_version(self, lease: Lease) -> None:
         if lease.plan.links or lease.plan.nodes:
             self._version += 1
 
@@ -222,7 +225,7 @@ def describe_ended(leases: tuple[Lease, ...]) -> str:
 
 
 def _plan_of(command: model.Leased, roster: Roster, number: int) -> FaultPlan:
-    """A resolved fault's own links and nodes."""
+    """Build the link and node faults of a single resolved command."""
     nodes = tuple(_node_fault(command, node) for node in getattr(command, "targets", ()) if _is_node_fault(command))
     links = tuple(_link_fault(command, source, target, number) for source, target in command.links_touched(roster))
     return FaultPlan(links=links, nodes=nodes)

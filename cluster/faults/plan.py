@@ -1,8 +1,8 @@
-"""The faults in force, as one value, and the one decision every edge of the network makes from it.
+"""The fault plan: all active link and node faults as one value, and the per-message decision derived from it.
 
-Law 1: `decide` is pure; node, proxy and simulator call the same one, each with its own dice.
-Law 2: a cut is judged at both ends (what is already in a kernel's buffer must not slip through); everything else at the sender.
-Law 3: leases compose by `compose`: cuts by union, losses as independent chances, delays by sum, the tightest throttle wins.
+Invariants:
+- `decide` is pure. Nodes, proxies and the simulator all call it, each with its own RNG.
+- A partition is enforced at both ends, so data in kernel buffers cannot cross it. Other faults apply at the sender.
 """
 
 from __future__ import annotations
@@ -15,18 +15,18 @@ from cluster.core.types import Dice, Micros, NodeId, node_number, sorted_by_numb
 
 
 class LinkFault(msgspec.Struct, frozen=True, array_like=True):
-    """What happens to messages from `source` to `target` (one direction)."""
+    """The faults on the directed link from `source` to `target`."""
 
     source: NodeId
     target: NodeId
     cut: bool = False
-    loss: float = 0.0  # chance, 0…1
+    loss: float = 0.0  # probability
     duplicate: float = 0.0
-    reorder: float = 0.0  # chance that a message is held back behind later ones
+    reorder: float = 0.0  # probability that a message is delayed behind later ones
     delay_us: Micros = 0
     jitter_us: Micros = 0  # uniform ± around delay
     bytes_per_s: int = 0  # 0: not throttled
-    lease: int = 0  # the fault that a drop is blamed on
+    lease: int = 0  # id of the fault to which drops are attributed
 
 
 class NodeFault(msgspec.Struct, frozen=True, array_like=True):
@@ -40,23 +40,23 @@ class NodeFault(msgspec.Struct, frozen=True, array_like=True):
 
 
 class FaultPlan(msgspec.Struct, frozen=True, array_like=True):
-    """All of it. `version` rises with every change; an absent link or node is healthy."""
+    """All active faults. `version` increases with every change. A link or node that is not listed is healthy."""
 
     version: int = 0
     links: tuple[LinkFault, ...] = ()
     nodes: tuple[NodeFault, ...] = ()
-    # How fast the lab lives. Its clock (`lab_clock`) says so to every process at once; with the plan they notice, and it is shown.
+    # The speed of lab time. Processes get it from the lab clock; this copy notifies them of a change and is displayed.
     pace: float = 1.0
 
 
 class Decision(msgspec.Struct, frozen=True):
-    """What to do with one message: copies to send, each after its delay. No copies: dropped."""
+    """The delay of each copy of a message to send (none if it is dropped), and the id of the responsible fault."""
 
     delays_us: tuple[Micros, ...]
     blame: int = 0
 
 
-# Drifts multiply; a clock outside these would stand still, or leave the range of integers that a message carries.
+# Drift factors multiply. Beyond these limits a clock would stop, or overflow the integers in messages.
 DRIFT_MIN = 0.01
 DRIFT_MAX = 100.0
 
@@ -64,7 +64,7 @@ PASS = Decision(delays_us=(0,))
 
 
 def decide(fault: LinkFault | None, size_bytes: int, dice: Dice) -> Decision:
-    """What becomes of one message of `size_bytes` on this link."""
+    """Decide whether a message on this link is dropped, duplicated or delayed."""
     if fault is None:
         return PASS
     if fault.cut or (fault.loss > 0 and dice.random() < fault.loss):
@@ -78,37 +78,37 @@ def _delay(fault: LinkFault, dice: Dice) -> Micros:
     if fault.jitter_us:
         delay += dice.randrange(2 * fault.jitter_us + 1) - fault.jitter_us
     if fault.reorder > 0 and dice.random() < fault.reorder:
-        # Behind whatever follows within a few heartbeats' worth of round trips.
+        # Long enough for the messages of the next few round trips to overtake it.
         delay += 5_000 + dice.randrange(45_000)
     return max(0, delay)
 
 
 def compose(leases: Iterable[FaultPlan], version: int = 0, pace: float = 1.0) -> FaultPlan:
-    """All leases' own plans as the one plan in force (law 3). Links and nodes come out in a fixed order."""
+    """Combine the plans of all leases into one, with links and nodes in a deterministic order."""
     links: dict[tuple[NodeId, NodeId], LinkFault] = {}
     nodes: dict[NodeId, NodeFault] = {}
     for plan in leases:
         for link in plan.links:
-            place = (link.source, link.target)
-            links[place] = compose_links(links[place], link) if place in links else link
+            key = (link.source, link.target)
+            links[key] = compose_links(links[key], link) if key in links else link
         for fault in plan.nodes:
             nodes[fault.node] = _compose_node_faults(nodes[fault.node], fault) if fault.node in nodes else fault
     return FaultPlan(
         version=version,
-        links=tuple(links[place] for place in sorted(links, key=_link_order)),
+        links=tuple(links[key] for key in sorted(links, key=_link_order)),
         nodes=tuple(nodes[node] for node in sorted_by_number(nodes)),
         pace=pace,
     )
 
 
-def _link_order(place: tuple[NodeId, NodeId]) -> list[tuple[int, str]]:
-    """As people read them, whatever the nodes are called: n2 before n10, db2 before db10."""
-    return [(len(node), node) for node in place]
+def _link_order(key: tuple[NodeId, NodeId]) -> list[tuple[int, str]]:
+    """Return a natural sort key for any naming scheme: n2 before n10, db2 before db10."""
+    return [(len(node), node) for node in key]
 
 
 def compose_links(one: LinkFault, other: LinkFault) -> LinkFault:
-    """Two faults of one link as one (law 3)."""
-    # A drop is blamed on the fault most likely to have caused it: a cut before the heavier loss.
+    """Combine two faults on one link: probabilities are independent, delays add up, the lowest rate limit applies."""
+    # Attribute drops to the most likely cause: a partition first, then the higher loss rate.
     worse = one if (one.cut, one.loss, one.lease) >= (other.cut, other.loss, other.lease) else other
     return LinkFault(
         source=one.source,
@@ -125,7 +125,7 @@ def compose_links(one: LinkFault, other: LinkFault) -> LinkFault:
 
 
 def _combined_chance(one: float, other: float) -> float:
-    """The chance that at least one of two independent accidents happens."""
+    """Return the probability that at least one of two independent events occurs."""
     return 1.0 - (1.0 - one) * (1.0 - other)
 
 
@@ -143,7 +143,7 @@ def _compose_node_faults(one: NodeFault, other: NodeFault) -> NodeFault:
 
 
 def plan_for_node(plan: FaultPlan, node: NodeId) -> FaultPlan:
-    """The part that concerns one node: a cut of fifty nodes has 1 250 links, and each node needs a fiftieth of them."""
+    """Return only the faults that involve `node`. A full plan is large: a 50-node partition has 1,250 links."""
     return FaultPlan(
         version=plan.version,
         links=tuple(link for link in plan.links if node in (link.source, link.target)),
@@ -153,9 +153,9 @@ def plan_for_node(plan: FaultPlan, node: NodeId) -> FaultPlan:
 
 
 def sides_of(plan: FaultPlan, nodes: Iterable[NodeId]) -> tuple[tuple[NodeId, ...], ...]:
-    """The groups that a cut has made: connected components, the largest first. One side: nobody is apart.
+    """Return the connected components of the network, largest first. There is one if it is not partitioned.
 
-    Two nodes touch unless *both* directions between them are cut: a one-way cut hurts, but makes no sides.
+    Two nodes count as connected unless both directions are blocked, so a one-way partition does not separate them.
     """
     severed = {(link.source, link.target) for link in plan.links if link.cut}
     waiting = sorted_by_number(nodes)

@@ -1,1 +1,1 @@
-"""The environment that faultline runs in: platform differences, installed extras, compiled modules and standard streams."""
+"""The runtime environment: platform differences, installed extras, compiled modules and standard streams."""

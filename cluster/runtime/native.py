@@ -1,8 +1,11 @@
-"""The hot path as machine code: compiled modules in place of their sources, where `faultline compile` has made some.
+"""Imports the mypyc-compiled hot-path modules that `faultline compile` builds, in place of their sources.
 
-Law 1: nothing needs them. They are made of the same sources, and do what these do, sooner.
-Law 2: all or none. Compiled modules know each other's insides: if one source has changed since, or another Python runs, none is used.
-Law 3: FAULTLINE_NATIVE=0 leaves them out; a path instead of a number says where they are.
+`FAULTLINE_NATIVE=0` disables them, and `FAULTLINE_NATIVE=PATH` selects their directory.
+
+Invariants:
+- Compiled modules are optional, and behave like their sources.
+- Either all are used or none, because they depend on each other's internals. A changed source file or a different
+  Python version disables all of them.
 """
 
 from __future__ import annotations
@@ -16,58 +19,64 @@ from importlib.machinery import EXTENSION_SUFFIXES, ModuleSpec
 from pathlib import Path
 from typing import Final
 
-# What is compiled: the machines, the simulator around them, the checker beside it. Such a module defines no record (a compiler of typed
-# classes knows nothing of msgspec's), no interpreted class is made from one of its classes, and none of its from an interpreted one.
-MODULES: Final = tuple(
-    f"cluster.{name}"
-    for name in (
-        *("net.framing", "storage.wal_writer"),
-        *(
-            "check.burst",
-            "check.configuration",
-            "check.linearizability",
-            "check.models",
-            "check.orders",
-            "check.register",
-        ),
-        *("check.search", "core.clock"),
-        *("core.detect.phi", "core.detect.verdicts", "core.detect.window", "core.gossip.machine", "core.gossip.state"),
-        *("core.kv.history", "core.kv.keyspace", "core.kv.limits", "core.kv.span", "core.kv.store", "core.kv.txn"),
-        *(
-            "core.raft.changes",
-            "core.raft.compaction",
-            "core.raft.election",
-            "core.raft.lease",
-            "core.raft.log",
-            "core.raft.machine",
-        ),
-        *("core.raft.mailbox", "core.raft.progress", "core.raft.quorum", "core.raft.reads", "core.raft.replication"),
-        *(
-            "core.raft.snapshots",
-            "core.raft.state",
-            "core.raft.streaming",
-            "core.raft.terms",
-            "core.replica",
-            "core.waiting",
-        ),
-        *(
-            "sim.auditor",
-            "sim.clients",
-            "sim.dice",
-            "sim.disk",
-            "sim.eras",
-            "sim.host",
-            "sim.housekeeper",
-            "sim.judge",
-            "sim.network",
-        ),
-        *("sim.trace", "sim.world", "telemetry.reports"),
-    )
+# The state machines, the simulator and the checker. A compiled module must not define msgspec structs, which mypyc does
+# not support, and classes must not inherit between compiled and interpreted modules in either direction.
+MODULES: Final = (
+    "cluster.net.framing",
+    "cluster.storage.wal_writer",
+    "cluster.check.burst",
+    "cluster.check.configuration",
+    "cluster.check.linearizability",
+    "cluster.check.models",
+    "cluster.check.orders",
+    "cluster.check.register",
+    "cluster.check.search",
+    "cluster.core.clock",
+    "cluster.core.detect.phi",
+    "cluster.core.detect.verdicts",
+    "cluster.core.detect.window",
+    "cluster.core.gossip.machine",
+    "cluster.core.gossip.state",
+    "cluster.core.kv.history",
+    "cluster.core.kv.keyspace",
+    "cluster.core.kv.limits",
+    "cluster.core.kv.span",
+    "cluster.core.kv.store",
+    "cluster.core.kv.txn",
+    "cluster.core.raft.changes",
+    "cluster.core.raft.compaction",
+    "cluster.core.raft.election",
+    "cluster.core.raft.lease",
+    "cluster.core.raft.log",
+    "cluster.core.raft.machine",
+    "cluster.core.raft.mailbox",
+    "cluster.core.raft.progress",
+    "cluster.core.raft.quorum",
+    "cluster.core.raft.reads",
+    "cluster.core.raft.replication",
+    "cluster.core.raft.snapshots",
+    "cluster.core.raft.state",
+    "cluster.core.raft.streaming",
+    "cluster.core.raft.terms",
+    "cluster.core.replica",
+    "cluster.core.waiting",
+    "cluster.sim.auditor",
+    "cluster.sim.clients",
+    "cluster.sim.dice",
+    "cluster.sim.disk",
+    "cluster.sim.eras",
+    "cluster.sim.host",
+    "cluster.sim.housekeeper",
+    "cluster.sim.judge",
+    "cluster.sim.network",
+    "cluster.sim.trace",
+    "cluster.sim.world",
+    "cluster.telemetry.reports",
 )
 ROOT: Final = Path(__file__).resolve().parents[2]
 SWITCH: Final = "FAULTLINE_NATIVE"
 MANIFEST: Final = "manifest"
-# Names files, and which Python they are for.
+# Identifies the Python version and platform that an extension module was built for.
 _SUFFIX: Final = EXTENSION_SUFFIXES[0]
 
 USED = "used"
@@ -77,7 +86,7 @@ STALE = "stale"
 
 
 def place() -> Path:
-    """Where this checkout's compiled modules are, or would be: beside the packages of the Python that runs it."""
+    """Return the directory for this checkout's compiled modules, by default inside the Python environment."""
     switch = os.environ.get(SWITCH, "1")
     if switch not in ("0", "1", ""):
         return Path(switch)
@@ -86,12 +95,12 @@ def place() -> Path:
 
 
 def source_of(module: str) -> Path:
-    """Its path below the root."""
+    """Return a module's source path, relative to the project root."""
     return Path(*module.split(".")).with_suffix(".py")
 
 
 def manifest_of(files: Mapping[str, str], sources: Path) -> str:
-    """What is written beside compiled `files` (module -> name of its file) made of what lies below `sources`."""
+    """Build the manifest for compiled `files` (module -> file name), with digests of the sources in `sources`."""
     lines = [f"for {_SUFFIX}"]
     lines += [f"source {module} {_digest(sources / source_of(module))}" for module in MODULES]
     lines += [f"module {module} {name}" for module, name in files.items()]
@@ -99,16 +108,16 @@ def manifest_of(files: Mapping[str, str], sources: Path) -> str:
 
 
 def look(folder: Path, sources: Path) -> tuple[str, dict[str, Path]]:
-    """(state, module -> compiled file): the files only when they are to be used (law 2)."""
+    """Validate the build in `folder`. Return its state and its files by module, which are empty unless it is `USED`."""
     try:
         lines = [line.split(" ") for line in (folder / MANIFEST).read_text(encoding="utf-8").splitlines()]
     except (OSError, ValueError):
         return NONE, {}
-    made_of = {line[1]: line[2] for line in lines if line[0] == "source" and len(line) == 3}
+    digests = {line[1]: line[2] for line in lines if line[0] == "source" and len(line) == 3}
     files = {line[1]: folder / line[2] for line in lines if line[0] == "module" and len(line) == 3}
-    if lines[:1] != [["for", _SUFFIX]] or made_of.keys() != set(MODULES) or not made_of.keys() <= files.keys():
+    if lines[:1] != [["for", _SUFFIX]] or digests.keys() != set(MODULES) or not digests.keys() <= files.keys():
         return STALE, {}
-    if any(_digest(sources / source_of(module)) != digest for module, digest in made_of.items()):
+    if any(_digest(sources / source_of(module)) != digest for module, digest in digests.items()):
         return STALE, {}
     return (USED, files) if all(path.is_file() for path in files.values()) else (STALE, {})
 
@@ -121,7 +130,7 @@ def _digest(path: Path) -> str:
 
 
 class _Finder:
-    """Asked by the import system before it looks for sources."""
+    """A meta path finder that resolves modules to their compiled files."""
 
     def __init__(self, files: Mapping[str, Path]) -> None:
         self._files = files
@@ -132,7 +141,7 @@ class _Finder:
 
 
 def use() -> str:
-    """Import compiled modules from now on, if there are any that may be used. Returns the state."""
+    """Make later imports use the compiled modules if they are enabled and up to date. Return the state."""
     if os.environ.get(SWITCH) == "0":
         return OFF
     state, files = look(place(), ROOT)

@@ -1,7 +1,8 @@
 """Differences between Linux and macOS. No other module checks the platform or uses a Linux-only interface.
 
-Every Linux-only mechanism here has a portable alternative, which `tests/macos` runs on Linux. Nodes, the zygote and the CLI import this
-module at startup (the CLI on Windows too, to report that it is unsupported), so heavy and POSIX-only modules are imported where needed.
+Every Linux-only mechanism here has a portable alternative, which `tests/macos` runs on Linux. Nodes, the zygote and the
+CLI import this module at startup (the CLI on Windows too, to report that it is unsupported), so heavy and POSIX-only
+modules are imported where needed.
 """
 
 from __future__ import annotations
@@ -45,8 +46,8 @@ def cpu_model() -> str:
 
 # ---- processes ------------------------------------------------------------------------------------------------------
 
-# Linux sends SIGCHLD when a stopped child continues, and only then does `waitpid` report it. macOS sends no signal, and marks a child as
-# continued on any SIGCONT, even if the child was running.
+# Linux sends SIGCHLD when a stopped child continues, and only then does `waitpid` report it. macOS sends no signal, and
+# marks a child as continued on any SIGCONT, even if the child was running.
 SIGCHLD_ON_CONTINUE: Final = IS_LINUX
 # Has the `oom_kill` counter. Other systems have no such file.
 VM_COUNTERS_FILE: Final = Path("/proc/vmstat")
@@ -58,7 +59,8 @@ _WATCHDOG_INTERVAL_S: Final = 0.1
 def die_with_parent(parent: int, *, watchdog: bool = True) -> None:
     """Have this process killed when `parent` exits, even after an exec. Call this while the process has one thread.
 
-    Linux has a parent-death signal; elsewhere a watchdog process is forked. Pass `watchdog=False` if the caller has its own fallback.
+    Linux has a parent-death signal; elsewhere a watchdog process is forked. Pass `watchdog=False` if the caller has its
+    own fallback.
     """
     if IS_LINUX:
         import ctypes
@@ -92,7 +94,7 @@ def _fork_watchdog(parent: int) -> None:
 
 
 def close_all_but(kept: int, *, lowest: int = 3) -> None:
-    """Close every descriptor from `lowest` up, except `kept` (-1 for none). A socket held open by a child would outlive its owner."""
+    """Close every descriptor from `lowest` up except `kept` (-1 for none), so that no socket outlives its owner."""
     import resource
 
     limit = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
@@ -105,7 +107,7 @@ def close_all_but(kept: int, *, lowest: int = 3) -> None:
 
 
 def is_running(pid: int) -> bool:
-    """Return whether `pid` is a live process that this user may signal. A zombie is not: some containers never reap orphans."""
+    """Return whether `pid` is alive and this user may signal it. Zombies are excluded: containers may not reap them."""
     import psutil
 
     try:
@@ -137,7 +139,7 @@ DIRECT_WRITE_FLAGS: Final[int] = os.O_DIRECT | os.O_DSYNC if IS_LINUX else 0
 
 
 def sync_data(fd: int) -> None:
-    """Flush a file's data to the drive. On macOS it may stay in the drive's cache; `sync_to_device` flushes that too."""
+    """Flush a file's data to the drive. On macOS it may stay in the drive's cache; see `sync_to_device`."""
     if IS_LINUX:
         os.fdatasync(fd)
     else:
@@ -152,11 +154,8 @@ def sync_to_device(fd: int) -> None:
         try:
             fcntl.fcntl(fd, fcntl.F_FULLFSYNC)  # type: ignore[attr-defined,unused-ignore]
         except OSError as error:
-            if error.errno not in (
-                errno.ENOTSUP,
-                errno.ENOTTY,
-                errno.EINVAL,
-            ):  # network file systems reject the request
+            # Network file systems reject the request.
+            if error.errno not in (errno.ENOTSUP, errno.ENOTTY, errno.EINVAL):
                 raise
         else:
             return
@@ -164,10 +163,10 @@ def sync_to_device(fd: int) -> None:
 
 
 def try_add_reader(loop: AbstractEventLoop, fd: int, callback: Callable[[], None]) -> bool:
-    """Register `callback` for input and EOF on `fd`. Return False if the loop's selector cannot report both; the caller must then poll.
+    """Register `callback` for input and EOF on `fd`. Return False if the selector cannot, so the caller must poll.
 
-    epoll rejects regular files and /dev/null with EPERM. kqueue rejects /dev/null and /dev/tty with EINVAL, and accepts regular files and
-    named pipes but does not report their EOF.
+    epoll rejects regular files and /dev/null with EPERM. kqueue rejects /dev/null and /dev/tty with EINVAL, and accepts
+    regular files and named pipes but does not report their EOF.
     """
     mode = os.fstat(fd).st_mode
     if not IS_LINUX and (stat.S_ISREG(mode) or stat.S_ISFIFO(mode)):
@@ -201,7 +200,7 @@ def ephemeral_ports() -> range:
 
 
 def set_connection_option(connection: socket.socket, level: int, option: int, value: int | bytes) -> None:
-    """Set an option on a connection that the peer may have reset. macOS then fails with EINVAL, and the option no longer matters."""
+    """Set an option on a connection that the peer may have reset. macOS then fails with EINVAL, which is ignored."""
     try:
         connection.setsockopt(level, option, value)
     except OSError as error:
@@ -212,7 +211,8 @@ def set_connection_option(connection: socket.socket, level: int, option: int, va
 def allow_datagram_size(endpoint: socket.socket, size_bytes: int) -> None:
     """Enlarge a datagram socket's buffers so that it can send and receive messages of this size.
 
-    On macOS a datagram must fit the socket buffers, which by default allow 9,216 bytes for UDP and 2,048 for Unix sockets.
+    On macOS a datagram must fit the socket buffers, whose defaults allow 9,216 bytes for UDP and 2,048 for Unix
+    sockets.
     """
     wanted_bytes = _BUFFERED_DATAGRAMS * size_bytes
     for option in (socket.SO_SNDBUF, socket.SO_RCVBUF):
@@ -220,10 +220,11 @@ def allow_datagram_size(endpoint: socket.socket, size_bytes: int) -> None:
             endpoint.setsockopt(socket.SOL_SOCKET, option, wanted_bytes)
 
 
-# ---- named sockets: Unix sockets that other processes of the same user can list and connect to -------------------------
+# ---- named sockets: Unix sockets that other processes of the same user can list and connect to -----------------------
 #
-# Linux has the abstract namespace, where a name disappears with its process. Elsewhere a name is a socket file in a private directory,
-# next to a lock file that the owner holds. The files of a killed owner are never listed, and the next listing removes them.
+# Linux has the abstract namespace, where a name disappears with its process. Elsewhere a name is a socket file in a
+# private directory, next to a lock file that the owner holds. The files of a killed owner are never listed, and the
+# next listing removes them.
 
 _LOCK_SUFFIX: Final = ".lock"
 
@@ -235,7 +236,7 @@ def named_socket_address(name: str) -> str:
 
 @contextmanager
 def named_socket(name: str) -> Iterator[socket.socket]:
-    """Bind a stream socket to `name`, and list the name until the block ends. Raises `OSError`, also if the name is in use."""
+    """Bind a stream socket to `name` for the duration of the block. Raises `OSError`, also if the name is in use."""
     with _reserve_name(name), socket.socket(socket.AF_UNIX) as endpoint:
         endpoint.bind(named_socket_address(name))
         yield endpoint
@@ -320,7 +321,7 @@ def _remove_socket_files(path: Path) -> None:
 
 
 def clipboard_command() -> str:
-    """Return the system's command that copies its standard input, or "" if the terminal should be asked instead (OSC 52).
+    """Return the command that copies its standard input to the clipboard, or "" to use the terminal (OSC 52).
 
     Terminal.app ignores OSC 52. Over ssh, though, `pbcopy` would fill the clipboard of the remote machine.
     """
@@ -328,5 +329,5 @@ def clipboard_command() -> str:
 
 
 def clipboard_environment() -> dict[str, str]:
-    """Return the environment for a clipboard command that is sent UTF-8. `pbcopy` decodes its input according to the locale."""
+    """Return the environment for a clipboard command that is sent UTF-8. `pbcopy` decodes according to the locale."""
     return {**os.environ, "LC_ALL": "en_US.UTF-8"} if IS_MACOS else dict(os.environ)

@@ -1,8 +1,9 @@
-"""Standard output and standard error that go on when the disk behind them is full.
+"""Standard output and standard error that survive write errors such as a full disk.
 
-Law 1: what finds no room is lost, and nothing else is: no verdict, no exit code, no process.
-Law 2: a slow reader is waited for, whether or not the descriptor blocks.
-Law 3: why something was lost is remembered, for whoever has to answer for it.
+Invariants:
+- A failed write loses only its own data. It does not change the verdict or end the process.
+- Writes wait for a slow reader, even on a non-blocking descriptor.
+- The reason for a lost write is kept, so that the caller can report it.
 """
 
 from __future__ import annotations
@@ -21,25 +22,24 @@ _ERASE_TO_END_OF_LINE: Final = "\x1b[K"
 
 
 class LossyFile(io.FileIO):
-    """A descriptor whose writes do not fail; `lost` says why something was.
+    """A file that discards data it cannot write, and stores the reason in `lost`.
 
-    `tells_of_readers`: but for a reader who has left (`BrokenPipeError`): who writes for nobody may as well stop.
+    With `tells_of_readers`, a closed pipe still raises `BrokenPipeError`, so that the writer can stop.
     """
 
     def __init__(self, descriptor: int, *, tells_of_readers: bool = False) -> None:
         super().__init__(descriptor, "w", closefd=False)
-        self._tells_of_readers = tells_of_readers
+        self._raises_broken_pipe = tells_of_readers
         self.lost = ""
 
     def write(self, data: Any, /) -> int:
         try:
-            while (
-                written := super().write(data)
-            ) is None:  # whoever shares the pipe or the terminal has made it non-blocking
+            # None means that another process sharing the pipe or terminal has made it non-blocking.
+            while (written := super().write(data)) is None:
                 select.select([], [self], [])
             return written
         except OSError as error:
-            if self._tells_of_readers and error.errno == errno.EPIPE:
+            if self._raises_broken_pipe and error.errno == errno.EPIPE:
                 raise
             self.lost = error.strerror or str(error)
             return memoryview(data).nbytes
@@ -48,7 +48,8 @@ class LossyFile(io.FileIO):
 class EscapingText(io.TextIOWrapper):
     """A text stream that escapes control characters, so that no text from a file or a peer can control the terminal.
 
-    A progress line is the one exception: a single write of a carriage return, text and "erase to end of line" keeps those two controls.
+    A progress line is the one exception: a single write of a carriage return, text and "erase to end of line" keeps
+    those two controls.
     """
 
     def write(self, text: str, /) -> int:
@@ -60,14 +61,14 @@ class EscapingText(io.TextIOWrapper):
 
 
 def install_lossy_stdout(errors: str = "strict") -> LossyFile:
-    """Put one in the place of standard output, which keeps its encoding; `errors` is for signs that this lacks."""
+    """Replace `sys.stdout` with a lossy stream of the same encoding. `errors` handles unencodable characters."""
     raw = LossyFile(OUTPUT, tells_of_readers=True)
     sys.stdout = _wrap_as_text(raw, sys.stdout, errors)
     return raw
 
 
 def install_lossy_stderr() -> None:
-    """Put one in the place of standard error."""
+    """Replace `sys.stderr` with a lossy stream."""
     sys.stderr = _wrap_as_text(LossyFile(ERROR), sys.stderr, "backslashreplace")
 
 

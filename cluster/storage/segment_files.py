@@ -1,11 +1,13 @@
-"""Segments of a log as files: `wal-NUMBER.log`, all of which count. Blocking.
+"""Reads and creates the segment files of a write-ahead log, `wal-NUMBER.log`. All calls block.
 
-Law 1: a segment appears under its name only when it is full of zeros, headed and durable (made under another name, renamed). So a
-       file that is shorter than it was made is damage, never an unfinished write.
-Law 2: a segment is said to be followed only when the next one is there, and before anything is written to that. So a log whose last
-       segment is missing is told from one that ends here.
-Law 3: what earlier programs wrote says neither. Of theirs each segment is at least as long as its number implies, and one that has a
-       successor is marked when the log is next opened.
+Invariants:
+- A segment is zero-filled, given its header and synced under a temporary name, then renamed. A file shorter than its
+  recorded length is therefore damage, never a torn write.
+- A segment is marked as `followed` after its successor exists and before the successor is written to. A missing last
+  segment can therefore be distinguished from the end of the log.
+
+Earlier releases recorded neither the length nor the mark. Their segments are at least as long as the segment number
+implies, and are marked the next time the log is opened.
 """
 
 from __future__ import annotations
@@ -32,7 +34,7 @@ _PATTERN: Final = "wal-*.log"
 
 
 class Segment(msgspec.Struct, frozen=True):
-    """One that was read: `written` bytes of `size` are whole records, `cut_bytes` after them belong to an unfinished write."""
+    """A segment that has been read. Of its `size` bytes, `written` are valid and the next `cut_bytes` are torn."""
 
     path: Path
     header: wal.SegmentHeader
@@ -42,17 +44,16 @@ class Segment(msgspec.Struct, frozen=True):
 
 
 def path_of(directory: Path, number: int) -> Path:
-    """Where segment `number` is, or would be."""
     return directory / _NAME.format(number)
 
 
 def segments_in(directory: Path) -> list[Path]:
-    """The segments of a log, oldest first."""
+    """Return the paths of a log's segments, oldest first."""
     return sorted(directory.glob(_PATTERN))
 
 
 def read(directory: Path) -> tuple[wal.Replay, list[Segment], Snapshot | None]:
-    """All that a log and its newest snapshot say, not yet brought together; nothing is changed.
+    """Replay a log and read its newest snapshot, without reconciling the two or changing any file.
 
     Raises `CorruptLog`, `NewerFormat` or `OSError`.
     """
@@ -65,12 +66,12 @@ def read(directory: Path) -> tuple[wal.Replay, list[Segment], Snapshot | None]:
 
 
 def missing_log_error(directory: Path, snapshot: Snapshot) -> CorruptLog:
-    """Every log has a segment, and had it before its first snapshot."""
+    """Build the error for a snapshot without segments. A log always has a segment before its first snapshot."""
     return CorruptLog(str(snapshot_files.path_of(directory, snapshot.index)), 0, "this snapshot has no log segments")
 
 
 def read_segment(replay: wal.Replay, path: Path, *, last: bool) -> Segment:
-    """Read one more segment. Raises `CorruptLog`: `replay` then has what stands before the damage."""
+    """Apply the next segment to `replay`. On `CorruptLog`, `replay` holds the records before the damage."""
     data = read_file(path, NODE_FILE_BYTES_MAX)
     header = wal.decode_header(data, str(path))
     if path.name != _NAME.format(header.number):
@@ -95,7 +96,7 @@ def _length_of(number: int) -> int:
 def create(
     directory: Path, directory_fd: int, header: wal.SegmentHeader, room_bytes: int
 ) -> tuple[Path, wal.SegmentHeader]:
-    """A new segment with room for `room_bytes`, durable with its name; `header` without a length gets one. Raises `OSError`."""
+    """Durably create a segment with room for `room_bytes`. Return its path and final header. Raises `OSError`."""
     units = -(-(room_bytes + wal.SEGMENT_HEADER_BYTES) // wal.LENGTH_UNIT)
     header = msgspec.structs.replace(header, length=max(_length_of(header.number), units * wal.LENGTH_UNIT))
     path = path_of(directory, header.number)
@@ -113,19 +114,19 @@ def create(
 
 
 def mark_followed(path: Path, header: wal.SegmentHeader) -> None:
-    """Law 2, durably. The header lies within one sector, which a disk writes whole or not at all. Raises `OSError`."""
+    """Durably mark a segment as having a successor. The header fits in one sector, so the write is atomic."""
     overwrite(path, msgspec.structs.replace(header, followed=True).encode(), 0)
 
 
 def mark_all_followed(segments: Sequence[Segment]) -> None:
-    """Law 3: those that have a successor and do not say so."""
+    """Mark every segment but the last as followed, where a crash or an earlier release left the mark out."""
     for segment in segments[:-1]:
         if not segment.header.followed:
             mark_followed(segment.path, segment.header)
 
 
 def overwrite(path: Path, data: bytes, offset: int) -> None:
-    """Durably. Raises `OSError`."""
+    """Write `data` at `offset` and sync it. Raises `OSError`."""
     fd = os.open(path, os.O_RDWR | os.O_CLOEXEC)
     try:
         write_at(fd, data, offset)
@@ -135,7 +136,7 @@ def overwrite(path: Path, data: bytes, offset: int) -> None:
 
 
 def write_at(fd: int, data: bytes, offset: int) -> None:
-    """All of it, however many calls that takes. Raises `OSError`."""
+    """Write all of `data` at `offset`, continuing after partial writes. Raises `OSError`."""
     view = memoryview(data)
     while view:
         written = os.pwrite(fd, view, offset)

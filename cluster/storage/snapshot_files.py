@@ -1,9 +1,10 @@
-"""Snapshots as files: `snap-INDEX.bin`, the newest of which counts. Blocking.
+"""Reads and writes snapshot files, `snap-INDEX.bin`. Only the newest is used. All calls block.
 
     magic 8 | version 2, 6 zero | body length 8 | CRC-32 of the body 4 | body (msgpack `Snapshot`)        (big-endian)
 
-Law 1: a snapshot appears under its name only when all of it is durable (made under another name, renamed).
-Law 2: a damaged one is refused, never passed over: the log before it is gone, so an older one would not do.
+Invariants:
+- A snapshot is synced under a temporary name and then renamed, so a file with the final name is complete.
+- A damaged snapshot is an error. An older one cannot replace it, because the log between the two has been deleted.
 """
 
 from __future__ import annotations
@@ -32,12 +33,12 @@ _decode: msgspec.msgpack.Decoder[Snapshot] = msgspec.msgpack.Decoder(Snapshot)
 
 
 def path_of(directory: Path, index: int) -> Path:
-    """Where the snapshot up to `index` is, or would be."""
+    """Return the path of the snapshot whose last entry is `index`."""
     return directory / _NAME.format(index)
 
 
 def save(directory: Path, directory_fd: int, snapshot: Snapshot) -> None:
-    """Make it durable, with its name. Raises `OSError`."""
+    """Write a snapshot atomically and durably. Raises `OSError`."""
     path = path_of(directory, snapshot.index)
     temporary_path = path.with_suffix(".new")
     body = _encode(snapshot)
@@ -51,18 +52,18 @@ def save(directory: Path, directory_fd: int, snapshot: Snapshot) -> None:
 
 
 def snapshots_in(directory: Path) -> list[Path]:
-    """The snapshots that have their names, oldest first."""
+    """Return the paths of the completed snapshots, oldest first."""
     return sorted(directory.glob(_PATTERN))
 
 
 def newest(directory: Path) -> Snapshot | None:
-    """The newest snapshot there is, None without any. Raises `CorruptLog` when it is damaged, or `OSError`."""
+    """Read the newest snapshot, or return None if there is none. Raises `CorruptLog`, `NewerFormat` or `OSError`."""
     paths = snapshots_in(directory)
     return decode(read_file(paths[-1], NODE_FILE_BYTES_MAX), str(paths[-1])) if paths else None
 
 
 def decode(data: bytes, path: str) -> Snapshot:
-    """Raises `CorruptLog` or `NewerFormat`."""
+    """Validate and decode the content of a snapshot file. Raises `CorruptLog` or `NewerFormat`."""
     if len(data) < _HEADER.size:
         raise CorruptLog(path, 0, "truncated snapshot header")
     magic, version, length, crc = _HEADER.unpack_from(data)
@@ -80,7 +81,7 @@ def decode(data: bytes, path: str) -> Snapshot:
 
 
 def forget_older(directory: Path, index: int) -> None:
-    """Remove every snapshot that ends before `index`, and what an unfinished `save` has left."""
+    """Delete all snapshots except the one at `index`, and any temporary files from an interrupted `save`."""
     keep = path_of(directory, index)
     for path in (*directory.glob(_PATTERN), *directory.glob("snap-*.new")):
         if path != keep:

@@ -1,21 +1,22 @@
-"""The write-ahead log: records <-> bytes. Sans-IO: nodes and simulated disks do the reading and writing.
+"""The write-ahead log's format, and its replay. Sans-IO: nodes and simulated disks do the reading and writing.
 
-A segment is a header and then records, and is zero from its last record to its end (segments are written full of zeros
-beforehand: a synced write into existing blocks costs no metadata). A record is a 32-byte header and a msgpack body:
+A segment is a header followed by records and then zeros. Segments are zero-filled in advance, because a synced write
+into existing blocks needs no metadata update. A record is a 32-byte header and a msgpack body:
 
     marker 4 | type 1 | behind 3 | body length 4 | sequence 8 | synced 8 | CRC-32 4        (big-endian)
 
-Law 1: `sequence` counts records from 1 without a gap, through all segments.
-Law 2: `synced` is the highest sequence that was durable when the record was written. So a bad record that is followed
-       by one which says "you were durable" is damage, and is refused; any other bad record belongs to the last,
-       unfinished write (whose sectors may reach the disk in any order), and the log ends before it.
-Law 3: the CRC starts from the segment's salt, so bytes that a client stores can never pass for a record.
-Law 4: of one `Persist` the hard state is written first. A cut between its records then leaves a newer term beside an
-       older log, which Raft knows how to live with, and never entries of a term that the node has not heard of.
-Law 5: a segment that begins with an `Origin` can be the oldest: those before it may go once a snapshot stands for their
-       entries. What is said after it may still cut into what went: the snapshot has that, too.
-Law 6: a log says what its end alone cannot: how long each segment was made, whether another was made after it, and up to where
-       entries were known to be committed. All of this stands where earlier programs wrote zeros, which say nothing, and skip it.
+Invariants:
+- `sequence` numbers the records from 1, without gaps, across all segments.
+- `synced` is the highest sequence that was durable when the record was written. An invalid record that a later record
+  shows to have been durable is corruption. Any other invalid record is part of a torn write, whose sectors may reach
+  the disk in any order, and the log ends before it.
+- The CRC is seeded with the log's salt, so client data cannot be mistaken for a record.
+- The hard state of a `Persist` is written first. A crash between its records leaves a newer term with an older log,
+  which is safe in Raft, and never entries from a term higher than the persisted one.
+- Segments before one that starts with an `Origin` may be deleted once a snapshot covers their entries. A later
+  truncation may reach into the deleted range, which the snapshot also covers.
+- The segment length, the `followed` flag and the commit index use bytes that earlier releases write as zero and
+  ignore. Zero means unknown.
 """
 
 from __future__ import annotations
@@ -34,16 +35,16 @@ from cluster.core.raft.messages import Entry, HardState, Snapshot
 WAL_VERSION: Final = 2
 MAGIC: Final = b"FAULTWAL"
 MARKER: Final = b"\xf1\xa7\xc3\x0e"
-# Entries are spread over records of about this size: bounds what one damaged CRC can take with it, and a reader's memory.
+# Entries are split into records of about this size, which limits the loss from one bad CRC and the reader's memory.
 RECORD_BODY_GOAL: Final = 1024 * 1024
 RECORD_BODY_MAX: Final = 4 * 1024 * 1024
 
-_SEGMENT = struct.Struct(">8sHHQQII")  # magic, version, shape, number, first sequence, salt, CRC of what precedes it
-# Of the shape: the segment's length in these units, and whether another was made after it.
+_SEGMENT = struct.Struct(">8sHHQQII")  # magic, version, shape, number, first sequence, salt, header CRC
+# The shape field holds the segment's length in these units, and the `followed` flag.
 LENGTH_UNIT: Final = 64 * 1024
 _FOLLOWED: Final = 1 << 15
-# The type is the first byte of the second field. The rest is `behind`: how many entries before the log's end, as this record leaves it,
-# the newest lies that was known to be committed, plus one; 0 says nothing.
+# The second field holds the record type in its first byte, and `behind` in the rest. `behind` encodes the commit index
+# as `last_index + 1 - commit`, where `last_index` includes this record. 0 means unknown.
 RECORD_HEADER: Final = struct.Struct(">4sIIQQI")
 KIND_SHIFT: Final = 24
 BEHIND_MAX: Final = (1 << KIND_SHIFT) - 1
@@ -69,13 +70,13 @@ class Batch(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Truncation(msgspec.Struct, frozen=True, array_like=True):
-    """The entries from `from_index` on are void."""
+    """Removes the entries from `from_index` on."""
 
     from_index: int
 
 
 class Origin(msgspec.Struct, frozen=True, array_like=True):
-    """The log before this segment ended with entry `last_index` of `last_term`, and this was the hard state."""
+    """The last entry and the hard state at the start of a segment."""
 
     last_index: int
     last_term: int
@@ -83,7 +84,7 @@ class Origin(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Reset(msgspec.Struct, frozen=True, array_like=True):
-    """The whole log is void: a snapshot ends with entry `index` of `term`, and the log goes on after it."""
+    """Discards the whole log, which continues after a snapshot whose last entry has this `index` and `term`."""
 
     index: int
     term: int
@@ -103,7 +104,7 @@ _DECODERS: dict[int, msgspec.msgpack.Decoder[Body]] = {
 
 
 class Record(msgspec.Struct, frozen=True):
-    """One whole, valid record; `end` is the offset after it. `behind`: see `RECORD_HEADER`."""
+    """A valid, decoded record. `end` is the offset after it. See `RECORD_HEADER` for `behind`."""
 
     sequence: int
     synced: int
@@ -113,9 +114,13 @@ class Record(msgspec.Struct, frozen=True):
 
 
 class SegmentHeader(msgspec.Struct, frozen=True):
-    """`number` counts segments from 1; `first_sequence` is that of its first record.
+    """The header of a segment.
 
-    `length` is that of the whole segment, zeros included; 0 when it does not say. `followed`: another segment was made after it.
+    Attributes:
+        number: The segment's position in the log, from 1.
+        first_sequence: The sequence number of its first record.
+        length: The size of the file including the zeros, or 0 if unknown.
+        followed: Whether a later segment was created.
     """
 
     number: int
@@ -133,7 +138,7 @@ class SegmentHeader(msgspec.Struct, frozen=True):
 
 
 def decode_header(data: bytes, path: str) -> SegmentHeader:
-    """Raises `CorruptLog`: a segment gets its name only after its header is durable, so a bad one is damage. Or `NewerFormat`."""
+    """Decode a segment header. Raises `NewerFormat`, or `CorruptLog`, since a header is never torn by a crash."""
     if len(data) < SEGMENT_HEADER_BYTES:
         raise CorruptLog(path, 0, "truncated segment header")
     magic, version, shape, number, first_sequence, salt, crc = _SEGMENT.unpack_from(data)
@@ -147,17 +152,17 @@ def decode_header(data: bytes, path: str) -> SegmentHeader:
 
 
 class Replay:
-    """Folds segments, oldest first, into what the node had made durable. `entries[i]` has index `first_index + i`."""
+    """Rebuilds a node's durable state from its segments, oldest first. `entries[i]` has index `first_index + i`."""
 
     def __init__(self) -> None:
         self.hard = HardState()
         self.first_index = 1
-        self.base_term: int | None = 0  # of the entry before the first; None: it went with its segment
+        self.base_term: int | None = 0  # term of the entry before the first; None if its segment was deleted
         self.entries: list[Entry] = []
         self.sequence = 0
         self.salt = 0
-        self.oldest = self.segments = 0  # the numbers of the oldest and the newest
-        self.origins: dict[int, int] = {}  # segment -> last index before it, for those that have begun
+        self.oldest = self.segments = 0  # the numbers of the oldest and the newest segment
+        self.origins: dict[int, int] = {}  # segment -> last index before it, for segments with an origin record
         self._committed = 0
 
     @property
@@ -166,22 +171,22 @@ class Replay:
 
     @property
     def committed(self) -> tuple[int, int]:
-        """The newest entry that was known to be committed when something was last written: its index and term; zeros without one."""
+        """The index and term of the newest entry known to be committed at the last write, or (0, 0)."""
         index = self._committed
         if index == self.first_index - 1:
             return (index, self.base_term) if self.base_term else (0, 0)
         return (index, self.entries[index - self.first_index].term) if index >= self.first_index else (0, 0)
 
     def _has_entry(self, index: int, term: int) -> bool:
-        """Whether the log has this entry, or begins right after it."""
+        """Return whether the log contains this entry or starts right after it."""
         if index == self.first_index - 1:
             return self.base_term in (term, None)
         return self.first_index <= index <= self.last_index and self.entries[index - self.first_index].term == term
 
     def meet(self, snapshot: Snapshot | None, path: str) -> bool:
-        """Bring log and snapshot together. True when nothing of the log counts beside this snapshot: write `Writer.reset`.
+        """Reconcile the log with a snapshot. Return True if the log was discarded; the caller must then log a `Reset`.
 
-        Raises `CorruptLog` when something between the two is missing.
+        Raises `CorruptLog` if there is a gap between the snapshot and the log.
         """
         begins = self.first_index
         if snapshot is None:
@@ -203,20 +208,20 @@ class Replay:
         return False
 
     def _clear_entries(self, index: int, term: int) -> None:
-        """Nothing of the log counts; it goes on after `index`."""
+        """Discard all entries, and continue the log after `index`."""
         self.entries = []
         self.first_index = index + 1
         self.base_term = term
 
     def _restart_after(self, index: int, term: int) -> None:
-        """The same, for a snapshot: that is of committed entries only."""
+        """Continue the log after a snapshot, which contains only committed entries."""
         self._clear_entries(index, term)
         self._committed = index
 
     def segment(self, data: bytes, path: str, *, last: bool) -> int:
-        """Apply one segment; returns the offset after its last whole record, where a writer goes on.
+        """Apply one segment, and return the offset after its last valid record.
 
-        `last=False`: a later segment exists, so all of this one was durable and nothing may be missing from its end.
+        With `last=False` a later segment exists, so this one was fully synced and cannot end in a torn write.
         Raises `CorruptLog` on damage, with the offset of the first bad record.
         """
         header = decode_header(data, path)
@@ -224,7 +229,7 @@ class Replay:
             raise CorruptLog(path, 0, f"segment {header.number} follows segment {self.segments}")
         if not self.segments:
             self.oldest = header.number
-            if header.number > 1:  # those before it are gone
+            if header.number > 1:  # earlier segments were compacted away
                 self.sequence = header.first_sequence - 1
         if header.first_sequence != self.sequence + 1:
             raise CorruptLog(
@@ -253,7 +258,7 @@ class Replay:
         return offset
 
     def _apply_first_record(self, number: int, body: Body, path: str) -> None:
-        """Law 5."""
+        """Apply the first record of a segment after segment 1. In the oldest remaining one it must be an `Origin`."""
         if not isinstance(body, Origin):
             if number == self.oldest:
                 raise CorruptLog(path, SEGMENT_HEADER_BYTES, "the oldest segment has no origin record")
@@ -286,17 +291,17 @@ class Replay:
     def _truncate(self, from_index: int, path: str, offset: int) -> None:
         if not 1 <= from_index <= self.last_index + 1 or (from_index < self.first_index and self.oldest == 1):
             raise CorruptLog(path, offset, f"truncation at entry {from_index}, but the log ends at {self.last_index}")
-        # A leader had them overwritten: whatever was known of them, the group went on without them.
+        # A leader overwrote these entries, so the cluster continued without them even if they were marked committed.
         self._committed = min(self._committed, from_index - 1)
         if from_index >= self.first_index:
             del self.entries[from_index - self.first_index :]
-        else:  # into what went with older segments: the term before it is not known any more
+        else:  # the truncation reaches into deleted segments, so the preceding term is unknown
             self.entries = []
             self.first_index = from_index
             self.base_term = None
 
     def _check_log_end(self, data: bytes, path: str, offset: int, salt: int, reason: str, last: bool) -> None:
-        """Decide whether the log ends here (an unfinished write, or nothing at all) or is damaged (Law 2)."""
+        """Raise `CorruptLog` unless the invalid data at `offset` is a torn write or the clean end of the segment."""
         missing = self.sequence + 1
         clean = not data[offset:].strip(b"\x00")
         for later in _records_after(data, offset, salt):
@@ -309,7 +314,7 @@ class Replay:
 
 
 def last_entry_after(data: bytes, offset: int) -> int:
-    """The newest entry of which a segment still speaks behind the damage at `offset`; 0 when it says nothing."""
+    """Return the highest entry index in the valid records after the damage at `offset`, or 0."""
     try:
         salt = decode_header(data, "").salt
     except (CorruptLog, NewerFormat):
@@ -325,7 +330,7 @@ def last_entry_after(data: bytes, offset: int) -> int:
 
 
 def _record_at(data: bytes, offset: int, salt: int) -> Record | str:
-    """The record at `offset`, or in words why there is none."""
+    """Decode the record at `offset`, or return the reason why it is invalid."""
     body_at = offset + RECORD_HEADER_BYTES
     if body_at > len(data):
         return "truncated record header"
@@ -347,7 +352,7 @@ def _record_at(data: bytes, offset: int, salt: int) -> Record | str:
 
 
 def _records_after(data: bytes, offset: int, salt: int) -> Iterator[Record]:
-    """Whatever still reads as a record beyond a bad one."""
+    """Yield the valid records that follow an invalid one at `offset`."""
     at = data.find(MARKER, offset + 1)
     while at >= 0:
         found = _record_at(data, at, salt)

@@ -1,4 +1,4 @@
-"""The writing end of the write-ahead log: `Persist`s -> bytes. Its laws, and how records look, stand in `cluster.storage.wal`."""
+"""Encodes `Persist` requests as write-ahead log records. `cluster.storage.wal` describes the format."""
 
 from __future__ import annotations
 
@@ -34,17 +34,17 @@ _EMPTY: Final = Origin(0, 0, HardState())
 
 
 class WalWriter:
-    """Turns `Persist`s into bytes; knows the next sequence, what is durable, and how the log ends. One per log."""
+    """The encoder of one log. It tracks the sequence number, the last synced record and the last entry."""
 
     def __init__(self, salt: int, sequence: int = 0, origin: Origin = _EMPTY) -> None:
-        # All segments of a log share one salt: a batch is encoded before it is known in which segment it finds room.
+        # All segments of a log share one salt, because a batch is encoded before its segment is chosen.
         self.salt = salt
         self.sequence = sequence
-        self.origin = origin  # what a segment that began now would begin with
+        self.origin = origin  # the first record of the next segment
         self._synced = sequence
 
     def records(self, persist: Persist) -> bytes:
-        """The records of one `Persist`, in the order of Law 4."""
+        """Encode the records of one `Persist`, hard state first."""
         self._update_origin(persist)
         behind = self.origin.last_index + 1 - persist.commit
         if not (persist.commit and 0 < behind <= BEHIND_MAX):
@@ -54,27 +54,27 @@ class WalWriter:
         if plain and entries and _data_bytes(entries) <= RECORD_BODY_GOAL:  # by far the most frequent: one record
             return self._encode_record(Batch(persist.first_index, entries), behind)
         bodies = list(_record_bodies(persist))
-        last = len(bodies) - 1  # only then the log ends as it is to end
+        last = len(bodies) - 1  # `behind` is relative to the final log end, so only the last record carries it
         return b"".join(
             [self._encode_record(body, behind if place == last else 0) for place, body in enumerate(bodies)]
         )
 
     def reset(self, index: int, term: int) -> bytes:
-        """The record that begins the log anew after a snapshot's last entry."""
+        """Encode the record that restarts the log after a snapshot's last entry."""
         data = self._encode_record(Reset(index, term))
         self.origin = Origin(index, term, self.origin.hard)
         return data
 
     def opening(self) -> bytes:
-        """The first record of a segment that is not the first (Law 5)."""
+        """Encode the `Origin` record that starts every segment after the first."""
         return self._encode_record(self.origin)
 
     def all_synced(self) -> None:
-        """Everything encoded so far is durable."""
+        """Mark all records encoded so far as durable."""
         self._synced = self.sequence
 
     def rewind(self, sequence: int, origin: Origin) -> None:
-        """What was encoded since then was not written."""
+        """Return to an earlier position, because the records encoded since then were not written."""
         self.sequence = sequence
         self.origin = origin
 

@@ -1,10 +1,11 @@
-"""The engine of many machines: chunks of seeds played by the workers of a dask.distributed scheduler.
+"""A sweep engine that runs chunks of seeds on the workers of a dask.distributed scheduler.
 
-Law 1: a worker that dies loses no seed: the scheduler gives its chunks to the others, and the outcome is a function of the seed alone.
-Law 2: scheduler and workers import faultline, and one that cannot is told of in one line. That it is the same version is up to
-       whoever starts them: the trace hash would show it.
-Law 3: without any worker left a sweep ends and says so, rather than wait for ever.
-Law 4: whoever speaks to a scheduler trusts it, and it whoever speaks to it (objects are pickled): keep its port among friends.
+The scheduler and the workers must be able to import faultline. The operator must ensure that it is the same version; a
+mismatch would show in the trace hash. Dask exchanges pickled objects, so expose its ports only to trusted hosts.
+
+Invariants:
+- A worker's death loses no seed. The scheduler reassigns its chunks, and an outcome depends only on its seed.
+- If no workers remain, the sweep fails instead of waiting forever.
 """
 
 from __future__ import annotations
@@ -26,17 +27,17 @@ if TYPE_CHECKING:
     from distributed import Client, Future
 
 SCHEME = "dask://"
-# For a scheduler to answer, and for a first worker to be there.
+# Timeout for the scheduler to respond, and for the first worker to join.
 PATIENCE_S = 15.0
-# How long a chunk waits before somebody looks whether there are workers at all.
+# While a chunk is pending, check at this interval that the scheduler still has workers.
 LONELY_S = 15.0
 
 
 def machines(address: str) -> Engine:
     """Return an engine that runs seeds on the workers of the scheduler at `dask://HOST:PORT`.
 
-    Raises `UsageError` for any other address. The engine raises `EnvironmentFailed` if the package, the scheduler or all workers are
-    missing, or if the scheduler runs another version of distributed.
+    Raises `UsageError` for any other address. The engine raises `EnvironmentFailed` if the package, the scheduler or
+    all workers are missing, or if the scheduler runs another version of distributed.
     """
     host, _, port = address.removeprefix(SCHEME).rpartition(":")
     if not (address.startswith(SCHEME) and host and port.isdecimal()):
@@ -50,11 +51,11 @@ def machines(address: str) -> Engine:
 
 
 class _SubmittedChunk:
-    """A chunk at the scheduler, which waits for workers for ever; `result` does not (Law 3)."""
+    """A chunk submitted to the scheduler. Unlike the scheduler, `result` gives up when no workers remain."""
 
     def __init__(self, client: Client, chunk: Chunk) -> None:
         self._client = client
-        # Not pure: with a key made of the chunk one sweep would take another's answers, and a scheduler may outlive a version of faultline.
+        # `pure=False` prevents the reuse of another sweep's results, which may come from another faultline version.
         self._future: Future[list[Outcome]] = client.submit(play, chunk, pure=False)
 
     def result(self) -> list[Outcome]:
@@ -71,14 +72,14 @@ class _SubmittedChunk:
 
 
 def _worker_thread_count(client: Client) -> int:
-    """Threads of the workers there are now: they come and go."""
+    """Return the current number of worker threads, at least 1."""
     threads: dict[str, int] = client.nthreads()
     return max(1, sum(threads.values()))
 
 
 @contextmanager
 def _scheduler_client(address: str) -> Iterator[Client]:
-    """Closed at the end, and with it what was given out and not yet played."""
+    """Connect to a scheduler that has a worker. Leaving the block cancels the pending chunks."""
     try:
         from distributed import Client, KilledWorker
     except ImportError as error:
@@ -93,8 +94,8 @@ def _scheduler_client(address: str) -> Iterator[Client]:
     except (ImportError, RuntimeError) as error:
         if isinstance(error, RuntimeError) and "deserialization" not in str(error):
             raise
-        cure = "install the same faultline version on that host, or put the checkout on PYTHONPATH"
-        raise EnvironmentFailed(f"the scheduler or a worker at {address} cannot import faultline: {cure}") from error
+        remedy = "install the same faultline version on that host, or put the checkout on PYTHONPATH"
+        raise EnvironmentFailed(f"the scheduler or a worker at {address} cannot import faultline: {remedy}") from error
     except KilledWorker as error:
         raise EnvironmentFailed(f"several workers at {address} died while running the same seeds: {error}") from error
     except (OSError, CancelledError) as error:
@@ -102,7 +103,7 @@ def _scheduler_client(address: str) -> Iterator[Client]:
 
 
 def _require_same_version(address: str) -> None:
-    """Raise `EnvironmentFailed` unless the scheduler runs our version of distributed, whose protocol changes between releases."""
+    """Raise `EnvironmentFailed` unless the scheduler has our version of distributed, whose protocol is unstable."""
     ours = metadata.version("distributed")
     theirs = asyncio.run(_fetch_scheduler_version(address))
     if theirs != ours:
@@ -113,7 +114,7 @@ def _require_same_version(address: str) -> None:
 
 
 async def _fetch_scheduler_version(address: str) -> str:
-    """Request the scheduler's version of distributed with a plain RPC: a `Client` of another version can fail while it registers."""
+    """Request the scheduler's version with a plain RPC, because a mismatched `Client` can fail while it registers."""
     from distributed import rpc
 
     async with rpc(address, timeout=PATIENCE_S) as scheduler:

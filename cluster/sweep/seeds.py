@@ -1,11 +1,11 @@
-"""Many seeds, on many cores: played in any order, counted in the order of seeds.
+"""Runs a range of simulator seeds in parallel, aggregates the results in seed order and shrinks the failures.
 
-Law 1: the totals and the trace hash depend on the seeds alone, not on how many processes played them or which came first.
-Law 2: memory is bounded: what waits for its turn is a window of chunks; of good runs only their counts are kept.
-Law 3: a sweep that exercised nothing, or could not judge, says so; it has not passed.
-Law 4: an interrupt ends the playing, or the shrinking, and loses nothing of what was found until then.
-Law 5: no player outlives its sweep, however that ends.
-Law 6: a player that is lost ends the sweep, which says so and keeps what was found: seeds that nobody played are not good ones.
+Invariants:
+- The totals and the trace hash depend only on the seeds, not on the number of workers or their timing.
+- Memory is bounded: only a window of chunks is pending, and passing runs are only counted.
+- A sweep that exercised nothing, or could not be checked, does not pass.
+- An interrupt or a lost worker ends the sweep, is reported, and keeps the results so far.
+- No worker process outlives its sweep.
 """
 
 from __future__ import annotations
@@ -35,30 +35,29 @@ from cluster.sim.shrink import RUNS_MAX, shrink
 from cluster.telemetry.script.results import LineResult
 from cluster.telemetry.script.verdict import ExitCode, RunVerdict, derive_verdict
 
-# Seeds that one process plays before it reports: enough to hide the hand-over, few enough for a steady progress line.
+# Seeds per task: enough to amortize the handoff, and few enough for steady progress reports.
 CHUNK = 4
-# Chunks given out ahead, per player.
-_CHUNKS_AHEAD_PER_PLAYER = 4
-# Failing seeds that are kept; more only repeat what these say.
+_CHUNKS_AHEAD_PER_WORKER = 4
+# The number of failing seeds to keep. More would only be repetitive.
 FAILURES_MAX = 100
 REFUSED_MAX = 20
-# Shrinking takes as long as some hundred runs: the first failures of each monitor are worth it.
+# Shrinking costs hundreds of runs, so only the first failures of each checker are shrunk.
 SHRUNK_PER_MONITOR = 1
 
 Chunk = tuple[Setup, int, int]
-# Gives chunks out and brings their outcomes back, in order. A pool of processes here; many machines in `farm`.
+# Runs chunks and yields their outcomes in order. `dask_engine` provides one for multiple machines.
 Engine = Callable[[Iterator[Chunk]], Iterator[list[Outcome]]]
 
 
 class Failure(msgspec.Struct, frozen=True):
-    """`outcome` as it was found, `smallest` as far as it could be shrunk."""
+    """A failing run as it was found (`outcome`) and after shrinking (`smallest`)."""
 
     outcome: Outcome
     smallest: Outcome
 
 
 class Totals(msgspec.Struct):
-    """A sweep so far."""
+    """The running totals of a sweep."""
 
     seeds: int = 0
     steps: int = 0
@@ -73,10 +72,8 @@ class Totals(msgspec.Struct):
     failures: list[Failure] = msgspec.field(default_factory=list)
     trace_hash: str = ""
     interrupted: bool = False
-    trouble: str = ""  # why it was interrupted, if nobody asked for it
-    refused: Counter[str] = msgspec.field(
-        default_factory=Counter
-    )  # lines of the script that meant nothing, and in how many seeds
+    trouble: str = ""  # the error that interrupted the sweep; empty for Ctrl-C
+    refused: Counter[str] = msgspec.field(default_factory=Counter)  # rejected script line -> number of seeds
     lines: list[LineResult] = []  # the results of the script's lines in all seeds
 
     @property
@@ -97,7 +94,7 @@ class Totals(msgspec.Struct):
 
     @property
     def vacuous(self) -> bool:
-        """Whether no leader was elected or no write was acknowledged. With a script, as in a live lab, a successful read is enough."""
+        """Whether no leader was elected or no write was acknowledged. With a script, a read counts as a write does."""
         done = self.exercised
         return not (done.leader_changes and (done.acked or (self.lines and done.reads)))
 
@@ -118,31 +115,31 @@ class Totals(msgspec.Struct):
 
 
 def play(chunk: Chunk) -> list[Outcome]:
-    """The seeds of one chunk, one after the other. Runs in a process of its own."""
+    """Run the seeds of one chunk sequentially. This is the task that workers execute."""
     template, first, last = chunk
     return [run_whole_script(msgspec.structs.replace(template, seed=seed)) for seed in range(first, last + 1)]
 
 
 def in_turn(chunks: Iterator[Chunk]) -> Iterator[list[Outcome]]:
-    """The engine of one process."""
+    """Run all chunks in this process. This is the default engine."""
     return map(play, chunks)
 
 
 def processes(jobs: int) -> Engine:
-    """The engine of `jobs` processes on this machine."""
+    """Return an engine that uses a pool of `jobs` local processes."""
 
     def engine(chunks: Iterator[Chunk]) -> Iterator[list[Outcome]]:
-        # Started anew rather than forked: whoever calls may have threads.
+        # Spawn rather than fork, because the caller may have threads.
         context = multiprocessing.get_context("spawn")
         others = set(multiprocessing.active_children())
-        with ProcessPoolExecutor(jobs, context, _initialize_player) as pool:
+        with ProcessPoolExecutor(jobs, context, _initialize_worker) as pool:
             try:
                 yield from in_order(chunks, lambda chunk: pool.submit(play, chunk), lambda: jobs)
             except (KeyboardInterrupt, GeneratorExit):
-                # Nobody wants what is still played: a pool that waited for it could be interrupted while it does, and leave its players.
+                # Terminate the workers. Waiting for them could itself be interrupted, which would leave them running.
                 pool.shutdown(wait=False, cancel_futures=True)
-                for player in set(multiprocessing.active_children()) - others:
-                    player.terminate()
+                for worker in set(multiprocessing.active_children()) - others:
+                    worker.terminate()
                 raise
             except BrokenProcessPool as error:
                 raise EnvironmentFailed("a worker process was killed by an external signal") from error
@@ -150,14 +147,14 @@ def processes(jobs: int) -> Engine:
     return engine
 
 
-def _initialize_player() -> None:
-    """In a player's process. An interrupt at the keyboard reaches it as well, and is for the sweep to hear."""
+def _initialize_worker() -> None:
+    """Make a worker ignore Ctrl-C, which the parent handles, and exit when the parent does."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     Thread(target=_exit_with_parent, daemon=True).start()
 
 
 def _exit_with_parent() -> None:
-    """Law 5, when the sweep's process was killed: nobody tells the players then."""
+    """Exit when the parent process ends. A killed parent cannot stop its workers."""
     parent = multiprocessing.parent_process()
     assert parent is not None
     parent.join()
@@ -165,7 +162,7 @@ def _exit_with_parent() -> None:
 
 
 class PendingChunk(Protocol):
-    """A chunk that somebody plays."""
+    """A submitted chunk. `result` blocks until it has finished."""
 
     def result(self) -> list[Outcome]: ...
 
@@ -173,14 +170,14 @@ class PendingChunk(Protocol):
 def in_order(
     chunks: Iterator[Chunk], give: Callable[[Chunk], PendingChunk], players: Callable[[], int]
 ) -> Iterator[list[Outcome]]:
-    """Outcomes in the order of their chunks, whoever is done first; a few chunks per player are given out ahead (Law 2)."""
-    given: deque[PendingChunk] = deque()
+    """Submit chunks with `give`, a few ahead per worker, and yield their outcomes in submission order."""
+    pending: deque[PendingChunk] = deque()
     for chunk in chunks:
-        given.append(give(chunk))
-        if len(given) >= players() * _CHUNKS_AHEAD_PER_PLAYER:
-            yield given.popleft().result()
-    while given:
-        yield given.popleft().result()
+        pending.append(give(chunk))
+        if len(pending) >= players() * _CHUNKS_AHEAD_PER_WORKER:
+            yield pending.popleft().result()
+    while pending:
+        yield pending.popleft().result()
 
 
 def sweep(
@@ -194,10 +191,12 @@ def sweep(
     progress: Callable[[Totals], None] = lambda _: None,
     script: Sequence[ScriptLine] = (),
 ) -> Totals:
-    """Play seeds `first`…`last`, both included; `stop_after` so many failing ones (0: never). Failures are shrunk
+    """Run the seeds from `first` to `last` inclusive, and shrink failures with at most `shrink_runs` runs each.
 
-    in at most `shrink_runs` runs each. A `KeyboardInterrupt` is kept as `interrupted` (Law 4), `EnvironmentFailed` as `trouble` (Law 6)
-    unless nothing was played before it. `script` is the source of `template.script`, for its line numbers."""
+    `stop_after` ends the sweep after that many failing seeds (0: never). `script` is the source of `template.script`,
+    for its line numbers. `KeyboardInterrupt` sets `interrupted` in the result. `EnvironmentFailed` also sets `trouble`,
+    or propagates if no seed has finished.
+    """
     began_s = time.monotonic()
     totals = Totals()
     hashes = hashlib.blake2b(digest_size=16)
@@ -219,7 +218,8 @@ def sweep(
     except EnvironmentFailed as error:
         if not totals.seeds:
             raise
-        totals.interrupted, totals.trouble = True, str(error)
+        totals.interrupted = True
+        totals.trouble = str(error)
     totals.trace_hash = hashes.hexdigest()
     totals.failures = [Failure(outcome, outcome) for outcome in failing]
     if not totals.interrupted:
@@ -233,7 +233,7 @@ def _chunks(template: Setup, first: int, last: int) -> Iterator[Chunk]:
 
 
 def _shrink_first_failures(totals: Totals, runs_max: int) -> None:
-    """The first failures of each monitor become smaller."""
+    """Shrink the first failures of each checker, in place."""
     done: dict[str, int] = {}
     try:
         for at, failure in enumerate(totals.failures):
@@ -247,7 +247,7 @@ def _shrink_first_failures(totals: Totals, runs_max: int) -> None:
 
 
 def document(totals: Totals, repros: dict[int, str]) -> dict[str, object]:
-    """The report of a sweep as one JSON document. `repros`: seed -> the file that plays its failure again."""
+    """Build the JSON report of a sweep. `repros` maps failing seeds to their repro files."""
     done = totals.exercised
     wall_s = max(totals.wall_s, 1e-9)
     omitted = {"violations": totals.violating - len(totals.failures), "refused": len(totals.refused) - REFUSED_MAX}

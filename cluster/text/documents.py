@@ -1,7 +1,7 @@
 """TOML and JSON parsing with limits on nesting, item count and numbers.
 
-The limits are checked by a linear scan before the parser runs. `tomllib` recurses on nested values and needs quadratic time and memory
-for a dotted key, and a JSON document of tiny containers grows more than twentyfold when it is decoded.
+The limits are checked by a linear scan before the parser runs. `tomllib` recurses on nested values and needs quadratic
+time and memory for a dotted key, and a JSON document of tiny containers grows more than twentyfold when it is decoded.
 """
 
 from __future__ import annotations
@@ -27,7 +27,8 @@ _TOML_LEXEME = (
     r"|'''(?:[^']++|'(?!''))*+'{0,5}"
     r'|"(?:[^"\\\n]++|\\.)*+"?'
     r"|'[^'\n]*+'?)"
-    r"|(?P<comment>#[^\n]*+)|(?P<word>[\w+-]++)|(?P<dot>\.)|(?P<open>[\[{])|(?P<close>[\]}])|(?P<newline>\n)|(?P<other>[^ \t])"
+    r"|(?P<comment>#[^\n]*+)|(?P<word>[\w+-]++)|(?P<dot>\.)"
+    r"|(?P<open>[\[{])|(?P<close>[\]}])|(?P<newline>\n)|(?P<other>[^ \t])"
 )
 _JSON_STRING = rb'"(?:[^"\\]++|\\.)*+"?'
 _JSON_NUMBER_CANDIDATE = rb"(?<![\d.])\d++(?:\.\d++)?+[eE]\+?\d++|(?<![\d.])\d{%d,}+" % (NUMBER_DIGITS_MAX + 1)
@@ -49,7 +50,7 @@ class DocumentError(UsageError):
 
 
 class TomlSyntaxError(DocumentError):
-    """The text is not TOML. `column` is 0 if the document ends inside a value; `line` is then the first line of that statement."""
+    """The text is not TOML. If it ends inside a value, `column` is 0 and `line` is where that statement starts."""
 
     def __init__(self, line: int, column: int, reason: str) -> None:
         super().__init__(line, reason)

@@ -1,4 +1,4 @@
-"""One escaping function for each output format, so that text from users and files is displayed and never interpreted."""
+"""Escaping for each output format, so that text from users and files is displayed and never interpreted."""
 
 from __future__ import annotations
 
@@ -16,7 +16,8 @@ _XML_ENTITIES: Final = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;", '"
 # Inline syntax of CommonMark and GitHub. An underscore between two letters or digits is literal, and stays readable.
 _MARKDOWN_INLINE: Final = r"[\\`*\[\]<>&|~$#@]|(?<![^\W_])_|_(?![^\W_])|:(?=//)|(?<=[wW]{3})\."
 _MARKDOWN_BLOCK_START: Final = r"\A(\d*)((?<=\d)[.)](?= |\Z)|(?<!\d)[-+=])"
-# `#` starts an entity, `;` a statement, `<` and `&` HTML, `%%` a directive, `$$` a formula, a backtick Markdown or the end of a fence.
+# `#` starts an entity, `;` a statement, `<` and `&` HTML, `%%` a directive, `$$` a formula, and a backtick starts
+# Markdown or ends a fence.
 _MERMAID_SYNTAX: Final = r"[#;<&`]|%(?=%)|(?<=%)%|\$|(?:(?<=wrap)|(?<=\bfa)|(?<=\bfa[bklrs])):"
 
 
@@ -55,12 +56,12 @@ def escape_mermaid(text: str) -> str:
 
 
 def escape_identifier(name: str) -> str:
-    """Encode a name as ASCII letters, digits and underscores, for a Mermaid participant or a ShiViz host. Distinct names stay distinct."""
+    """Encode a name as a unique ASCII identifier, for a Mermaid participant or a ShiViz host."""
     return re.sub(r"[^A-Za-z0-9]", lambda found: f"_{ord(found[0]):x}_", name) or "_"
 
 
 def quote_path(path: object) -> str:
-    """Quote a file name for a shell command that the user may paste. A name that starts with "-" would be read as an option."""
+    """Quote a file name for a shell command. A leading "-" gets "./" so that it is not read as an option."""
     name = str(path)
     return shlex.quote(f"./{name}" if name.startswith("-") else name)
 

@@ -1,7 +1,7 @@
 """Bounded reading of files and standard input.
 
-`read_input` is for a file that the user names: it may be a pipe, standard input or gzip data. `read_file` and `open_file` are for files
-that faultline finds by itself or has to seek in: they must be regular files.
+`read_input` is for a file that the user names: it may be a pipe, standard input or gzip data. `read_file` and
+`open_file` are for files that faultline finds by itself or has to seek in: they must be regular files.
 
 Invariant: no function here reads more than its limit, or blocks on a named pipe that has no writer.
 """
@@ -41,7 +41,7 @@ ChunkInspector = Callable[[bytes], None]
 
 
 class RejectedFile(UsageError, OSError):
-    """A file has the wrong type or exceeds a limit. It is also an `OSError`, so code that handles unreadable files handles it."""
+    """A file has the wrong type or exceeds a limit. As an `OSError`, it is handled like any unreadable file."""
 
     def __init__(self, name: str, reason: str) -> None:
         OSError.__init__(self, errno.EINVAL, reason, name)
@@ -57,19 +57,19 @@ def input_name(path: str) -> str:
 
 
 def open_file(path: Path | str, bytes_max: int) -> BinaryIO:
-    """Open a regular file of at most `bytes_max` bytes. Raise `RejectedFile` for any other file, or a plain `OSError`."""
+    """Open a regular file of at most `bytes_max` bytes. Raise `RejectedFile` for any other file, or `OSError`."""
     _check_regular(str(path), os.stat(path), bytes_max)
     return open(path, "rb", opener=_open_nonblocking)
 
 
 def read_file(path: Path | str, bytes_max: int) -> bytes:
-    """Read a regular file, as a bounded replacement for `Path.read_bytes`. Raise `RejectedFile` or a plain `OSError`."""
+    """Read a regular file, as a bounded replacement for `Path.read_bytes`. Raise `RejectedFile` or `OSError`."""
     with open_file(path, bytes_max) as file:
         return _join(_chunks(file), str(path), bytes_max)
 
 
 def starts_with(path: Path | str, prefix: bytes) -> bool:
-    """Return whether `path` is a readable regular file that starts with `prefix`. A pipe is not opened, so it loses no data."""
+    """Return whether `path` is a readable regular file that starts with `prefix`. A pipe is left unopened."""
     try:
         with open_file(path, sys.maxsize) as file:
             return file.read(len(prefix)) == prefix
@@ -106,7 +106,7 @@ def read_script(path: str) -> tuple[str, str]:
 
 
 def read_json(path: Path, kind: type[T], bytes_max: int) -> T:
-    """Read a regular file that holds one JSON document. Raise `UsageError` for its content, and `OSError` if it cannot be read."""
+    """Read one JSON document from a regular file. Raise `UsageError` if it is invalid, or `OSError`."""
     text = _decode_text(read_file(path, bytes_max), str(path))
     try:
         return decode_json(text, kind)
@@ -115,7 +115,7 @@ def read_json(path: Path, kind: type[T], bytes_max: int) -> T:
 
 
 def decompress(data: bytes, name: str, bytes_max: int, inspect: ChunkInspector | None = None) -> bytes:
-    """Decompress gzip data, and return other data unchanged. Raise `UsageError` if the data is damaged or exceeds a limit."""
+    """Decompress gzip data, and return other data unchanged. Raise `UsageError` if it is damaged or too large."""
     if len(data) > bytes_max:
         raise too_large(name, bytes_max)
     if not data.startswith(GZIP_MAGIC):

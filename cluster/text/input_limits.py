@@ -1,4 +1,4 @@
-"""Size, nesting and number limits of the files that faultline reads. The table in docs/limits.md is generated from these constants."""
+"""Size, nesting and number limits of input files. The table in docs/limits.md is generated from these constants."""
 
 from __future__ import annotations
 
@@ -9,9 +9,8 @@ MIB: Final = 1024 * KIB
 
 # Files.
 SETTINGS_BYTES_MAX: Final = 64 * KIB
-STATE_BYTES_MAX: Final = (
-    4 * MIB
-)  # small JSON files that faultline writes itself: saved choices, effects, group.json, version.json
+# Small JSON files that faultline writes itself: saved choices, effects, group.json, version.json.
+STATE_BYTES_MAX: Final = 4 * MIB
 SPEC_BYTES_MAX: Final = MIB
 SCRIPT_BYTES_MAX: Final = MIB
 DRILL_LINE_CHARS_MAX: Final = 4_096

@@ -1,12 +1,13 @@
-"""What people saved as text -> its characters, whatever program saved it: histories, scripts, cards and repros all come in here.
-
-Law 1: the bytes say how they are to be read (a byte-order mark, the zeros of UTF-16, gzip's first bytes), or they are UTF-8. Nothing is
-guessed: a legacy code page is refused with the line and the byte, since the same byte is another letter in each of them.
-Law 2: every line ends with one "\\n" afterwards, so that line numbers are those of an editor.
-Law 3: a text that was put together from differently saved ones (`cat`, PowerShell's `>>`) is refused with the line where they meet: half of
-it would be read as nonsense, which is nothing to who looks for lines of a log.
+"""Decodes user-supplied text files (histories, scripts, incident specs, repros) and explains encoding problems.
 
 `cluster.text.input_files` reads the bytes, within their limits.
+
+Invariants:
+- Text is UTF-8 unless a byte-order mark or the zero bytes of UTF-16 or UTF-32 indicate otherwise. Legacy code pages
+  are ambiguous, so they are rejected with the offending line and byte, never guessed.
+- Line endings are normalized to "\\n", so that line numbers match an editor's.
+- A file that mixes encodings (from `cat` or PowerShell's `>>`) is rejected at the line where the encoding changes.
+  Otherwise a log parser would silently skip the garbled part.
 """
 
 from __future__ import annotations
@@ -27,14 +28,14 @@ _BYTE_ORDER_MARKS = (
     (codecs.BOM_UTF16_LE, "utf-16-le"),
     (codecs.BOM_UTF16_BE, "utf-16-be"),
 )
-# Without a mark: the first two characters of every format here are ASCII, and the zeros beside them say how wide they are.
+# Without a mark: every supported format starts with two ASCII characters, so the zero bytes reveal the encoding.
 _ZERO_BYTE_PATTERNS = (
     (b"\0\0\0x", "utf-32-be"),
     (b"x\0\0\0", "utf-32-le"),
     (b"\0x\0x", "utf-16-be"),
     (b"x\0x\0", "utf-16-le"),
 )
-# A line end of UTF-16 in a text that is none; and so many letters in UTF-16 without a zero between them, which not even Chinese has.
+# A UTF-16 line ending in UTF-8 text, and a run of ASCII bytes too long to be UTF-16, even in Chinese.
 _UTF16_IN_UTF8 = re.compile(rb"[\t\r -~]\0\n\0")
 _UTF8_IN_UTF16 = re.compile(rb"[\t\n\r -~]{40}")
 _ARCHIVES = (
@@ -55,14 +56,14 @@ _INVISIBLE_CHARACTERS = "\u200b\u200c\u200d\u2060\ufeff\u00ad"
 
 _JSON_BYTE = re.compile(r" \(byte (\d+)\)\Z")
 _HINT_COLUMNS_MAX = 10_000
-_JSON_ENDS = "Input data was truncated"
+_JSON_TRUNCATED = "Input data was truncated"
 
-# A byte that is no text, where `text_of` was asked to keep it (PEP 383).
+# An invalid byte that `decode_text` preserved as a surrogate (PEP 383).
 UNDECODABLE_BYTE = re.compile("[\udc80-\udcff]")
 
 
 class NotText(UsageError):
-    """`line` (from 1) holds bytes that are no text."""
+    """The input cannot be decoded as text. `line` counts from 1."""
 
     def __init__(self, line: int, reason: str) -> None:
         super().__init__(f"line {line}: {reason}")
@@ -71,13 +72,13 @@ class NotText(UsageError):
 
 
 def is_read_by_line(line: bytes) -> bool:
-    """Whether a text that begins with this line can be read line by line: in UTF-8, and not packed."""
+    """Return whether input that starts with `line` is uncompressed UTF-8, and so can be streamed line by line."""
     return b"\0" not in line and not line.startswith((GZIP_MAGIC, codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
 
 
 def json_error(error: str, text: str) -> tuple[str, str]:
-    """msgspec's "… (byte 23)" as ":LINE", or nothing where it names no place, and what is wrong there."""
-    if error == _JSON_ENDS:
+    """Split a msgspec error into a location (":LINE" from its byte offset, or "" without one) and a reason."""
+    if error == _JSON_TRUNCATED:
         return f":{text.rstrip().count(chr(10)) + 1}", "unexpected end of file"
     where = _JSON_BYTE.search(error)
     if where is None:
@@ -89,52 +90,49 @@ def json_error(error: str, text: str) -> tuple[str, str]:
 
 
 def text_of(data: bytes, strays: bool = False) -> str:
-    """The characters of `data`, without a byte-order mark. Raises `NotText`.
+    """Decode `data`, drop its byte-order mark and normalize its line endings. Raises `TextDecodeError`.
 
-    `strays`: what is no text in UTF-8 stays where it is, as `UNDECODABLE_BYTE`, for a reader who can tell where that does no harm.
+    With `strays`, invalid UTF-8 bytes are kept as `UNDECODABLE_BYTE`, for a parser that knows where they are harmless.
     """
     for start, what in _ARCHIVES:
         if data.startswith(start):
             raise NotText(1, f"this file is {what}: unpack it first (only gzip is read directly)")
     encoding, begin = _encoding(data)
-    _refuse_mixed_encodings(data, encoding)
+    _reject_mixed_encodings(data, encoding)
     try:
         errors = "surrogateescape" if strays and encoding == "utf-8" else "strict"
         text = data[begin:].decode(encoding, errors) if begin else data.decode(encoding, errors)
     except UnicodeDecodeError as error:
         lines = data.count("\n".encode(encoding), 0, begin + error.start)
         name = encoding.upper().removesuffix("-LE").removesuffix("-BE")
-        wrong = (
+        reason = (
             _not_utf8_text(data[begin + error.start])
             if encoding == "utf-8"
             else f"not {name} text ({error.reason}): save the file as UTF-8"
         )
-        raise NotText(lines + 1, wrong) from None
+        raise NotText(lines + 1, reason) from None
     if "\r" not in text:
         return text
     return text.replace("\r\r\n", "\n").replace("\r\n", "\n").replace("\r", "\n")
 
 
-def _refuse_mixed_encodings(data: bytes, encoding: str) -> None:
-    """Law 3. Raises `NotText`."""
-    wide = encoding.startswith("utf-16")
-    found = (
-        _UTF8_IN_UTF16.search(data)
-        if wide
-        else _UTF16_IN_UTF8.search(data)
-        if encoding == "utf-8" and b"\0" in data
-        else None
-    )
+def _reject_mixed_encodings(data: bytes, encoding: str) -> None:
+    """Raise `TextDecodeError` if the data switches between UTF-8 and UTF-16."""
+    if encoding.startswith("utf-16"):
+        found = _UTF8_IN_UTF16.search(data)
+        change = "UTF-16 to UTF-8"
+    elif encoding == "utf-8" and b"\0" in data:
+        found = _UTF16_IN_UTF8.search(data)
+        change = "UTF-8 to UTF-16"
+    else:
+        return
     if found is not None:
-        before, after = ("UTF-16", "UTF-8") if wide else ("UTF-8", "UTF-16")
         line = data.count("\n".encode(encoding), 0, found.start() + 1) + 1
-        raise NotText(
-            line, f"the encoding changes from {before} to {after} here: save each part as UTF-8, then concatenate them"
-        )
+        raise NotText(line, f"the encoding changes from {change} here: save each part as UTF-8, then concatenate them")
 
 
 def undecodable_byte_in(text: str) -> str:
-    """What is wrong with the first `UNDECODABLE_BYTE` in a text that was read with them; "" when there is none."""
+    """Return an error message for the first `UNDECODABLE_BYTE` in `text`, or "" if there is none."""
     found = None if text.isascii() else UNDECODABLE_BYTE.search(text)
     return _not_utf8_text(ord(found[0]) - 0xDC00) if found else ""
 
@@ -144,33 +142,33 @@ def _not_utf8_text(byte: int) -> str:
 
 
 def look_alike_hint(line: str) -> str:
-    """The first character of a line that word processors and web pages put where plain text has another, in words; "" when there is none.
+    """Return a hint about the first typographic or invisible character in `line`, or "" if there is none.
 
-    For a line that could not be understood: within a value such a character may well be meant.
+    Word processors and web pages insert such characters. Use this only after a parse error: they are valid in values.
     """
-    for column, sign in enumerate(line[:_HINT_COLUMNS_MAX], 1):
-        meant = next((plain for plain, others in _LOOK_ALIKES.items() if sign in others), "")
-        if sign in _INVISIBLE_CHARACTERS:
-            meant = "nothing"
-        elif sign.isspace() and sign not in " \t":
-            meant = "a space"
-        elif not sign.isprintable() and sign != "\t":
-            meant = "nothing"
-        elif not sign.isascii() and unicodedata.normalize("NFKC", sign).isascii():
-            meant = unicodedata.normalize("NFKC", sign)
-        if meant:
-            name = unicodedata.name(sign, f"control character (U+{ord(sign):04X})").lower()
-            return f"; column {column} has {'an' if name[0] in 'aeiou' else 'a'} {name}, expected {meant}"
+    for column, character in enumerate(line[:_HINT_COLUMNS_MAX], 1):
+        expected = next((plain for plain, others in _LOOK_ALIKES.items() if character in others), "")
+        if character in _INVISIBLE_CHARACTERS:
+            expected = "nothing"
+        elif character.isspace() and character not in " \t":
+            expected = "a space"
+        elif not character.isprintable() and character != "\t":
+            expected = "nothing"
+        elif not character.isascii() and unicodedata.normalize("NFKC", character).isascii():
+            expected = unicodedata.normalize("NFKC", character)
+        if expected:
+            name = unicodedata.name(character, f"control character (U+{ord(character):04X})").lower()
+            return f"; column {column} has {'an' if name[0] in 'aeiou' else 'a'} {name}, expected {expected}"
     return ""
 
 
 def seen(text: str) -> str:
-    """The text without signs that a terminal would obey instead of showing them: a file, and a node, may hold anything."""
+    """Replace control characters with "?", so that untrusted text cannot control the terminal."""
     return text if text.isprintable() else CONTROL_CHARACTER.sub("?", text)
 
 
 def _encoding(data: bytes) -> tuple[str, int]:
-    """Its codec, and where the text begins."""
+    """Detect the encoding. Return the codec's name and the length of the byte-order mark."""
     for mark, encoding in _BYTE_ORDER_MARKS:
         if data.startswith(mark):
             return encoding, len(mark)

@@ -57,7 +57,7 @@ class Record(msgspec.Struct, frozen=True):
 
 @pytest.fixture
 def configure(tmp_path, monkeypatch):
-    """Return a function that replaces the table, regenerates the index and leaves the package `shop` ready to import."""
+    """Return a function that replaces the table, regenerates the index and prepares the package `shop` for import."""
     for name, text in FILES.items():
         file = tmp_path / "shop" / name
         file.parent.mkdir(parents=True, exist_ok=True)

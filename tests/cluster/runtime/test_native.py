@@ -1,4 +1,4 @@
-"""Compiled modules are taken whole, made of exactly these sources by exactly this Python, or not at all; and which may be compiled."""
+"""Compiled modules are used only if all of them match the sources and the Python; and which modules can be compiled."""
 
 from __future__ import annotations
 
@@ -100,7 +100,7 @@ def test_the_switch_leaves_them_out_and_says_where_they_are(made: tuple[Path, Pa
     assert said("1")[1].startswith(sys.prefix)
 
 
-# ---- what may be compiled (see `MODULES`) --------------------------------------------------------------------------------------
+# ---- which modules can be compiled (see `MODULES`) -------------------------------------------------------------------
 
 
 def _classes(source: Source) -> list[ast.ClassDef]:
@@ -126,7 +126,7 @@ def test_every_module_in_the_list_is_there() -> None:
 
 
 def _unfit(source: Source) -> list[str]:
-    """Classes that a compiler of typed classes makes something else of: records, and those with settings or decorators."""
+    """Return the classes that mypyc would change: structs, and classes with keywords or decorators."""
     return [
         found.name for found in _classes(source) if found.keywords or found.decorator_list or "Struct" in _bases(found)
     ]

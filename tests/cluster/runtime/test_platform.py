@@ -58,7 +58,10 @@ def files_of(name):
 
 
 def test_import_loads_no_heavy_or_posix_only_module():
-    code = "import sys, cluster.runtime.platform; print({'asyncio', 'ctypes', 'psutil', 'fcntl', 'resource'} & set(sys.modules))"
+    code = (
+        "import sys, cluster.runtime.platform; "
+        "print({'asyncio', 'ctypes', 'psutil', 'fcntl', 'resource'} & set(sys.modules))"
+    )
     done = subprocess.run([sys.executable, "-S", "-c", code], cwd=ROOT, capture_output=True, text=True, check=True)
     assert done.stdout == "set()\n"
 

@@ -253,7 +253,7 @@ def test_a_bad_end_of_a_segment_that_has_a_successor_is_refused() -> None:
 
 
 def test_a_log_remembers_what_was_known_to_be_committed() -> None:
-    """In the last record of each `Persist`, as far as the log goes then; a torn write takes only its own word with it."""
+    """The last record of each `Persist` carries the commit index, so a torn write loses only its own update."""
 
     def committed(history: list[list[Persist]], cut_bytes: int = 0) -> tuple[int, int]:
         data = segment(history, zeros=0)

@@ -45,7 +45,7 @@ def test_half_a_character_of_utf_16_names_its_line() -> None:
 
 @pytest.mark.parametrize("wide", ["utf-16", "utf-16-le", "utf-16-be"])
 def test_parts_that_were_saved_in_different_ways_are_told_where_they_meet(wide: str) -> None:
-    """As `cat` and PowerShell's `>>` put them together. Where lines of a log are looked for, half of it would go unseen."""
+    """`cat` and PowerShell's `>>` produce such files, and a log parser would silently skip half of one."""
     more = "at 2 heal\nat 3 heal\nat 4 heal\nat 5 heal and so on\n"
     with pytest.raises(NotText, match="line 3: the encoding changes from UTF-8 to UTF-16"):
         text_of(TEXT.encode() + more.encode(wide))
