@@ -1,9 +1,10 @@
-"""The simulator: the very cluster that processes run, in virtual time, on one thread, decided by one seed.
+"""A deterministic, single-threaded simulator that runs a cluster in virtual time from one seed.
 
-Law 1: the same setup gives the same trace, byte for byte, on any machine, whatever the hash seed.
-Law 2: what runs here is `Replica.handle`, the write-ahead log's own bytes, the fault plan and the monitors of a real lab; only clock,
-       network, disks and clients are made of numbers.
-Law 3: every kind of thing that can happen has its own stream of dice: to leave one fault out does not shuffle the others.
+`run.run(setup)` runs one seed and returns its `Outcome`. `shrink.shrink(outcome)` minimizes a failing run.
 
-`run(setup) -> Outcome` plays one seed. `shrink(outcome)` looks for the smallest setup that fails alike.
+Invariants:
+- The same setup produces the same trace, byte for byte, on any machine and with any Python hash seed.
+- The replica, the write-ahead log format, the fault plan and the monitors are the code that a live lab runs. Only the
+  clock, the network, the disks and the clients are simulated.
+- Each source of randomness has its own stream, so removing one fault does not reshuffle the others.
 """

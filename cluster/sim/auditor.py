@@ -1,4 +1,4 @@
-"""The client that comes when all is over: it reads everything back, and counts what was promised."""
+"""The final client of a run, which reads the data back and checks that no acknowledged write was lost."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from cluster.telemetry.events import AckedCounted
 
 
 class Auditor(Client):
-    """Reads everything back when all is over: the newest hot keys, then every slot."""
+    """Reads the most recent hot keys, then scans all slots. Each read is repeated until it succeeds."""
 
     def __init__(self, world: World) -> None:
         super().__init__(world, 0, 10 * MS)
@@ -24,7 +24,7 @@ class Auditor(Client):
         self.finished = False
 
     def _retry_policy(self) -> ClientPolicy:
-        """What it asks may be asked twice: it needs no session."""
+        """Use the default policy: reads are safe to repeat, so no session is needed."""
         return self._world.policy.client
 
     @property
@@ -44,7 +44,7 @@ class Auditor(Client):
             super().done(operation, reply)
 
     def _count_acknowledged(self, reply: Reply) -> None:
-        """Is every write there that was promised?"""
-        promised = {slot: number for client in self._world.clients for slot, number in client.promised.items()}
-        count = count_acked(promised, {slot: int(value) for slot, value in reply.items})
+        """Compare the scanned slots with the acknowledged writes, and send the counts to the monitors."""
+        acked = {slot: number for client in self._world.clients for slot, number in client.promised.items()}
+        count = count_acked(acked, {slot: int(value) for slot, value in reply.items})
         self._world.judge.event(AckedCounted(self._world.now, count.acked, count.lost, count.examples))

@@ -1,7 +1,7 @@
-"""Which step mattered: a run's known mistake is cured from some step on, and the first from where that comes too late is looked for.
+"""The `blame` command: bisects a failing run to find the step at which an injected bug causes the violation.
 
-Law 1: the answer is a run that was played, with the mistake and without it, not a guess. There may be other such steps.
-Law 2: the search halves: some fifteen runs, each no longer than to the violation and the peace after it.
+Each probe replays the run and fixes the bug after some step, so the result is observed, not inferred. Other steps may
+cause the violation too. A search takes about 15 runs, each limited to the steps up to the violation plus recovery.
 """
 
 from __future__ import annotations
@@ -16,7 +16,13 @@ from cluster.telemetry.check_names import display_check
 
 
 class Blame(msgspec.Struct, frozen=True):
-    """Cured before `step` the law holds; cured after it, it is broken all the same. `runs` were played to find that."""
+    """The result of a bisection.
+
+    Attributes:
+        step: The invariant holds if the bug is fixed before this step, and is violated if it is fixed after it.
+        law: The name of the invariant.
+        runs: The number of simulations that the search took.
+    """
 
     step: int
     law: str
@@ -29,7 +35,10 @@ def can_blame(setup: Setup) -> bool:
 
 
 def blamed(setup: Setup, law: str, found_at: int) -> Blame:
-    """Of a run that breaks `law` at step `found_at`. Raises `UsageError` when there is nothing to cure, or it would not help."""
+    """Find the step that causes the violation of invariant `law`, which was detected at step `found_at`.
+
+    Raise `UsageError` if the run has no injected bug that can be fixed mid-run, or if the bug is not the cause.
+    """
     if not setup.mistakes:
         raise UsageError("blame needs a run with an injected bug (--break); use 'why violation' or 'compare' instead")
     if not can_blame(setup):
@@ -37,32 +46,32 @@ def blamed(setup: Setup, law: str, found_at: int) -> Blame:
             f"{', '.join(setup.mistakes)}: blame does not support client-side bugs, which cannot be fixed mid-run"
         )
     setup = msgspec.structs.replace(setup, steps=min(setup.steps, found_at))
-    if _is_law_broken(setup, law, 0):
+    if _is_still_violated(setup, law, 0):
         raise UsageError(
             f"the injected bug is not the cause: the violation ({display_check(law)}) also occurs without it"
         )
-    holds = 0
-    breaks = found_at
+    last_safe = 0
+    first_violating = found_at
     runs = 1
-    while breaks - holds > 1:
-        middle = (holds + breaks) // 2
+    while first_violating - last_safe > 1:
+        middle = (last_safe + first_violating) // 2
         runs += 1
-        if _is_law_broken(setup, law, middle):
-            breaks = middle
+        if _is_still_violated(setup, law, middle):
+            first_violating = middle
         else:
-            holds = middle
-    return Blame(breaks, law, runs)
+            last_safe = middle
+    return Blame(first_violating, law, runs)
 
 
-def _is_law_broken(setup: Setup, law: str, after: int) -> bool:
-    """Whether the law is broken although the mistake is cured after so many steps."""
-    course = SteppedRun(setup)
-    course.advance(after)
-    world = course.world
+def _is_still_violated(setup: Setup, law: str, after: int) -> bool:
+    """Check whether the invariant is still violated when the injected bugs are fixed after `after` steps."""
+    simulation = SteppedRun(setup)
+    simulation.advance(after)
+    world = simulation.world
     world.policy = policy_of(msgspec.structs.replace(setup, mistakes=()), surroundings_of(setup))
     for host in world.hosts.values():
         if host.replica is not None:
             host.replica.retune(world.policy.raft)
-    while not course.over:
-        course.advance(STEPS_MAX)
-    return course.violation is not None and course.violation.light == law
+    while not simulation.over:
+        simulation.advance(STEPS_MAX)
+    return simulation.violation is not None and simulation.violation.light == law

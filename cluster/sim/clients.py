@@ -1,11 +1,12 @@
-"""Clients in virtual time: one operation after the other, and an exact history of what they asked and heard.
+"""Simulated clients. Each runs one operation at a time and records an exact history for the checkers.
 
-Law 1: no value is ever written twice; hot keys are left behind after some two hundred operations (unknown outcomes stay open in a
-       checker for ever); a slot has one writer and a number that only rises.
-Law 2: an unknown outcome ends the logical process that asked; the client goes on as another one.
-Law 3: reads have no effect, so one without an answer has failed; writes without an answer are unknown.
-Law 4: half of the clients ask again what they have no answer to, in sessions; to the history that is one operation. An attempt that
-       certainly failed says nothing of those before it.
+Invariants:
+- No value is written twice. A slot is a key with a single writer and an increasing value.
+- A hot key is retired after about 200 operations, because an unknown outcome stays open in the checker forever.
+- An unknown outcome ends the logical process in the history; the client continues under a new process id.
+- A read without a response has failed, since reads have no effect. A write without a response has an unknown outcome.
+- About half of the clients retry such writes within a session, and the history shows all attempts as one operation.
+  A definite failure of one attempt says nothing about the earlier attempts.
 """
 
 from __future__ import annotations
@@ -30,56 +31,54 @@ if TYPE_CHECKING:
 
 SLOTS = 16
 TIMEOUTS_US: tuple[Micros, ...] = (150 * MS, 400 * MS, 800 * MS)
-# Now and then a client asks somebody else, as if its leader had been forgotten: whoever is alone at an old leader learns nothing.
+# The chance of switching to a random node before an operation. A client that stays with a stale leader learns nothing.
 ROAMING_CHANCE = 0.05
 STEADY_US: Micros = 50 * MS
-_FIRST_OPERATOR_NUMBER = 1_000_000  # beyond the numbers of all others
-ATTEMPTS_MAX = 4  # of a client that asks again
-RETRYING_CLIENTS_SHARE = 0.5  # of the clients
+_FIRST_OPERATOR_NUMBER = 1_000_000  # above the numbers of all workload clients
+ATTEMPTS_MAX = 4  # per operation, for a client that retries
+RETRYING_CLIENTS_SHARE = 0.5
 _NETWORK_LATENCY_US: Micros = 150
-# Out of a hundred, reads: some clients do little else, and so are not held up by a write that an old leader cannot commit.
-_READS = (40, 40, 95)
-# How many of the reads a client that may trust leases does by lease. Whoever does nothing else, and only reads, stays at a leader for
-# as long as it answers: no other operation tells such a client that nobody follows its leader any more.
+# The percentage of reads. A client that mostly reads is not blocked by a write that a stale leader cannot commit.
+_READ_PERCENTAGES = (40, 40, 95)
+# The share of reads that use the leader lease, where that is allowed. A client with share 1 sends only lease reads and
+# stays with a leader for as long as it responds: no other operation reveals that the leader has been deposed.
 _LEASE_SHARES = (0.5, 0.5, 1.0)
 _ONLY_LEASE_READS = 1.0
-# Out of a hundred that are no reads, writes and compare-and-sets; the rest goes to slots.
-_WRITES = 42
-_SWAPS = 25
+# The percentages of puts and compare-and-swaps on hot keys among all writes. The remaining writes go to slots.
+_PUT_PERCENT = 42
+_CAS_PERCENT = 25
 
 
 _HISTORY_FUNCTIONS: dict[type, str] = {Get: "read", Put: "write", Cas: "cas"}
 
 
 class Client:
-    """`begin` is its own clockwork; the host calls `answered` and `lost`."""
+    """A workload client. `begin` starts its loop, and hosts call back with responses and lost connections."""
 
     def __init__(self, world: World, number: int, think_us: Micros, *, lease_reads: bool = False) -> None:
         self._world = world
         self.number = number
         self._think_us = think_us
-        self._dice = SeededDice(world.setup.seed, "client", number)
-        self._random = self._dice.random
+        self._rng = SeededDice(world.setup.seed, "client", number)
+        self._random = self._rng.random
         self.process = number
         self._voters = world.setup.voters
-        self.target: NodeId = self._dice.choice(self._voters)
-        self._timeout_us = self._dice.choice(TIMEOUTS_US)
-        self._reads = self._dice.choice(_READS)
-        self._leases = self._lease_share() if lease_reads else 0.0
+        self.target: NodeId = self._rng.choice(self._voters)
+        self._timeout_us = self._rng.choice(TIMEOUTS_US)
+        self._read_percent = self._rng.choice(_READ_PERCENTAGES)
+        self._lease_read_share = self._sample_lease_read_share() if lease_reads else 0.0
         self.promised: dict[str, int] = {}  # slot -> last acknowledged number
         self._values_written = 0
-        self._last_read_values: dict[
-            str, str | None
-        ] = {}  # the last value read per hot key: what a compare-and-set expects
+        # The last value read from each hot key, which a compare-and-swap uses as its expected value.
+        self._last_read_values: dict[str, str | None] = {}
         self._operation: Operation | None = None
         self._token = self._attempts = 0
         self._retries = Retries(self._retry_policy())
-        self._session_request: NumberedWrite | None = None  # the present operation, when it is asked in a session
-        self._may_have_happened = False  # an earlier attempt at it may have happened
+        self._session_request: NumberedWrite | None = None  # the current operation, if it is sent in a session
+        self._may_have_happened = False  # an earlier attempt may have taken effect
         self._timeout_at_us: Micros = 0
-        self._is_timeout_armed = (
-            False  # the clock that ends this client's patience is set; one is enough, since patience is always as long
-        )
+        # One scheduled check is enough: the timeout is constant, so the deadline never moves earlier.
+        self._is_timeout_armed = False
         self.stopped = False
         # Set by `workload`. The interval is between the starts of two operations; 0 keeps the client's own pace.
         self._is_workload_on = True
@@ -87,20 +86,20 @@ class Client:
         self._operation_began_us: Micros = 0
         self._pace_epoch: int | None = None  # a `begin` that was scheduled for an earlier pace is ignored
 
-    def _lease_share(self) -> float:
-        """The first client is never a loyal one: somebody has to write."""
+    def _sample_lease_read_share(self) -> float:
+        """Sample the share of lease reads. Client 1 never gets share 1, so that at least one client writes."""
         share = SeededDice(self._world.setup.seed, "lease reads", self.number).choice(_LEASE_SHARES)
         return share if self.number > 1 else min(_LEASE_SHARES)
 
     def _retry_policy(self) -> ClientPolicy:
-        """Law 4; with the mistake, everybody asks again, outside of any session."""
+        """Sample whether this client retries in a session. With `retry_without_session`, all retry without one."""
         policy = self._world.policy.client
-        persists = not policy.retry_without_session and SeededDice(
-            self._world.setup.seed, "sessions", self.number
-        ).chance(RETRYING_CLIENTS_SHARE)
-        return ClientPolicy(attempts=ATTEMPTS_MAX) if persists else policy
+        if policy.retry_without_session:
+            return policy
+        uses_session = SeededDice(self._world.setup.seed, "sessions", self.number).chance(RETRYING_CLIENTS_SHARE)
+        return ClientPolicy(attempts=ATTEMPTS_MAX) if uses_session else policy
 
-    # ---- asking -------------------------------------------------------------------------------------------------
+    # ---- requests -----------------------------------------------------------------------------------------------
 
     def set_pace(self, *, on: bool, interval_us: Micros) -> None:
         """Stop, resume or pace this client. An open operation finishes first."""
@@ -120,12 +119,12 @@ class Client:
         if self.stopped or not self._is_workload_on or pace_epoch != self._pace_epoch:
             return
         self._operation_began_us = self._world.now
-        if self._leases < _ONLY_LEASE_READS and self._dice.chance(ROAMING_CHANCE):
-            self.target = self._dice.choice(self._voters)
+        if self._lease_read_share < _ONLY_LEASE_READS and self._rng.chance(ROAMING_CHANCE):
+            self.target = self._rng.choice(self._voters)
         self.ask(self._retries.open_session_request() if self._retries.needs_session else self._choose())
 
     def ask(self, operation: Operation) -> None:
-        """Ask `target`; `done` is called once, whatever happens."""
+        """Send an operation to `target`. `on_finished` is called exactly once, whatever the outcome."""
         self._operation = operation
         self._attempts = 0
         self._may_have_happened = False
@@ -161,33 +160,33 @@ class Client:
             self._fail_after_latency(request.token, Reply("fail", error="connection refused"), target)
 
     def _choose(self) -> Operation:
-        if self._leases == _ONLY_LEASE_READS:
-            return Get(self._world.keys.next(self._dice), LEASE)
-        if self._random() * 100 < self._reads:
+        if self._lease_read_share == _ONLY_LEASE_READS:
+            return Get(self._world.keys.next(self._rng), LEASE)
+        if self._random() * 100 < self._read_percent:
             return Get(
-                self._world.keys.next(self._dice),
-                LEASE if self._leases and self._dice.chance(self._leases) else LINEARIZABLE,
+                self._world.keys.next(self._rng),
+                LEASE if self._lease_read_share and self._rng.chance(self._lease_read_share) else LINEARIZABLE,
             )
-        luck = self._dice.randrange(100)
+        roll = self._rng.randrange(100)
         self._values_written += 1
-        if luck >= _WRITES + _SWAPS:
+        if roll >= _PUT_PERCENT + _CAS_PERCENT:
             return Put(f"{SLOT_PREFIX}c{self.number}/{self._values_written % SLOTS}", str(self._values_written))
-        key = self._world.keys.next(self._dice)
+        key = self._world.keys.next(self._rng)
         value = f"c{self.number}.{self._values_written}"
-        if luck >= _WRITES and key in self._last_read_values:
+        if roll >= _PUT_PERCENT and key in self._last_read_values:
             return Cas(key, self._last_read_values[key], value)
         return Put(key, value)
 
-    # ---- hearing ------------------------------------------------------------------------------------------------
+    # ---- responses ----------------------------------------------------------------------------------------------
 
     def answered(self, token: int, reply: Reply, node: NodeId) -> None:
-        """A node answers; the answer travels."""
+        """Schedule the delivery of a node's response after the network latency."""
         self._world.later(
             _NETWORK_LATENCY_US + int(self._random() * _NETWORK_LATENCY_US), self._receive_reply, (token, reply, node)
         )
 
     def lost(self, token: int) -> None:
-        """The node crashed with this request."""
+        """Report a lost connection: the node crashed while it held this request."""
         self._fail_after_latency(token, Reply("unknown", error="connection lost"), self.target)
 
     def _fail_after_latency(self, token: int, reply: Reply, node: NodeId) -> None:
@@ -196,7 +195,7 @@ class Client:
         )
 
     def _check_timeout(self, _: None) -> None:
-        """The clock rings for an operation that may be over by now, with another under way."""
+        """Time out the current attempt, or re-arm the check if a later attempt has moved the deadline."""
         self._is_timeout_armed = False
         left_us = self._timeout_at_us - self._world.now
         if left_us > 0 and self._token:
@@ -205,14 +204,14 @@ class Client:
         elif self._token:
             self._finish_operation(Reply("unknown", error="timed out"), self.target)
 
-    def _receive_reply(self, heard: tuple[int, Reply, NodeId]) -> None:
+    def _receive_reply(self, response: tuple[int, Reply, NodeId]) -> None:
         self._world.messages += 1
         self._world.client_messages += 1
-        self._handle_reply(heard)
+        self._handle_reply(response)
 
-    def _handle_reply(self, heard: tuple[int, Reply, NodeId]) -> None:
-        """What the connection says, when it is no message of a node's."""
-        token, reply, node = heard
+    def _handle_reply(self, response: tuple[int, Reply, NodeId]) -> None:
+        """Handle a node's response or a connection error. Ignore it if it belongs to an earlier attempt."""
+        token, reply, node = response
         if token == self._token:
             self._world.trace.add((self._world.now, token, reply))
             self._finish_operation(reply, node)
@@ -223,7 +222,7 @@ class Client:
         if self._may_have_happened and reply.outcome == "fail":
             reply = Reply("unknown", error=reply.error, leader=reply.leader)
         kind, value, error = outcome(operation, reply)
-        if kind == "info" and self._asks_again(reply):
+        if kind == "info" and self._should_retry(reply):
             self._choose_next_node(reply)
             self._send(operation)
             return
@@ -240,24 +239,27 @@ class Client:
             self._choose_next_node(reply)
         self.done(operation, reply)
 
-    def _asks_again(self, reply: Reply) -> bool:
-        """After an unknown outcome. The mistake: as if nothing had been sent, although what was lost may have been the answer only."""
+    def _should_retry(self, reply: Reply) -> bool:
+        """Decide whether to retry after an unknown outcome.
+
+        The injected bug retries without a session, although only the response may have been lost.
+        """
         retries = self._retries
-        wish = self._session_request
-        if wish is not None and reply.error == NO_SESSION:
-            retries.expired(wish)
+        request = self._session_request
+        if request is not None and reply.error == NO_SESSION:
+            retries.expired(request)
             return False
-        if self._attempts >= retries.attempts or (wish is None and not retries.blind):
+        if self._attempts >= retries.attempts or (request is None and not retries.blind):
             return False
-        if wish is None:
+        if request is None:
             return True
         self._may_have_happened = True
         self._world.judge.done.retried += 1
         return True
 
     def done(self, operation: Operation, reply: Reply) -> None:
-        """Go on after a while; soon when it was only the wrong node."""
-        pause_us = 2 * MS if reply.error == NOT_LEADER else self._dice.tailed_us(self._think_us)
+        """Schedule the next operation: after the think time, or almost at once if the node was not the leader."""
+        pause_us = 2 * MS if reply.error == NOT_LEADER else self._rng.tailed_us(self._think_us)
         self._schedule_next(pause_us)
 
     def _remember_reply(self, operation: Operation, reply: Reply) -> None:
@@ -271,7 +273,7 @@ class Client:
             self.promised[operation.key] = int(operation.value)
 
     def _choose_next_node(self, reply: Reply) -> None:
-        self.target = reply.leader if reply.leader is not None else self._dice.choice(self._voters)
+        self.target = reply.leader if reply.leader is not None else self._rng.choice(self._voters)
 
     # ---- history ------------------------------------------------------------------------------------------------
 
@@ -286,21 +288,22 @@ class Client:
         operation = operation or self._operation
         f = _HISTORY_FUNCTIONS.get(type(operation))
         if f is None:
-            return  # the history knows registers
+            return  # the history contains only register operations
         assert isinstance(operation, (Get, Put, Cas))
         line = HistoryLine(self.process, kind, f, operation.key, value, self._world.now, node or self.target, error)
         self._world.judge.history(line)
 
 
 class SteadyWriter(Client):
-    """Writes all the time, and goes elsewhere soon: the others think or wait for a second now and then, and nobody could say whether
+    """Writes at a fixed rate and fails over quickly, so that a script can tell whether writes have stopped.
 
-    writes had stopped."""
+    The other clients cannot show that, because they sometimes think or wait for a second.
+    """
 
     def __init__(self, world: World, number: int) -> None:
         super().__init__(world, number, STEADY_US)
         self._timeout_us = TIMEOUTS_US[0]
-        self._leases = _ONLY_LEASE_READS  # to a leader that answers
+        self._lease_read_share = _ONLY_LEASE_READS  # disables roaming: stay with a leader that responds
 
     def _retry_policy(self) -> ClientPolicy:
         return self._world.policy.client
@@ -314,9 +317,9 @@ class SteadyWriter(Client):
 
 
 class SingleOperationClient(Client):
-    """One operation that a person wants. No history is kept of it: a person may write a value twice.
+    """Runs one operation from a script or the debugger.
 
-    `failed(why)` is called if it has not succeeded before the command timeout; otherwise `succeeded(reply, node)` is.
+    `succeeded(reply, node)` is called on success, and `failed(why)` if the command timeout passes first.
     """
 
     def __init__(
@@ -328,7 +331,7 @@ class SingleOperationClient(Client):
         succeeded: Callable[[Reply, NodeId], None] | None = None,
     ) -> None:
         super().__init__(world, _FIRST_OPERATOR_NUMBER + number, STEADY_US)
-        self._wanted = wanted
+        self._requested_operation = wanted
         self._failed = failed
         self._until_us = world.now + COMMAND_TIMEOUT_US
         self._succeeded = succeeded
@@ -337,10 +340,10 @@ class SingleOperationClient(Client):
         return self._world.policy.client
 
     def _choose(self) -> Operation:
-        return self._wanted
+        return self._requested_operation
 
     def _write_history_line(self, *_: object) -> None:
-        """Nothing."""
+        """Record nothing: a user may write the same value twice, which the checker's history does not allow."""
 
     def done(self, operation: Operation, reply: Reply) -> None:
         if reply.outcome == "ok":

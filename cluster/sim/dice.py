@@ -1,7 +1,7 @@
-"""Dice that fall alike on every machine and Python version.
+"""A seeded random number generator that produces the same values on every machine and Python version.
 
-Only `random.Random.random()` promises to repeat a seed's sequence in later versions; everything here is made of it, and of
-arithmetic that IEEE 754 defines to the last bit (no logarithms: those belong to the platform).
+Python guarantees a stable sequence only for `random.Random.random()`. Everything here is derived from that method, with
+arithmetic that IEEE 754 defines exactly. Logarithms are avoided because their results depend on the platform.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ T = TypeVar("T")
 
 
 class SeededDice:
-    """One stream, named by `path` under a seed. Satisfies `core.types.Dice`."""
+    """An independent random stream, identified by a seed and a `path` such as `"disk", "n1"`."""
 
     __slots__ = ("random",)
 
@@ -27,11 +27,11 @@ class SeededDice:
         self.random = random.Random(number).random
 
     def randrange(self, stop: int, /) -> int:
-        """Uniform in 0…stop-1; `stop` below 2⁵³."""
+        """Return a uniform integer from 0 to `stop - 1`. `stop` must be below 2⁵³."""
         return int(self.random() * stop)
 
     def between(self, low: int, high: int) -> int:
-        """Uniform in low…high, both included."""
+        """Return a uniform integer from `low` to `high`, inclusive."""
         return low + int(self.random() * (high - low + 1))
 
     def choice(self, options: Sequence[T]) -> T:
@@ -41,7 +41,7 @@ class SeededDice:
         return self.random() < share
 
     def sample(self, population: list[NodeId], k: int) -> list[NodeId]:
-        """`k` different ones, in random order (a partial Fisher-Yates shuffle)."""
+        """Return `k` distinct items in random order (a partial Fisher-Yates shuffle)."""
         pool = list(population)
         for at in range(k):
             other = at + int(self.random() * (len(pool) - at))
@@ -49,6 +49,6 @@ class SeededDice:
         return pool[:k]
 
     def tailed_us(self, typical_us: Micros) -> Micros:
-        """A waiting time with a long tail: median `typical_us`, one in a hundred beyond fifty times that."""
-        luck = self.random()
-        return int(typical_us * luck / (1.0 - 0.99 * luck)) if luck > 0.5 else int(typical_us * (0.02 + 1.96 * luck))
+        """Sample a long-tailed delay: the median is about `typical_us`, and about 1% exceed 50 times that."""
+        roll = self.random()
+        return int(typical_us * roll / (1.0 - 0.99 * roll)) if roll > 0.5 else int(typical_us * (0.02 + 1.96 * roll))

@@ -1,9 +1,11 @@
-"""A simulated disk under the real write-ahead log: bytes that are durable, bytes on their way, and what a crash makes of those.
+"""A simulated disk that stores the real write-ahead log format, with write latency, faults and torn writes.
 
-Law 1: one thing at a time; what is handed in meanwhile goes into the next write together (group commit), as in a node.
-Law 2: nothing is reported durable before its bytes are, and a snapshot is durable before anything that rests on it.
-Law 3: a crash keeps everything durable, and of the write on its way anything: nothing, all, a prefix, or some of its sectors. A
-       snapshot on its way is there or not (files are renamed). What a disk fault held up had not begun, and is gone.
+Invariants:
+- One write is in progress at a time. Requests that arrive meanwhile are written together (group commit), as in a node.
+- Nothing is reported durable before its bytes are, and a snapshot is durable before any record that depends on it.
+- A crash keeps all durable data. Of the write in progress it keeps nothing, everything, a prefix or some sectors. A
+  snapshot in progress is kept whole or not at all, because the file is renamed into place. A write that a disk fault
+  blocked has not started, and is lost.
 """
 
 from __future__ import annotations
@@ -27,7 +29,10 @@ SECTOR_BYTES = 512
 
 
 class Disk:
-    """One node's. `later(delay_us, act, argument)` schedules; `durable(token)` is called when a group is done."""
+    """The disk of one node.
+
+    `later(delay_us, act, argument)` schedules a callback. `durable(token)` is called when a group commit completes.
+    """
 
     def __init__(
         self,
@@ -39,7 +44,7 @@ class Disk:
     ) -> None:
         self._node = node
         self._typical_us = typical_us
-        self._dice = dice
+        self._rng = dice
         self._later = later
         self._durable = durable
         self._files = Files(node, dice.randrange(1 << 32))
@@ -47,7 +52,7 @@ class Disk:
         self._stages: deque[Stage] = deque()
         self._writing = b""
         self._token = 0
-        self._valid_completion = 0  # rises with every stage and crash: an old completion means nothing
+        self._valid_completion = 0  # incremented by every stage and crash, so that stale completions are ignored
         self._mode = "ok"
         self._delay_us = 0
         self._is_held_by_fault = False  # a group waits for the fault to end
@@ -55,17 +60,17 @@ class Disk:
 
     @property
     def idle(self) -> bool:
-        """Everything handed in is durable."""
+        """Whether all submitted writes are durable."""
         return not self._stages and not self._waiting
 
     def submit(self, persist: Persist) -> None:
-        """Make it durable, after everything before it."""
+        """Queue a write. Writes become durable in the order of submission."""
         self._waiting.append(persist)
         if not self._stages and not self._is_held_by_fault:
             self._begin()
 
     def set_fault(self, mode: str, delay_us: Micros) -> None:
-        """`mode`: "ok" | "slow" | "hang" | "fail". What is held up by a hang goes on when it ends."""
+        """Set the fault mode: "ok", "slow", "hang" or "fail". Blocked writes continue when a hang or failure ends."""
         self._mode = mode
         self._delay_us = delay_us
         if self._is_held_by_fault and mode in ("ok", "slow"):
@@ -87,10 +92,10 @@ class Disk:
         if isinstance(stage, list):
             self._writing = self._files.encode(stage)
         self._valid_completion += 1
-        self._later(self._dice.tailed_us(self._typical_us) + delay_us, self._stage_completed, self._valid_completion)
+        self._later(self._rng.tailed_us(self._typical_us) + delay_us, self._stage_completed, self._valid_completion)
 
-    def _stage_completed(self, life: int) -> None:
-        if life != self._valid_completion:
+    def _stage_completed(self, completion: int) -> None:
+        if completion != self._valid_completion:
             return
         self._finish(self._stages.popleft())
         if self._stages:
@@ -113,13 +118,13 @@ class Disk:
     # ---- crash and recovery -------------------------------------------------------------------------------------
 
     def crash(self) -> None:
-        """Law 3."""
+        """Simulate a power loss: drop the queued writes, and keep a random part of the write in progress."""
         if self._stages:
             self.crashes_amid_write += 1
             stage = self._stages[0]
             if isinstance(stage, list):
                 self._files.append_torn(self._tear_write(self._writing))
-            elif isinstance(stage, Snapshot) and self._dice.chance(0.5):
+            elif isinstance(stage, Snapshot) and self._rng.chance(0.5):
                 self._files.snapshot = stage
         self._stages.clear()
         self._writing = b""
@@ -129,29 +134,29 @@ class Disk:
 
     def wipe(self) -> None:
         """Delete everything. The node must be down."""
-        self._files = Files(self._node, self._dice.randrange(1 << 32))
+        self._files = Files(self._node, self._rng.randrange(1 << 32))
 
     def _tear_write(self, data: bytes) -> bytes:
-        luck = self._dice.randrange(4)
-        if luck == 0:
+        roll = self._rng.randrange(4)
+        if roll == 0:
             return b""
-        if luck == 1:
+        if roll == 1:
             return data
-        if luck == 2:
-            return data[: self._dice.randrange(len(data) + 1)]
+        if roll == 2:
+            return data[: self._rng.randrange(len(data) + 1)]
         torn = bytearray(data)
         for at in range(0, len(data), SECTOR_BYTES):
-            if self._dice.chance(0.5):
+            if self._rng.chance(0.5):
                 torn[at : at + SECTOR_BYTES] = bytes(len(torn[at : at + SECTOR_BYTES]))
         return bytes(torn)
 
     def recover(self) -> Recovered:
-        """Read everything back through the log's own codec. Raises `CorruptLog` if that finds damage, which would be a defect."""
+        """Read the log back with the real decoder. Raise `CorruptLog` if it is damaged, which indicates a bug."""
         return self._files.recover()
 
 
 def _stages(group: list[Persist]) -> list[Stage]:
-    """As a node's storage does it: the term, then a snapshot, then what rests on it, then what it makes needless."""
+    """Order a group commit as a node does: the term, the snapshot, the records that depend on it, segment removal."""
     if all(persist.snapshot is None for persist in group):
         return [group]
     stages: list[Stage] = []
@@ -170,7 +175,7 @@ def _stages(group: list[Persist]) -> list[Stage]:
 
 
 class Files:
-    """What lies on the disk: segments by number, the oldest first, and the newest snapshot."""
+    """The contents of a disk: the log segments by number, oldest first, and the newest snapshot."""
 
     def __init__(self, node: NodeId, salt: int) -> None:
         self._node = node
@@ -178,17 +183,17 @@ class Files:
         self.snapshot: Snapshot | None = None
         self._writer = WalWriter(salt)
         self._segments: dict[int, bytearray] = {}
-        self._newest_segment = 0  # the newest segment
+        self._newest_segment = 0
         self._origins: dict[int, int] = {}  # segment -> the last index before it
         self._create(1, 1)
 
     def _create(self, number: int, first_sequence: int) -> None:
-        """A new segment; its header is durable before anything is written to it."""
+        """Start a new segment. Its header is durable before any record is written to it."""
         self._newest_segment = number
         self._segments[number] = bytearray(wal.SegmentHeader(number, first_sequence, self._salt).encode())
 
     def encode(self, persists: list[Persist]) -> bytes:
-        """The bytes of one write, in a new segment if the last one has no room."""
+        """Return the bytes of one write. Start a new segment if the current one has no room for them."""
         records = self._writer.records
         if len(persists) == 1:
             return self._encode_into_segment(lambda: records(persists[0]))
@@ -214,16 +219,16 @@ class Files:
         return data
 
     def append(self, data: bytes) -> None:
-        """`data` is durable now, and all before it."""
+        """Append `data`, and mark it and everything before it as durable."""
         self._segments[self._newest_segment] += data
         self._writer.all_synced()
 
     def append_torn(self, data: bytes) -> None:
-        """What a crash left of a write; whoever reads it will see where it ends."""
+        """Append the part of a write that survived a crash. Recovery detects where the valid records end."""
         self._segments[self._newest_segment] += data
 
     def forget_one(self, keep_from: int) -> bool:
-        """Remove the oldest segment if the next begins early enough; whether it did."""
+        """Remove the oldest segment if it has no entry at or after `keep_from`. Return whether it was removed."""
         oldest = next(iter(self._segments))
         if self._origins.get(oldest + 1, keep_from) >= keep_from:
             return False
@@ -232,7 +237,7 @@ class Files:
         return True
 
     def recover(self) -> Recovered:
-        """Read it back, cut off what was torn, and go on."""
+        """Replay the segments, truncate a torn tail, and prepare the writer to append after it."""
         replay = wal.Replay()
         offset = 0
         for number, segment in self._segments.items():

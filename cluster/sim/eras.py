@@ -1,6 +1,7 @@
-"""The hot keys that all clients share, and leave behind together: `ERA/kNUMBER`, eras in the order of their names.
+"""The hot keys that all clients share. Keys are named `GENERATION/kNUMBER`, so they sort by generation.
 
-Law 1: eras only rise: of a key of an earlier era nobody will ever ask again, so that a checker may close its book.
+Invariant: the generation only increases. A key of an earlier generation is never chosen again, so the checker can
+finish with it and free its history.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ OPERATIONS_PER_KEY = 200
 
 
 class HotKeyChooser:
-    """Whoever needs a key asks here."""
+    """Picks random hot keys, and starts a new generation after about `OPERATIONS_PER_KEY` uses of each."""
 
     def __init__(self) -> None:
         self.key_generation = 0
@@ -27,7 +28,7 @@ class HotKeyChooser:
 
 
 def generation_prefix(key_generation: int) -> str:
-    """Comes before every key of `key_generation`, and after every key of the eras before it."""
+    """Return a prefix that sorts before all keys of this generation and after all keys of earlier ones."""
     return f"{key_generation:07d}"
 
 

@@ -1,4 +1,4 @@
-"""The count of what a run really did."""
+"""Counters of the faults, protocol events and client operations that a simulated run exercised."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import msgspec
 
 
 class Exercised(msgspec.Struct):
-    """What a run really did: one that exercised nothing proves nothing."""
+    """The counters of one run, or the sum of several. A run that exercised nothing proves nothing."""
 
     crashes: int = 0
     cuts: int = 0
@@ -16,7 +16,7 @@ class Exercised(msgspec.Struct):
     config_changes: int = 0
     truncations: int = 0
     leader_changes: int = 0
-    # Not in every report: the rest of what a run can do.
+    # The remaining counters do not appear in every report.
     link_faults: int = 0
     clock_faults: int = 0
     transfers: int = 0
@@ -24,11 +24,11 @@ class Exercised(msgspec.Struct):
     acked: int = 0
     reads: int = 0
     unknown: int = 0
-    retried: int = 0  # asked again in a session
+    retried: int = 0  # retries within a session
 
     @property
     def faults(self) -> int:
-        """Count the injected faults. Membership changes are not counted: every election also reports the configuration."""
+        """The number of injected faults, without membership changes, which every election also reports."""
         return (
             self.crashes
             + self.cuts

@@ -1,7 +1,7 @@
 """Records the end of a simulated run, in the format that a live lab records.
 
 A repro stores this recording, so that `debug` and `replay` can still show the failure after the simulator has changed.
-Memory and size are bounded: only the newest items are kept, preceded by the state of the cluster at the point where they start.
+Memory and size are bounded: only the newest items are kept, preceded by the state of the cluster where they start.
 """
 
 from __future__ import annotations

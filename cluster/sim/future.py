@@ -1,7 +1,6 @@
-"""One run with its record, as far as somebody has looked at it.
+"""One branch of a simulated run in the debugger, simulated lazily and traced as it advances.
 
-Law 1: what was played once is known: to look back costs nothing.
-Law 2: memory is bounded by the length of a run: `RECORDED_STEPS_MAX`.
+The trace of every simulated step is kept, so moving back costs nothing. `RECORDED_STEPS_MAX` bounds the memory.
 """
 
 from __future__ import annotations
@@ -24,12 +23,19 @@ from cluster.sim.stepped_run import SteppedRun
 from cluster.sim.turn_recorder import TurnRecorder
 from cluster.sim.world import World
 
-RECORDED_STEPS_MAX: Final = 200_000  # some 120 MB
-_STEPS_AT_ONCE = 1_000  # steps between two looks at what came of them
+RECORDED_STEPS_MAX: Final = 200_000  # about 120 MB
+_STEPS_AT_ONCE = 1_000  # steps to simulate between two checks of a search condition
 
 
 class Future:
-    """`story` tells all that was played of it. `name`: "a" is the run as it came; others began at step `began` of `parent`."""
+    """A simulated run that implements the `DebuggableRun` protocol.
+
+    Attributes:
+        name: "a" for the original run, a later letter for a branch.
+        parent: The name of the branch that this one forked from, or "".
+        fork_step: The step of the parent at which this branch forked.
+        trace: The trace of the steps simulated so far.
+    """
 
     def __init__(self, name: str, setup: Setup, parent: str = "", began: int = 0) -> None:
         if setup.steps > RECORDED_STEPS_MAX:
@@ -50,22 +56,22 @@ class Future:
 
     @property
     def mistakes(self) -> tuple[str, ...]:
-        """Those that its nodes make on purpose."""
+        """The names of the injected bugs."""
         return self.setup.mistakes
 
     @property
     def played(self) -> int:
-        """So many steps are known."""
+        """The number of steps simulated so far."""
         return self._stepped_run.world.steps
 
     @property
     def over(self) -> bool:
-        """All of it was played."""
+        """Whether the run has ended."""
         return self._stepped_run.over
 
     @property
     def violation(self) -> Violation | None:
-        """Of what was played. It was found at the last step."""
+        """The violation found so far. It ends the run, so it belongs to the last step."""
         return self._stepped_run.violation
 
     @property
@@ -82,55 +88,55 @@ class Future:
         return display_command(f"{ALIASES.get(verb, verb)}{space}{arguments}")
 
     def at_us(self, step: int) -> Micros:
-        """When a step that was played happened."""
+        """Return the time of a step that has been simulated."""
         return self._turn_recorder.times[step]
 
     def step_at(self, at_us: Micros) -> int | None:
-        """The last step up to then; None: the run is over before."""
+        """Return the last step at or before a time, or None if the run ends earlier."""
         while not self.over and self._turn_recorder.times[-1] <= at_us:
             self._stepped_run.advance(_STEPS_AT_ONCE)
         return None if self._turn_recorder.times[-1] < at_us else bisect_right(self._turn_recorder.times, at_us) - 1
 
     def play_to(self, step: int) -> bool:
-        """Whether there is such a step."""
+        """Simulate up to `step`. Return False if the run ends earlier."""
         if step > self.played and not self.over:
             self._stepped_run.advance(step - self.played)
         return step <= self.played
 
     def world_at(self, step: int) -> World:
-        """The machines as they were after a step that was played, made anew: they are the asker's own."""
-        course = SteppedRun(self.setup)
-        course.advance(step)
-        return course.world
+        """Replay the run up to `step` and return its world, a separate copy that the caller owns."""
+        simulation = SteppedRun(self.setup)
+        simulation.advance(step)
+        return simulation.world
 
     def finish(self) -> None:
-        """Play on to the end."""
+        """Simulate to the end of the run."""
         while not self.over:
             self._stepped_run.advance(RECORDED_STEPS_MAX)
 
     def outcome(self) -> Outcome:
-        """Of the whole run."""
+        """Finish the run and return its outcome."""
         self.finish()
         return outcome_of(self._stepped_run)
 
     def letter(self, number: int) -> Message | None:
-        """A message and its end, as far into the run as that is. None: the number is no message's."""
-        while not self.over and not self._is_decided(number):
+        """Simulate until a message is received or lost, and return it. Return None if `number` is not a message id."""
+        while not self.over and not self._has_outcome(number):
             self._stepped_run.advance(_STEPS_AT_ONCE)
         return self.story.message(number)
 
     def gets(self, node: NodeId, index: int) -> int | None:
-        """The step at which a node has an entry `index` for the first time, as far into the run as that is. None: it never has."""
+        """Simulate until the log of `node` first reaches `index`. Return that step, or None if it never does."""
         while (step := first_step_with_entry(self.story, node, index)) is None and not self.over:
             self._stepped_run.advance(_STEPS_AT_ONCE)
         return step
 
-    def _is_decided(self, number: int) -> bool:
-        letter = self.story.message(number)
-        return self._stepped_run.world.order >= number if letter is None else bool(letter.taken or letter.lost)
+    def _has_outcome(self, number: int) -> bool:
+        message = self.story.message(number)
+        return self._stepped_run.world.order >= number if message is None else bool(message.taken or message.lost)
 
     def hits(self, pattern: Pattern, after: int) -> Iterator[Hit]:
-        """Where it is found behind step `after`; plays on as long as somebody asks for more."""
+        """Yield the matches after step `after`, simulating further steps on demand."""
         while True:
             known = self.played
             yield from hits(self.story, pattern, after)

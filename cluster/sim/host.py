@@ -1,8 +1,10 @@
-"""One simulated process and its machine: the replica while it lives, its disk and clock always.
+"""A simulated machine: a node process that can crash or pause, and a disk and clock that outlive it.
 
-Law 1: effects are performed in the order given, as a node's driver does.
-Law 2: a paused process takes nothing and fires nothing. When it wakes it hears of its own absence first, then its old mail, then the time.
-Law 3: a crash takes all but the disk; clients that waited here hear that the connection is lost.
+Invariants:
+- Effects are performed in the order in which the replica returns them, as in a live node.
+- A paused process handles no input and fires no timer. On resume it handles the clock gap first, then its queued
+  inputs, then a tick.
+- A crash loses everything except the disk. Clients with open requests get a lost connection.
 """
 
 from __future__ import annotations
@@ -32,26 +34,32 @@ if TYPE_CHECKING:
     from cluster.sim.world import World
 
 NEVER_US: Micros = 1 << 62
-# What the sockets of a process that stands still can hold; beyond it senders wait, and connections break.
+# The number of messages that the sockets of a paused process can buffer. Beyond that, connections break.
 BACKLOG_MAX = 4_096
-# Machines were not switched on together: their clocks have nothing in common.
+# Each machine's clock starts at a random offset, because monotonic clocks share no origin.
 _CLOCK_START_MAX_US: Micros = 100_000 * SECOND
-# A machine has no business to raise what it does not say that it raises: its process would be gone.
+# The invariant that is violated when a replica raises an unexpected exception, which would kill a real process.
 NO_FAILURE: Final = "a node does not fail of itself"
 
 
 class Host:
-    """`replica` is None while the process is down. `beating`: it is handling a heartbeat."""
+    """One machine and its node process.
+
+    Attributes:
+        replica: None while the process is down.
+        epoch: The number of times that the process has started.
+        handling_heartbeat: True while the replica handles a heartbeat, so that links can classify its response.
+    """
 
     __slots__ = (
-        "_asked",
         "_backlog",
         "_batch_us",
         "_clock",
         "_fault",
-        "_froze_from_us",
-        "_gathered",
         "_offset_us",
+        "_open_requests",
+        "_paused_at_us",
+        "_request_batch",
         "_timer_due_us",
         "_timer_us",
         "_world",
@@ -76,35 +84,35 @@ class Host:
         self.links: dict[NodeId, Link] = {}
         self.replica: Replica | None = None
         self.epoch = 0
-        # What the judge saw of it last, and the newest runs of its log as they were told.
+        # The last state that the monitors saw, and the term runs of the log in that state.
         self.seen: tuple[Any, ...] | None = None
         self.shown_runs: tuple[TermRun, ...] = ()
         self.paused = self.beating = False
         self._offset_us = SeededDice(world.setup.seed, "clock", node).randrange(_CLOCK_START_MAX_US)
         self._fault = NodeFault(node)
-        self._clock: NodeClock | None = None  # None until it is tampered with
-        self._timer_us: Micros = NEVER_US  # true time of the timer that counts
-        self._timer_due_us: Micros = NEVER_US  # what it was set for, in the node's own time
-        self._froze_from_us: Micros = 0
+        self._clock: NodeClock | None = None  # None until the first clock fault
+        self._timer_us: Micros = NEVER_US  # the deadline of the armed timer, in simulation time
+        self._timer_due_us: Micros = NEVER_US  # the same deadline on the node's clock
+        self._paused_at_us: Micros = 0
         self._backlog: list[ReplicaInput] = []
-        self._gathered: list[FromClient] = []
-        self._asked: dict[int, Client] = {}
+        self._request_batch: list[FromClient] = []
+        self._open_requests: dict[int, Client] = {}
 
-    # ---- life ---------------------------------------------------------------------------------------------------
+    # ---- process lifecycle --------------------------------------------------------------------------------------
 
     def start(self) -> None:
-        """A new process, from what the disk holds."""
+        """Start a new process from the state on disk."""
         world = self._world
         setup = self._world.setup
         recovered = self.disk.recover()
         self.epoch += 1
-        dice = SeededDice(setup.seed, "node", self.node, self.epoch)
+        rng = SeededDice(setup.seed, "node", self.node, self.epoch)
         hard = recovered.hard
         entries = recovered.entries
         snapshot = recovered.snapshot
         base = recovered.base
         self.replica = Replica(
-            self.node, setup.members, setup.voters, world.policy, dice, self.epoch, hard, entries, snapshot, base
+            self.node, setup.members, setup.voters, world.policy, rng, self.epoch, hard, entries, snapshot, base
         )
         last_index = base[0] + len(entries)
         world.trace.add((world.now, self.number, "starts", hard, last_index))
@@ -118,35 +126,36 @@ class Host:
             )
         )
         self.take(_TICK)
-        world.judge.look_at(self)  # what the disk held, before anybody changes it
+        world.judge.look_at(self)  # check the recovered state before any message changes it
 
     def crash(self) -> None:
-        """SIGKILL, or the plug pulled: a disk does not care which."""
+        """Kill the process. SIGKILL and power loss are modelled alike: unsynced writes may be lost."""
         if self._world.turn_recorder is not None:
             self._world.turn_recorder.lose_unread_messages(self)
         self.replica = None
         self.paused = False
         self._disarm_timer()
         self._backlog = []
-        self._gathered = []
+        self._request_batch = []
         self.disk.crash()
         self._report_process("down", "SIGKILL")
         self._world.trace.add((self._world.now, self.number, "crashes"))
-        for token, client in self._asked.items():
+        for token, client in self._open_requests.items():
             client.lost(token)
-        self._asked = {}
+        self._open_requests = {}
 
     def pause(self) -> None:
-        self.paused, self._froze_from_us = True, self._world.now
+        self.paused = True
+        self._paused_at_us = self._world.now
         self._report_process("paused", "SIGSTOP")
 
     def resume(self) -> None:
-        """Law 2."""
+        """Resume the process: report the clock gap if it is long enough, handle the queued inputs, then tick."""
         self.paused = False
         self._report_process("up", "SIGCONT")
         world = self._world
         world.trace.add((world.now, self.number, "wakes"))
-        gap_us = world.now - self._froze_from_us
+        gap_us = world.now - self._paused_at_us
         backlog = self._backlog
         self._backlog = []
         if gap_us > world.policy.freeze_gap_us:
@@ -160,7 +169,7 @@ class Host:
         self.take(Tick())
 
     def set_fault(self, fault: NodeFault) -> None:
-        """Clock and disk faults now in force."""
+        """Replace the active clock and disk faults."""
         if fault == self._fault:
             return
         self._fault = fault
@@ -174,7 +183,7 @@ class Host:
         self.disk.set_fault(fault.disk, fault.disk_delay_us)
 
     def order(self, verb: str, argument: str) -> None:
-        """An operator's wish."""
+        """Pass an operator command to the replica. It is ignored if the process is down or paused."""
         if self.replica is not None and not self.paused:
             self.take(Order(verb, argument))
 
@@ -185,7 +194,7 @@ class Host:
     # ---- inputs -------------------------------------------------------------------------------------------------
 
     def post(self, input: ReplicaInput) -> bool:
-        """Something arrives; False: nobody takes it, and it is lost."""
+        """Handle an input, or queue it if the process is paused. Return False if the input is lost."""
         if self.replica is None:
             return False
         if not self.paused:
@@ -199,31 +208,31 @@ class Host:
         return True
 
     def ask(self, client: Client, request: FromClient) -> bool:
-        """A client's request arrives. False: nobody listens here."""
+        """Accept a client request. Return False if the process is down."""
         if self.replica is None:
             return False
-        self._asked[request.token] = client
+        self._open_requests[request.token] = client
         if not self._batch_us:
             self.post(request)
         else:
-            self._gathered.append(request)
-            if len(self._gathered) == 1:
-                self._world.later(self._batch_us, self._post_gathered_requests, self.epoch)
+            self._request_batch.append(request)
+            if len(self._request_batch) == 1:
+                self._world.later(self._batch_us, self._post_request_batch, self.epoch)
         return True
 
-    def _post_gathered_requests(self, epoch: int) -> None:
-        if epoch == self.epoch and self._gathered:
-            gathered = self._gathered
-            self._gathered = []
-            self.post(FromClients(tuple(gathered)))
+    def _post_request_batch(self, epoch: int) -> None:
+        if epoch == self.epoch and self._request_batch:
+            batch = self._request_batch
+            self._request_batch = []
+            self.post(FromClients(tuple(batch)))
 
     def _durable(self, token: int) -> None:
         self.post(Persisted(token))
 
-    # ---- a turn -------------------------------------------------------------------------------------------------
+    # ---- effects and timers -------------------------------------------------------------------------------------
 
     def take(self, input: ReplicaInput) -> None:
-        """Hand one input to the replica, perform what it wants, and arm the timer."""
+        """Pass one input to the replica, perform the resulting effects, and arm the timer."""
         replica = self.replica
         world = self._world
         assert replica is not None
@@ -236,9 +245,9 @@ class Host:
         try:
             effects = replica.handle(input, now)
         except FaultlineError:
-            raise  # a law that it caught itself breaking, or an order that cannot be
+            raise  # the replica detected an invariant violation, or rejected an operator command
         except Exception as error:
-            raise LawBroken(NO_FAILURE, f"{self.node}: {_error_with_place(error)}") from error
+            raise LawBroken(NO_FAILURE, f"{self.node}: {_describe_exception(error)}") from error
         if turn_recorder is not None:
             turn_recorder.set_effects(effects)
         for effect in effects:
@@ -261,17 +270,17 @@ class Host:
         self.links[effect.to].send_gossip(effect.message)
 
     def _answer(self, answer: Answer) -> None:
-        client = self._asked.pop(answer.token, None)
+        client = self._open_requests.pop(answer.token, None)
         if client is not None:
             client.answered(answer.token, answer.reply, self.node)
 
     def protocol_now(self) -> Micros:
-        """The node's own time."""
+        """Return the time on the node's clock, including its offset, skew and drift."""
         now = self._world.now
         return (now if self._clock is None else self._clock.now(now)) + self._offset_us
 
     def figures(self, now: Micros) -> EdgeFigures:
-        """What the machine adds to the replica's state. `now`: the node's own time. What costs a run too much to count is zero."""
+        """Return the machine's metrics at node time `now`. Metrics that are too costly to simulate are zero."""
         replica = self.replica
         world = self._world
         raft = replica.raft if replica is not None else None
@@ -283,21 +292,21 @@ class Host:
         self._timer_us = self._timer_due_us = NEVER_US
 
     def _arm_timer(self, due_us: Micros) -> None:
-        """The timer is to fire at `due_us` of the node's own time. Nobody sets it later: one that fires too early is set again."""
+        """Arm the timer for node time `due_us`. It is never postponed: if it fires too early, it is armed again."""
         world = self._world
         clock = self._clock
         self._timer_due_us = due_us
         due_us -= self._offset_us
         if clock is not None:
             due_us = world.now + clock.until(due_us, world.now)
-        # A microsecond on: what is due at once must not stop the world's clock.
+        # Wait at least 1 µs, so that a timer that is always due cannot stop simulation time.
         self._timer_us = due_us = max(due_us, world.now + 1)
         world.order += 1
         heappush(world.heap, (due_us, world.order, self._timer_fired, due_us))
 
     def _timer_fired(self, due_us: Micros) -> None:
         if due_us != self._timer_us:
-            return  # another timer counts by now
+            return  # superseded by another timer
         self._disarm_timer()
         replica = self.replica
         if replica is None or self.paused:
@@ -318,7 +327,7 @@ _PERFORM: dict[type, Callable[[Host, Any], None]] = {
 }
 
 
-def _error_with_place(error: Exception) -> str:
-    """What it was, and where."""
+def _describe_exception(error: Exception) -> str:
+    """Describe an exception with the file, line and function that raised it."""
     at = extract_tb(error.__traceback__)[-1]
     return f"{type(error).__name__}: {error} ({Path(at.filename).name}:{at.lineno}, in {at.name})"

@@ -1,8 +1,10 @@
-"""Whoever looks after the store: now and then it removes what clients left behind, and forgets what was overwritten.
+"""A maintenance client that periodically deletes retired hot keys and compacts the store's revision history.
 
-Law 1: a history that nobody compacts grows for ever, and every snapshot and restart with it; so do keys that nobody uses any more.
-Law 2: it draws nothing from what others draw: runs shorter than its first round are the same without it.
-Law 3: a key is removed only when no client can have it open, nor an auditor ask for it: it was left behind a whole round ago.
+Without it, the store would grow without bound in a long run, and so would every snapshot and restart.
+
+Invariants:
+- It has its own random stream, so a run that ends before its first round is the same without it.
+- A key is deleted only a full round after it was retired, when neither a client nor the auditor can still use it.
 """
 
 from __future__ import annotations
@@ -18,27 +20,27 @@ from cluster.sim.eras import generation_prefix
 if TYPE_CHECKING:
     from cluster.sim.world import World
 
-# Some thousand writes; most runs of a sweep are over by then.
-EVERY_US: Micros = 120 * SECOND
-# Eras before the one in use at the last round whose keys stay: the judge still knows them.
+# A few thousand writes. Most runs of a sweep end earlier.
+HOUSEKEEPING_INTERVAL_US: Micros = 120 * SECOND
+# The number of generations to keep before that of the previous round, because the checker still tracks their keys.
 GENERATIONS_KEPT = 8
-_NUMBER = 999  # no process of other clients: theirs are small, or small and some thousands
-_BEFORE_ALL_KEYS = "\0"  # no key begins like this: the answer is the present revision alone
+_NUMBER = 999  # distinct from the process ids of other clients: a small number plus a multiple of 1,000
+_BEFORE_ALL_KEYS = "\0"  # no key has this prefix, so a scan returns only the current revision
 _SOON_US: Micros = 20 * MS
 
 
 class Housekeeper(Client):
-    """Removes old keys, asks for the revision, has everything before it forgotten, and rests."""
+    """In each round, deletes old keys, reads the current revision, and compacts up to it."""
 
     def __init__(self, world: World) -> None:
         super().__init__(world, _NUMBER, _SOON_US)
-        self._revision = 0  # to compact at; 0: to be asked for
-        self._generation = self._previous_generation = 0  # in use at this round, and at the last one
-        self._removed_before = 0  # keys of eras before this one are gone
+        self._revision = 0  # the revision to compact at; 0 until it has been read
+        self._generation = self._previous_generation = 0  # the key generations of the last two rounds
+        self._removed_before = 0  # the keys of earlier generations have been deleted
         self.rounds = 0
 
     def _retry_policy(self) -> ClientPolicy:
-        """What it asks may be asked twice: it needs no session."""
+        """Use the default policy: these operations are idempotent, so no session is needed."""
         return self._world.policy.client
 
     def _choose(self) -> Operation:
@@ -48,16 +50,16 @@ class Housekeeper(Client):
 
     @property
     def _removable(self) -> int:
-        """Law 3."""
+        """The generation before which all keys may be deleted."""
         return self._previous_generation - GENERATIONS_KEPT
 
     def done(self, operation: Operation, reply: Reply) -> None:
-        """Whatever comes of a compaction or a removal, the next one makes up for it."""
+        """Advance the round. A failed deletion or compaction is not retried, because the next one covers it."""
         if isinstance(operation, Compact):
             self._revision = 0
             self.rounds += reply.outcome == "ok"
             self._previous_generation, self._generation = self._generation, self._world.keys.key_generation
-            self._world.later(EVERY_US, self.begin, None)
+            self._world.later(HOUSEKEEPING_INTERVAL_US, self.begin, None)
             return
         if isinstance(operation, DeleteRange):
             self._removed_before = self._removable

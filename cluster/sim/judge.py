@@ -1,9 +1,12 @@
-"""The judge of a run: monitors and checker, fed as things happen, and a count of what was exercised.
+"""Checks a simulated run as it executes: feeds the monitors and the linearizability checker, and keeps the counters.
 
-Law 1: the first violation ends the run: what follows a broken promise proves nothing more.
-Law 2: whoever looks on hears what monitors hear and the rest of a lab's telemetry; looking on changes nothing.
-Law 3: the monitors are those of a live lab. They hear more here: a node's state whenever it reports something, not ten times a second.
-Law 4: memory is bounded: a key that all clients have left behind is judged to its end and forgotten. Nobody can ask for it again.
+The monitors are those of a live lab, but get more data here: besides the periodic samples, they see a node's state
+after every role change and vote.
+
+Invariants:
+- The first violation ends the run, because later behaviour proves nothing more.
+- A listener receives the monitors' events and the rest of a lab's telemetry. Attaching one does not change the run.
+- Memory is bounded: a retired hot key gets a final check, and its history is then dropped.
 """
 
 from __future__ import annotations
@@ -36,14 +39,14 @@ if TYPE_CHECKING:
     from cluster.sim.host import Host
     from cluster.sim.world import World
 
-# Reports that some monitor reads. Of those that change what a node is, its whole state is shown as well.
+# The reports that a monitor reads. After those in `_REPORTS_WITH_STATE`, the node's full state is checked too.
 _MONITORED_REPORTS = frozenset(
     {RoleChanged, VoteDecided, Truncated, StorageStalled, Marked, LeaderCommitted, MembershipChanged}
 )
 _REPORTS_WITH_STATE = frozenset({RoleChanged, VoteDecided})
 _SNAPSHOTS = frozenset({SnapshotTaken, SnapshotInstalled})
 _TERM_RUNS_MAX = 12
-# Some eras more than the one in use: a client's slowest operation is long over when its key is left so far behind.
+# Several generations of keys, so that even the slowest operation has finished when its key is dropped.
 HOT_KEYS_KEPT = 24
 
 
@@ -51,7 +54,7 @@ RunListener = Callable[[Event | HistoryLine], None]
 
 
 class Violated(Exception):
-    """Carries the violation out of the world's loop."""
+    """Raised to leave the event loop when an invariant is violated."""
 
     def __init__(self, violation: Violation) -> None:
         super().__init__(violation.evidence)
@@ -59,7 +62,7 @@ class Violated(Exception):
 
 
 class Judge:
-    """Raises `Violated` from whatever call brings a violation to light."""
+    """Runs the checks of one simulation. Any method that detects a violation raises `ViolationFound`."""
 
     def __init__(self, world: World, run_listener: RunListener | None = None) -> None:
         self._world = world
@@ -67,17 +70,17 @@ class Judge:
         self._monitors = Monitors()
         self._feed = self._monitors.feed
         self._checker = LiveChecker()
-        self._history_judges = (*self._monitors.handlers_of(HistoryLine), self._checker.feed)
+        self._history_checks = (*self._monitors.handlers_of(HistoryLine), self._checker.feed)
         self.done = Exercised()
         self.dropped = 0
-        self.changed = False  # what a node is has changed: its state is worth a look when its turn is over
-        self._recent_hot_keys: dict[str, None] = {}  # the newest, and those that somebody still has open
+        self.changed = False  # the current node's role or vote changed: check its state after this input
+        self._recent_hot_keys: dict[str, None] = {}  # the newest keys, and older ones with open operations
         self._last_forgotten_generation = -1
 
-    # ---- what nodes say -----------------------------------------------------------------------------------------
+    # ---- node events --------------------------------------------------------------------------------------------
 
     def tell(self, event: Event | HistoryLine) -> None:
-        """What no monitor reads, for whoever looks on."""
+        """Send an event to the listener only, bypassing the monitors."""
         if self._run_listener is not None:
             self._run_listener(event)
 
@@ -86,7 +89,7 @@ class Judge:
         return self._run_listener is not None
 
     def event(self, event: Event | HistoryLine) -> None:
-        """One event for the monitors."""
+        """Send an event to the listener and the monitors."""
         if self._run_listener is not None:
             self._run_listener(event)
         violations = self._feed(event)
@@ -94,7 +97,7 @@ class Judge:
             raise Violated(violations[0])
 
     def report(self, host: Host, report: ReplicaEvent) -> None:
-        """A replica's report, as telemetry tells it."""
+        """Count a replica's report, and forward it as a telemetry event."""
         kind = type(report)
         if kind not in _MONITORED_REPORTS:
             self.done.snapshots += kind in _SNAPSHOTS
@@ -114,7 +117,11 @@ class Judge:
             self.changed = True
 
     def look_around(self, hosts: Iterable[Host]) -> None:
-        """Now and then, at all that run. Who does not lead and is as it was says nothing new; one of them is the pulse of the rest."""
+        """Check the state of all running nodes.
+
+        Non-leaders whose state is unchanged are skipped, except the first node, whose sample advances the monitors'
+        clock.
+        """
         first = True
         for host in hosts:
             if not host.paused:
@@ -122,7 +129,7 @@ class Judge:
                 first = False
 
     def look_at(self, host: Host, *, in_any_case: bool = True) -> None:
-        """A node's present state, between two turns: in the middle of one, what it reports and what it is need not agree."""
+        """Send a node's state to the monitors. Call it between inputs, when the state agrees with the reports."""
         self.changed = False
         replica = host.replica
         if replica is None or replica.raft is None:
@@ -131,7 +138,7 @@ class Judge:
             now = host.protocol_now()
             self.event(state_of(replica, host.figures(now), now, self._world.now))
             return
-        # The same, as far as monitors read it: most of the time nobody looks on.
+        # Fast path for a run without a listener: fill in only the fields that the monitors read.
         raft = replica.raft.state
         world = self._world
         leads = raft.role is Role.LEADER
@@ -188,10 +195,10 @@ class Judge:
             )
         )
 
-    # ---- what clients saw ---------------------------------------------------------------------------------------
+    # ---- client history -----------------------------------------------------------------------------------------
 
     def history(self, line: HistoryLine) -> None:
-        """One line of a client's history, in the order of true time."""
+        """Count and check one line of client history. Lines must arrive in the order of simulation time."""
         kind = line.kind
         if kind == "ok":
             if line.f == "read":
@@ -202,18 +209,18 @@ class Judge:
             self.done.unknown += 1
         if line.key.startswith(SLOT_PREFIX):
             self.tell(line)
-            return  # one writer each: judged by the count of acknowledged writes
+            return  # a slot has one writer, and is checked by the count of acknowledged writes
         if kind == "invoke" and line.key not in self._recent_hot_keys:
             self._add_hot_key(line.key)
         self.tell(line)
-        for judge in self._history_judges:
-            violation = judge(line)
+        for check in self._history_checks:
+            violation = check(line)
             if violation is not None:
                 raise Violated(violation)
 
     def _add_hot_key(self, key: str) -> None:
-        """Keys come in eras, each left behind by all clients together: one that nobody has open any more is judged to its end."""
-        assert generation_of_key(key) > self._last_forgotten_generation, f"{key} was left behind, and is used again"
+        """Track a new hot key. Beyond the limit, check and drop the oldest keys once they have no open operations."""
+        assert generation_of_key(key) > self._last_forgotten_generation, f"{key} was retired, but is used again"
         self._recent_hot_keys[key] = None
         while len(self._recent_hot_keys) > HOT_KEYS_KEPT:
             oldest = next(iter(self._recent_hot_keys))
@@ -225,13 +232,13 @@ class Judge:
                 raise Violated(violation)
 
     def finish(self) -> None:
-        """Nothing more will come."""
+        """Run the final linearizability check at the end of the history."""
         for violation in self._checker.finish():
             raise Violated(violation)
 
     @property
     def unjudged(self) -> str:
-        """Why part of the history could not be judged; "" when all of it was."""
+        """The reason why part of the history could not be checked, or "" if all of it was."""
         return "" if self._checker.state != "unknown" else self._checker.evidence
 
     @property

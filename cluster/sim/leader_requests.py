@@ -47,7 +47,7 @@ class LeaderRequests:
 
     @property
     def is_awaited(self) -> bool:
-        """Whether the run must go on for some request."""
+        """Whether the run must continue because a request is still open."""
         return any(entry.is_awaited and self._world.now < entry.deadline_us for entry in self._open)
 
     def submit(self, command: LeaderCommand, finished: Callable[[CommandResult], None], *, is_awaited: bool) -> None:

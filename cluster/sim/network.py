@@ -1,9 +1,10 @@
-"""One directed link: when a message arrives, and whether.
+"""A simulated one-way network link, which decides whether and when each message arrives.
 
-Law 1: a cut is judged at both ends: what was under way when a link was cut does not arrive.
-Law 2: `faults.decide` says what a fault does to a message, as it does at the edge of a real node.
-Law 3: delivered is what a living process took, or will take when it wakes; everything else is dropped, and counted as that.
-Law 4: every message has a number, also one that never leaves.
+Invariants:
+- A partition is checked at both ends, so messages that are in flight when it begins are lost too.
+- `faults.plan.decide` determines the effect of a fault on a message, as in a live node.
+- A message counts as delivered if a running process handles it or a paused one queues it. All others count as dropped.
+- Every message gets an id, even if it is dropped before it is sent.
 """
 
 from __future__ import annotations
@@ -24,20 +25,20 @@ if TYPE_CHECKING:
     from cluster.sim.host import Host
     from cluster.sim.world import World
 
-# As in a node: what would wait longer finds the buffer full.
+# As in a live node, a message that would wait longer than this overflows the buffer.
 THROTTLE_WAIT_MAX_US: Micros = 5 * SECOND
 
 
 class Link:
-    """From `source` to `target`."""
+    """The link from `source` to `target`. `fault` is the active link fault; `cut` is true during a partition."""
 
     __slots__ = (
-        "_dice",
-        "_draw",
         "_free_at_us",
         "_in_order",
         "_last_us",
         "_latency_us",
+        "_random",
+        "_rng",
         "_spread_us",
         "_tail",
         "_world",
@@ -51,24 +52,24 @@ class Link:
         self._world = world
         self.source = source
         self.target = target
-        self._dice = world.network_dice
-        self._draw = self._dice.random
+        self._rng = world.network_dice
+        self._random = self._rng.random
         self._latency_us = around.latency_us
         self._spread_us = around.spread_us
         self._tail = around.tail
         self._in_order = around.in_order
-        self._last_us: Micros = 0  # when the newest message of the connection arrives
-        self._free_at_us: Micros = 0  # when a throttled link has sent what it was given
+        self._last_us: Micros = 0  # the arrival time of the newest ordered message
+        self._free_at_us: Micros = 0  # when a throttled link finishes sending its queue
         self.fault: LinkFault | None = None
         self.cut = False
 
     # ---- sending ------------------------------------------------------------------------------------------------
 
     def send(self, message: RaftMessage) -> None:
-        """On the connection between the two, if links are connections here."""
-        # A heartbeat is an empty append; its answer is what a follower sends while it handles one.
-        beat = self.source.beating or (type(message) is Append and not message.entries)
-        deliver = self._deliver_heartbeat if beat else self._deliver
+        """Send a Raft message. Messages keep their order if the seed models links as connections."""
+        # A heartbeat is an empty append. Whatever a follower sends while handling one counts as its response.
+        is_heartbeat = self.source.beating or (type(message) is Append and not message.entries)
+        deliver = self._deliver_heartbeat if is_heartbeat else self._deliver
         world = self._world
         if self.fault is not None:
             if self.cut:
@@ -76,9 +77,9 @@ class Link:
             else:
                 self._send_faulty(message, deliver, self._in_order)
             return
-        at_us = world.now + self._latency_us + int(self._draw() * self._spread_us)
-        if self._tail and self._draw() < self._tail:
-            at_us += self._dice.tailed_us(20 * self._latency_us)
+        at_us = world.now + self._latency_us + int(self._random() * self._spread_us)
+        if self._tail and self._random() < self._tail:
+            at_us += self._rng.tailed_us(20 * self._latency_us)
         if self._in_order:
             if at_us < self._last_us:
                 at_us = self._last_us
@@ -89,12 +90,12 @@ class Link:
             world.turn_recorder.message_sent(self, message, world.order)
 
     def send_gossip(self, message: GossipMessage) -> None:
-        """A datagram: it keeps no order."""
+        """Send a gossip message as a datagram, without ordering."""
         if self.fault is not None:
             self._send_faulty(message, self._deliver_gossip, False)
             return
         world = self._world
-        world.later(self._latency_us + int(self._draw() * self._spread_us), self._deliver_gossip, message)
+        world.later(self._latency_us + int(self._random() * self._spread_us), self._deliver_gossip, message)
         if world.turn_recorder is not None:
             world.turn_recorder.message_sent(self, message, world.order)
 
@@ -103,7 +104,7 @@ class Link:
         world = self._world
         assert fault is not None
         size_bytes = len(PEER.encode(message)) if fault.bytes_per_s else 0
-        delays_us = decide(fault, size_bytes, self._dice).delays_us
+        delays_us = decide(fault, size_bytes, self._rng).delays_us
         if not delays_us:
             self._lose_before_sending(message, "cut" if fault.cut else "loss")
         for delay_us in delays_us:
@@ -111,7 +112,7 @@ class Link:
             if wait_us is None:
                 self._lose_before_sending(message, "throttle")
                 continue
-            at_us = world.now + self._latency_us + int(self._draw() * self._spread_us) + delay_us + wait_us
+            at_us = world.now + self._latency_us + int(self._random() * self._spread_us) + delay_us + wait_us
             if in_order and not fault.reorder:
                 at_us = self._last_us = max(at_us, self._last_us)
             world.order += 1
@@ -120,7 +121,7 @@ class Link:
                 world.turn_recorder.message_sent(self, message, world.order)
 
     def _lose_before_sending(self, message: Any, why: str) -> None:
-        """It is lost before it leaves. `why`: as `telemetry.turns.Lost` says it."""
+        """Drop a message at the sender. `why` is a value of `LostMessage.why`."""
         world = self._world
         world.judge.dropped += 1
         world.order += 1
@@ -131,7 +132,7 @@ class Link:
             )
 
     def _throttle_wait_us(self, fault: LinkFault, size_bytes: int) -> Micros | None:
-        """How long this message waits for the ones before it and for its own bytes; None when the buffer is full."""
+        """Return the queueing and transmission delay on a throttled link, or None if the buffer is full."""
         if not fault.bytes_per_s:
             return 0
         now = self._world.now
@@ -166,11 +167,11 @@ class Link:
             self._lose_on_arrival()
 
     def lose(self, message: Any) -> None:
-        """What happens instead of the delivery of a message that a person has dropped."""
+        """Drop a message on arrival. The debugger's `drop` command schedules this in place of the delivery."""
         self._lose_on_arrival(by_hand=True)
 
     def _lose_on_arrival(self, *, by_hand: bool = False) -> None:
-        """Nobody takes what arrives now."""
+        """Count and trace the loss of the message that arrives in the current step."""
         world = self._world
         world.judge.dropped += 1
         if world.turn_recorder is not None:

@@ -1,6 +1,6 @@
-"""What a node holds at a step: its log, what it knows of its followers, its store. Read from the machine itself.
+"""Text for the debugger's `show NODE log`, `progress` and `store`, read directly from a simulated host.
 
-Law 1: it is the machine of a run that was played anew up to that step: whoever looks into it changes nothing.
+The host belongs to a separate replay up to the current step, so inspecting it cannot affect the debugged run.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from cluster.sim.host import Host
 
 
 def log(host: Host, raft: Raft, now: Micros) -> list[str]:
-    """The newest entries, with how far they are known to be safe."""
+    """List the newest log entries, each marked as committed, on disk or in memory."""
     first = max(raft.log.first_index, raft.last_index - SHOWN_MAX + 1)
     lines = []
     for index, entry in enumerate(raft.log.slice(first, raft.last_index), first):
@@ -25,20 +25,20 @@ def log(host: Host, raft: Raft, now: Micros) -> list[str]:
 
 
 def progress(host: Host, raft: Raft, now: Micros) -> list[str]:
-    """What a leader knows of each follower (`next` and `match` of figure 2)."""
+    """List a leader's replication state for each follower (`nextIndex` and `matchIndex` in the Raft paper)."""
     lines = []
     for peer, known in raft.state.progress.items():
-        answered = f"last response {(now - known.acked_us) // MS} ms ago" if known.acked_seq else "no response yet"
-        lines.append(f"{peer}  next {known.next_index}, match {known.match_index}, {known.state}, {answered}")
+        last_response = f"last response {(now - known.acked_us) // MS} ms ago" if known.acked_seq else "no response yet"
+        lines.append(f"{peer}  next {known.next_index}, match {known.match_index}, {known.state}, {last_response}")
     return lines or [f"{host.node} is not the leader"]
 
 
 def store(host: Host, raft: Raft, now: Micros) -> list[str]:
-    """Keys and values, as far as entries are applied."""
+    """List the first keys and values of the node's store."""
     assert host.replica is not None, "a node with a log is running"
-    held = host.replica.store
-    keys = held.keys("", None)
-    values = [found for key in keys[:SHOWN_MAX] if (found := held.find(key)) is not None]
+    kv = host.replica.store
+    keys = kv.keys("", None)
+    values = [found for key in keys[:SHOWN_MAX] if (found := kv.find(key)) is not None]
     more = [f"and {len(keys) - SHOWN_MAX} more"] if len(keys) > SHOWN_MAX else []
     return [*(f"{found.key} = {found.value}" for found in values), *more] or ["no keys"]
 
@@ -47,7 +47,7 @@ PARTS: Final[dict[str, Callable[[Host, Raft, Micros], list[str]]]] = {"log": log
 
 
 def inside(host: Host, part: str) -> list[str]:
-    """`part`: of `PARTS`."""
+    """Describe one part of a node's state. `part` is a key of `PARTS`."""
     if host.replica is None:
         return [f"{host.node} is down"]
     if host.replica.raft is None:

@@ -1,7 +1,8 @@
-"""What a person does to a run at one of its steps: `before 877 drop m906`, `before 700 crash n3 for 1s`.
+"""Overrides: debugger actions tied to one step of a run, such as `before 877 drop m906` or `before 700 crash n3`.
 
-Law 1: up to that step the run is the one without it; from there on it is its own.
-Law 2: what means nothing there is refused: a run that left it out would not be the one that was asked for.
+Invariants:
+- Up to its step, a run with an override is identical to the run without it.
+- An override that cannot be applied is an error. Skipping it would silently produce a different run.
 """
 
 from __future__ import annotations
@@ -23,35 +24,33 @@ from cluster.sim.script_run import client_operation_of, unplayable
 if TYPE_CHECKING:
     from cluster.sim.world import World
 
-_FIRST_OPERATOR_NUMBER = 1_000_000  # beyond those of a script
+_FIRST_OPERATOR_NUMBER = 1_000_000  # above the client numbers that a script uses
 StepAction = Drop | DelayMessage | LabCommand
 _OVERRIDE = re.compile(r"before ([1-9][0-9]{0,11}) (.+)\Z")
 
 
 class Override(msgspec.Struct, frozen=True):
-    """`deed` is done when all before step `before` has happened."""
+    """An action (`deed`) to apply immediately before step `before`."""
 
     before: int
     deed: StepAction
 
 
 def written(override: Override) -> str:
-    """As a setup keeps it."""
+    """Format an override as a line of `Setup.overrides`."""
     return f"before {override.before} {_step_action_text(override.deed)}"
 
 
 def _step_action_text(deed: StepAction) -> str:
     if isinstance(deed, LabCommand):
         return deed.command.canonical()
-    return (
-        f"late m{deed.message} {write_duration(deed.by_us)}"
-        if isinstance(deed, DelayMessage)
-        else f"drop m{deed.message}"
-    )
+    if isinstance(deed, DelayMessage):
+        return f"late m{deed.message} {write_duration(deed.by_us)}"
+    return f"drop m{deed.message}"
 
 
 def override_of(text: str) -> Override:
-    """One line of a setup. Raises `UsageError`."""
+    """Parse a line of `Setup.overrides`. Raise `UsageError` if it is invalid."""
     found = _OVERRIDE.match(text)
     deed = read(found[2]) if found is not None else None
     if found is None or not isinstance(deed, Drop | DelayMessage | LabCommand):
@@ -59,10 +58,10 @@ def override_of(text: str) -> Override:
     return Override(int(found[1]), deed)
 
 
-def _carry_out_command(world: World, command: Command) -> None:
-    """A fault, or something that a client asks besides all others."""
+def _execute_command(world: World, command: Command) -> None:
+    """Execute a lab command. A `put` or `get` starts an additional client."""
     if isinstance(command, model.Put | model.Get):
-        # Its number is its own: nobody else asks before this step.
+        # Derive the client number from the step, so that clients started at different steps do not collide.
         SingleOperationClient(
             world, _FIRST_OPERATOR_NUMBER + world.steps, client_operation_of(command), lambda why: None
         ).begin()
@@ -75,9 +74,9 @@ def _carry_out_command(world: World, command: Command) -> None:
 
 
 def apply_step_action(world: World, deed: StepAction) -> None:
-    """Now. Raises `UsageError` when it means nothing (law 2)."""
+    """Apply an action now. Raise `UsageError` if it does not apply, for example if the message is not in flight."""
     if isinstance(deed, LabCommand):
-        _carry_out_command(world, deed.command)
+        _execute_command(world, deed.command)
         return
     heap = world.heap
     at = next((at for at, (_, number, _, _) in enumerate(heap) if number == deed.message), None)

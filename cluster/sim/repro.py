@@ -1,7 +1,7 @@
 """Repro files: the setup of a simulated run, its expected result, and a recording of how it ended.
 
-The file alone determines the run: no option and no state of the machine takes part. Whether a replay matches is decided by the
-checker's name, the step and the trace hash, never by message text.
+The file alone determines the run: no option and no state of the machine takes part. Whether a replay matches is decided
+by the checker's name, the step and the trace hash, never by message text.
 """
 
 from __future__ import annotations
@@ -24,9 +24,10 @@ from cluster.sim.setup import Setup, check_setup, surroundings_of
 from cluster.text.documents import DocumentError, decode_json
 from cluster.text.plaintext import NotText, text_of
 
-# Version 2 added scripts; 3 added debugger overrides and runs without a violation; 4 added the revisions and the recording.
+# Version 2 added scripts, 3 debugger overrides and runs without a violation, and 4 the revisions and the recording.
 VERSION: Final = 4
-# Raise this when a change to the protocols or the simulator alters the run of an existing seed. The repro corpus in the tests detects that.
+# Raise this when a change to the protocols or the simulator alters the run of an existing seed. The repro corpus in the
+# tests detects that.
 SIMULATOR_REVISION: Final = 1
 REPRO_BYTES_MAX: Final = 64 * 1024 * 1024
 _NO_VIOLATION = Violation("", 0, "")
@@ -45,7 +46,7 @@ class _StoredSetup(msgspec.Struct, frozen=True):
 
 
 class Repro(msgspec.Struct, frozen=True, kw_only=True):
-    """A run in which checker `monitor` reports a violation at step `at_step`. An empty `monitor` means a run without one.
+    """A run in which checker `monitor` reports a violation at step `at_step`. `monitor` is empty if there is none.
 
     `simulator_revision` is 0, and `recording` empty, in files before version 4.
     `edited` is not stored: it is true if the setup was changed by hand after the file was written.
@@ -138,13 +139,16 @@ def _validate(setup: Setup) -> None:
 
 
 def replay(repro: Repro, run_listener: RunListener | None = None) -> tuple[Outcome, bool]:
-    """Run the setup again. Return the outcome, and whether it is the stored run. Raise `UsageError` if an override does not apply."""
+    """Run the setup again. Return the outcome, and whether it matches the stored run.
+
+    Raise `UsageError` if an override does not apply.
+    """
     outcome = run(repro.setup, run_listener)
     return outcome, is_same_run(repro, outcome)
 
 
 def try_replay(repro: Repro, run_listener: RunListener | None = None) -> Outcome | None:
-    """Run the setup again. Return None if the run differs so much that one of its debugger overrides no longer applies."""
+    """Run the setup again. Return None if the run differs so much that a debugger override no longer applies."""
     try:
         return run(repro.setup, run_listener)
     except UsageError:

@@ -35,8 +35,8 @@ def search_for_violation(repro: Repro, seeds: range) -> SearchResult:
 def _candidate_setups(stored: Setup, seeds: range) -> Iterator[Setup]:
     """Yield each seed with the stored faults and, if those were minimized, with random faults.
 
-    Minimizing cut the run off at its violation and timed each fault for that one run, so the stored values alone rarely fit another.
-    Overrides name the steps and messages of one run, and are dropped.
+    Minimizing ended the run at its violation and timed each fault for that one run, so the stored values rarely fit
+    another seed. Overrides refer to the steps and messages of one run, and are dropped.
     """
     steps = stored.steps if stored.script else min(max(2 * stored.steps, STEPS_DEFAULT), SEARCH_STEPS_MAX)
     same_faults = replace(stored, steps=min(steps, SEARCH_STEPS_MAX), overrides=(), script_revision=SCRIPT_REVISION)

@@ -1,6 +1,6 @@
-"""One run from beginning to end, and what came of it.
+"""Runs one simulation from start to finish and summarizes it as an `Outcome`.
 
-Law 1: an outcome is a function of the setup; it can be played again from `setup` alone.
+Invariant: the outcome is a pure function of the setup, so `Outcome.setup` is enough to reproduce it.
 """
 
 from __future__ import annotations
@@ -20,9 +20,14 @@ _STEPS_BETWEEN_CHECKS = 20
 
 
 class Outcome(msgspec.Struct, frozen=True, kw_only=True):
-    """`violation` is the first, at step `at_step`, and `schedule` what was played until then, in the operators' grammar.
+    """The result of a run.
 
-    Delivered: `messages` are all but heartbeats and gossip, `client_messages` those of them that go to and from clients.
+    Attributes:
+        messages: The number of delivered messages, without heartbeats and gossip.
+        client_messages: How many of `messages` were client requests and responses.
+        schedule: The faults applied before the violation, as script lines. Empty if there is no violation.
+        violation: The first violation, detected at step `at_step`.
+        unjudged: The reason why part of the client history could not be checked, or "".
     """
 
     setup: Setup
@@ -44,30 +49,30 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def run(setup: Setup, run_listener: RunListener | None = None) -> Outcome:
-    """Play one seed. `run_listener` hears what a lab would tell of it, as it happens."""
-    course = SteppedRun(setup, run_listener)
-    while not course.over:
-        course.advance(STEPS_MAX)
-    return outcome_of(course)
+    """Run one seed. `run_listener` receives the events that a live lab would emit, as they occur."""
+    simulation = SteppedRun(setup, run_listener)
+    while not simulation.over:
+        simulation.advance(STEPS_MAX)
+    return outcome_of(simulation)
 
 
 def run_whole_script(setup: Setup) -> Outcome:
-    """Run one seed like `run`, but go on after a missed expectation, as a live lab does, so that every script line has a result.
+    """Run one seed like `run`, but continue after a missed expectation so that every script line has a result.
 
     Only `lines` and `refused` cover the extra steps. The violation, the counts and the trace hash are those of `run`.
     """
-    course = SteppedRun(setup)
-    while not course.over:
-        course.advance(STEPS_MAX)
-    outcome = outcome_of(course)
-    script = course.world.drill
+    simulation = SteppedRun(setup)
+    while not simulation.over:
+        simulation.advance(STEPS_MAX)
+    outcome = outcome_of(simulation)
+    script = simulation.world.drill
     if script is None or not script.has_raised_miss:
         return outcome
     outcome = msgspec.structs.replace(outcome, exercised=copy(outcome.exercised))
     later_violation = None
     try:
         while not script.over:
-            course.world.run(_STEPS_BETWEEN_CHECKS)
+            simulation.world.run(_STEPS_BETWEEN_CHECKS)
         script.stop()
     except Violated as found:
         later_violation = found.violation
@@ -77,11 +82,11 @@ def run_whole_script(setup: Setup) -> Outcome:
 
 
 def outcome_of(course: SteppedRun) -> Outcome:
-    """What came of a run that is over."""
+    """Summarize a finished run."""
     world = course.world
     violation = course.violation
-    done = world.judge.done
-    done.torn_writes = sum(host.disk.crashes_amid_write for host in world.hosts.values())
+    counters = world.judge.done
+    counters.torn_writes = sum(host.disk.crashes_amid_write for host in world.hosts.values())
     return Outcome(
         setup=world.setup,
         steps=world.steps,
@@ -90,7 +95,7 @@ def outcome_of(course: SteppedRun) -> Outcome:
         heartbeats=world.heartbeats,
         gossip=world.gossip,
         virtual_us=world.now,
-        exercised=done,
+        exercised=counters,
         trace_hash=world.trace.digest(),
         schedule=world.happened() if violation is not None else (),
         violation=violation,

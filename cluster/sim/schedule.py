@@ -1,7 +1,9 @@
-"""Which faults happen when: drawn from the seed, or read from a repro; in the operators' own grammar.
+"""The fault schedule of a run: timed lab commands, generated from the seed or read from a repro.
 
-Law 1: what is drawn depends on the seed alone, never on what the cluster does: roles are computed when a fault begins.
-Law 2: a schedule that was written down and read back is the same schedule.
+Invariants:
+- A generated schedule depends only on the seed, never on the cluster's behaviour. Roles such as `leader` are resolved
+  when a fault begins.
+- Formatting a schedule and parsing it again gives the same schedule.
 """
 
 from __future__ import annotations
@@ -16,174 +18,183 @@ from cluster.sim.dice import SeededDice
 from cluster.sim.setup import Setup, Surroundings
 
 Timed = tuple[Micros, Command]
-# A drawn fault may be a short story: commands with the time between their beginnings.
+# A generated fault is one or more commands, each with its delay after the start of the previous one.
 FaultSequence = list[tuple[Micros, str]]
-# The cluster may find its first leader in peace.
+# No faults begin before this time, so that the cluster can elect its first leader.
 _FIRST_US: Micros = 600 * MS
 
 
 def schedule_of(setup: Setup, surroundings: Surroundings) -> Iterator[Timed]:
-    """Faults in time order; without end when they are drawn."""
+    """Yield the faults in time order. A generated schedule is infinite."""
     if setup.schedule is not None:
         yield from parse_script("\n".join(setup.schedule), "schedule")
     elif surroundings.faults:
-        yield from _draw_faults(setup, surroundings)
+        yield from _generate_faults(setup, surroundings)
 
 
 def written(timed: Timed) -> str:
-    """One line of a schedule."""
+    """Format a timed command as a script line."""
     at_us, command = timed
     return f"at {at_us // SECOND}.{at_us % SECOND:06d} {command.canonical()}"
 
 
-def _draw_faults(setup: Setup, surroundings: Surroundings) -> Iterator[Timed]:
-    dice = SeededDice(setup.seed, "faults")
+def _generate_faults(setup: Setup, surroundings: Surroundings) -> Iterator[Timed]:
+    rng = SeededDice(setup.seed, "faults")
     now: Micros = _FIRST_US
     while True:
-        now += dice.tailed_us(surroundings.gap_us)
-        kind = dice.choice(surroundings.faults)
+        now += rng.tailed_us(surroundings.gap_us)
+        kind = rng.choice(surroundings.faults)
         at_us = now
-        for wait_us, text in FAULT_SEQUENCES[kind](_FaultWriter(dice, setup.nodes, surroundings.fault_us)):
+        for wait_us, text in FAULT_SEQUENCES[kind](_FaultGenerator(rng, setup.nodes, surroundings.fault_us)):
             at_us += wait_us
             yield at_us, parse(text)
         now = at_us
 
 
-class _FaultWriter:
-    """What stories are written with."""
+class _FaultGenerator:
+    """Generates random parts of fault commands: durations, nodes and links."""
 
-    def __init__(self, dice: SeededDice, nodes: int, typical_us: Micros) -> None:
-        self.dice = dice
+    def __init__(self, rng: SeededDice, nodes: int, typical_us: Micros) -> None:
+        self.rng = rng
         self.nodes = nodes
         self.typical_us = typical_us
 
     def lasting(self) -> str:
-        return f"for {write_duration(max(MS, self.dice.tailed_us(self.typical_us)) // MS * MS)}"
+        return f"for {write_duration(max(MS, self.rng.tailed_us(self.typical_us)) // MS * MS)}"
 
     def node(self) -> str:
-        return f"n{1 + self.dice.randrange(self.nodes)}"
+        return f"n{1 + self.rng.randrange(self.nodes)}"
 
     def one_target(self) -> str:
-        """Leaders more often than chance would: most of what can go wrong goes wrong with them."""
-        return self.dice.choice(("leader", "leader", "followers.1", "any", self.node()))
+        """Pick one node, with a bias towards the leader, which is involved in most bugs."""
+        return self.rng.choice(("leader", "leader", "followers.1", "any", self.node()))
 
     def several_targets(self) -> str:
-        return self.dice.choice(("minority", "majority", "all", "followers", f"{self.node()},{self.node()}"))
+        return self.rng.choice(("minority", "majority", "all", "followers", f"{self.node()},{self.node()}"))
 
     def links(self) -> str:
-        return self.dice.choice(("all", "all", self.one_target(), f"{self.node()} > rest", f"leader > {self.node()}"))
+        return self.rng.choice(("all", "all", self.one_target(), f"{self.node()} > rest", f"leader > {self.node()}"))
 
 
-def _crash(writer: _FaultWriter) -> FaultSequence:
-    whom = writer.dice.choice(
-        (writer.one_target(), writer.one_target(), writer.one_target(), writer.several_targets(), "all")
+def _crash(generator: _FaultGenerator) -> FaultSequence:
+    targets = generator.rng.choice(
+        (generator.one_target(), generator.one_target(), generator.one_target(), generator.several_targets(), "all")
     )
-    return [(0, f"crash {whom} {writer.lasting()}")]
+    return [(0, f"crash {targets} {generator.lasting()}")]
 
 
-def _cut(writer: _FaultWriter) -> FaultSequence:
-    dice = writer.dice
-    if dice.chance(0.4):
-        return _short_lived_leaders(writer)
+def _partition(generator: _FaultGenerator) -> FaultSequence:
+    rng = generator.rng
+    if rng.chance(0.4):
+        return _short_lived_leaders(generator)
     shapes = [
-        f"isolate {writer.one_target()}",
-        f"cut {writer.node()},{writer.node()} | rest",
+        f"isolate {generator.one_target()}",
+        f"cut {generator.node()},{generator.node()} | rest",
         "cut leader,followers.1 | rest",
         "cut minority | rest",
-        f"cut {writer.one_target()} > rest",
-        f"cut rest > {writer.one_target()}",
-        "cut bridge" if writer.nodes >= 3 else "isolate n1",
-        "cut ring" if writer.nodes >= 4 else "isolate n1",
+        f"cut {generator.one_target()} > rest",
+        f"cut rest > {generator.one_target()}",
+        "cut bridge" if generator.nodes >= 3 else "isolate n1",
+        "cut ring" if generator.nodes >= 4 else "isolate n1",
     ]
-    return [(0, f"{dice.choice(shapes)} {writer.lasting()}")]
+    return [(0, f"{rng.choice(shapes)} {generator.lasting()}")]
 
 
-def _short_lived_leaders(writer: _FaultWriter) -> FaultSequence:
-    """Leaders that reach few or none, and end with what they wrote: figure 8 is made of these."""
-    dice = writer.dice
-    story: FaultSequence = []
-    for _ in range(dice.between(2, 6)):
-        heard_by = dice.choice(("leader", "leader,followers.1", "leader,followers.2", "leader,followers.1,followers.2"))
-        reign_us = dice.between(20, 250) * MS
-        story.append((dice.between(150, 500) * MS, f"cut {heard_by} | rest for {write_duration(reign_us + 30 * MS)}"))
-        story.append((reign_us, f"crash leader for {write_duration(dice.between(200, 1_200) * MS)}"))
-    return story
+def _short_lived_leaders(generator: _FaultGenerator) -> FaultSequence:
+    """Repeatedly partition the leader with few or no followers, then crash it. This leads to Raft's Figure 8."""
+    rng = generator.rng
+    sequence: FaultSequence = []
+    for _ in range(rng.between(2, 6)):
+        leader_side = rng.choice(
+            ("leader", "leader,followers.1", "leader,followers.2", "leader,followers.1,followers.2")
+        )
+        term_us = rng.between(20, 250) * MS
+        sequence.append(
+            (rng.between(150, 500) * MS, f"cut {leader_side} | rest for {write_duration(term_us + 30 * MS)}")
+        )
+        sequence.append((term_us, f"crash leader for {write_duration(rng.between(200, 1_200) * MS)}"))
+    return sequence
 
 
-def _pause(writer: _FaultWriter) -> FaultSequence:
-    return [
-        (0, f"pause {writer.one_target() if writer.dice.chance(0.7) else writer.several_targets()} {writer.lasting()}")
-    ]
+def _pause(generator: _FaultGenerator) -> FaultSequence:
+    targets = generator.one_target() if generator.rng.chance(0.7) else generator.several_targets()
+    return [(0, f"pause {targets} {generator.lasting()}")]
 
 
-def _slow(writer: _FaultWriter) -> FaultSequence:
-    if writer.dice.chance(0.25):
-        return _leader_hears_late(writer)
-    delay_ms = writer.dice.choice((5, 20, 60, 150))
-    return [(0, f"slow {writer.links()} {delay_ms}ms ±{delay_ms * 4 // 5}ms {writer.lasting()}")]
+def _slow(generator: _FaultGenerator) -> FaultSequence:
+    if generator.rng.chance(0.25):
+        return _delay_then_isolate_leader(generator)
+    delay_ms = generator.rng.choice((5, 20, 60, 150))
+    return [(0, f"slow {generator.links()} {delay_ms}ms ±{delay_ms * 4 // 5}ms {generator.lasting()}")]
 
 
-def _leader_hears_late(writer: _FaultWriter) -> FaultSequence:
-    """A leader that hears everything late, then is heard no more: late answers keep it in office while others elect and commit.
+def _delay_then_isolate_leader(generator: _FaultGenerator) -> FaultSequence:
+    """Delay messages to the leader, then block its outgoing ones, so that it stays in office during an election.
 
-    Answers have to come within its election timeout. A lease that counts from when a broadcast was *sent* is over long before a
-    successor writes; one that counts from an answer, or lasts longer, is not (dissertation §6.4.1).
+    The delayed responses must arrive within its election timeout. A lease measured from when a broadcast was *sent*
+    expires long before a successor writes; a longer one, or one measured from a response, does not (dissertation
+    §6.4.1).
     """
-    dice = writer.dice
-    delay_ms = dice.choice((100, 150, 200))
-    hears_late_us = dice.between(100, 400) * MS
-    mute_us = dice.between(300, 900) * MS
-    lasting = write_duration(hears_late_us + mute_us)
+    rng = generator.rng
+    delay_ms = rng.choice((100, 150, 200))
+    delayed_us = rng.between(100, 400) * MS
+    mute_us = rng.between(300, 900) * MS
+    lasting = write_duration(delayed_us + mute_us)
     return [
         (0, f"slow rest > leader {delay_ms}ms ±{delay_ms // 5}ms for {lasting}"),
-        (hears_late_us, f"cut leader > rest for {write_duration(mute_us)}"),
+        (delayed_us, f"cut leader > rest for {write_duration(mute_us)}"),
     ]
 
 
-def _spoil(verb: str) -> Callable[[_FaultWriter], FaultSequence]:
-    return lambda writer: [(0, f"{verb} {writer.links()} {writer.dice.choice((2, 10, 30, 60))}% {writer.lasting()}")]
+def _link_fault(verb: str) -> Callable[[_FaultGenerator], FaultSequence]:
+    return lambda generator: [
+        (0, f"{verb} {generator.links()} {generator.rng.choice((2, 10, 30, 60))}% {generator.lasting()}")
+    ]
 
 
-def _throttle(writer: _FaultWriter) -> FaultSequence:
-    return [(0, f"throttle {writer.links()} {writer.dice.choice((2, 8, 30))}kB/s {writer.lasting()}")]
+def _throttle(generator: _FaultGenerator) -> FaultSequence:
+    return [(0, f"throttle {generator.links()} {generator.rng.choice((2, 8, 30))}kB/s {generator.lasting()}")]
 
 
-def _disk(writer: _FaultWriter) -> FaultSequence:
-    dice = writer.dice
-    whom = writer.one_target() if dice.chance(0.6) else writer.several_targets()
-    mode = dice.choice(("hang", "fail", "slow 20ms", "slow 100ms", "slow 300ms"))
-    if dice.chance(0.2):
-        # The power goes while disks are busy: what was promised too early is gone.
-        down = f"crash {dice.choice(('all', 'all', 'majority', 'followers'))} for {write_duration(dice.between(50, 500) * MS)}"
+def _disk(generator: _FaultGenerator) -> FaultSequence:
+    rng = generator.rng
+    targets = generator.one_target() if rng.chance(0.6) else generator.several_targets()
+    mode = rng.choice(("hang", "fail", "slow 20ms", "slow 100ms", "slow 300ms"))
+    if rng.chance(0.2):
+        # A power loss while the disks are busy loses any write that was acknowledged before it was synced.
+        victims = rng.choice(("all", "all", "majority", "followers"))
+        down = f"crash {victims} for {write_duration(rng.between(50, 500) * MS)}"
         return [
-            (0, f"disk {dice.choice(('all', 'majority', 'followers'))} {mode} for 500ms"),
-            (dice.between(20, 450) * MS, down),
+            (0, f"disk {rng.choice(('all', 'majority', 'followers'))} {mode} for 500ms"),
+            (rng.between(20, 450) * MS, down),
         ]
-    return [(0, f"disk {whom} {mode} {writer.lasting()}")]
+    return [(0, f"disk {targets} {mode} {generator.lasting()}")]
 
 
-def _skew(writer: _FaultWriter) -> FaultSequence:
-    sign = writer.dice.choice(("+", "-"))
-    return [(0, f"skew {writer.one_target()} {sign}{writer.dice.choice((30, 200, 900, 5_000))}ms {writer.lasting()}")]
+def _skew(generator: _FaultGenerator) -> FaultSequence:
+    sign = generator.rng.choice(("+", "-"))
+    target = generator.one_target()
+    skew_ms = generator.rng.choice((30, 200, 900, 5_000))
+    return [(0, f"skew {target} {sign}{skew_ms}ms {generator.lasting()}")]
 
 
-def _drift(writer: _FaultWriter) -> FaultSequence:
-    return [
-        (0, f"drift {writer.one_target()} {writer.dice.choice(('0.5', '0.9', '1.1', '1.5', '2'))} {writer.lasting()}")
-    ]
+def _drift(generator: _FaultGenerator) -> FaultSequence:
+    target = generator.one_target()
+    rate = generator.rng.choice(("0.5", "0.9", "1.1", "1.5", "2"))
+    return [(0, f"drift {target} {rate} {generator.lasting()}")]
 
 
-def _transfer(writer: _FaultWriter) -> FaultSequence:
-    return [(0, f"transfer {writer.dice.choice(('followers.1', 'followers.2', writer.node()))}")]
+def _transfer(generator: _FaultGenerator) -> FaultSequence:
+    return [(0, f"transfer {generator.rng.choice(('followers.1', 'followers.2', generator.node()))}")]
 
 
-def _group(writer: _FaultWriter) -> FaultSequence:
-    """Who leaves comes back some time, so that there is a group to break."""
-    dice = writer.dice
-    story = list[tuple[Micros, str]]()
-    for _ in range(dice.between(1, 3)):
-        one = writer.node()
-        other = writer.node()
+def _membership_changes(generator: _FaultGenerator) -> FaultSequence:
+    """Make a few membership changes, then add the initial voters back so that the cluster does not stay small."""
+    rng = generator.rng
+    sequence = list[tuple[Micros, str]]()
+    for _ in range(rng.between(1, 3)):
+        one = generator.node()
+        other = generator.node()
         texts = (
             f"remove {one}",
             f"remove {one},{other}",
@@ -192,25 +203,25 @@ def _group(writer: _FaultWriter) -> FaultSequence:
             f"add {one} learner",
             f"replace {one} {other}",
         )
-        story.append((dice.between(20, 400) * MS, dice.choice(texts)))
-    everyone = ",".join(f"n{number}" for number in range(1, min(writer.nodes, 5) + 1))
-    return [*story, (dice.between(100, 1_500) * MS, f"add {everyone}")]
+        sequence.append((rng.between(20, 400) * MS, rng.choice(texts)))
+    everyone = ",".join(f"n{number}" for number in range(1, min(generator.nodes, 5) + 1))
+    return [*sequence, (rng.between(100, 1_500) * MS, f"add {everyone}")]
 
 
-FAULT_SEQUENCES: Mapping[str, Callable[[_FaultWriter], FaultSequence]] = MappingProxyType(
+FAULT_SEQUENCES: Mapping[str, Callable[[_FaultGenerator], FaultSequence]] = MappingProxyType(
     {
         "crash": _crash,
-        "cut": _cut,
+        "cut": _partition,
         "pause": _pause,
         "slow": _slow,
-        "loss": _spoil("loss"),
-        "dup": _spoil("dup"),
-        "reorder": _spoil("reorder"),
+        "loss": _link_fault("loss"),
+        "dup": _link_fault("dup"),
+        "reorder": _link_fault("reorder"),
         "throttle": _throttle,
         "disk": _disk,
         "skew": _skew,
         "drift": _drift,
         "transfer": _transfer,
-        "group": _group,
+        "group": _membership_changes,
     }
 )

@@ -1,4 +1,4 @@
-"""Executes the script commands that take effect at once in a simulated world, with the preconditions of a live lab."""
+"""Executes the script commands that take effect immediately, with the same preconditions as a live lab."""
 
 from __future__ import annotations
 

@@ -1,8 +1,11 @@
 """The script rules of revision 1, used only to replay repros that were saved with them.
 
-A repro must reach the same step with the same trace hash, so this keeps every rule that affects the run, including the wrong ones:
-commands have no preconditions and no retries, a repetition is no lease, a script's `put` is no write, and a window that ends undecided
-meets a `for` and misses a `within`. A repeated expectation sees events only if the script also has one that does not repeat.
+A repro must reach the same step with the same trace hash, so this keeps every rule that affects the run, including the
+wrong ones:
+- Commands have no preconditions and no retries.
+- A repetition is not a lease, and a script's `put` does not count as a write.
+- A window that ends undecided meets a `for` and misses a `within`.
+- A repeated expectation sees events only if the script also has one that does not repeat.
 """
 
 from __future__ import annotations

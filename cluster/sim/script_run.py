@@ -44,7 +44,7 @@ from cluster.telemetry.view import EMPTY
 if TYPE_CHECKING:
     from cluster.sim.world import World
 
-_LOOK_US: Micros = 10 * MS
+_LEADER_POLL_US: Micros = 10 * MS
 # If no leader can be elected, the script starts anyway.
 _LEADER_WITHIN_US: Micros = 20 * SECOND
 _FOREVER_US: Micros = 1 << 62
@@ -63,7 +63,7 @@ _SUPPORTED = (
     | model.Expect
     | model.Resume
 )
-_REFUSAL_REASONS = {
+_UNSUPPORTED_REASONS = {
     model.Freeze: "only a live lab can be frozen",
     model.Thaw: "only a live lab can be frozen (to resume a paused node, name it)",
     model.Pace: "a simulation runs in virtual time",
@@ -94,26 +94,24 @@ def checked_script_lines(text: str, name: str, nodes: Sequence[NodeId]) -> tuple
 
 
 def unplayable(command: BaseCommand, nodes: Sequence[NodeId]) -> str:
-    """Why the simulator cannot do it; "" when it can."""
+    """Return the reason why a command cannot be simulated, or "" if it can."""
     if isinstance(command, model.Every):
         return unplayable(command.command, nodes)
     if not isinstance(command, _SUPPORTED):
-        why = _REFUSAL_REASONS.get(type(command), "it needs a live lab")
+        why = _UNSUPPORTED_REASONS.get(type(command), "it needs a live lab")
         return f"{display_command(command.verb)} cannot be simulated: {why}"
-    new = (
-        command.nodes
-        if isinstance(command, model.Add)
-        else (command.node,)
-        if isinstance(command, model.Replace)
-        else ()
-    )
+    new: tuple[NodeId, ...] = ()
+    if isinstance(command, model.Add):
+        new = command.nodes
+    elif isinstance(command, model.Replace):
+        new = (command.node,)
     if missing := [node for node in new if node not in nodes]:
         return f"a simulation cannot create nodes: raise --nodes to include {', '.join(missing)}"
     return ""
 
 
 def client_operation_of(command: model.Put | model.Get) -> Operation:
-    """What a client is to ask for it."""
+    """Convert a `put` or `get` command to a client operation."""
     return Put(command.key, command.value) if isinstance(command, model.Put) else Get(command.key, command.mode)
 
 
@@ -126,7 +124,7 @@ class Execution(msgspec.Struct, frozen=True):
 
 
 class ScriptRun:
-    """Call `begin`, pass every event to `hear` if `needs_events`, and call `stop` once it is `over`."""
+    """A running script. Call `begin`, then `on_event` for each event if `needs_events`, and `stop` once `over`."""
 
     def __init__(self, world: World, script: Sequence[str]) -> None:
         self._world = world
@@ -168,10 +166,10 @@ class ScriptRun:
         return tuple(f"{line}: {why}" for line, why in self._refused.items())
 
     def begin(self) -> None:
-        self._world.later(_LOOK_US, self._look_for_leader, None)
+        self._world.later(_LEADER_POLL_US, self._wait_for_leader, None)
 
     def stop(self) -> None:
-        """Run and record nothing more."""
+        """Stop executing lines and recording results."""
         self._executions = iter(())
         self._cancel_repeated_expectations((), everything=True)
         self._expectations.clear()
@@ -180,10 +178,10 @@ class ScriptRun:
 
     # ---- timing -------------------------------------------------------------------------------------------------
 
-    def _look_for_leader(self, _: None) -> None:
+    def _wait_for_leader(self, _: None) -> None:
         now = self._world.now
         if self._world.leader() is None and now < _LEADER_WITHIN_US:
-            self._world.later(_LOOK_US, self._look_for_leader, None)
+            self._world.later(_LEADER_POLL_US, self._wait_for_leader, None)
             return
         self._began_us = now
         self._schedule_next_line()
@@ -191,10 +189,10 @@ class ScriptRun:
     def _schedule_next_line(self) -> None:
         execution = next(self._executions, None)
         if execution is not None:
-            assert self._began_us is not None, "it has begun"
-            self._world.later(max(0, self._began_us + execution.at_us - self._world.now), self._play_line, execution)
+            assert self._began_us is not None, "lines are scheduled only after the script has started"
+            self._world.later(max(0, self._began_us + execution.at_us - self._world.now), self._run_line, execution)
 
-    def _play_line(self, execution: Execution) -> None:
+    def _run_line(self, execution: Execution) -> None:
         if self._is_time_up and self._world.steps >= self._world.setup.steps:
             return  # an endless repetition lasts as long as the run
         self._schedule_next_line()
@@ -214,10 +212,10 @@ class ScriptRun:
     # ---- commands -----------------------------------------------------------------------------------------------
 
     def _execute(self, execution: Execution) -> None:
-        """Raises `UsageError` if the command is rejected or needless."""
+        """Execute one line. Raise `UsageError` if the command is rejected or has no effect."""
         self._expire_repetitions()
         roster = self._roster()
-        seat = self._find_seat(execution, roster)
+        seat = self._client_name_for(execution, roster)
         if seat is None:
             return
         for check in [check for check in self._expectations if check.ends_before(self._world.now)]:
@@ -241,7 +239,7 @@ class ScriptRun:
     def _is_repeated(self, execution: Execution) -> bool:
         return isinstance(self._lines[execution.index].command, model.Every)
 
-    def _find_seat(self, execution: Execution, roster: Roster) -> str | None:
+    def _client_name_for(self, execution: Execution, roster: Roster) -> str | None:
         """Return the client name under which the command runs, or None if its repetition was healed.
 
         As in a live lab, a repetition is a lease with a fault number, granted just before its first execution.
@@ -330,7 +328,7 @@ class ScriptRun:
                 self._close_expectation(check, CANCELLED, at_once=False)
 
     def _close_expectation(self, check: ExpectationCheck, result: CommandResult, *, at_once: bool) -> None:
-        """Record the result. Unless `at_once`, a miss is raised in a step of its own, so that it cannot interrupt a node's step."""
+        """Record the result. Unless `at_once`, raise a miss in its own step, so that it cannot interrupt a node."""
         self._record(self._expectations.pop(check), result)
         if result.outcome is not CommandOutcome.MISSED:
             return

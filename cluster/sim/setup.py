@@ -1,8 +1,9 @@
-"""What decides a run, and what its seed makes of the rest.
+"""The inputs of a simulated run (`Setup`), and the environment that is derived from its seed.
 
-Law 1: two equal setups are the same run.
-Law 2: a seed draws its own surroundings as well: a mix of few faults on a quick network finds other mistakes than all faults on
-       a slow one ("swarm testing", Groce et al. 2012).
+Each seed picks its own latencies, workload and subset of fault kinds, because a few faults on a fast network find
+different bugs than all faults on a slow one ("swarm testing", Groce et al. 2012).
+
+Invariant: equal setups produce identical runs.
 """
 
 from __future__ import annotations
@@ -19,8 +20,8 @@ from cluster.core.policy import DetectPolicy, GossipPolicy, Policy, RaftPolicy
 from cluster.core.types import MS, NODES_MAX, SECOND, Micros, NodeId
 from cluster.sim.dice import SeededDice
 
-# Kinds of faults that a run may draw from, each with what it is good for.
-# A new kind needs a line here, its stories in `schedule.STORIES`, and somebody who carries it out in `world.World`.
+# The fault kinds that a run can generate, with their descriptions.
+# A new kind needs an entry here, a generator in `schedule.FAULT_SEQUENCES`, and an implementation in `world.World`.
 FAULTS: Mapping[str, str] = MappingProxyType(
     {
         "crash": "kill one, several or all processes, then restart them from disk",
@@ -44,19 +45,26 @@ CLOCK_FAULTS = ("skew", "drift")
 STEPS_DEFAULT = 20_000
 STEPS_MAX = 1_000_000_000
 CLIENTS_MAX = 1_000
-# The rules by which a script runs. A repro that names no revision was saved with revision 1, and replays only with those rules.
+# The version of the script semantics. A repro without one was saved with revision 1, and replays only with those rules.
 SCRIPT_REVISION = 2
 _ELECTION_US_MIN: Micros = 3  # a heartbeat is a third of it
 _GOSSIP_US: Micros = SECOND
 
 
 class Setup(msgspec.Struct, frozen=True, kw_only=True):
-    """One run. `schedule` lists faults in the operators' grammar ("at 1.2 crash leader for 300ms"); None: drawn from the seed.
+    """Everything that determines one run.
 
-    `clients` and `think_us` (pause of a client between two operations) are drawn when 0; `calm` means a quick, even network and
-    quick disks instead of drawn ones. `election_us`: bounds of the election timeout instead of the paper's, with a heartbeat of a third
-    of the lower one. `script`: what a person wants to happen besides, timed from the first leader on (`drill.lines_of`). `overrides`: what
-    one did at single steps ("before 877 drop m906").
+    Attributes:
+        faults: The fault kinds that the seed may generate.
+        mistakes: The names of the injected bugs.
+        schedule: Explicit faults ("at 1.2 crash leader for 300ms"), or None to generate them from the seed.
+        clients: The number of clients, or 0 to derive it from the seed.
+        think_us: A client's typical pause between operations, or 0 to derive it from the seed.
+        calm: Use a fast, uniform network and fast disks instead of random ones.
+        election_us: The range of the election timeout, or None for that of the Raft paper. The heartbeat interval is a
+            third of the lower bound.
+        script: Additional user commands, timed from the election of the first leader.
+        overrides: Debugger actions at single steps ("before 877 drop m906").
     """
 
     seed: int
@@ -83,22 +91,22 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Surroundings(msgspec.Struct, frozen=True, kw_only=True):
-    """What a seed draws for itself. Latencies are one way, `spread_us` uniform on top; `tail` of the messages take much longer."""
+    """The network, disk, workload and fault parameters that are derived from a seed."""
 
-    latency_us: Micros
-    spread_us: Micros
-    tail: float
-    in_order: bool  # a link is a connection; otherwise every message finds its own way
-    disk_us: Micros  # of a typical synced write
-    batch_us: Micros  # how long a node gathers requests before it handles them together; 0: not at all
-    snapshot_every: int  # entries between two snapshots of a node, and how many of them it keeps in its log
-    snapshot_trailing: int
+    latency_us: Micros  # one way
+    spread_us: Micros  # uniform jitter, added to the latency
+    tail: float  # the share of messages with a much longer delay
+    in_order: bool  # whether a link delivers in order, like a TCP connection
+    disk_us: Micros  # the typical duration of a synced write
+    batch_us: Micros  # how long a node collects client requests into a batch; 0 disables batching
+    snapshot_every: int  # entries between two snapshots
+    snapshot_trailing: int  # entries that stay in the log after a snapshot
     clients: int
     think_us: Micros
-    lease_reads: bool  # half of the reads trust the leader's clock: where clocks are tampered with they may be stale, and rightly so
+    lease_reads: bool  # off if the run has clock faults, under which a lease read may legitimately be stale
     faults: tuple[str, ...]
-    gap_us: Micros  # typical time between two faults
-    fault_us: Micros  # typical length of one
+    gap_us: Micros  # the typical time between two faults
+    fault_us: Micros  # the typical duration of a fault
 
 
 def display_fault_kind(kind: str) -> str:
@@ -107,7 +115,7 @@ def display_fault_kind(kind: str) -> str:
 
 
 def check_setup(setup: Setup) -> None:
-    """Raises `UsageError` for a run that cannot be."""
+    """Raise `UsageError` if a value of the setup is out of range or unknown."""
     if not 1 <= setup.nodes <= NODES_MAX:
         raise UsageError(f"a simulated cluster must have 1 to {NODES_MAX} nodes, not {setup.nodes}")
     if not 1 <= setup.steps <= STEPS_MAX:
@@ -132,7 +140,10 @@ def check_setup(setup: Setup) -> None:
 
 
 def policy_of(setup: Setup, around: Surroundings) -> Policy:
-    """The paper's pace, with gossip at a tenth of a laboratory's: it is on trial only where a script expects suspicions."""
+    """Build the node policy, with the Raft paper's timing and the injected bugs.
+
+    Gossip runs at a tenth of a live lab's rate, unless the script has an expectation about suspected nodes.
+    """
     raft = RaftPolicy(snapshot_every=around.snapshot_every, snapshot_trailing=around.snapshot_trailing)
     if setup.election_us is not None:
         least, most = setup.election_us
@@ -153,44 +164,44 @@ def policy_of(setup: Setup, around: Surroundings) -> Policy:
 
 
 def surroundings_of(setup: Setup) -> Surroundings:
-    """Drawn from the seed alone, whatever the setup says besides; then the setup's own wishes are put in force."""
-    dice = SeededDice(setup.seed, "surroundings")
-    latency_us = dice.choice((60, 200, 200, 1_000, 5_000))
-    drawn = Surroundings(
+    """Derive the environment from the seed, then apply the values that the setup sets explicitly."""
+    rng = SeededDice(setup.seed, "surroundings")
+    latency_us = rng.choice((60, 200, 200, 1_000, 5_000))
+    sampled = Surroundings(
         latency_us=latency_us,
-        spread_us=latency_us * dice.choice((1, 2, 8)),
-        tail=dice.choice((0.0, 0.0, 0.01, 0.05)),
-        in_order=dice.chance(0.5),
-        disk_us=dice.choice((40, 300, 300, 2_000, 10_000)),
-        batch_us=dice.choice((0, 0, 500)),
-        snapshot_every=dice.choice((40, 150, 10_000)),
-        snapshot_trailing=dice.choice((0, 15, 100)),
-        clients=dice.between(1, 6),
-        think_us=dice.choice((2 * MS, 10 * MS, 30 * MS, 100 * MS, 400 * MS)),
+        spread_us=latency_us * rng.choice((1, 2, 8)),
+        tail=rng.choice((0.0, 0.0, 0.01, 0.05)),
+        in_order=rng.chance(0.5),
+        disk_us=rng.choice((40, 300, 300, 2_000, 10_000)),
+        batch_us=rng.choice((0, 0, 500)),
+        snapshot_every=rng.choice((40, 150, 10_000)),
+        snapshot_trailing=rng.choice((0, 15, 100)),
+        clients=rng.between(1, 6),
+        think_us=rng.choice((2 * MS, 10 * MS, 30 * MS, 100 * MS, 400 * MS)),
         lease_reads=_are_clocks_unfaulted(setup),
-        faults=_draw_fault_kinds(setup),
-        gap_us=dice.choice((60 * MS, 250 * MS, 600 * MS, 1_500 * MS)),
-        fault_us=dice.choice((80 * MS, 300 * MS, 700 * MS, 1_500 * MS)),
+        faults=_sample_fault_kinds(setup),
+        gap_us=rng.choice((60 * MS, 250 * MS, 600 * MS, 1_500 * MS)),
+        fault_us=rng.choice((80 * MS, 300 * MS, 700 * MS, 1_500 * MS)),
     )
     if setup.calm:
-        drawn = msgspec.structs.replace(
-            drawn, latency_us=200, spread_us=100, tail=0.0, in_order=True, disk_us=100, batch_us=0
+        sampled = msgspec.structs.replace(
+            sampled, latency_us=200, spread_us=100, tail=0.0, in_order=True, disk_us=100, batch_us=0
         )
     return msgspec.structs.replace(
-        drawn, clients=setup.clients or drawn.clients, think_us=setup.think_us or drawn.think_us
+        sampled, clients=setup.clients or sampled.clients, think_us=setup.think_us or sampled.think_us
     )
 
 
 def _are_clocks_unfaulted(setup: Setup) -> bool:
-    drawn = _draw_fault_kinds(setup) if setup.schedule is None else setup.schedule
-    return not any(clock in line for line in (*drawn, *setup.script) for clock in CLOCK_FAULTS)
+    sampled = _sample_fault_kinds(setup) if setup.schedule is None else setup.schedule
+    return not any(clock in line for line in (*sampled, *setup.script) for clock in CLOCK_FAULTS)
 
 
-def _draw_fault_kinds(setup: Setup) -> tuple[str, ...]:
-    """Each kind or not, by the toss of a coin of its own; at least one if there is any."""
-    dice = SeededDice(setup.seed, "mix")
-    share = dice.choice((0.3, 0.6, 1.0))
-    # A coin for every kind, wanted or not: a shorter wish leaves the rest as it was.
-    luck = {fault: dice.random() for fault in FAULTS}
-    kept = tuple(fault for fault in setup.faults if luck[fault] < share)
-    return kept or tuple(sorted(setup.faults, key=luck.__getitem__)[:1])
+def _sample_fault_kinds(setup: Setup) -> tuple[str, ...]:
+    """Pick a random subset of the allowed fault kinds. It is empty only if no kind is allowed."""
+    rng = SeededDice(setup.seed, "mix")
+    share = rng.choice((0.3, 0.6, 1.0))
+    # Sample for every kind, allowed or not, so that excluding one kind does not change the choice of the others.
+    rolls = {fault: rng.random() for fault in FAULTS}
+    kept = tuple(fault for fault in setup.faults if rolls[fault] < share)
+    return kept or tuple(sorted(setup.faults, key=rolls.__getitem__)[:1])

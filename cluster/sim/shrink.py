@@ -1,8 +1,9 @@
-"""From a failing run to the smallest one that still fails: fewest faults first, then fewest steps.
+"""Minimizes a failing run: first the number of faults, then the number of steps.
 
-Law 1: what is kept fails by the same monitor; another violation met on the way is another bug, and is not followed.
-Law 2: the search is bounded in runs, and each run in steps: a shrink never costs more than it saves a reader.
-Law 3: every try is a setup like any other, so the result can be played again from its file alone.
+Invariants:
+- The result fails the same monitor. A different violation found during the search is another bug, and is ignored.
+- The number of runs and the steps of each run are bounded.
+- Every candidate is an ordinary `Setup`, so the result can be replayed from its repro file alone.
 """
 
 from __future__ import annotations
@@ -18,22 +19,23 @@ RUNS_MAX = 150
 
 
 class _Search:
-    """The best failing outcome so far. `keep_if_smaller(setup)` tries one, and keeps it if it fails alike and is no larger."""
+    """The smallest failing outcome so far, and the remaining budget of runs."""
 
     def __init__(self, failing: Outcome, runs_max: int) -> None:
         assert failing.violation is not None, "only a failing run can be shrunk"
         self.best = failing
         self._monitor = failing.violation.light
-        self._left = runs_max
+        self._runs_left = runs_max
 
     @property
     def over(self) -> bool:
-        return self._left <= 0
+        return self._runs_left <= 0
 
     def keep_if_smaller(self, setup: Setup) -> bool:
+        """Run a candidate, and keep it if it fails the same monitor and is no larger. Return whether it was kept."""
         if self.over:
             return False
-        self._left -= 1
+        self._runs_left -= 1
         outcome = run(setup)
         if outcome.violation is None or outcome.violation.light != self._monitor or _size(outcome) > _size(self.best):
             return False
@@ -41,22 +43,22 @@ class _Search:
         return True
 
     def setup(self, **changes: object) -> Setup:
-        """The best one's, changed."""
+        """Return the setup of the best outcome with `changes` applied."""
         return msgspec.structs.replace(self.best.setup, **changes)
 
 
 def shrink(failing: Outcome, runs_max: int = RUNS_MAX) -> Outcome:
-    """The smallest failing outcome found within `runs_max` runs."""
+    """Return the smallest failing outcome found within `runs_max` runs."""
     search = _Search(failing, runs_max)
-    # With its faults written out a run is the same, and each can be left out.
+    # An explicit schedule reproduces the same run, and allows single faults to be removed.
     if not search.keep_if_smaller(search.setup(schedule=failing.schedule)):
         return failing
-    growing = True
-    while growing and not search.over:
+    is_shrinking = True
+    while is_shrinking and not search.over:
         before = _size(search.best)
         for simplify in (_fewer_steps, _fewer_faults, _simpler_world, _fewer_clients):
             simplify(search)
-        growing = _size(search.best) < before
+        is_shrinking = _size(search.best) < before
     _fewer_steps(search)
     return search.best
 
@@ -66,29 +68,26 @@ def _size(outcome: Outcome) -> tuple[int, int]:
 
 
 def _fewer_steps(search: _Search) -> None:
-    """Chaos need not last longer than to the violation; one that shows in the peace after it may need less."""
+    """End the fault phase at the violation. If the violation appears during recovery, try to halve the phase."""
     steps = min(search.best.setup.steps, search.best.at_step)
     if steps < search.best.setup.steps:
         search.keep_if_smaller(search.setup(steps=steps))
-    while search.best.at_step > search.best.setup.steps > 1 and search.keep_if_smaller(
-        search.setup(steps=search.best.setup.steps // 2)
-    ):
-        pass
+    while search.best.at_step > search.best.setup.steps > 1:
+        if not search.keep_if_smaller(search.setup(steps=search.best.setup.steps // 2)):
+            break
 
 
 def _fewer_faults(search: _Search) -> None:
-    """Leave out halves, then quarters … then single faults (Zeller's ddmin, complements only)."""
+    """Remove halves of the schedule, then quarters, down to single faults (Zeller's ddmin, complements only)."""
     if search.best.schedule != search.best.setup.schedule:
-        search.keep_if_smaller(
-            search.setup(schedule=search.best.schedule)
-        )  # without those that meant nothing when their time came
+        # Drop the faults that were not applied.
+        search.keep_if_smaller(search.setup(schedule=search.best.schedule))
     schedule = search.best.setup.schedule or ()
     size = max(1, len(schedule) // 2)
     while True:
         for rest in _without_each(schedule, size):
-            if len(rest) < len(search.best.setup.schedule or ()) and search.keep_if_smaller(
-                search.setup(schedule=rest)
-            ):
+            is_shorter = len(rest) < len(search.best.setup.schedule or ())
+            if is_shorter and search.keep_if_smaller(search.setup(schedule=rest)):
                 break
         else:
             if size == 1:

@@ -1,4 +1,7 @@
-"""What a simulated disk is given to write, stage by stage, and what it gives back."""
+"""The record types of the simulated disk: the stages of a write, and the state recovered at startup.
+
+They are separate from `disk` because that module is compiled with mypyc, which cannot define msgspec structs.
+"""
 
 from __future__ import annotations
 
@@ -9,9 +12,11 @@ from cluster.core.raft.ready import Persist
 
 
 class Recovered(msgspec.Struct, frozen=True):
-    """What a node finds when it starts: a snapshot perhaps, and the log, whose `entries` follow `base` (index and term).
+    """The state that a node reads from disk at startup.
 
-    `committed`: the newest entry of which this is known.
+    Attributes:
+        base: The index and term of the entry before `entries`.
+        committed: The index and term of the newest entry that is known to be committed.
     """
 
     hard: HardState
@@ -22,10 +27,10 @@ class Recovered(msgspec.Struct, frozen=True):
 
 
 class Forget(msgspec.Struct, frozen=True):
-    """Segments that end before this entry may go: a snapshot stands for them."""
+    """The stage that deletes the segments which end before index `keep_from`, because a snapshot covers them."""
 
     keep_from: int
 
 
-# What a group of writes is made of, in order; each takes its time, and a crash may fall between any two.
+# One stage of a group commit. Each takes time, and a crash can occur between any two.
 Stage = list[Persist] | Snapshot | Forget

@@ -1,9 +1,11 @@
-"""A run in pieces: as many steps at a time as whoever plays it likes.
+"""A simulation that the caller advances by any number of steps at a time.
 
-Law 1: chaos first, and a person's script to its end; then peace: everything heals, a leader must be found, and what clients were
-       promised is looked for again.
-Law 2: the pieces make no difference: however a run is cut, it is the same run, and ends at the same step.
-Law 3: what a person does at a step is done before it, also where it is the first one of the peace.
+A run has three phases: random faults, the rest of the user's script, and recovery. In recovery all faults are healed,
+and the cluster must elect a leader and return every acknowledged write.
+
+Invariants:
+- The sizes of the `advance` calls do not affect the run or the step at which it ends.
+- An override is applied before its step, even if that is the first step of recovery.
 """
 
 from __future__ import annotations
@@ -22,17 +24,17 @@ from cluster.sim.turn_recorder import TurnRecorder
 from cluster.sim.world import World
 from cluster.telemetry.events import LabClosed, LightChanged
 
-# Until a healed cluster serves again. Elections take a few hundred milliseconds; this is half a minute of them.
-PEACE_STEPS_MAX = 200_000
-# Objects between two searches for cycles. Almost all that a run makes is values, which have none: a run is quicker with few searches.
+# The limit for a healed cluster to serve again: about half a minute, while an election takes a few hundred ms.
+RECOVERY_STEPS_MAX = 200_000
+# The gc threshold during a run. A run allocates almost no reference cycles, so rare collections make it faster.
 _COLLECT_AFTER = 50_000
-_STEPS_BETWEEN = 20  # two looks at whether a script is over, or the cluster serves again
+_STEPS_BETWEEN_CHECKS = 20  # for the end of the script, and for the end of recovery
 
 
 class SteppedRun:
-    """`advance` until it is `over`; then `violation` says what was found, if anything was. A new one stands at step 0.
+    """A run that starts at step 0. Call `advance` until it is `over`, then read `violation`.
 
-    `run_listener` hears what a lab would tell of the run, `turn_recorder` writes down every turn.
+    `run_listener` receives the events that a live lab would emit. `turn_recorder` traces every node input.
     """
 
     def __init__(
@@ -41,29 +43,28 @@ class SteppedRun:
         self.world = World(setup, run_listener, turn_recorder)
         self.violation: Violation | None = None
         self.over = False
-        self._phases = self._play_phases()
+        self._phases = self._run_phases()
         self._steps_to_next_phase = 0  # steps before the next decision
         self._overrides = deque(sorted(map(override_of, setup.overrides), key=lambda override: override.before))
-        self._play(0)
+        self._advance(0)
 
     def advance(self, steps: int) -> None:
-        """Let so many things happen, or fewer if the run is over before."""
-        collects = gc.get_threshold()
-        gc.set_threshold(_COLLECT_AFTER, *collects[1:])
+        """Run `steps` steps, or fewer if the run ends first."""
+        thresholds = gc.get_threshold()
+        gc.set_threshold(_COLLECT_AFTER, *thresholds[1:])
         try:
-            self._play(steps)
+            self._advance(steps)
         finally:
-            gc.set_threshold(*collects)
+            gc.set_threshold(*thresholds)
 
-    def _play(self, steps: int) -> None:
+    def _advance(self, steps: int) -> None:
         world = self.world
         if self.over:
             return
         try:
             if not world.steps:
-                self._steps_to_next_phase = self._steps_to_next_phase or next(
-                    self._phases
-                )  # it begins at once; peace is made when somebody goes on to it
+                # Start the first phase at once. Later phases start only when one of their steps is requested.
+                self._steps_to_next_phase = self._steps_to_next_phase or next(self._phases)
             while steps:
                 if not self._steps_to_next_phase:
                     self._steps_to_next_phase = next(self._phases, 0)
@@ -72,10 +73,10 @@ class SteppedRun:
                         if self._overrides:
                             raise UsageError(f"{written(self._overrides[0])}: the run ended at step {world.steps}")
                         return
-                piece = min(steps, self._steps_to_next_phase, self._apply_overrides())
-                self._run_steps(piece)
-                self._steps_to_next_phase -= piece
-                steps -= piece
+                chunk = min(steps, self._steps_to_next_phase, self._apply_overrides())
+                self._run_steps(chunk)
+                self._steps_to_next_phase -= chunk
+                steps -= chunk
         except Violated as found:
             self.violation = found.violation
             broken = LightChanged(
@@ -90,7 +91,7 @@ class SteppedRun:
                 world.turn_recorder.flush()
 
     def _apply_overrides(self) -> int:
-        """Do what a person wants to be done now; returns how many steps may follow. Raises `UsageError` for what means nothing."""
+        """Apply the overrides that are due, and return the number of steps until the next. Raise `UsageError`."""
         world = self.world
         overrides = self._overrides
         while overrides and overrides[0].before == world.steps + 1:
@@ -114,27 +115,28 @@ class SteppedRun:
             turn_recorder.begin_step(world.steps + 1, number, at_us)
             world.run(1)
 
-    def _play_phases(self) -> Iterator[int]:
-        """Law 1. So many steps may happen before it goes on. Raises `Violated`."""
+    def _run_phases(self) -> Iterator[int]:
+        """Drive the phases, yielding the number of steps to run before continuing. Raise `ViolationFound`."""
         world = self.world
         world.begin()
         yield world.setup.steps
         while world.drill is not None and not world.drill.over:
-            yield _STEPS_BETWEEN
+            yield _STEPS_BETWEEN_CHECKS
         if world.turn_recorder is not None:
             world.turn_recorder.begin_step(world.steps + 1, 0, world.now)
-        auditor = _make_peace(world)
-        for _ in range(PEACE_STEPS_MAX // _STEPS_BETWEEN):
+        auditor = _start_recovery(world)
+        for _ in range(RECOVERY_STEPS_MAX // _STEPS_BETWEEN_CHECKS):
             if auditor.finished:
                 break
-            yield _STEPS_BETWEEN
+            yield _STEPS_BETWEEN_CHECKS
         if not auditor.finished:
-            evidence = f"{PEACE_STEPS_MAX} steps after all faults were healed, {auditor.waits_for}"
+            evidence = f"{RECOVERY_STEPS_MAX} steps after all faults were healed, {auditor.waits_for}"
             raise Violated(Violation("a healed cluster serves", world.now, evidence))
         world.judge.finish()
 
 
-def _make_peace(world: World) -> Auditor:
+def _start_recovery(world: World) -> Auditor:
+    """Stop the clients, heal all faults, and start the auditor."""
     for client in (*world.clients, world.housekeeper):
         client.stopped = True
     world.heal()

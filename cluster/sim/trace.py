@@ -1,8 +1,7 @@
-"""The trace: every input that any machine took, in order, as one hash.
+"""A running hash of every input that any node handled, in order.
 
-Law 1: inputs and times are the whole run: the core is a function of them, so equal hashes are equal runs.
-Law 2: memory is bounded: what was hashed is forgotten.
-Law 3: a record is a value: it may be encoded later than it was added, many at once.
+The protocol core is a pure function of its inputs and their times, so equal hashes mean identical runs. Records are
+encoded in batches and then discarded, which bounds memory. A record must therefore not change after it is added.
 """
 
 from __future__ import annotations
@@ -16,7 +15,7 @@ _RECORDS_MAX = 512
 
 
 class Trace:
-    """Feed it with whatever msgpack can say; equal feeds give equal hashes."""
+    """Hashes a sequence of records that msgpack can encode."""
 
     __slots__ = ("_encode", "_hash", "_records")
 
@@ -26,14 +25,14 @@ class Trace:
         self._encode = msgspec.msgpack.Encoder().encode
 
     def add(self, record: Any) -> None:
-        """One happening: (time, whom it concerns, what)."""
+        """Add one record, typically (time, node, input)."""
         records = self._records
         records.append(record)
         if len(records) >= _RECORDS_MAX:
             self._digest()
 
     def digest(self) -> str:
-        """The hash of all so far, in hex."""
+        """Return the hash of all records so far, in hex."""
         self._digest()
         return self._hash.hexdigest()
 

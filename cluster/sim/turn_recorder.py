@@ -1,7 +1,8 @@
-"""Writes down what hosts and links do, turn by turn, for whoever asks later why.
+"""Builds the debugger's trace of a simulated run: node inputs and their effects, lost messages and faults.
 
-Law 1: it reads and changes nothing: a run that is written down is the run that it would be otherwise.
-Law 2: a run without a scribe pays one look for it per turn and message.
+Invariants:
+- Recording does not change the run.
+- A run without a recorder pays only for checks against None, per input and per message.
 """
 
 from __future__ import annotations
@@ -26,40 +27,43 @@ if TYPE_CHECKING:
 
 
 class _RecordedNode:
-    """What was last written down of a node, and the numbers of its unread mail."""
+    """The last recorded state of a node, and the ids of the inputs that are queued while it is paused."""
 
-    __slots__ = ("epoch", "fields", "mail")
+    __slots__ = ("epoch", "fields", "queued")
 
     def __init__(self) -> None:
         self.fields = Fields()
         self.epoch = 0
-        self.mail: deque[int] = deque()
+        self.queued: deque[int] = deque()
 
 
 class TurnRecorder:
-    """`hear` gets every record once it is whole. `begin_step` and `flush` are the run's to call, the rest that of hosts and links."""
+    """Passes each completed record to the `hear` callback.
+
+    The run calls `begin_step` and `flush`. The world, hosts and links call the other methods.
+    """
 
     def __init__(self, hear: Callable[[Record], None]) -> None:
         self._on_record = hear
-        self.times = array("q", (0,))  # of every step, in microseconds
+        self.times = array("q", (0,))  # the time of each step, in microseconds
         self._step = self._number = 0
         self._now: Micros = 0
         self._nodes: dict[NodeId, _RecordedNode] = {}
         self._process_states: dict[NodeId, str] = {}
-        self._under_way: dict[int, str] = {}  # number of a message -> its kind
-        self._opened_message = 0  # the number of the letter that a woken node reads now
-        # The present turn; without a host there is none.
+        self._in_flight: dict[int, str] = {}  # message id -> kind
+        self._opened_message = 0  # the id of the queued input that a resumed node handles next
+        # The input being handled. `_host` is None between inputs.
         self._host: Host | None = None
         self._input: ReplicaInput
         self._input_kind = ""
         self._trigger = 0
-        self._ahead_us: Micros = 0  # of the node's own clock
+        self._ahead_us: Micros = 0  # the node's clock minus simulation time
         self._effects: Sequence[Effect] = ()
         self._sent: list[SentMessage] = []
-        self._records_after_turn: list[LostMessage | Happening] = []  # told when the turn is
+        self._records_after_turn: list[LostMessage | Happening] = []  # emitted by the next `flush`
 
     def begin_step(self, step: int, number: int, now: Micros) -> None:
-        """What happens now is `number`. 0: nothing that was under way: a person does something, or peace is made."""
+        """Start a step for the scheduled event `number`. 0 means an override or the start of recovery."""
         self.flush()
         if number:
             self.times.append(now)
@@ -68,7 +72,7 @@ class TurnRecorder:
         self._now = now
 
     def flush(self) -> None:
-        """The turn is over, if there was one."""
+        """Emit the record of the current input, if any, and then the losses and events that followed it."""
         host = self._host
         if host is not None:
             self._host = None
@@ -106,37 +110,39 @@ class TurnRecorder:
     # ---- hosts --------------------------------------------------------------------------------------------------
 
     def begin_turn(self, host: Host, input: ReplicaInput) -> None:
-        """A turn begins."""
+        """Start recording a node's handling of one input."""
         self.flush()
         known = self._nodes.setdefault(host.node, _RecordedNode())
-        self._host, self._input, self._ahead_us = host, input, host.protocol_now() - self._now
+        self._host = host
+        self._input = input
+        self._ahead_us = host.protocol_now() - self._now
         self._trigger = self._opened_message or self._number
         self._opened_message = 0
-        self._input_kind = self._under_way.pop(self._trigger, "") or input_of(input)
+        self._input_kind = self._in_flight.pop(self._trigger, "") or input_of(input)
         if known.epoch != host.epoch:
             known.epoch = host.epoch
             self._input_kind = START
 
     def set_effects(self, effects: Sequence[Effect]) -> None:
-        """What the present turn has come to."""
+        """Record the effects of the current input."""
         self._effects = effects
 
     def keep_unread_message(self, host: Host) -> None:
-        """What arrives now waits until `host` wakes up."""
-        self._nodes[host.node].mail.append(self._number)
+        """Note that the arriving input is queued until `host` resumes."""
+        self._nodes[host.node].queued.append(self._number)
 
     def open_unread_message(self, host: Host) -> None:
-        """`host` is awake, and takes the oldest of what waited."""
-        self._opened_message = self._nodes[host.node].mail.popleft()
+        """Note that the resumed `host` is about to handle its oldest queued input."""
+        self._opened_message = self._nodes[host.node].queued.popleft()
 
     def lose_unread_messages(self, host: Host) -> None:
-        """A process ends, and its unread mail with it."""
+        """Record the queued messages of a crashed process as lost."""
         self.flush()
-        mail = self._nodes[host.node].mail
-        for number in mail:
-            if number in self._under_way:
+        queued = self._nodes[host.node].queued
+        for number in queued:
+            if number in self._in_flight:
                 self.message_lost(number, "receiver", "down", 0)
-        mail.clear()
+        queued.clear()
 
     def add_happening(self, event: FaultBegan | FaultEnded | LightChanged | ProcessChanged) -> None:
         previous_state = ""
@@ -148,13 +154,13 @@ class TurnRecorder:
     # ---- links --------------------------------------------------------------------------------------------------
 
     def message_sent(self, link: Link, message: RaftMessage | GossipMessage, number: int) -> None:
-        kind = self._under_way[number] = kind_of(
+        kind = self._in_flight[number] = kind_of(
             message, beat=link.source.beating or not getattr(message, "entries", True)
         )
         self._sent.append(SentMessage(number, self._step, self._now, link.source.node, link.target.node, kind, message))
 
     def message_not_taken(self, link: Link, *, by_hand: bool) -> None:
-        """What arrives now is lost."""
+        """Record the loss of the arriving message. `by_hand` means that the user dropped it."""
         if by_hand:
             why = "dropped"
         elif link.cut:
@@ -166,6 +172,6 @@ class TurnRecorder:
         )
 
     def message_lost(self, number: int, where: str, why: str, fault: int) -> None:
-        """As `LostMessage` says it."""
-        del self._under_way[number]
+        """Record a loss. The arguments are the fields of `LostMessage`."""
+        del self._in_flight[number]
         self._records_after_turn.append(LostMessage(number, self._step, self._now, where, why, fault))

@@ -1,8 +1,8 @@
-"""The world: a clock made of events, hosts, links, and the faults that are in force.
+"""The state of one simulation: the event queue and virtual clock, hosts, links, clients and active faults.
 
-Law 1: things happen one after the other, in the order of their times, and of their making when times are equal.
-Law 2: faults are leases, as in a lab: what holds for a host or link is computed from all of them.
-Law 3: a run ends in peace: everything is healed, and then the cluster must serve again and hold what it promised.
+Invariants:
+- Events run one at a time, ordered by time and then by the order in which they were scheduled.
+- Faults are leases, as in a live lab. The state of each host and link is computed from all active leases.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from cluster.sim.clients import Client, SteadyWriter
 from cluster.sim.dice import SeededDice
 from cluster.sim.eras import HotKeyChooser
 from cluster.sim.host import Host
-from cluster.sim.housekeeper import EVERY_US, Housekeeper
+from cluster.sim.housekeeper import HOUSEKEEPING_INTERVAL_US, Housekeeper
 from cluster.sim.judge import Judge, RunListener, Violated
 from cluster.sim.network import Link
 from cluster.sim.schedule import Timed, schedule_of, written
@@ -51,7 +51,13 @@ SEAT = "seed"
 
 
 class World:
-    """Everything of one run. `heap` holds (time, order, act, argument); whoever pushes raises `order`."""
+    """A discrete-event simulation of one cluster.
+
+    Attributes:
+        heap: The event queue, with items (time, sequence number, callback, argument).
+        order: The last sequence number. Increment it before every push. It also serves as the id of a message.
+        script_run: The running user script, if there is one.
+    """
 
     def __init__(
         self, setup: Setup, run_listener: RunListener | None = None, turn_recorder: TurnRecorder | None = None
@@ -67,14 +73,11 @@ class World:
         self.network_dice = SeededDice(setup.seed, "network")
         self.trace = Trace()
         self.drill = _build_script_run(self, setup)
-        self.judge = Judge(
-            self,
-            _two_listeners(self.drill.hear, run_listener)
-            if self.drill is not None and self.drill.needs_events
-            else run_listener,
-        )
+        if self.drill is not None and self.drill.needs_events:
+            run_listener = _combine_listeners(self.drill.hear, run_listener)
+        self.judge = Judge(self, run_listener)
         self.keys = HotKeyChooser()
-        self.played = bytearray()  # of the schedule so far, one for what was played, zero for what meant nothing
+        self.played = bytearray()  # for each scheduled fault so far: 1 if it was applied, 0 if it was rejected
         self._tokens = 0
         self._workload_interval_us: Micros = 0  # of each client; 0 until a script sets a rate
         self.leases = Leases()
@@ -96,7 +99,7 @@ class World:
     # ---- time ---------------------------------------------------------------------------------------------------
 
     def later(self, delay_us: Micros, act: Callable[[Any], None], argument: Any) -> None:
-        """`act(argument)` happens in `delay_us`."""
+        """Schedule `act(argument)` to run after `delay_us`."""
         self.order += 1
         heappush(self.heap, (self.now + delay_us, self.order, act, argument))
 
@@ -105,7 +108,7 @@ class World:
         return self._tokens
 
     def run(self, steps: int) -> None:
-        """Let `steps` things happen. Raises `Violated`."""
+        """Run the next `steps` events. Raise `ViolationFound` if an invariant is violated."""
         heap = self.heap
         pop = heappop
         limit = self.steps + steps
@@ -123,14 +126,14 @@ class World:
             self.steps = done
 
     def run_until(self, met: Callable[[], bool], steps_max: int) -> bool:
-        """Go on until `met`; False when `steps_max` things happened before it was."""
+        """Run until `met()` is true. Return False if it is still false after `steps_max` steps."""
         for _ in range(steps_max // 20):
             if met():
                 return True
             self.run(20)
         return met()
 
-    # ---- beginning ----------------------------------------------------------------------------------------------
+    # ---- startup ------------------------------------------------------------------------------------------------
 
     def begin(self) -> None:
         """Start every process, client and the schedule of faults."""
@@ -161,40 +164,40 @@ class World:
             host.start()
         for client in self.clients:
             self.later(client.number * MS, client.begin, None)
-        self.later(EVERY_US, self.housekeeper.begin, None)
-        self.later(STATE_INTERVAL_US, self._look_around, None)
-        self._next_fault()
+        self.later(HOUSEKEEPING_INTERVAL_US, self.housekeeper.begin, None)
+        self.later(STATE_INTERVAL_US, self._sample_states, None)
+        self._schedule_next_fault()
         if self.drill is not None:
             self.drill.begin()
 
-    def _look_around(self, _: None) -> None:
+    def _sample_states(self, _: None) -> None:
         self.judge.look_around(self.hosts.values())
-        self.later(STATE_INTERVAL_US, self._look_around, None)
+        self.later(STATE_INTERVAL_US, self._sample_states, None)
 
     # ---- faults -------------------------------------------------------------------------------------------------
 
-    def _next_fault(self) -> None:
+    def _schedule_next_fault(self) -> None:
         timed = next(self._schedule, None)
         if timed is not None:
-            self.later(max(0, timed[0] - self.now), self._play_fault, timed)
+            self.later(max(0, timed[0] - self.now), self._apply_scheduled_fault, timed)
 
-    def _play_fault(self, timed: Timed) -> None:
-        """One command of the schedule; what means nothing now ("no leader is known") does not happen."""
+    def _apply_scheduled_fault(self, timed: Timed) -> None:
+        """Apply one scheduled fault. Skip it if it is rejected, for example because there is no leader."""
         try:
-            self._carry_out(timed[1])
+            self._execute(timed[1])
         except UsageError:
             self.played.append(0)
         else:
             self.played.append(1)
-        self._next_fault()
+        self._schedule_next_fault()
 
     def happened(self) -> tuple[str, ...]:
-        """The schedule as far as it was played. A long run does not keep it: it is drawn again (or read again) from the setup."""
+        """Return the scheduled faults applied so far. They are regenerated from the setup, to save memory."""
         again = schedule_of(self.setup, surroundings_of(self.setup))
         return tuple([written(timed) for timed, played in zip(again, self.played, strict=False) if played])
 
     def obey(self, command: Command) -> None:
-        """What a person asks for. Raises `UsageError` when it means nothing now."""
+        """Execute a user's command. Raise `UsageError` if it does not apply in the current state."""
         roster = self.roster()
         match command.resolved(roster):
             case model.Heal() as heal:
@@ -225,7 +228,7 @@ class World:
                 self._set_workload(rate)
                 return
             case _:
-                self._carry_out(command, SCRIPT_SEAT)
+                self._execute(command, SCRIPT_SEAT)
                 return
         for lease in leases:
             self.end_lease(lease.id, "healed")
@@ -242,18 +245,18 @@ class World:
         self.judge.tell(self.recorded(FaultEnded(self.now, number, "done", "the data on disk is lost")))
 
     def _set_workload(self, rate: int | None) -> None:
-        """`rate` is in operations per second for all clients together; 0 stops them, and None resumes them at their last pace."""
+        """Set the total rate in operations per second. 0 stops the clients; None resumes them at their last rate."""
         if rate:
             self._workload_interval_us = len(self.clients) * SECOND // rate
         for client in self.clients:
             client.set_pace(on=rate != 0, interval_us=self._workload_interval_us)
 
     def restart(self, nodes: tuple[NodeId, ...]) -> None:
-        """Those that are down, whatever keeps them there."""
+        """Restart crashed nodes by removing them from every crash fault."""
         self._release(model.Crash, nodes, "undone")
 
     def resume(self, command: model.Resume, roster: Roster) -> tuple[NodeId, ...]:
-        """End the pauses of the command's targets and return the nodes that were paused. Raises `UsageError` if none was."""
+        """Resume the command's targets and return those that were paused. Raise `UsageError` if none was."""
         nodes = select_resume_targets(
             command, command.resolved(roster), [node for node in self.hosts if self.leases.paused(node)]
         )
@@ -261,23 +264,23 @@ class World:
         return nodes
 
     def _release(self, kind: type[model.Pause] | type[model.Crash], nodes: tuple[NodeId, ...], why: str) -> None:
-        over, smaller = self.leases.release(kind, nodes)
-        for lease in over:
+        ended, narrowed = self.leases.release(kind, nodes)
+        for lease in ended:
             self.judge.tell(self.recorded(FaultEnded(self.now, lease.id, why, lease.residue)))
-        for lease in smaller:
+        for lease in narrowed:
             self.judge.event(self.recorded(_fault_began_event(lease, self.now)))
-        for lease in (*over, *smaller):
+        for lease in (*ended, *narrowed):
             self._apply_leases(lease)
 
-    def _carry_out(self, command: Command, seat: str = SEAT) -> None:
+    def _execute(self, command: Command, seat: str = SEAT) -> None:
         roster = self.roster()
-        meant = command.resolved(roster)
-        if isinstance(meant, model.Fault):
-            self.start_fault(meant, roster, seat)
-        elif isinstance(meant, LeaderCommand):
-            self.order_leader(roster.leader, meant)
+        resolved = command.resolved(roster)
+        if isinstance(resolved, model.Fault):
+            self.start_fault(resolved, roster, seat)
+        elif isinstance(resolved, LeaderCommand):
+            self.order_leader(roster.leader, resolved)
         else:
-            self.trace.add((self.now, meant.verb))
+            self.trace.add((self.now, resolved.verb))
             raise UsageError(f"{display_command(command.verb)} is not a fault")
 
     def start_fault(self, fault: model.Fault, roster: Roster, seat: str) -> Lease:
@@ -293,10 +296,10 @@ class World:
         return lease
 
     def _release_pauses(self, crashed: tuple[NodeId, ...]) -> None:
-        over, smaller = self.leases.release(model.Pause, crashed)
-        for lease in over:
+        ended, narrowed = self.leases.release(model.Pause, crashed)
+        for lease in ended:
             self.judge.tell(FaultEnded(self.now, lease.id, ENDED_BY_CRASH, ""))
-        for lease in smaller:
+        for lease in narrowed:
             self.judge.tell(_fault_began_event(lease, self.now))
 
     def start_repetition(self, every: model.Every, roster: Roster, seat: str) -> Lease:
@@ -310,13 +313,11 @@ class World:
         self.trace.add((self.now, command.verb))
         if leader is None:
             raise UsageError("there is no leader")
-        new = (
-            command.nodes
-            if isinstance(command, model.Add)
-            else (command.node,)
-            if isinstance(command, model.Replace)
-            else ()
-        )
+        new: tuple[NodeId, ...] = ()
+        if isinstance(command, model.Add):
+            new = command.nodes
+        elif isinstance(command, model.Replace):
+            new = (command.node,)
         if not self.hosts.keys() >= set(new):
             raise UsageError(f"a simulation cannot create nodes: raise --nodes to include {', '.join(new)}")
         verb, argument = encode_order(command)
@@ -340,7 +341,7 @@ class World:
                 done.link_faults += 1
 
     def _expire_lease(self, number: int) -> None:
-        """A lease is over, unless it ended with something else."""
+        """End a lease at its deadline, unless it has already ended."""
         if any(lease.id == number for lease in self.leases.active()):
             self.end_lease(number, "expired")
 
@@ -350,7 +351,7 @@ class World:
         self._apply_leases(lease)
 
     def _apply_leases(self, changed: Lease) -> None:
-        """Law 2: bring hosts and links in line with all leases."""
+        """Update hosts and links to match the active leases, after one of them has changed."""
         if changed.plan.links or changed.plan.nodes:
             self._apply_plan()
         down = set[NodeId]()
@@ -385,7 +386,7 @@ class World:
             self.judge.tell(PlanChanged(self.now, plan, sides_of(plan, self.hosts)))
 
     def recorded(self, event: FaultBegan | FaultEnded | ProcessChanged) -> Event:
-        """The same, written down if somebody does."""
+        """Add an event to the debugger's trace, if one is being recorded, and return the event."""
         if self.turn_recorder is not None:
             self.turn_recorder.add_happening(event)
         return event
@@ -398,12 +399,12 @@ class World:
             down=tuple(host.node for host in hosts if host.replica is None),
             paused=tuple(host.node for host in hosts if host.paused),
             leader=self.leader(),
-            # `any` is somebody else every time, and the same again when the fault is played again.
+            # Seeded by the time, so that `any` varies between faults but is the same in a replay.
             draw=crc32(str(self.now).encode()),
         )
 
     def leader(self) -> NodeId | None:
-        """Who leads the highest term, as far as a process lives and runs."""
+        """Return the running, unpaused leader with the highest term, or None."""
         leading = [
             (host.replica.raft.term, host.node)
             for host in self.hosts.values()
@@ -415,7 +416,7 @@ class World:
         return max(leading)[1] if leading else None
 
     def heal(self) -> None:
-        """End every fault, and let nothing more begin."""
+        """End all active faults, and stop the fault schedule and the script."""
         self._schedule = iter(())
         if self.drill is not None:
             self.drill.stop()
@@ -435,7 +436,7 @@ def _fault_began_event(lease: Lease, changed_us: Micros = 0) -> FaultBegan:
     )
 
 
-def _two_listeners(one: RunListener, other: RunListener | None) -> RunListener:
+def _combine_listeners(one: RunListener, other: RunListener | None) -> RunListener:
     def hear(event: Event | HistoryLine) -> None:
         one(event)
         if other is not None:

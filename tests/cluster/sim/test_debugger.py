@@ -282,7 +282,8 @@ def test_several_mistakes_are_blamed_together() -> None:
     answer = sat(setup, "to 1s", "cut leader,followers.1 | rest for 3s").answer("blame")
     assert answer.text[0].endswith("serve_reads_locally and check_quorum cause the violation")
     assert answer.text[-2] == (
-        "If the bugs are fixed before this step, the invariant holds (no stale reads). If fixed after it, the violation still occurs."
+        "If the bugs are fixed before this step, the invariant holds (no stale reads). "
+        "If fixed after it, the violation still occurs."
     )
 
 

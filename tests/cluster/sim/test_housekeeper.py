@@ -8,7 +8,7 @@ from cluster.core.types import SECOND
 from cluster.sim import housekeeper
 from cluster.sim import world as world_module
 from cluster.sim.eras import generation_of_key
-from cluster.sim.housekeeper import EVERY_US, GENERATIONS_KEPT
+from cluster.sim.housekeeper import GENERATIONS_KEPT, HOUSEKEEPING_INTERVAL_US
 from cluster.sim.setup import Setup
 from cluster.sim.world import World
 from cluster.telemetry.control import SLOT_PREFIX
@@ -24,7 +24,7 @@ def world_after(virtual_us: int) -> World:
 
 
 def test_what_was_overwritten_is_forgotten_at_every_node() -> None:
-    world = world_after(EVERY_US + SECOND)
+    world = world_after(HOUSEKEEPING_INTERVAL_US + SECOND)
     assert world.housekeeper.rounds == 1
     for host in world.hosts.values():
         assert host.replica is not None
@@ -33,7 +33,7 @@ def test_what_was_overwritten_is_forgotten_at_every_node() -> None:
 
 
 def test_before_its_first_round_nothing_is() -> None:
-    world = world_after(EVERY_US - SECOND)
+    world = world_after(HOUSEKEEPING_INTERVAL_US - SECOND)
     for host in world.hosts.values():
         assert host.replica is not None
         assert host.replica.store.history.compacted == 0
@@ -43,7 +43,7 @@ def test_keys_left_behind_a_round_ago_are_removed_and_nothing_that_is_still_judg
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     for module in (housekeeper, world_module):
-        monkeypatch.setattr(module, "EVERY_US", 10 * SECOND)
+        monkeypatch.setattr(module, "HOUSEKEEPING_INTERVAL_US", 10 * SECOND)
     busy = Setup(seed=1, faults=(), steps=1_000_000, calm=True, clients=6, think_us=5_000)
     world = World(busy)
     world.begin()

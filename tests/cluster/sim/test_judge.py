@@ -12,7 +12,10 @@ from cluster.telemetry.control import HistoryLine
 from tests.cluster.check.histories import history
 
 # Too crowded to keep every explanation when there is no room, and a write adrift in it.
-CROWD = "1 invoke w a\n2 invoke w b\n3 invoke c a d\n1 info w a\n2 ok w b\n5 invoke w e\n5 ok w e\n6 invoke w f\n6 ok w f\n3 fail c a d"
+CROWD = (
+    "1 invoke w a\n2 invoke w b\n3 invoke c a d\n1 info w a\n2 ok w b\n"
+    "5 invoke w e\n5 ok w e\n6 invoke w f\n6 ok w f\n3 fail c a d"
+)
 ADRIFT = "1 invoke w a\n1 ok w a\n2 invoke w b\n2 info w b"
 
 
@@ -59,7 +62,7 @@ def test_a_violation_that_waits_on_a_key_is_found_when_the_key_is_left_behind(mo
 def test_a_key_that_was_left_behind_is_not_taken_for_a_new_one() -> None:
     told = judge()
     use_eras(told, 0, 2 * HOT_KEYS_KEPT)
-    with pytest.raises(AssertionError, match="left behind"):
+    with pytest.raises(AssertionError, match="was retired"):
         use(told, "0/k0")
 
 

@@ -1,4 +1,4 @@
-"""Every mistake that can be chosen is found, near the seed that is known to find it; the shrunk repro is found again."""
+"""Every injectable bug is found at or near a known seed, and its minimized repro reproduces it."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from cluster.sim.run import run
 from cluster.sim.setup import Setup
 from cluster.sweep.seeds import sweep
 
-# Where each mistake is quickly found: the first seed is known to find it. When the core changes, so do its runs: the seeds after it
-# are tried then, and the known one wants to be written anew.
+# A setup that finds each bug quickly. If a change to the core alters the runs, the following seeds are tried, and the
+# seed here should be updated.
 HUNTS: dict[str, Setup] = {
     "pre_vote": Setup(seed=0, faults=()),
     "check_quorum": Setup(seed=0, steps=8_000, faults=("cut",)),

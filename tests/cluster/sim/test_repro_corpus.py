@@ -1,7 +1,7 @@
 """Saved repros, one for every injected bug, still replay exactly.
 
-If a change to the protocols or the simulator makes these fail, users' repros diverge too. Avoid the change if possible. Otherwise
-raise `SIMULATOR_REVISION`, and replace each file by the one that `faultline sim --repro FILE` finds.
+If a change to the protocols or the simulator makes these fail, users' repros diverge too. Avoid the change if possible.
+Otherwise raise `SIMULATOR_REVISION`, and replace each file by the one that `faultline sim --repro FILE` finds.
 """
 
 from pathlib import Path

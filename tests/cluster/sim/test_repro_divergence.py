@@ -1,4 +1,4 @@
-"""A repro whose seed produces a different run does not lose its failure: it is shown from its recording, and searched for again."""
+"""If a repro's seed produces a different run, the failure is shown from its recording and searched for again."""
 
 import base64
 import functools
@@ -62,7 +62,7 @@ def changed_protocol(monkeypatch):
     """Change Raft after the repro was saved: no node starts an election, so the violation cannot occur."""
     saved_repro()
     monkeypatch.setattr(election, "begin_pre_vote", lambda *_: None)
-    monkeypatch.setattr("cluster.sim.stepped_run.PEACE_STEPS_MAX", 200)
+    monkeypatch.setattr("cluster.sim.stepped_run.RECOVERY_STEPS_MAX", 200)
 
 
 def test_repro_records_the_simulator_revision():

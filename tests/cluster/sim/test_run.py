@@ -88,7 +88,10 @@ def test_a_cluster_of_one_three_or_seven_lives_too() -> None:
 
 def test_the_same_seed_gives_the_same_trace_in_processes_with_other_hashes() -> None:
     here = run(STORMY).trace_hash
-    code = "from cluster.sim.run import run; from cluster.sim.setup import Setup; print(run(Setup(seed=3, steps=6_000)).trace_hash)"
+    code = (
+        "from cluster.sim.run import run; from cluster.sim.setup import Setup; "
+        "print(run(Setup(seed=3, steps=6_000)).trace_hash)"
+    )
     for hash_seed in ("0", "4711"):
         environ = {**os.environ, "PYTHONHASHSEED": hash_seed, "PYTHONPATH": str(CHECKOUT)}
         there = subprocess.run(

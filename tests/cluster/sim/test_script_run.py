@@ -108,7 +108,8 @@ def test_a_missed_expectation_is_a_violation_in_words(text: str, evidence: str) 
 
 def test_a_met_expectation_is_none() -> None:
     outcome = played(
-        "at 1 crash leader for 2s\nat 1 expect no leader within 10ms\nat 1 expect leader within 2s\nat 4 expect writes for 3s"
+        "at 1 crash leader for 2s\nat 1 expect no leader within 10ms\n"
+        "at 1 expect leader within 2s\nat 4 expect writes for 3s"
     )
     assert outcome.violation is None
 

@@ -1,4 +1,4 @@
-"""Simulated clients that ask again in sessions: each write happens once, whatever was lost, and the checker would see if it did not."""
+"""Writes that are retried in a session take effect exactly once, and the checker detects it if they do not."""
 
 from __future__ import annotations
 
