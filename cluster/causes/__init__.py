@@ -1,4 +1,7 @@
-"""Why something happened in a run: walks over its recorded turns. Pure.
+"""Causal analysis of a traced run: the debugger's commands, `why` answers, diagrams and exports. Performs no I/O.
 
-Law 1: an answer is made of recorded causes: a step and a number that can be visited. What is not recorded is not said.
+A trace is a sequence of numbered steps. Its main record is the `Turn`: one node handling one input (a message, a timer,
+a disk completion or a request), with the state changes, messages and writes that resulted.
+
+Invariant: an answer contains only recorded causes, each with a step that the debugger can go to. Nothing is guessed.
 """

@@ -1,4 +1,4 @@
-"""Why an invariant was violated: the checker's evidence, the client requests that it names, and the state of the nodes involved."""
+"""Explains an invariant violation: the checker's evidence, the client requests involved, and the nodes' state."""
 
 from __future__ import annotations
 
@@ -30,32 +30,32 @@ class Cited(Protocol):
     def text(self) -> str: ...
 
 
-def laws_judged(story: Story) -> list[tuple[int, LightChanged]]:
+def laws_judged(trace: Story) -> list[tuple[int, LightChanged]]:
     """List the violations, each with the step at which a checker reported it."""
-    return [(one.step, one.event) for one in story.happenings if isinstance(one.event, LightChanged)]
+    return [(one.step, one.event) for one in trace.happenings if isinstance(one.event, LightChanged)]
 
 
 def why_judged(
-    story: Story, law: LightChanged, step: int, nodes: Sequence[NodeId], mistakes: Sequence[str]
+    trace: Story, law: LightChanged, step: int, nodes: Sequence[NodeId], mistakes: Sequence[str]
 ) -> list[Claim]:
     """Explain a violation that has no witness records, from the nodes, key and values that it names."""
     detail = law.detail or ViolationDetail()
     named = [node for node in nodes if node in detail.nodes]
-    leader = [node for node in nodes_meant(story, ("leader",), nodes, step) if node not in named]
+    leader = [node for node in nodes_meant(trace, ("leader",), nodes, step) if node not in named]
     return [
         claims.InvariantViolated(step, law.light, law.evidence),
-        *_requests(story, detail, step),
-        *(node_status(story, node, step) for node in leader if named),
-        *shortened([*how_it_stands(story, named or nodes, step), *_elections_won(story, named, step)]),
+        *_requests(trace, detail, step),
+        *(node_status(trace, node, step) for node in leader if named),
+        *shortened([*how_it_stands(trace, named or nodes, step), *_elections_won(trace, named, step)]),
         *(claims.BugInjected(0, name) for name in mistakes if name in MISTAKES),
     ]
 
 
-def _requests(story: Story, detail: ViolationDetail, step: int) -> Iterator[Claim]:
+def _requests(trace: Story, detail: ViolationDetail, step: int) -> Iterator[Claim]:
     """List the newest write of each value and the newest read at each node that the violation names, newest first."""
     values = set(detail.values)
     readers = set(detail.nodes)
-    for turn in reversed([turn for turn in story.turns if turn.took == REQUEST and turn.step <= step]):
+    for turn in reversed([turn for turn in trace.turns if turn.took == REQUEST and turn.step <= step]):
         for operation in map(operation_of, requests_of(turn)):
             if isinstance(operation, Put | Cas) and operation.key == detail.key and operation.value in values:
                 values.remove(operation.value)
@@ -66,8 +66,8 @@ def _requests(story: Story, detail: ViolationDetail, step: int) -> Iterator[Clai
             yield claims.ClientRequested(turn.step, turn.node, summarize_operation(operation))
 
 
-def _elections_won(story: Story, nodes: Sequence[NodeId], step: int) -> Iterator[Claim]:
+def _elections_won(trace: Story, nodes: Sequence[NodeId], step: int) -> Iterator[Claim]:
     for node in nodes:
-        elected = story.last_change(node, "role", step)
-        if elected is not None and story.value(node, "role", step) == "leader":
-            yield claim_of_turn(story, elected)
+        elected = trace.last_change(node, "role", step)
+        if elected is not None and trace.value(node, "role", step) == "leader":
+            yield claim_of_turn(trace, elected)

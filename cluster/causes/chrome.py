@@ -1,9 +1,11 @@
-"""A run for Perfetto: a track for each node, an arrow for each message (Chrome's Trace Event Format).
+"""Exports a trace in Chrome's Trace Event Format for Perfetto, with a track per node and an arrow per message.
 
-Law 1: an arrow binds to the innermost slice that is open where it ends. So slices of one track nest and never cross, an arrow is told
-       after its slice, and a loss, which is a slice without length there, after the arrows.
-Law 2: ids of arrows are the numbers of the messages: they are never used twice.
-Law 3: a turn takes no time. It is drawn until its node's next one, `_LONGEST_US` at most: so its name can be read beside a message.
+Invariants:
+- Perfetto binds an arrow to the innermost open slice. Slices on a track therefore nest and never cross, an arrow is
+  written after its slice, and a loss (a zero-length slice) is written after the arrows.
+- Arrow ids are message ids, so they are unique.
+- Handling an input takes no time, but its slice extends to the node's next input, up to `_LONGEST_US`, so that its
+  name is readable.
 """
 
 from __future__ import annotations
@@ -26,11 +28,11 @@ from cluster.telemetry.turns import GOSSIP, START, SentMessage, Turn
 from cluster.text.escaping import escape_controls
 
 Event = dict[str, Any]
-_APART_US: Final = 0.001  # two turns of one node in the same microsecond
+_APART_US: Final = 0.001  # separates two inputs of one node in the same microsecond
 _LONGEST_US: Final = 100.0
-_PROCESS: Final = 1_000  # no node's number: the track that has its process's number is called its main thread
-_FAULTS: Final = _PROCESS + 1  # the first track of faults
-_IN_ORDER: Final = ("X", "s", "f", "i")  # of what begins at once
+_PROCESS: Final = 1_000  # not a node number: a track with the id of its process would be labelled as the main thread
+_FAULTS: Final = _PROCESS + 1  # the id of the first fault track
+_PHASE_ORDER: Final = ("X", "s", "f", "i")  # for events with the same timestamp
 
 
 class _Slice(msgspec.Struct, frozen=True, gc=False):
@@ -38,21 +40,20 @@ class _Slice(msgspec.Struct, frozen=True, gc=False):
     end: float
 
 
-def export_chrome(story: Story, first: int, last: int) -> Export:
+def export_chrome(trace: Story, first: int, last: int) -> Export:
     """Export steps `first` to `last` as one JSON document."""
-    turns = [turn for turn in story.turns if first <= turn.step <= last]
+    turns = [turn for turn in trace.turns if first <= turn.step <= last]
     slices = _slices_of(turns)
-    faults = list(_faults(story, turns[0].at_us, turns[-1].at_us)) if turns else []
+    faults = list(_faults(trace, turns[0].at_us, turns[-1].at_us)) if turns else []
     events = [
         *faults,
-        *_reigns(turns, slices, story),
-        *_turns(turns, slices, story),
+        *_leader_terms(turns, slices, trace),
+        *_turns(turns, slices, trace),
         *_arrows(turns, slices),
-        *_losses(turns, story),
+        *_losses(turns, trace),
     ]
-    events.sort(
-        key=lambda event: (float(event["ts"]), _IN_ORDER.index(event["ph"]))
-    )  # otherwise in order: a reign before its turns
+    # The sort is stable, so a leader term stays ahead of the slices that it contains.
+    events.sort(key=lambda event: (float(event["ts"]), _PHASE_ORDER.index(event["ph"])))
     tracks = {node_number(turn.node): turn.node for turn in turns} | {int(fault["tid"]): "faults" for fault in faults}
     document = json.dumps(
         {"traceEvents": [*_track_names(tracks), *events], "displayTimeUnit": "ms"}, ensure_ascii=False
@@ -61,7 +62,7 @@ def export_chrome(story: Story, first: int, last: int) -> Export:
 
 
 def _slices_of(turns: list[Turn]) -> list[_Slice]:
-    """One for each turn (laws 1 and 3)."""
+    """Compute a slice for each turn, such that the slices of one node never overlap."""
     places: dict[NodeId, list[int]] = {}
     begins: list[float] = []
     for place, turn in enumerate(turns):
@@ -95,61 +96,61 @@ def _slice(track: int, begin: float, end: float, name: str, kind: str) -> Event:
     }
 
 
-def _turns(turns: list[Turn], slices: list[_Slice], story: Story) -> Iterator[Event]:
-    for turn, drawn in zip(turns, slices, strict=True):
-        delivery = story.message(turn.trigger)
+def _turns(turns: list[Turn], slices: list[_Slice], trace: Story) -> Iterator[Event]:
+    for turn, bounds in zip(turns, slices, strict=True):
+        delivery = trace.message(turn.trigger)
         changed = {changed.field: [changed.before, changed.after] for changed in turn.changed}
-        said = sentence_of_turn(turn, None if delivery is None else delivery.sent)
-        way = (
+        sentence = sentence_of_turn(turn, None if delivery is None else delivery.sent)
+        transit = (
             {}
             if delivery is None
             else {"message": delivery.sent.number, "under_way_us": turn.at_us - delivery.sent.at_us}
         )
         # Perfetto counts time from the first event of a file, which may be a part of a run.
-        args = {"step": turn.step, "at": seconds(turn.at_us), "told": said, **way, **changed}
-        yield {**_slice(node_number(turn.node), drawn.begin, drawn.end, turn.took, turn.took), "args": args}
+        args = {"step": turn.step, "at": seconds(turn.at_us), "told": sentence, **transit, **changed}
+        yield {**_slice(node_number(turn.node), bounds.begin, bounds.end, turn.took, turn.took), "args": args}
 
 
-def _reigns(turns: list[Turn], slices: list[_Slice], story: Story) -> Iterator[Event]:
-    """A slice around all turns in which a node leads a term, until the one in which it does no more, or the last before a crash."""
-    reigns: dict[NodeId, tuple[int, _Slice]] = {}  # of each node so far: its term, 0 while it does not lead
-    for turn, drawn in zip(turns, slices, strict=True):
-        term = _term_led(story, turn)
-        led, reign = reigns.get(turn.node, (0, drawn))
+def _leader_terms(turns: list[Turn], slices: list[_Slice], trace: Story) -> Iterator[Event]:
+    """Yield a slice for each leader term. It ends when the leader steps down, or at its last input before a crash."""
+    spans: dict[NodeId, tuple[int, _Slice]] = {}  # node -> the term that it leads (0 if none), and the slice so far
+    for turn, bounds in zip(turns, slices, strict=True):
+        term = _term_led(trace, turn)
+        led, span = spans.get(turn.node, (0, bounds))
         if led == term:
-            reigns[turn.node] = (led, _Slice(reign.begin, drawn.end))
+            spans[turn.node] = (led, _Slice(span.begin, bounds.end))
             continue
         if led:
             yield _slice(
                 node_number(turn.node),
-                reign.begin,
-                reign.end if turn.took == START else drawn.begin,
+                span.begin,
+                span.end if turn.took == START else bounds.begin,
                 f"leader of term {led}",
                 "leader",
             )
-        reigns[turn.node] = (term, drawn)
-    for node, (led, reign) in reigns.items():
+        spans[turn.node] = (term, bounds)
+    for node, (led, span) in spans.items():
         if led:
-            yield _slice(node_number(node), reign.begin, reign.end, f"leader of term {led}", "leader")
+            yield _slice(node_number(node), span.begin, span.end, f"leader of term {led}", "leader")
 
 
-def _term_led(story: Story, turn: Turn) -> int:
-    """0: its node does not lead after that step."""
-    term = story.value(turn.node, "term", turn.step) if story.value(turn.node, "role", turn.step) == "leader" else 0
+def _term_led(trace: Story, turn: Turn) -> int:
+    """Return the term that the node leads after this step, or 0 if it is not the leader."""
+    term = trace.value(turn.node, "term", turn.step) if trace.value(turn.node, "role", turn.step) == "leader" else 0
     assert isinstance(term, int)
     return term
 
 
 def _arrows(turns: list[Turn], slices: list[_Slice]) -> Iterator[Event]:
-    """One for each message that was taken; none for gossip."""
+    """Yield the start and end events of an arrow for each received message, except gossip."""
     taken = {
-        turn.trigger: drawn for turn, drawn in zip(turns, slices, strict=True) if turn.sender and turn.took != GOSSIP
+        turn.trigger: bounds for turn, bounds in zip(turns, slices, strict=True) if turn.sender and turn.took != GOSSIP
     }
-    for turn, drawn in zip(turns, slices, strict=True):
+    for turn, bounds in zip(turns, slices, strict=True):
         for sent in turn.sent:
             if sent.number in taken:
                 common: Event = {"cat": "message", "name": sent.kind, "id": sent.number, "pid": _PROCESS}
-                yield {**common, "ph": "s", "ts": drawn.begin, "tid": node_number(sent.sender)}
+                yield {**common, "ph": "s", "ts": bounds.begin, "tid": node_number(sent.sender)}
                 yield {
                     **common,
                     "ph": "f",
@@ -159,32 +160,32 @@ def _arrows(turns: list[Turn], slices: list[_Slice]) -> Iterator[Event]:
                 }
 
 
-def _losses(turns: list[Turn], story: Story) -> Iterator[Event]:
-    """A mark for all messages that a node loses at once: a process that ends may lose hundreds."""
+def _losses(turns: list[Turn], trace: Story) -> Iterator[Event]:
+    """Yield one marker for all messages that a node loses at the same time, since a crash can lose hundreds."""
     lost: dict[tuple[NodeId, Micros, str], list[SentMessage]] = {}
     for turn in turns:
         for sent in turn.sent:
-            if sent.kind != GOSSIP and (end := story.message(sent.number)) is not None and end.lost is not None:
+            if sent.kind != GOSSIP and (end := trace.message(sent.number)) is not None and end.lost is not None:
                 node = sent.sender if end.lost.where == "sender" else sent.receiver
                 lost.setdefault((node, end.lost.at_us, reason_of_loss(end.lost)), []).append(sent)
-    for (node, at_us, why), alike in lost.items():
-        kinds = {sent.kind for sent in alike}
-        receivers = sorted_by_number({sent.receiver for sent in alike})
+    for (node, at_us, why), messages in lost.items():
+        kinds = {sent.kind for sent in messages}
+        receivers = sorted_by_number({sent.receiver for sent in messages})
         what = (
             f"{kinds.pop()} to {', '.join(receivers)}"
-            if len(alike) == len(receivers) and len(kinds) == 1
-            else f"{len(alike)} messages"
+            if len(messages) == len(receivers) and len(kinds) == 1
+            else f"{len(messages)} messages"
         )
         mark = {"ph": "i", "s": "t", "cat": "message", "name": f"{what} lost: {why}"}
-        args = {"messages": [f"m{sent.number}, {sent.kind} from {sent.sender}" for sent in alike]}
+        args = {"messages": [f"m{sent.number}, {sent.kind} from {sent.sender}" for sent in messages]}
         yield {**mark, "ts": float(at_us), "pid": _PROCESS, "tid": node_number(node), "args": args}
 
 
-def _faults(story: Story, begin_us: Micros, end_us: Micros) -> Iterator[Event]:
-    """Those in force between, on as few tracks as they need; and where a law was seen broken, beside them."""
-    ends = {one.event.id: one.event.at_us for one in story.happenings if isinstance(one.event, FaultEnded)}
-    free_from: list[Micros] = []  # of each track
-    for one in story.happenings:
+def _faults(trace: Story, begin_us: Micros, end_us: Micros) -> Iterator[Event]:
+    """Yield slices for the faults active in a time range, packed into few tracks, and markers for violations."""
+    ends = {one.event.id: one.event.at_us for one in trace.happenings if isinstance(one.event, FaultEnded)}
+    free_from: list[Micros] = []  # for each track, the time at which it becomes free
+    for one in trace.happenings:
         if isinstance(one.event, LightChanged) and begin_us <= one.event.at_us <= end_us:
             broken = {
                 "ph": "i",

@@ -1,11 +1,12 @@
-"""The claims that a `why` answer consists of: checkable statements about a run. Only `rendering` turns them into text.
+"""Claims: the checkable statements that make up a `why` answer. Only `rendering` converts them to text.
 
 Invariants:
-- Every claim has a `step` that the debugger can go to. Unless a field says otherwise, the claim describes the end of that step.
-- A claim states only what the trace shows. Where the trace cannot tell, the answer contains a `TraceIncomplete` claim instead.
-- Every member of `Claim` has a verifier that checks it against the simulator's state (`tests/cluster/causes/verifiers.py`).
+- Every claim has a `step` that the debugger can go to. Unless a field says otherwise, it describes that step's end.
+- A claim states only what the trace shows. Where data is missing, the answer has a `TraceIncomplete` claim instead.
+- Every member of `Claim` is verified against the simulator's state in `tests/cluster/causes/verifiers.py`.
 
-Fields named `reason`, `command`, `evidence` and `observation` quote text that the lab or a checker wrote. They are displayed, never parsed.
+Fields named `reason`, `command`, `evidence` and `observation` quote text from the lab or a checker. They are displayed,
+never parsed.
 """
 
 from __future__ import annotations
@@ -28,11 +29,11 @@ class _Tagged(msgspec.Struct, frozen=True, tag_field="type", tag=_snake_case):
     """A member of a union. In JSON, `type` is the class name in snake case."""
 
 
-# ---- parts of claims --------------------------------------------------------------------------------------------------
+# ---- parts of claims -------------------------------------------------------------------------------------------------
 
 
 class MessageSummary(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A message without its payload. `id` is 0 if the trace does not contain its sending. Fields that a kind lacks are None."""
+    """A message without its payload. `id` is 0 if its sending was not traced. Fields that its kind lacks are None."""
 
     id: int
     kind: str  # of `turns.MESSAGE_KINDS`
@@ -65,7 +66,12 @@ class Losses(msgspec.Struct, frozen=True):
 
 
 class MessageInput(_Tagged, frozen=True):
-    """A message from a peer. `duplicate_of`: an identical copy that the node received earlier. `rejected`: an append that it rejected."""
+    """A message from a peer.
+
+    Attributes:
+        duplicate_of: The id of an identical copy that the node received earlier, or 0.
+        rejected: Whether the message is an append that the node rejected.
+    """
 
     message: MessageSummary
     duplicate_of: int = 0
@@ -116,7 +122,7 @@ Input = MessageInput | TimerInput | DiskInput | StartInput | ResumeInput | Opera
 
 
 class RoleChange(msgspec.Struct, frozen=True):
-    """`term` is the node's term after the change, or 0 if Raft reported none (the node only gained or lost its vote)."""
+    """A change of role. `term` is the term afterwards, or 0 if the node only became or ceased to be a voter."""
 
     before: str
     after: str
@@ -125,7 +131,7 @@ class RoleChange(msgspec.Struct, frozen=True):
 
 
 class VoteCast(msgspec.Struct, frozen=True):
-    """A node's response to a vote request or, if `pre`, to a pre-vote request. `cause` is the rule that decided it."""
+    """A node's response to a vote request or, if `pre`, a pre-vote request. `cause` is the rule that decided it."""
 
     candidate: NodeId
     pre: bool
@@ -153,7 +159,7 @@ class VoterSet(msgspec.Struct, frozen=True):
 
 
 class Quorum(msgspec.Struct, frozen=True):
-    """The replication of an entry, counted in the configuration of `leader`. A joint configuration has two sets: new, then old."""
+    """An entry's replication in the configuration of `leader`. A joint configuration has two sets: new, then old."""
 
     leader: NodeId
     sets: tuple[VoterSet, ...]
@@ -170,7 +176,7 @@ class Quorum(msgspec.Struct, frozen=True):
 
 
 class EntrySource(StrEnum):
-    """Where a node got an entry or a commit index from."""
+    """The source from which a node got an entry or a commit index."""
 
     PROPOSAL = "proposal"  # the node created the entry as leader
     LEADER = "leader"
@@ -179,7 +185,7 @@ class EntrySource(StrEnum):
 
 
 class Removal(StrEnum):
-    """How an entry left a log."""
+    """The way in which an entry left a log."""
 
     TRUNCATED = "truncated"
     RESTART = "restart"
@@ -202,7 +208,7 @@ class Rejection(StrEnum):
     CONFLICT = "conflict"
 
 
-# ---- claims about nodes -----------------------------------------------------------------------------------------------
+# ---- claims about nodes ----------------------------------------------------------------------------------------------
 
 
 class _Claim(_Tagged, frozen=True):
@@ -233,7 +239,7 @@ class NodeStatus(_Claim, frozen=True):
 
 
 class WriteSubmitted(_Claim, frozen=True):
-    """`node` submitted a disk write. It completed at `synced_step`, or the process ended first at `crashed_step`, or neither."""
+    """`node` submitted a disk write, which completed at `synced_step`, was cut off at `crashed_step`, or neither."""
 
     node: NodeId
     token: int
@@ -241,7 +247,7 @@ class WriteSubmitted(_Claim, frozen=True):
     crashed_step: int | None
 
 
-# ---- claims about messages --------------------------------------------------------------------------------------------
+# ---- claims about messages -------------------------------------------------------------------------------------------
 
 
 class MessagesSent(_Claim, frozen=True):
@@ -285,7 +291,7 @@ class TrafficPending(_Claim, frozen=True):
 class PeerSilent(_Claim, frozen=True):
     """`node` received `message` from `peer`, and then no Raft message from it for `silent_us`, up to step `until`.
 
-    `losses` and `pending` list the messages between the two nodes, in both directions, that did not arrive in that period.
+    `losses` and `pending` list the messages between the two nodes, in both directions, that did not arrive by then.
     """
 
     node: NodeId
@@ -297,18 +303,18 @@ class PeerSilent(_Claim, frozen=True):
     pending: tuple[int, ...]
 
 
-# ---- claims about elections -------------------------------------------------------------------------------------------
+# ---- claims about elections ------------------------------------------------------------------------------------------
 
 
 class VoteReceived(_Claim, frozen=True):
-    """A candidate received a granted vote. If `duplicate_of` is not None, that earlier message carried the same voter's vote."""
+    """A candidate received a granted vote. `duplicate_of` is an earlier message with the same voter's vote, if any."""
 
     message: MessageSummary
     duplicate_of: int | None
 
 
 class VoteRejected(_Claim, frozen=True):
-    """`node` rejected the vote request `message`. `cause` is the rule that applied, or None if the trace does not show it."""
+    """`node` rejected the vote request `message`. `cause` is the rule that applied, or None if it was not traced."""
 
     node: NodeId
     candidate: NodeId
@@ -319,7 +325,7 @@ class VoteRejected(_Claim, frozen=True):
 
 
 class TimerReset(_Claim, frozen=True):
-    """The input `cause` reset the node's election timer, which then ran for `waited_us` and expired at `expired_step`."""
+    """The input `cause` reset the election timer, which then ran for `waited_us` and expired at `expired_step`."""
 
     cause: Handled
     expired_step: int
@@ -327,18 +333,18 @@ class TimerReset(_Claim, frozen=True):
 
 
 class TimerExpiredBefore(_Claim, frozen=True):
-    """From this step on, the election timer of `node` expired `count` times in a row before it expired again at step `until`."""
+    """From this step on, the election timer of `node` expired `count` times in a row, then again at step `until`."""
 
     node: NodeId
     count: int
     until: int
 
 
-# ---- claims about log entries -----------------------------------------------------------------------------------------
+# ---- claims about log entries ----------------------------------------------------------------------------------------
 
 
 class _EntryClaim(_Claim, frozen=True):
-    """A claim about the entry at `index` in the log of `node`. `term` is 0 if the trace does not show the entry's term."""
+    """A claim about the entry at `index` in the log of `node`. `term` is 0 if the trace does not show it."""
 
     node: NodeId
     index: int
@@ -346,13 +352,13 @@ class _EntryClaim(_Claim, frozen=True):
 
 
 class EntryCommitted(_EntryClaim, frozen=True):
-    """The leader `node` committed the entry. `quorum` counts the voters that had synced it, in the configuration of that moment."""
+    """The leader `node` committed the entry. `quorum` counts the voters of that moment that had synced it."""
 
     quorum: Quorum | None  # None: the trace does not show the configuration or the entry's term
 
 
 class CommitLearned(_EntryClaim, frozen=True):
-    """The commit index of `node` reached the entry without a decision of its own. `leader` sent the message, if there was one."""
+    """`node` learned from `source` that the entry is committed. `leader` sent the message, if there was one."""
 
     source: EntrySource
     leader: NodeId | None
@@ -365,7 +371,7 @@ class CommitNotTraced(_EntryClaim, frozen=True):
 
 
 class EntryNotCommitted(_EntryClaim, frozen=True):
-    """`node` holds the entry, but its commit index is only `commit`. `quorum` counts the voters that hold it synced at this step."""
+    """`node` holds the entry, but its commit index is only `commit`. `quorum` counts the voters that hold it synced."""
 
     commit: int
     quorum: Quorum | None
@@ -386,7 +392,7 @@ class EntryAppended(_EntryClaim, frozen=True):
 
 
 class EntryReplicated(_EntryClaim, frozen=True):
-    """`node` accepted `message`, which carried the entry. It first synced the entry at `synced_step`; None: not by step `until`."""
+    """`node` accepted the entry in `message`, and first synced it at `synced_step` (None: not by step `until`)."""
 
     message: int
     synced_step: int | None
@@ -407,7 +413,7 @@ class EntryLost(_EntryClaim, frozen=True):
     losses: Losses
 
 
-# ---- claims about faults, invariants and the trace --------------------------------------------------------------------
+# ---- claims about faults, invariants and the trace -------------------------------------------------------------------
 
 
 class FaultStarted(_Claim, frozen=True):
@@ -461,7 +467,7 @@ class BugInjected(_Claim, frozen=True):
 
 
 class TraceIncomplete(_Claim, frozen=True):
-    """The trace lacks what `node` did after step `after`, up to step `until` (None: to the end), so the explanation is incomplete."""
+    """The trace lacks what `node` did after step `after`, up to step `until` (None: to the end)."""
 
     node: NodeId
     cause: GapCause

@@ -1,4 +1,4 @@
-"""Why an entry is or is not committed at a node: which voters synced it, and what happened to the messages that carried it.
+"""Explains why a log entry is or is not committed at a node: which voters synced it, and which messages failed.
 
 The first claim answers the question. Entries that were removed from the same index earlier are explained after it.
 """
@@ -29,34 +29,34 @@ from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.turns import RECORD, START, Turn
 
 
-def why_committed(story: Story, node: NodeId, index: int, step: int) -> list[Claim]:
-    """Explain why entry `index` is or is not committed at `node` after `step`. Return nothing if the node never had the entry."""
-    rose = _first_commit(story, node, index, step)
-    answer = [] if rose is None else list(_why_commit_rose(story, rose, index))
-    gap = story.gap_at(node, step)
+def why_committed(trace: Story, node: NodeId, index: int, step: int) -> list[Claim]:
+    """Explain why entry `index` is or is not committed at `node` after `step`. Return nothing if it never had one."""
+    rose = _first_commit(trace, node, index, step)
+    answer = [] if rose is None else list(_why_commit_rose(trace, rose, index))
+    gap = trace.gap_at(node, step)
     if rose is None and gap is not None:
         answer.append(incomplete(gap, step))
-    for entry in reversed(held(story, node, index, step)):
+    for entry in reversed(held(trace, node, index, step)):
         if entry.gone is not None:
-            answer += _why_removed(story, index, entry, entry.gone)
+            answer += _why_removed(trace, index, entry, entry.gone)
         elif rose is None and gap is None:
-            answer += _why_not_committed(story, index, entry, step)
+            answer += _why_not_committed(trace, index, entry, step)
     return list(dict.fromkeys(answer))
 
 
-# ---- committed entries ------------------------------------------------------------------------------------------------
+# ---- committed entries -----------------------------------------------------------------------------------------------
 
 
-def _commit_rises(story: Story, node: NodeId, index: int, until: int) -> Iterator[Turn]:
-    """Yield the turns in which the commit index of `node` reached `index`. It falls at a restart, so there can be several."""
-    for turn in story.changes_of(node, "commit", until):
+def _commit_rises(trace: Story, node: NodeId, index: int, until: int) -> Iterator[Turn]:
+    """Yield the turns in which the commit index of `node` reached `index`. Restarts reset it, so several may."""
+    for turn in trace.changes_of(node, "commit", until):
         commit = turn.change("commit")
         if commit is not None and int(commit.before or 0) < index <= int(commit.after or 0):
             yield turn
 
 
-def _first_commit(story: Story, node: NodeId, index: int, until: int) -> Turn | None:
-    return next(_commit_rises(story, node, index, until), None)
+def _first_commit(trace: Story, node: NodeId, index: int, until: int) -> Turn | None:
+    return next(_commit_rises(trace, node, index, until), None)
 
 
 def _is_leader_decision(turn: Turn) -> bool:
@@ -65,53 +65,50 @@ def _is_leader_decision(turn: Turn) -> bool:
     return not from_leader and turn.took not in (START, RECORD)
 
 
-def _why_commit_rose(story: Story, rose: Turn, index: int) -> Iterator[Claim]:
-    term = log_after(story, rose).term_at(index) or 0
+def _why_commit_rose(trace: Story, rose: Turn, index: int) -> Iterator[Claim]:
+    term = log_after(trace, rose).term_at(index) or 0
     if _is_leader_decision(rose):
-        yield from _leader_decision(story, rose, index)
+        yield from _leader_decision(trace, rose, index)
         return
     if rose.took == RECORD:
-        yield claims.CommitNotTraced(rose.step, rose.node, index, term, story.gap_before(rose).cause)
+        yield claims.CommitNotTraced(rose.step, rose.node, index, term, trace.gap_before(rose).cause)
     else:
         yield claims.CommitLearned(rose.step, rose.node, index, term, _commit_source(rose), rose.sender or None)
-        yield claim_of_turn(story, rose)
-    decision = _original_decision(story, index, term, rose.step)
+        yield claim_of_turn(trace, rose)
+    decision = _original_decision(trace, index, term, rose.step)
     if decision is not None:
-        yield from _leader_decision(story, decision, index)
+        yield from _leader_decision(trace, decision, index)
     elif rose.took != RECORD:
-        yield from gaps_of(story, [rose.sender] if rose.sender else [], 0, rose.step) or gaps_of(
-            story, story.nodes, 0, rose.step
-        )
+        senders = [rose.sender] if rose.sender else []
+        yield from gaps_of(trace, senders, 0, rose.step) or gaps_of(trace, trace.nodes, 0, rose.step)
 
 
 def _commit_source(rose: Turn) -> EntrySource:
     if rose.took == START:
         return EntrySource.DISK
-    return (
-        EntrySource.SNAPSHOT
-        if any(isinstance(report, SnapshotInstalled) for report in rose.reports)
-        else EntrySource.LEADER
-    )
+    if any(isinstance(report, SnapshotInstalled) for report in rose.reports):
+        return EntrySource.SNAPSHOT
+    return EntrySource.LEADER
 
 
-def _original_decision(story: Story, index: int, term: int, until: int) -> Turn | None:
+def _original_decision(trace: Story, index: int, term: int, until: int) -> Turn | None:
     """Find the first turn up to step `until` in which a leader committed this entry."""
     decisions = [
-        turn for node in story.nodes for turn in _commit_rises(story, node, index, until) if _is_leader_decision(turn)
+        turn for node in trace.nodes for turn in _commit_rises(trace, node, index, until) if _is_leader_decision(turn)
     ]
-    matching = [turn for turn in decisions if not term or log_after(story, turn).term_at(index) in (term, 0)]
+    matching = [turn for turn in decisions if not term or log_after(trace, turn).term_at(index) in (term, 0)]
     return min(matching, key=lambda turn: turn.step, default=None)
 
 
-def _leader_decision(story: Story, turn: Turn, index: int) -> Iterator[Claim]:
+def _leader_decision(trace: Story, turn: Turn, index: int) -> Iterator[Claim]:
     """Describe a leader's commit, its quorum and the acknowledgements that it had received."""
-    term = log_after(story, turn).term_at(index) or 0
-    quorum = count_quorum(story, configuration_of_commit(story, turn), index, term, turn.step, ever=True)
+    term = log_after(trace, turn).term_at(index) or 0
+    quorum = count_quorum(trace, configuration_of_commit(trace, turn), index, term, turn.step, ever=True)
     yield claims.EntryCommitted(turn.step, turn.node, index, term, quorum)
-    yield claim_of_turn(story, turn)
-    leader_term = story.number(turn.node, "term", turn.step)
+    yield claim_of_turn(trace, turn)
+    leader_term = trace.number(turn.node, "term", turn.step)
     acknowledgements: dict[NodeId, Turn] = {}
-    for earlier in story.turns_before(turn):
+    for earlier in trace.turns_before(turn):
         response = earlier.input.message if isinstance(earlier.input, FromPeer) else None
         if (
             isinstance(response, Appended)
@@ -122,50 +119,49 @@ def _leader_decision(story: Story, turn: Turn, index: int) -> Iterator[Claim]:
             acknowledgements[earlier.sender] = earlier  # newest first, so each follower's first one remains
         if earlier.change("role") is not None:
             break
-    for acknowledgement in sorted(acknowledgements.values(), key=story.position, reverse=True):
-        yield claim_of_turn(story, acknowledgement)
-    yield from _gaps_behind_quorum(story, turn.node, quorum, turn.step)
+    for acknowledgement in sorted(acknowledgements.values(), key=trace.position, reverse=True):
+        yield claim_of_turn(trace, acknowledgement)
+    yield from _gaps_behind_quorum(trace, turn.node, quorum, turn.step)
 
 
-def _gaps_behind_quorum(story: Story, node: NodeId, quorum: Quorum | None, step: int) -> list[Claim]:
+def _gaps_behind_quorum(trace: Story, node: NodeId, quorum: Quorum | None, step: int) -> list[Claim]:
     """Report the gaps that keep a quorum from being counted in full."""
     if quorum is None:
-        leader = story.value(node, "leader", step)
-        return gaps_of(story, (node, leader) if isinstance(leader, str) else (node,), 0, step) or gaps_of(
-            story, story.nodes, 0, step
-        )
-    return gaps_of(story, [voter for each in quorum.sets for voter in each.unknown], 0, step)
+        leader = trace.value(node, "leader", step)
+        nodes = (node, leader) if isinstance(leader, str) else (node,)
+        return gaps_of(trace, nodes, 0, step) or gaps_of(trace, trace.nodes, 0, step)
+    return gaps_of(trace, [voter for each in quorum.sets for voter in each.unknown], 0, step)
 
 
-# ---- entries that are not committed -----------------------------------------------------------------------------------
+# ---- entries that are not committed ----------------------------------------------------------------------------------
 
 
-def _why_not_committed(story: Story, index: int, entry: HeldEntry, step: int) -> Iterator[Claim]:
+def _why_not_committed(trace: Story, index: int, entry: HeldEntry, step: int) -> Iterator[Claim]:
     node = entry.got.node
-    quorum = count_quorum(story, current_configuration(story, node, step), index, entry.term, step, ever=False)
-    obstacle = _obstacle(story, node, entry.term, step) if quorum is not None and quorum.reached else None
-    yield claims.EntryNotCommitted(step, node, index, entry.term, story.number(node, "commit", step), quorum, obstacle)
-    if entry.term and (decision := _original_decision(story, index, entry.term, step)) is not None:
+    quorum = count_quorum(trace, current_configuration(trace, node, step), index, entry.term, step, ever=False)
+    obstacle = _obstacle(trace, node, entry.term, step) if quorum is not None and quorum.reached else None
+    yield claims.EntryNotCommitted(step, node, index, entry.term, trace.number(node, "commit", step), quorum, obstacle)
+    if entry.term and (decision := _original_decision(trace, index, entry.term, step)) is not None:
         yield from [
-            claim for claim in _leader_decision(story, decision, index) if not isinstance(claim, claims.Handled)
+            claim for claim in _leader_decision(trace, decision, index) if not isinstance(claim, claims.Handled)
         ]
-    yield from _replication(story, index, entry, step)
-    yield from _gaps_behind_quorum(story, node, quorum, step)
+    yield from _replication(trace, index, entry, step)
+    yield from _gaps_behind_quorum(trace, node, quorum, step)
 
 
-def _obstacle(story: Story, node: NodeId, term: int, step: int) -> Obstacle:
-    if story.value(node, "role", step) != "leader":
+def _obstacle(trace: Story, node: NodeId, term: int, step: int) -> Obstacle:
+    if trace.value(node, "role", step) != "leader":
         return Obstacle.NOT_LEADER
-    return Obstacle.ACKS_PENDING if story.number(node, "term", step) == term else Obstacle.OLDER_TERM
+    return Obstacle.ACKS_PENDING if trace.number(node, "term", step) == term else Obstacle.OLDER_TERM
 
 
-def _why_removed(story: Story, index: int, entry: HeldEntry, gone: Turn) -> Iterator[Claim]:
+def _why_removed(trace: Story, index: int, entry: HeldEntry, gone: Turn) -> Iterator[Claim]:
     node = gone.node
-    successor = log_after(story, gone).term_at(index)
+    successor = log_after(trace, gone).term_at(index)
     truncated = gone.cut is not None and gone.cut[0] <= index
     if successor is not None and not truncated and not (entry.term and successor):
         return  # only the trace's knowledge of the term changed: it may be the same entry
-    gap = story.gap(node, entry.got.step, gone.step)
+    gap = trace.gap(node, entry.got.step, gone.step)
     if gap is not None:
         yield incomplete(gap, gone.step)
         return
@@ -174,74 +170,74 @@ def _why_removed(story: Story, index: int, entry: HeldEntry, gone: Turn) -> Iter
     else:
         removal = Removal.RESTART if gone.took == START else Removal.SNAPSHOT
     until = gone.step - 1
-    quorum = count_quorum(story, current_configuration(story, node, until), index, entry.term, until, ever=True)
+    quorum = count_quorum(trace, current_configuration(trace, node, until), index, entry.term, until, ever=True)
     yield claims.EntryRemoved(gone.step, node, index, entry.term, removal, quorum)
-    yield claim_of_turn(story, gone)
-    yield from _replication(story, index, entry, until)
-    yield from _gaps_behind_quorum(story, node, quorum, until)
+    yield claim_of_turn(trace, gone)
+    yield from _replication(trace, index, entry, until)
+    yield from _gaps_behind_quorum(trace, node, quorum, until)
 
 
-def _replication(story: Story, index: int, entry: HeldEntry, until: int) -> Iterator[Claim]:
+def _replication(trace: Story, index: int, entry: HeldEntry, until: int) -> Iterator[Claim]:
     """Describe how a node got an entry and, if it sent the entry as leader, what happened to those messages."""
     node = entry.got.node
-    gap = story.gap(node, entry.got.step - 1, entry.got.step)
+    gap = trace.gap(node, entry.got.step - 1, entry.got.step)
     if gap is not None:
         yield incomplete(gap, until)
-    elif entry.source is not None and _is_new(story, index, entry):
+    elif entry.source is not None and _is_new(trace, index, entry):
         yield claims.EntryAppended(entry.got.step, node, index, entry.term, entry.source)
         if entry.source is not EntrySource.PROPOSAL:
-            yield claim_of_turn(story, entry.got)
+            yield claim_of_turn(trace, entry.got)
     faults: set[int] = set()
-    for follower, deliveries in _messages_with_entry(story, index, entry, until).items():
-        outcomes = list(_delivery_outcomes(story, follower, index, entry.term, deliveries, until))
+    for follower, deliveries in _messages_with_entry(trace, index, entry, until).items():
+        outcomes = list(_delivery_outcomes(trace, follower, index, entry.term, deliveries, until))
         faults |= {claim.losses.fault for claim in outcomes if isinstance(claim, claims.EntryLost)}
         yield from outcomes
-    yield from faults_in_force(story, (), until, until, faults)
+    yield from faults_in_force(trace, (), until, until, faults)
 
 
-def _is_new(story: Story, index: int, entry: HeldEntry) -> bool:
+def _is_new(trace: Story, index: int, entry: HeldEntry) -> bool:
     """Check that the node did not hold the same entry before, with a term that the trace did not show."""
     if entry.source in (EntrySource.PROPOSAL, EntrySource.LEADER):
         return True
-    previous = next((one for one in held(story, entry.got.node, index, entry.got.step) if one.gone is entry.got), None)
+    previous = next((one for one in held(trace, entry.got.node, index, entry.got.step) if one.gone is entry.got), None)
     return previous is None or bool(previous.term and entry.term)
 
 
-def _messages_with_entry(story: Story, index: int, entry: HeldEntry, until: int) -> dict[NodeId, list[Message]]:
+def _messages_with_entry(trace: Story, index: int, entry: HeldEntry, until: int) -> dict[NodeId, list[Message]]:
     """Map each follower to the messages in which the holder of an entry sent it."""
     found: dict[NodeId, list[Message]] = {}
-    for turn in story.turns_of(entry.got.node, until):
+    for turn in trace.turns_of(entry.got.node, until):
         for sent in turn.sent if turn.step >= entry.got.step else ():
             message = sent.message
-            if not isinstance(message, Append) or not message.prev_index < index <= message.prev_index + len(
-                message.entries
-            ):
+            if not isinstance(message, Append):
                 continue
-            delivery = story.message(sent.number)
+            if not message.prev_index < index <= message.prev_index + len(message.entries):
+                continue
+            delivery = trace.message(sent.number)
             if delivery is not None and message.entries[index - message.prev_index - 1].term == entry.term:
                 found.setdefault(sent.receiver, []).append(delivery)
     return {follower: found[follower] for follower in sorted_by_number(found)}
 
 
 def _delivery_outcomes(
-    story: Story, follower: NodeId, index: int, term: int, deliveries: list[Message], until: int
+    trace: Story, follower: NodeId, index: int, term: int, deliveries: list[Message], until: int
 ) -> Iterator[Claim]:
-    """Report the message in which a follower accepted an entry or, if there is none, each way in which the messages failed."""
+    """Report the message in which a follower accepted an entry or, if there is none, how the messages failed."""
     arrivals = sorted(
-        [one.taken for one in deliveries if one.taken is not None and one.taken.step <= until], key=story.position
+        [one.taken for one in deliveries if one.taken is not None and one.taken.step <= until], key=trace.position
     )
     for turn in arrivals:
         if (
-            story.gap_at(follower, turn.step) is None
-            and _rejection(story, turn) is None
-            and log_after(story, turn).term_at(index) == term
+            trace.gap_at(follower, turn.step) is None
+            and _rejection(trace, turn) is None
+            and log_after(trace, turn).term_at(index) == term
         ):
-            yield from _acceptance(story, turn, index, term, until)
+            yield from _acceptance(trace, turn, index, term, until)
             return
     if arrivals:
-        yield _refusal(story, arrivals[-1], index, term)
-        yield from gaps_of(story, (follower,), arrivals[0].step, until)
-    missing = undelivered(story, deliveries, until)
+        yield _refusal(trace, arrivals[-1], index, term)
+        yield from gaps_of(trace, (follower,), arrivals[0].step, until)
+    missing = undelivered(trace, deliveries, until)
     for step, losses in missing.lost:
         yield claims.EntryLost(step, follower, index, term, losses)
     for delivery in deliveries:
@@ -250,19 +246,19 @@ def _delivery_outcomes(
     yield from [incomplete(gap, until) for gap in missing.gaps]
 
 
-def _acceptance(story: Story, turn: Turn, index: int, term: int, until: int) -> list[Claim]:
-    synced = first_synced(story, turn.node, index, term, until)
-    gaps = gaps_of(story, (turn.node,), creation_step(story, index, term, until), until if synced is None else synced)
+def _acceptance(trace: Story, turn: Turn, index: int, term: int, until: int) -> list[Claim]:
+    synced = first_synced(trace, turn.node, index, term, until)
+    gaps = gaps_of(trace, (turn.node,), creation_step(trace, index, term, until), until if synced is None else synced)
     if gaps:
-        return [claim_of_turn(story, turn), *gaps]
+        return [claim_of_turn(trace, turn), *gaps]
     return [claims.EntryReplicated(turn.step, turn.node, index, term, turn.trigger, synced, until)]
 
 
-def _refusal(story: Story, turn: Turn, index: int, term: int) -> Claim:
-    """Describe an AppendEntries that did not give the follower the entry; without the reason if the trace does not show one."""
-    rejection = _rejection(story, turn) if story.gap_at(turn.node, turn.step) is None else None
+def _refusal(trace: Story, turn: Turn, index: int, term: int) -> Claim:
+    """Describe an AppendEntries that did not give the follower the entry, with the reason if the trace shows one."""
+    rejection = _rejection(trace, turn) if trace.gap_at(turn.node, turn.step) is None else None
     if rejection is None:
-        return claim_of_turn(story, turn)
+        return claim_of_turn(trace, turn)
     return claims.EntryRejected(turn.step, turn.node, index, term, turn.trigger, rejection, _append_of(turn).prev_index)
 
 
@@ -272,20 +268,20 @@ def _append_of(turn: Turn) -> Append:
     return turn.input.message
 
 
-def _rejection(story: Story, turn: Turn) -> Rejection | None:
+def _rejection(trace: Story, turn: Turn) -> Rejection | None:
     """Return why a follower rejected the AppendEntries of a turn, or None if the trace shows no rejection.
 
     The response may wait for a disk write, so this applies the follower's rules (§5.1, §5.3) to its state.
     """
     message = _append_of(turn)
-    if message.term < int(story.value_before(turn, "term") or 0):
+    if message.term < int(trace.value_before(turn, "term") or 0):
         return Rejection.STALE_TERM
-    log = log_after(story, turn)
+    log = log_after(trace, turn)
     if log.turn is turn:
         return None  # the log changed
     if message.prev_index > log.last_index:
         return Rejection.MISSING_ENTRY
-    compacted = message.prev_index < int(story.value_before(turn, "first_index") or 0) - 1
+    compacted = message.prev_index < int(trace.value_before(turn, "first_index") or 0) - 1
     if not compacted and log.term_at(message.prev_index) not in (None, 0, message.prev_term):
         return Rejection.CONFLICT
     return None

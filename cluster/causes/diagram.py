@@ -1,8 +1,10 @@
-"""A run as the rows of a space-time diagram: time runs down, a node is a column, and a row is what a reader takes for one thing.
+"""Lays out a trace as the rows of a space-time diagram, in which time runs down and each node is a column.
 
-Law 1: no message is hidden: the rows hold each one that was taken or lost, once. What is folded is counted.
-Law 2: rows stand in an order in which things may have happened: no cause stands below what it led to, and each node's own turns keep
-       their order. So messages that belong together share a row, although others were taken in between.
+Related messages, such as one broadcast, share a row even if others arrived in between. Routine traffic is folded.
+
+Invariants:
+- Every received or lost message appears in exactly one row. A fold counts the messages in it.
+- Rows are in causal order: no cause is below its effect, and each node's inputs keep their order.
 """
 
 from __future__ import annotations
@@ -37,28 +39,35 @@ from cluster.telemetry.turns import (
     Turn,
 )
 
-# What a row shows. One message · one broadcast, taken by several · alike answers to one node · lost ones · what a node does by itself ·
-# what is done to the cluster · what goes on all the time · the message before which a living cluster stands.
-MESSAGE = "message"
-FAN = "fan"
-GATHER = "gather"
-LOSS = "loss"
-NOTE = "note"
-FAULT = "fault"
-FOLD = "fold"
-HELD = "held"
-FOLDED_LEAST = 3  # messages
-TOGETHER_US = 20 * MS  # between the first and the last message of a row
+# Row kinds.
+MESSAGE = "message"  # one message
+FAN = "fan"  # one broadcast, received by several nodes
+GATHER = "gather"  # similar responses to one node
+LOSS = "loss"  # lost messages
+NOTE = "note"  # a local event of one node
+FAULT = "fault"  # a fault, a process change or a violation
+FOLD = "fold"  # collapsed routine traffic
+HELD = "held"  # a message at which a live cluster has stopped
+FOLDED_LEAST = 3  # the minimum number of Raft messages in a fold
+TOGETHER_US = 20 * MS  # the maximum time between the first and the last message of a row
 _ROUTINE = frozenset({APPEND, APPEND_RESPONSE, HEARTBEAT, HEARTBEAT_RESPONSE, SNAPSHOT, SNAPSHOT_RESPONSE, GOSSIP})
-_ROLE_THAT_AWAITS = {VOTE_RESPONSE: "candidate", PRE_VOTE_RESPONSE: "precandidate"}  # by whom
-_ANSWERS = frozenset({APPEND_RESPONSE, HEARTBEAT_RESPONSE, SNAPSHOT_RESPONSE, *_ROLE_THAT_AWAITS})
+_ROLE_THAT_AWAITS = {VOTE_RESPONSE: "candidate", PRE_VOTE_RESPONSE: "precandidate"}
+_RESPONSES = frozenset({APPEND_RESPONSE, HEARTBEAT_RESPONSE, SNAPSHOT_RESPONSE, *_ROLE_THAT_AWAITS})
 _NOTICEABLE_FIELDS = frozenset({"role", "term", "vote", "leader"})
 
 
 class DiagramRow(msgspec.Struct, frozen=True, eq=False, gc=False):
-    """From `step` to `last`. `messages`: their numbers, in the order in which they were taken or lost, all of one kind (`took`). `turns`:
-    what took them, or what a node did by itself. `inside`: the rows that a fold stands for, and `kinds` how many messages of each kind
-    they hold, `lost` of which are lost. `ahead`: nodes that became something else in a row above, at a later step than this row's."""
+    """One row, which covers steps `step` to `last`.
+
+    Attributes:
+        messages: Message ids, in the order in which they were received or lost.
+        turns: The turns that received those messages or, in a note, the node's local event.
+        inside: In a fold, the rows that it collapses.
+        took: The kind of all messages in the row.
+        kinds: In a fold, the number of messages of each kind.
+        lost: In a fold, how many of those messages were lost.
+        ahead: The nodes whose role changes in a row above but at a later step, each with that step.
+    """
 
     kind: str
     step: int
@@ -75,12 +84,12 @@ class DiagramRow(msgspec.Struct, frozen=True, eq=False, gc=False):
 
     @property
     def count(self) -> int:
-        """Of messages."""
+        """The number of messages in the row."""
         return len(self.messages) or sum([number for _, number in self.kinds])
 
 
 def rows_between(rows: Iterable[DiagramRow], first: int, last: int) -> list[DiagramRow]:
-    """Those of the steps from `first` to `last`. A fold that begins before or ends behind them counts only what is in them."""
+    """Return the rows for steps `first` to `last`. A fold that crosses a boundary is trimmed to the range."""
     found: list[DiagramRow] = []
     for row in rows:
         held = row.inside or (row,)
@@ -96,7 +105,7 @@ def rows_between(rows: Iterable[DiagramRow], first: int, last: int) -> list[Diag
 
 
 class _OpenRow:
-    """A row that others may still join."""
+    """A mutable row to which more messages can be added."""
 
     __slots__ = (
         "_ahead",
@@ -136,7 +145,7 @@ class _OpenRow:
         self._closed = None
 
     def closed(self) -> DiagramRow:
-        """The same one until something joins it."""
+        """Return the row as a `DiagramRow`. The result is the same object until the row changes."""
         if self._closed is None:
             self._closed = DiagramRow(
                 self.kind,
@@ -152,24 +161,21 @@ class _OpenRow:
         return self._closed
 
 
-def diagram(story: Story) -> tuple[DiagramRow, ...]:
-    """All that was recorded, as rows."""
-    return Diagram(story).rows()
+def diagram(trace: Story) -> tuple[DiagramRow, ...]:
+    """Lay out a whole trace as rows."""
+    return Diagram(trace).rows()
 
 
 class Diagram:
-    """The rows of a story that may go on: what came since they were last asked for is added to them, and nothing else is looked at.
+    """Lays out a growing trace incrementally: each call of `rows` processes only the new records."""
 
-    Law 2: `_row_of` knows in which row each node was seen last.
-    """
-
-    def __init__(self, story: Story) -> None:
-        self.story = story
-        self._happenings = self._turns = self._losses = 0  # so many have their place
-        self._rows: list[_OpenRow] = []  # the newest: others may still join them
+    def __init__(self, trace: Story) -> None:
+        self.story = trace
+        self._happenings = self._turns = self._losses = 0  # the numbers of records processed so far
+        self._rows: list[_OpenRow] = []  # the newest rows, which can still grow
         self._older = _Folds()
         self._older_count = 0
-        self._row_of: dict[NodeId, int] = {}
+        self._row_of: dict[NodeId, int] = {}  # the last row of each node, which enforces causal order
         self._role_of: dict[NodeId, object] = {}
         self._joinable: dict[object, _OpenRow] = {}
 
@@ -189,15 +195,13 @@ class Diagram:
         return self._older.rows_with(self._rows)
 
     def _new_records(self) -> Iterable[Turn | LostMessage | Happening]:
-        """By step; what is done to nodes comes before what they do, then what is lost, and then the law that is broken by it."""
+        """Return the unprocessed records by step. Within a step: faults, node inputs, losses, then violations."""
         happenings = self.story.happenings[self._happenings :]
         turns = self.story.turns[self._turns :]
         losses = self.story.losses[self._losses :]
-        self._happenings, self._turns, self._losses = (
-            self._happenings + len(happenings),
-            self._turns + len(turns),
-            self._losses + len(losses),
-        )
+        self._happenings += len(happenings)
+        self._turns += len(turns)
+        self._losses += len(losses)
         records: list[tuple[int, int, Turn | LostMessage | Happening]] = [
             (one.step, 3 * isinstance(one.event, LightChanged), one) for one in happenings
         ]
@@ -227,26 +231,26 @@ class Diagram:
             return
         sent = delivery.sent
         late = sent.kind in _ROLE_THAT_AWAITS and before != _ROLE_THAT_AWAITS[sent.kind]
-        routine = (sent.kind in _ROUTINE or late) and not _would_others_notice(turn)
-        is_answer = sent.kind in _ANSWERS
-        broadcast = None if is_answer else (sent.step, sent.sender, sent.kind, entries_carried(sent), routine)
-        answers = (turn.node, sent.kind, _refuses(sent), sent.term) if is_answer else None
-        row = self._row_to_join(turn, sent, broadcast, answers) or self._new_message_row(
-            turn, broadcast, answers, routine=routine
+        routine = (sent.kind in _ROUTINE or late) and not _has_visible_effect(turn)
+        is_response = sent.kind in _RESPONSES
+        broadcast = None if is_response else (sent.step, sent.sender, sent.kind, entries_carried(sent), routine)
+        responses = (turn.node, sent.kind, _is_rejection(sent), sent.term) if is_response else None
+        row = self._row_to_join(turn, sent, broadcast, responses) or self._new_message_row(
+            turn, broadcast, responses, routine=routine
         )
         row.messages.append(sent.number)
         row.turns.append(turn)
         self._row_of[turn.node] = row.place
 
-    def _new_message_row(self, turn: Turn, broadcast: object, answers: object, *, routine: bool) -> _OpenRow:
+    def _new_message_row(self, turn: Turn, broadcast: object, responses: object, *, routine: bool) -> _OpenRow:
         row = self._new_row(MESSAGE, turn.step, turn.at_us, routine=routine, took=turn.took)
-        self._joinable[broadcast or answers] = row
+        self._joinable[broadcast or responses] = row
         return row
 
-    def _row_to_join(self, turn: Turn, sent: SentMessage, broadcast: object, answers: object) -> _OpenRow | None:
-        """The row in which this message can stand beside others (law 2)."""
+    def _row_to_join(self, turn: Turn, sent: SentMessage, broadcast: object, responses: object) -> _OpenRow | None:
+        """Join an existing row and return it, or return None if no row can take the message in causal order."""
         seen = self._row_of.get(turn.node, -1)
-        row = self._joinable_row(broadcast or answers, turn.at_us)
+        row = self._joinable_row(broadcast or responses, turn.at_us)
         if row is None:
             return None
         if broadcast is not None:
@@ -256,7 +260,7 @@ class Diagram:
         if not fits:
             return None
         row.kind = GATHER if broadcast is None else FAN
-        row.routine = row.routine and not _would_others_notice(turn)
+        row.routine = row.routine and not _has_visible_effect(turn)
         row.join(turn.step)
         if turn.change("role") is not None:
             for newer in self._rows[row.place + 1 - self._older_count :]:
@@ -271,7 +275,7 @@ class Diagram:
 
     def _add_loss(self, lost: LostMessage) -> None:
         delivery = self.story.message(lost.number)
-        assert delivery is not None, "what was lost was sent"
+        assert delivery is not None, "a lost message has a traced sender"
         sent = delivery.sent
         key = (sent.step, sent.sender, sent.kind, lost.where, lost.why, lost.fault)
         row = self._joinable_row(key, lost.at_us)
@@ -282,13 +286,12 @@ class Diagram:
         else:
             row.join(lost.step)
         row.messages.append(lost.number)
-        if (
-            sent.kind in _ROLE_THAT_AWAITS
-        ):  # a vote that comes later stands below: it may decide what this one would have
+        if sent.kind in _ROLE_THAT_AWAITS:
+            # Keep later votes below this row: one of them may decide the election in place of the lost vote.
             self._row_of[sent.receiver] = max(row.place, self._row_of.get(sent.receiver, 0))
 
     def _add_happening(self, happening: Happening) -> None:
-        """All of one step is one row: a crash, and the processes that it ends. So are processes that start one after the other."""
+        """Add a fault or process event. Events of one step share a row, and so do consecutive first starts."""
         row = self._rows[-1] if self._rows else None
         if (
             row is None
@@ -310,16 +313,16 @@ def starts(happening: Happening) -> bool:
 
 
 def is_broken_law(row: DiagramRow) -> bool:
-    """Whether it tells what judges outside the cluster saw."""
+    """Check whether a row shows an invariant violation."""
     return any(isinstance(one.event, LightChanged) for one in row.happenings)
 
 
-def _would_others_notice(turn: Turn) -> bool:
-    """Whether others would notice."""
+def _has_visible_effect(turn: Turn) -> bool:
+    """Check whether the node truncated its log or changed its role, term, vote or leader."""
     return turn.cut is not None or not _NOTICEABLE_FIELDS.isdisjoint([changed.field for changed in turn.changed])
 
 
-def _refuses(sent: SentMessage) -> bool:
+def _is_rejection(sent: SentMessage) -> bool:
     match sent.message:
         case Vote(granted=granted):
             return not granted
@@ -328,23 +331,23 @@ def _refuses(sent: SentMessage) -> bool:
     return False
 
 
-# ---- folds ------------------------------------------------------------------------------------------------------------
+# ---- folds -----------------------------------------------------------------------------------------------------------
 
 
 class _Folds:
-    """Routine in a row is one row. Gossip goes on beside everything else: it has no part in a story, and waits for the next fold."""
+    """Collapses consecutive routine rows into folds. Gossip is never shown alone: it waits for the next fold."""
 
     def __init__(self) -> None:
         self._rows: list[DiagramRow] = []
-        self._waiting: list[DiagramRow] = []  # routine and gossip since then
-        self._routine: list[DiagramRow] = []  # those of them that are no gossip
-        self._kinds: Counter[str] = Counter()  # messages that wait
+        self._waiting: list[DiagramRow] = []  # the routine and gossip rows that are not folded yet
+        self._routine: list[DiagramRow] = []  # the same rows without gossip
+        self._kinds: Counter[str] = Counter()  # the waiting messages by kind
         self._lost = 0
-        self._last = 0  # step of what is routine
+        self._last = 0  # the last step of the routine rows
         self._before_us: Micros = 0
 
     def add(self, row: _OpenRow) -> None:
-        """The next one, which nothing joins any more."""
+        """Add the next row, which must be complete."""
         if row.routine:
             self.wait(row.closed())
             return
@@ -353,7 +356,7 @@ class _Folds:
         self._before_us = row.at_us
 
     def rows_with(self, newest: Iterable[_OpenRow]) -> tuple[DiagramRow, ...]:
-        """All so far, as if nothing came after the newest."""
+        """Return all rows as if the trace ended after `newest`. This does not modify the object."""
         whole = _Folds()
         whole._rows = self._rows.copy()
         whole._waiting = self._waiting.copy()
@@ -376,14 +379,14 @@ class _Folds:
         self._lost += len(row.messages) * (row.kind == LOSS)
 
     def _fold(self, *, quiet: bool) -> None:
-        """What went on until something happened. `quiet`: for a while."""
+        """Fold the waiting rows, or emit them singly if there are few. With `quiet`, fold even gossip alone."""
         waiting = self._waiting
         routine = self._routine
         if self._kinds.total() - self._kinds[GOSSIP] >= FOLDED_LEAST or (quiet and waiting and not routine):
             timed = routine or waiting
             kinds = tuple([(kind, number) for kind, number in self._kinds.items() if number])
             last = self._last or max([row.last for row in waiting])
-            at_us = max(timed[0].at_us, self._before_us)  # gossip may have waited for longer; times go down the page
+            at_us = max(timed[0].at_us, self._before_us)  # gossip may be older, but row times must not decrease
             self._rows.append(
                 DiagramRow(FOLD, timed[0].step, last, at_us, inside=tuple(waiting), kinds=kinds, lost=self._lost)
             )
@@ -403,7 +406,7 @@ class _Folds:
 
 
 def counted(row: DiagramRow) -> tuple[Counter[str], int]:
-    """How many of each kind a row has, and how many of all were lost."""
+    """Return a row's message counts by kind, and the number of lost messages."""
     if row.kind == FOLD:
         return Counter(dict(row.kinds)), row.lost
     return +Counter({row.took: row.count}), row.count * (row.kind == LOSS)

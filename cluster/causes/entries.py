@@ -1,7 +1,7 @@
 """The nodes' logs as the trace shows them: which entry each node held at each index, and which voters had synced it.
 
-An index can hold several entries over time, so an entry is identified by index and term. Term 0 means that the trace does not show the
-term, for example because the entry was appended before tracing began.
+An index can hold several entries over time, so an entry is identified by index and term. Term 0 means that the trace
+does not show the term, for example because the entry was appended before tracing began.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from cluster.telemetry.turns import Turn
 
 
 class HeldEntry(msgspec.Struct, frozen=True):
-    """An entry in one log, from the turn `got` until the turn `gone` (None: it is still there). `source` is None after a gap."""
+    """An entry in one log, from turn `got` until turn `gone` (None: still there). `source` is None after a gap."""
 
     term: int
     got: Turn
@@ -27,20 +27,20 @@ class HeldEntry(msgspec.Struct, frozen=True):
     source: EntrySource | None = None
 
 
-def log_after(story: Story, turn: Turn) -> LogState:
+def log_after(trace: Story, turn: Turn) -> LogState:
     """Return the state of a node's log after one of its turns."""
-    states = reversed(story.logs.history(turn.node, turn.step))
-    position = story.position(turn)
+    states = reversed(trace.logs.history(turn.node, turn.step))
+    position = trace.position(turn)
     return next(
-        (state for state in states if state.turn is not None and story.position(state.turn) <= position), EMPTY_LOG
+        (state for state in states if state.turn is not None and trace.position(state.turn) <= position), EMPTY_LOG
     )
 
 
-def held(story: Story, node: NodeId, index: int, until: int) -> list[HeldEntry]:
+def held(trace: Story, node: NodeId, index: int, until: int) -> list[HeldEntry]:
     """List the entries that `node` held at `index` up to step `until`, oldest first."""
     found: list[HeldEntry] = []
     current: HeldEntry | None = None
-    for state in story.logs.history(node, until):
+    for state in trace.logs.history(node, until):
         assert state.turn is not None, "every replayed state has a turn"
         term = state.term_at(index)
         if current is not None and term != current.term:
@@ -51,15 +51,15 @@ def held(story: Story, node: NodeId, index: int, until: int) -> list[HeldEntry]:
     return found if current is None else [*found, current]
 
 
-def first_step_with_entry(story: Story, node: NodeId, index: int) -> int | None:
+def first_step_with_entry(trace: Story, node: NodeId, index: int) -> int | None:
     """Return the first step at which the log of `node` reaches `index`, or None if it never does."""
-    turns = story.changes_of(node, "last_index", story.steps)
+    turns = trace.changes_of(node, "last_index", trace.steps)
     return next(
         (turn.step for turn in turns if (change := turn.change("last_index")) and int(change.after or 0) >= index), None
     )
 
 
-# ---- configurations and quorums ---------------------------------------------------------------------------------------
+# ---- configurations and quorums --------------------------------------------------------------------------------------
 
 
 class LeaderConfiguration(msgspec.Struct, frozen=True):
@@ -73,42 +73,42 @@ def _configurations(turn: Turn) -> list[MembershipChanged]:
     return [report for report in turn.reports if isinstance(report, MembershipChanged)]
 
 
-def configuration_of_commit(story: Story, turn: Turn) -> LeaderConfiguration | None:
+def configuration_of_commit(trace: Story, turn: Turn) -> LeaderConfiguration | None:
     """Return the configuration in which a leader decided to commit in `turn`, or None if the trace does not show it.
 
-    A commit can start the next step of a membership change in the same turn, so this is the configuration before the turn.
+    A commit can start the next phase of a membership change at once, so this is the configuration before the turn.
     """
     role = turn.change("role")
     if role is not None and role.after == "leader":
         return next((LeaderConfiguration(turn.node, report.membership) for report in _configurations(turn)), None)
-    for earlier in story.turns_before(turn):
+    for earlier in trace.turns_before(turn):
         if reports := _configurations(earlier):
-            known = story.gap(turn.node, earlier.step, turn.step) is None
+            known = trace.gap(turn.node, earlier.step, turn.step) is None
             return LeaderConfiguration(turn.node, reports[-1].membership) if known else None
     return None
 
 
-def current_configuration(story: Story, node: NodeId, until: int) -> LeaderConfiguration | None:
-    """Return the last configuration of the newest leader whose term `node` has reached, or None if the trace does not show it."""
-    term = story.number(node, "term", until)
+def current_configuration(trace: Story, node: NodeId, until: int) -> LeaderConfiguration | None:
+    """Return the last configuration of the newest leader whose term `node` has reached, or None if it is unknown."""
+    term = trace.number(node, "term", until)
     reports = [
-        (turn, report) for turn in story.reconfigurations if turn.step <= until for report in _configurations(turn)
+        (turn, report) for turn in trace.reconfigurations if turn.step <= until for report in _configurations(turn)
     ]
     candidates = [(turn, report) for turn, report in reversed(reports) if report.term <= term]
     if not candidates:
         return None
     turn, report = max(candidates, key=lambda one: (one[1].term, one[0].node == node))
     # A later configuration could be hidden in a gap of that leader or, if its term is over, of any node.
-    suspects = (turn.node,) if report.term == term else story.nodes
-    if any(story.gap(suspect, turn.step, until) is not None for suspect in suspects):
+    suspects = (turn.node,) if report.term == term else trace.nodes
+    if any(trace.gap(suspect, turn.step, until) is not None for suspect in suspects):
         return None
     return LeaderConfiguration(turn.node, report.membership)
 
 
 def count_quorum(
-    story: Story, configuration: LeaderConfiguration | None, index: int, term: int, until: int, *, ever: bool
+    trace: Story, configuration: LeaderConfiguration | None, index: int, term: int, until: int, *, ever: bool
 ) -> Quorum | None:
-    """Count the voters that hold an entry synced after step `until` or, with `ever`, that had synced it at any time up to then.
+    """Count the voters that hold an entry synced after step `until` or, with `ever`, at any time up to then.
 
     Return None if the configuration or the entry's term is unknown.
     """
@@ -117,7 +117,7 @@ def count_quorum(
     sets = []
     for voters in configuration.membership.halves:
         synced = {
-            voter: (_ever_synced if ever else _holds_synced)(story, voter, index, term, until) for voter in voters
+            voter: (_ever_synced if ever else _holds_synced)(trace, voter, index, term, until) for voter in voters
         }
         known = tuple([voter for voter in voters if synced[voter]])
         unknown = tuple([voter for voter in voters if synced[voter] is None])
@@ -125,32 +125,32 @@ def count_quorum(
     return Quorum(configuration.leader, tuple(sets))
 
 
-def _holds_synced(story: Story, node: NodeId, index: int, term: int, until: int) -> bool | None:
-    if story.gap_at(node, until) is not None:
+def _holds_synced(trace: Story, node: NodeId, index: int, term: int, until: int) -> bool | None:
+    if trace.gap_at(node, until) is not None:
         return None
-    state = story.logs.at(node, until)
+    state = trace.logs.at(node, until)
     return None if state.has_synced(index, 0) else state.has_synced(index, term)
 
 
-def first_synced(story: Story, node: NodeId, index: int, term: int, until: int) -> int | None:
+def first_synced(trace: Story, node: NodeId, index: int, term: int, until: int) -> int | None:
     """Return the first step up to `until` at which the trace shows the entry synced by `node`."""
-    return next((state.step for state in story.logs.history(node, until) if state.has_synced(index, term)), None)
+    return next((state.step for state in trace.logs.history(node, until) if state.has_synced(index, term)), None)
 
 
-def _ever_synced(story: Story, node: NodeId, index: int, term: int, until: int) -> bool | None:
-    if first_synced(story, node, index, term, until) is not None:
+def _ever_synced(trace: Story, node: NodeId, index: int, term: int, until: int) -> bool | None:
+    if first_synced(trace, node, index, term, until) is not None:
         return True
-    created = creation_step(story, index, term, until)
-    if story.gap(node, created, until) is not None or any(
-        state.has_synced(index, 0) for state in story.logs.history(node, until)
+    created = creation_step(trace, index, term, until)
+    if trace.gap(node, created, until) is not None or any(
+        state.has_synced(index, 0) for state in trace.logs.history(node, until)
     ):
         return None
     return False
 
 
-def creation_step(story: Story, index: int, term: int, until: int) -> int:
+def creation_step(trace: Story, index: int, term: int, until: int) -> int:
     """Return the step at which a leader created an entry, or 0 if the trace does not show it."""
-    entries = (entry for node in story.nodes for entry in held(story, node, index, until))
+    entries = (entry for node in trace.nodes for entry in held(trace, node, index, until))
     return min(
         (entry.got.step for entry in entries if entry.term == term and entry.source is EntrySource.PROPOSAL), default=0
     )

@@ -6,7 +6,7 @@ import msgspec
 
 
 class Export(msgspec.Struct, frozen=True):
-    """An exported document, and the facts about it that the user is told."""
+    """An exported document, with the figures from which the hints for the user are built."""
 
     document: str
     events: int = 0  # ShiViz: the number of events

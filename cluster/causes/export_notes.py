@@ -8,7 +8,7 @@ from typing import Final
 from cluster.causes.export import Export
 from cluster.causes.mermaid import CHARACTERS_MAX
 
-# ShiViz counts all lines before an event anew for each: 5,000 events take it 2 s, 12,000 take 20 s.
+# ShiViz parses in quadratic time: 5,000 events take 2 s, and 12,000 take 20 s.
 _QUICK_EVENTS: Final = 5_000
 
 
@@ -21,6 +21,9 @@ def notes_for(form: str, export: Export) -> Iterator[str]:
     if form == "chrome":
         yield "open the file in Perfetto: https://ui.perfetto.dev"
     if (step := export.ends_before_step) is not None:
-        yield f"GitHub renders at most {CHARACTERS_MAX:,} characters, so the diagram ends before step {step}: continue with 'from {step}'"
+        yield (
+            f"GitHub renders at most {CHARACTERS_MAX:,} characters, "
+            f"so the diagram ends before step {step}: continue with 'from {step}'"
+        )
     if export.rows_omitted:
         yield f"the last {export.rows_omitted:,} rows are omitted: use 'from' and 'to' to select fewer steps"

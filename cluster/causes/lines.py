@@ -1,7 +1,7 @@
-"""One line to the debugger -> what it asks: `to role leader`, `why m906`, `drop m906`, `crash n3 for 1s`.
+"""The debugger's commands and their parser: `to role leader`, `why m906`, `drop m906`, `crash n3 for 1s`.
 
-Law 1: what is no word of the debugger's own is a command of the lab: faults are written here as everywhere.
-Law 2: whatever cannot be understood raises `UsageError` with its column and what was expected there.
+A line that does not start with a debugger command is parsed as a lab command, so faults have the same syntax as
+everywhere else. A syntax error raises `UsageError` with the column and what was expected there.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ _MESSAGE_ID = re.compile(r"m([1-9][0-9]{0,11})\Z", re.IGNORECASE)
 
 
 class Place(msgspec.Struct, frozen=True):
-    """`kind`: "step" | "message" | "time" (µs) | "begin" | "end" | "violation" | "pattern"."""
+    """A position in a run. `kind` is "step", "message", "time" (µs), "begin", "end", "violation" or "pattern"."""
 
     kind: str
     number: int = 0
@@ -50,7 +50,7 @@ class To(msgspec.Struct, frozen=True):
 
 
 class Move(msgspec.Struct, frozen=True):
-    """So many steps on; back when negative."""
+    """Move forward by `steps`, or back if it is negative."""
 
     steps: int
 
@@ -60,7 +60,7 @@ class Find(msgspec.Struct, frozen=True):
 
 
 class Why(msgspec.Struct, frozen=True):
-    """Without any: what happened at the present step."""
+    """Explain a message, a pattern, a violation or a step. With no field set, explain the current step."""
 
     message: int = 0
     pattern: Pattern | None = None
@@ -69,56 +69,56 @@ class Why(msgspec.Struct, frozen=True):
 
 
 class Show(msgspec.Struct, frozen=True):
-    """Empty: all nodes. `part`: one of PARTS or of FIELDS; "": what they are in a line each."""
+    """Show `nodes` (empty: all). `part` is one of `PARTS` or `FIELDS`, or "" for a one-line status of each node."""
 
     nodes: Targets
     part: str = ""
 
 
 class Drop(msgspec.Struct, frozen=True):
-    """0: the message that is taken next."""
+    """Drop a message. Id 0 means the next message to be delivered."""
 
     message: int
 
 
 class DelayMessage(msgspec.Struct, frozen=True):
-    """0, as well."""
+    """Delay a message. Id 0 means the next message to be delivered."""
 
     message: int
     by_us: Micros
 
 
 class LabCommand(msgspec.Struct, frozen=True):
-    """A command of the lab, at the present place."""
+    """Execute a lab command at the current step."""
 
     command: Command
 
 
 class Go(msgspec.Struct, frozen=True):
-    """Run for a duration. With 0, a live cluster runs until a breakpoint or its time limit, and any other run to its end."""
+    """Run for a duration. With 0, run to the end or, in a live cluster, until a breakpoint or the time limit."""
 
     for_us: Micros = 0
 
 
 class Break(msgspec.Struct, frozen=True):
-    """A living cluster stands whenever this happens. None: at nothing any more, if `off`, or else say at what."""
+    """Set a breakpoint in a live cluster. Without a pattern, list the breakpoints or, if `off`, remove them all."""
 
     pattern: Pattern | None = None
     off: bool = False
 
 
 class Futures(msgspec.Struct, frozen=True):
-    """`name`: go there; empty: list them."""
+    """Switch to the branch `name`, or list the branches if it is empty."""
 
     name: str = ""
 
 
 class Undo(msgspec.Struct, frozen=True):
-    """Leave this future for the place where it began."""
+    """Return to the step at which the current branch forked. In a live cluster, end the newest fault."""
 
 
 class Compare(msgspec.Struct, frozen=True):
-    """With the future that this one came from, if none is named."""
+    """Compare the current branch with the branch `name`, or with its parent if `name` is empty."""
 
     name: str = ""
 
@@ -132,7 +132,7 @@ class Blame(msgspec.Struct, frozen=True):
 
 
 class Export(msgspec.Struct, frozen=True):
-    """Steps `first` to `last`; 0: to the end."""
+    """Export steps `first` to `last`. A `last` of 0 means the end of the run."""
 
     format: str
     file: str
@@ -161,17 +161,17 @@ Asked = (
 
 
 def read(text: str) -> Asked:
-    """What one line asks."""
+    """Parse one line of debugger input. Raise `UsageError`."""
     words = split(text, signs=False)
     if not words:
         raise missing(text, "a command such as 'why'")
-    reader = _READERS.get(command_name(text))
-    if reader is None and (NUMBER.match(words[0].text) or _MESSAGE_ID.match(words[0].text)):
+    parser = _PARSERS.get(command_name(text))
+    if parser is None and (NUMBER.match(words[0].text) or _MESSAGE_ID.match(words[0].text)):
         return To(place_in(WordReader(text, words)))
-    if reader is None:
+    if parser is None:
         return _lab_command(text, words[0])
     line = WordReader(text, words[1:])
-    asked = reader(line)
+    asked = parser(line)
     line.end()
     return asked
 
@@ -188,7 +188,7 @@ def command_name(text: str) -> str:
 
 
 def pattern(text: str) -> Pattern:
-    """What one line looks for, without a verb."""
+    """Parse a line that contains only a pattern. Raise `UsageError`."""
     line = WordReader(text, split(text, signs=False))
     found = pattern_in(line)
     line.end()
@@ -196,20 +196,20 @@ def pattern(text: str) -> Pattern:
 
 
 def _lab_command(text: str, first: Word) -> LabCommand:
-    """Law 1."""
+    """Parse a line as a lab command. If the verb is unknown, suggest a debugger or lab command."""
     try:
         return LabCommand(parse(text))
     except UnknownVerb as error:
         hint = (
             f" (did you mean {_OTHER_NAMES[first.key]!r}?)"
             if first.key in _OTHER_NAMES
-            else did_you_mean(first.text, _READERS)
+            else did_you_mean(first.text, _PARSERS)
         )
-        meant = hint or error.suggestion  # what the lab calls it
-        raise UsageError(f"column {first.column}: unknown command {first.text!r}{meant}") from None
+        suggestion = hint or error.suggestion  # the latter names a lab command
+        raise UsageError(f"column {first.column}: unknown command {first.text!r}{suggestion}") from None
 
 
-# What other debuggers call it.
+# Commands of other debuggers, with the equivalent to suggest.
 _OTHER_NAMES: Final = {
     "n": "step",
     "s": "step",
@@ -226,11 +226,11 @@ _OTHER_NAMES: Final = {
 }
 
 
-# ---- places ----------------------------------------------------------------------------------------------------------
+# ---- positions -------------------------------------------------------------------------------------------------------
 
 
 def place_in(line: WordReader) -> Place:
-    """`877`, `m906`, `1.188s`, `begin`, `end`, `violation`, or the next of what can be looked for."""
+    """Parse a position: `877`, `m906`, `1.188s`, `begin`, `end`, `violation`, or a pattern."""
     if line.next in ("begin", "end", "violation"):
         return Place(line.take("").key)
     line.skip("step")
@@ -251,7 +251,7 @@ def place_in(line: WordReader) -> Place:
     return Place("pattern", pattern=pattern_in(line))
 
 
-# ---- one function per verb --------------------------------------------------------------------------------------------
+# ---- one function per verb -------------------------------------------------------------------------------------------
 
 
 def _steps(line: WordReader) -> int:
@@ -263,7 +263,7 @@ def _steps(line: WordReader) -> int:
     return int(word.text)
 
 
-def _go(line: WordReader) -> Go:
+def _continue(line: WordReader) -> Go:
     if not line.next:
         return Go()
     word = line.take("")
@@ -298,8 +298,8 @@ def _why(line: WordReader) -> Why:
 
 
 def _show(line: WordReader) -> Show:
-    everybody = line.skip("all") or line.next in ("", *PARTS)
-    nodes = () if everybody else targets_in(line)
+    all_nodes = line.skip("all") or line.next in ("", *PARTS)
+    nodes = () if all_nodes else targets_in(line)
     if not line.next:
         return Show(nodes)
     word = line.take("")
@@ -316,7 +316,7 @@ def _message_number(line: WordReader) -> int:
     return int(message_id[1])
 
 
-def _late(line: WordReader) -> DelayMessage:
+def _delay(line: WordReader) -> DelayMessage:
     number = _message_number(line) if line.next.startswith("m") else 0
     word = line.take("a duration such as 80ms")
     by_us = read_duration(word.text)
@@ -334,17 +334,17 @@ def _export(line: WordReader) -> Export:
     return Export(word.key, file, first, _steps(line) if line.skip("to") else 0)
 
 
-_READERS: Final[dict[str, Callable[[WordReader], Asked]]] = {
+_PARSERS: Final[dict[str, Callable[[WordReader], Asked]]] = {
     "to": lambda line: To(place_in(line)),
     "step": lambda line: Move(_steps(line)),
     "back": lambda line: Move(-_steps(line)),
-    "continue": _go,
+    "continue": _continue,
     "break": _break,
     "find": lambda line: Find(pattern_in(line)),
     "why": _why,
     "show": _show,
     "drop": lambda line: Drop(_message_number(line) if line.next else 0),
-    "delay": _late,
+    "delay": _delay,
     "branches": lambda line: Futures(),
     "branch": lambda line: Futures(line.take("").text if line.next else ""),
     "undo": lambda line: Undo(),

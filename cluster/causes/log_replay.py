@@ -1,4 +1,4 @@
-"""Reconstructs the term of every log entry of every node from the turns of a trace. Term 0 means that the trace does not show it."""
+"""Reconstructs the term of every log entry of every node from a trace. Term 0 means that the term is unknown."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _step = attrgetter("step")
 
 
 class LogState(msgspec.Struct, frozen=True, gc=False):
-    """A node's log after `turn`, including the entries that a snapshot has replaced. `source` is where its newest entries came from."""
+    """A node's log after `turn`, including compacted entries. `source` is where its newest entries came from."""
 
     step: int
     turn: Turn | None

@@ -1,8 +1,8 @@
-"""A run as a Mermaid sequence diagram, which GitHub draws in any Markdown file.
+"""Exports a trace as a Mermaid sequence diagram, which GitHub renders in Markdown files.
 
-Law 1: heartbeats, gossip and their answers are left out as long as nothing comes of them; a line counts them, once there are some.
-Law 2: GitHub draws no more than `CHARACTERS_MAX`: what does not fit is left out at the end, and that is written there.
-Law 3: a page shrinks a diagram to its own width, so what stands on an arrow is broken into short lines.
+- Heartbeats, their responses and gossip are omitted unless they change a node. A note counts the omitted messages.
+- GitHub renders at most `CHARACTERS_MAX` characters, so a longer diagram is truncated and ends with a note.
+- A page scales a diagram down to its own width, so arrow labels are wrapped into short lines.
 """
 
 from __future__ import annotations
@@ -20,20 +20,20 @@ from cluster.telemetry.turns import GOSSIP, HEARTBEAT, HEARTBEAT_RESPONSE, Happe
 from cluster.text.escaping import escape_identifier, escape_mermaid
 
 CHARACTERS_MAX: Final = 50_000
-_WORTH_A_LINE: Final = 20  # of what is left out: a line after each few would be half the diagram
+_OMITTED_MIN: Final = 20  # messages per counting note; with fewer, the notes would fill half the diagram
 _LINE_CHARACTERS: Final = 32
-_NAMED_UP_TO: Final = 9  # nodes in one line
+_NAMED_UP_TO: Final = 9  # a note names up to this many nodes, and only counts more
 _ROUTINE = (HEARTBEAT, HEARTBEAT_RESPONSE, GOSSIP)
 
 
-def export_mermaid(story: Story, first: int, last: int) -> Export:
+def export_mermaid(trace: Story, first: int, last: int) -> Export:
     """Export steps `first` to `last` as a sequence diagram."""
-    nodes = [escape_identifier(node) for node in _participants(story, first, last)]
+    nodes = [escape_identifier(node) for node in _participants(trace, first, last)]
     everyone = nodes[0] if len(nodes) == 1 else f"{nodes[0]},{nodes[-1]}"
     head = ["sequenceDiagram", *(f"    participant {node}" for node in nodes)]
     lines = head
     length = sum(len(line) + 1 for line in head)
-    for step, text in _lines(story, everyone, first, last):
+    for step, text in _lines(trace, everyone, first, last):
         line = f"    {text}"
         end = f"    Note over {everyone}: the diagram ends here, before step {step}"
         if length + len(line) + len(end) + 2 > CHARACTERS_MAX:
@@ -43,77 +43,77 @@ def export_mermaid(story: Story, first: int, last: int) -> Export:
     return Export("\n".join([*lines, ""]))
 
 
-def _participants(story: Story, first: int, last: int) -> list[NodeId]:
-    """Whoever an arrow touches, also one that never arrived; all nodes where nothing is said."""
-    turns = [turn for turn in story.turns if first <= turn.step <= last]
-    drawn = [turn for turn in turns if _news(turn) or (turn.sender and turn.took not in _ROUTINE)]
-    heard = {node for turn in drawn for node in (turn.node, turn.sender) if node}
-    asked = {sent.receiver for turn in turns for sent in turn.sent if sent.kind not in _ROUTINE}
-    return sorted_by_number(heard | asked or {turn.node for turn in story.turns})
+def _participants(trace: Story, first: int, last: int) -> list[NodeId]:
+    """Return the nodes at either end of an arrow, including lost messages, or all nodes if there are no arrows."""
+    turns = [turn for turn in trace.turns if first <= turn.step <= last]
+    drawn = [turn for turn in turns if _describe_changes(turn) or (turn.sender and turn.took not in _ROUTINE)]
+    active = {node for turn in drawn for node in (turn.node, turn.sender) if node}
+    receivers = {sent.receiver for turn in turns for sent in turn.sent if sent.kind not in _ROUTINE}
+    return sorted_by_number(active | receivers or {turn.node for turn in trace.turns})
 
 
-def _lines(story: Story, everyone: str, first: int, last: int) -> Iterator[tuple[int, str]]:
-    quiet = 0  # left out and not yet counted
-    for step, one in _in_order(story, first, last):
-        if isinstance(one, Turn) and one.took in _ROUTINE and not _news(one):
-            quiet += 1
+def _lines(trace: Story, everyone: str, first: int, last: int) -> Iterator[tuple[int, str]]:
+    omitted = 0  # omitted messages that no note has counted yet
+    for step, one in _in_order(trace, first, last):
+        if isinstance(one, Turn) and one.took in _ROUTINE and not _describe_changes(one):
+            omitted += 1
             continue
         texts = (
             [f"Note over {everyone}: {escape_mermaid(one)}"]
             if isinstance(one, str)
-            else list(_lines_of_turn(story, one))
+            else list(_lines_of_turn(trace, one))
         )
-        if texts and quiet >= _WORTH_A_LINE:
-            yield step, f"Note over {everyone}: {_routine(quiet)}"
-            quiet = 0
+        if texts and omitted >= _OMITTED_MIN:
+            yield step, f"Note over {everyone}: {_routine(omitted)}"
+            omitted = 0
         for text in texts:
             yield step, text
-    if quiet:
-        yield last, f"Note over {everyone}: {_routine(quiet)}"
+    if omitted:
+        yield last, f"Note over {everyone}: {_routine(omitted)}"
 
 
 def _routine(count: int) -> str:
     return "1 heartbeat or gossip message" if count == 1 else f"{count} heartbeats and gossip messages"
 
 
-def _in_order(story: Story, first: int, last: int) -> list[tuple[int, Turn | str]]:
-    turns: list[tuple[int, Turn | str]] = [(turn.step, turn) for turn in story.turns if first <= turn.step <= last]
-    done = [one for one in story.happenings if first <= one.step <= last]
-    told = [(step, _happenings(list(alike))) for (step, _), alike in groupby(done, key=_what_happened)]
-    return sorted([*turns, *told], key=lambda one: one[0])
+def _in_order(trace: Story, first: int, last: int) -> list[tuple[int, Turn | str]]:
+    turns: list[tuple[int, Turn | str]] = [(turn.step, turn) for turn in trace.turns if first <= turn.step <= last]
+    done = [one for one in trace.happenings if first <= one.step <= last]
+    notes = [(step, _describe_events(list(group))) for (step, _), group in groupby(done, key=_event_key)]
+    return sorted([*turns, *notes], key=lambda one: one[0])
 
 
-def _what_happened(one: Happening) -> tuple[int, str]:
-    """The same for processes to which the same happens at once."""
+def _event_key(one: Happening) -> tuple[int, str]:
+    """Return a grouping key that is equal for processes with the same state change in the same step."""
     event = one.event
     return one.step, f"{event.state}: {event.why}" if isinstance(event, ProcessChanged) else sentence_of_happening(one)
 
 
-def _happenings(alike: list[Happening]) -> str:
-    nodes = [one.event.node for one in alike if isinstance(one.event, ProcessChanged)]
+def _describe_events(group: list[Happening]) -> str:
+    nodes = [one.event.node for one in group if isinstance(one.event, ProcessChanged)]
     if len(nodes) <= 1:
-        return sentence_of_happening(alike[0])
-    return (
-        f"{', '.join(nodes) if len(nodes) <= _NAMED_UP_TO else f'{len(nodes)} nodes'} are {_what_happened(alike[0])[1]}"
-    )
+        return sentence_of_happening(group[0])
+    subject = ", ".join(nodes) if len(nodes) <= _NAMED_UP_TO else f"{len(nodes)} nodes"
+    return f"{subject} are {_event_key(group[0])[1]}"
 
 
-def _lines_of_turn(story: Story, turn: Turn) -> Iterator[str]:
-    """The message that it took, what became of its node, and the messages that it sent in vain."""
-    delivery = story.message(turn.trigger)
+def _lines_of_turn(trace: Story, turn: Turn) -> Iterator[str]:
+    """Yield the lines for the received message, the node's state change, and the sent messages that were lost."""
+    delivery = trace.message(turn.trigger)
     if delivery is not None:
-        yield f"{escape_identifier(turn.sender)}->>{escape_identifier(turn.node)}: {_in_lines(_message_label(delivery.sent))}"
-    if news := _news(turn):
-        yield f"Note over {escape_identifier(turn.node)}: {escape_mermaid(f'{turn.node} {news}')}"
+        arrow = f"{escape_identifier(turn.sender)}->>{escape_identifier(turn.node)}"
+        yield f"{arrow}: {_wrap_label(_message_label(delivery.sent))}"
+    if changes := _describe_changes(turn):
+        yield f"Note over {escape_identifier(turn.node)}: {escape_mermaid(f'{turn.node} {changes}')}"
     for sent in turn.sent:
-        end = story.message(sent.number)
+        end = trace.message(sent.number)
         if end is not None and end.lost is not None and sent.kind not in _ROUTINE:
             arrow = f"{escape_identifier(sent.sender)}-x{escape_identifier(sent.receiver)}"
-            yield f"{arrow}: {_in_lines(f'{_message_label(sent)}, {reason_of_loss(end.lost)}')}"
+            yield f"{arrow}: {_wrap_label(f'{_message_label(sent)}, {reason_of_loss(end.lost)}')}"
 
 
-def _news(turn: Turn) -> str:
-    """What became of its node, if its role, its leader or its log changed."""
+def _describe_changes(turn: Turn) -> str:
+    """Describe the effects if the node changed its role or leader or truncated its log. Otherwise return ""."""
     changed = turn.change("role") is not None or turn.change("leader") is not None or turn.cut is not None
     return changes_in_words(turn) if changed else ""
 
@@ -122,8 +122,8 @@ def _message_label(sent: SentMessage) -> str:
     return f"{sent.kind} {message_content(sent)}"
 
 
-def _in_lines(text: str) -> str:
-    """Broken behind commas."""
+def _wrap_label(text: str) -> str:
+    """Wrap a label at its commas, and escape it."""
     lines = [""]
     for part in text.split(", "):
         if lines[-1] and len(lines[-1]) + len(part) > _LINE_CHARACTERS:

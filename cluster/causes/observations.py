@@ -27,7 +27,7 @@ from cluster.core.types import NodeId
 from cluster.telemetry.events import FaultBegan, FaultEnded, LightChanged
 from cluster.telemetry.turns import DISK, GOSSIP, RECORD, START, TIMER, Happening, LostMessage, SentMessage, Turn
 
-# ---- messages ---------------------------------------------------------------------------------------------------------
+# ---- messages --------------------------------------------------------------------------------------------------------
 
 
 def entries_carried(sent: SentMessage) -> tuple[int, int] | None:
@@ -74,28 +74,28 @@ def sent_claims(turn: Turn) -> list[claims.MessagesSent]:
     return [claims.MessagesSent(turn.step, tuple(group), after_write=turn.took == DISK) for group in groups.values()]
 
 
-def responsible_fault(story: Story, lost: LostMessage) -> int:
+def responsible_fault(trace: Story, lost: LostMessage) -> int:
     """Return the id of the fault that caused a loss, or 0 if the trace does not identify it.
 
-    A link with several faults names the one most likely to drop messages, which need not be the throttle whose buffer overflowed.
+    A link with several faults names the one most likely to drop messages, which need not be the overflowing throttle.
     """
     if lost.why != "throttle":
         return lost.fault
     throttles = (
-        one.event.id for one in story.happenings if isinstance(one.event, FaultBegan) and one.event.kind == "throttle"
+        one.event.id for one in trace.happenings if isinstance(one.event, FaultBegan) and one.event.kind == "throttle"
     )
     return lost.fault if lost.fault in throttles else 0
 
 
-def group_losses(story: Story, losses: Iterable[LostMessage]) -> list[tuple[int, Losses]]:
+def group_losses(trace: Story, losses: Iterable[LostMessage]) -> list[tuple[int, Losses]]:
     """Group losses by cause. Return each group with the step of its first loss."""
     groups: dict[tuple[str, int], list[LostMessage]] = {}
     for lost in sorted(losses, key=lambda lost: lost.step):
-        groups.setdefault((lost.why, responsible_fault(story, lost)), []).append(lost)
+        groups.setdefault((lost.why, responsible_fault(trace, lost)), []).append(lost)
     return [(group[0].step, Losses(tuple([lost.number for lost in group]), *key)) for key, group in groups.items()]
 
 
-# ---- client requests --------------------------------------------------------------------------------------------------
+# ---- client requests -------------------------------------------------------------------------------------------------
 
 
 def requests_of(turn: Turn) -> tuple[FromClient, ...]:
@@ -117,7 +117,7 @@ def summarize_operation(operation: object) -> Operation:
     return Operation(type(inner).__name__, key, value)
 
 
-# ---- turns ------------------------------------------------------------------------------------------------------------
+# ---- turns -----------------------------------------------------------------------------------------------------------
 
 
 def is_election_timeout(turn: Turn) -> bool:
@@ -142,11 +142,12 @@ def effects_of(turn: Turn) -> Effects:
     leader = turn.change("leader")
     commit = turn.change("commit")
     votes = [report for report in turn.reports if isinstance(report, VoteDecided)]
+    follows = None
+    if leader is not None and isinstance(leader.after, str) and leader.after != turn.node:
+        follows = leader.after
     return Effects(
         role=_role_change(turn),
-        follows=leader.after
-        if leader is not None and isinstance(leader.after, str) and leader.after != turn.node
-        else None,
+        follows=follows,
         votes=tuple([claims.VoteCast(vote.candidate, vote.pre, vote.granted, vote.cause) for vote in votes]),
         truncated=turn.cut,
         commit=commit.after if commit is not None and isinstance(commit.after, int) else None,
@@ -190,34 +191,34 @@ def input_of(turn: Turn, sent: SentMessage | None) -> claims.Input:
     return claims.ClientInput(summarize_operation(requests[0].operation) if requests else None, len(requests))
 
 
-def handled(story: Story, turn: Turn) -> Handled:
+def handled(trace: Story, turn: Turn) -> Handled:
     """Describe a turn that handled an input."""
-    delivery = story.message(turn.trigger)
+    delivery = trace.message(turn.trigger)
     input = input_of(turn, None if delivery is None else delivery.sent)
     if delivery is not None and isinstance(input, MessageInput):
-        input = replace(input, duplicate_of=_earlier_copy(story, turn, delivery.sent))
+        input = replace(input, duplicate_of=_earlier_copy(trace, turn, delivery.sent))
     return Handled(
-        turn.step, turn.node, input, effects_of(turn) if story.gap_at(turn.node, turn.step) is None else None
+        turn.step, turn.node, input, effects_of(turn) if trace.gap_at(turn.node, turn.step) is None else None
     )
 
 
-def _earlier_copy(story: Story, turn: Turn, sent: SentMessage) -> int:
-    """Return the id of an identical message, sent in the same turn, that the node had already received; otherwise 0."""
-    sender = story.sender_of(sent.number)
+def _earlier_copy(trace: Story, turn: Turn, sent: SentMessage) -> int:
+    """Return the id of an identical message from the same turn that the node had already received, or 0."""
+    sender = trace.sender_of(sent.number)
     assert sender is not None, "a traced message has a sender"
     for copy in sender.sent:
         if copy is not sent and copy.receiver == sent.receiver and copy.message == sent.message:
-            received = story.taken(copy.number)
-            if received is not None and story.position(received) < story.position(turn):
+            received = trace.taken(copy.number)
+            if received is not None and trace.position(received) < trace.position(turn):
                 return copy.number
     return 0
 
 
-def claim_of_turn(story: Story, turn: Turn) -> Claim:
-    """Describe any turn. The turn that begins or resumes a node's trace handled nothing, so it stands for the gap before it."""
+def claim_of_turn(trace: Story, turn: Turn) -> Claim:
+    """Describe any turn. One that begins or resumes a trace handled no input, so report the gap before it."""
     if turn.took != RECORD:
-        return handled(story, turn)
-    return incomplete(story.gap_before(turn), turn.step)
+        return handled(trace, turn)
+    return incomplete(trace.gap_before(turn), turn.step)
 
 
 def incomplete(gap: Gap, step: int) -> TraceIncomplete:
@@ -227,29 +228,29 @@ def incomplete(gap: Gap, step: int) -> TraceIncomplete:
     )
 
 
-# ---- nodes, faults and processes --------------------------------------------------------------------------------------
+# ---- nodes, faults and processes -------------------------------------------------------------------------------------
 
 
-def node_status(story: Story, node: NodeId, step: int) -> claims.NodeStatus | TraceIncomplete:
+def node_status(trace: Story, node: NodeId, step: int) -> claims.NodeStatus | TraceIncomplete:
     """Describe a node's state after `step`, or the gap that hides it."""
-    gap = story.gap_at(node, step)
+    gap = trace.gap_at(node, step)
     if gap is not None:
         return incomplete(gap, step)
-    vote = story.value(node, "vote", step)
-    leader = story.value(node, "leader", step)
-    process = story.process(node, step)
+    vote = trace.value(node, "vote", step)
+    leader = trace.value(node, "leader", step)
+    process = trace.process(node, step)
     return claims.NodeStatus(
         step=step,
         node=node,
         process="up" if process == "starting" else process,
-        role=str(story.value(node, "role", step)),
-        term=story.number(node, "term", step),
+        role=str(trace.value(node, "role", step)),
+        term=trace.number(node, "term", step),
         vote=vote if isinstance(vote, str) else None,
         leader=leader if isinstance(leader, str) else None,
-        last_index=story.number(node, "last_index", step),
-        last_term=story.number(node, "last_term", step),
-        durable_index=story.number(node, "durable_index", step),
-        commit=story.number(node, "commit", step),
+        last_index=trace.number(node, "last_index", step),
+        last_term=trace.number(node, "last_term", step),
+        durable_index=trace.number(node, "durable_index", step),
+        commit=trace.number(node, "commit", step),
     )
 
 

@@ -1,7 +1,7 @@
-"""What can be looked for in a run, and where it is found: `RequestVote from n4`, `role leader`, `commit 21 of n1`, `crash`.
+"""Search patterns, and matching them against a trace: `RequestVote from n4`, `role leader`, `commit 21 of n1`, `crash`.
 
-Law 1: who looks for a message, a timer, a write or a request stands before it is taken; who looks for what came of it stands behind that.
-Law 2: roles are those of the moment: `from leader` is whoever believes then that it leads.
+For an input (a message, timer, disk write or request), the debugger stops just before the matching step. For an effect,
+it stops after the step. Roles are resolved per step: `from leader` matches any node that considered itself leader then.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from cluster.telemetry.turns import DISK, REQUEST, TIMER, Happening, LostMessage
 
 Targets = tuple[str, ...]
 MESSAGE: Final = "message"
-BECOMES: Final = "becomes"  # another role, or a follower of somebody else
+BECOMES: Final = "becomes"  # a node changes its role or its leader
 PARTITION: Final = "partition"  # as the value of `fault`: any fault that partitions the network
 _PARTITION_KINDS: Final = ("cut", "isolate")
 OPERATORS: Final[dict[str, Callable[[float, float], bool]]] = {
@@ -35,7 +35,7 @@ OPERATORS: Final[dict[str, Callable[[float, float], bool]]] = {
     "<=": lambda a, b: a <= b,
     ">=": lambda a, b: a >= b,
 }
-# What a node does beside sending, and whether a value may follow.
+# The events, other than messages, that a pattern can match, with their descriptions.
 DEEDS: Final = {
     "role": "a node becomes leader, candidate, precandidate or follower",
     "term": "a node enters a term",
@@ -55,12 +55,12 @@ DEEDS: Final = {
     "fault": "a fault begins",
 }
 _OPERATIONS: Final[dict[str, type[Get | Put | Cas]]] = {"get": Get, "put": Put, "cas": Cas}
-_TRIGGER_OF_DEED = {"timer": TIMER, "disk": DISK, "request": REQUEST, **dict.fromkeys(_OPERATIONS, REQUEST)}
-_PROCESS_STATE_OF_DEED = {"start": "up", "crash": "down", "pause": "paused"}
+_INPUT_OF_EVENT = {"timer": TIMER, "disk": DISK, "request": REQUEST, **dict.fromkeys(_OPERATIONS, REQUEST)}
+_PROCESS_STATE_OF_EVENT = {"start": "up", "crash": "down", "pause": "paused"}
 
 
 class Condition(msgspec.Struct, frozen=True):
-    """On a field of a message. Words count as numbers: yes is 1, no is 0."""
+    """A comparison with a field of a message. Booleans compare as numbers: yes is 1, and no is 0."""
 
     field: str
     operator: str  # of OPERATORS
@@ -68,7 +68,15 @@ class Condition(msgspec.Struct, frozen=True):
 
 
 class Pattern(msgspec.Struct, frozen=True, kw_only=True):
-    """`what`: MESSAGE, BECOMES or one of DEEDS. `kinds` of messages, empty: any. `text`: as somebody wrote it."""
+    """A parsed search pattern.
+
+    Attributes:
+        text: The pattern as the user typed it.
+        what: `MESSAGE`, `BECOMES` or an event name such as "commit".
+        kinds: The message kinds to match; empty for any.
+        value: The event's argument, such as a role, an index or a key; "" for any.
+        of: The nodes at which the event occurs; empty for any.
+    """
 
     text: str
     what: str
@@ -82,7 +90,7 @@ class Pattern(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Hit(msgspec.Struct, frozen=True):
-    """`step`: when it happens; `stand`: the step to look at it from (law 1)."""
+    """A match at `step`. `stand` is the step at which the debugger stops: one earlier for an input."""
 
     step: int
     stand: int
@@ -90,60 +98,60 @@ class Hit(msgspec.Struct, frozen=True):
     message: int = 0
 
 
-def hits(story: Story, pattern: Pattern, after: int) -> Iterator[Hit]:
-    """All that is recorded behind step `after`, the first one first."""
+def hits(trace: Story, pattern: Pattern, after: int) -> Iterator[Hit]:
+    """Yield the matches after step `after`, oldest first."""
     if pattern.what == MESSAGE:
-        yield from _hits_of_lost(story, pattern, after) if pattern.lost else _hits_of_taken(story, pattern, after)
-    elif pattern.what in ("fault", *_PROCESS_STATE_OF_DEED):
+        yield from _hits_of_lost(trace, pattern, after) if pattern.lost else _hits_of_received(trace, pattern, after)
+    elif pattern.what in ("fault", *_PROCESS_STATE_OF_EVENT):
         yield from (
-            _hit_of_happening(one) for one in story.happenings if one.step > after and _matches_happening(one, pattern)
+            _hit_of_happening(one) for one in trace.happenings if one.step > after and _matches_happening(one, pattern)
         )
     else:
-        for turn in story.since(after):
-            if _matches_turn(story, turn, pattern):
-                yield _hit_of_turn(story, turn, before=pattern.what in _TRIGGER_OF_DEED)
+        for turn in trace.since(after):
+            if _matches_turn(trace, turn, pattern):
+                yield _hit_of_turn(trace, turn, before=pattern.what in _INPUT_OF_EVENT)
 
 
-def matching_turn(story: Story, pattern: Pattern, hit: Hit) -> Turn | None:
+def matching_turn(trace: Story, pattern: Pattern, hit: Hit) -> Turn | None:
     """Return the turn behind a hit, or None for a fault or a process change. A step can contain several turns."""
     if hit.message:
-        return story.taken(hit.message)
-    if pattern.what in ("fault", *_PROCESS_STATE_OF_DEED):
+        return trace.taken(hit.message)
+    if pattern.what in ("fault", *_PROCESS_STATE_OF_EVENT):
         return None
-    return next(turn for turn in reversed(story.at(hit.step)) if _matches_turn(story, turn, pattern))
+    return next(turn for turn in reversed(trace.at(hit.step)) if _matches_turn(trace, turn, pattern))
 
 
-def _matches_turn(story: Story, turn: Turn, pattern: Pattern) -> bool:
-    return _is_among_targets(story, turn.node, pattern.of, turn.step) and is_deed(turn, pattern)
+def _matches_turn(trace: Story, turn: Turn, pattern: Pattern) -> bool:
+    return _is_among_targets(trace, turn.node, pattern.of, turn.step) and is_deed(turn, pattern)
 
 
-# ---- messages ---------------------------------------------------------------------------------------------------------
+# ---- messages --------------------------------------------------------------------------------------------------------
 
 
-def _hits_of_taken(story: Story, pattern: Pattern, after: int) -> Iterator[Hit]:
-    for turn in story.since(after):
-        delivery = story.message(turn.trigger) if turn.sender else None
-        if delivery is not None and _matches_message(story, delivery.sent, pattern):
-            yield _hit_of_turn(story, turn, before=True)
+def _hits_of_received(trace: Story, pattern: Pattern, after: int) -> Iterator[Hit]:
+    for turn in trace.since(after):
+        delivery = trace.message(turn.trigger) if turn.sender else None
+        if delivery is not None and _matches_message(trace, delivery.sent, pattern):
+            yield _hit_of_turn(trace, turn, before=True)
 
 
-def _hits_of_lost(story: Story, pattern: Pattern, after: int) -> Iterator[Hit]:
-    for lost in story.losses:
-        delivery = story.message(lost.number) if lost.step > after else None
-        if delivery is not None and _matches_message(story, delivery.sent, pattern):
-            yield _hit_of_loss(story, lost, delivery.sent)
+def _hits_of_lost(trace: Story, pattern: Pattern, after: int) -> Iterator[Hit]:
+    for lost in trace.losses:
+        delivery = trace.message(lost.number) if lost.step > after else None
+        if delivery is not None and _matches_message(trace, delivery.sent, pattern):
+            yield _hit_of_loss(trace, lost, delivery.sent)
 
 
-def _hit_of_loss(story: Story, lost: LostMessage, sent: SentMessage) -> Hit:
-    text = render(MessageLost(lost.step, summarize(sent), lost.why, responsible_fault(story, lost)))
+def _hit_of_loss(trace: Story, lost: LostMessage, sent: SentMessage) -> Hit:
+    text = render(MessageLost(lost.step, summarize(sent), lost.why, responsible_fault(trace, lost)))
     return Hit(lost.step, lost.step, text, sent.number)
 
 
-def _matches_message(story: Story, sent: SentMessage, pattern: Pattern) -> bool:
+def _matches_message(trace: Story, sent: SentMessage, pattern: Pattern) -> bool:
     return (
         (not pattern.kinds or sent.kind in pattern.kinds)
-        and _is_among_targets(story, sent.sender, pattern.sender, sent.step)
-        and _is_among_targets(story, sent.receiver, pattern.receiver, sent.step)
+        and _is_among_targets(trace, sent.sender, pattern.sender, sent.step)
+        and _is_among_targets(trace, sent.receiver, pattern.receiver, sent.step)
         and all(meets_condition(sent, condition) for condition in pattern.conditions)
     )
 
@@ -153,23 +161,24 @@ def meets_condition(sent: SentMessage, condition: Condition) -> bool:
     return isinstance(value, int) and OPERATORS[condition.operator](value, condition.value)
 
 
-# ---- nodes ------------------------------------------------------------------------------------------------------------
+# ---- nodes -----------------------------------------------------------------------------------------------------------
 
 
-def _is_among_targets(story: Story, node: NodeId, targets: Targets, step: int) -> bool:
-    """Law 2."""
+def _is_among_targets(trace: Story, node: NodeId, targets: Targets, step: int) -> bool:
+    """Check whether `targets` (empty: any) includes a node, by name or by its role at `step`."""
     if not targets or node in targets:
         return True
-    leads = bool({"leader", "followers"} & set(targets)) and story.value(node, "role", step) == "leader"
+    leads = bool({"leader", "followers"} & set(targets)) and trace.value(node, "role", step) == "leader"
     return ("leader" in targets and leads) or ("followers" in targets and not leads)
 
 
 def is_deed(turn: Turn, pattern: Pattern) -> bool:
+    """Check whether a turn contains the pattern's event, regardless of the node."""
     what = pattern.what
     value = pattern.value
-    if what in _TRIGGER_OF_DEED:
-        return turn.took == _TRIGGER_OF_DEED[what] and (
-            what not in _OPERATIONS or _asks_for(turn, _OPERATIONS[what], value)
+    if what in _INPUT_OF_EVENT:
+        return turn.took == _INPUT_OF_EVENT[what] and (
+            what not in _OPERATIONS or _has_request(turn, _OPERATIONS[what], value)
         )
     if what == "cut":
         return turn.cut is not None
@@ -192,25 +201,25 @@ def is_deed(turn: Turn, pattern: Pattern) -> bool:
     return not value or str(changed.after) == value
 
 
-def _asks_for(turn: Turn, kind: type[Get | Put | Cas], key: str) -> bool:
-    """Keys of a lab's own clients stand in folders: the last part of their names is enough."""
+def _has_request(turn: Turn, kind: type[Get | Put | Cas], key: str) -> bool:
+    """Check whether a turn handled a `kind` request for `key`. Workload keys have prefixes, so a suffix matches."""
     wanted = [operation_of(request) for request in requests_of(turn)]
     return any(isinstance(one, kind) and (not key or f"/{one.key}".endswith(f"/{key}")) for one in wanted)
 
 
-def _hit_of_turn(story: Story, turn: Turn, *, before: bool) -> Hit:
-    delivery = story.message(turn.trigger)
+def _hit_of_turn(trace: Story, turn: Turn, *, before: bool) -> Hit:
+    delivery = trace.message(turn.trigger)
     sent = None if delivery is None else delivery.sent
     return Hit(turn.step, turn.step - before, sentence_of_turn(turn, sent), 0 if sent is None else sent.number)
 
 
-# ---- faults and processes ---------------------------------------------------------------------------------------------
+# ---- faults and processes --------------------------------------------------------------------------------------------
 
 
 def _matches_happening(happening: Happening, pattern: Pattern) -> bool:
     event = happening.event
     if isinstance(event, ProcessChanged):
-        return event.state == _PROCESS_STATE_OF_DEED.get(pattern.what) and (not pattern.of or event.node in pattern.of)
+        return event.state == _PROCESS_STATE_OF_EVENT.get(pattern.what) and (not pattern.of or event.node in pattern.of)
     if pattern.what != "fault" or not isinstance(event, FaultBegan):
         return False
     return event.kind in _PARTITION_KINDS if pattern.value == PARTITION else pattern.value in ("", str(event.id))

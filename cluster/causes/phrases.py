@@ -1,6 +1,6 @@
-"""What can be looked for, in words: `role leader of n4`, `RequestVote from n4 lost`, `commit 21`.
+"""Parses search patterns: `role leader of n4`, `RequestVote from n4 lost`, `commit 21`.
 
-Law 1: a role, an election and the names that etcd has for messages are understood as well: nobody should have to guess ours.
+Shorthands such as `leader` and `election`, and etcd's message names such as `MsgVote`, are accepted too.
 """
 
 from __future__ import annotations
@@ -32,10 +32,10 @@ from cluster.telemetry.turns import (
 NUMBER = re.compile(r"[0-9]{1,12}\Z")
 NODE = re.compile(r"n[1-9][0-9]{0,2}\Z")
 ROLES: Final = ("leader", "followers")
-_DEEDS_WITH_KEYS = ("get", "put", "cas")
-_VALUES_OF_DEEDS = {"role": ("leader", "candidate", "precandidate", "follower"), "term": (), "commit": (), "fault": ()}
-_SIGNS = re.compile(r"([!<>]=|[=<>])")
-_YES = {"yes": 1, "no": 0, "true": 1, "false": 0}
+_EVENTS_WITH_KEYS = ("get", "put", "cas")
+_EVENT_VALUES = {"role": ("leader", "candidate", "precandidate", "follower"), "term": (), "commit": (), "fault": ()}
+_OPERATOR = re.compile(r"([!<>]=|[=<>])")
+_BOOLEANS = {"yes": 1, "no": 0, "true": 1, "false": 0}
 _KINDS: Final = {
     **{kind.lower(): kind for kind in MESSAGE_KINDS},
     "msgvote": REQUEST_VOTE,
@@ -69,7 +69,7 @@ EVENT_NAMES: Final = (*(_DISPLAY_NAMES.get(name, name) for name in DEEDS), *_SHO
 
 
 class WordReader:
-    """The rest of a line, read from left to right."""
+    """A cursor over the remaining words of a line."""
 
     def __init__(self, text: str, words: Sequence[Word]) -> None:
         self.text = text
@@ -77,12 +77,12 @@ class WordReader:
 
     @property
     def next(self) -> str:
-        """The key of the next word; "" at the end."""
+        """The normalized next word, or "" at the end of the line."""
         return self._words[0].key if self._words else ""
 
     @property
     def after(self) -> str:
-        """The key of the word behind the next one."""
+        """The normalized word after the next one, or ""."""
         return self._words[1].key if len(self._words) > 1 else ""
 
     def take(self, expected: str) -> Word:
@@ -91,14 +91,14 @@ class WordReader:
         return self._words.pop(0)
 
     def skip(self, *keys: str) -> bool:
-        """Take the next word if it is one of these."""
+        """Consume the next word if it is one of `keys`. Return whether it was."""
         if self.next in keys:
             self._words.pop(0)
             return True
         return False
 
     def rest(self) -> str:
-        """All that is left, as it was written."""
+        """Consume and return the rest of the line, as typed."""
         if not self._words:
             return ""
         found = self.text[self._words[0].column - 1 :].strip()
@@ -111,14 +111,19 @@ class WordReader:
 
 
 def pattern_in(line: WordReader) -> Pattern:
-    """`KIND from T to T lost with FIELD > 1 and …`, `DEED VALUE of T`, or that with the node first; a node alone: what becomes of it."""
+    """Parse a pattern. The forms are:
+
+    - `KIND [from NODES] [to NODES] [lost] [with FIELD > 1 and …]`
+    - `EVENT [VALUE] [of NODES]`, or `NODE EVENT [VALUE]`
+    - `NODE`, which matches any change of that node's role or leader
+    """
     if NODE.match(line.next):
         return _pattern_of_node(line, line.take(""))
     first = line.take("a pattern such as 'role leader' or 'RequestVote from n4'")
     begins = first.column - 1
     event = _EVENT_ALIASES.get(first.key, first.key)
     if event in DEEDS or event in _SHORTHANDS:
-        what, value = _SHORTHANDS.get(event) or (event, _value_of_deed(line, event))
+        what, value = _SHORTHANDS.get(event) or (event, _parse_event_value(line, event))
         of = targets_in(line) if line.skip("of") else ()
         return Pattern(text=_pattern_text(line, begins), what=what, value=value, of=of)
     if first.key not in (MESSAGE, *_KINDS):
@@ -140,7 +145,7 @@ def pattern_in(line: WordReader) -> Pattern:
 
 
 def _pattern_of_node(line: WordReader, node: Word) -> Pattern:
-    """`n4`, `n4 candidate`."""
+    """Parse a pattern that starts with a node: `n4`, `n4 candidate`."""
     if line.next not in (*DEEDS, *_EVENT_ALIASES, *_SHORTHANDS):
         return Pattern(text=node.text, what=BECOMES, of=(node.key,))
     return replace(pattern_in(line), text=_pattern_text(line, node.column - 1), of=(node.key,))
@@ -150,14 +155,14 @@ def _pattern_text(line: WordReader, begins: int) -> str:
     return " ".join(line.text[begins:].split())
 
 
-def _value_of_deed(line: WordReader, deed: str) -> str:
+def _parse_event_value(line: WordReader, event: str) -> str:
     if line.next in ("", "of"):
         return ""
-    if deed in _DEEDS_WITH_KEYS:
+    if event in _EVENTS_WITH_KEYS:
         return line.take("a key").text
-    if deed not in _VALUES_OF_DEEDS:
+    if event not in _EVENT_VALUES:
         return ""
-    names = _VALUES_OF_DEEDS[deed]
+    names = _EVENT_VALUES[event]
     word = line.take("a value")
     if names and word.key not in names:
         raise wrong(word, f"a role ({', '.join(names)})", names)
@@ -167,7 +172,7 @@ def _value_of_deed(line: WordReader, deed: str) -> str:
 
 
 def targets_in(line: WordReader) -> Targets:
-    """`n1,n3`, `leader`, `followers`."""
+    """Parse a list of nodes or roles: `n1,n3`, `leader`, `followers`."""
     word = line.take("a node, leader or followers")
     atoms = tuple(word.key.split(","))
     for atom in atoms:
@@ -177,18 +182,18 @@ def targets_in(line: WordReader) -> Targets:
 
 
 def _conditions(line: WordReader) -> list[Condition]:
-    """`term > 1 and granted = yes`, with or without blanks."""
+    """Parse conditions such as `term > 1 and granted = yes`. Spaces around an operator are optional."""
     found = []
     while True:
         at = line.take("a field such as term")
-        pieces = [piece for piece in _SIGNS.split(at.text) if piece]
+        pieces = [piece for piece in _OPERATOR.split(at.text) if piece]
         while len(pieces) < 3:
-            pieces += [piece for piece in _SIGNS.split(line.take("a comparison such as '> 1'").text) if piece]
-        field, sign, value, *more = pieces
+            pieces += [piece for piece in _OPERATOR.split(line.take("a comparison such as '> 1'").text) if piece]
+        field, operator, value, *more = pieces
         if field not in MESSAGE_FIELDS:
             raise wrong(Word(field, at.column), "a message field", MESSAGE_FIELDS)
-        if more or sign not in OPERATORS or not (value in _YES or NUMBER.match(value)):
+        if more or operator not in OPERATORS or not (value in _BOOLEANS or NUMBER.match(value)):
             raise wrong(Word(" ".join(pieces), at.column), "a comparison such as 'term > 1'")
-        found.append(Condition(field, sign, _YES[value] if value in _YES else int(value)))
+        found.append(Condition(field, operator, _BOOLEANS[value] if value in _BOOLEANS else int(value)))
         if not line.skip("and"):
             return found

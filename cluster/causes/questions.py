@@ -1,4 +1,7 @@
-"""The `why` questions that take a pattern, and descriptions of one step. An answer covers the run up to the step of the question."""
+"""Answers `why PATTERN`, and describes the events and node states of one step.
+
+An answer covers the run up to the step at which the question is asked.
+"""
 
 from __future__ import annotations
 
@@ -20,114 +23,112 @@ from cluster.telemetry.events import ProcessChanged
 from cluster.telemetry.turns import Happening, Turn
 
 
-def why_newest(story: Story, pattern: Pattern, nodes: Sequence[NodeId], step: int) -> list[Claim]:
+def why_newest(trace: Story, pattern: Pattern, nodes: Sequence[NodeId], step: int) -> list[Claim]:
     """Explain the newest match of `pattern` up to `step`. Return nothing if the trace has none."""
     if pattern.what == "commit" and pattern.value:
-        asked = nodes_meant(
-            story, pattern.of or ("leader",), nodes, step
-        )  # by default the leader, which decides what is committed
-        answer = [claim for node in asked for claim in why_committed(story, node, int(pattern.value), step)]
+        # Default to the leader, which decides what is committed.
+        asked = nodes_meant(trace, pattern.of or ("leader",), nodes, step)
+        answer = [claim for node in asked for claim in why_committed(trace, node, int(pattern.value), step)]
         if answer or pattern.of:
             return list(dict.fromkeys(answer))
-    concerned = nodes_meant(story, pattern.of, nodes, step) if pattern.of else list(nodes)
+    concerned = nodes_meant(trace, pattern.of, nodes, step) if pattern.of else list(nodes)
     if pattern.what == "refused":
-        answer = why_refused(story, tuple(concerned), step) if concerned else []
+        answer = why_refused(trace, tuple(concerned), step) if concerned else []
     else:
-        answer = _why_newest_hit(story, pattern, step)
+        answer = _why_newest_hit(trace, pattern, step)
     if not answer:
         return []
-    return list(
-        dict.fromkeys([*answer, *gaps_of(story, concerned, answer[0].step, step)])
-    )  # a gap may hide a newer match
+    gaps = gaps_of(trace, concerned, answer[0].step, step)  # a gap may hide a newer match
+    return list(dict.fromkeys([*answer, *gaps]))
 
 
-def _why_newest_hit(story: Story, pattern: Pattern, step: int) -> list[Claim]:
+def _why_newest_hit(trace: Story, pattern: Pattern, step: int) -> list[Claim]:
     newest: Hit | None = None
-    for hit in hits(story, pattern, 0):
+    for hit in hits(trace, pattern, 0):
         if hit.step > step:
             break
         newest = hit
     if newest is None:
         return []
     if pattern.lost:
-        return why_message(story, newest.message)
-    turn = matching_turn(story, pattern, newest)
+        return why_message(trace, newest.message)
+    turn = matching_turn(trace, pattern, newest)
     if turn is None:
-        return [claim_of_happening(happening) for happening in story.done_at(newest.step)]
+        return [claim_of_happening(happening) for happening in trace.done_at(newest.step)]
     if pattern.what == BECOMES:  # also explain why the node has not changed since
-        return [*why_turn(story, turn), *_not_heard_by_leader(story, turn.node, step)]
-    return why_turn(story, turn)
+        return [*why_turn(trace, turn), *_not_heard_by_leader(trace, turn.node, step)]
+    return why_turn(trace, turn)
 
 
-def why_hit(story: Story, hit: Hit) -> list[Claim]:
+def why_hit(trace: Story, hit: Hit) -> list[Claim]:
     """Explain a search result."""
-    return why_message(story, hit.message) if hit.message else why_step(story, hit.step)
+    return why_message(trace, hit.message) if hit.message else why_step(trace, hit.step)
 
 
-def happened_at(story: Story, step: int) -> list[Claim]:
+def happened_at(trace: Story, step: int) -> list[Claim]:
     """List everything that the trace contains for one step."""
-    events = [claim_of_happening(one) for one in story.done_at(step)]
-    for turn in story.at(step):
-        events += [claim_of_turn(story, turn), *sent_claims(turn)]
+    events = [claim_of_happening(one) for one in trace.done_at(step)]
+    for turn in trace.at(step):
+        events += [claim_of_turn(trace, turn), *sent_claims(turn)]
     return [
         *events,
-        *(message_outcome(story, one.number) for one in story.losses if one.step == step and story.message(one.number)),
+        *(message_outcome(trace, one.number) for one in trace.losses if one.step == step and trace.message(one.number)),
     ]
 
 
-def written(story: Story, step: int) -> list[Claim]:
-    """List the disk writes submitted at `step`, with their outcomes. This exposes a node that acknowledges too early."""
-    return [_write_outcome(story, turn) for turn in story.at(step) if turn.writes]
+def written(trace: Story, step: int) -> list[Claim]:
+    """List the disk writes submitted at `step` with their outcomes, to expose a node that acknowledges too early."""
+    return [_write_outcome(trace, turn) for turn in trace.at(step) if turn.writes]
 
 
-def _write_outcome(story: Story, turn: Turn) -> Claim:
+def _write_outcome(trace: Story, turn: Turn) -> Claim:
     token = turn.writes[-1]
-    stops = (one for one in story.happenings if one.step >= turn.step and isinstance(one.event, ProcessChanged))
-    crashed = next((one.step for one in stops if _is_crash_after(story, one, turn)), None)
-    later = story.turns_of(turn.node, story.steps if crashed is None else crashed)[story.position(turn) + 1 :]
+    stops = (one for one in trace.happenings if one.step >= turn.step and isinstance(one.event, ProcessChanged))
+    crashed = next((one.step for one in stops if _is_crash_after(trace, one, turn)), None)
+    later = trace.turns_of(turn.node, trace.steps if crashed is None else crashed)[trace.position(turn) + 1 :]
     # Writes complete in order, and one completion covers all earlier tokens of the same process.
     synced = next((one.step for one in later if isinstance(one.input, Persisted) and one.input.token >= token), None)
-    gap = story.gap(turn.node, turn.step, synced or crashed or story.steps)
+    gap = trace.gap(turn.node, turn.step, synced or crashed or trace.steps)
     if gap is not None:
-        return incomplete(gap, story.steps)
+        return incomplete(gap, trace.steps)
     return claims.WriteSubmitted(turn.step, turn.node, token, synced, crashed if synced is None else None)
 
 
-def _is_crash_after(story: Story, happening: Happening, turn: Turn) -> bool:
+def _is_crash_after(trace: Story, happening: Happening, turn: Turn) -> bool:
     event = happening.event
     if not isinstance(event, ProcessChanged) or event.node != turn.node or event.state != "down":
         return False
-    return happening.step > turn.step or story.process(turn.node, turn.step) == "down"
+    return happening.step > turn.step or trace.process(turn.node, turn.step) == "down"
 
 
-def how_it_stands(story: Story, nodes: Sequence[NodeId], step: int) -> list[Claim]:
+def how_it_stands(trace: Story, nodes: Sequence[NodeId], step: int) -> list[Claim]:
     """Describe the state of these nodes, and the peers that the leaders among them have not heard from."""
-    answer: list[Claim] = [node_status(story, node, step) for node in nodes]
+    answer: list[Claim] = [node_status(trace, node, step) for node in nodes]
     for node in nodes:
-        answer += _not_heard_by_leader(story, node, step)
+        answer += _not_heard_by_leader(trace, node, step)
     for node in nodes:
-        process = _last_process_change(story, node, step)
-        if process is not None and story.process(node, step) != "up":
+        process = _last_process_change(trace, node, step)
+        if process is not None and trace.process(node, step) != "up":
             answer.append(claim_of_happening(process))
     return shortened(answer)
 
 
-def _not_heard_by_leader(story: Story, node: NodeId, step: int) -> list[Claim]:
-    turns = story.turns_of(node, step)
-    if not turns or story.value(node, "role", step) != "leader" or story.gap_at(node, step) is not None:
+def _not_heard_by_leader(trace: Story, node: NodeId, step: int) -> list[Claim]:
+    turns = trace.turns_of(node, step)
+    if not turns or trace.value(node, "role", step) != "leader" or trace.gap_at(node, step) is not None:
         return []
-    return list(nodes_not_heard(story, turns[-1], story.last_change(node, "role", step)))
+    return list(nodes_not_heard(trace, turns[-1], trace.last_change(node, "role", step)))
 
 
-def _last_process_change(story: Story, node: NodeId, step: int) -> Happening | None:
-    earlier = (one for one in reversed(story.happenings) if one.step <= step)
+def _last_process_change(trace: Story, node: NodeId, step: int) -> Happening | None:
+    earlier = (one for one in reversed(trace.happenings) if one.step <= step)
     return next((one for one in earlier if isinstance(one.event, ProcessChanged) and one.event.node == node), None)
 
 
-def nodes_meant(story: Story, targets: Sequence[str], nodes: Sequence[NodeId], step: int) -> list[NodeId]:
+def nodes_meant(trace: Story, targets: Sequence[str], nodes: Sequence[NodeId], step: int) -> list[NodeId]:
     """Resolve targets to nodes at `step`. `leader` is the leader with the highest term."""
     leading = [
-        (story.number(node, "term", step), node) for node in nodes if story.value(node, "role", step) == "leader"
+        (trace.number(node, "term", step), node) for node in nodes if trace.value(node, "role", step) == "leader"
     ]
     leader = max(leading, key=lambda one: one[0])[1] if leading else ""
     names = {"leader": [leader], "followers": [node for node in nodes if node != leader]}

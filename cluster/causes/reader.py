@@ -1,8 +1,9 @@
-"""Answers to lines that only look at a run: where something happened, what led to it, what its nodes were then.
+"""The read-only debugger, which navigates, searches, explains and exports a run. Other debuggers extend it.
 
-Law 1: looking changes nothing.
-Law 2: a place has one name everywhere: step 877 is the 877th thing that happens, m906 is the message with that number.
-Law 3: a simulated run is played on when more of it is asked for than is known; of any other there is what was recorded.
+Invariants:
+- No command here changes the run.
+- Positions mean the same in every command: step 877 is the 877th step, and m906 is the message with id 906.
+- A simulated run advances on demand. Any other run has only the steps that were recorded.
 """
 
 from __future__ import annotations
@@ -36,19 +37,22 @@ from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.turns import DISK, FIELDS, ORDER, REQUEST, TIMER
 
-FOUND_MAX: Final = 10  # hits that are told; the others are counted
+FOUND_MAX: Final = 10  # matches that `find` lists; the rest are only counted
 NO_TURN_TEXT: Final = "no node event at this step (only client, timer or disk activity)"
 _NUMBERED: Final = {TIMER: "a timer on", DISK: "a disk write on", REQUEST: "a client request to", ORDER: "a command to"}
-Draw = Callable[[Story, int, int], Export]  # the steps from one to another
+Draw = Callable[[Story, int, int], Export]  # (trace, first step, last step)
 Write = Callable[[str, bytes], None]
 
 
 class NotReached(UsageError):
-    """A place that this run does not have."""
+    """The run does not contain the requested step, message or match."""
 
 
 class Answer(msgspec.Struct, frozen=True, kw_only=True):
-    """To one line: where one stands now, and what is said. `reasons` and `hits` are parts of that as data."""
+    """The result of one command: the new position and the output lines.
+
+    `future` is the name of the current branch. `reasons` and `hits` repeat parts of `text` as structured data.
+    """
 
     step: int
     at_us: Micros
@@ -60,7 +64,7 @@ class Answer(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Broken(Protocol):
-    """A law that is broken, and what shows it."""
+    """An invariant violation and its evidence. `light` is the name of the check."""
 
     @property
     def light(self) -> str: ...
@@ -73,9 +77,16 @@ class Broken(Protocol):
 
 
 class Run(Protocol):
-    """What is looked at. `played`: so many steps are known; `over`: there will never be more.
+    """A simulated or recorded run, as the debugger sees it.
 
-    One that began behind step `began` of another, its `parent`, did so with `deed`. `violation`: found at step `broken_at`.
+    Attributes:
+        parent: For a branch, the name of the run that it forked from; otherwise "".
+        fork_step: The step at which the branch forked.
+        branch_command: The command that created the branch.
+        steps_available: The number of steps available so far.
+        over: Whether the run has ended.
+        violation_step: The step at which `violation` was detected.
+        mistakes: The names of the injected bugs.
     """
 
     @property
@@ -102,31 +113,31 @@ class Run(Protocol):
     def mistakes(self) -> Sequence[str]: ...
 
     def at_us(self, step: int) -> Micros:
-        """When a step that is known happened."""
+        """Return the time of an available step."""
         ...
 
     def step_at(self, at_us: Micros) -> int | None:
-        """The last step up to then; None: the run is over before."""
+        """Return the last step at or before a time, or None if the run ends earlier."""
         ...
 
     def play_to(self, step: int) -> bool:
-        """Whether there is such a step."""
+        """Advance to `step` if possible. Return whether the run has that step."""
         ...
 
     def finish(self) -> None:
-        """Play on to the end."""
+        """Advance to the end of the run, if it is simulated."""
         ...
 
     def letter(self, number: int) -> Message | None:
-        """A message and its end; None: the number is no message's."""
+        """Return a message with its delivery or loss, or None if `number` is not a message id."""
         ...
 
     def gets(self, node: NodeId, index: int) -> int | None:
-        """The step at which a node has an entry for the first time; None: it never has."""
+        """Return the first step at which the log of `node` reaches `index`, or None if it never does."""
         ...
 
     def hits(self, pattern: Pattern, after: int) -> Iterator[Hit]:
-        """Where it is found behind step `after`."""
+        """Yield the matches of a pattern after step `after`."""
         ...
 
 
@@ -134,7 +145,7 @@ R = TypeVar("R", bound=Run)
 
 
 class Reader(Generic[R]):
-    """`write(name, data)` puts a file in place, whole or not at all."""
+    """Executes debugger commands at a current step of `run`. `write(name, data)` must write a file atomically."""
 
     def __init__(self, run: R, write: Write) -> None:
         self.run = run
@@ -142,16 +153,16 @@ class Reader(Generic[R]):
         # The UI layer adds `svg`, which needs its colours.
         self.formats: dict[str, Draw] = {"shiviz": export_shiviz, "chrome": export_chrome, "mermaid": export_mermaid}
         self._step = 0
-        self._current_hit: Hit | None = None  # what one went here for: `why` means that
+        self._current_hit: Hit | None = None  # the match that the user went to, which a bare `why` explains
 
     @property
     def futures(self) -> Mapping[str, R]:
-        """All runs that can be gone to, by name."""
+        """All branches, by name."""
         return {self.run.name: self.run}
 
     @property
     def step(self) -> int:
-        """All up to there has happened."""
+        """The current position: the last step that has happened. Setting it clears the selected match."""
         return self._step
 
     @step.setter
@@ -160,18 +171,18 @@ class Reader(Generic[R]):
         self._current_hit = None
 
     def answer(self, text: str) -> Answer:
-        """Raises `UsageError` for a line that cannot be understood or done, `NotReached` for a place that is not there."""
+        """Execute one command. Raise `UsageError` if it is invalid, or `NotReached` if its target does not exist."""
         asked = lines.read(text)
         pattern = asked.place.pattern if isinstance(asked, lines.To) else getattr(asked, "pattern", None)
         if pattern is not None:
             self._check_nodes((*pattern.of, *pattern.sender, *pattern.receiver))
-        deed = self.answers.get(type(asked))
-        if deed is None:
+        handler = self.answers.get(type(asked))
+        if handler is None:
             raise UsageError(self.refusal(asked))
-        return deed(self, asked)
+        return handler(self, asked)
 
     def judge(self) -> None:
-        """Nothing more is asked: is a law broken? A run that is not living has been judged."""
+        """Run the final checks after the last command. Does nothing here: only a live cluster needs them."""
 
     def refusal(self, asked: lines.Asked) -> str:
         """Explain why this run does not support a command."""
@@ -181,7 +192,7 @@ class Reader(Generic[R]):
             return "a recording has no branches: this command needs a simulated run (a seed or a repro file)"
         return "a recording is read-only: to change a run, debug a seed or a repro file"
 
-    # ---- places -------------------------------------------------------------------------------------------------
+    # ---- navigation ---------------------------------------------------------------------------------------------
 
     def _check_nodes(self, named: Iterable[str]) -> None:
         members = self.run.nodes
@@ -196,7 +207,7 @@ class Reader(Generic[R]):
         )
 
     def _go_to_step(self, step: int, said: str = "") -> Answer:
-        """Without `said`: all that happened at this step."""
+        """Move to a step, and print `said` or, by default, the events of that step."""
         self.step = step
         here = f"step {step}, {seconds(self.run.at_us(step))}"
         if said:
@@ -247,22 +258,22 @@ class Reader(Generic[R]):
         return answer
 
     def to_violation(self) -> Answer:
-        """Where a law is broken: the next one, of a cluster that was judged from outside, else the last."""
+        """Go to the next violation in the trace, or to the last one if none follows. Raise `NotReached`."""
         self.run.finish()
         if self.run.violation is None:
             raise NotReached(f"no invariant is violated in {self.run.played:,} steps")
-        if judged := laws_judged(self.run.story):
-            step, law = next((one for one in judged if one[0] > self.step), judged[-1])
-            return self._go_to_step(step, violation_text(law.light, law.evidence))
+        if violations := laws_judged(self.run.story):
+            step, violation = next((one for one in violations if one[0] > self.step), violations[-1])
+            return self._go_to_step(step, violation_text(violation.light, violation.evidence))
         return self._go_to_step(
             self.run.broken_at, violation_text(self.run.violation.light, self.run.violation.evidence)
         )
 
     def _to_message(self, number: int) -> Answer:
-        letter = self.run.letter(number)
-        if letter is None:
+        message = self.run.letter(number)
+        if message is None:
             raise NotReached(self._no_message_text(number))
-        end = letter.taken or letter.lost
+        end = message.taken or message.lost
         if end is None:
             raise NotReached(f"m{number} is still in flight when the run ends")
         return self._go_to_hit(Hit(end.step, end.step - 1, render(message_outcome(self.run.story, number)), number))
@@ -274,11 +285,8 @@ class Reader(Generic[R]):
 
     def _continue(self, asked: lines.Go) -> Answer:
         """Move forward by a duration, or to the end of the run."""
-        return self._to(
-            lines.To(
-                lines.Place("time", self.run.at_us(self.step) + asked.for_us) if asked.for_us else lines.Place("end")
-            )
-        )
+        place = lines.Place("time", self.run.at_us(self.step) + asked.for_us) if asked.for_us else lines.Place("end")
+        return self._to(lines.To(place))
 
     def _verdict(self) -> str:
         found = self.run.violation
@@ -291,13 +299,13 @@ class Reader(Generic[R]):
     # ---- questions ----------------------------------------------------------------------------------------------
 
     def _find(self, asked: lines.Find) -> Answer:
-        """All from here to the end of the run."""
+        """List the matches from the current step to the end of the run."""
         found = list(self.run.hits(asked.pattern, self.step))
         if not found:
             return self._answer_with(self._not_found_text(asked.pattern))
-        told = [f"step {hit.step}, {seconds(self.run.at_us(hit.step))}: {hit.text}" for hit in found[:FOUND_MAX]]
+        matches = [f"step {hit.step}, {seconds(self.run.at_us(hit.step))}: {hit.text}" for hit in found[:FOUND_MAX]]
         more = [f"and {len(found) - FOUND_MAX:,} more"] if len(found) > FOUND_MAX else []
-        return self._answer_with(*told, *more, hits=found[:FOUND_MAX])
+        return self._answer_with(*matches, *more, hits=found[:FOUND_MAX])
 
     def _why(self, asked: lines.Why) -> Answer:
         reasons = reasons_of(self.explain(asked))
@@ -308,41 +316,41 @@ class Reader(Generic[R]):
 
     def explain(self, asked: lines.Why) -> list[Claim]:
         """Answer a `why` question as claims. Return nothing if its subject is not in the run."""
-        story = self.run.story
+        trace = self.run.story
         if asked.violation:
-            return self._why_broken()
+            return self._why_violated()
         if asked.message:
             self.run.letter(asked.message)
-            return why_message(story, asked.message)
+            return why_message(trace, asked.message)
         if asked.step is not None:
             if not self.run.play_to(asked.step):
                 raise NotReached(f"the run ends at step {self.run.played:,}")
-            return why_step(story, asked.step)
+            return why_step(trace, asked.step)
         if asked.pattern is not None:
             if not self.step:  # nothing has happened at step 0, so the question is about the whole run
                 self.run.finish()
-            return why_newest(story, asked.pattern, self.run.nodes, self.step or self.run.played)
+            return why_newest(trace, asked.pattern, self.run.nodes, self.step or self.run.played)
         if self._current_hit is not None and self._current_hit.stand < self._current_hit.step:
-            return why_hit(story, self._current_hit)
-        return why_step(story, self.step)
+            return why_hit(trace, self._current_hit)
+        return why_step(trace, self.step)
 
-    def _why_broken(self) -> list[Claim]:
+    def _why_violated(self) -> list[Claim]:
         """Explain the violation at the current step, or else the one that `to violation` goes to."""
-        story = self.run.story
-        if self.step not in dict(laws_judged(story)):
+        trace = self.run.story
+        if self.step not in dict(laws_judged(trace)):
             self.to_violation()
         found = self.run.violation
-        law = dict(laws_judged(story)).get(self.step)
+        violation = dict(laws_judged(trace)).get(self.step)
         assert found is not None, "the current step is that of a violation"
-        if law is not None and not found.witness:
-            return why_judged(story, law, self.step, self.run.nodes, self.run.mistakes)
+        if violation is not None and not found.witness:
+            return why_judged(trace, violation, self.step, self.run.nodes, self.run.mistakes)
         witnesses = [Witnessed(self._step_of(cited), cited.node, cited.text) for cited in found.observations]
         witnesses = witnesses or [Witnessed(self.step, "", line) for line in found.witness]
         named = [node for node in self.run.nodes if any(witness.node == node for witness in witnesses)]
         causes = (
-            why_step(story, self.step)
-            if story.at(self.step)
-            else how_it_stands(story, named or self.run.nodes, self.step)
+            why_step(trace, self.step)
+            if trace.at(self.step)
+            else how_it_stands(trace, named or self.run.nodes, self.step)
         )
         return [InvariantViolated(self.step, found.light, found.evidence), *witnesses, *causes]
 
@@ -357,54 +365,56 @@ class Reader(Generic[R]):
             step = self.step or self.run.played
             gaps = gaps_of(self.run.story, self.run.nodes, 0, step)
             if gaps:
-                return f"the trace has no '{asked.pattern.text}' up to step {step}, but it is incomplete; {render(gaps[0])}"
+                no_match = f"the trace has no '{asked.pattern.text}' up to step {step}"
+                return f"{no_match}, but it is incomplete; {render(gaps[0])}"
             return f"no match for '{asked.pattern.text}' up to step {step}{self._later_hint(asked.pattern)}"
         return f"step {self.step if asked.step is None else asked.step}: {NO_TURN_TEXT}"
 
     def _no_message_text(self, number: int) -> str:
-        """Whatever is under way has a number: timers, writes of disks and requests as well."""
+        """Explain why `number` is not a message. Timers, disk writes and requests share the same id sequence."""
         turn = self.run.story.taken(number)
         if turn is None or turn.took not in _NUMBERED:
             return f"there is no message m{number} in {self.run.played:,} steps"
         return f"m{number} is {_NUMBERED[turn.took]} {turn.node}, not a message"
 
     def _later_hint(self, pattern: Pattern) -> str:
-        """Where the run comes to what was asked about too early."""
-        told: list[tuple[int, str]] = []
+        """Suggest a later step at which the pattern matches, for a question that was asked too early."""
+        matches: list[tuple[int, str]] = []
         if pattern.what == "commit" and pattern.value:
             for node in nodes_meant(self.run.story, pattern.of or ("leader",), self.run.nodes, self.step)[:1]:
                 step = self.run.gets(node, int(pattern.value))
-                told = [] if step is None else [(step, f"{node} appends entry {pattern.value}")]
-        if not told:
-            told = [(hit.step, hit.text) for hit in islice(self.run.hits(pattern, self.step), 1)]
-        return "".join([f". Try 'to {step}': {text}" for step, text in told]) or ", or later"
+                matches = [] if step is None else [(step, f"{node} appends entry {pattern.value}")]
+        if not matches:
+            matches = [(hit.step, hit.text) for hit in islice(self.run.hits(pattern, self.step), 1)]
+        return "".join([f". Try 'to {step}': {text}" for step, text in matches]) or ", or later"
 
     def _show(self, asked: lines.Show) -> Answer:
         self._check_nodes(asked.nodes)
         members = self.run.nodes
-        story = self.run.story
-        nodes = nodes_meant(story, asked.nodes, members, self.step) if asked.nodes else members
+        trace = self.run.story
+        nodes = nodes_meant(trace, asked.nodes, members, self.step) if asked.nodes else members
         if asked.part in FIELDS:
             return self._answer_with(*(self._field_text(node, asked.part) for node in nodes))
         if asked.part:
-            return self._answer_with(*self._inside(nodes, asked.part))
+            return self._answer_with(*self._describe_state(nodes, asked.part))
         return self._answer_with(
-            *([render(node_status(story, node, self.step)) for node in nodes] or ["no leader at this step"])
+            *([render(node_status(trace, node, self.step)) for node in nodes] or ["no leader at this step"])
         )
 
     def _field_text(self, node: NodeId, field: str) -> str:
-        story = self.run.story
-        return f"{node}  {field} {story.value(node, field, self.step) if story.gap_at(node, self.step) is None else 'unknown'}"
+        trace = self.run.story
+        value = trace.value(node, field, self.step) if trace.gap_at(node, self.step) is None else "unknown"
+        return f"{node}  {field} {value}"
 
-    def _inside(self, nodes: Sequence[NodeId], part: str) -> Iterable[str]:
-        """What they hold at this step."""
+    def _describe_state(self, nodes: Sequence[NodeId], part: str) -> Iterable[str]:
+        """List one part of each node's state at the current step. A trace can provide only the log."""
         if part != "log":
             raise UsageError(f"'{part}' is available only in a simulated run; 'show n1 log' works here")
         return [line for node in nodes for line in (f"{node} {part}", *recorded_log(self.run.story, node, self.step))]
 
     def _export(self, asked: lines.Export) -> Answer:
         self.run.finish()
-        story = self.run.story
+        trace = self.run.story
         steps = self.run.played
         first = asked.first
         last = min(asked.last or steps, steps)
@@ -412,7 +422,7 @@ class Reader(Generic[R]):
             raise UsageError(f"no steps from {first} to {last}: the run has {steps:,} steps")
         if asked.format not in self.formats:
             raise UsageError(f"unsupported format {asked.format!r} (choose from {', '.join(self.formats)})")
-        export = self.formats[asked.format](story, first, last)
+        export = self.formats[asked.format](trace, first, last)
         if asked.file == "-":
             return self._answer_with(*export.document.splitlines())
         self._write(asked.file, export.document.encode())

@@ -14,7 +14,7 @@ REASONS_MAX: Final = 16
 
 
 class Reason(msgspec.Struct, frozen=True):
-    """One line of an answer. `message` is the id of the message that it is about, or 0. Search results have no `claim`."""
+    """One line of an answer. `message` is the id of its message, or 0. Search results have no `claim`."""
 
     step: int
     text: str
@@ -28,7 +28,7 @@ def reasons_of(claims: Iterable[Claim]) -> tuple[Reason, ...]:
 
 
 def shortened(claims: Iterable[Claim]) -> list[Claim]:
-    """Remove repeated claims, then fold the middle of a chain longer than `REASONS_MAX`. Gaps in the trace always stay visible."""
+    """Remove repeated claims, then fold the middle of a chain longer than `REASONS_MAX`. Trace gaps stay visible."""
     chain = list(dict.fromkeys(claims))
     if len(chain) <= REASONS_MAX:
         return chain

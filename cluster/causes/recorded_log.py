@@ -1,7 +1,7 @@
-"""The newest entries of a node's log, put together from the messages that carried them.
+"""Reconstructs the newest entries of a node's log from the traced messages that carried them.
 
-Law 1: index and term name an entry in all logs (§5.3): what it says is known from whatever message carried it.
-Law 2: an entry that no recorded message carried is told as that, and never guessed.
+Index and term identify an entry in every log (Raft §5.3), so any message that carried it reveals its content. An entry
+that no traced message carried is shown as unknown.
 """
 
 from __future__ import annotations
@@ -21,17 +21,17 @@ SHOWN_MAX: Final = 20  # newest entries
 UNKNOWN: Final = "content unknown: written before tracing began, or not yet replicated"
 
 
-def recorded_log(story: Story, node: NodeId, step: int) -> list[str]:
-    """A line for each entry after `step`, with how far it is known to be safe."""
-    gap = story.gap_at(node, step)
+def recorded_log(trace: Story, node: NodeId, step: int) -> list[str]:
+    """List a node's newest entries after `step`, each marked as committed, on disk or in memory."""
+    gap = trace.gap_at(node, step)
     if gap is not None:
         return [render(incomplete(gap, step))]
     first, last, commit, durable = (
-        int(story.value(node, field, step) or 0) for field in ("first_index", "last_index", "commit", "durable_index")
+        int(trace.value(node, field, step) or 0) for field in ("first_index", "last_index", "commit", "durable_index")
     )
-    log = story.logs.at(node, step)
+    log = trace.logs.at(node, step)
     entries = {
-        (index, entry.term): entry for turn in story.turns_of(node, step) for index, entry in _carried(turn).items()
+        (index, entry.term): entry for turn in trace.turns_of(node, step) for index, entry in _carried(turn).items()
     }
     lines = []
     for index in range(max(first, last - SHOWN_MAX + 1), last + 1):
@@ -42,13 +42,18 @@ def recorded_log(story: Story, node: NodeId, step: int) -> list[str]:
 
 
 def entry_line(index: int, term: int, commit: int, durable: int, said: str) -> str:
-    """`term` 0: nobody has told it."""
-    state = "committed" if index <= commit else "on disk" if index <= durable else "in memory"
+    """Format one log entry with its description `said`. Term 0 means unknown."""
+    if index <= commit:
+        state = "committed"
+    elif index <= durable:
+        state = "on disk"
+    else:
+        state = "in memory"
     return f"{index:>6}  term {term or '?'}  {state:<9}  {said}"
 
 
 def _carried(turn: Turn) -> dict[int, Entry]:
-    """Entries in what a turn took, or else sent."""
+    """Return the entries in the messages that a turn received or sent, by index. Received ones take precedence."""
     taken = [turn.input.message] if isinstance(turn.input, FromPeer) else []
     appends = [message for message in (*taken, *(sent.message for sent in turn.sent)) if isinstance(message, Append)]
     return {

@@ -1,7 +1,8 @@
-"""A run of living nodes, as they have reported it: `debug` looks at it as at a simulated one.
+"""A run built from the trace reports of live nodes, with the same debugger interface as a simulated run.
 
-Law 1: there is what was recorded, and no more: nothing is played on to answer a question.
-Law 2: memory is bounded: of a cluster that goes on and on the older half is forgotten now and then, and steps keep their numbers.
+Invariants:
+- Only recorded steps exist: a query never advances the cluster.
+- Memory is bounded: while the cluster runs, the older half of a full trace is discarded. Steps keep their numbers.
 """
 
 from __future__ import annotations
@@ -12,21 +13,20 @@ from typing import Final
 
 import msgspec
 
-from cluster.causes import story
 from cluster.causes.broken_laws import Cited
 from cluster.causes.entries import first_step_with_entry
-from cluster.causes.merging import Merger, Message
+from cluster.causes.merging import Merger, WireMessage
 from cluster.causes.patterns import Hit, Pattern, hits
-from cluster.causes.story import Story
+from cluster.causes.story import Message, Story
 from cluster.core.types import Micros, NodeId, sorted_by_number
 from cluster.telemetry.events import Event, LabOpened, LightChanged, NodeEnlisted
 from cluster.telemetry.turns import SentMessage
 
-STEPS_MAX: Final = 100_000  # some minutes, and 60 MB
+STEPS_MAX: Final = 100_000  # a few minutes, or 60 MB
 
 
 class BrokenLaw(msgspec.Struct, frozen=True):
-    """The first that a judge of the lab found broken."""
+    """The first violation that one of the lab's checkers reported. `light` is the name of the check."""
 
     light: str
     evidence: str
@@ -36,7 +36,7 @@ class BrokenLaw(msgspec.Struct, frozen=True):
 
 
 class RecordedRun:
-    """`reports` and `event` as they come, `settle` as `Merger` has them."""
+    """A `DebuggableRun`. Feed it with `add_reports`, `add_event` and `settle`, as for `TraceMerger`."""
 
     name = "a"
     parent = ""
@@ -50,19 +50,19 @@ class RecordedRun:
         self.nodes: tuple[NodeId, ...] = opened.nodes
         self.mistakes = opened.mistakes
         self.over = over
-        self._begins = 0  # the record, behind this step
+        self._begins = 0  # the trace has been discarded up to this step
         self._merger = Merger(lambda record: self.story.add(record), opened.at_us)
         self.violation: BrokenLaw | None = None
 
     @property
     def gaps(self) -> str:
-        """One line when something is missing in the record; "" when it is whole."""
+        """A one-line warning if trace records were dropped, or ""."""
         return (
             f"{self._missed:,} trace records were dropped under load: some causes are missing" if self._missed else ""
         )
 
     def reports(self, node: NodeId, body: bytes, missed: int = 0) -> None:
-        """`missed`: so many before these found no room. Raises `ProtocolError`."""
+        """Add a batch of reports that follows `missed` dropped ones. Raise `ProtocolError` if it is malformed."""
         self._missed += missed
         self._merger.reports(node, body, missed)
 
@@ -80,11 +80,11 @@ class RecordedRun:
             self.story = self.story.behind(self._begins, self.nodes)
             self._merger.forget(self._begins)
 
-    def under_way(self, sender: NodeId, receiver: NodeId, message: Message) -> SentMessage | None:
-        """The message that says this, if it was recorded when it set out."""
+    def under_way(self, sender: NodeId, receiver: NodeId, message: WireMessage) -> SentMessage | None:
+        """Return the oldest in-flight message with this content, or None if its sending was not traced."""
         return self._merger.under_way(sender, receiver, message)
 
-    # ---- what a reader asks -------------------------------------------------------------------------------------
+    # ---- Run protocol -------------------------------------------------------------------------------------------
 
     @property
     def played(self) -> int:
@@ -92,7 +92,7 @@ class RecordedRun:
 
     @property
     def broken_at(self) -> int:
-        """The last step before it was found."""
+        """The last step before the violation was detected, or 0 if there is none."""
         return 0 if self.violation is None else self.step_at(self._merger.time_of(self.violation.at_us)) or self.played
 
     def at_us(self, step: int) -> Micros:
@@ -106,9 +106,9 @@ class RecordedRun:
         return step <= self.played
 
     def finish(self) -> None:
-        """Law 1."""
+        """Do nothing: a recorded run cannot be advanced."""
 
-    def letter(self, number: int) -> story.Message | None:
+    def letter(self, number: int) -> Message | None:
         return self.story.message(number)
 
     def gets(self, node: NodeId, index: int) -> int | None:

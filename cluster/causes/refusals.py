@@ -1,4 +1,4 @@
-"""Why a vote was rejected: the rule that applied, and the turn that last changed the state that the rule reads."""
+"""Explains a rejected vote: the rule that applied, and the input that last changed the state that the rule reads."""
 
 from __future__ import annotations
 
@@ -25,22 +25,22 @@ RULES: Final[dict[VoteRule, str]] = {
 }
 
 
-def why_refused(story: Story, nodes: tuple[NodeId, ...], step: int) -> list[Claim]:
-    """Explain the newest rejection by one of `nodes` (empty: by any node) up to `step`. Return nothing if there was none."""
-    for turn in reversed(story.turns):
+def why_refused(trace: Story, nodes: tuple[NodeId, ...], step: int) -> list[Claim]:
+    """Explain the newest rejection by one of `nodes` (empty: by any node) up to `step`, if there was one."""
+    for turn in reversed(trace.turns):
         if turn.step > step or (nodes and turn.node not in nodes):
             continue
         for report in turn.reports:
             if isinstance(report, VoteDecided) and not report.granted:
-                return _why_rejected(story, turn, report)
+                return _why_rejected(trace, turn, report)
     return []
 
 
-def _why_rejected(story: Story, turn: Turn, report: VoteDecided) -> list[Claim]:
-    message = turn.trigger if story.message(turn.trigger) is not None else 0
+def _why_rejected(trace: Story, turn: Turn, report: VoteDecided) -> list[Claim]:
+    message = turn.trigger if trace.message(turn.trigger) is not None else 0
     rejected = VoteRejected(turn.step, turn.node, report.candidate, report.term, report.pre, message, report.cause)
     field = None if report.cause is None else RULES.get(report.cause.code)
-    changed = None if field is None else story.change_before(turn, field)
+    changed = None if field is None else trace.change_before(turn, field)
     if changed is None:
         return [rejected]
-    return [rejected, incomplete(changed, turn.step) if isinstance(changed, Gap) else claim_of_turn(story, changed)]
+    return [rejected, incomplete(changed, turn.step) if isinstance(changed, Gap) else claim_of_turn(trace, changed)]

@@ -1,4 +1,4 @@
-"""The English text of claims. This is the only module that words a `why` answer, and it reads nothing but the claims."""
+"""Renders claims as English text. All wording of `why` answers is here, and it depends only on the claims."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def render(claim: Claim) -> str:
     return _RENDERERS[type(claim)](claim)
 
 
-# ---- phrases ----------------------------------------------------------------------------------------------------------
+# ---- phrases ---------------------------------------------------------------------------------------------------------
 
 
 def entry_range(first: int, last: int) -> str:
@@ -119,7 +119,7 @@ def _reception(message: MessageSummary) -> str:
     return f"{message.receiver} receives {name} from {message.sender}{f' ({details})' if details else ''}"
 
 
-# ---- nodes ------------------------------------------------------------------------------------------------------------
+# ---- nodes -----------------------------------------------------------------------------------------------------------
 
 
 def input_text(node: NodeId, input: claims.Input) -> str:
@@ -228,7 +228,7 @@ def _write_submitted(claim: claims.WriteSubmitted) -> str:
     return f"{claim.node} submits a disk write: {outcome}"
 
 
-# ---- messages ---------------------------------------------------------------------------------------------------------
+# ---- messages --------------------------------------------------------------------------------------------------------
 
 
 def _messages_sent(claim: claims.MessagesSent) -> str:
@@ -236,7 +236,8 @@ def _messages_sent(claim: claims.MessagesSent) -> str:
     receivers = ", ".join([message.receiver for message in claim.messages])
     ids = ", ".join([f"m{message.id}" for message in claim.messages])
     details = f"{ids}; {content(first)}" if content(first) else ids
-    return f"{first.sender} sends {first.kind} to {receivers} ({details}){' after a disk write' if claim.after_write else ''}"
+    when = " after a disk write" if claim.after_write else ""
+    return f"{first.sender} sends {first.kind} to {receivers} ({details}){when}"
 
 
 def _message_lost(claim: claims.MessageLost) -> str:
@@ -269,7 +270,7 @@ def _peer_silent(claim: claims.PeerSilent) -> str:
     return "; ".join(parts)
 
 
-# ---- elections --------------------------------------------------------------------------------------------------------
+# ---- elections -------------------------------------------------------------------------------------------------------
 
 
 def _vote_received(claim: claims.VoteReceived) -> str:
@@ -285,7 +286,8 @@ def _vote_rejected(claim: claims.VoteRejected) -> str:
 
 
 def _timer_reset(claim: claims.TimerReset) -> str:
-    return f"{claim.cause.node} resets its election timer, {claim.waited_us // MS} ms before it expires: {_handled(claim.cause)}"
+    reset = f"{claim.cause.node} resets its election timer, {claim.waited_us // MS} ms before it expires"
+    return f"{reset}: {_handled(claim.cause)}"
 
 
 def _timer_expired_before(claim: claims.TimerExpiredBefore) -> str:
@@ -293,7 +295,7 @@ def _timer_expired_before(claim: claims.TimerExpiredBefore) -> str:
     return f"{claim.node}'s election timer has already expired {times} without contact with a leader"
 
 
-# ---- log entries ------------------------------------------------------------------------------------------------------
+# ---- log entries -----------------------------------------------------------------------------------------------------
 
 
 def _entry(index: int, term: int) -> str:
@@ -373,7 +375,7 @@ def _entry_lost(claim: claims.EntryLost) -> str:
     return f"{messages} to {claim.node} with entry {claim.index} {'are' if others else 'is'} lost: {cause}"
 
 
-# ---- faults, invariants and the trace ---------------------------------------------------------------------------------
+# ---- faults, invariants and the trace --------------------------------------------------------------------------------
 
 
 def _fault_started(claim: claims.FaultStarted) -> str:

@@ -1,4 +1,4 @@
-"""Text for single records of a trace, as the diagram, searches and exports show them. The wording comes from `rendering`."""
+"""Describes single trace records for the diagram, searches and exports. The wording comes from `rendering`."""
 
 from __future__ import annotations
 

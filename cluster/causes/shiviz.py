@@ -1,9 +1,9 @@
-"""A run for ShiViz: an event and its vector clock, two lines each (Beschastnikh et al. 2016).
+"""Exports a trace as a ShiViz log: two lines per event, its text and its vector clock (Beschastnikh et al. 2016).
 
-Law 1: ShiViz takes a log only if each host counts its own events from 1 without a gap, and knows of others only what was told to it. So
-       clocks are made of the events that are written, and told by the messages that are written: gossip would draw arrows of its own.
-Law 2: a message that nobody took is told by its sender.
-Law 3: a file that is opened there begins with the regular expression that reads it, and a line for a delimiter of runs, empty here.
+- ShiViz requires each host to count its own events from 1 without gaps, and to learn other counts only from messages.
+  The clocks therefore count only exported events. Gossip does not propagate them, because it would add arrows.
+- A lost message is described in the event of its sender.
+- An uploaded file starts with the regular expression that parses it, then a delimiter between runs, empty here.
 """
 
 from __future__ import annotations
@@ -25,9 +25,9 @@ PARSER: Final = r"(?<event>.*)\n(?<host>\S*) (?<clock>{.*})"
 Clock = dict[NodeId, int]
 
 
-def export_shiviz(story: Story, first: int, last: int) -> Export:
+def export_shiviz(trace: Story, first: int, last: int) -> Export:
     """Export steps `first` to `last` as a ShiViz log."""
-    events = [_format_event(text, node, clock) for text, node, clock in _events(story, first, last)]
+    events = [_format_event(text, node, clock) for text, node, clock in _events(trace, first, last)]
     return Export(f"{PARSER}\n\n{''.join(events)}", events=len(events))
 
 
@@ -36,10 +36,10 @@ def _format_event(text: str, node: NodeId, clock: Clock) -> str:
     return f"{escape_line(text)}\n{escape_identifier(node)} {json.dumps(counts)}\n"
 
 
-def _events(story: Story, first: int, last: int) -> Iterator[tuple[str, NodeId, Clock]]:
+def _events(trace: Story, first: int, last: int) -> Iterator[tuple[str, NodeId, Clock]]:
     clocks: dict[NodeId, Clock] = {}
-    sent: dict[int, Clock] = {}  # number of a message -> what its sender knew
-    for turn in story.turns:
+    sent: dict[int, Clock] = {}  # message id -> the sender's clock
+    for turn in trace.turns:
         if not first <= turn.step <= last:
             continue
         clock = clocks.setdefault(turn.node, {})
@@ -47,7 +47,7 @@ def _events(story: Story, first: int, last: int) -> Iterator[tuple[str, NodeId, 
             clock[node] = max(count, clock.get(node, 0))
         if _is_shown(turn):
             clock[turn.node] = clock.get(turn.node, 0) + 1
-            yield _text(story, turn), turn.node, {node: clock[node] for node in sorted_by_number(clock)}
+            yield _text(trace, turn), turn.node, {node: clock[node] for node in sorted_by_number(clock)}
         known = dict(clock)
         for message in turn.sent:
             if message.kind != GOSSIP:
@@ -55,19 +55,20 @@ def _events(story: Story, first: int, last: int) -> Iterator[tuple[str, NodeId, 
 
 
 def _is_shown(turn: Turn) -> bool:
-    """Whoever takes or sends a message of Raft, or becomes something else."""
+    """Check whether the node received or sent a Raft message, or changed its role."""
     took = bool(turn.sender) and turn.took != GOSSIP
     return took or any(message.kind != GOSSIP for message in turn.sent) or turn.change("role") is not None
 
 
-def _text(story: Story, turn: Turn) -> str:
-    delivery = story.message(turn.trigger)
+def _text(trace: Story, turn: Turn) -> str:
+    delivery = trace.message(turn.trigger)
     alike: dict[tuple[str, str], list[SentMessage]] = {}
     for message in turn.sent:
-        if message.kind != GOSSIP and (end := story.message(message.number)) is not None and end.lost is not None:
+        if message.kind != GOSSIP and (end := trace.message(message.number)) is not None and end.lost is not None:
             alike.setdefault((message.kind, reason_of_loss(end.lost)), []).append(message)
-    lost = [
-        f"; {kind} to {', '.join([one.receiver for one in sent])} lost ({', '.join([f'm{one.number}' for one in sent])}): {why}"
-        for (kind, why), sent in alike.items()
-    ]
-    return f"{turn.step} {turn.at_us / SECOND:.6f} {sentence_of_turn(turn, None if delivery is None else delivery.sent)}{''.join(lost)}"
+    text = sentence_of_turn(turn, None if delivery is None else delivery.sent)
+    for (kind, why), sent in alike.items():
+        receivers = ", ".join([one.receiver for one in sent])
+        ids = ", ".join([f"m{one.number}" for one in sent])
+        text += f"; {kind} to {receivers} lost ({ids}): {why}"
+    return f"{turn.step} {turn.at_us / SECOND:.6f} {text}"

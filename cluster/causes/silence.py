@@ -1,6 +1,6 @@
-"""Why one node received nothing from another: lost and delayed messages, and faults of processes, clocks and disks.
+"""Explains why one node received nothing from another: lost or delayed messages, and process, clock or disk faults.
 
-A fault is listed if it caused a loss, or if it was active on one of the nodes at the time. The answer does not rank the faults.
+A fault is listed if it caused a loss, or if it was active on one of the nodes at the time. Faults are not ranked.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ _SILENCE_MIN_US: Final[Micros] = 100 * MS
 
 
 class Undelivered(msgspec.Struct, frozen=True):
-    """Messages that had not arrived by some step: `lost` (with the step of each group's first loss), `pending`, or hidden by `gaps`."""
+    """Messages that had not arrived by some step: `lost` (with each group's first step), `pending`, or in `gaps`."""
 
     lost: list[tuple[int, Losses]]
     pending: tuple[int, ...]
@@ -37,54 +37,54 @@ class Undelivered(msgspec.Struct, frozen=True):
         return {losses.fault for _, losses in self.lost}
 
 
-def undelivered(story: Story, deliveries: Iterable[Message], until: int) -> Undelivered:
+def undelivered(trace: Story, deliveries: Iterable[Message], until: int) -> Undelivered:
     """Classify the messages that had not arrived by step `until`."""
-    outcomes = [(delivery.sent.number, story.outcome(delivery, until)) for delivery in deliveries]
+    outcomes = [(delivery.sent.number, trace.outcome(delivery, until)) for delivery in deliveries]
     return Undelivered(
-        lost=group_losses(story, [outcome for _, outcome in outcomes if isinstance(outcome, LostMessage)]),
+        lost=group_losses(trace, [outcome for _, outcome in outcomes if isinstance(outcome, LostMessage)]),
         pending=tuple([number for number, outcome in outcomes if outcome is None]),
         gaps=list(dict.fromkeys(outcome for _, outcome in outcomes if isinstance(outcome, Gap))),
     )
 
 
-def gaps_of(story: Story, nodes: Iterable[NodeId], since: int, until: int) -> list[Claim]:
+def gaps_of(trace: Story, nodes: Iterable[NodeId], since: int, until: int) -> list[Claim]:
     """Report each node's newest gap between two steps."""
-    return [incomplete(gap, until) for node in nodes if (gap := story.gap(node, since, until)) is not None]
+    return [incomplete(gap, until) for node in nodes if (gap := trace.gap(node, since, until)) is not None]
 
 
-def why_nothing_came(story: Story, node: NodeId, other: NodeId, since: Turn, until: Turn) -> Iterator[Claim]:
+def why_nothing_came(trace: Story, node: NodeId, other: NodeId, since: Turn, until: Turn) -> Iterator[Claim]:
     """Explain why `node` received nothing more from `other` between two of its turns."""
-    last = story.message(since.trigger)
+    last = trace.message(since.trigger)
     begin = since.step if last is None else last.sent.step
     deliveries = [
         delivery
-        for delivery in _raft_messages_between(story, other, node, begin, until.step)
+        for delivery in _raft_messages_between(trace, other, node, begin, until.step)
         if last is None or delivery.sent.number > last.sent.number
     ]
-    missing = undelivered(story, deliveries, until.step)
+    missing = undelivered(trace, deliveries, until.step)
     for step, losses in missing.lost:
         yield claims.TrafficLost(step, other, node, losses)
     if missing.pending:
         yield claims.TrafficPending(until.step, other, node, missing.pending)
-    for turn in story.turns_of(other, until.step):
+    for turn in trace.turns_of(other, until.step):
         # The leader may have stepped down before its last, delayed message arrived.
         if turn.step > begin and (role := effects_of(turn).role) is not None and role.before == "leader":
-            yield claim_of_turn(story, turn)
+            yield claim_of_turn(trace, turn)
             break
-    yield from gaps_of(story, (node, other), begin, until.step)
-    yield from faults_in_force(story, (node, other), since.step, until.step, missing.faults, late=bool(missing.pending))
+    yield from gaps_of(trace, (node, other), begin, until.step)
+    yield from faults_in_force(trace, (node, other), since.step, until.step, missing.faults, late=bool(missing.pending))
 
 
-def nodes_not_heard(story: Story, until: Turn, elected: Turn | Gap | None) -> Iterator[Claim]:
-    """List the peers that a leader had not heard from for a long time at its turn `until`, and the fate of their messages.
+def nodes_not_heard(trace: Story, until: Turn, elected: Turn | Gap | None) -> Iterator[Claim]:
+    """List the peers that had been silent for a long time at a leader's turn `until`, and the fate of their messages.
 
     `elected` is the turn in which it became leader, or the gap that hides that turn.
     """
     leader = until.node
-    gap = story.gap(leader, 0, until.step)
+    gap = trace.gap(leader, 0, until.step)
     since = elected.step if isinstance(elected, Turn) else 0
     turns = [
-        turn for turn in (until, *story.turns_before(until)) if gap is None or not gap.overlaps(turn.step, until.step)
+        turn for turn in (until, *trace.turns_before(until)) if gap is None or not gap.overlaps(turn.step, until.step)
     ]
     peers = {sent.receiver for turn in turns if turn.step >= since for sent in turn.sent if sent.kind != GOSSIP}
     silent = [leader]
@@ -94,55 +94,55 @@ def nodes_not_heard(story: Story, until: Turn, elected: Turn | Gap | None) -> It
     for peer in sorted_by_number(peers):
         heard = next((turn for turn in turns if turn.sender == peer and turn.took != GOSSIP), None)
         if heard is None:
-            yield from gaps_of(story, (leader,), since, until.step)
+            yield from gaps_of(trace, (leader,), since, until.step)
             continue
         if until.at_us - heard.at_us < _SILENCE_MIN_US:
             continue
         deliveries = [
-            *_raft_messages_between(story, leader, peer, heard.step, until.step),
-            *_raft_messages_between(story, peer, leader, heard.step, until.step),
+            *_raft_messages_between(trace, leader, peer, heard.step, until.step),
+            *_raft_messages_between(trace, peer, leader, heard.step, until.step),
         ]
-        missing = undelivered(story, deliveries, until.step)
-        message = heard.trigger if story.message(heard.trigger) is not None else 0
+        missing = undelivered(trace, deliveries, until.step)
+        message = heard.trigger if trace.message(heard.trigger) is not None else 0
         lost = tuple([losses for _, losses in missing.lost])
         yield claims.PeerSilent(
             heard.step, leader, peer, message, until.step, until.at_us - heard.at_us, lost, missing.pending
         )
-        yield from gaps_of(story, (peer,), heard.step, until.step)
+        yield from gaps_of(trace, (peer,), heard.step, until.step)
         silent.append(peer)
         first = min(first, heard.step)
         faults |= missing.faults
         late |= bool(missing.pending)
-    yield from faults_in_force(story, silent, first, until.step, faults, late=late)
+    yield from faults_in_force(trace, silent, first, until.step, faults, late=late)
 
 
-def why_nobody_voted(story: Story, node: NodeId, since: int, until: int) -> Iterator[Claim]:
+def why_nobody_voted(trace: Story, node: NodeId, since: int, until: int) -> Iterator[Claim]:
     """List the Raft messages from or to a candidate that were lost between two steps."""
-    lost = (story.message(one.number) for one in story.losses if since <= one.step <= until)
+    lost = (trace.message(one.number) for one in trace.losses if since <= one.step <= until)
     deliveries = [
         one
         for one in lost
         if one is not None and one.sent.kind != GOSSIP and node in (one.sent.sender, one.sent.receiver)
     ]
-    missing = undelivered(story, deliveries, until)
+    missing = undelivered(trace, deliveries, until)
     for step, losses in missing.lost:
         yield claims.TrafficLost(step, node, None, losses)
     yield from [incomplete(gap, until) for gap in missing.gaps]
-    yield from faults_in_force(story, (), until, until, missing.faults)
+    yield from faults_in_force(trace, (), until, until, missing.faults)
 
 
 def faults_in_force(
-    story: Story, nodes: Sequence[NodeId], since: int, until: int, faults: set[int], *, late: bool = False
+    trace: Story, nodes: Sequence[NodeId], since: int, until: int, faults: set[int], *, late: bool = False
 ) -> Iterator[Claim]:
     """List, newest first, the given `faults` and the faults and process stops that affected `nodes` between two steps.
 
     With `late`, faults that delay messages count too.
     """
     ended = {
-        one.event.id: one.step for one in story.happenings if isinstance(one.event, FaultEnded) and one.step < until
+        one.event.id: one.step for one in trace.happenings if isinstance(one.event, FaultEnded) and one.step < until
     }
     kinds = (*_MACHINE_FAULTS, *(_DELAYING_FAULTS if late else ()))
-    for one in reversed(story.happenings):
+    for one in reversed(trace.happenings):
         event = one.event
         if one.step > until:
             continue
@@ -156,7 +156,7 @@ def faults_in_force(
             yield claim_of_happening(one)
 
 
-def _raft_messages_between(story: Story, sender: NodeId, receiver: NodeId, since: int, until: int) -> list[Message]:
-    sent = [sent for turn in story.turns_of(sender, until) if turn.step >= since for sent in turn.sent]
+def _raft_messages_between(trace: Story, sender: NodeId, receiver: NodeId, since: int, until: int) -> list[Message]:
+    sent = [sent for turn in trace.turns_of(sender, until) if turn.step >= since for sent in turn.sent]
     wanted = [one.number for one in sent if one.receiver == receiver and one.kind != GOSSIP]
-    return [delivery for number in wanted if (delivery := story.message(number)) is not None]
+    return [delivery for number in wanted if (delivery := trace.message(number)) is not None]

@@ -1,6 +1,6 @@
-"""All that was recorded of a run, to be asked: what happened at a step, what became of a message, who wrote a field last.
+"""The indexed trace of a run: look up the events of a step, the fate of a message, or the last change of a field.
 
-Law 1: records are added in the order in which they were made; what was answered stays true, whatever is added later.
+Invariant: records are appended in the order in which they occurred, so an answer about past steps stays true.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ _step = attrgetter("step")
 
 
 class Message(msgspec.Struct, frozen=True, gc=False):
-    """A message and its end: the turn that took it, or how it was lost. Neither: it is still under way, or waits for a node to wake."""
+    """A message with the turn that received it, or its loss. With neither, it is in flight or queued."""
 
     sent: SentMessage
     taken: Turn | None
@@ -43,7 +43,7 @@ class Message(msgspec.Struct, frozen=True, gc=False):
 
 
 class Gap(msgspec.Struct, frozen=True, gc=False):
-    """A period in which turns of `node` are missing. Its state is known up to step `after` and again from `until` (None: never)."""
+    """A period missing from a node's trace. Its state is known up to step `after`, and from `until` (None: never)."""
 
     node: NodeId
     cause: GapCause
@@ -57,7 +57,7 @@ class Gap(msgspec.Struct, frozen=True, gc=False):
 
 
 class Story:
-    """`add` what a run records. `turns`, `losses` and `happenings` are in the order of their steps: read them, never change them."""
+    """An append-only trace with indexes. `turns`, `losses` and `events` are ordered by step, and are read-only."""
 
     def __init__(self) -> None:
         self.turns: list[Turn] = []
@@ -69,16 +69,16 @@ class Story:
         self._gaps: dict[NodeId, list[Gap]] = {}
         self._began_mid_run = False
         self._sent: dict[int, tuple[SentMessage, Turn]] = {}
-        self._taken: dict[int, Turn] = {}
+        self._handled: dict[int, Turn] = {}
         self._lost: dict[int, LostMessage] = {}
         self._writes: dict[NodeId, dict[int, Turn]] = {}
-        self._turns_that_wrote: dict[int, Turn] = {}  # number of a finished write -> the turn that asked for it
+        self._write_submitters: dict[int, Turn] = {}  # id of a write completion -> the turn that submitted the write
         self._changes: dict[tuple[NodeId, str], list[Turn]] = {}
         self._turns_of_node: dict[NodeId, list[Turn]] = {}
         self._processes: dict[NodeId, list[tuple[int, str]]] = {}  # step, and state from then on
 
     def add(self, record: Record) -> None:
-        """The next one."""
+        """Append and index the next record."""
         if isinstance(record, LostMessage):
             self.losses.append(record)
             self._lost[record.number] = record
@@ -105,7 +105,7 @@ class Story:
             )
 
     def _close_gap(self, turn: Turn) -> None:
-        """End the node's gap at a START or RECORD turn. Such a turn can itself reveal that earlier turns are missing."""
+        """End the node's gap at a START or RECORD turn, which can itself reveal that earlier records are missing."""
         node = turn.node
         is_first = node not in self._turns_of_node
         if turn.took == RECORD or (is_first and turn.change("term") is not None):
@@ -123,12 +123,12 @@ class Story:
         self.logs.add(turn)
         self.turns.append(turn)
         self._turns_of_node.setdefault(turn.node, []).append(turn)
-        self._taken[turn.trigger] = turn
+        self._handled[turn.trigger] = turn
         if (
             isinstance(turn.input, Persisted)
-            and (maker := self._writes.get(turn.node, {}).get(turn.input.token)) is not None
+            and (submitter := self._writes.get(turn.node, {}).get(turn.input.token)) is not None
         ):
-            self._turns_that_wrote[turn.trigger] = maker
+            self._write_submitters[turn.trigger] = submitter
         for sent in turn.sent:
             self._sent[sent.number] = (sent, turn)
         for token in turn.writes:
@@ -137,7 +137,7 @@ class Story:
             self._changes.setdefault((turn.node, changed.field), []).append(turn)
 
     def behind(self, step: int, nodes: Sequence[NodeId]) -> Story:
-        """Another that begins there: each node as it was, and all that followed."""
+        """Return a new trace that begins with each node's state at `step` and contains all later records."""
         later = Story()
         for node in nodes:
             later._processes[node] = [(step, self.process(node, step))]
@@ -147,20 +147,8 @@ class Story:
             )
             last = self.turns_of(node, step)
             if last:
-                later.add(
-                    Turn(
-                        step,
-                        last[-1].at_us,
-                        node,
-                        RECORD,
-                        0,
-                        Tick(),
-                        changed,
-                        (),
-                        (),
-                        self._configuration_report(node, step),
-                    )
-                )
+                reports = self._configuration_report(node, step)
+                later.add(Turn(step, last[-1].at_us, node, RECORD, 0, Tick(), changed, (), (), reports))
             if last and (gap := self.gap_at(node, step)) is not None:
                 later._gaps[node].append(Gap(node, gap.cause, step - 1, None))
         records: list[Turn | TraceInterrupted] = [one for one in self._interruptions if one.step > step]
@@ -175,7 +163,7 @@ class Story:
         return later
 
     def _configuration_report(self, node: NodeId, step: int) -> tuple[MembershipChanged, ...]:
-        """Return the last configuration that `node` reported, if it is the leader after `step` and no gap may hide a newer one."""
+        """Return the last configuration that `node` reported, if it leads after `step` and no gap hides a newer one."""
         turn = next((turn for turn in reversed(self.reconfigurations) if turn.node == node and turn.step <= step), None)
         if turn is None or self.value(node, "role", step) != "leader" or self.gap(node, turn.step, step) is not None:
             return ()
@@ -185,40 +173,40 @@ class Story:
 
     @property
     def steps(self) -> int:
-        """The last step of which anything is recorded."""
+        """The last step with a node input, fault, process change or violation."""
         return max(_last_step(self.turns), _last_step(self.happenings))
 
     def at(self, step: int) -> Sequence[Turn]:
-        """The turns of one step. None: a client, the schedule or a disk was at work, or a message was lost."""
+        """Return the turns of one step. There are none if it only involved a client, a disk or a lost message."""
         return self.turns[bisect_left(self.turns, step, key=_step) : bisect_right(self.turns, step, key=_step)]
 
     def since(self, step: int) -> Sequence[Turn]:
-        """All turns behind `step`."""
+        """Return all turns after `step`."""
         return self.turns[bisect_right(self.turns, step, key=_step) :]
 
     def done_at(self, step: int) -> Sequence[Happening]:
-        """Faults and processes in one step."""
+        """Return the faults, process changes and violations of one step."""
         done = self.happenings
         return done[bisect_left(done, step, key=_step) : bisect_right(done, step, key=_step)]
 
     def turns_of(self, node: NodeId, until: int) -> Sequence[Turn]:
-        """Those of one node up to and in step `until`."""
+        """Return the turns of one node up to and including step `until`."""
         turns = self._turns_of_node.get(node, [])
         return turns[: bisect_right(turns, until, key=_step)]
 
     @property
     def nodes(self) -> Collection[NodeId]:
-        """Who has taken a turn."""
+        """The nodes that have handled at least one input."""
         return self._turns_of_node.keys()
 
     def process(self, node: NodeId, until: int) -> str:
-        """The state of a node's process after step `until`: "up" | "paused" | "down" | "starting", until it is heard of."""
+        """Return a process's state after step `until`: "up", "paused", "down", or "starting" before any event."""
         states = self._processes.get(node, [])
         place = bisect_right(states, until, key=itemgetter(0))
         return states[place - 1][1] if place else "starting"
 
     def position(self, turn: Turn) -> int:
-        """Return the number of turns that the same node took before this one. A node that resumes takes several in one step."""
+        """Return a turn's index among those of its node. A node that resumes handles several in one step."""
         turns = self._turns_of_node[turn.node]
         position = bisect_left(turns, turn.step, key=_step)
         while turns[position] is not turn:
@@ -253,17 +241,17 @@ class Story:
     # ---- causes -------------------------------------------------------------------------------------------------
 
     def message(self, number: int) -> Message | None:
-        """None: that number is no message's (a timer has one as well), or it is not yet given."""
+        """Return a message by id, or None if it has not been sent or the id belongs to something else, like a timer."""
         found = self._sent.get(number)
-        return None if found is None else Message(found[0], self._taken.get(number), self._lost.get(number))
+        return None if found is None else Message(found[0], self._handled.get(number), self._lost.get(number))
 
     def outcome(self, message: Message, until: int) -> Turn | LostMessage | Gap | None:
-        """Return what happened to a message by step `until`: its reception, its loss, the gap that hides it, or None if it is in flight."""
+        """Return a message's fate by step `until`: its reception, its loss, a gap that hides it, or None."""
         sent = message.sent
         if message.taken is not None:
             return message.taken if message.taken.step <= until else None
         lost = message.lost
-        # When a process ends, all messages that it is not known to have received count as lost. It may have received them in a gap.
+        # When a process exits, all messages not known to be received count as lost. It may have received them in a gap.
         is_inferred = lost is not None and lost.why == "down" and self.process(sent.receiver, sent.step) != "down"
         if lost is None or is_inferred:
             end = until if lost is None else min(until, lost.step)
@@ -273,24 +261,24 @@ class Story:
         return lost if lost is not None and lost.step <= until else None
 
     def taken(self, number: int) -> Turn | None:
-        """The turn that took what has this number, a message or not."""
-        return self._taken.get(number)
+        """Return the turn that handled the input with this id, which need not be a message."""
+        return self._handled.get(number)
 
     def sender_of(self, number: int) -> Turn | None:
-        """The turn that sent a message."""
+        """Return the turn that sent a message."""
         found = self._sent.get(number)
         return None if found is None else found[1]
 
     def cause_of(self, turn: Turn) -> Turn | None:
-        """The turn that sent the message which this one took, or that asked for the write which is now done.
+        """Return the turn that sent the message, or submitted the write, that `turn` handled.
 
-        None: a timer, a client, an operator or a fault was the cause.
+        Return None if the input came from a timer, a client, an operator or a fault.
         """
         sent = self._sent.get(turn.trigger)
-        return sent[1] if sent is not None else self._turns_that_wrote.get(turn.trigger)
+        return sent[1] if sent is not None else self._write_submitters.get(turn.trigger)
 
     def last_change(self, node: NodeId, field: str, until: int) -> Turn | None:
-        """The turn that gave `field` the value which it has after step `until`; None: it is as it was in the beginning."""
+        """Return the last turn up to step `until` that changed a field of `node`, or None if it never changed."""
         turns = self._changes.get((node, field), [])
         before = bisect_right(turns, until, key=_step)
         return turns[before - 1] if before else None
@@ -308,7 +296,7 @@ class Story:
         )
 
     def change_before(self, turn: Turn, field: str) -> Turn | Gap | None:
-        """Return the node's last turn before `turn` that changed `field`, or the gap that may hide it. None: it never changed."""
+        """Return the last change of `field` before `turn`, a gap that may hide it, or None if it never changed."""
         found = self._recorded_change_before(turn, field)
         if found is not None and found.took == RECORD:
             return self.gap(turn.node, found.step, turn.step) or self.gap_before(found)
@@ -316,23 +304,25 @@ class Story:
 
     def value_before(self, turn: Turn, field: str) -> Value:
         """Return the value that a field had when `turn` began."""
-        found = self._recorded_change_before(turn, field)
-        changed = None if found is None else found.change(field)
-        return NEW_NODE[FIELDS.index(field)] if changed is None else changed.after
+        return _value_set_by(self._recorded_change_before(turn, field), field)
 
     def number(self, node: NodeId, field: str, until: int) -> int:
         """Return the value of a numeric field after step `until`."""
         return int(self.value(node, field, until) or 0)
 
     def changes(self, field: str) -> list[Turn]:
-        """In which `field` of a node changed, in no order."""
+        """Return the turns of all nodes that changed `field`, in no particular order."""
         return [turn for (_, changed), turns in self._changes.items() if changed == field for turn in turns]
 
     def value(self, node: NodeId, field: str, until: int) -> Value:
-        """What `field` is after step `until`."""
-        turn = self.last_change(node, field, until)
-        changed = None if turn is None else turn.change(field)
-        return NEW_NODE[FIELDS.index(field)] if changed is None else changed.after
+        """Return the value of a node's field after step `until`."""
+        return _value_set_by(self.last_change(node, field, until), field)
+
+
+def _value_set_by(turn: Turn | None, field: str) -> Value:
+    """Return the value that a turn gave to a field, or the field's initial value if there is no such turn."""
+    changed = None if turn is None else turn.change(field)
+    return NEW_NODE[FIELDS.index(field)] if changed is None else changed.after
 
 
 def _last_step(records: Sequence[Turn | Happening]) -> int:

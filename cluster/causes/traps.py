@@ -1,7 +1,7 @@
-"""What a living node can be stopped at: a message before it is read, or something that it has just done.
+"""Breakpoints that a live node evaluates itself: before it handles a message, or just after a local event.
 
-Law 1: only what a node sees by itself, in the turn in which it happens: a lost message, a crash or a fault is seen by others.
-Law 2: roles are what this node believes: `from leader` is whom it follows.
+A node can break only on what it observes while it handles an input, so not on a lost message, a crash or a fault.
+Roles follow the node's own view: `from leader` means the leader that it currently follows.
 """
 
 from __future__ import annotations
@@ -14,16 +14,16 @@ from cluster.core.raft.messages import Append, Appended
 from cluster.core.types import NodeId
 from cluster.telemetry.turns import GOSSIP, SentMessage, Turn, kind_of
 
-_SEEN_BY_OTHERS = ("start", "crash", "pause", "fault")
+_EXTERNAL_EVENTS = ("start", "crash", "pause", "fault")
 
 
 def is_trap(pattern: Pattern) -> bool:
-    """Law 1."""
-    return pattern.what not in _SEEN_BY_OTHERS and not pattern.lost
+    """Check whether a node can detect the pattern by itself, so that it can serve as a breakpoint."""
+    return pattern.what not in _EXTERNAL_EVENTS and not pattern.lost
 
 
 def traps(texts: tuple[str, ...]) -> tuple[Pattern, ...]:
-    """Raises `UsageError`."""
+    """Parse breakpoint patterns. Raise `UsageError`."""
     found = []
     for text in texts:
         line = WordReader(text, split(text, signs=False))
@@ -33,13 +33,13 @@ def traps(texts: tuple[str, ...]) -> tuple[Pattern, ...]:
 
 
 def stops_before(pattern: Pattern, node: NodeId, input: FromPeer | FromGossip, leader: NodeId | None) -> bool:
-    """Whether `node`, which follows `leader` or is it, stands before it reads this. Gossip is meant only where it is named."""
+    """Check whether `node` must stop before it handles a message. Gossip matches only if the pattern names it."""
     if pattern.what != MESSAGE:
         return False
     message = input.message
-    beats = isinstance(message, Append) and not message.entries
-    # Whether an answer is one to a heartbeat only its sender knows.
-    kinds = {kind_of(message, beat=beats), kind_of(message, beat=beats or isinstance(message, Appended))}
+    is_heartbeat = isinstance(message, Append) and not message.entries
+    # Only the sender knows whether a response belongs to a heartbeat, so accept both kinds.
+    kinds = {kind_of(message, beat=is_heartbeat), kind_of(message, beat=is_heartbeat or isinstance(message, Appended))}
     sent = SentMessage(0, 0, 0, input.sender, node, min(kinds), message)
     named = not kinds.isdisjoint(pattern.kinds) if pattern.kinds else GOSSIP not in kinds
     return (
@@ -51,12 +51,12 @@ def stops_before(pattern: Pattern, node: NodeId, input: FromPeer | FromGossip, l
 
 
 def stops_after(pattern: Pattern, turn: Turn, leader: NodeId | None) -> bool:
-    """Whether its node stands now that it has taken this turn."""
+    """Check whether a node must stop after the input that it has just handled."""
     return pattern.what != MESSAGE and _is_among_targets(turn.node, pattern.of, leader) and is_deed(turn, pattern)
 
 
 def _is_among_targets(node: NodeId, targets: Targets, leader: NodeId | None) -> bool:
-    """Law 2."""
+    """Check whether `targets` (empty: any) includes a node, by name or by its role under `leader`."""
     return (
         not targets
         or node in targets

@@ -1,7 +1,7 @@
 """The real state of a simulated run at every step, for checking explanations.
 
-The run is repeated without a turn recorder. Its Raft objects, logs, disk bytes, network queue and fault table are observed directly, so
-nothing here passes through the records that the explanations read.
+The run is repeated without a trace recorder. Its Raft objects, logs, disk bytes, network queue and fault table are
+observed directly, so nothing here passes through the records that the explanations read.
 """
 
 from __future__ import annotations

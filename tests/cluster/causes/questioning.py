@@ -1,4 +1,4 @@
-"""Asks the debugger random `why` questions about simulated runs, and checks every claim of every answer against the real run."""
+"""Asks the debugger random `why` questions about simulated runs, and checks every claim against the real run."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ EXAMPLES_MAX = 12  # per claim type and run
 
 @dataclass
 class Tally:
-    """What was checked: answers by question form, claims by type, the hard situations among them, and some true claims of each type."""
+    """Counts of what was checked (question forms, claim types, hard cases), and sample true claims of each type."""
 
     answers: Counter = field(default_factory=Counter)
     claims: Counter = field(default_factory=Counter)
@@ -38,7 +38,7 @@ class Tally:
     examples: dict = field(default_factory=lambda: defaultdict(list))
 
 
-# ---- incomplete traces ------------------------------------------------------------------------------------------------
+# ---- incomplete traces -----------------------------------------------------------------------------------------------
 
 
 def begun_mid_run(future, truth, rng):
@@ -50,7 +50,7 @@ def begun_mid_run(future, truth, rng):
 
 
 def with_dropped_records(future, truth, rng):
-    """Return a trace from which a stretch of turns of each of three nodes is missing, as `Merger` reports that, and the facts about it."""
+    """Return a trace with a gap for each of three nodes, as the merger would report it, and the facts about it."""
     whole = future.story
     replaced = {}  # id of a turn -> the records that take its place
     withheld = []
@@ -85,7 +85,7 @@ def with_dropped_records(future, truth, rng):
     return story, Facts(truth, withheld)
 
 
-# ---- questions --------------------------------------------------------------------------------------------------------
+# ---- questions -------------------------------------------------------------------------------------------------------
 
 
 def hard_questions(truth):
@@ -98,7 +98,7 @@ def hard_questions(truth):
 
 
 def log_questions(turn):
-    """Yield the kind of event, the number of steps to wait, and a question, for each rare thing that a turn did with a log."""
+    """Yield the event kind, the number of steps to wait, and a question for each rare log operation."""
     before = turn.before
     after = turn.after
     message = getattr(turn.input, "message", None)
@@ -159,7 +159,7 @@ def random_question(truth, hard, messages, rng):
 
 
 def fixed_questions(truth):
-    """Return the questions that every trace is asked: the rarest patterns and, after a violation, the commits that preceded it."""
+    """Return the questions for every trace: the rarest patterns and, after a violation, the preceding commits."""
     questions = [(truth.steps, f"why {pattern}") for pattern in ("cas", "cut", "pause")]
     if truth.violation is not None:
         commits = [turn for turns in truth.turns.values() for turn in turns if turn.commit_config is not None]
@@ -191,7 +191,7 @@ def form_of(asked):
     return "lost" if asked.pattern.lost else asked.pattern.what
 
 
-# ---- checking ---------------------------------------------------------------------------------------------------------
+# ---- checking --------------------------------------------------------------------------------------------------------
 
 
 def flattened(answer):
@@ -234,7 +234,7 @@ def quorum_situations(claim, step, truth):
 
 
 def check_verdict(asked, answer, step, facts):
-    """Check that `why commit I of N` leads with the right verdict, and that a claim which lacks a value comes with the reason."""
+    """Check that `why commit I of N` starts with the right verdict, and that a missing value comes with a reason."""
     if any(getattr(claim, "quorum", True) is None for claim in answer):
         require(
             any(isinstance(claim, claims.TraceIncomplete) for claim in answer),

@@ -1,4 +1,4 @@
-"""A law that judges outside the nodes saw broken is told with who was asked, and why that node believes that it leads."""
+"""The explanation of a violation names the node that got the request, and why it considers itself the leader."""
 
 from __future__ import annotations
 

@@ -118,13 +118,14 @@ def test_no_false_claim_in_10_000_answers(capsys):
         tally.examples.clear()  # they keep their runs in memory
     with capsys.disabled():
         print(  # noqa: T201
-            f"\n{tally.answers.total():,} answers, {tally.claims.total():,} claims, none false; {dict(tally.situations)}"
+            f"\n{tally.answers.total():,} answers, {tally.claims.total():,} claims, none false; "
+            f"{dict(tally.situations)}"
         )
     assert tally.answers.total() >= 10_000
     assert set(tally.situations) == HARD_SITUATIONS - {"commit without a quorum"}
 
 
-# ---- planted false claims ---------------------------------------------------------------------------------------------
+# ---- planted false claims --------------------------------------------------------------------------------------------
 
 
 def altered(value):
@@ -163,7 +164,7 @@ QUOTED = {(claims.FaultStopped, "reason"), (claims.ProcessStateChanged, "reason"
 
 @pytest.mark.parametrize("kind", CLAIM_TYPES, ids=lambda kind: kind.__name__)
 def test_false_value_in_each_field_is_caught(sample, kind):
-    """An altered claim can be true by chance, for example of another node, so each field must be caught in at least one example."""
+    """An altered claim can be true by chance, so each field must be caught in at least one example."""
     unchecked = []
     for name in kind.__struct_fields__:
         planted = (

@@ -1,4 +1,4 @@
-"""The rows of a diagram hold every message once, in an order in which things may have happened; an election reads as a story."""
+"""The rows of a diagram contain every message once, in causal order, and an election is easy to follow."""
 
 from __future__ import annotations
 

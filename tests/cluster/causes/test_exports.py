@@ -42,7 +42,7 @@ def _is_loss_now(opened: Event, event: Event) -> bool:
 
 
 def test_shiviz_finds_every_clock_in_order_and_nobody_ahead_of_what_it_was_told() -> None:
-    """Its rules: a host counts its own events from 1 without a gap, and an entry names an event that is there, and came before."""
+    """ShiViz requires each host to count its events from 1 without gaps, and clocks to refer to earlier events."""
     seen: Counter[str] = Counter()
     known: dict[str, dict[str, int]] = defaultdict(dict)
     events = EVENT.findall(export_shiviz(STORY, 0, LAST).document)
@@ -72,7 +72,7 @@ def test_shiviz_draws_no_arrow_but_those_of_the_messages_that_it_names() -> None
 
 
 def test_a_file_for_shiviz_says_how_it_is_read() -> None:
-    """“Select a file” takes the first line for the regular expression and the second for a delimiter; the run begins behind them."""
+    """“Select a file” reads the first line as the regular expression, the second as a delimiter, then the events."""
     parser, delimiter, event, clock, *_ = export_shiviz(STORY, 0, LAST).document.splitlines()
     assert (parser, delimiter) == (PARSER, "")
     assert event.endswith("starts a pre-vote for term 1")
@@ -85,7 +85,7 @@ def test_a_part_of_a_run_counts_from_one_as_well() -> None:
 
 
 def test_chrome_slices_nest_and_every_arrow_joins_the_two_turns_of_its_message() -> None:
-    """As Perfetto reads them: in order, an arrow belongs to the slice of its track that was opened last and is not yet closed."""
+    """Perfetto reads events in order, and binds an arrow to the innermost open slice of its track."""
     opened: dict[int, list[Event]] = defaultdict(list)
     ends: dict[int, list[str]] = defaultdict(list)
     for event in _chrome_events(0, LAST):
@@ -121,7 +121,7 @@ def test_chrome_shows_who_leads_and_what_is_lost_while_a_fault_lasts() -> None:
 
 
 def test_faults_share_tracks_and_what_a_node_loses_at_once_is_one_mark() -> None:
-    """A track for each of fifty faults, or a mark for each unread message of a process that ends, would fill the window."""
+    """A track for each of 50 faults, or a marker for each message lost in a crash, would fill the window."""
     rough, course = played(Setup(seed=2, steps=20_000))
     events = json.loads(export_chrome(rough, 0, course.world.steps).document)["traceEvents"]
     tracks: dict[int, list[tuple[float, float]]] = defaultdict(list)

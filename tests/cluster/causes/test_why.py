@@ -55,7 +55,7 @@ def counts(claim):
     return [(len(each.synced), len(each.voters), each.needed) for each in claim.quorum.sets]
 
 
-# ---- elections --------------------------------------------------------------------------------------------------------
+# ---- elections -------------------------------------------------------------------------------------------------------
 
 
 def test_election_is_explained_by_votes_timer_and_partition():
@@ -194,7 +194,7 @@ def test_rejection_leads_to_the_change_that_its_rule_read(seed):
             )
 
 
-# ---- commits ----------------------------------------------------------------------------------------------------------
+# ---- commits ---------------------------------------------------------------------------------------------------------
 
 
 def test_entry_behind_a_partition_lists_each_follower():
@@ -282,7 +282,7 @@ def test_entry_has_the_term_of_the_real_log(seed):
             assert (present.term, present.gone) == (log.term_at(index), None)
 
 
-# ---- other questions --------------------------------------------------------------------------------------------------
+# ---- other questions -------------------------------------------------------------------------------------------------
 
 
 def test_write_is_reported_as_completed_or_overtaken_by_a_crash():

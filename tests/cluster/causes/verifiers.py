@@ -1,4 +1,4 @@
-"""One verifier per claim type. Each checks a claim against the simulator's real state and raises `FalseClaim` if it does not hold."""
+"""One verifier per claim type. Each checks a claim against the simulator's state, and raises `FalseClaim`."""
 
 from __future__ import annotations
 
@@ -82,7 +82,7 @@ def require_any(turns, check):
     raise FalseClaim("; ".join(dict.fromkeys(problems)) or "the node did nothing at that step")
 
 
-# ---- messages ---------------------------------------------------------------------------------------------------------
+# ---- messages --------------------------------------------------------------------------------------------------------
 
 
 def real_message(facts, number):
@@ -220,7 +220,7 @@ def verify_peer_silent(claim, facts):
         require(ids <= real if facts.has_gap() else ids == real, f"the {what} messages are {sorted(real)}")
 
 
-# ---- nodes ------------------------------------------------------------------------------------------------------------
+# ---- nodes -----------------------------------------------------------------------------------------------------------
 
 
 def operations_of(turn):
@@ -410,7 +410,7 @@ def verify_client_requested(claim, facts):
     require(any(is_operation(claim.operation, operation) for operation in operations), "no client sent that")
 
 
-# ---- elections --------------------------------------------------------------------------------------------------------
+# ---- elections -------------------------------------------------------------------------------------------------------
 
 
 @verifies(claims.VoteReceived)
@@ -483,11 +483,11 @@ def verify_timer_expired_before(claim, facts):
     require(streak[0].after.leader_heard_us == streak[-1].after.leader_heard_us, "the node heard a leader")
 
 
-# ---- log entries ------------------------------------------------------------------------------------------------------
+# ---- log entries -----------------------------------------------------------------------------------------------------
 
 
 def check_entry(claim, state, facts):
-    """Check that a log holds the claimed entry, and return its real term. Term 0 claims that the trace does not show it."""
+    """Check that a log holds the claimed entry, and return its real term. A claimed term of 0 means unknown."""
     term = state.term_at(claim.index)
     require(term is not None, "the log has no such entry")
     require(claim.term == term or (claim.term == 0 and facts.has_gap()), f"the entry has term {term}")
@@ -690,7 +690,7 @@ def verify_entry_lost(claim, facts):
         check_carries_entry(claim, message)
 
 
-# ---- faults, invariants and the trace ---------------------------------------------------------------------------------
+# ---- faults, invariants and the trace --------------------------------------------------------------------------------
 
 
 @verifies(claims.FaultStarted)
