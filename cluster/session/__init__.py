@@ -1,1 +1,1 @@
-"""The door between a front and a lab: what one may ask and hear, at a living lab, at a recording, and where there is no lab."""
+"""The interface between a UI and a lab (`Session`), its live, replay and idle implementations, and recording files."""

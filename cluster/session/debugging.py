@@ -1,8 +1,9 @@
-"""The debugger of a living cluster: everything stands while lines are answered, and goes on until something happens.
+"""The debugger for a live cluster. The lab is frozen between commands, and runs until a breakpoint or a time limit.
 
-Law 1: while it stands nothing moves and no time passes: no election, no suspicion and no time-out comes of looking around.
-Law 2: a living cluster cannot go back, and has no other futures: what it did is in the record.
-Law 3: it stands before a message is read, to the message; what others do until they have heard of that is in the record.
+Invariants:
+- No time passes while the lab is frozen, so inspecting it causes no election, suspicion or timeout.
+- A live cluster cannot go back or branch. Its past is available only in the trace.
+- A node stops exactly before the matching message. What other nodes do before the freeze reaches them is traced.
 """
 
 from __future__ import annotations
@@ -30,64 +31,67 @@ from cluster.telemetry.roster import leader_of
 
 ALL: Final = 1 << 62
 _READY_WITHIN_S: Final = 20.0
-_STANDS_WITHIN_S: Final = 2.0
+_FREEZE_WITHIN_S: Final = 2.0
 _ANSWER_WITHIN_S: Final = 10.0
 _COUNT_WITHIN_S: Final = 15.0
-# Reports of a node may come so much later than others', on a busy machine.
+# On a busy machine, one node's reports can arrive this much later than another's.
 _LATE_US: Final[Micros] = 200 * MS
-# What only a cluster that runs can do.
-_NEEDS_TIME = (model.Put, model.Get, model.Transfer, model.Rumour, *model.GroupCommand.__args__)
-_GOES_ON = (model.Freeze, model.Thaw, model.RunTo)
+# Commands that complete only while the cluster runs.
+_NEEDS_RUNNING_CLUSTER = (model.Put, model.Get, model.Transfer, model.Rumour, *model.GroupCommand.__args__)
+_FREEZE_COMMANDS = (model.Freeze, model.Thaw, model.RunTo)
 BACK: Final = "a live cluster cannot go back or branch; use 'why' to examine earlier steps"
 NOT_LATE: Final = "a live cluster can drop a single message but not delay it; 'latency n1 n2 100ms' delays a whole link"
 
 
 class LiveDebugger(Reader[RecordedRun]):
-    """`async with debugging(…)`, then `await ask(line)`. `for_us`: how long it goes on at most when nothing stops it."""
+    """Debugs a running lab. Create it with `open_live_debugger`, then call `await execute(line)`.
+
+    `for_us` is the longest time for which a command lets the cluster run if nothing stops it.
+    """
 
     def __init__(self, session: LiveSession, write: Write, for_us: Micros) -> None:
         self.view = session.initial
-        assert self.view.lab is not None, "a lab says what it is first"
+        assert self.view.lab is not None, "the initial view describes the lab"
         super().__init__(RecordedRun(self.view.lab, over=False), write)
         self._session = session
         self._for_us = for_us
-        self._breaks: tuple[Pattern, ...] = ()
+        self._breakpoints: tuple[Pattern, ...] = ()
         self._caught: list[Caught] = []
-        self._before: dict[int, Hit] = {}  # the messages that nodes stand before, the first first
-        self._lose: set[NodeId] = set()  # whose is lost when all go on
-        self._stopped: set[NodeId] = set()  # nodes, by the kernel's word
-        self._turned = 0  # so often it has begun or ceased to stand
+        self._held: dict[int, Hit] = {}  # the messages at which nodes have stopped, by id, in order of arrival
+        self._drop_at: set[NodeId] = set()  # the nodes that drop their held message when the lab resumes
+        self._stopped: set[NodeId] = set()  # the nodes that the kernel reports as stopped
+        self._freeze_changes = 0  # the number of freezes and resumes so far
         self._done: dict[int, CommandDone] = {}
-        self._bell = asyncio.Event()
+        self._changed = asyncio.Event()
         self.lost = ""
-        session.hear_turns(self._hear_turns)
+        session.hear_turns(self._on_trace_report)
         self._over = False
-        self._goes_on = self._halts = False
+        self._is_running = self._is_halt_requested = False
 
     async def ready(self) -> None:
-        """Until it stands for the first time, as soon as somebody leads. Raises `NotReached`."""
-        if not await self._until(lambda: self._is_ready, _READY_WITHIN_S):
+        """Wait for the first leader, then freeze the lab. Raise `NotReached` if none is elected in time."""
+        if not await self._wait_until(lambda: self._is_ready, _READY_WITHIN_S):
             raise NotReached(f"no leader was elected within {_READY_WITHIN_S:g} s")
-        await self._stop()
+        await self._freeze()
 
     @property
     def _is_ready(self) -> bool:
         return leader_of(self.view) is not None and all(node.state for node in self.view.nodes.values())
 
-    # ---- what is heard ------------------------------------------------------------------------------------------
+    # ---- events -------------------------------------------------------------------------------------------------
 
     async def listen(self) -> None:
-        """For as long as there is a lab."""
+        """Process the lab's events until it stops."""
         try:
             async for batch in self._session.events():
                 for event in batch:
                     self._hear(event)
                 self.run.settle(now_us() - _LATE_US)
-                self._bell.set()
+                self._changed.set()
         except LostSupervisor as error:
             self.lost = str(error)
         self._over = True
-        self._bell.set()
+        self._changed.set()
 
     def _hear(self, event: Event) -> None:
         self.view = fold(self.view, event)
@@ -96,91 +100,93 @@ class LiveDebugger(Reader[RecordedRun]):
             case ProcessChanged(node=node, state=state):
                 (self._stopped.add if state == "paused" else self._stopped.discard)(node)
             case FreezeChanged():
-                self._turned += 1
+                self._freeze_changes += 1
             case CommandDone(seat=self._session.name, request=request):
                 self._done[request] = event
             case LabClosed(why=why):
                 self.lost = self.lost or f"the lab stopped: {why}"
 
-    def _hear_turns(self, told: Turns | Caught) -> None:
-        if isinstance(told, Turns):
-            self.run.reports(told.node, told.body, told.missed)
+    def _on_trace_report(self, report: Turns | Caught) -> None:
+        if isinstance(report, Turns):
+            self.run.reports(report.node, report.body, report.missed)
         else:
-            self._caught.append(told)
+            self._caught.append(report)
 
-    async def _until(self, holds: Callable[[], object], within_s: float) -> bool:
-        """False when it was not so in time. Raises `EnvironmentFailed` when the lab has ended."""
+    async def _wait_until(self, holds: Callable[[], object], within_s: float) -> bool:
+        """Wait for a condition. Return False on timeout. Raise `EnvironmentFailed` if the lab stops."""
         try:
             async with asyncio.timeout(within_s):
                 while not holds():
                     if self.lost or self._over:
                         raise EnvironmentFailed(self.lost or "the lab has stopped")
-                    self._bell.clear()
-                    await self._bell.wait()
+                    self._changed.clear()
+                    await self._changed.wait()
         except TimeoutError:
             return False
         return True
 
-    # ---- standing and going on ----------------------------------------------------------------------------------
+    # ---- freezing and resuming ----------------------------------------------------------------------------------
 
     async def _command(self, text: str) -> CommandDone:
         request = await self._session.submit(text)
-        if not await self._until(lambda: request in self._done, _ANSWER_WITHIN_S):
+        if not await self._wait_until(lambda: request in self._done, _ANSWER_WITHIN_S):
             raise UsageError(f"the lab did not respond to {text!r} within {_ANSWER_WITHIN_S:g} s")
         return self._done.pop(request)
 
-    async def _stop(self) -> None:
-        """Until all stand, and everything that they did before is recorded."""
+    async def _freeze(self) -> None:
+        """Freeze the lab, and wait until all nodes have stopped and their reports are in the trace."""
         if not self.view.frozen:
             await self._command("freeze")
         running = [node.node for node in self.view.nodes.values() if node.process != "down"]
-        await self._until(lambda: self._stopped.issuperset(running), _STANDS_WITHIN_S)
-        await self._command("messages on")  # its answer comes behind what nodes had said before they stopped
+        await self._wait_until(lambda: self._stopped.issuperset(running), _FREEZE_WITHIN_S)
+        await self._command("messages on")  # a barrier: its result arrives after the nodes' last reports
         self.run.settle(ALL)
         self.step = self.run.played
 
-    async def _go_on(self) -> None:
-        turned = self._turned
+    async def _resume(self) -> None:
+        changes_before = self._freeze_changes
         self._caught = []
-        self._before = {}
-        self._session.go_on(tuple(sorted(self._lose)))
-        self._lose.clear()
-        await self._until(lambda: self._turned > turned, _STANDS_WITHIN_S)
+        self._held = {}
+        self._session.go_on(tuple(sorted(self._drop_at)))
+        self._drop_at.clear()
+        await self._wait_until(lambda: self._freeze_changes > changes_before, _FREEZE_WITHIN_S)
 
     async def _run(self, for_us: Micros, until: Callable[[], object] = lambda: False) -> bool:
-        """Whether something has stopped it."""
-        turned = self._turned
-        self._goes_on = True
-        self._halts = False
+        """Run the lab for up to `for_us`, then freeze it. Return whether a breakpoint or `until` stopped it."""
+        changes_before = self._freeze_changes
+        self._is_running = True
+        self._is_halt_requested = False
         try:
-            await self._go_on()
-            stopped = await self._until(lambda: self._turned > turned + 1 or self._halts or until(), for_us / SECOND)
+            await self._resume()
+            stopped = await self._wait_until(
+                lambda: self._freeze_changes > changes_before + 1 or self._is_halt_requested or until(), for_us / SECOND
+            )
         finally:
-            self._goes_on = False
-        await self._stop()
-        return stopped and not self._halts
+            self._is_running = False
+        await self._freeze()
+        return stopped and not self._is_halt_requested
 
     def halt(self) -> bool:
-        """What it waits for is waited for no more: everything stands. Whether it went on."""
-        self._halts = self._goes_on
-        self._bell.set()
-        return self._halts
+        """Interrupt the current command so that it freezes the lab. Return whether the lab was running."""
+        self._is_halt_requested = self._is_running
+        self._changed.set()
+        return self._is_halt_requested
 
     @property
     def held(self) -> tuple[int, ...]:
-        """The numbers of the messages that nodes stand before: of several that were caught at once, the first one's first."""
-        return tuple(self._before)
+        """The ids of the messages at which nodes have stopped, in the order of the breakpoint hits."""
+        return tuple(self._held)
 
-    # ---- lines --------------------------------------------------------------------------------------------------
+    # ---- commands -----------------------------------------------------------------------------------------------
 
     async def ask(self, text: str) -> Answer:
-        """As `answer`, and of what changes the cluster as well."""
+        """Execute any debugger command, including those that run or change the cluster."""
         asked = lines.read(text)
-        deed = _DEEDS.get(type(asked))
-        if deed is not None:
-            return await deed(self, asked)
+        handler = _HANDLERS.get(type(asked))
+        if handler is not None:
+            return await handler(self, asked)
         if self.step == self.run.played:
-            self._current_hit = next(iter(self._before.values()), None)  # `why` means that
+            self._current_hit = next(iter(self._held.values()), None)  # the subject of a bare `why`
         return self.answer(text)
 
     def refusal(self, asked: lines.Asked) -> str:
@@ -190,9 +196,9 @@ class LiveDebugger(Reader[RecordedRun]):
         place = asked.place
         if place.pattern is not None:
             self._check_nodes((*place.pattern.of, *place.pattern.sender, *place.pattern.receiver))
-            return await self._to_what(place.pattern)
+            return await self._run_to_pattern(place.pattern)
         if place.kind == "time" and place.number > self.run.at_us(self.run.played):
-            return await self._go(lines.Go(place.number - self.run.at_us(self.run.played)))
+            return await self._continue_for(lines.Go(place.number - self.run.at_us(self.run.played)))
         if place.kind == "violation":
             if not await self._run(self._for_us, lambda: self.run.violation):
                 raise NotReached(f"no invariant was violated within {seconds(self._for_us)}")
@@ -201,44 +207,48 @@ class LiveDebugger(Reader[RecordedRun]):
             raise UsageError("a live cluster has no end; use 'continue 5s' to run it for a given time")
         raise UsageError(BACK)
 
-    async def _to_what(self, pattern: Pattern) -> Answer:
+    async def _run_to_pattern(self, pattern: Pattern) -> Answer:
         began = self.run.played
         if is_trap(pattern):
-            self._stop_at(*self._breaks, pattern)
+            self._set_breakpoints(*self._breakpoints, pattern)
             stopped = await self._run(self._for_us)
-            self._stop_at(*self._breaks)
+            self._set_breakpoints(*self._breakpoints)
         else:
             stopped = await self._run(self._for_us, lambda: next(self.run.hits(pattern, began), None))
         if not stopped:
             raise NotReached(f"no match for '{pattern.text}' within {seconds(self._for_us)}")
-        return self._where(began, (*self._breaks, pattern))
+        return self._describe_stop(began, (*self._breakpoints, pattern))
 
-    async def _step_on(self, asked: lines.Move) -> Answer:
+    async def _step_forward(self, asked: lines.Move) -> Answer:
         if asked.steps < 0:
             raise UsageError(BACK)
         answer = self._answer_with("cluster frozen")
         for _ in range(asked.steps):
-            answer = await self._to_what(Pattern(text="message", what="message"))
+            answer = await self._run_to_pattern(Pattern(text="message", what="message"))
         return answer
 
-    async def _go(self, asked: lines.Go) -> Answer:
+    async def _continue_for(self, asked: lines.Go) -> Answer:
         began = self.run.played
         stopped = await self._run(asked.for_us or self._for_us)
         if stopped:
-            return self._where(began, self._breaks)
-        why = "on request" if self._halts else f"after {seconds(asked.for_us or self._for_us)}; no breakpoint was hit"
+            return self._describe_stop(began, self._breakpoints)
+        why = (
+            "on request"
+            if self._is_halt_requested
+            else f"after {seconds(asked.for_us or self._for_us)}; no breakpoint was hit"
+        )
         return self._answer_with(f"step {self.step}, {seconds(self.run.at_us(self.step))}: cluster frozen {why}")
 
-    def _where(self, began: int, patterns: tuple[Pattern, ...]) -> Answer:
-        """Where it stands, having gone on from step `began`."""
+    def _describe_stop(self, began: int, patterns: tuple[Pattern, ...]) -> Answer:
+        """Describe where the cluster stopped after it resumed from step `began`."""
         at = f"step {self.step}, {seconds(self.run.at_us(self.step))}"
         for caught in self._caught:
             sent = None if caught.message is None else self.run.under_way(caught.sender, caught.node, caught.message)
             if sent is not None:
-                said = f"{caught.node} stopped before reading {message(sent)}"
-                self._before[sent.number] = Hit(self.step + 1, self.step, said, sent.number)
-        if self._before:
-            first, *others = (hit.text for hit in self._before.values())
+                text = f"{caught.node} stopped before reading {message(sent)}"
+                self._held[sent.number] = Hit(self.step + 1, self.step, text, sent.number)
+        if self._held:
+            first, *others = (hit.text for hit in self._held.values())
             return self._answer_with(f"{at}: {first}", *(f"  and {other}" for other in others))
         found = [hit for pattern in patterns for hit in self.run.hits(pattern, began)]
         if not found:
@@ -251,67 +261,71 @@ class LiveDebugger(Reader[RecordedRun]):
         if asked.pattern is not None:
             if not is_trap(asked.pattern):
                 raise UsageError(
-                    f"cannot break on '{asked.pattern.text}': nodes cannot detect this event; use 'to {asked.pattern.text}'"
+                    f"cannot break on '{asked.pattern.text}': nodes cannot detect this event; "
+                    f"use 'to {asked.pattern.text}'"
                 )
             self._check_nodes((*asked.pattern.of, *asked.pattern.sender, *asked.pattern.receiver))
-            self._breaks = (*self._breaks, asked.pattern)
+            self._breakpoints = (*self._breakpoints, asked.pattern)
         elif asked.off:
-            self._breaks = ()
-        self._stop_at(*self._breaks)
-        return self._answer_with(*([f"breakpoint: {pattern.text}" for pattern in self._breaks] or ["no breakpoints"]))
+            self._breakpoints = ()
+        self._set_breakpoints(*self._breakpoints)
+        return self._answer_with(
+            *([f"breakpoint: {pattern.text}" for pattern in self._breakpoints] or ["no breakpoints"])
+        )
 
-    def _stop_at(self, *patterns: Pattern) -> None:
+    def _set_breakpoints(self, *patterns: Pattern) -> None:
         self._session.stop_at(tuple([pattern.text for pattern in patterns]))
 
     async def _drop(self, asked: lines.Drop) -> Answer:
         number = asked.message or next(iter(self.held), 0)
-        letter = self.run.letter(number)
-        if number not in self.held or letter is None:
+        delivery = self.run.letter(number)
+        if number not in self.held or delivery is None:
             raise UsageError(
-                "a live cluster can drop only a message that is about to be read; stop at one first, as in 'to VoteResponse'"
+                "a live cluster can drop only a message that is about to be read; "
+                "stop at one first, as in 'to VoteResponse'"
             )
-        self._lose.add(letter.sent.receiver)
+        self._drop_at.add(delivery.sent.receiver)
         return self._answer_with(f"m{number} will be dropped when the cluster resumes")
 
-    async def _meddle(self, asked: lines.LabCommand) -> Answer:
+    async def _run_lab_command(self, asked: lines.LabCommand) -> Answer:
         command = asked.command
-        if isinstance(command, _GOES_ON):
+        if isinstance(command, _FREEZE_COMMANDS):
             raise UsageError("the debugger freezes and resumes the cluster itself; use 'continue' or 'to PATTERN'")
-        if isinstance(command, _NEEDS_TIME):
-            await self._go_on()
+        if isinstance(command, _NEEDS_RUNNING_CLUSTER):
+            await self._resume()
         done = await self._command(command.canonical())
         if isinstance(command, model.Crash) and done.ok:
             crashed = next(
                 fault.fault.targets for fault in reversed(self.view.faults.values()) if fault.fault.kind == "crash"
             )
-            await self._until(
-                lambda: all(self.view.nodes[node].process == "down" for node in crashed), _STANDS_WITHIN_S
+            await self._wait_until(
+                lambda: all(self.view.nodes[node].process == "down" for node in crashed), _FREEZE_WITHIN_S
             )
-        await self._stop()
+        await self._freeze()
         if not done.ok:
             raise UsageError(done.answer)
         return self._answer_with(done.answer)
 
     async def _undo(self, asked: lines.Undo) -> Answer:
-        """The newest fault ends, as in the lab."""
-        return await self._meddle(lines.LabCommand(model.Undo()))
+        """End the newest fault, like the lab's `undo`."""
+        return await self._run_lab_command(lines.LabCommand(model.Undo()))
 
-    # ---- the end ------------------------------------------------------------------------------------------------
+    # ---- shutdown -----------------------------------------------------------------------------------------------
 
     async def heal(self) -> None:
-        """It goes on, healed, until all that clients were promised has been looked for."""
-        self._stop_at()
-        await self._go_on()
+        """Resume the lab, heal all faults, and wait for the next check of acknowledged writes."""
+        self._set_breakpoints()
+        await self._resume()
         before = self.view
         await self._command("heal")
-        await self._until(lambda: self.view.acked is not before.acked, _COUNT_WITHIN_S)
+        await self._wait_until(lambda: self.view.acked is not before.acked, _COUNT_WITHIN_S)
 
 
 @asynccontextmanager
 async def debugging(
     spec: LabSpec, write: Write, for_us: Micros, kind: type[LiveDebugger] = LiveDebugger
 ) -> AsyncIterator[LiveDebugger]:
-    """A lab of its own, which ends with this. Raises what `LiveSession.open` and `ready` do."""
+    """Start a lab and yield its debugger; stop the lab on exit. Errors of `LiveSession.open` and `ready` propagate."""
     session = await LiveSession.open(spec, "debugger")
     try:
         async with asyncio.TaskGroup() as tasks:
@@ -326,12 +340,12 @@ async def debugging(
         raise group.exceptions[0] from None
 
 
-_DEEDS: Final[dict[type, Callable[[LiveDebugger, Any], Awaitable[Answer]]]] = {
+_HANDLERS: Final[dict[type, Callable[[LiveDebugger, Any], Awaitable[Answer]]]] = {
     lines.To: LiveDebugger._go_to,
-    lines.Move: LiveDebugger._step_on,
-    lines.Go: LiveDebugger._go,
+    lines.Move: LiveDebugger._step_forward,
+    lines.Go: LiveDebugger._continue_for,
     lines.Break: LiveDebugger._break,
     lines.Drop: LiveDebugger._drop,
-    lines.LabCommand: LiveDebugger._meddle,
+    lines.LabCommand: LiveDebugger._run_lab_command,
     lines.Undo: LiveDebugger._undo,
 }

@@ -1,4 +1,4 @@
-"""The session where there is no lab: nothing is heard, and nothing can be asked."""
+"""A placeholder `Session` for when no lab is running."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from cluster.telemetry.events import Event
 
 
 class IdleSession:
-    """Until it is closed. `why`: what a command is refused with."""
+    """Yields no events until it is closed, and rejects every command with the message `why`."""
 
     observer = False
     name = ""

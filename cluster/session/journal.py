@@ -1,8 +1,9 @@
-"""The recording of a lab: a versioned header, then the wire's own frames of events and of client history; that history as JSON lines.
+"""Writers for a lab's recording (a versioned header, then wire frames) and its client history (JSON lines).
 
-Law 1: a file that was cut anywhere is readable up to its last whole frame.
-Law 2: recording never stops a lab: when the disk is full or the file has its full size, recording ends and says so.
-Law 3: a file has one writer, who holds a lock on it for as long as it lives, and what somebody has recorded is never written over.
+Invariants:
+- A file that is truncated at any point is readable up to its last complete frame.
+- Recording never stops a lab. On a full disk or at the size limit, the writer stops and reports a warning.
+- A file has one writer, which holds a lock on it. An existing recording is never overwritten.
 """
 
 from __future__ import annotations
@@ -29,12 +30,12 @@ _FRAME_EVENTS_MAX = 256
 
 
 class Journal:
-    """`write(event)`, `history(line)`, `flush()` a few times per second, `close()`. `complain` hears once why recording ended early."""
+    """Writes a recording. Call `flush` a few times per second. `complain` is called once if recording stops early."""
 
     def __init__(self, path: str, complain: Callable[[str], None], bytes_max: int = JOURNAL_BYTES_MAX) -> None:
-        """Raises `EnvironmentFailed` when the file cannot be made, `UsageError` when it is somebody's (Law 3)."""
+        """Create the file. Raise `UsageError` if it is in use or not empty, `EnvironmentFailed` on an OS error."""
         self._path = path
-        self._complain = complain
+        self._warn = complain
         self._bytes_max = bytes_max
         self._unwritten_events: list[Event] = []
         self._unwritten_lines: list[HistoryLine] = []
@@ -49,17 +50,17 @@ class Journal:
             self.flush()
 
     def history(self, line: HistoryLine) -> None:
-        """What a client asked or heard, for `faultline check`."""
+        """Buffer a line of client history, for `faultline check`."""
         self._unwritten_lines.append(line)
         if len(self._unwritten_lines) >= _FRAME_EVENTS_MAX:
             self.flush()
 
     def turns(self, frame: bytes) -> None:
-        """What a node reports of its turns, in the frame in which it came."""
+        """Buffer a frame of trace reports, as received from a node."""
         self._turns.append(behind_history(frame))
 
     def flush(self) -> None:
-        """Everything so far as a frame or two, handed to the operating system: it survives the death of this process."""
+        """Pass all buffered data to the operating system, so that it survives a crash of this process."""
         events = tuple(self._unwritten_events)
         self._unwritten_events = []
         lines = tuple(self._unwritten_lines)
@@ -73,7 +74,7 @@ class Journal:
                 return
 
     def _write(self, frame: bytes) -> bool:
-        """False when this was the end of the recording."""
+        """Write one frame. Return False if that failed and recording has stopped."""
         assert self._file is not None, "the caller checks that the file is open"
         if self._bytes + len(frame) > self._bytes_max:
             self._stop(f"recording {self._path} stopped at its size limit of {self._bytes_max} bytes")
@@ -90,7 +91,7 @@ class Journal:
     def _stop(self, why: str) -> None:
         _close(self._file)
         self._file = None
-        self._complain(why)
+        self._warn(why)
 
     def close(self) -> None:
         self.flush()
@@ -103,7 +104,7 @@ class HistoryFile:
 
     def __init__(self, path: str, complain: Callable[[str], None], bytes_max: int = HISTORY_BYTES_MAX) -> None:
         self._path = path
-        self._complain = complain
+        self._warn = complain
         self._bytes_left = bytes_max
         self._file: BinaryIO | None = _create(path)
         self._encoder = msgspec.json.Encoder()
@@ -125,18 +126,18 @@ class HistoryFile:
     def _stop(self, why: str) -> None:
         _close(self._file)
         self._file = None
-        self._complain(f"history {self._path} stopped: {why}")
+        self._warn(f"history {self._path} stopped: {why}")
 
     def close(self) -> None:
-        """What is still in memory may find no room: then the last lines are missing, and that is said."""
+        """Close the file, and warn if the last buffered lines could not be written."""
         why = _close(self._file)
         self._file = None
         if why:
-            self._complain(f"history {self._path} stopped: {why}")
+            self._warn(f"history {self._path} stopped: {why}")
 
 
 def _close(file: BinaryIO | None) -> str:
-    """Closed in any case: on a full disk `close` fails as the write before it did, and law 2 still holds. Returns why, or nothing."""
+    """Close a file without raising, which a full disk would cause. Return the error message, or "" on success."""
     try:
         if file is not None:
             file.close()
@@ -146,11 +147,11 @@ def _close(file: BinaryIO | None) -> str:
 
 
 def check_recording_path(path: str) -> None:
-    """Law 3, before a lab is begun for nothing: raises `UsageError` when the file is somebody's. What comes later `Journal` finds."""
+    """Raise `UsageError` if the file is in use or not empty. Call it before starting a lab; the writer checks again."""
     try:
         descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
     except OSError:
-        return  # there is none, or whoever makes it says what is wrong
+        return  # the file does not exist, or creating it will report the error
     try:
         _lock_empty_file(descriptor, path, fcntl.LOCK_SH)
     finally:
@@ -158,7 +159,7 @@ def check_recording_path(path: str) -> None:
 
 
 def _create(path: str) -> BinaryIO:
-    """Raises `UsageError` when the file is somebody's, `EnvironmentFailed` when it cannot be made."""
+    """Open and lock a file. Raise `UsageError` if it is in use or not empty, `EnvironmentFailed` on an OS error."""
     try:
         descriptor = os.open(path, os.O_CREAT | os.O_WRONLY | os.O_CLOEXEC, 0o666)
     except OSError as error:
@@ -172,7 +173,7 @@ def _create(path: str) -> BinaryIO:
 
 
 def _lock_empty_file(descriptor: int, path: str, lock: int) -> None:
-    """Law 3: locked first, looked at then, so that of two who want a name at once one is told."""
+    """Lock a regular file, then check that it is empty. In this order, one of two concurrent writers is rejected."""
     if not stat.S_ISREG(os.fstat(descriptor).st_mode):
         return
     why = ""
@@ -181,7 +182,7 @@ def _lock_empty_file(descriptor: int, path: str, lock: int) -> None:
     except BlockingIOError:
         why = "is in use by a running lab: wait for it to exit"
     except OSError:
-        pass  # some file systems have no locks: there whoever comes second finds the first one's words
+        pass  # the file system has no locks, so rely on the size check
     if not why and os.fstat(descriptor).st_size:
         why = "already exists: remove it"
     if why:

@@ -1,8 +1,9 @@
-"""A seat at a living lab: the client's side of `Session` over the supervisor's Unix socket.
+"""A `Session` that is attached to a running lab through the supervisor's Unix socket.
 
-Law 1: `initial` is everything known when one sat down; `events()` goes on from there without a gap.
-Law 2: a front that reads slowly makes the server wait, not this process grow.
-Law 3: whoever survives cleans up: when the supervisor is gone without a word, this side removes what it left.
+Invariants:
+- `initial` is the lab's state at the time of attaching, and `events()` continues from it without a gap.
+- A slow reader applies backpressure to the supervisor, so this process's memory stays bounded.
+- If the supervisor dies without announcing it, this client removes its run directory.
 """
 
 from __future__ import annotations
@@ -51,24 +52,26 @@ from cluster.telemetry.view import ClusterView
 _OPEN_WITHIN_S = 15.0
 _WELCOME_WITHIN_S = 5.0
 _END_WITHIN_S = 6.0
-# A killed process gives back its descriptors one after the other.
+# A killed process closes its descriptors one by one, so its lock can briefly outlive its socket.
 _DEATH_WITHIN_S = 0.5
 _BATCHES_MAX = 64
-# Whoever gives thousands of commands at once is sent away: those that a script has for one moment leave by and by.
-_COMMANDS_A_TURN = 200
-_TURN_S = 0.1
+# The supervisor disconnects a client that sends thousands of commands at once, so a script's bursts are rate-limited.
+_COMMANDS_PER_INTERVAL = 200
+_RATE_INTERVAL_S = 0.1
 
 
 class LostSupervisor(FaultlineError):
-    """The lab ended without saying so: its supervisor was killed, or failed."""
+    """The connection ended unannounced: the supervisor was killed, failed, or disconnected this client."""
 
 
 class LiveSession:
-    """`await LiveSession.open(spec)` starts a lab and sits down; `await LiveSession.attach(run_dir)` sits down at one that runs."""
+    """A client of a live lab. `open` starts a lab and attaches to it; `attach` connects to one that is running."""
 
-    def __init__(self, run_dir: Path, line: _Connection, process: subprocess.Popen[bytes] | None, keep: bool) -> None:
+    def __init__(
+        self, run_dir: Path, connection: _Connection, process: subprocess.Popen[bytes] | None, keep: bool
+    ) -> None:
         self.run_dir = run_dir
-        self._line = line
+        self._line = connection
         self._process = process
         self._keep = keep
         self._last_request = 0
@@ -79,16 +82,16 @@ class LiveSession:
 
     @classmethod
     async def open(cls, spec: LabSpec, name: str = "") -> LiveSession:
-        """Start a lab. Raises `UsageError` for one that cannot be, `EnvironmentFailed` when this machine does not let it."""
+        """Start a lab. Raise `UsageError` if the spec is invalid, `EnvironmentFailed` if the machine cannot run it."""
         body = msgspec.msgpack.encode(spec)
         process = launch.start("cluster.supervisor", len(body).to_bytes(HEADER_BYTES, "big") + body)
         try:
             opened = _decode_startup_answer(
                 await launch.answer(process, "the supervisor did not start the lab", _OPEN_WITHIN_S)
             )
-            return await cls._take_seat(Path(opened.run_dir), name, observer=False, process=process, keep=spec.keep)
+            return await cls._connect(Path(opened.run_dir), name, observer=False, process=process, keep=spec.keep)
         except BaseException:
-            # Without its front it ends by itself; nobody is left to wait for longer than that.
+            # The supervisor would exit by itself without its client, but the caller cannot wait for that.
             process.kill()
             await asyncio.to_thread(process.wait)
             launch.close_pipes(process)
@@ -97,28 +100,28 @@ class LiveSession:
 
     @classmethod
     async def attach(cls, run_dir: Path | str, name: str = "", *, observer: bool = False) -> LiveSession:
-        """Another seat at a running lab. Raises `EnvironmentFailed` when it does not answer."""
-        return await cls._take_seat(Path(run_dir), name, observer=observer, process=None, keep=True)
+        """Attach to a running lab. Raise `EnvironmentFailed` if it does not respond."""
+        return await cls._connect(Path(run_dir), name, observer=observer, process=None, keep=True)
 
     @classmethod
-    async def _take_seat(
+    async def _connect(
         cls, run_dir: Path, name: str, *, observer: bool, process: subprocess.Popen[bytes] | None, keep: bool
     ) -> LiveSession:
-        line = _Connection(observer)
+        connection = _Connection(observer)
         path = str(run_dir / rundir.SOCKET_NAME)
         try:
-            await asyncio.get_running_loop().create_unix_connection(lambda: line, path)
-            line.send(CONTROL, Hello("seat", name or _user(), observer=observer))
-            await asyncio.wait_for(line.welcomed.wait(), _WELCOME_WITHIN_S)
+            await asyncio.get_running_loop().create_unix_connection(lambda: connection, path)
+            connection.send(CONTROL, Hello("seat", name or _user(), observer=observer))
+            await asyncio.wait_for(connection.welcomed.wait(), _WELCOME_WITHIN_S)
         except (OSError, TimeoutError) as error:
-            line.abort()
-            cure = _kill_command_hint(run_dir) if process is None else ""
+            connection.abort()
+            hint = _kill_command_hint(run_dir) if process is None else ""
             raise EnvironmentFailed(
-                f"the lab in {run_dir} is not responding: {str(error) or 'handshake timed out'}{cure}"
+                f"the lab in {run_dir} is not responding: {str(error) or 'handshake timed out'}{hint}"
             ) from error
-        if line.welcome is None:
+        if connection.welcome is None:
             raise EnvironmentFailed(f"the lab in {run_dir} has too many attached clients")
-        return cls(run_dir, line, process, keep)
+        return cls(run_dir, connection, process, keep)
 
     # ---- Session ------------------------------------------------------------------------------------------------
 
@@ -128,7 +131,7 @@ class LiveSession:
 
     @property
     def initial(self) -> ClusterView:
-        """What was known when this seat was taken."""
+        """The state of the lab when this client attached."""
         assert self._line.welcome is not None, "a session begins with its welcome"
         return self._line.welcome.view
 
@@ -139,11 +142,11 @@ class LiveSession:
 
     @property
     def supervisor_pid(self) -> int | None:
-        """Of a lab that this process started."""
+        """The supervisor's pid if this process started the lab, otherwise None."""
         return self._process.pid if self._process is not None else None
 
     async def submit(self, text: str) -> int:
-        """One line of the grammar. Raises `UsageError` when it does not parse, or when this seat may only look."""
+        """Send a command and return its request number. Raise `UsageError` if it is invalid or this is an observer."""
         if self.observer:
             raise UsageError("observers cannot run commands")
         parse(text)
@@ -153,49 +156,49 @@ class LiveSession:
         return self._last_request
 
     async def _limit_command_rate(self) -> None:
-        """Before a command is given: its answer may come at any moment after."""
-        if time.monotonic() - self._interval_began_s >= _TURN_S:
+        """Wait if too many commands were sent recently. Call it before sending: the result can arrive at once."""
+        if time.monotonic() - self._interval_began_s >= _RATE_INTERVAL_S:
             self._interval_began_s = time.monotonic()
             self._commands_in_interval = 0
         self._commands_in_interval += 1
-        if self._commands_in_interval > _COMMANDS_A_TURN:
-            await asyncio.sleep(_TURN_S)
+        if self._commands_in_interval > _COMMANDS_PER_INTERVAL:
+            await asyncio.sleep(_RATE_INTERVAL_S)
 
     def hear_turns(self, hear: Callable[[Turns | Caught], None]) -> None:
-        """From now on `hear` gets what nodes report of their turns, once `messages on` has told them to, and who was caught."""
+        """Subscribe to breakpoint hits and to the nodes' trace reports, which `messages on` enables."""
         self._line.hear_turns = hear
         self._line.send(CONTROL, HearTurns())
 
     def stop_at(self, texts: tuple[str, ...]) -> None:
-        """The whole lab is to stand when a node comes to one of these (`causes.traps`); `hear_turns` tells who it was."""
+        """Replace the breakpoint patterns. The lab freezes when a node matches one, and subscribers get the hit."""
         self._line.send(CONTROL, StopAt(texts))
 
     def go_on(self, lose: tuple[NodeId, ...] = ()) -> None:
-        """From where everything stands. `lose`: these nodes without the message that they stand before."""
+        """Resume a frozen lab. The nodes in `lose` drop the message at which they stopped."""
         self._line.send(CONTROL, GoOn(lose))
 
     def rest(self) -> None:
-        """The seat stays taken, and hears nothing until `come_back`."""
+        """Pause the event stream, but stay attached."""
         self._line.send(CONTROL, PauseEvents(True))
 
     def come_back(self, seen: Callable[[ClusterView], None]) -> None:
-        """`seen(view)` is called with all that is known by then; `events` go on from there."""
+        """Resume the event stream. `seen(view)` receives the current state, from which `events` continues."""
         self._line.seen = seen
         self._line.send(CONTROL, PauseEvents(False))
 
     def peek(self, hear: Callable[[tuple[Event, ...]], None]) -> None:
-        """`hear` gets each batch as it comes, until `events` are read: these begin with the same ones."""
+        """Pass each batch to `hear` on arrival, until `events` is first read. `events` still yields those batches."""
         self._line.peek = hear
 
     async def events(self) -> AsyncIterator[tuple[Event, ...]]:
-        """Until the lab is over, or this seat is left. Raises `LostSupervisor` after an end that was not announced."""
+        """Yield event batches until the lab stops or this session closes. Raise `LostSupervisor` on a disconnect."""
         self._line.peek = None
         while True:
             batch = await self._line.next()
             if batch is None:
                 break
             yield batch
-        if self._line.heard_lab_closed or self._closing:
+        if self._line.received_lab_closed or self._closing:
             return
         if await asyncio.to_thread(_is_supervisor_alive_after, self.run_dir, _DEATH_WITHIN_S):
             raise LostSupervisor("disconnected by the supervisor: this client fell too far behind in reading events")
@@ -205,26 +208,26 @@ class LiveSession:
         raise LostSupervisor(f"{gone}: the lab's processes were stopped and its run directory was removed")
 
     async def close(self, *, end: bool = False) -> None:
-        """Leave. The lab ends with its last operator unless it is kept; `end` ends it in any case. Waits until that is done."""
+        """Detach, and wait for any shutdown. A lab stops with its last operator unless it is kept; `end` forces it."""
         if self._closing:
             return
         self._closing = True
         lost_before = self._line.lost
-        self._line.stop_waiting()
+        self._line.disable_backpressure()
         self._line.send(CONTROL, Goodbye(end))
         hung_up = await self._line.wait_lost(_END_WITHIN_S)
         self._line.abort()
         if self._process is not None:
-            # Let go without a word of the end: it goes on, kept or with its other operators.
-            goes_on = hung_up and not lost_before and not self._line.heard_lab_closed
-            await self._end_process(self._process, stays=goes_on or (self._keep and not end), answers=hung_up)
-        if self._line.heard_lab_closed:  # the directory goes after the last word, and before the lock
+            # A disconnect without `LabClosed` means that the lab keeps running: it is kept, or has other operators.
+            keeps_running = hung_up and not lost_before and not self._line.received_lab_closed
+            await self._end_process(self._process, stays=keeps_running or (self._keep and not end), answers=hung_up)
+        if self._line.received_lab_closed:  # the supervisor then removes its directory, and releases its lock last
             await asyncio.to_thread(_is_supervisor_alive_after, self.run_dir, _END_WITHIN_S)
         if not (self._keep and not end):
             _remove_stale_run_dirs(self.run_dir)
 
     def _supervisor_exit_text(self) -> str:
-        """Only its parent is told: " (SIGKILL from outside)", or nothing."""
+        """Describe the supervisor's exit, as in " (SIGKILL from outside)". Return "" unless this is its parent."""
         if self._process is None:
             return ""
         try:
@@ -236,24 +239,24 @@ class LiveSession:
     async def _end_process(self, process: subprocess.Popen[bytes], *, stays: bool, answers: bool) -> None:
         launch.close_pipes(process)
         if stays and process.poll() is None:
-            process.returncode = 0  # it is meant to outlive us: nobody here will wait for it
+            process.returncode = 0  # the supervisor is meant to outlive this process, so do not wait for it
             return
         try:
             self.exit_code = await asyncio.to_thread(process.wait, _END_WITHIN_S if answers else 0)
         except subprocess.TimeoutExpired:
-            process.send_signal(signal.SIGKILL)  # what is below it dies with it
+            process.send_signal(signal.SIGKILL)  # its child processes exit with it
             self.exit_code = await asyncio.to_thread(process.wait)
 
 
 class _Connection(FramedConnection[ControlMessage]):
-    """The socket: batches wait here, at most so many, until `next` takes them."""
+    """The connection to the supervisor. It queues event batches for `next`, and stops reading at `_BATCHES_MAX`."""
 
     def __init__(self, observer: bool) -> None:
         super().__init__(CONTROL)
         self.observer = observer
         self.welcome: Welcome | None = None
         self.welcomed = asyncio.Event()
-        self.heard_lab_closed = False
+        self.received_lab_closed = False
         self.seen: Callable[[ClusterView], None] | None = None
         self.peek: Callable[[tuple[Event, ...]], None] | None = None
         self.hear_turns: Callable[[Turns | Caught], None] = lambda turns: None
@@ -264,7 +267,7 @@ class _Connection(FramedConnection[ControlMessage]):
         self._unbounded = False
 
     async def next(self) -> tuple[Event, ...] | None:
-        """The next batch; None after the last."""
+        """Wait for the next batch. Return None once the connection has closed and the queue is empty."""
         while not self._batches:
             if self._lost.is_set():
                 return None
@@ -275,8 +278,8 @@ class _Connection(FramedConnection[ControlMessage]):
             self._resume()
         return batch
 
-    def stop_waiting(self) -> None:
-        """The seat is being left: whatever still comes is little, and must not be held up by nobody reading it."""
+    def disable_backpressure(self) -> None:
+        """Disable backpressure while closing, so that the last few messages arrive even if no batch is consumed."""
         self._unbounded = True
         self._resume()
 
@@ -302,12 +305,12 @@ class _Connection(FramedConnection[ControlMessage]):
                 self.welcome = message
                 self.welcomed.set()
                 if self.seen is not None:
-                    self._batches.clear()  # they are part of it
+                    self._batches.clear()  # the new view already includes them
                     self.seen(message.view)
             case Turns() | Caught():
                 self.hear_turns(message)
             case Heard(events=events):
-                self.heard_lab_closed |= isinstance(events[-1], LabClosed) if events else False
+                self.received_lab_closed |= isinstance(events[-1], LabClosed) if events else False
                 self._batches.append(events)
                 self._batch_arrived.set()
                 if self.peek is not None:
@@ -325,11 +328,11 @@ class _Connection(FramedConnection[ControlMessage]):
         self.welcomed.set()
 
 
-# ---- a supervisor's beginning and end -----------------------------------------------------------------------------
+# ---- supervisor startup and exit ----------------------------------------------------------------------------------
 
 
 def _decode_startup_answer(body: bytes) -> Opened:
-    """The supervisor's one answer. Raises what it refused with."""
+    """Decode the supervisor's startup response. Raise `UsageError` or `EnvironmentFailed` if it reports a failure."""
     match STARTUP_ANSWER.decode_body(body):
         case Opened() as opened:
             return opened
@@ -338,7 +341,7 @@ def _decode_startup_answer(body: bytes) -> Opened:
 
 
 def _is_supervisor_alive_after(run_dir: Path, within_s: float) -> bool:
-    """Whether the supervisor still holds its directory after so long: its connections end earlier than itself."""
+    """Wait up to `within_s` for the supervisor to release its run directory. Return True if it still holds it."""
     deadline_s = time.monotonic() + within_s
     while rundir.alive(run_dir):
         if time.monotonic() > deadline_s:
@@ -348,7 +351,7 @@ def _is_supervisor_alive_after(run_dir: Path, within_s: float) -> bool:
 
 
 def _kill_command_hint(run_dir: Path) -> str:
-    """A lab that is too busy to be told, or stands still. What is below its supervisor dies with it."""
+    """Return a hint on how to kill an unresponsive supervisor, and with it the lab, or "" if its pid is unknown."""
     try:
         return f"; if it stays unresponsive, stop it with kill -9 {int((run_dir / rundir.PID_NAME).read_text())}"
     except (OSError, ValueError):

@@ -1,4 +1,4 @@
-"""The first words between a front and its supervisor, before there is a socket: a `LabSpec` in, `Opened` or `NotOpened` out."""
+"""The supervisor's startup handshake over pipes: it reads a `LabSpec`, and responds with `Opened` or `NotOpened`."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ STARTUP_ANSWER: Codec[Opened | NotOpened] = Codec(Opened | NotOpened)
 
 
 def read_spec(stream: BinaryIO) -> LabSpec:
-    """One frame from the front. Raises `ProtocolError`."""
+    """Read the lab spec from the process that started the supervisor. Raise `ProtocolError`."""
     header = stream.read(HEADER_BYTES)
     length = int.from_bytes(header, "big")
     if len(header) < HEADER_BYTES or length > FRAME_BYTES_MAX:

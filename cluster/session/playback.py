@@ -1,8 +1,9 @@
-"""A recording behind the same door as a living lab: `Session` with pause, step, seek and speed.
+"""A `Session` that replays a recording, with pause, step, seek and speed control.
 
-Law 1: what of the file is damaged is left out and told (`recording`), everything else is played.
-Law 2: the position is the number of events told; the view there is always the fold of exactly those events.
-Law 3: memory is bounded: events stay in the file; views are kept at a bounded number of places.
+Invariants:
+- Damaged parts of the file are skipped and reported in `note`; everything else is replayed.
+- The position is the number of events emitted, and the view is always the fold of exactly those events.
+- Memory is bounded: events stay in the file, and only a limited number of views are kept as checkpoints.
 """
 
 from __future__ import annotations
@@ -27,9 +28,10 @@ _BATCH_MAX = 500
 
 
 class Playback:
-    """`Session` over a recording. It starts paused at its beginning; `resume()` lets it run.
+    """Replays a recording. It starts paused at the beginning; call `resume` to start it.
 
-    `seek` and `step` return the view at the new position: the caller replaces its own with it. `events()` goes on from there.
+    The `seek` and `step` methods return the view at the new position, which must replace the caller's own view.
+    `events()` continues from there.
     """
 
     def __init__(self, recording: Recording) -> None:
@@ -48,7 +50,7 @@ class Playback:
 
     @classmethod
     def open(cls, path: str) -> Playback:
-        """Raises `UsageError`."""
+        """Open a recording file. Raise `UsageError` if it cannot be replayed."""
         return cls(Recording(path))
 
     # ---- Session ------------------------------------------------------------------------------------------------
@@ -61,7 +63,7 @@ class Playback:
         raise UsageError("a recording is read-only: commands need a live lab")
 
     async def events(self) -> AsyncIterator[tuple[Event, ...]]:
-        """Batches in their own time, scaled by the speed; ends when the playback is closed."""
+        """Yield batches at their recorded times, scaled by the speed, until the playback is closed."""
         while not self._closed:
             batch = self._take_due_events()
             if batch:
@@ -78,7 +80,7 @@ class Playback:
         self._changed.set()
         self.recording.close()
 
-    # ---- the tape -----------------------------------------------------------------------------------------------
+    # ---- playback controls --------------------------------------------------------------------------------------
 
     @property
     def position_us(self) -> Micros:
@@ -91,7 +93,7 @@ class Playback:
 
     @property
     def position(self) -> Position:
-        """Where it stands, and among which chapters."""
+        """The current time and chapter, with the length and outline of the recording."""
         outline = self.recording.outline
         return Position(self.position_us, self.length_us, outline.at(self._next_event), outline)
 
@@ -110,7 +112,7 @@ class Playback:
         self._changed.set()
 
     def set_speed(self, speed: float) -> None:
-        """Between a tenth and ten times."""
+        """Set the speed factor, clamped to the range of `SPEEDS`."""
         self._move_anchor()
         self.speed = min(max(speed, SPEEDS[0]), SPEEDS[-1])
         self._changed.set()
@@ -121,20 +123,20 @@ class Playback:
         return self._move_to_event(max(1, self.recording.number_at(at_us)), at_us)
 
     def step(self, events: int = 1) -> ClusterView:
-        """Go on (or, with a negative number, back) by so many events, and stand still there."""
+        """Move forward by a number of events, or back if it is negative, and pause."""
         number = min(max(self._next_event + events, 1), self.recording.count)
         view = self._move_to_event(number, None)
         self.playing = False
         return view
 
     def step_line(self, lines: int = 1, wanted: Callable[[LogLine], bool] = lambda line: True) -> ClusterView:
-        """Go on or back to the next event that adds such a line to the log, and stand still there; to an end when there is none."""
+        """Move to the next (or, if `lines` is negative, previous) matching log line, or else to that end, and pause."""
         view = self._move_to_event(self._line_after(wanted) if lines > 0 else self._line_before(wanted), None)
         self.playing = False
         return view
 
     def step_chapter(self, chapters: int = 1) -> ClusterView:
-        """Go to where the next chapter begins, or the one that began before here, and stand still there; to an end when there is none."""
+        """Move to the next (or, if `chapters` is negative, previous) chapter start, or else to that end, and pause."""
         begins = [chapter.told for chapter in self.recording.outline.chapters]
         later = [place for place in begins if place > self._next_event]
         earlier = [place for place in begins if place < self._next_event]
@@ -145,12 +147,12 @@ class Playback:
         return view
 
     def search(self, wanted: Callable[[LogLine], bool]) -> Search:
-        """Where such lines are, from the beginning to the end."""
+        """Start an incremental search of the whole recording for matching log lines."""
         return Search(self.recording, wanted)
 
     @property
     def told(self) -> str:
-        """The newest event that is part of the view, in words: `event 312 of 2044: vote given, n3`."""
+        """A description of the newest event in the view, such as `event 312 of 2044: vote given, n3`."""
         event = self.recording.event(self._next_event - 1)
         name = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", type(event).__name__).lower()
         node = getattr(event, "node", "")
@@ -168,7 +170,7 @@ class Playback:
         return self.recording.count
 
     def _line_before(self, wanted: Callable[[LogLine], bool]) -> int:
-        """From the nearest view kept on: what an event adds can only be known by folding it."""
+        """Find the position of the previous matching log line. Only folding reveals lines, so start at checkpoints."""
         until = self._next_event - 1
         for known in sorted((place for place in self._checkpoints if place <= until), reverse=True):
             view = self._checkpoints[known]
@@ -199,12 +201,12 @@ class Playback:
         return view
 
     def _keep_checkpoint(self, place: int, view: ClusterView) -> None:
-        """Law 3: a view every so many events; folding from the nearest one reaches any place quickly."""
+        """Keep the view at regular intervals, so that any position can be reached by a short fold."""
         if place % self._checkpoint_interval == 0:
             self._checkpoints[place] = view
 
     def _take_due_events(self) -> tuple[Event, ...]:
-        """Events whose time has come."""
+        """Consume the events that are due at the playback clock, up to `_BATCH_MAX`."""
         if not self.playing:
             return ()
         now = self._clock_us()
@@ -220,7 +222,7 @@ class Playback:
         return tuple(batch)
 
     def _until_next_s(self) -> float | None:
-        """Wall seconds until the next event is due; None: only a key can change anything."""
+        """Return the wall-clock seconds until the next event is due, or None if paused or at the end."""
         if not self.playing or self.at_end:
             return None
         return max(0.0, (self.recording.event(self._next_event).at_us - self._clock_us()) / 1e6 / self.speed)

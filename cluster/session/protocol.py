@@ -1,8 +1,9 @@
-"""The only door to a lab: a living one, a recording, and none at all look like this.
+"""`Session`: the interface through which a UI uses a live lab, a recording, or no lab at all.
 
-The run of an incident has a door of its own (`scenarios.watch.client`): other things are heard of it, and its runner ends with its front.
+Incident runs have a separate interface in `scenarios.watch.client`: they emit other events, and their runner exits with
+the UI.
 
-Law 1: the screen changes because an event said so, never because a command was submitted.
+Invariant: the screen changes only in response to an event, never because a command was submitted.
 """
 
 from __future__ import annotations
@@ -14,24 +15,24 @@ from cluster.telemetry.events import Event
 
 
 class Session(Protocol):
-    """What a seat may ask and hear."""
+    """A client's connection to a lab: commands go in, and events come out."""
 
     @property
     def observer(self) -> bool:
-        """True when commands are refused (a recording, or `attach --observe`)."""
+        """Whether commands are rejected, as in a recording or with `attach --observe`."""
         ...
 
     async def submit(self, text: str) -> int:
-        """Send one line of the operators' grammar; returns the request number that its `CommandDone` will carry.
+        """Send one command, and return the request number that its `CommandDone` event will carry.
 
-        Raises `UsageError` at once when the line does not parse or this seat may not give commands.
+        Raise `UsageError` immediately if the command does not parse or this client is an observer.
         """
         ...
 
     def events(self) -> AsyncIterator[tuple[Event, ...]]:
-        """Batches of events in arrival order; ends when the lab is over."""
+        """Yield batches of events in arrival order, until the lab stops."""
         ...
 
     async def close(self) -> None:
-        """Leave the seat. An operator's leaving ends a lab that was not started with `--keep`."""
+        """Detach. When the last operator detaches, the lab stops unless it was started with `--keep`."""
         ...

@@ -1,11 +1,12 @@
-"""The form of a recording, as its reader needs it: the version in its header, and what a frame tells.
+"""The file format of a recording: its header, frame checksums and frame decoding.
 
-Law 1: a recording of a later version is refused by naming both versions.
-Law 2: what a newer faultline added within a version is told from damage: a type that this program does not know is left out and
-       named, and the rest of its frame is read.
-Law 3: a frame ends with a checksum of its bytes, as one more item of its array, which readers of earlier releases pass over. Frames
-       without one, which those releases wrote, are read as they are.
-Law 4: turns stand behind a history without lines, as one more item of it: readers that do not know of turns find nothing missing.
+Compatibility rules:
+- A recording with a newer format version is rejected with an error that names both versions.
+- Within a version, an unknown event or message type is not treated as damage. It is skipped and reported, and the rest
+  of its frame is read.
+- A frame ends with a checksum, as an extra array item that earlier releases ignore. Their frames have no checksum, and
+  are accepted unchecked.
+- Trace reports (`Turns`) are stored as an extra item of an empty history frame, so earlier releases skip them silently.
 """
 
 from __future__ import annotations
@@ -28,13 +29,12 @@ from cluster.telemetry.legacy import upgrade_event
 VERSION: Final = 1
 MARK: Final = b"FAULTLINE-RECORDING "  # every recording begins with it, whatever its version
 MAGIC: Final = MARK + b"%d\n" % VERSION
-# How the body of a frame begins: the length of its array, and its type. One item more than its type has is the checksum.
+# The start of a frame body: its msgpack array length and type tag. The checksum adds one item to the array.
 FRAME_BEGINNING: Final = re.compile(rb"[\x92-\x95](?:\xa5heard|\xa4hist|\xa5turns)")
 _TYPES_WITH_CHECKSUM: Final = (b"\x93\xa5heard", b"\x94\xa4hist", b"\x95\xa4hist", b"\x95\xa5turns")
 _TURNS: Final = b"\x94\xa5turns"
-_TURNS_IN_HISTORY: Final = (
-    b"\xa4hist\x90\x90\x93"  # without their name, by which a frame would be found in the middle of this one
-)
+# The "turns" tag is omitted, because a reader that resynchronizes after damage would take it for the start of a frame.
+_TURNS_IN_HISTORY: Final = b"\xa4hist\x90\x90\x93"
 _CHECKSUM_MARK: Final = b"\xc4\x04"  # four bytes follow
 _CHECKSUM_BYTES: Final = len(_CHECKSUM_MARK) + 4
 _NAMES_SHOWN = 5
@@ -43,7 +43,7 @@ _HEAD_BYTES_MAX: Final = len(MARK) + 7
 
 
 def begin(file: BinaryIO, name: str) -> int:
-    """Where the frames of a recording begin. Raises `UsageError` for what is none, `NewerFormat`."""
+    """Read the header and return the offset of the first frame. Raise `UsageError` or `NewerFormat`."""
     head = file.read(_HEAD_BYTES_MAX)
     if (found := _HEAD.match(head)) is None:
         packed = "; it is compressed: unpack it first (gunzip)" if head.startswith(b"\x1f\x8b") else ""
@@ -56,13 +56,13 @@ def begin(file: BinaryIO, name: str) -> int:
 
 
 def behind_history(frame: bytes) -> bytes:
-    """A frame of `Turns`, as a recording has it (Law 4). Nodes leave more room in it than this takes."""
+    """Wrap a `Turns` frame in an empty history frame. Nodes leave enough room in a frame for the added bytes."""
     body = b"\x94" + _TURNS_IN_HISTORY + frame[HEADER_BYTES + len(_TURNS) :]
     return len(body).to_bytes(HEADER_BYTES, "big") + body
 
 
 def with_checksum(frame: bytes) -> bytes:
-    """The frame with its checksum (Law 3)."""
+    """Append a CRC-32 to a frame. Return the frame unchanged if that would exceed the size limit."""
     length = len(frame) - HEADER_BYTES + _CHECKSUM_BYTES
     if length > FRAME_BYTES_MAX:
         return frame
@@ -77,7 +77,7 @@ def _is_checksum_right(body: bytes) -> bool:
 
 
 class FrameContent(msgspec.Struct, frozen=True):
-    """What a frame tells. `unknown`: the names of its types that this program does not know, one for each time."""
+    """The decoded content of a frame. `unknown` has the type name of each item that this version skipped."""
 
     events: tuple[Event, ...] = ()
     lines: tuple[HistoryLine, ...] = ()
@@ -86,7 +86,7 @@ class FrameContent(msgspec.Struct, frozen=True):
 
 
 def decode_frame(body: bytes) -> FrameContent | None:
-    """None when the body is no frame of a recording: it is damaged."""
+    """Decode a frame body. Return None if it is damaged."""
     if not _is_checksum_right(body):
         return None
     if body.startswith(b"\x95" + _TURNS_IN_HISTORY):
@@ -111,7 +111,7 @@ _event: msgspec.msgpack.Decoder[Event] = msgspec.msgpack.Decoder(Event)
 
 
 def _decode_known_events(body: bytes) -> FrameContent | None:
-    """Law 3."""
+    """Decode a frame item by item, skipping unknown types. Return None if it is damaged."""
     try:
         kind, *fields = _items.decode(body)
         if new := _unknown_type_name(kind, MESSAGES):
@@ -131,23 +131,21 @@ def _decode_known_events(body: bytes) -> FrameContent | None:
 
 
 def _unknown_type_name(raw: msgspec.Raw, known: frozenset[str]) -> str:
-    """The name of a type that is not among those known; "" when it is, or is one of them with a flipped bit."""
+    """Return the name of an unknown type, or "" if the name is known, malformed, or one bit away from a known one."""
     name = _name.decode(raw)
-    return (
-        name
-        if name not in known and _NAME.match(name) and not any(one_bit_apart(name, other) for other in known)
-        else ""
-    )
+    if name in known or not _NAME.match(name) or any(one_bit_apart(name, other) for other in known):
+        return ""
+    return name
 
 
 def one_bit_apart(one: str, other: str) -> bool:
-    """What a damaged disk or memory makes of a name. No two types may be called so."""
+    """Check whether two names differ in exactly one bit. That is taken as corruption, so no two type tags may."""
     differing = [a ^ b for a, b in zip(one.encode(), other.encode(), strict=False) if a != b]
     return len(one) == len(other) and len(differing) == 1 and differing[0].bit_count() == 1
 
 
 def unknown_types_text(unknown: Mapping[str, int]) -> str:
-    """Type -> how many were left out, in words; "" when there were none."""
+    """Describe the skipped events, given their counts by type. Return "" if there are none."""
     if not unknown:
         return ""
     names = ", ".join(sorted(unknown)[:_NAMES_SHOWN]) + (", …" if len(unknown) > _NAMES_SHOWN else "")

@@ -1,8 +1,9 @@
-"""An opened recording: where its frames lie, and its events by number.
+"""Reads a recording file: indexes its frames, and gives random access to its events.
 
-Law 1: a file that was cut is read up to its last whole frame; a damaged frame is left out, also one whose events cannot have happened,
-       and what follows it is read. One line says what is missing.
-Law 2: memory is bounded: events stay in the file.
+Invariants:
+- A truncated file is read up to its last complete frame. A frame that is damaged or has implausible events is skipped,
+  and reading continues after it. `Recording.note` reports what is missing.
+- Memory is bounded: events stay in the file.
 """
 
 from __future__ import annotations
@@ -28,13 +29,14 @@ from cluster.text.input_files import RejectedFile, open_file
 from cluster.text.input_limits import RECORDING_BYTES_MAX
 
 _SEARCHED_BYTES = 1 << 20
-_BEGIN_BYTES = 8  # more than what the body of a frame is known by
-# A late time can hide behind a later one, and each reading finds the last of them: damage needs two, and nonsense has no end.
-_READINGS_MAX = 8
+_BEGIN_BYTES = 8  # the overlap between searched chunks; longer than a match of `FRAME_BEGINNING`
+# One corrupt timestamp can hide behind a later one, so each scan may find more. Ordinary damage needs two scans; the
+# limit is for files full of garbage.
+_SCANS_MAX = 8
 
 
 class Frame(msgspec.Struct, frozen=True):
-    """Where a frame of events lies, how many came before it, and the newest time up to its end."""
+    """The index entry of an event frame. `until_us` is the latest timestamp in it or in any earlier frame."""
 
     offset: int
     length: int
@@ -44,7 +46,7 @@ class Frame(msgspec.Struct, frozen=True):
 
 
 class _Index:
-    """What one reading of the file has found up to `offset`. Frames that begin at `left_out` are known to be damaged."""
+    """The result of one scan of the file, up to `offset`. `left_out` has the offsets of frames known to be damaged."""
 
     def __init__(self, offset: int, left_out: frozenset[int] = frozenset()) -> None:
         self.offset = offset
@@ -52,19 +54,22 @@ class _Index:
         self.frames: list[Frame] = []
         self.histories: list[int] = []
         self.turns: list[int] = []
-        self.chapter_events: list[int] = []  # numbers of the events that chapters are made of
+        self.chapter_events: list[int] = []  # the numbers of the events from which chapters are built
         self._is_chapter_event = ChapterEventFilter()
         self.damaged = 0
-        self.damaged_from = -1  # where the first of them lies
+        self.damaged_from = -1  # the offset of the first damaged frame
         self.holes = 0
         self.newer = Counter[str]()
         self.cut = ""
         self._known = frozenset[NodeId]()
-        self._frame_times: list[tuple[Micros, Micros]] = []  # of each frame, its oldest and its newest time
+        self._frame_times: list[tuple[Micros, Micros]] = []  # the earliest and latest timestamp of each frame
         self._events = 0
 
     def take(self, content: FrameContent | None, after: int, *, hole: bool) -> None:
-        """The frame from here to `after`; None: it cannot be read, and is a `hole` if clients may have spoken in it."""
+        """Index the frame from `offset` to `after`.
+
+        `content` is None if the frame is unreadable. `hole` says whether it may have contained client history.
+        """
         batch = () if content is None else content.events
         known = nodes_if_plausible(batch, self._known, whole=not self.damaged)
         if content is None or known is None or self.offset in self.left_out:
@@ -90,16 +95,16 @@ class _Index:
             ]
             self._events += len(batch)
 
-    def late(self) -> frozenset[int]:
-        """Where the frames lie whose times cannot be."""
+    def implausible_frames(self) -> frozenset[int]:
+        """Return the offsets of the frames with implausible timestamps."""
         return frozenset(self.frames[place].offset for place in batches_with_wrong_times(self._frame_times))
 
 
 class Recording:
-    """An opened file: its index of frames, and events by number."""
+    """An open recording file, with events addressed by number."""
 
     def __init__(self, path: str) -> None:
-        """Raises `UsageError` when this is no recording, or one of another version."""
+        """Open and index a file. Raise `UsageError` if it is not a readable recording, or `NewerFormat`."""
         self.path = path
         try:
             self._file: BinaryIO = open_file(path, RECORDING_BYTES_MAX)
@@ -107,12 +112,12 @@ class Recording:
             raise
         except OSError as error:
             raise UsageError(f"cannot read {path}: {error.strerror}") from error
-        self.note = ""  # one line when the file was cut or damaged
+        self.note = ""  # a one-line warning if part of the file was skipped
         self.frames: list[Frame] = []
-        self.damaged = 0  # frames that are lost
-        self.holes = 0  # of them, those that may have held what clients asked and heard
-        self._histories: list[int] = []  # where frames of client history lie
-        self._turns: list[int] = []  # and those of turns
+        self.damaged = 0  # the number of skipped frames
+        self.holes = 0  # how many of those may have contained client history
+        self._histories: list[int] = []  # the offsets of client history frames
+        self._turns: list[int] = []  # the offsets of trace report frames
         self._chapter_events: list[int] = []
         self._cached: tuple[int, tuple[Event, ...]] = (-1, ())
         try:
@@ -124,11 +129,11 @@ class Recording:
     def _read_index(self) -> None:
         start = begin(self._file, self.path)
         index = _Index(start)
-        for reading in range(1, _READINGS_MAX + 1):
-            late = self._scan(index)
-            if not late or reading == _READINGS_MAX:
+        for attempt in range(1, _SCANS_MAX + 1):
+            implausible = self._scan(index)
+            if not implausible or attempt == _SCANS_MAX:
                 break
-            index = _Index(start, index.left_out | late)
+            index = _Index(start, index.left_out | implausible)
         self.frames = index.frames
         self.damaged = index.damaged
         self.holes = index.holes
@@ -142,7 +147,8 @@ class Recording:
             else ""
         )
         if index.newer or lost or index.cut:
-            self.note = f"{self.path}: {'; '.join(filter(None, (unknown_types_text(index.newer), lost, index.cut)))} ({events} events readable)"
+            problems = "; ".join(filter(None, (unknown_types_text(index.newer), lost, index.cut)))
+            self.note = f"{self.path}: {problems} ({events} events readable)"
         if not self.frames:
             raise UsageError(self.note or f"{self.path} contains no events")
         if not isinstance(self.event(0), LabOpened):
@@ -151,7 +157,7 @@ class Recording:
             )
 
     def _scan(self, index: _Index) -> frozenset[int]:
-        """Read the whole file into `index`. Returns where frames lie whose times cannot be: without them it must be read again."""
+        """Scan the file into `index`. Return the offsets of frames with implausible times, to exclude in a rescan."""
         size = Path(self.path).stat().st_size
         more = True
         while index.offset < size:
@@ -159,38 +165,41 @@ class Recording:
             try:
                 body = self._body_at(index.offset)
                 events_only = body[1:].startswith(b"\xa5heard")
-                content, after = decode_frame(body), index.offset + HEADER_BYTES + len(body)
+                content = decode_frame(body)
+                after = index.offset + HEADER_BYTES + len(body)
             except ProtocolError as error:
                 content = None
                 after = size
                 index.cut = f"{error}: playback stops there"
             if content is None and more:
-                # The length may be what is damaged: what follows is known by how it begins.
+                # The length itself may be damaged, so resynchronize by searching for the start of the next frame.
                 following = self._next_frame_after(index.offset + HEADER_BYTES + 1)
                 more = following is not None
-                after, index.cut = (after, index.cut) if following is None else (following, "")
+                if following is not None:
+                    after = following
+                    index.cut = ""
             elif content is None and not index.cut:
-                # The second in a rest that holds nothing of ours: it may go on so for a thousand million bytes.
+                # A second bad frame, and no frame start follows. Stop, because the garbage may be a gigabyte long.
                 index.cut = f"damaged at offset {index.offset}: playback stops there"
                 after = size
             if not index.cut:
                 index.take(content, after, hole=not events_only)
             index.offset = after
-        return index.late()
+        return index.implausible_frames()
 
     def _next_frame_after(self, offset: int) -> int | None:
-        """Where the next frame lies whose body begins at `offset` or later."""
+        """Return the offset of the next frame whose body begins at or after `offset`, or None."""
         self._file.seek(offset)
         seen = b""
         while piece := self._file.read(_SEARCHED_BYTES):
             seen = seen[-_BEGIN_BYTES:] + piece
-            # Every frame has one of these bytes, and looking for them skips a long run of zeros much faster than the pattern does.
+            # Every frame has one of these bytes, and testing for them skips zeros much faster than the regex does.
             if (b"\xa4" in seen or b"\xa5" in seen) and (found := FRAME_BEGINNING.search(seen)):
                 return self._file.tell() - len(seen) + found.start() - HEADER_BYTES
         return None
 
     def _body_at(self, offset: int) -> bytes:
-        """Raises `ProtocolError` where no frame can be told apart from what follows it."""
+        """Read the body of the frame at `offset`. Raise `ProtocolError` if it is truncated or has an invalid length."""
         self._file.seek(offset)
         header = self._file.read(HEADER_BYTES)
         length = int.from_bytes(header, "big")
@@ -205,7 +214,7 @@ class Recording:
 
     @property
     def count(self) -> int:
-        """Events in all."""
+        """The total number of events."""
         return self.frames[-1].first_event + self.frames[-1].events
 
     @property
@@ -224,11 +233,11 @@ class Recording:
         return self._cached[1][number - self.frames[place].first_event]
 
     def events(self, first: int, last: int) -> Iterator[Event]:
-        """Events `first` … `last - 1`."""
+        """Yield the events from `first` to `last - 1`."""
         return (self.event(number) for number in range(first, last))
 
     def number_at(self, at_us: Micros) -> int:
-        """How many events have been told by the time `at_us`."""
+        """Return the number of events that playback has emitted by the time `at_us`."""
         place = bisect.bisect_right(self.frames, at_us, key=lambda frame: frame.until_us)
         if place == len(self.frames):
             return self.count
@@ -242,22 +251,22 @@ class Recording:
 
     @cached_property
     def outline(self) -> Outline:
-        """Its chapters, and who led when."""
+        """The chapters and the leadership timeline."""
         return outline((number, self.event(number)) for number in self._chapter_events)
 
     def history(self) -> Iterator[HistoryLine]:
-        """What the clients asked and heard, in the order in which the supervisor heard of it."""
+        """Yield the client history, in the order in which the supervisor received it."""
         for offset in self._histories:
             content = decode_frame(self._body_at(offset))
             yield from content.lines if content is not None else ()
 
     @property
     def has_turns(self) -> bool:
-        """Whether nodes have reported their turns and messages."""
+        """Whether the recording contains trace reports, which the debugger needs."""
         return bool(self._turns)
 
     def turns(self) -> Iterator[Turns]:
-        """What they have reported."""
+        """Yield the nodes' trace reports."""
         for offset in self._turns:
             content = decode_frame(self._body_at(offset))
             if content is not None and content.turns is not None:

@@ -1,4 +1,4 @@
-"""The turns in a recording, as one run that can be asked about."""
+"""Loads the trace reports of a recording as a run that the debugger can inspect."""
 
 from __future__ import annotations
 
@@ -17,14 +17,15 @@ _NODE_NAME: Final = re.compile(r"n[1-9][0-9]{0,8}")
 
 
 def run_of(recording: Recording) -> RecordedRun:
-    """Raises `UsageError` for a recording without messages."""
+    """Build a run from a recording. Raise `UsageError` if its trace reports are missing or invalid."""
     name = recording.path
     if not recording.has_turns:
         raise UsageError(
-            f'{name} contains no messages (record them with ":messages on"); to view its events: faultline replay {quote_path(name)}'
+            f'{name} contains no messages (record them with ":messages on"); '
+            f"to view its events: faultline replay {quote_path(name)}"
         )
     opened = recording.event(0)
-    assert isinstance(opened, LabOpened), "a recording begins with it"
+    assert isinstance(opened, LabOpened), "`Recording` checks the first event"
     run = RecordedRun(opened, over=True)
     for event in recording.events(1, recording.count):
         run.event(event)

@@ -1,8 +1,8 @@
-"""Where in a recording lines of its log are that somebody looks for, found little by little from its beginning.
+"""Searches the event log of a recording incrementally, because folding an hour of events takes several seconds.
 
-Law 1: what is found is what one would come to by going from line to line: the same fold, of every event.
-Law 2: no more at once than one may wait for: an hour of a lab is folded in several seconds.
-Law 3: bounded: of lines that lie side by side one place is kept, and all are counted.
+Invariants:
+- The search folds every event, as playback does, so it finds the same lines as stepping through the recording.
+- Memory is bounded: all matches are counted, but those that are close together share one position.
 """
 
 from __future__ import annotations
@@ -15,12 +15,12 @@ from cluster.telemetry.chapters import Hits
 from cluster.telemetry.fold import fold
 from cluster.telemetry.view import EMPTY, LogLine
 
-PLACES = 2_000  # more than any line of time has cells
-_EVENTS_AT_ONCE = 200  # between two looks at the clock
+PLACES = 2_000  # the limit on stored positions; more than any timeline has columns
+_EVENTS_AT_ONCE = 200  # events to fold between two checks of the deadline
 
 
 class Search:
-    """`go_on(for_s)` until `hits.whole`."""
+    """A search in progress. Advance it in short slices until `hits.whole` is true."""
 
     def __init__(self, recording: Recording, wanted: Callable[[LogLine], bool]) -> None:
         self.hits = Hits()
@@ -31,7 +31,7 @@ class Search:
         self._least_distance_us = (recording.ended_us - recording.began_us) // PLACES
 
     def go_on(self, for_s: float) -> Hits:
-        """For so long, or to the end."""
+        """Search for up to `for_s` seconds, and return all matches so far."""
         until_s = time.monotonic() + for_s
         at_us = list(self.hits.at_us)
         lines = self.hits.lines
