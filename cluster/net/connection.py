@@ -1,7 +1,8 @@
-"""A plain stream of frames as an asyncio protocol: messages in, messages out, and one word when it ends.
+"""An asyncio protocol that exchanges framed messages, with backpressure in both directions.
 
-Law 1: whoever sends what is no message of the expected union is cut off.
-Law 2: the end is told once, however the connection ended.
+Invariants:
+- A peer that sends anything other than a message of the expected union is disconnected.
+- `ended` is called exactly once, however the connection ended.
 """
 
 from __future__ import annotations
@@ -17,52 +18,111 @@ T = TypeVar("T")
 
 
 class FramedConnection(asyncio.Protocol, Generic[T]):
-    """Subclasses say what a message does (`received`), and what the end does (`ended`)."""
+    """A connection that decodes incoming frames with `codec`.
+
+    Subclasses implement `received`, and may override `ended`, `writable` and `protocol_failed`. Writes never block:
+    a sender that can produce unbounded output checks `busy` or awaits `drain`.
+    """
 
     def __init__(self, codec: Codec[T]) -> None:
         self._codec = codec
         self._frames = FrameSplitter()
         self._transport: asyncio.Transport | None = None
+        self._transport_lost = False
+        self._drained = asyncio.Event()
+        self._drained.set()
+
+    # ---- hooks --------------------------------------------------------------------------------------------------
 
     def received(self, message: T) -> None:
-        """May raise `ProtocolError`: then the other side is cut off."""
+        """Handle one message. Raise `ProtocolError` to disconnect the peer."""
         raise NotImplementedError
 
+    def writable(self) -> None:
+        """Handle the end of backpressure: the write buffer has drained."""
+
+    def protocol_failed(self, error: ProtocolError) -> None:
+        """Handle a malformed or rejected message. The default aborts the connection."""
+        self.abort()
+
     def ended(self) -> None:
-        """Nothing is heard or sent any more."""
+        """Handle the end of the connection."""
+
+    # ---- sending ------------------------------------------------------------------------------------------------
 
     @property
     def gone(self) -> bool:
+        """Whether the connection is closing, closed or not yet open."""
         return self._transport is None or self._transport.is_closing()
 
+    @property
+    def busy(self) -> bool:
+        """Whether the write buffer is above its high-water mark because the peer reads too slowly."""
+        return not self._drained.is_set()
+
+    async def drain(self) -> None:
+        """Wait until the connection is no longer busy, or has ended."""
+        await self._drained.wait()
+
     def send(self, codec: Codec[Any], message: Any) -> None:
-        """Nothing happens when the connection is gone: the end is told."""
+        """Encode and send a message. Do nothing if the connection is closed."""
+        if not self.gone:
+            self.write(codec.encode(message))
+
+    def write(self, frames: bytes) -> None:
+        """Send frames that are already encoded. Do nothing if the connection is closed."""
         if self._transport is not None and not self._transport.is_closing():
-            self._transport.write(codec.encode(message))
+            self._transport.write(frames)
+
+    def close(self) -> None:
+        """Close the connection after sending the buffered data."""
+        if self._transport is not None:
+            self._transport.close()
 
     def abort(self) -> None:
-        """At once; what is still on its way out is lost."""
-        if self._transport is not None:
+        """Close the connection immediately and discard the buffered data."""
+        # asyncio raises AttributeError on aborting a transport that has finished closing after a flush.
+        if self._transport is not None and not self._transport_lost:
             self._transport.abort()
+
+    # ---- receiving ----------------------------------------------------------------------------------------------
+
+    def pause_reading(self) -> None:
+        """Stop reading, so that the peer sees backpressure. Frames that were already read are still delivered."""
+        if self._transport is not None and not self._transport.is_closing():
+            self._transport.pause_reading()
+
+    def resume_reading(self) -> None:
+        if self._transport is not None and not self._transport.is_closing():
+            self._transport.resume_reading()
 
     # ---- asyncio.Protocol ---------------------------------------------------------------------------------------
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = cast(asyncio.Transport, transport)  # uvloop's is no subclass
+        self._transport = cast(asyncio.Transport, transport)  # uvloop's transport is not a subclass
 
     def data_received(self, data: bytes) -> None:
         try:
             for body in self._frames.feed(data):
                 self.received(self._codec.decode_body(body))
-        except ProtocolError:
-            self.abort()
+        except ProtocolError as error:
+            self.protocol_failed(error)
+
+    def pause_writing(self) -> None:
+        self._drained.clear()
+
+    def resume_writing(self) -> None:
+        self._drained.set()
+        self.writable()
 
     def connection_lost(self, exc: Exception | None) -> None:
+        self._transport_lost = True
+        self._drained.set()
         self.ended()
 
 
 class CallbackConnection(FramedConnection[T]):
-    """For whoever has many of them: `heard(line, message)` for every message, `over(line)` at the end."""
+    """A connection that calls `heard(connection, message)` for each message and `over(connection)` when it ends."""
 
     def __init__(
         self,

@@ -1,7 +1,12 @@
-"""Other people at a drill: an instructor, who knows what it is about and may help, and observers, who know what whoever is on call knows.
+"""The attach server and client of a drill, for instructors and observers.
 
-Law 1: the drill continues while clients come and go, and is no longer listed once its process exits (`cluster.runtime.platform.named_socket`).
-Law 2: only who is the same user may sit down, and only an instructor is told before the end what it is about.
+An instructor sees the root cause and may intervene. An observer sees only what the trainee sees.
+
+Invariants:
+- The drill continues while clients come and go, and is no longer listed once its process exits
+  (`cluster.runtime.platform.named_socket`).
+- Only the same OS user may attach.
+- Only an instructor receives the root cause before the drill ends.
 """
 
 from __future__ import annotations
@@ -17,6 +22,7 @@ from typing import Final, Literal
 import msgspec
 
 from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.net.attach import AttachServer
 from cluster.net.connection import FramedConnection
 from cluster.net.framing import Codec
 from cluster.runtime.platform import list_named_sockets, named_socket, named_socket_address, peer_is_same_user
@@ -32,21 +38,23 @@ WORDS: Final = (
     " · wait (hold the next batch) · go (release it) · leave"
 )
 _NAME: Final = "faultline-drill-{uid}-{pid}-{seed}"
-_HEARD_MAX = 1_000
+_BACKLOG_MAX = 1_000
 
 
 class SitDown(msgspec.Struct, frozen=True, array_like=True, tag="sit"):
+    """A client's first message, which declares its role."""
+
     role: Role
 
 
 class InstructorLine(msgspec.Struct, frozen=True, array_like=True, tag="said"):
-    """By an instructor: a line of `WORDS`."""
+    """A command line from an instructor."""
 
     text: str
 
 
 class DrillNews(msgspec.Struct, frozen=True, array_like=True, tag="told"):
-    """What happened, or what came of a line. `at_s`: since the drill began."""
+    """A drill event or the response to a command. `at_s` counts from the start of the drill."""
 
     at_s: float
     text: str
@@ -56,43 +64,39 @@ FROM_SEAT: Codec[SitDown | InstructorLine] = Codec(SitDown | InstructorLine)
 TO_SEAT: Codec[DrillNews] = Codec(DrillNews)
 
 
-class Seats:
-    """Of one drill; `end(text)` is the last word, and the first one that is said counts."""
+class Seats(AttachServer["_ClientConnection"]):
+    """The instructors and observers of one drill. A client that attaches late first receives the recent events."""
 
     def __init__(self, shift: Shift, card: Card, plan: Plan) -> None:
+        super().__init__(SEATS_MAX)
         self._shift = shift
         self._card = card
         self._plan = plan
         self._began_s = time.monotonic() - shift.log().lasted_s
-        self._events_told: list[DrillNews] = []
-        self._seats: list[_Seat] = []
+        self._backlog: list[DrillNews] = []
         self._ended = False
-        shift.listeners.append(self._hear)
+        shift.listeners.append(self._broadcast)
 
-    def _hear(self, text: str) -> None:
-        told = DrillNews(self.now_s, text)
-        self._events_told = [*self._events_told, told][-_HEARD_MAX:]
-        for seat in self._seats:
-            seat.send(TO_SEAT, told)
+    def _broadcast(self, text: str) -> None:
+        event = DrillNews(self.now_s, text)
+        self._backlog = [*self._backlog, event][-_BACKLOG_MAX:]
+        for client in self.clients:
+            client.send(TO_SEAT, event)
 
     @property
     def now_s(self) -> float:
         return round(time.monotonic() - self._began_s, 1)
 
-    def sit_down(self, seat: _Seat, role: Role) -> None:
-        """Everything so far, and then what comes."""
-        for text in (*self._introduction(role), *((WORDS,) if role == "instructor" else ())):
-            seat.send(TO_SEAT, DrillNews(0.0, text))
-        for told in self._events_told:
-            seat.send(TO_SEAT, told)
-        self._seats.append(seat)
-
-    @property
-    def full(self) -> bool:
-        return len(self._seats) >= SEATS_MAX
+    def admit(self, client: _ClientConnection, role: Role) -> None:
+        """Send the introduction and the backlog, then attach the client."""
+        for text in self._introduction(role):
+            client.send(TO_SEAT, DrillNews(0.0, text))
+        for event in self._backlog:
+            client.send(TO_SEAT, event)
+        self.attach(client)
 
     def _introduction(self, role: Role) -> list[str]:
-        """Law 2."""
+        """Return a new client's first lines. For an observer, they must not reveal the root cause."""
         expected = f"service objective: {self._card.seed.task}"
         if role == "observer":
             return [expected]
@@ -105,15 +109,19 @@ class Seats:
             f"root cause: {drill.right}",
             telltale_sentence(self._card),
             *hints,
+            WORDS,
         ]
 
-    def stand_up(self, seat: _Seat) -> None:
-        self._seats = [other for other in self._seats if other is not seat]
-        if not any(other.role == "instructor" for other in self._seats):
-            self._shift.wait(False)  # nobody is left who could say go
+    def detach(self, client: _ClientConnection) -> None:
+        super().detach(client)
+        if not any(other.role == "instructor" for other in self.clients):
+            self._shift.wait(False)  # no instructor is left to release the hold
 
-    def obey(self, text: str, answer: Answer) -> str:
-        """What an instructor says; returns what came of it, or what is to come of it: `answer` hears that. Raises `UsageError`."""
+    def execute(self, text: str, answer: Answer) -> str:
+        """Run an instructor's command and return the immediate response. Raise `UsageError` if it is invalid.
+
+        The result of `inject` is passed to `answer` later.
+        """
         word, _, rest = " ".join(text.split()).partition(" ")
         match word.lower():
             case "hint" | "note" | "inject" if not rest:
@@ -134,52 +142,45 @@ class Seats:
         raise UsageError(f"unknown command {word!r}; {WORDS}")
 
     def end(self, text: str) -> None:
+        """Send a final message and close all connections. Only the first call has an effect."""
         if self._ended:
             return
         self._ended = True
-        self._hear(text)
-        for seat in self._seats:
-            seat.close()
+        self._broadcast(text)
+        self.close_clients()
 
 
-class _Seat(FramedConnection[SitDown | InstructorLine]):
-    def __init__(self, seats: Seats) -> None:
+class _ClientConnection(FramedConnection[SitDown | InstructorLine]):
+    def __init__(self, server: Seats) -> None:
         super().__init__(FROM_SEAT)
-        self._seats = seats
+        self._server = server
         self.role: Role | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         super().connection_made(transport)
-        if self._seats.full or not peer_is_same_user(transport.get_extra_info("socket")):
+        if self._server.full or not peer_is_same_user(transport.get_extra_info("socket")):
             self.abort()
 
     def received(self, message: SitDown | InstructorLine) -> None:
         if isinstance(message, SitDown):
             if self.role is None:
                 self.role = message.role
-                self._seats.sit_down(self, message.role)
+                self._server.admit(self, message.role)
+            return
+        if self.role != "instructor":
+            self._respond("observers cannot send commands")
             return
         try:
-            answer = (
-                self._seats.obey(message.text, self._answer)
-                if self.role == "instructor"
-                else "observers cannot send commands"
-            )
+            response = self._server.execute(message.text, self._respond)
         except UsageError as error:
-            answer = str(error)
-        self._answer(answer)
+            response = str(error)
+        self._respond(response)
 
-    def _answer(self, text: str) -> None:
-        if not self.gone:
-            self.send(TO_SEAT, DrillNews(self._seats.now_s, text))
-
-    def close(self) -> None:
-        """Once everything was sent."""
-        if self._transport is not None:
-            self._transport.close()
+    def _respond(self, text: str) -> None:
+        self.send(TO_SEAT, DrillNews(self._server.now_s, text))
 
     def ended(self) -> None:
-        self._seats.stand_up(self)
+        self._server.detach(self)
 
 
 @asynccontextmanager
@@ -189,8 +190,8 @@ async def seats_at(shift: Shift, card: Card, plan: Plan) -> AsyncIterator[Seats]
     with ExitStack() as cleanup:
         with suppress(OSError):  # a sandbox may forbid the socket; the drill then runs without other clients
             endpoint = cleanup.enter_context(named_socket(OpenDrill(os.getpid(), plan.seed).socket_name))
-            server = await asyncio.get_running_loop().create_unix_server(lambda: _Seat(seats), sock=endpoint)
-            cleanup.callback(server.close)
+            await seats.listen(lambda: _ClientConnection(seats), endpoint)
+            cleanup.callback(seats.stop_listening)
         try:
             yield seats
         finally:
@@ -198,7 +199,7 @@ async def seats_at(shift: Shift, card: Card, plan: Plan) -> AsyncIterator[Seats]
 
 
 class OpenDrill(msgspec.Struct, frozen=True, order=True):
-    """One that goes on. `pid`: of its process."""
+    """A running drill, identified by its process id and seed."""
 
     pid: int
     seed: int
@@ -221,7 +222,10 @@ def open_drills() -> list[OpenDrill]:
 
 
 def names_of_sockets(pattern: str) -> list[tuple[str, ...]]:
-    """Return the groups of `pattern` for each named socket that it matches. Raises `EnvironmentFailed` if they cannot be listed."""
+    """Return the groups of `pattern` for each named socket that it matches.
+
+    Raise `EnvironmentFailed` if the sockets cannot be listed.
+    """
     try:
         names = list_named_sockets()
     except OSError as error:
@@ -230,7 +234,12 @@ def names_of_sockets(pattern: str) -> list[tuple[str, ...]]:
 
 
 class Visit(FramedConnection[DrillNews]):
-    """The other end: `heard` gets what is told, and None at the end."""
+    """A client's connection to a drill.
+
+    Attributes:
+        heard: The received messages, followed by None when the connection ends.
+        left: Whether this client ended the connection itself.
+    """
 
     def __init__(self, role: Role) -> None:
         super().__init__(TO_SEAT)
@@ -243,7 +252,7 @@ class Visit(FramedConnection[DrillNews]):
         self.send(FROM_SEAT, SitDown(self._role))
 
     def leave(self) -> None:
-        """The drill goes on."""
+        """Disconnect. The drill continues."""
         self.left = True
         self.abort()
 
@@ -258,7 +267,7 @@ class Visit(FramedConnection[DrillNews]):
 
 
 async def visit(drill: OpenDrill, role: Role) -> Visit:
-    """Sit down at it. Raises `OSError`."""
+    """Attach to a running drill. Raise `OSError` if the connection fails."""
     visit = Visit(role)
     await asyncio.get_running_loop().create_unix_connection(lambda: visit, drill.address)
     return visit

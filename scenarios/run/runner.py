@@ -210,7 +210,7 @@ async def _play_with_seats(
         front.tell(Accepted(seats.path, str(records)))
     try:
         failed = await orchestrator.play(zygote_pid, channel)
-        await seats.tell_all()
+        await seats.send_remaining_records()
     finally:
         seats.close()
     outcome = conclude(failed, orchestrator.unexpected_exits)

@@ -1,8 +1,9 @@
-"""A seat at a run: the client's side, and how a front has a run started for it.
+"""The client side of an incident run: starts a runner process, attaches to it and receives its updates.
 
-Law 1: the runner is another process, and the front is only a seat at it: a slow repaint never delays a SIGCONT.
-Law 2: a front that reads slowly makes the runner wait with its files, not this process grow.
-Law 3: leaving the seat from which a run was started ends it, and waits until nothing of it is left.
+Invariants:
+- The runner is a separate process, so a slow repaint in the UI never delays a SIGCONT.
+- A slow UI applies backpressure: the backlog stays in the runner's record files, not in this process.
+- Closing the session ends the run and waits until the runner has exited.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ class LostRun(FaultlineError):
 
 
 class RunSession:
-    """`await RunSession.open(request)` has a run started and sits down at it."""
+    """A running incident, as seen by the process that started it. Create one with `RunSession.open`."""
 
     def __init__(self, process: subprocess.Popen[bytes], connection: _Connection, run_dir: Path) -> None:
         self.run_dir = run_dir
@@ -41,14 +42,17 @@ class RunSession:
 
     @classmethod
     async def open(cls, request: RunRequest) -> RunSession:
-        """Raises `UsageError` for a run that cannot be, `EnvironmentFailed` when this machine does not let it."""
+        """Start a run and attach to it.
+
+        Raise `UsageError` for an invalid request, and `EnvironmentFailed` if this machine cannot run it.
+        """
         process = launch.start("scenarios", REQUESTS.encode(request))
         try:
             accepted = _accepted_or_raise(await launch.answer(process, "the run did not start", _ACCEPTED_WITHIN_S))
             connection = _Connection()
             await asyncio.get_running_loop().create_unix_connection(lambda: connection, accepted.socket)
         except BaseException:
-            # Its end of the line is closed by this: what is below it ends with it.
+            # Killing the runner closes its channel to the zygote, which then kills the run's processes.
             process.kill()
             await asyncio.to_thread(process.wait)
             launch.close_pipes(process)
@@ -57,17 +61,17 @@ class RunSession:
 
     @property
     def pid(self) -> int:
-        """Of the runner."""
+        """The runner's pid."""
         return self._process.pid
 
     def ask(self, text: str) -> int:
-        """One line of the operators' grammar; returns the request number that its `Answered` will carry."""
+        """Send a command line and return the request number that its `Answered` will carry."""
         self._last_request += 1
         self._connection.send(ASKS, Ask(self._last_request, text))
         return self._last_request
 
     async def news(self) -> AsyncIterator[tuple[News, ...]]:
-        """In the order in which it was told, until the run is judged. Raises `LostRun` when it ends before that."""
+        """Yield batches of updates in order until the run ends. Raise `LostRun` if it ends without a verdict."""
         judged = False
         while batch := await self._connection.next():
             judged = judged or any(isinstance(one, Judged) for one in batch)
@@ -77,7 +81,7 @@ class RunSession:
             raise LostRun(f"the run ended without a verdict: {launch.last_words(self._process.stderr)}")
 
     async def close(self) -> None:
-        """Leave; a run that goes on ends. Waits until it has, whoever asked first."""
+        """Detach, end the run if it is still going, and wait for the runner to exit. Safe to call concurrently."""
         if self._closing:
             await self._closed.wait()
             return
@@ -95,7 +99,7 @@ class RunSession:
         try:
             await asyncio.to_thread(self._process.wait, _END_WITHIN_S)
         except subprocess.TimeoutExpired:
-            self._process.kill()  # what is below it dies with it
+            self._process.kill()  # its descendants die with it
             await asyncio.to_thread(self._process.wait)
 
 
@@ -103,34 +107,32 @@ class _Connection(FramedConnection[News]):
     def __init__(self) -> None:
         super().__init__(NEWS)
         self._waiting: deque[News] = deque()
-        self._news_came = asyncio.Event()
+        self._arrived = asyncio.Event()
         self._lost = False
 
     async def next(self) -> tuple[News, ...]:
-        """All that waits; empty after the last."""
+        """Wait for updates and return all that have arrived. Return an empty tuple once the connection has ended."""
         while not self._waiting and not self._lost:
-            self._news_came.clear()
-            await self._news_came.wait()
+            self._arrived.clear()
+            await self._arrived.wait()
         batch = tuple(self._waiting)
         self._waiting.clear()
-        if self._transport is not None and not self._lost:
-            self._transport.resume_reading()
+        self.resume_reading()
         return batch
 
     def received(self, message: News) -> None:
         self._waiting.append(message)
         if len(self._waiting) == _WAITING_MAX:
-            assert self._transport is not None
-            self._transport.pause_reading()
-        self._news_came.set()
+            self.pause_reading()
+        self._arrived.set()
 
     def ended(self) -> None:
         self._lost = True
-        self._news_came.set()
+        self._arrived.set()
 
 
 def _accepted_or_raise(body: bytes) -> Accepted:
-    """The runner's one answer. Raises what it refused with."""
+    """Decode the runner's startup response, and raise the matching error if it rejected the request."""
     match REPLIES.decode_body(body):
         case Accepted() as accepted:
             return accepted
