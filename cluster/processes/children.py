@@ -1,7 +1,10 @@
-"""The owner's end of a zygote: ask for processes, hear what became of them.
+"""The process owner: starts, signals and shuts down the children of one zygote, and explains their exits.
 
-Law 1: a process is known by its name only; pids are for people, and for the one case that the zygote itself is gone.
-Law 2: reports arrive in the order in which the kernel told them.
+Labs and incident runs both use it. Policy, such as when to restart a process, is up to the caller.
+
+Invariants:
+- Processes are addressed by name. Pids are used only for display, and to kill the children if the zygote is gone.
+- Reports arrive in the order in which the kernel delivered them.
 """
 
 from __future__ import annotations
@@ -11,117 +14,150 @@ import os
 import signal
 import socket
 from collections.abc import Callable
-from typing import Final, cast
+from contextlib import suppress
+from pathlib import Path
+from typing import Final, NamedTuple
 
-from cluster.core.errors import ProtocolError
-from cluster.net.framing import FrameSplitter
+from cluster.net.connection import CallbackConnection
+from cluster.processes.exits import Exit, OutOfMemoryKills, exit_of, last_words, size_of
 from cluster.processes.zygote import REPORTS, REQUESTS, Exited, Kill, Refused, Report, Spawn, Started
 
 ZYGOTE_GONE: Final = "the zygote process exited"
+_KILL_WITHIN_S = 2.0
 
 
-class Children(asyncio.Protocol):
-    """All child processes of one zygote. `hear` gets every report, `lost` is called once if the zygote goes."""
+class ShutdownResult(NamedTuple):
+    """The children that were not reaped even after SIGKILL, and how the zygote exited."""
 
-    def __init__(self, zygote_pid: int, hear: Callable[[Report], None], lost: Callable[[], None]) -> None:
+    survivors: frozenset[str]
+    zygote: Exit
+
+
+class Children:
+    """Owns the zygote that `fork_zygote` returned, and all of its children. Call `connect` first."""
+
+    def __init__(self, zygote_pid: int, channel: socket.socket, zygote_log: Path) -> None:
         self._zygote_pid = zygote_pid
-        self._on_report = hear
-        self._on_zygote_gone = lost
-        self._frames = FrameSplitter()
-        self._transport: asyncio.Transport | None = None
+        self._channel = channel
+        self._zygote_log = zygote_log
+        self._connection: CallbackConnection[Report] | None = None
         self._pids: dict[str, int] = {}
         self._requested_names: set[str] = set()
+        self._log_offsets: dict[Path, int] = {}  # where the output of each log's newest process begins
+        self._oom_kills = OutOfMemoryKills()
         self._all_reaped = asyncio.Event()
         self._all_reaped.set()
         self._closing = False
         self._disconnected = asyncio.Event()
 
-    @classmethod
-    async def connect(
-        cls, zygote_pid: int, channel: socket.socket, hear: Callable[[Report], None], lost: Callable[[], None]
-    ) -> Children:
-        loop = asyncio.get_running_loop()
-        _, children = await loop.create_unix_connection(lambda: cls(zygote_pid, hear, lost), sock=channel)
-        return children
+    async def connect(self, on_report: Callable[[Report], None], on_zygote_lost: Callable[[], None]) -> None:
+        """Start delivering reports. `on_zygote_lost` is called once if the zygote exits before `shut_down`."""
+        connection = CallbackConnection(
+            REPORTS,
+            lambda _, report: self._handle_report(report, on_report),
+            lambda _: self._handle_disconnect(on_zygote_lost),
+        )
+        self._connection = connection
+        await asyncio.get_running_loop().create_unix_connection(lambda: connection, sock=self._channel)
 
-    # ---- what one may ask ---------------------------------------------------------------------------------------
+    def spawn(self, name: str, entry: str, payload: bytes, log: Path) -> None:
+        """Request a process that calls `entry` ("module:function") with `payload` and appends its output to `log`.
 
-    def spawn(self, name: str, entry: str, payload: bytes, log_path: str) -> None:
-        """A new process; `Started` or `Refused` will say."""
+        The result arrives as a `Started` or `Refused` report.
+        """
         assert name not in self._requested_names, f"{name} was already requested"
         self._requested_names.add(name)
+        self._log_offsets[log] = size_of(log)
         self._all_reaped.clear()
-        self._write(Spawn(name, entry, payload, log_path))
+        self._send(Spawn(name, entry, payload, str(log)))
 
     def signal(self, name: str, signum: signal.Signals) -> None:
-        """To a child that may just have ended: then nothing happens."""
-        self._write(Kill(name, int(signum)))
+        """Send a signal to a child. Do nothing if the child has exited."""
+        self._send(Kill(name, int(signum)))
 
     @property
     def names(self) -> frozenset[str]:
-        """Every process that was asked for and has not been reaped."""
+        """The processes that were requested and have not been reaped."""
         return frozenset(self._requested_names)
 
-    async def all_gone(self) -> None:
-        """Until every child has been reaped (or the zygote is gone, and they with it)."""
-        await self._all_reaped.wait()
+    def describe_exit(self, status: int, log: Path, line_prefix: str = "") -> Exit:
+        """Explain the exit of the newest process that wrote to `log`. `line_prefix` is removed from its log lines."""
+        lines = tuple(line.removeprefix(line_prefix) for line in last_words(log, self._log_offsets[log]))
+        return exit_of(status, lines, out_of_memory=self._oom_kills.ran_out())
 
-    async def close(self, within_s: float) -> int:
-        """End the zygote and everything below it. Returns its exit code, after it was reaped; one that takes too long is killed."""
+    async def shut_down(
+        self, *, grace_s: float, zygote_s: float, kill: Callable[[], None] | None = None
+    ) -> ShutdownResult:
+        """Wait for the children to exit, kill those that do not, and then stop the zygote.
+
+        The caller asks the children to exit first, by a signal or a message.
+
+        Args:
+            grace_s: Time for the children to exit by themselves.
+            zygote_s: Time for the zygote to exit by itself.
+            kill: Kills the remaining children, for a caller that tracks its own signals. The default sends SIGKILL.
+        """
+        if not await self._wait_for_children(grace_s):
+            (kill or self._kill_children)()
+            await self._wait_for_children(_KILL_WITHIN_S)
+        survivors = self.names
+        status = await self._stop_zygote(zygote_s)
+        return ShutdownResult(survivors, exit_of(status, last_words(self._zygote_log)))
+
+    async def _wait_for_children(self, within_s: float) -> bool:
+        """Return whether all children were reaped in time, or died with the zygote."""
+        try:
+            async with asyncio.timeout(within_s):
+                await self._all_reaped.wait()
+        except TimeoutError:
+            return False
+        return True
+
+    def _kill_children(self) -> None:
+        for name in self.names:
+            self.signal(name, signal.SIGKILL)
+
+    async def _stop_zygote(self, within_s: float) -> int:
+        """Close the channel, which makes the zygote kill its children and exit. Return its exit status."""
+        assert self._connection is not None, "connect was not called"
         self._closing = True
-        if self._transport is not None:
-            self._transport.close()
+        self._connection.close()
         await self._disconnected.wait()
         reaping = asyncio.get_running_loop().run_in_executor(None, _reap, self._zygote_pid)
         done, _ = await asyncio.wait({reaping}, timeout=within_s)
-        if not done:  # stopped, perhaps: it would keep its children, and this process in `waitpid`
+        if not done:  # a stopped zygote would keep its children alive and block `waitpid` forever
             os.kill(self._zygote_pid, signal.SIGKILL)
-            self.kill_outright()
+            self._kill_orphans()
         return await reaping
 
-    def kill_outright(self) -> None:
-        """The zygote is gone: where no death signal exists, its children must be ended by pid."""
+    def _kill_orphans(self) -> None:
+        """Kill the children of a dead zygote by pid, for platforms without a parent-death signal."""
         for pid in self._pids.values():
-            try:
+            with suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
-            except ProcessLookupError:
-                continue  # the kernel was faster
 
-    def _write(self, request: Spawn | Kill) -> None:
-        if self._transport is not None and not self._transport.is_closing():
-            self._transport.write(REQUESTS.encode(request))
+    def _send(self, request: Spawn | Kill) -> None:
+        assert self._connection is not None, "connect was not called"
+        self._connection.send(REQUESTS, request)
 
-    # ---- asyncio.Protocol ---------------------------------------------------------------------------------------
-
-    def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = transport = cast(asyncio.Transport, transport)  # uvloop's is no subclass
-
-    def data_received(self, data: bytes) -> None:
-        try:
-            for body in self._frames.feed(data):
-                self._handle_report(REPORTS.decode_body(body))
-        except ProtocolError:
-            assert self._transport is not None
-            self._transport.abort()
-
-    def _handle_report(self, report: Report) -> None:
+    def _handle_report(self, report: Report, on_report: Callable[[Report], None]) -> None:
         match report:
             case Started(name=name, pid=pid):
                 self._pids[name] = pid
             case Exited(name=name) | Refused(name=name):
                 self._pids.pop(name, None)
                 self._requested_names.discard(name)
-        self._on_report(report)
+        on_report(report)
         if not self._requested_names:
             self._all_reaped.set()
 
-    def connection_lost(self, exc: Exception | None) -> None:
+    def _handle_disconnect(self, on_zygote_lost: Callable[[], None]) -> None:
         self._disconnected.set()
         self._requested_names.clear()
         self._all_reaped.set()
         if not self._closing:
-            self.kill_outright()
-            self._on_zygote_gone()
+            self._kill_orphans()
+            on_zygote_lost()
 
 
 def _reap(pid: int) -> int:

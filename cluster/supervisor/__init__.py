@@ -1,1 +1,4 @@
-"""The process that owns a lab: zygote, leases, collector, journal and seats."""
+"""The supervisor process, which owns a live lab: its processes, faults, checkers and attached clients.
+
+`process` is the entry point, and `lab` assembles the parts.
+"""

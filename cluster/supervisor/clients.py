@@ -1,4 +1,4 @@
-"""The workload's clients as their supervisor sees them: what they are told, and what they are asked."""
+"""The control connections of the workload clients: sends them settings and requests, and receives their histories."""
 
 from __future__ import annotations
 
@@ -21,121 +21,121 @@ from cluster.telemetry.control import (
     SetRate,
 )
 
-_TELL_WITHIN_S = 1.0
-
-HearHistory = Callable[[History], None]
+_RESPONSE_MARGIN_S = 1.0
 
 
 class ClientConnection:
-    """A workload client's connection. Answers are matched to questions by number."""
+    """The connection of one workload client. Responses are matched to requests by number."""
 
-    def __init__(self, clients: WorkloadClients, party: ControlConnection, name: str) -> None:
+    def __init__(self, clients: WorkloadClients, connection: ControlConnection, name: str) -> None:
         self._clients = clients
-        self._connection = party
+        self._connection = connection
         self.name = name
-        self._questions: dict[int, asyncio.Future[Counted | RanOnce]] = {}
-        self._last = 0
+        self._pending: dict[int, asyncio.Future[Counted | RanOnce]] = {}
+        self._last_request = 0
 
-    def set_rate(self, rate: float) -> None:
-        self._connection.send(SetRate(rate))
-
-    def meet(self, meet: MembersChanged) -> None:
-        self._connection.send(meet)
+    def send(self, message: ControlMessage) -> None:
+        self._connection.send_message(message)
 
     async def count_acked(self, within_s: float) -> Counted | None:
-        """None when it did not answer in time."""
-        answer = await self._ask(lambda number: CountAcked(number), within_s)
-        return answer if isinstance(answer, Counted) else None
+        """Make the client read back its acknowledged writes. Return None on timeout."""
+        response = await self._request(lambda number: CountAcked(number), within_s)
+        return response if isinstance(response, Counted) else None
 
     async def run_once(self, verb: str, key: str, value: str, mode: str, within_s: float) -> RanOnce | None:
-        """None when the client itself did not answer: it has `within_s` to ask, and a moment to tell."""
+        """Make the client run one operation with a timeout of `within_s`. Return None if the client does not reply."""
         within_us = round(within_s * 1e6)
-        answer = await self._ask(
-            lambda number: RunOnce(number, verb, key, value, mode, within_us), within_s + _TELL_WITHIN_S
+        response = await self._request(
+            lambda number: RunOnce(number, verb, key, value, mode, within_us), within_s + _RESPONSE_MARGIN_S
         )
-        return answer if isinstance(answer, RanOnce) else None
+        return response if isinstance(response, RanOnce) else None
 
-    async def _ask(self, question: Callable[[int], ControlMessage], within_s: float) -> Counted | RanOnce | None:
-        self._last += 1
-        number = self._last
+    async def _request(self, build: Callable[[int], ControlMessage], within_s: float) -> Counted | RanOnce | None:
+        self._last_request += 1
+        number = self._last_request
         future: asyncio.Future[Counted | RanOnce] = asyncio.get_running_loop().create_future()
-        self._questions[number] = future
-        self._connection.send(question(number))
+        self._pending[number] = future
+        self.send(build(number))
         try:
             return await self._clients.clock.wait_for(future, round(within_s * SECOND))
         except TimeoutError:
             return None
         finally:
-            del self._questions[number]
+            del self._pending[number]
 
-    def heard(self, message: ControlMessage) -> None:
+    def received(self, message: ControlMessage) -> None:
         match message:
             case History():
-                self._clients.hear_history(message)
+                self._clients.on_history(message)
             case Counted(request=number) | RanOnce(request=number):
-                future = self._questions.get(number)
+                future = self._pending.get(number)
                 if future is not None and not future.done():
                     future.set_result(message)
             case _:
                 raise ProtocolError(f"unexpected {type(message).__name__} from client {self.name}")
 
     def writable(self) -> None:
-        """Nothing waits for a client: what it is sent is little and rare."""
+        """Do nothing: messages to a client are small and rare, so none is held back."""
 
-    def left(self) -> None:
-        self._clients.left(self)
+    def ended(self) -> None:
+        self._clients.remove(self)
 
     def close(self) -> None:
         self._connection.close()
 
 
 class WorkloadClients:
-    """Those that are connected, by name. What all of them were told is told to those who come later."""
+    """The connected workload clients by name. The rate and the membership also apply to clients that connect later."""
 
-    def __init__(self, clock: LabClock, hear_history: HearHistory) -> None:
+    def __init__(self, clock: LabClock, on_history: Callable[[History], None]) -> None:
         self.clock = clock
-        self.hear_history = hear_history
+        self.on_history = on_history
         self.connected: dict[str, ClientConnection] = {}
-        self._awaited: list[asyncio.Future[None]] = []  # each by somebody who found nobody here
+        self._waiters: list[asyncio.Future[None]] = []  # callers of `pick` that wait for the first client
         self.rate_each = 0.0
-        self._last_members: MembersChanged | None = None
+        self._members: MembersChanged | None = None
 
-    def greet(self, party: ControlConnection, name: str) -> ClientConnection:
+    def greet(self, connection: ControlConnection, name: str) -> ClientConnection:
+        """Register a client. Raise `ProtocolError` if one with this name is already connected."""
         if name in self.connected:
             raise ProtocolError(f"client {name} is already connected")
-        client = self.connected[name] = ClientConnection(self, party, name)
-        client.set_rate(self.rate_each)
-        if self._last_members is not None:
-            client.meet(self._last_members)
-        for waiting in self._awaited:
-            if not waiting.done():
-                waiting.set_result(None)
-        self._awaited.clear()
+        client = self.connected[name] = ClientConnection(self, connection, name)
+        client.send(SetRate(self.rate_each))
+        if self._members is not None:
+            client.send(self._members)
+        for waiter in self._waiters:
+            if not waiter.done():
+                waiter.set_result(None)
+        self._waiters.clear()
         return client
 
-    def left(self, client: ClientConnection) -> None:
+    def remove(self, client: ClientConnection) -> None:
         if self.connected.get(client.name) is client:
             del self.connected[client.name]
 
-    async def one(self, number: int, within_s: float) -> ClientConnection | None:
-        """One of them, in turn. They start after the nodes: whoever asks before that waits for the first. None: nobody came."""
+    async def pick(self, number: int, within_s: float) -> ClientConnection | None:
+        """Return client `number`, modulo the number connected.
+
+        Clients start after the nodes, so wait up to `within_s` for the first one. Return None if none connects.
+        """
         if not self.connected:
             first: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-            self._awaited.append(first)
+            self._waiters.append(first)
             with suppress(TimeoutError):
                 await self.clock.wait_for(first, round(within_s * SECOND))
         clients = list(self.connected.values())
         return clients[number % len(clients)] if clients else None
 
     def set_rate(self, each: float) -> None:
+        """Set the operations per second of each client."""
         self.rate_each = each
         for client in self.connected.values():
-            client.set_rate(each)
+            client.send(SetRate(each))
 
-    def meet(self, members: MembersChanged) -> None:
-        self._last_members = members
+    def set_members(self, members: MembersChanged) -> None:
+        self._members = members
         for client in self.connected.values():
-            client.meet(members)
+            client.send(members)
 
     def close(self) -> None:
         for client in self.connected.values():

@@ -1,148 +1,131 @@
-"""One connection on the control socket: frames in, frames out, and who it turned out to be.
+"""One connection to the control socket: the `Hello` handshake, size limits and dispatch to a handler.
 
-Law 1: the first frame is a `Hello`, within a deadline; whatever else comes first ends the connection.
-Law 2: a party that sends nonsense is cut off and counted; the supervisor goes on.
-Law 3: what is written to a party that does not read is bounded.
+Invariants:
+- The first frame must be a `Hello`, sent within a deadline. Anything else ends the connection.
+- A peer that violates the protocol is disconnected and reported. The supervisor keeps running.
+- The data buffered for a peer that does not read is bounded.
 """
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
-from typing import Protocol, cast
+from typing import Protocol
 
 from cluster.core.errors import ProtocolError
 from cluster.core.types import FRAME_BYTES_MAX
-from cluster.net.framing import FrameSplitter
+from cluster.net.connection import FramedConnection
 from cluster.net.wire import CONTROL
 from cluster.telemetry.control import ControlMessage, Hello
 
-# Nodes, clients and seats are fewer; each connection costs a descriptor.
+# More than a lab has nodes, workload clients and attached clients. Each connection costs a file descriptor.
 CONNECTIONS_MAX = 512
 _HELLO_WITHIN_S = 2.0
-# Before that it may send a few hundred bytes: an announced frame of megabytes from each of many would fill the memory.
+# A `Hello` takes a few hundred bytes. Without this limit, many large partial frames could exhaust the memory.
 _BYTES_BEFORE_HELLO_MAX = 4_096
-# A seat's longest word is a line of the grammar, and its unfinished ones wait here.
-_SEAT_BYTES_MAX = 16_384
+# Limit on an attached client's partial frame. Its longest message is one command line.
+_ATTACHED_CLIENT_BYTES_MAX = 16_384
 _BUFFER_HIGH_BYTES = 512 * 1024
-# A party that lets this much pile up beyond the kernel's own buffers will not come back.
+# A peer that falls this far behind, on top of the kernel's buffers, is not expected to recover.
 _BUFFER_MAX_BYTES = 16 * 1024 * 1024
 
 
 class ConnectionHandler(Protocol):
-    """What a party becomes once it has said who it is."""
+    """Handles a connection after its `Hello` has identified the peer."""
 
-    def heard(self, message: ControlMessage) -> None:
-        """Raises `ProtocolError` for what this kind of guest may not say."""
+    def received(self, message: ControlMessage) -> None:
+        """Handle a message. Raise `ProtocolError` if this kind of peer may not send it."""
         ...
 
     def writable(self) -> None:
-        """The party reads again."""
+        """Handle the end of backpressure."""
         ...
 
-    def left(self) -> None:
-        """The connection is gone."""
+    def ended(self) -> None:
+        """Handle the end of the connection."""
         ...
 
 
-class ControlConnection(asyncio.Protocol):
-    """`greet(party, hello)` makes the guest, or raises `ProtocolError`; `refused` hears why one was cut off.
+class ControlConnection(FramedConnection[ControlMessage]):
+    """The supervisor's end of a control connection.
 
-    `present`: all parties with a connection, kept by themselves.
+    Args:
+        greet: Returns the handler for a peer's `Hello`, or raises `ProtocolError` to reject the peer.
+        on_rejected: Called with the reason whenever the peer is disconnected for misbehaving.
+        open_connections: All open connections of the socket. Each connection adds and removes itself.
     """
 
     def __init__(
         self,
         greet: Callable[[ControlConnection, Hello], ConnectionHandler],
-        refused: Callable[[str], None],
-        present: set[ControlConnection],
+        on_rejected: Callable[[str], None],
+        open_connections: set[ControlConnection],
     ) -> None:
+        super().__init__(CONTROL)
         self._greet = greet
-        self._refused = refused
-        self._open_connections = present
+        self._on_rejected = on_rejected
+        self._open_connections = open_connections
         self._handler: ConnectionHandler | None = None
-        self._frames = FrameSplitter()
-        self._unfinished_max = _BYTES_BEFORE_HELLO_MAX
-        self._transport: asyncio.Transport | None = None
-        self._deadline: asyncio.TimerHandle | None = None
-        self.busy = False  # the other side does not read: what can wait should
+        self._partial_frame_max = _BYTES_BEFORE_HELLO_MAX
+        self._hello_timer: asyncio.TimerHandle | None = None
 
-    # ---- outwards -----------------------------------------------------------------------------------------------
-
-    def send(self, message: ControlMessage) -> None:
+    def send_message(self, message: ControlMessage) -> None:
         self.write(CONTROL.encode(message))
 
-    def write(self, frame: bytes) -> None:
-        transport = self._transport
-        if transport is None or transport.is_closing():
+    def write(self, frames: bytes) -> None:
+        """Send encoded frames, and disconnect the peer if too much data is buffered for it."""
+        if self._transport is None or self.gone:
             return
-        transport.write(frame)
-        if transport.get_write_buffer_size() > _BUFFER_MAX_BYTES:
-            self._refused("a peer stopped reading and was disconnected")
-            transport.abort()
-
-    def close(self) -> None:
-        """After what is written has been sent."""
-        if self._transport is not None:
-            self._transport.close()
-
-    def abort(self) -> None:
-        if self._transport is not None:
-            self._transport.abort()
-
-    # ---- asyncio.Protocol ---------------------------------------------------------------------------------------
+        super().write(frames)
+        if self._transport.get_write_buffer_size() > _BUFFER_MAX_BYTES:
+            self._reject("a peer stopped reading and was disconnected")
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = transport = cast(asyncio.Transport, transport)  # uvloop's is no subclass
+        super().connection_made(transport)
+        assert self._transport is not None
         self._open_connections.add(self)
         if len(self._open_connections) > CONNECTIONS_MAX:
-            self._refused(f"more than {CONNECTIONS_MAX} connections")
-            self.abort()
+            self._reject(f"more than {CONNECTIONS_MAX} connections")
             return
-        transport.set_write_buffer_limits(high=_BUFFER_HIGH_BYTES)
-        self._deadline = asyncio.get_running_loop().call_later(_HELLO_WITHIN_S, self._hello_timed_out)
+        self._transport.set_write_buffer_limits(high=_BUFFER_HIGH_BYTES)
+        self._hello_timer = asyncio.get_running_loop().call_later(
+            _HELLO_WITHIN_S, self._reject, f"no Hello within {_HELLO_WITHIN_S:g} s"
+        )
 
     def data_received(self, data: bytes) -> None:
-        try:
-            for body in self._frames.feed(data):
-                self._handle_message(CONTROL.decode_body(body))
-            if self._frames.waiting_bytes > self._unfinished_max:
-                raise ProtocolError(
-                    f"more than {self._unfinished_max} bytes {'before Hello' if self._handler is None else 'from a client'}"
-                )
-        except ProtocolError as error:
-            self._refused(str(error))
-            self.abort()
+        super().data_received(data)
+        if not self.gone and self._frames.waiting_bytes > self._partial_frame_max:
+            source = "before Hello" if self._handler is None else "from a client"
+            self._reject(f"more than {self._partial_frame_max} bytes {source}")
 
-    def _handle_message(self, message: ControlMessage) -> None:
+    def received(self, message: ControlMessage) -> None:
         if self._handler is not None:
-            self._handler.heard(message)
+            self._handler.received(message)
             return
         if not isinstance(message, Hello):
             raise ProtocolError(f"{type(message).__name__} before Hello")
-        self._stop_deadline()
+        self._cancel_hello_timer()
         self._handler = self._greet(self, message)
-        self._unfinished_max = _SEAT_BYTES_MAX if message.kind == "seat" else FRAME_BYTES_MAX
+        self._partial_frame_max = _ATTACHED_CLIENT_BYTES_MAX if message.kind == "seat" else FRAME_BYTES_MAX
 
-    def _hello_timed_out(self) -> None:
-        self._refused(f"no Hello within {_HELLO_WITHIN_S:g} s")
-        self.abort()
-
-    def _stop_deadline(self) -> None:
-        if self._deadline is not None:
-            self._deadline.cancel()
-            self._deadline = None
-
-    def pause_writing(self) -> None:
-        self.busy = True
-
-    def resume_writing(self) -> None:
-        self.busy = False
+    def writable(self) -> None:
         if self._handler is not None:
             self._handler.writable()
 
-    def connection_lost(self, exc: Exception | None) -> None:
-        self._stop_deadline()
+    def protocol_failed(self, error: ProtocolError) -> None:
+        self._reject(str(error))
+
+    def ended(self) -> None:
+        self._cancel_hello_timer()
         self._open_connections.discard(self)
         if self._handler is not None:
-            self._handler.left()
+            self._handler.ended()
+
+    def _reject(self, reason: str) -> None:
+        self._on_rejected(reason)
+        self.abort()
+
+    def _cancel_hello_timer(self) -> None:
+        if self._hello_timer is not None:
+            self._hello_timer.cancel()
+            self._hello_timer = None

@@ -1,6 +1,6 @@
-"""What a debugger hears of a lab, and what it may ask: between nodes and seats, past the chronicle.
+"""Connects the debugger in an attached client to the nodes. This traffic bypasses the event hub.
 
-Law 1: reports of turns are passed on as they come: nobody here unpacks them.
+Invariant: the supervisor forwards step reports (`Turns`) without decoding their contents.
 """
 
 from __future__ import annotations
@@ -8,31 +8,34 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from cluster.net.wire import CONTROL
-from cluster.supervisor.lab import Lab
+from cluster.supervisor.nodes import ConnectedNodes
 from cluster.supervisor.seats import Seats
+from cluster.supervisor.time_control import TimeControl
 from cluster.telemetry.control import Caught, GoOn, StopAt, Turns
 
 
-def pass_on_turns(lab: Lab, seats: Seats, record: Callable[[bytes], None]) -> None:
-    """From now on. `record` gets the frames of `Turns`."""
+def handle_debug_request(nodes: ConnectedNodes, time: TimeControl, request: StopAt | GoOn) -> None:
+    """Set breakpoints or continue, as an attached debugger requests."""
+    if isinstance(request, StopAt):
+        nodes.set_breakpoints(request.at)
+    else:
+        time.resume_dropping(request.lose)
 
-    def turns(told: Turns) -> None:
-        frame = CONTROL.encode(told)
-        record(frame)
-        seats.pass_on_turns(told, frame)
 
-    def caught(told: Caught) -> None:
-        lab.caught()
-        seats.pass_on(told)
+class DebugRelay:
+    """Forwards the nodes' step reports and breakpoint hits. `record` receives each step report as an encoded frame."""
 
-    def asked(message: StopAt | GoOn) -> None:
-        if isinstance(message, StopAt):
-            lab.collector.stop_at(message.at)
-        else:
-            lab.lose = message.lose
-            lab.go_on()
+    def __init__(self, time: TimeControl, attach_server: Seats, record: Callable[[bytes], None]) -> None:
+        self._time = time
+        self._attach_server = attach_server
+        self._record = record
 
-    lab.collector.records = lab.spec.turns
-    lab.collector.hear_turns = turns
-    lab.collector.hear_caught = caught
-    seats.debugged = asked
+    def forward_turns(self, turns: Turns) -> None:
+        frame = CONTROL.encode(turns)
+        self._record(frame)
+        self._attach_server.forward_turns(turns, frame)
+
+    def forward_breakpoint_hit(self, caught: Caught) -> None:
+        """Freeze the rest of the lab along with the stopped node, and notify the debuggers."""
+        self._time.ensure_frozen()
+        self._attach_server.forward_breakpoint_hit(caught)

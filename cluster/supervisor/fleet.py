@@ -1,8 +1,9 @@
-"""The processes of one lab: what each should be (there or not, held or not) against what the kernel says it is.
+"""The processes of one lab: reconciles the desired state of each (running, paused) with its actual state.
 
-Law 1: one rule moves everything: compare wanted with actual, send the one signal or fork that brings them closer.
-Law 2: `ProcessChanged` is told when the kernel has said so, never when a signal was sent.
-Law 3: a node that ended by itself stays down until somebody starts it: restarting it would hide what happened.
+Invariants:
+- Every change goes through one reconcile step, which sends the one signal or fork that is needed next.
+- `ProcessChanged` is emitted when the kernel reports a change, never when a signal is sent.
+- A node that exits by itself stays down until an operator restarts it. An automatic restart would hide the failure.
 """
 
 from __future__ import annotations
@@ -10,61 +11,62 @@ from __future__ import annotations
 import asyncio
 import signal
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
 
 from cluster.clock.monotonic import now_us
 from cluster.core.types import NodeId
 from cluster.processes.children import ZYGOTE_GONE, Children
-from cluster.processes.exits import FROM_OUTSIDE, Exit, OutOfMemoryKills, exit_of, last_words, size_of
+from cluster.processes.exits import FROM_OUTSIDE, Exit
 from cluster.processes.zygote import Continued, Exited, Refused, Report, Started, Stopped
 from cluster.supervisor.event_hub import EventHub
 from cluster.telemetry.events import NodeComplaint, NodeReady, ProcessChanged, UnexpectedExit
 
-# (process name, epoch) -> (entry, payload, log path)
-Recipe = Callable[[int], tuple[str, bytes, str]]
+# Builds the launch parameters for a process's next start: epoch -> (entry point, payload, log file).
+Recipe = Callable[[int], tuple[str, bytes, Path]]
 
 
 @dataclass(slots=True)
 class Member:
-    """One node or client: wanted on the left, actual on the right."""
+    """The desired and actual state of one node or workload client."""
 
     name: str
     recipe: Recipe
     is_node: bool
-    wanted: bool = False
-    held: bool = False
-    why: str = "started"  # for the next change
-    epoch: int = 0
-    process: str = ""  # its name among the children; "": none
+    # Desired state.
+    wanted: bool = False  # should have a process
+    held: bool = False  # should be paused
+    why: str = "started"  # the reason to report with the next change
+    # Actual state.
+    epoch: int = 0  # incremented on every start
+    process: str = ""  # the current process's name in the zygote; empty if there is none
     pid: int = 0
     stopped: bool = False  # SIGSTOP was sent, and no SIGCONT since
     killed: bool = False
-    state: str = field(default="down")
+    state: str = "down"
     ready: bool = False
-    log: Path = Path()  # standard error of all its lives
-    log_began: int = 0  # where this life's begins in it
-    # Signals of ours that the kernel has not reported yet: what it reports beyond them came from outside.
+    log: Path = Path()  # shared by all epochs
+    # Signals that were sent but not yet reported by the kernel. Any other report was caused from outside.
     stop_due: bool = False
     continue_due: bool = False
 
 
 class Fleet:
-    """Nodes and clients by name. `want` and `hold` change what should be; everything else follows."""
+    """Nodes and workload clients by name. Callers set the desired state with `set_running` and `set_paused`."""
 
     def __init__(self, children: Children, event_hub: EventHub, first_epoch: int = 0) -> None:
         self._children = children
-        self._chronicle = event_hub
+        self._event_hub = event_hub
         self._first_epoch = first_epoch
         self._members: dict[str, Member] = {}
         self._by_process: dict[str, Member] = {}
-        self._memory = OutOfMemoryKills()
         self._exits: list[asyncio.Future[None]] = []
 
-    def enlist(self, name: str, recipe: Recipe, *, is_node: bool) -> None:
+    def register(self, name: str, recipe: Recipe, *, is_node: bool) -> None:
+        """Add a member without starting it."""
         self._members[name] = Member(name, recipe, is_node, epoch=self._first_epoch)
 
-    # ---- questions ----------------------------------------------------------------------------------------------
+    # ---- queries ------------------------------------------------------------------------------------------------
 
     @property
     def nodes(self) -> tuple[NodeId, ...]:
@@ -74,15 +76,15 @@ class Fleet:
     def clients(self) -> tuple[str, ...]:
         return tuple(member.name for member in self._members.values() if not member.is_node)
 
-    def there(self, name: str) -> bool:
-        """Whether a process exists (running, stopped, or about to be reaped)."""
+    def has_process(self, name: str) -> bool:
+        """Return whether a process exists: running, stopped, or about to be reaped."""
         return bool(self._members[name].process)
 
-    def wanted(self, name: str) -> bool:
+    def should_run(self, name: str) -> bool:
         return self._members[name].wanted
 
     def never_started(self, name: str) -> bool:
-        """Its turn has not come yet: a lab is opened in steps."""
+        """Return whether the member still awaits its first start. A lab starts its processes in stages."""
         return self._members[name].epoch == self._first_epoch
 
     def epoch(self, name: str) -> int:
@@ -92,23 +94,25 @@ class Fleet:
     def none_stopped(self) -> bool:
         return not any(member.stopped and member.process for member in self._members.values())
 
-    async def gone(self, names: Iterable[str]) -> None:
-        """Until none of these has a process."""
+    async def wait_for_exit(self, names: Iterable[str]) -> None:
+        """Wait until none of the members has a process."""
         waited = tuple(names)
-        while any(self.there(name) for name in waited):
+        while any(self.has_process(name) for name in waited):
             exit_seen: asyncio.Future[None] = asyncio.get_running_loop().create_future()
             self._exits.append(exit_seen)
             await exit_seen
 
-    # ---- wishes -------------------------------------------------------------------------------------------------
+    # ---- desired state ------------------------------------------------------------------------------------------
 
-    def want(self, name: str, there: bool, why: str) -> None:
+    def set_running(self, name: str, running: bool, why: str) -> None:
+        """Start the member, or kill it with SIGKILL."""
         member = self._members[name]
-        member.wanted = there
+        member.wanted = running
         member.why = why
         self._reconcile(member)
 
-    def hold(self, name: str, held: bool, why: str) -> None:
+    def set_paused(self, name: str, held: bool, why: str) -> None:
+        """Pause or resume the member. The setting also applies to processes that start later."""
         member = self._members[name]
         if member.held != held:
             member.held = held
@@ -116,7 +120,7 @@ class Fleet:
             self._reconcile(member)
 
     def terminate(self, name: str) -> None:
-        """Ask a process to end by itself: for the end of the lab, where it is not a fault."""
+        """Ask a process to exit with SIGTERM. This is for shutdown, and is not a fault."""
         member = self._members[name]
         member.wanted = False
         member.held = False
@@ -152,17 +156,15 @@ class Fleet:
         member.process = f"{member.name}.{member.epoch}"
         member.stopped = member.killed = member.ready = member.stop_due = member.continue_due = False
         self._by_process[member.process] = member
-        entry, payload, log_path = member.recipe(member.epoch)
-        member.log = Path(log_path)
-        member.log_began = size_of(member.log)
-        self._children.spawn(member.process, entry, payload, log_path)
+        entry, payload, member.log = member.recipe(member.epoch)
+        self._children.spawn(member.process, entry, payload, member.log)
         if member.held:
             self._reconcile(member)
 
-    # ---- what became of it --------------------------------------------------------------------------------------
+    # ---- actual state -------------------------------------------------------------------------------------------
 
-    def hear(self, report: Report) -> None:
-        """From the zygote."""
+    def handle_report(self, report: Report) -> None:
+        """Apply a report from the zygote."""
         member = self._by_process.get(report.name)
         if member is None or member.process != report.name:
             return
@@ -176,16 +178,10 @@ class Fleet:
             case Continued():
                 self._process_continued(member)
             case Exited(status=status):
-                self._process_ended(
-                    member, exit_of(status, self._last_words(member), out_of_memory=self._memory.ran_out())
-                )
+                # A node prefixes its log lines with its name, which the event already carries.
+                self._process_ended(member, self._children.describe_exit(status, member.log, f"{member.name}: "))
             case Refused(why=why):
                 self._process_ended(member, Exit(f"not started: {why}", "", None, (), by_itself=True))
-
-    @staticmethod
-    def _last_words(member: Member) -> tuple[str, ...]:
-        """A node begins its lines with its name, which is told in any case."""
-        return tuple(line.removeprefix(f"{member.name}: ") for line in last_words(member.log, member.log_began))
 
     def _process_continued(self, member: Member) -> None:
         self._report_state(
@@ -195,17 +191,17 @@ class Fleet:
         )
         member.continue_due = False
         if member.stopped:
-            self._stop(member)  # law 1: what should be held is held again
+            self._stop(member)  # resumed from outside while it should be paused
 
-    def lost(self) -> None:
-        """The zygote is gone, and what it had forked went with it."""
+    def handle_zygote_lost(self) -> None:
+        """Mark every process as down: the zygote's children die with it."""
         for member in list(self._by_process.values()):
             member.wanted = False
             member.why = ZYGOTE_GONE
             self._process_ended(member, Exit(member.why, "", None, (), by_itself=False))
 
     def ready(self, event: NodeReady) -> None:
-        """A node says that it serves: then, and only then, it is up."""
+        """Mark a node as up. A node counts as up only after it has reported that it is serving."""
         member = self._members.get(event.node)
         if member is not None and event.epoch == member.epoch and member.process and not member.ready:
             member.ready = True
@@ -214,16 +210,17 @@ class Fleet:
 
     def _process_ended(self, member: Member, exit: Exit) -> None:
         del self._by_process[member.process]
-        asked = member.killed or not member.wanted
-        why = (
-            f"{exit.signal or exit.how} ({member.why})" if member.killed else exit.how if member.wanted else member.why
-        )
+        expected = member.killed or not member.wanted
+        if member.killed:
+            why = f"{exit.signal or exit.how} ({member.why})"
+        else:
+            why = exit.how if member.wanted else member.why
         member.process = ""
         member.stopped = False
         self._report_state(member, "down", why)
         pid = member.pid
         member.pid = 0
-        if asked:
+        if expected:
             self._reconcile(member)
         else:
             self._report_unexpected_exit(member, pid, exit)
@@ -234,17 +231,16 @@ class Fleet:
                 exit_seen.set_result(None)
 
     def _report_unexpected_exit(self, member: Member, pid: int, exit: Exit) -> None:
-        """Nobody had asked for this end."""
-        member.wanted = False  # law 3
+        member.wanted = False  # no automatic restart
         if not member.is_node:
-            self._chronicle.tell(NodeComplaint("", now_us(), f"workload client {member.name} terminated: {exit.how}"))
-        missed = UnexpectedExit(
+            self._event_hub.tell(NodeComplaint("", now_us(), f"workload client {member.name} terminated: {exit.how}"))
+        event = UnexpectedExit(
             now_us(), member.name, pid, exit.how, exit.signal, exit.code, exit.last_words, exit.by_itself
         )
-        self._chronicle.tell(missed)
+        self._event_hub.tell(event)
 
     def _report_state(self, member: Member, state: str, why: str) -> None:
         member.state = state
         if member.is_node:
             changed = ProcessChanged(now_us(), member.name, state, member.pid, member.epoch, why)
-            self._chronicle.tell(changed)
+            self._event_hub.tell(changed)

@@ -8,13 +8,12 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
 
 from cluster.clock.monotonic import now_us
 from cluster.commands import model
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.supervisor.collector import Collector
 from cluster.supervisor.event_hub import EventHub
+from cluster.supervisor.nodes import ConnectedNodes
 from cluster.telemetry.command_outcome import CommandResult
 from cluster.telemetry.script.leader_request import COMMAND_TIMEOUT_US, RETRY_US, LeaderCommand, LeaderRequest
 from cluster.telemetry.standstill import lab_us
@@ -25,9 +24,11 @@ _RESPONSE_TIMEOUT_US: Micros = 1 * SECOND
 
 
 class LeaderRequests:
-    def __init__(self, event_hub: EventHub, collector: Callable[[], Collector]) -> None:
+    """Runs the commands that only a leader can execute, and retries them across leader changes."""
+
+    def __init__(self, event_hub: EventHub, nodes: ConnectedNodes) -> None:
         self._event_hub = event_hub
-        self._collector = collector
+        self._nodes = nodes
         self._membership_lock = asyncio.Lock()
 
     async def execute(self, command: LeaderCommand) -> CommandResult:
@@ -55,7 +56,7 @@ class LeaderRequests:
 
     async def _send(self, request: LeaderRequest, leader: NodeId) -> None:
         request.record_sent(leader)
-        response = await self._collector().command(leader, *request.order, _RESPONSE_TIMEOUT_US / SECOND)
+        response = await self._nodes.request(leader, *request.order, _RESPONSE_TIMEOUT_US / SECOND)
         if response is None:
             return
         if response.refused:

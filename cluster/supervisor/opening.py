@@ -1,44 +1,48 @@
-"""What follows by itself once a lab has been opened: the nodes without a vote, the workload, the first rumour."""
+"""The rest of a lab's startup, after the voters: the non-voting nodes, the workload and the first rumour."""
 
 from __future__ import annotations
 
 from cluster.core.types import MS, Micros
-from cluster.supervisor.lab import LEADER_WITHIN_US, Lab
+from cluster.supervisor.lab import Lab
+from cluster.supervisor.workload import LEADER_WITHIN_US
 from cluster.telemetry.roster import leader_of
 
-_OTHERS_WITHIN_US: Micros = 500 * MS
+_STAGE_WITHIN_US: Micros = 500 * MS
 
 
 def complete(lab: Lab) -> None:
-    """Each in its own time."""
-    lab.tasks.create_task(_start_others(lab))
+    """Schedule the remaining startup stages. Each waits for its own precondition."""
+    lab.tasks.create_task(_start_non_voters(lab))
     lab.tasks.create_task(_start_workload(lab))
     lab.tasks.create_task(_send_first_rumour(lab))
 
 
-async def _start_others(lab: Lab) -> None:
-    """Fifty processes that start at once keep an election waiting. Whoever has had a process and is down meanwhile stays so."""
-    if len(lab.voters) < len(lab.members):
-        await lab.event_hub.until(lambda view: leader_of(view) is not None, _OTHERS_WITHIN_US)
-    for node in tuple(lab.members):
+async def _start_non_voters(lab: Lab) -> None:
+    """Start the other nodes after the first election, which 50 processes starting at once would delay.
+
+    A node that has already been started and has gone down since stays down.
+    """
+    if len(lab.members.voters) < len(lab.members.nodes):
+        await lab.event_hub.until(lambda view: leader_of(view) is not None, _STAGE_WITHIN_US)
+    for node in lab.members.nodes:
         if lab.fleet.never_started(node) and not lab.ending:
-            lab.start(node, "started")
+            lab.members.start_node(node, "started")
 
 
 async def _start_workload(lab: Lab) -> None:
-    """It begins when there is somebody to serve it: failures before that would prove nothing.
+    """Start the clients once the voters are up, and the load once there is a leader.
 
-    Its clients start while the voters, all up, wait for their first election: earlier they would keep these from the processor.
+    Clients that started earlier would compete with the voters for CPU, and failures without a leader prove nothing.
     """
     await lab.event_hub.until(
-        lambda view: all(view.nodes[voter].process != "starting" for voter in lab.voters), _OTHERS_WITHIN_US
+        lambda view: all(view.nodes[voter].process != "starting" for voter in lab.members.voters), _STAGE_WITHIN_US
     )
-    lab.start_clients("started")
+    lab.members.start_clients("started")
     await lab.event_hub.until(lambda view: leader_of(view) is not None, LEADER_WITHIN_US)
-    lab.pace(lab.rate if lab.workload_on else 0.0)
+    lab.workload.set_rate(lab.workload.rate if lab.workload.enabled else 0.0)
 
 
 async def _send_first_rumour(lab: Lab) -> None:
-    """A first rumour once everybody listens: how news travels can be seen, and is measured, in every lab."""
+    """Send a rumour once all nodes are reporting, so that every lab shows and measures gossip propagation."""
     if await lab.event_hub.until(lambda view: all(node.state for node in view.nodes.values()), LEADER_WITHIN_US):
-        lab.collector.order(lab.dice.choice(tuple(lab.members)), "rumour", "lab started")
+        lab.nodes.send_command(lab.rng.choice(lab.members.nodes), "rumour", "lab started")

@@ -1,8 +1,9 @@
-"""What an operator's line does to a lab: one small function per verb.
+"""Executes operator commands against a live lab, with one handler per verb.
 
-Law 1: roles are resolved here, at the moment the command fires, against the truth of that moment.
-Law 2: every line gets exactly one `CommandDone`, refused or not, and whoever listens hears it.
-Law 3: a command that has to wait (`put`, `reset`, whatever only a leader can do) never holds up the next one.
+Invariants:
+- Roles such as `leader` are resolved here, against the lab's state at the moment the command runs.
+- Every command line, even a rejected one, produces exactly one `CommandDone` event, which all clients receive.
+- A slow command (`put`, `reset`, a request to the leader) never delays the next one.
 """
 
 from __future__ import annotations
@@ -21,8 +22,8 @@ from cluster.commands.verbs.lab_time import pace_text
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import NODES_MAX, SECOND, NodeId
 from cluster.faults.leases import Lease, describe_ended
-from cluster.supervisor.drills import OpenExpectation, repeat
-from cluster.supervisor.lab import Lab, fault_began_event
+from cluster.supervisor.drills import Expectations, repeat
+from cluster.supervisor.lab import Lab
 from cluster.supervisor.leading import LeaderRequests
 from cluster.telemetry.command_outcome import CommandFailed, CommandOutcome, CommandResult, classify_error
 from cluster.telemetry.events import ENDED_BY_CRASH, CommandDone, FaultBegan, FaultEnded, FreezeChanged, LabKept
@@ -34,31 +35,31 @@ from cluster.telemetry.script.results import repetition_seat
 _WAITING_MAX = 32
 _OPERATION_WITHIN_S = COMMAND_TIMEOUT_US / SECOND
 
-# Text alone stands for the outcome "done".
+# A plain string is the detail of a successful command.
 Response = str | CommandResult
 CommandAnswer = Response | Awaitable[Response]
 
 
 class CommandExecutor:
-    """`obey(seat, request, text)` is all that seats and scripts call."""
+    """Parses and runs the command lines of attached clients and scripts."""
 
-    def __init__(self, lab: Lab, observes: Callable[[str], bool]) -> None:
+    def __init__(self, lab: Lab) -> None:
         self._lab = lab
-        self._observes = observes
         self._waiting: set[asyncio.Task[None]] = set()
-        self._expectations: list[OpenExpectation] = []
-        self._leader_requests = LeaderRequests(lab.event_hub, lambda: lab.collector)
+        self._expectations = Expectations(lab.event_hub, lab.checkers)
+        self._leader_requests = LeaderRequests(lab.event_hub, lab.nodes)
         self._resetting = False
-        self._rumours = 0  # without a text of their own
+        self._numbered_rumours = 0
 
-    def obey(self, seat: str, request: int, text: str) -> None:
+    def execute(self, seat: str, request: int, text: str, observer: bool = False) -> None:
+        """Run a command line. The result is emitted as `CommandDone`, either now or when the command finishes."""
         try:
             if self._lab.ending:
                 raise UsageError("the lab is shutting down")
-            if self._observes(seat):
+            if observer:
                 raise UsageError("observers cannot run commands")
             command = parse(text)
-            answer = self._carry_out(command, seat, text)
+            answer = self._dispatch(command, seat, text)
         except UsageError as error:
             self._respond(seat, request, text, classify_error(error))
             return
@@ -81,10 +82,9 @@ class CommandExecutor:
         result = CommandResult(CommandOutcome.DONE, response) if isinstance(response, str) else response
         self._lab.event_hub.tell(CommandDone.from_result(now_us(), seat, request, text, result))
 
-    def _carry_out(self, command: model.Command, seat: str, asked: str) -> CommandAnswer:
-        for expectation in self._expectations:
-            expectation.conclude_if_over()
-        roster = roster_of(self._lab.event_hub.view, self._lab.dice.randrange(1 << 30))
+    def _dispatch(self, command: model.Command, seat: str, asked: str) -> CommandAnswer:
+        self._expectations.conclude_expired()
+        roster = roster_of(self._lab.event_hub.view, self._lab.rng.randrange(1 << 30))
         if isinstance(command, model.Expect):
             return self._expect(command, roster, seat)
         concrete = command.resolved(roster)
@@ -107,80 +107,60 @@ class CommandExecutor:
     def _down_nodes(self) -> list[NodeId]:
         """Return the nodes that have no process or whose process is being killed."""
         fleet = self._lab.fleet
-        return [node for node in self._lab.members if not (fleet.there(node) and fleet.wanted(node))]
+        return [node for node in self._lab.members.nodes if not (fleet.has_process(node) and fleet.should_run(node))]
 
     # ---- faults -------------------------------------------------------------------------------------------------
 
     def _begin(self, fault: model.Fault, roster: Roster, seat: str, asked: str) -> CommandResult:
         lease = self._lab.leases.grant(fault, roster, asked, seat, now_us())
-        self._lab.begin(lease)
+        self._lab.faults.begin(lease)
         return _lease_result(lease)
 
     def _repeat(self, every: model.Every, roster: Roster, seat: str, asked: str) -> CommandResult:
         lease = self._lab.leases.grant(every, roster, asked, seat, now_us())
-        self._lab.begin(lease)
-        self._lab.tasks.create_task(repeat(self._lab, lease, self.obey))
+        self._lab.faults.begin(lease)
+        self._lab.tasks.create_task(repeat(lease, self._lab.leases, self._lab.clock, self.execute))
         return _lease_result(lease)
 
     def _expect(self, expect: model.Expect, roster: Roster, seat: str) -> CommandAnswer:
         is_repeated = any(repetition_seat(lease.id) == seat for lease in self._lab.leases.active())
-        expectation = OpenExpectation(self._lab, expect, roster, seat if is_repeated else "")
-        self._expectations.append(expectation)
-
-        async def wait() -> CommandResult:
-            try:
-                return await expectation.wait()
-            finally:
-                self._expectations.remove(expectation)
-
-        return wait()
-
-    def _cancel_repeated_expectations(self, ended: tuple[Lease, ...], *, everything: bool = False) -> None:
-        """Cancel the open expectations of repetitions that are being ended: their windows would extend into the healed cluster."""
-        seats = {repetition_seat(lease.id) for lease in ended}
-        for expectation in self._expectations:
-            if expectation.repetition and (everything or expectation.repetition in seats):
-                expectation.cancel()
+        return self._expectations.start(expect, roster, seat if is_repeated else "")
 
     def _pause_or_crash(self, fault: model.Pause | model.Crash, roster: Roster, seat: str, asked: str) -> CommandResult:
-        """Only what has a process can be paused or crashed; those that are down are left out, or refused together.
+        """Pause or crash the targets that have a process. Reject the command if all of them are down.
 
-        Whose turn to start has not come yet starts for it: left out, it would soon run in spite of the fault.
+        A target that still awaits its first start is started now. Otherwise it would soon start despite the fault.
         """
         fleet = self._lab.fleet
         unstarted = [node for node in fault.targets if fleet.never_started(node)]
-        there = preconditions.select_stop_targets(fault, [node for node in self._down_nodes() if node not in unstarted])
+        down = [node for node in self._down_nodes() if node not in unstarted]
+        targets = preconditions.select_stop_targets(fault, down)
         kind: type[model.Pause] | type[model.Crash] = type(fault)
-        lease = self._lab.leases.grant(kind(targets=there, for_us=fault.for_us), roster, asked, seat, now_us())
-        if isinstance(fault, model.Crash):  # granted before anything is let go: a refusal must change nothing
-            self._release(model.Pause, there, ENDED_BY_CRASH)
+        # Grant before releasing anything, so that a rejected command changes nothing.
+        lease = self._lab.leases.grant(kind(targets=targets, for_us=fault.for_us), roster, asked, seat, now_us())
+        if isinstance(fault, model.Crash):
+            self._lab.faults.release(model.Pause, targets, ENDED_BY_CRASH)
         for node in unstarted:
-            self._lab.start(node, "started")
-        self._lab.begin(lease)
+            self._lab.members.start_node(node, "started")
+        self._lab.faults.begin(lease)
         return _lease_result(lease)
-
-    def _release(self, kind: type[model.Pause] | type[model.Crash], nodes: tuple[NodeId, ...], why: str) -> None:
-        over, smaller = self._lab.leases.release(kind, nodes)
-        for lease in over:
-            self._lab.finish(lease, why)
-        for lease in smaller:
-            self._lab.event_hub.tell(fault_began_event(lease, now_us()))
 
     def _heal(self, asked: model.Heal, heal: model.Heal) -> str:
         leases = self._lab.leases.meant(heal)
-        self._cancel_repeated_expectations(leases, everything=heal == model.Heal())
+        self._expectations.cancel_repeated(leases, everything=heal == model.Heal())
         if not heal.targets and not len(self._lab.leases):
-            self._lab.count_again()  # even with nothing to heal, the caller wants the acknowledged writes verified
+            # Verify even if there is nothing to heal: the operator wants the result.
+            self._lab.workload.verify_acked_writes()
         preconditions.check_heal(asked, heal, leases)
-        self._lab.finish_all(leases, "healed")
+        self._lab.faults.end_and_reconcile(leases, "healed")
         return describe_ended(leases)
 
     def _undo(self, _undo: model.Undo, seat: str) -> str:
         lease = self._lab.leases.newest_of(seat)
         if lease is None:
             raise UsageError("nothing to undo: you have no active faults")
-        self._cancel_repeated_expectations((lease,))
-        self._lab.finish_all((lease,), "undone")
+        self._expectations.cancel_repeated((lease,))
+        self._lab.faults.end_and_reconcile((lease,), "undone")
         return describe_ended((lease,))
 
     # ---- processes and disks ------------------------------------------------------------------------------------
@@ -188,11 +168,11 @@ class CommandExecutor:
     def _restart(self, asked: model.Restart, restart: model.Restart) -> str:
         fleet = self._lab.fleet
         down = preconditions.select_restart_targets(asked, restart, self._down_nodes())
-        self._release(model.Crash, down, "undone")
-        self._lab.settle(because="restarted by the operator")
+        self._lab.faults.release(model.Crash, down, "undone")
+        self._lab.faults.reconcile(because="restarted by the operator")
         for node in down:
-            if not fleet.wanted(node):  # it had ended by itself: no crash held it
-                self._lab.start(node, "restarted by the operator")
+            if not fleet.should_run(node):  # it exited by itself, so no crash lease restarts it
+                self._lab.members.start_node(node, "restarted by the operator")
         return f"restarting {', '.join(down)} from disk"
 
     def _resume(self, asked: model.Resume, resume: model.Resume) -> str:
@@ -200,14 +180,14 @@ class CommandExecutor:
         if not paused:
             self._check_not_frozen()
         nodes = preconditions.select_resume_targets(asked, resume, paused)
-        self._release(model.Pause, nodes, "healed")
-        self._lab.settle(because="resume command")
+        self._lab.faults.release(model.Pause, nodes, "healed")
+        self._lab.faults.reconcile(because="resume command")
         if not len(self._lab.leases):
-            self._lab.count_again()
+            self._lab.workload.verify_acked_writes()
         return f"resumed {', '.join(nodes)}"
 
     def _wipe(self, wipe: model.Wipe, seat: str) -> str:
-        preconditions.check_wipe(wipe, [node for node in wipe.targets if self._lab.fleet.there(node)])
+        preconditions.check_wipe(wipe, [node for node in wipe.targets if self._lab.fleet.has_process(node)])
         number = self._lab.leases.next_id()
         text = wipe.canonical()
         now = now_us()
@@ -219,22 +199,22 @@ class CommandExecutor:
         )
         return f"wiped {', '.join(wipe.targets)}"
 
-    # ---- the world ----------------------------------------------------------------------------------------------
+    # ---- the whole lab ------------------------------------------------------------------------------------------
 
     def _freeze(self, _freeze: model.Freeze, seat: str) -> str:
         if self._lab.leases.frozen:
             raise UsageError("the lab is already frozen: use resume to continue")
-        self._lab.stand()
+        self._lab.time.freeze()
         return "lab frozen; use resume to continue"
 
     def _thaw(self, _thaw: model.Thaw, seat: str) -> str:
-        if not (self._lab.leases.frozen or self._lab.until):
+        if not (self._lab.leases.frozen or self._lab.time.freeze_at):
             raise UsageError("the lab is not frozen; to resume a paused node, name it: resume n2")
-        self._lab.go_on()
+        self._lab.time.resume()
         return "lab resumed"
 
     def _run_to(self, wanted: model.RunTo, seat: str) -> str:
-        self._lab.go_on(until=wanted.moment)
+        self._lab.time.resume(freeze_at=wanted.moment)
         return "the lab will freeze when the next leader is elected"
 
     def _keep(self, _keep: model.Keep, seat: str) -> str:
@@ -243,25 +223,25 @@ class CommandExecutor:
         return "the lab will keep running: reattach with faultline attach, or stop it with faultline attach --stop"
 
     def _messages(self, wanted: model.Messages, seat: str) -> str:
-        self._lab.collector.record(on=wanted.on)
+        self._lab.nodes.set_recording(on=wanted.on)
         return "message recording on" if wanted.on else "message recording off"
 
     def _pace(self, wanted: model.Pace | model.PaceStep, seat: str) -> str:
         pace = wanted.pace if isinstance(wanted, model.Pace) else wanted.after(self._lab.leases.pace)
-        self._lab.set_pace(pace)
+        self._lab.time.set_pace(pace)
         return "running in real time" if pace == 1 else f"running at {pace_text(pace)} speed"
 
     async def _reset_lab(self) -> str:
         began_us = now_us()
         try:
-            if self._lab.leases.frozen or self._lab.until:
-                self._lab.until = ""
+            if self._lab.leases.frozen or self._lab.time.freeze_at:
+                self._lab.time.freeze_at = ""
                 self._lab.event_hub.tell(FreezeChanged(began_us, False))
-            led = await self._lab.reset()
+            has_leader = await self._lab.reset()
         finally:
             self._resetting = False
         took_s = (now_us() - began_us) / 1e6
-        if not led:
+        if not has_leader:
             raise CommandFailed(f"cluster reset, but no leader was elected within {took_s:.1f} s")
         return f"cluster reset in {took_s:.1f} s"
 
@@ -278,7 +258,7 @@ class CommandExecutor:
 
     def _add(self, add: model.Add, seat: str) -> CommandAnswer:
         self._check_can_wait()
-        self._enlist(add.nodes)  # at once, because the next line may name the new node
+        self._add_missing_nodes(add.nodes)  # at once, because the next line may name the new node
         return self._leader_requests.execute(add)
 
     def _remove(self, remove: model.Remove, seat: str) -> CommandAnswer:
@@ -288,11 +268,11 @@ class CommandExecutor:
     def _replace(self, change: model.Replace, seat: str) -> CommandAnswer:
         preconditions.check_replace(change, self._lab.event_hub.view)
         self._check_can_wait()
-        self._enlist((change.node,))
+        self._add_missing_nodes((change.node,))
         return self._leader_requests.execute(change)
 
     def _check_can_wait(self) -> None:
-        """Raises `UsageError` when nobody could answer, or too many wait for answers."""
+        """Raise `UsageError` if the lab is frozen or too many commands are pending."""
         self._check_not_frozen()
         if len(self._waiting) >= _WAITING_MAX:
             raise UsageError(f"too many pending commands (maximum {_WAITING_MAX}): wait for one to finish")
@@ -301,25 +281,25 @@ class CommandExecutor:
         if self._lab.leases.frozen:
             raise UsageError("the lab is frozen: run resume first")
 
-    def _enlist(self, nodes: tuple[NodeId, ...]) -> None:
+    def _add_missing_nodes(self, nodes: tuple[NodeId, ...]) -> None:
         """Start the nodes that the lab does not have yet."""
-        new = [node for node in nodes if node not in self._lab.members]
-        if len(self._lab.members) + len(new) > NODES_MAX:
+        new = [node for node in nodes if node not in self._lab.members.nodes]
+        if len(self._lab.members.nodes) + len(new) > NODES_MAX:
             raise UsageError(f"a lab has at most {NODES_MAX} nodes")
         for node in new:
             try:
-                self._lab.enlist(node)
+                self._lab.add_node(node)
             except EnvironmentFailed as error:
                 raise UsageError(str(error)) from error
 
     def _rumour(self, rumour: model.Rumour, seat: str) -> str:
         self._check_not_frozen()
         running = roster_of(self._lab.event_hub.view).running
-        text = rumour.text or f"rumor {self._rumours + 1}"
+        text = rumour.text or f"rumor {self._numbered_rumours + 1}"
         while running:
-            node = running[self._lab.dice.randrange(len(running))]
-            if self._lab.collector.order(node, "rumour", text):
-                self._rumours += not rumour.text
+            node = running[self._lab.rng.randrange(len(running))]
+            if self._lab.nodes.send_command(node, "rumour", text):
+                self._numbered_rumours += not rumour.text
                 return f"rumor sent to {node}: {text}"
             running = tuple(other for other in running if other != node)
         raise UsageError("no node is running to receive the rumor")
@@ -335,7 +315,7 @@ class CommandExecutor:
         number = len(self._waiting)
 
         async def operate() -> CommandResult:
-            client = await self._lab.collector.clients.one(number, _OPERATION_WITHIN_S)
+            client = await self._lab.clients.pick(number, _OPERATION_WITHIN_S)
             if client is None:
                 raise CommandFailed("no workload client is connected")
             ran = await client.run_once(verb, key, value, mode, _OPERATION_WITHIN_S)
@@ -344,20 +324,20 @@ class CommandExecutor:
             if ran.outcome != "ok":
                 raise CommandFailed(f"{ran.outcome}: {ran.text}")
             if verb == "put":
-                self._lab.judges.record_write(now_us())
+                self._lab.checkers.record_write(now_us())
             return CommandResult(CommandOutcome.DONE, ran.text, ran.value)
 
         return operate()
 
     def _workload(self, workload: model.Workload, seat: str) -> str:
-        if workload.rate is None and not self._lab.rate:
-            self._lab.rate = 40.0
-        rate = self._lab.rate if workload.rate is None else float(workload.rate)
-        self._lab.pace(rate)
+        if workload.rate is None and not self._lab.workload.rate:
+            self._lab.workload.rate = 40.0
+        rate = self._lab.workload.rate if workload.rate is None else float(workload.rate)
+        self._lab.workload.set_rate(rate)
         return f"workload: {rate:g} operations per second" if rate else "workload off"
 
     def _set(self, toggle: model.SetToggle, seat: str) -> str:
-        self._lab.policy = with_toggle(self._lab.policy, toggle.toggle, toggle.value)
+        self._lab.members.policy = with_toggle(self._lab.members.policy, toggle.toggle, toggle.value)
         return f"{toggle.toggle} set to {toggle.value}; applies to each node when it next starts"
 
 

@@ -1,8 +1,11 @@
-"""The supervisor's process: one lab from its first byte to its last.
+"""The supervisor process: sets up one lab, serves it and shuts it down.
 
-Law 1: the zygote is forked before this process has an event loop or a thread.
-Law 2: until an operator has sat down, the pipe from the front is what keeps the lab alive; afterwards the seats do.
-Law 3: whatever happens in here, the run directory is removed and nothing below is left.
+Invariants:
+- The zygote is forked before this process has an event loop or a thread.
+- Until an operator attaches, the lab runs only as long as the pipe from the UI process is open. After that, it runs
+  as long as an operator is attached, unless it is kept.
+- The lab is shut down in one place, `_serve`. Other code only requests the shutdown.
+- On any exit, the run directory is removed and no child process remains.
 """
 
 from __future__ import annotations
@@ -12,7 +15,6 @@ import os
 import resource
 import secrets
 import signal
-import socket
 import sys
 import traceback
 from collections.abc import Callable
@@ -35,10 +37,11 @@ from cluster.session.journal import HistoryFile, Journal
 from cluster.session.opening import STARTUP_ANSWER, read_spec
 from cluster.supervisor import data, opening
 from cluster.supervisor.collector import Collector
-from cluster.supervisor.debugging import pass_on_turns
+from cluster.supervisor.debugging import DebugRelay, handle_debug_request
 from cluster.supervisor.event_hub import EventHub
-from cluster.supervisor.judges import Judges, all_sockets_read
-from cluster.supervisor.lab import Lab, LabLocation
+from cluster.supervisor.judges import all_sockets_read
+from cluster.supervisor.lab import Lab
+from cluster.supervisor.members import LabLocation
 from cluster.supervisor.orders import CommandExecutor
 from cluster.supervisor.profiles import check_spec, voters_of
 from cluster.supervisor.seats import Seats
@@ -51,11 +54,16 @@ EXIT_CLEAN = 0
 EXIT_USAGE = 2
 EXIT_ENVIRONMENT = 4
 EXIT_NOT_CLEAN = 1
-_PULSE_S = 0.25
+_TICK_S = 0.25
 
 
 def run(spec: LabSpec, tie: int, answer: BinaryIO) -> int:
-    """Open the lab, serve it to its end. `tie`: descriptor whose end means that the UI process exited. Returns the exit code."""
+    """Run a lab until it ends, and return the exit code.
+
+    Args:
+        tie: A pipe that reaches EOF when the UI process exits.
+        answer: Receives the startup response, `Opened` or `NotOpened`.
+    """
     with ExitStack() as stack:
         try:
             spec = data.settled(spec)
@@ -66,8 +74,9 @@ def run(spec: LabSpec, tie: int, answer: BinaryIO) -> int:
             rundir.sweep(base)
             run_dir = rundir.make(base)
             stack.callback(run_dir.close)
-            place = _prepare_location(spec, run_dir, stack)
-            zygote_pid, channel = fork_zygote(spec.preloads, str(run_dir.path / "log" / "zygote.log"))
+            location = _prepare_location(spec, run_dir, stack)
+            zygote_log = run_dir.path / "log" / "zygote.log"
+            zygote_pid, channel = fork_zygote(spec.preloads, str(zygote_log))
             records = _Records(spec, run_dir)
             stack.callback(records.close)
             _log_to(run_dir.path / "log" / "supervisor.log")
@@ -77,20 +86,23 @@ def run(spec: LabSpec, tie: int, answer: BinaryIO) -> int:
             return _refuse(answer, str(error), usage=False)
         except OSError as error:
             return _refuse(answer, refusal(error) or f"{error.filename or 'the system'}: {error.strerror}", usage=False)
-        clean = asyncio.run(_serve(spec, place, zygote_pid, channel, records, tie, answer))
+        clean = asyncio.run(_serve(spec, location, Children(zygote_pid, channel, zygote_log), records, tie, answer))
         return EXIT_CLEAN if clean else EXIT_NOT_CLEAN
 
 
 def _check_machine(spec: LabSpec) -> None:
-    """The supervisor has a connection of each node; a voter has two to every other, and its clients'."""
+    """Check the limits on open files and processes.
+
+    The supervisor has one connection per node. A voter has two per other voter, plus those of its clients.
+    """
     files = 24 + max(spec.nodes, 2 * len(voters_of(spec)))
     threads = THREADS_OF_A_NODE * spec.nodes + spec.clients
-    others = 6  # the front, this process, the zygote
+    others = 6  # the UI process, this process and the zygote
     check_limits(f"a lab of {spec.nodes} node{'s' * (spec.nodes > 1)}", files=files, processes=threads + others)
 
 
 def seeded(spec: LabSpec) -> LabSpec:
-    """With a seed of its own where none was given: a short one, to be typed again."""
+    """Return the spec with a random seed if it has none. The seed is short enough to retype."""
     return msgspec.structs.replace(spec, seed=1 + secrets.randbelow(0xFFFF)) if spec.seed is None else spec
 
 
@@ -123,15 +135,15 @@ def _prepare_location(spec: LabSpec, run_dir: rundir.RunDir, stack: ExitStack) -
 
 
 def _log_to(path: Path) -> None:
-    """From now on what this process has to say of itself goes into the run directory: the terminal belongs to the front."""
+    """Redirect standard error to a file, because the terminal belongs to the UI process."""
     log = os.open(path, os.O_CREAT | os.O_WRONLY | os.O_APPEND | os.O_CLOEXEC, 0o600)
     os.dup2(log, 2)
     os.close(log)
-    install_lossy_stderr()  # a defect that finds no room in the log must still end the lab in order
+    install_lossy_stderr()  # a full disk must not prevent an orderly shutdown after a bug
 
 
 class _Records:
-    """The files that a lab writes: its journal, if wanted, and the client history."""
+    """The files that a lab writes: the client history and the optional recording."""
 
     def __init__(self, spec: LabSpec, run_dir: rundir.RunDir) -> None:
         self._losses: list[CommandResult] = []
@@ -161,8 +173,8 @@ class _Records:
         if self.journal is not None:
             self.journal.flush()
 
-    def tell_losses(self, event_hub: EventHub) -> None:
-        """What could not be written, once."""
+    def report_write_failures(self, event_hub: EventHub) -> None:
+        """Emit one event for each write failure that has not been reported yet."""
         while self._losses:
             event_hub.tell(CommandDone.from_result(now_us(), RECORDER, 0, "record", self._losses.pop(0)))
 
@@ -172,8 +184,8 @@ class _Records:
         self.history.close()
 
 
-class _FrontPipe(asyncio.Protocol):
-    """The pipe from the front. Nothing is read from it but its end."""
+class _UiPipe(asyncio.Protocol):
+    """The pipe from the UI process. Only its EOF matters."""
 
     def __init__(self, broken: asyncio.Event) -> None:
         self._broken = broken
@@ -183,15 +195,9 @@ class _FrontPipe(asyncio.Protocol):
 
 
 async def _serve(
-    spec: LabSpec,
-    place: LabLocation,
-    zygote_pid: int,
-    channel: socket.socket,
-    records: _Records,
-    tie: int,
-    answer: BinaryIO,
+    spec: LabSpec, location: LabLocation, children: Children, records: _Records, tie: int, answer: BinaryIO
 ) -> bool:
-    """One lab. Returns whether it ended clean."""
+    """Assemble the lab, serve it until it is asked to end, and return whether it shut down cleanly."""
     loop = asyncio.get_running_loop()
     ending: asyncio.Future[str] = loop.create_future()
 
@@ -200,59 +206,70 @@ async def _serve(
             ending.set_result(why)
 
     event_hub = EventHub()
-
-    def zygote_lost() -> None:
-        end(ZYGOTE_GONE)
-        lab.fleet.lost()
-
-    children = await Children.connect(zygote_pid, channel, lambda report: lab.fleet.hear(report), zygote_lost)
-    lab = Lab(spec, place, event_hub, children)
-    seats = Seats(event_hub, lambda *asked: orders.obey(*asked), lambda final: _last_operator_left(lab, end, final))
-    orders = CommandExecutor(lab, seats.observes)
-    lab.judges = judges = Judges(event_hub.tell, records.line, lab.clock)
+    tasks = asyncio.TaskGroup()
+    lab = Lab(spec, location, event_hub, children, tasks, records.line)
+    attach_server = Seats(
+        event_hub,
+        CommandExecutor(lab).execute,
+        partial(_end_if_deserted, lab, end),
+        partial(handle_debug_request, lab.nodes, lab.time),
+    )
+    relay = DebugRelay(lab.time, attach_server, records.turns)
+    collector = Collector(
+        lab.fleet,
+        event_hub,
+        lab.nodes,
+        lab.clients,
+        attach_server.greet,
+        relay.forward_turns,
+        relay.forward_breakpoint_hit,
+    )
     event_hub.listen(records.event)
-    event_hub.listen(judges.event)
-    event_hub.listen(lab.heard)
-    lab.collector = Collector(lab.fleet, event_hub, seats, lambda history: judges.history(history, now_us()), lab.clock)
+    event_hub.listen(lab.checkers.event)
+    event_hub.listen(lab.handle_event)
+
+    def on_zygote_lost() -> None:
+        end(ZYGOTE_GONE)
+        lab.fleet.handle_zygote_lost()
+
+    await children.connect(lab.fleet.handle_report, on_zygote_lost)
     why = ""
     failed = False
-    pass_on_turns(lab, seats, records.turns)
     try:
-        async with asyncio.TaskGroup() as tasks:
-            lab.tasks = tasks
-            await lab.collector.open(place.socket_path)
+        async with tasks:
+            await collector.open(location.socket_path)
             _end_on_signals(loop, end, lab)
-            await _watch_front_pipe(loop, tie, seats, end, tasks)
-            answer.write(STARTUP_ANSWER.encode(Opened(str(Path(place.socket_path).parent), os.getpid())))
+            await _watch_ui_pipe(loop, tie, attach_server, end, tasks)
+            answer.write(STARTUP_ANSWER.encode(Opened(str(Path(location.socket_path).parent), os.getpid())))
             answer.close()
             lab.open()
             opening.complete(lab)
-            tasks.create_task(_run_periodic_work(lab, judges, records, seats))
+            tasks.create_task(_run_periodic_work(lab, records, attach_server))
             why = await ending
             raise _LabEnded
     except* _LabEnded:
         pass
-    except* Exception as failures:  # noqa: BLE001 - law 3: a defect of ours ends the lab in order, and says so
+    except* Exception as failures:  # noqa: BLE001 - a bug must still lead to an orderly shutdown, and be reported
         traceback.print_exception(failures)
         why = f"the supervisor failed: {failures.exceptions[0]}"
         failed = True
     records.flush()
-    records.tell_losses(event_hub)  # after the lab's last word nobody hears
-    clean = await end_lab(lab, children, seats, event_hub, why)
+    records.report_write_failures(event_hub)  # now, because clients receive nothing after `LabClosed`
+    clean = await end_lab(lab, children, collector, attach_server, why)
     records.flush()
     lab.save_committed()
     return clean and not failed
 
 
 class _LabEnded(Exception):
-    """Raised in the task group's own body: its tasks are cancelled, and the lab is taken down."""
+    """Raised in the task group's body to cancel its tasks before the shutdown."""
 
 
-def _last_operator_left(lab: Lab, end: Callable[[str], None], final: bool) -> bool:
-    """The last operator has left (`final`: somebody asked for the end). True when that ends the lab."""
-    if not final and lab.kept:
+def _end_if_deserted(lab: Lab, end: Callable[[str], None], requested: bool) -> bool:
+    """End the lab if an operator requested it, or if the last one left and it is not kept. Return whether it ends."""
+    if not requested and lab.kept:
         return False
-    end("the operator ended the lab" if final else "the last operator detached")
+    end("the operator ended the lab" if requested else "the last operator detached")
     return True
 
 
@@ -262,40 +279,45 @@ def _end_on_signals(loop: asyncio.AbstractEventLoop, end: Callable[[str], None],
     loop.add_signal_handler(signal.SIGHUP, lambda: None if lab.kept else end("the terminal was closed"))
 
 
-async def _watch_front_pipe(
-    loop: asyncio.AbstractEventLoop, tie: int, seats: Seats, end: Callable[[str], None], tasks: asyncio.TaskGroup
+async def _watch_ui_pipe(
+    loop: asyncio.AbstractEventLoop,
+    tie: int,
+    attach_server: Seats,
+    end: Callable[[str], None],
+    tasks: asyncio.TaskGroup,
 ) -> None:
+    """End the lab if the UI process exits before any operator has attached."""
     broken = asyncio.Event()
-    await loop.connect_read_pipe(lambda: _FrontPipe(broken), os.fdopen(tie, "rb", buffering=0))
+    await loop.connect_read_pipe(lambda: _UiPipe(broken), os.fdopen(tie, "rb", buffering=0))
 
     async def watch() -> None:
         await broken.wait()
-        if not seats.operator_came:  # law 2
+        if not attach_server.has_had_operator:
             end("the UI process exited")
 
     tasks.create_task(watch())
 
 
-async def _run_periodic_work(lab: Lab, judges: Judges, records: _Records, seats: Seats) -> None:
-    """What happens by the clock: the heartbeat, the counters, the lights, the journal's flush."""
-    beat = 0
+async def _run_periodic_work(lab: Lab, records: _Records, attach_server: Seats) -> None:
+    """Emit heartbeats and counters, run the checkers and flush the recording, until cancelled."""
+    tick = 0
     while True:
         usage = resource.getrusage(resource.RUSAGE_SELF)
         lab.event_hub.tell(Heartbeat(now_us(), round((usage.ru_utime + usage.ru_stime) * 1e6)))
         read_us = await all_sockets_read()
-        judges.pulse(now_us(), read_us)
-        if beat % 2 == 0:
-            lab.event_hub.tell(judges.ops(now_us()))
+        lab.checkers.pulse(now_us(), read_us)
+        if tick % 2 == 0:
+            lab.event_hub.tell(lab.checkers.ops(now_us()))
         records.flush()
         lab.save_committed()
-        if seats.operator_came:  # nobody would hear it before
-            records.tell_losses(lab.event_hub)
-        beat += 1
-        await asyncio.sleep(_PULSE_S)
+        if attach_server.has_had_operator:  # before that, no operator would see the event
+            records.report_write_failures(lab.event_hub)
+        tick += 1
+        await asyncio.sleep(_TICK_S)
 
 
 def main() -> int:
-    """`python -m cluster.supervisor`: the lab's description on standard input, which stays open as the tie."""
+    """Run `python -m cluster.supervisor`. The spec arrives on standard input, which stays open while the UI runs."""
     answer = os.fdopen(os.dup(sys.stdout.fileno()), "wb")
     null = os.open(os.devnull, os.O_RDWR)
     os.dup2(null, 1)

@@ -1,30 +1,36 @@
-"""Profiles: how fast a lab lives, and the mistakes it is told to make.
+"""Timing profiles, and what a `LabSpec` implies: its validity, nodes, voters and policy.
 
-Law 1: an election needs at least ten times the round trip; a heartbeat is a third of the smallest election timeout or less.
-Law 2: what every node does per second shrinks as the nodes grow, so that fifty of them still fit on two cores.
+Invariants:
+- An election timeout is at least ten round trips, and at least three heartbeat intervals.
+- Each node's periodic work decreases as the lab grows, so that 50 nodes fit on two cores.
 """
 
 from __future__ import annotations
 
+import time
+
 import msgspec
 
-from cluster.commands.toggles import check_mistakes, with_mistakes
+from cluster import __version__
+from cluster.clock.monotonic import now_us
+from cluster.commands.toggles import check_mistakes, mistakes_in, with_mistakes
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.policy import DetectPolicy, GossipPolicy, Policy, RaftPolicy
 from cluster.core.types import MS, NODES_MAX, Micros, NodeId
 from cluster.telemetry.control import SEED_MAX, LabSpec
+from cluster.telemetry.events import LabOpened
 
 NODES_USUAL = 5
 _MANY_NODES = 20
 STATE_INTERVAL_US: Micros = 100 * MS
-_STATE_INTERVAL_MANY_US: Micros = 500 * MS  # what happens in between has events of its own
+_STATE_INTERVAL_MANY_US: Micros = 500 * MS  # changes in between are reported by their own events
 _GOSSIP_INTERVAL_MANY_US: Micros = 250 * MS
 
 PROFILES: dict[str, Policy] = {
-    # The figures of the Raft paper: visible at once on a stage.
+    # The timeouts of the Raft paper: failover is fast enough for a live demo.
     "demo": Policy(),
-    # etcd's defaults for one building.
+    # etcd's defaults for a single data center.
     "lan": Policy(
         raft=RaftPolicy(
             heartbeat_us=100 * MS,
@@ -54,7 +60,7 @@ PROFILES: dict[str, Policy] = {
 
 
 def check_spec(spec: LabSpec) -> None:
-    """Raises `UsageError` for a lab that cannot be."""
+    """Raise `UsageError` if the spec is invalid."""
     if not 1 <= spec.nodes <= NODES_MAX:
         raise UsageError(f"a lab must have 1 to {NODES_MAX} nodes, not {spec.nodes}")
     if not 0 <= spec.voters <= spec.nodes:
@@ -75,19 +81,21 @@ def nodes_of(spec: LabSpec) -> tuple[NodeId, ...]:
 
 
 def voters_of(spec: LabSpec) -> tuple[NodeId, ...]:
+    """Return the initial voters. By default these are the first five nodes."""
     return spec.founders or nodes_of(spec)[: spec.voters or min(spec.nodes, 5)]
 
 
 def policy_of(spec: LabSpec) -> Policy:
-    """The policy of every process, mistakes included, paced for the number of nodes."""
+    """Return the policy for all processes: the profile, adjusted for the number of nodes, with the injected bugs."""
     policy = spec.policy or _slowed_for_many_nodes(PROFILES[spec.profile], spec.nodes)
     return with_mistakes(policy, spec.mistakes)
 
 
 def with_quick_first_election(policy: Policy, place: int) -> Policy:
-    """People wait for the first leader: in a new group one voter stands at once, and each other a heartbeat after the one before it.
+    """Stagger the first election timeouts, so that a new cluster elects a leader quickly.
 
-    `place`: of a voter in their order, which the seed decides.
+    `place` is the voter's position in an order that depends on the seed. The first voter campaigns at once, and each
+    of the others one heartbeat interval after the previous one.
     """
     raft = policy.raft
     first_us = MS + raft.heartbeat_us * place
@@ -95,7 +103,7 @@ def with_quick_first_election(policy: Policy, place: int) -> Policy:
 
 
 def _slowed_for_many_nodes(policy: Policy, nodes: int) -> Policy:
-    """Law 2: above twenty nodes gossip slows down, and the detector's evidence with it."""
+    """Slow down gossip above 20 nodes, and scale the failure detector's timings to match."""
     if nodes <= _MANY_NODES or policy.gossip.interval_us >= _GOSSIP_INTERVAL_MANY_US:
         return policy
     slower = _GOSSIP_INTERVAL_MANY_US / policy.gossip.interval_us
@@ -110,10 +118,44 @@ def _slowed_for_many_nodes(policy: Policy, nodes: int) -> Policy:
             first_estimate_us=round(detect.first_estimate_us * slower),
             timeout_us=round(detect.timeout_us * slower),
         ),
-        # Many processes on few cores wait longer for their turn; that wait is no freeze.
+        # With many processes on few cores, scheduling delays are longer and must not be mistaken for a pause.
         freeze_gap_us=policy.freeze_gap_us * 3,
     )
 
 
 def state_interval_us(spec: LabSpec) -> Micros:
     return STATE_INTERVAL_US if spec.nodes <= _MANY_NODES else _STATE_INTERVAL_MANY_US
+
+
+def build_lab_opened(
+    *,
+    run: str,
+    seed: int,
+    nodes: tuple[NodeId, ...],
+    voters: tuple[NodeId, ...],
+    policy: Policy,
+    profile: str = "",
+    committed: int = 0,
+    committed_term: int = 0,
+) -> LabOpened:
+    """Build the first event of a lab. `committed` and its term come from the previous lab on the same data."""
+    return LabOpened(
+        at_us=now_us(),
+        run=run,
+        seed=seed,
+        nodes=nodes,
+        voters=voters,
+        profile=profile,
+        quorum=len(voters) // 2 + 1,
+        threshold=policy.detect.threshold,
+        detector=policy.detect.decider,
+        heartbeat_us=policy.raft.heartbeat_us,
+        election_min_us=policy.raft.election_min_us,
+        gossip_interval_us=policy.gossip.interval_us,
+        fanout=policy.gossip.fanout,
+        started_wall_s=time.time(),
+        version=__version__,
+        mistakes=mistakes_in(policy),
+        committed=committed,
+        committed_term=committed_term,
+    )

@@ -1,10 +1,11 @@
-"""The server's side of `Session`: who sits where, and what each has still to hear.
+"""The lab's attach server: the server side of `Session`, with a queue of unsent events for each client.
 
-Law 1: a seat that reads too slowly loses periodic states (only the newest of each kind is kept), never a fact.
-Law 2: a seat that is too slow even for facts is sent away, which it notices; nobody's memory grows with it.
-Law 3: observers hear everything and command nothing.
-Law 4: whoever rests keeps the seat, and hears nothing but the end.
-Law 5: whoever gives thousands of commands at once waits for the others, not they for it; more than that is nobody's hand, and is cut off.
+Invariants:
+- A slow client loses only periodic events, of which the newest of each kind is kept.
+- A client that is too slow even for the other events is disconnected, so memory stays bounded.
+- Observers receive every event and cannot run commands.
+- A client that has paused its events stays attached and receives only `LabClosed`.
+- A burst of commands from one client does not delay the others. A client with too many queued is disconnected.
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ from msgspec.structs import replace
 from cluster.clock.monotonic import now_us
 from cluster.commands.words import LINE_CHARS_MAX
 from cluster.core.errors import ProtocolError
+from cluster.net.attach import AttachServer
 from cluster.net.wire import CONTROL, heard_frames
 from cluster.supervisor.control_connection import ConnectionHandler, ControlConnection
 from cluster.supervisor.event_hub import EventHub
@@ -52,42 +54,47 @@ from cluster.telemetry.view import ClusterView
 SEATS_MAX = 16
 _NAME_CHARS_MAX = 40
 _PENDING_MAX = 20_000
-# Links of a plan that count as one event more: those of fifty nodes in halves take as much memory as fifty other events.
-_LINKS_AS_ONE = 25
-_COMMANDS_MAX = 2_000  # a script may have many for one moment (`seat.LiveSession.submit` spreads them)
-_TURN_S = 0.005
+# This many links of a fault plan count as one more event. A plan that splits 50 nodes in half takes as much memory
+# as 50 other events.
+_LINKS_PER_EVENT = 25
+_COMMANDS_MAX = 2_000  # a script may schedule many commands for one instant; `LiveSession.submit` spreads them out
+_TIME_SLICE_S = 0.005
 _BATCH_MAX = 500
-# Leading edge: a lone event leaves at once, a burst is sent together. What nobody waits for gathers longer, half a frame of the
-# dashboard: fifty nodes send two hundred states a second, and every wake-up of a front costs more than the state in it.
-_GATHER_S = 0.005
-_GATHER_UNHURRIED_S = 0.04
+# Leading-edge batching: a single event is sent at once and a burst is sent together. Events that are not urgent wait
+# for half a dashboard frame: 50 nodes send 200 states per second, and waking the UI process costs more than a state.
+_BATCH_DELAY_S = 0.005
+_SLOW_BATCH_DELAY_S = 0.04
 _DELAYABLE_EVENTS = (NodeState, OpsCounted, Heartbeat, AppliedMark, LeaderCommit, FaultHeard, Shadow)
 
-CommandHandler = Callable[[str, int, str], None]
+# (client name, request number, command line, whether the client is an observer)
+CommandHandler = Callable[[str, int, str, bool], None]
 
 
 class PendingEvents:
-    """Events that a seat has not been sent yet, in order; of periodic ones only the newest, once the seat is slow."""
+    """A bounded, ordered queue of the events that have not been sent to a client yet."""
 
     def __init__(self, bound: int = _PENDING_MAX) -> None:
         self._bound = bound
-        self._events: dict[int, Event] = {}  # place -> event, in order
-        self._links = 0  # of all plans among them
-        self._periodic: dict[tuple[str, ...], int] = {}
+        self._events: dict[int, Event] = {}  # by sequence number
+        self._links = 0  # total over the queued fault plans
+        self._periodic: dict[tuple[str, ...], int] = {}  # sequence number of the newest event of each periodic kind
         self._next = 0
 
     def __len__(self) -> int:
         return len(self._events)
 
     def add(self, event: Event, coalesce: bool) -> bool:
-        """False when it is full of facts."""
+        """Queue an event. Return False if the queue is full; periodic events are always accepted.
+
+        With `coalesce`, a periodic event replaces the previous one of its kind.
+        """
         kind = _periodic_kind(event)
         if kind is not None:
             older = self._periodic.get(kind)
             if coalesce and older is not None:
                 self._events.pop(older, None)
             self._periodic[kind] = self._next
-        elif len(self._events) + self._links // _LINKS_AS_ONE >= self._bound:
+        elif len(self._events) + self._links // _LINKS_PER_EVENT >= self._bound:
             return False
         self._links += _links_of(event)
         self._events[self._next] = event
@@ -95,8 +102,9 @@ class PendingEvents:
         return True
 
     def take(self, count: int) -> tuple[Event, ...]:
-        places = list(self._events)[:count]
-        taken = tuple(self._events.pop(place) for place in places)
+        """Remove and return up to `count` of the oldest events."""
+        numbers = list(self._events)[:count]
+        taken = tuple(self._events.pop(number) for number in numbers)
         self._links -= sum(map(_links_of, taken))
         return taken
 
@@ -117,38 +125,39 @@ def _periodic_kind(event: Event) -> tuple[str, ...] | None:
 
 
 class Seat:
-    """One seat: a guest of the control socket."""
+    """One attached client: a dashboard, a script or an observer."""
 
-    def __init__(self, seats: Seats, party: ControlConnection, name: str, observer: bool) -> None:
-        self._seats = seats
-        self._connection = party
+    def __init__(self, server: Seats, connection: ControlConnection, name: str, observer: bool) -> None:
+        self._server = server
+        self._connection = connection
         self.name = name
         self.observer = observer
         self._pending = PendingEvents()
-        self._flush: asyncio.TimerHandle | None = None
+        self._flush_timer: asyncio.TimerHandle | None = None
         self._flushed_at = 0.0
-        self.has_left = False  # said goodbye; stays only to hear the end
-        self._is_resting = self._hears_turns = False
-        self._turns: list[bytes] = []  # frames on their way
+        self.has_left = False  # may stay connected afterwards to receive `LabClosed`
+        self._events_paused = False
+        self._wants_turns = False
+        self._turn_frames: list[bytes] = []
         self._turns_missed = 0
-        self._stops = False  # the lab, at what it waits for
-        self._unhandled_messages: deque[Ask | Goodbye | PauseEvents] = deque()  # and not obeyed yet (law 5)
-        self._next_turn: asyncio.Handle | None = None
+        self._has_set_breakpoints = False
+        self._inbox: deque[Ask | Goodbye | PauseEvents] = deque()
+        self._next_slice: asyncio.Handle | None = None
 
     def offer(self, event: Event) -> None:
-        if self._is_resting and not isinstance(event, LabClosed):
+        """Queue an event and schedule a flush. Disconnect the client if its queue is full."""
+        if self._events_paused and not isinstance(event, LabClosed):
             return
         if not self._pending.add(event, coalesce=self._connection.busy):
             self._connection.abort()
             return
         if not self._connection.busy:
-            self._flush_by(
-                self._flushed_at + (_GATHER_UNHURRIED_S if isinstance(event, _DELAYABLE_EVENTS) else _GATHER_S)
-            )
+            delay_s = _SLOW_BATCH_DELAY_S if isinstance(event, _DELAYABLE_EVENTS) else _BATCH_DELAY_S
+            self._flush_by(self._flushed_at + delay_s)
 
     def offer_turns(self, turns: Turns, frame: bytes) -> None:
-        """Those of some nodes together, and never kept: a seat that does not read in time misses them, and is told how many."""
-        if not self._hears_turns or self._is_resting:
+        """Queue a node's step report for a debugger. A busy client misses it; the next report carries the count."""
+        if not self._wants_turns or self._events_paused:
             return
         if self._connection.busy:
             self._turns_missed += 1
@@ -156,99 +165,98 @@ class Seat:
         if self._turns_missed:
             frame = CONTROL.encode(replace(turns, missed=turns.missed + self._turns_missed))
             self._turns_missed = 0
-        self._turns.append(frame)
-        self._flush_by(self._flushed_at + _GATHER_UNHURRIED_S)
+        self._turn_frames.append(frame)
+        self._flush_by(self._flushed_at + _SLOW_BATCH_DELAY_S)
 
-    def tell(self, caught: Caught) -> None:
-        if self._hears_turns and not self._is_resting:
-            self._connection.send(caught)
+    def offer_breakpoint_hit(self, caught: Caught) -> None:
+        if self._wants_turns and not self._events_paused:
+            self._connection.send_message(caught)
 
-    def rest(self, rests: bool, view: ClusterView) -> None:
-        """Law 4. What waits to be sent is in the `view` that it is welcomed with."""
-        if rests == self._is_resting:
+    def pause_events(self, paused: bool, view: ClusterView) -> None:
+        """Pause or resume the event stream. On resume, `view` is sent in place of the missed events."""
+        if paused == self._events_paused:
             return
-        self._is_resting = rests
+        self._events_paused = paused
         self._pending = PendingEvents()
-        self._turns.clear()
-        if not rests:
-            self._connection.send(Welcome(self.name, view))
+        self._turn_frames.clear()
+        if not paused:
+            self._connection.send_message(Welcome(self.name, view))
 
     def _flush_by(self, due_s: float) -> None:
-        if self._flush is not None:
-            if self._flush.when() <= due_s:
+        if self._flush_timer is not None:
+            if self._flush_timer.when() <= due_s:
                 return
-            self._flush.cancel()
+            self._flush_timer.cancel()
         loop = asyncio.get_running_loop()
-        self._flush = loop.call_at(max(loop.time(), due_s), self.flush)
+        self._flush_timer = loop.call_at(max(loop.time(), due_s), self.flush)
 
     def flush(self, *, force: bool = False) -> None:
-        """Send what waits, as far as the seat reads (`force`: all of it)."""
-        if self._flush is not None:
-            self._flush.cancel()
-            self._flush = None
+        """Send queued events until the connection is busy, or all of them with `force`."""
+        if self._flush_timer is not None:
+            self._flush_timer.cancel()
+            self._flush_timer = None
         self._flushed_at = asyncio.get_running_loop().time()
-        if self._turns:  # before an event that was told after them
-            self._connection.write(b"".join(self._turns))
-            self._turns.clear()
+        if self._turn_frames:  # first, so that they precede the events that were emitted after them
+            self._connection.write(b"".join(self._turn_frames))
+            self._turn_frames.clear()
         while len(self._pending) and (force or not self._connection.busy):
             for frame in heard_frames(self._pending.take(_BATCH_MAX)):
                 self._connection.write(frame)
 
-    # ---- Guest --------------------------------------------------------------------------------------------------
+    # ---- ConnectionHandler --------------------------------------------------------------------------------------
 
-    def heard(self, message: ControlMessage) -> None:
+    def received(self, message: ControlMessage) -> None:
         if isinstance(message, HearTurns):
-            self._hears_turns = True
+            self._wants_turns = True
             return
         if isinstance(message, StopAt | GoOn) and not self.observer:
-            self._stops |= isinstance(message, StopAt)
-            self._seats.debugged(message)
+            self._has_set_breakpoints |= isinstance(message, StopAt)
+            self._server.on_debug_request(message)
             return
         if not isinstance(message, Ask | Goodbye | PauseEvents):
             raise ProtocolError(f"unexpected {type(message).__name__} from an attached client")
-        if (
-            isinstance(message, Ask) and len(message.text) > LINE_CHARS_MAX
-        ):  # the answer repeats it to every seat and to the recording
+        # The response repeats the command to every client and to the recording.
+        if isinstance(message, Ask) and len(message.text) > LINE_CHARS_MAX:
             raise ProtocolError(f"command too long: {len(message.text)} characters")
-        if len(self._unhandled_messages) >= _COMMANDS_MAX:
+        if len(self._inbox) >= _COMMANDS_MAX:
             raise ProtocolError(f"more than {_COMMANDS_MAX} pending commands from {self.name}")
-        self._unhandled_messages.append(message)
-        if self._next_turn is None:
-            self._handle_some_messages(0.0)
+        self._inbox.append(message)
+        if self._next_slice is None:
+            self._process_inbox(0.0)
 
-    def _handle_some_messages(self, within_s: float = _TURN_S) -> None:
-        """The first at once; what came with it has its turns, and everybody else theirs in between."""
+    def _process_inbox(self, within_s: float = _TIME_SLICE_S) -> None:
+        """Handle at least one queued message, and yield to the event loop after `within_s`."""
         loop = asyncio.get_running_loop()
         end_s = loop.time() + within_s
-        self._next_turn = loop.call_soon(self._handle_some_messages)
-        while self._unhandled_messages:
-            message = self._unhandled_messages.popleft()
+        self._next_slice = loop.call_soon(self._process_inbox)
+        while self._inbox:
+            message = self._inbox.popleft()
             if isinstance(message, Ask):
-                self._seats.asked(self, message.request, message.text)
+                self._server.on_command(self.name, message.request, message.text, self.observer)
             elif isinstance(message, PauseEvents):
-                self._seats.rest(self, message.rests)
+                self.pause_events(message.rests, self._server.view)
             else:
-                self._seats.goodbye(self, message.end)
+                self._server.handle_goodbye(self, message.end)
             if loop.time() >= end_s:
                 return
-        self._stop_turns()
+        self._cancel_next_slice()
 
-    def _stop_turns(self) -> None:
-        if self._next_turn is not None:
-            self._next_turn.cancel()
-            self._next_turn = None
+    def _cancel_next_slice(self) -> None:
+        if self._next_slice is not None:
+            self._next_slice.cancel()
+            self._next_slice = None
 
     def writable(self) -> None:
         self.flush()
 
-    def left(self) -> None:
-        if self._flush is not None:
-            self._flush.cancel()
-        self._unhandled_messages.clear()
-        self._stop_turns()
-        if self._stops:  # nobody would know why everything stands
-            self._seats.debugged(StopAt(()))
-        self._seats.left(self)
+    def ended(self) -> None:
+        if self._flush_timer is not None:
+            self._flush_timer.cancel()
+        self._inbox.clear()
+        self._cancel_next_slice()
+        if self._has_set_breakpoints:  # otherwise the lab would freeze for a reason that no other client knows
+            self._server.on_debug_request(StopAt(()))
+        self._server.handle_disconnect(self)
 
     def close(self) -> None:
         self._connection.close()
@@ -257,96 +265,92 @@ class Seat:
         self._connection.abort()
 
 
-class Seats:
-    """All seats. `commanded(seat, request, text)` carries orders on.
+class Seats(AttachServer[Seat]):
+    """The clients attached to a lab. They share the control socket, so `Collector` accepts their connections.
 
-    `deserted(end)` is called when no operator is left, or one asked for the end; True: the lab ends with that.
+    Args:
+        on_command: Runs a command line. The response arrives as a `CommandDone` event.
+        on_deserted: Called with False when the last operator has left, and with True when an operator asks to end
+            the lab. Returns whether the lab ends.
+        on_debug_request: Handles a debugger's request to set breakpoints or to continue.
     """
 
-    def __init__(self, event_hub: EventHub, commanded: CommandHandler, deserted: Callable[[bool], bool]) -> None:
-        self._chronicle = event_hub
-        self._on_command = commanded
-        self._deserted = deserted
-        self._seats: dict[str, Seat] = {}
-        self._gone = asyncio.Event()
-        self.debugged: Callable[[StopAt | GoOn], None] = lambda message: None
-        self.operator_came = False
-        event_hub.listen(self._offer_to_seats)
+    def __init__(
+        self,
+        event_hub: EventHub,
+        on_command: CommandHandler,
+        on_deserted: Callable[[bool], bool],
+        on_debug_request: Callable[[StopAt | GoOn], None],
+    ) -> None:
+        super().__init__(SEATS_MAX)
+        self._event_hub = event_hub
+        self.on_command = on_command
+        self._on_deserted = on_deserted
+        self.on_debug_request = on_debug_request
+        self.has_had_operator = False
+        event_hub.listen(self._broadcast)
 
-    def _offer_to_seats(self, event: Event) -> None:
-        for seat in list(self._seats.values()):
-            seat.offer(event)
+    @property
+    def view(self) -> ClusterView:
+        return self._event_hub.view
 
-    def pass_on(self, caught: Caught) -> None:
-        """To those who hear turns."""
-        for seat in self._seats.values():
-            seat.tell(caught)
+    def _broadcast(self, event: Event) -> None:
+        for client in self.clients:
+            client.offer(event)
 
-    def pass_on_turns(self, turns: Turns, frame: bytes) -> None:
-        """To those who want to hear them. `frame`: the same as it came."""
-        for seat in self._seats.values():
-            seat.offer_turns(turns, frame)
+    def forward_breakpoint_hit(self, caught: Caught) -> None:
+        """Notify the attached debuggers that a node has stopped at a breakpoint."""
+        for client in self.clients:
+            client.offer_breakpoint_hit(caught)
 
-    def greet(self, party: ControlConnection, hello: Hello) -> ConnectionHandler:
-        if len(self._seats) >= SEATS_MAX:
+    def forward_turns(self, turns: Turns, frame: bytes) -> None:
+        """Send a node's step report to the attached debuggers. `frame` is `turns`, already encoded."""
+        for client in self.clients:
+            client.offer_turns(turns, frame)
+
+    def greet(self, connection: ControlConnection, hello: Hello) -> ConnectionHandler:
+        """Attach a client under a unique name. Raise `ProtocolError` if the server is full."""
+        if self.full:
             raise ProtocolError(f"too many attached clients (maximum {SEATS_MAX})")
-        name = self._free_name("".join(filter(str.isprintable, hello.name[:_NAME_CHARS_MAX])) or "seat")
-        seat = Seat(self, party, name, hello.observer)
-        self.operator_came |= not hello.observer
-        # Welcome first, then the seat is told of itself like everyone else: the view and the events after it have no gap.
-        party.send(Welcome(name, self._chronicle.view))
-        self._seats[name] = seat
-        self._chronicle.tell(SeatChanged(now_us(), name, joined=True, observer=hello.observer))
-        return seat
+        name = self._unique_name("".join(filter(str.isprintable, hello.name[:_NAME_CHARS_MAX])) or "seat")
+        client = Seat(self, connection, name, hello.observer)
+        self.has_had_operator |= not hello.observer
+        # Send the view first and attach before the next event, so that no event falls between the two.
+        connection.send_message(Welcome(name, self.view))
+        self.attach(client)
+        self._event_hub.tell(SeatChanged(now_us(), name, joined=True, observer=hello.observer))
+        return client
 
-    def _free_name(self, wanted: str) -> str:
-        if wanted not in self._seats:
+    def _unique_name(self, wanted: str) -> str:
+        taken = {client.name for client in self.clients}
+        if wanted not in taken:
             return wanted
-        return next(f"{wanted}{n}" for n in range(2, SEATS_MAX + 3) if f"{wanted}{n}" not in self._seats)
+        return next(f"{wanted}{n}" for n in range(2, SEATS_MAX + 3) if f"{wanted}{n}" not in taken)
 
-    def asked(self, seat: Seat, request: int, text: str) -> None:
-        self._on_command(seat.name, request, text)
+    def handle_goodbye(self, client: Seat, end: bool) -> None:
+        """Disconnect a departing client. If the lab ends as a result, keep the client until it has `LabClosed`."""
+        if not self._record_departure(client, end):
+            self.detach(client)
+            client.close()
 
-    def rest(self, seat: Seat, rests: bool) -> None:
-        seat.rest(rests, self._chronicle.view)
+    def handle_disconnect(self, client: Seat) -> None:
+        self._record_departure(client, end=False)
+        self.detach(client)
 
-    def observes(self, name: str) -> bool:
-        return name in self._seats and self._seats[name].observer
-
-    def goodbye(self, seat: Seat, end: bool) -> None:
-        """A seat that leaves a lab that ends with it still hears the end."""
-        if not self._leave_seat(seat, end):
-            self._seats.pop(seat.name, None)
-            seat.close()
-
-    def left(self, seat: Seat) -> None:
-        self._leave_seat(seat, end=False)
-        if self._seats.get(seat.name) is seat:
-            del self._seats[seat.name]
-            self._gone.set()
-
-    def _leave_seat(self, seat: Seat, end: bool) -> bool:
-        """Nobody sits there any more. True when the lab ends with that."""
-        if seat.has_left or self._seats.get(seat.name) is not seat:
+    def _record_departure(self, client: Seat, end: bool) -> bool:
+        """Report once that a client has left. Return whether the lab ends as a result."""
+        if client.has_left or client not in self.clients:
             return False
-        seat.has_left = True
-        self._chronicle.tell(SeatChanged(now_us(), seat.name, joined=False, observer=seat.observer))
-        if seat.observer:
+        client.has_left = True
+        self._event_hub.tell(SeatChanged(now_us(), client.name, joined=False, observer=client.observer))
+        if client.observer:
             return False
-        if end or all(other.observer or other.has_left for other in self._seats.values()):
-            return self._deserted(end)
+        if end or all(other.observer or other.has_left for other in self.clients):
+            return self._on_deserted(end)
         return False
 
-    async def close(self) -> None:
-        """Send everybody what is left to hear, hang up, and wait until that has happened."""
-        for seat in list(self._seats.values()):
-            seat.flush(force=True)
-            seat.close()
-        while self._seats:
-            self._gone.clear()
-            await self._gone.wait()
-
-    def abort(self) -> None:
-        """Whoever still does not read."""
-        for seat in list(self._seats.values()):
-            seat.abort()
+    async def close(self, within_s: float) -> None:
+        """Send all queued events and disconnect every client, waiting at most `within_s`."""
+        for client in self.clients:
+            client.flush(force=True)
+        await self.disconnect_clients(within_s)

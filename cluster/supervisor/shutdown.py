@@ -1,66 +1,51 @@
-"""How a lab ends: faults first, then processes, then the zygote, then the sockets, then the directory.
+"""Shuts a lab down in order: faults, processes, the zygote, then the sockets.
 
-Law 1: every step has a deadline; what does not end when asked is killed; nothing waits for ever.
-Law 2: `clean` is what was found afterwards, not what was attempted: all children reaped, none stopped, the socket gone.
+Invariants:
+- Every step has a deadline. A process that does not exit when asked is killed.
+- "Clean" describes the verified result: all children reaped, none paused, and the socket file removed.
 """
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import Awaitable
-from pathlib import Path
-
 from cluster.clock.lab_clock import PARTS
 from cluster.clock.monotonic import now_us
 from cluster.processes.children import ZYGOTE_GONE, Children
-from cluster.processes.exits import exit_of, last_words
-from cluster.supervisor.event_hub import EventHub
+from cluster.supervisor.collector import Collector
 from cluster.supervisor.lab import Lab
 from cluster.supervisor.seats import Seats
 from cluster.telemetry.events import ENDED_WITH_LAB, FreezeChanged, LabClosed
 
 _TERMINATE_WITHIN_S = 0.4
-_KILL_WITHIN_S = 2.0
 _ZYGOTE_S = 1.0
-_SEATS_S = 0.5
+_DISCONNECT_WITHIN_S = 0.5
 
 
-async def end_lab(lab: Lab, children: Children, seats: Seats, event_hub: EventHub, why: str) -> bool:
-    """Returns whether it was clean. The seats have heard `LabClosed` then, and are closed."""
-    lab.stop_clocks()
-    for lease in lab.leases.active():
-        lab.finish(lease, ENDED_WITH_LAB)
+async def end_lab(lab: Lab, children: Children, collector: Collector, attach_server: Seats, why: str) -> bool:
+    """Shut the lab down, send `LabClosed` to the attached clients, and return whether the shutdown was clean."""
+    lab.begin_shutdown()
+    lab.faults.clear(ENDED_WITH_LAB)
     if lab.leases.frozen:
         lab.clock.run(PARTS, now_us())
-        event_hub.tell(FreezeChanged(now_us(), False))
+        lab.event_hub.tell(FreezeChanged(now_us(), False))
     names = (*lab.fleet.clients, *lab.fleet.nodes)
     for name in names:
         lab.fleet.terminate(name)
-    if not await _is_done_within(children.all_gone(), _TERMINATE_WITHIN_S):
+
+    def kill() -> None:
         for name in names:
-            lab.fleet.want(name, False, "the lab ended")
-        await _is_done_within(children.all_gone(), _KILL_WITHIN_S)
-    left = [f"{name.partition('.')[0]} did not exit" for name in sorted(children.names)]
+            lab.fleet.set_running(name, False, "the lab ended")
+
+    result = await children.shut_down(grace_s=_TERMINATE_WITHIN_S, zygote_s=_ZYGOTE_S, kill=kill)
+    problems = [f"{name.partition('.')[0]} did not exit" for name in sorted(result.survivors)]
     if not lab.fleet.none_stopped:
-        left.append("a process was still paused")
-    # It leaves by itself: one that was killed could not say what became of its children.
-    status = await children.close(_ZYGOTE_S)
+        problems.append("a process was still paused")
     if why == ZYGOTE_GONE:
-        left.append(exit_of(status, last_words(Path(lab.place.log_dir) / "zygote.log")).how)
-    elif status != 0:
-        left.append("the zygote did not exit cleanly")
-    if not lab.collector.close():
-        left.append("the control socket was not removed")
-    clean = not left
-    event_hub.tell(LabClosed(now_us(), clean, why if clean else f"{why}: {', '.join(left)}"))
-    if not await _is_done_within(seats.close(), _SEATS_S):
-        seats.abort()
+        problems.append(result.zygote.how)
+    elif result.zygote.code != 0:  # a zygote that was killed could not report what happened to its children
+        problems.append("the zygote did not exit cleanly")
+    if not collector.close():
+        problems.append("the control socket was not removed")
+    clean = not problems
+    lab.event_hub.tell(LabClosed(now_us(), clean, why if clean else f"{why}: {', '.join(problems)}"))
+    await attach_server.close(_DISCONNECT_WITHIN_S)
     return clean
-
-
-async def _is_done_within(what: Awaitable[object], seconds: float) -> bool:
-    try:
-        await asyncio.wait_for(what, seconds)
-    except TimeoutError:
-        return False
-    return True

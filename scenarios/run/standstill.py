@@ -79,7 +79,7 @@ class Standstill:
             return
         self._tasks = tasks
         live_by(self._time)
-        self._processes.live_by(self._time)
+        self._processes.use_clock(self._time)
         if self._by_hand:
             self._timeline.ask = self.ask
 
@@ -100,7 +100,7 @@ class Standstill:
             return
         self._steps += [(step, process) for step in steps]
         if process:
-            self._processes.stands_at_its_line(process)
+            self._processes.expect_self_stop(process)
         if self._answers is not None:
             if first:
                 asyncio.get_running_loop().call_soon(self._answer_by_itself)
@@ -137,7 +137,7 @@ class Standstill:
         self._since_ns = time.monotonic_ns()
         self._time.run(0, now_us())  # before anybody is stopped
         states = self._timeline.processes.states.items()
-        self._processes.stand([name for name, state in states if state == "up" and name not in self._servers.awake])
+        self._processes.freeze([name for name, state in states if state == "up" and name not in self._servers.awake])
         self._servers_stopped.clear()
         self._tasks.create_task(self._stop_servers())
         self._answer_timeout = asyncio.get_running_loop().call_later(ANSWER_WITHIN_S, self._nobody_answers)
@@ -189,14 +189,14 @@ class Standstill:
         await self._move_on(lambda: self._tell("goes on", answer=text))
 
     async def _move_on(self, tell: Callable[[], None] = lambda: None) -> None:
-        await self._processes.stand_still()
+        await self._processes.wait_until_frozen()
         if self._since_ns:
             await self._servers_stopped.wait()
             await self._servers.go_on()
             self._since_ns = 0
             self._time.run(PARTS, now_us())
         tell()
-        self._processes.go_on(self._timeline.processes.paused_processes)
+        self._processes.resume(self._timeline.processes.paused_processes)
 
 
 def _fault_identity(step: Step) -> tuple[str, str, str]:

@@ -1,10 +1,12 @@
-"""Our own Raft group as a backend: real node processes `kv1`, `kv2`, … that report to this process as they would to a lab's supervisor.
+"""The built-in Raft cluster as an incident backend. Its nodes report to the runner as they would to a supervisor.
 
-Nodes call themselves `n1`, `n2`, … as everywhere; their processes have the run's names, and outside of this file only those are used.
+The runner starts and signals the processes; this module only mirrors their state. Nodes call themselves `n1`, `n2`,
+and so on, as in a lab. Outside this module, only their process names (`kv1`, `kv2`, ...) are used.
 
-Law 1: it is up when a linearizable read through every node was answered: somebody leads, and a majority follows.
-Law 2: who leads is what the nodes that run say of themselves, asked when a role is resolved, not before.
-Law 3: a fault of a link is in force when every running node at either end of one has said so.
+Invariants:
+- The backend is up once a linearizable read through each node has succeeded, which needs a leader and a majority.
+- A role such as `leader` is resolved when it is used, from what the running nodes last reported.
+- A link fault is active once every running node has confirmed the new fault plan.
 """
 
 from __future__ import annotations
@@ -12,34 +14,34 @@ from __future__ import annotations
 import asyncio
 import random
 import secrets
-import time
 from collections.abc import Mapping
 from typing import Any
 
 import msgspec
 
-from cluster import __version__
 from cluster.backends.address import ETCD
 from cluster.backends.etcd.policy import policy_of
 from cluster.backends.etcd.port import Refused
 from cluster.backends.etcd.raft_client import RaftKv, url_of
 from cluster.backends.group import Group, GroupSpec, Launch, Trace
+from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us
 from cluster.commands.roster import resolve
-from cluster.commands.toggles import mistakes_in
 from cluster.core.errors import EnvironmentFailed, ProtocolError
 from cluster.core.policy import Policy
 from cluster.core.types import MS, Micros, NodeId
 from cluster.faults.plan import FaultPlan, LinkFault, compose, sides_of
 from cluster.processes.zygote import Continued, Exited, Report, Started, Stopped
+from cluster.supervisor.clients import WorkloadClients
 from cluster.supervisor.collector import Collector
 from cluster.supervisor.control_connection import ConnectionHandler, ControlConnection
 from cluster.supervisor.event_hub import EventHub
+from cluster.supervisor.nodes import ConnectedNodes
+from cluster.supervisor.profiles import build_lab_opened
 from cluster.telemetry.control import Hello, NodeSpec
 from cluster.telemetry.events import (
     Event,
     FaultHeard,
-    LabOpened,
     NodeReady,
     NodeState,
     PlanChanged,
@@ -49,7 +51,7 @@ from cluster.telemetry.events import (
 from cluster.telemetry.roster import roster_of
 from cluster.workload.run_clock import then_us
 
-PACKAGES = ("aetcd",)  # for somebody else's etcd; grpc may not be loaded before a fork, so it is no preload
+PACKAGES = ("aetcd",)  # for an external etcd; not preloaded, because grpc must not be imported before a fork
 PRELOADS = ("cluster.node.process", "cluster.backends.etcd.raft_client")
 URLS = ETCD
 CHECK = "cluster.backends.etcd.etcd_client:check"
@@ -61,12 +63,12 @@ _CONFIRMED_WITHIN_S = 5.0
 
 
 def prepare(spec: GroupSpec, trace: Trace) -> RaftGroup:
-    """Raises `UsageError` for a policy or timers that cannot be."""
+    """Create the group. Raise `UsageError` for an invalid policy or invalid timers."""
     return RaftGroup(spec, trace, policy_of(spec.options, spec.scale))
 
 
 class RaftGroup(Group):
-    """To the collector this is the roll of a lab's processes; to the runner it is a group of servers."""
+    """A `Group` of servers for the runner, and the `ProcessRegistry` of its own `Collector`."""
 
     breaks_links = True
 
@@ -75,31 +77,34 @@ class RaftGroup(Group):
         self._trace = trace
         self._policy = policy
         self._secret = secrets.token_bytes(32)
-        self._process_of_node = {f"n{number}": name for number, name in enumerate(spec.names, 1)}  # node -> process
+        self._process_of_node = {f"n{number}": name for number, name in enumerate(spec.names, 1)}
         self._node_of_process = {name: node for node, name in self._process_of_node.items()}
         self._members = dict(zip(self._process_of_node, spec.ports, strict=True))
         self._epochs = dict.fromkeys(self._process_of_node, 0)
         self._pids = dict.fromkeys(self._process_of_node, 0)
         self._serving: set[NodeId] = set()
         self._plan = FaultPlan()
-        self._confirmed = dict.fromkeys(
-            self._process_of_node, 0
-        )  # node -> version of the newest plan that it has put in force
-        self._report_came = asyncio.Event()
-        self._chronicle = EventHub()
-        self._collector = Collector(self, self._chronicle, _NoSeats(), lambda history: None)
+        self._confirmed = dict.fromkeys(self._process_of_node, 0)  # the newest plan version that each node has applied
+        self._event_arrived = asyncio.Event()
+        self._event_hub = EventHub()
+        clock = LabClock()
+        self._connected = ConnectedNodes(clock)
+        no_clients = WorkloadClients(clock, lambda history: None)
+        self._collector = Collector(self, self._event_hub, self._connected, no_clients, _reject_attached_client)
         self.urls = tuple(url_of(node, port, self._secret) for node, port in self._members.items())
 
     async def open(self) -> None:
-        self._chronicle.listen(self._on_event)
-        self._chronicle.tell(_lab_opened_event(self._members, self._policy, self._spec.seed))
+        self._event_hub.listen(self._on_event)
+        self._event_hub.tell(
+            build_lab_opened(run="kv", seed=self._spec.seed, nodes=self.nodes, voters=self.nodes, policy=self._policy)
+        )
         await self._collector.open(str(self._spec.folder / "control.sock"))
 
     def close(self) -> None:
         self._collector.close()
 
     def launch(self, name: str, urls: tuple[str, ...] = ()) -> Launch:
-        """The next process of a node, with what the one before left on disk."""
+        """Return the launch parameters for a node's next process, which reuses the node's data directory."""
         node = self._node_of_process[name]
         self._epochs[node] += 1
         data_dir = self._spec.folder / name
@@ -122,10 +127,10 @@ class RaftGroup(Group):
         return Launch(_ENTRY, msgspec.msgpack.encode(spec))
 
     async def answers(self, name: str) -> None:
-        """Law 1. Through this very node: whoever else leads, it can be asked and knows whom to name."""
+        """Wait until a linearizable read that starts at this node succeeds, possibly after a redirect to the leader."""
         node = self._node_of_process[name]
-        while self._chronicle.view.nodes[node].process != "up":
-            await self._next_report()
+        while self._event_hub.view.nodes[node].process != "up":
+            await self._next_event()
         kv = RaftKv(self.urls, f"wait.{name}", random.Random(self._spec.seed), first=node)
         try:
             while not await _is_served(kv):
@@ -135,9 +140,9 @@ class RaftGroup(Group):
 
     def retune(self, options: Mapping[str, Any]) -> None:
         self._policy = policy_of(options, self._spec.scale)
-        self._collector.set_policy(self._policy.raft)
+        self._connected.set_policy(self._policy.raft)
 
-    # ---- who is what --------------------------------------------------------------------------------------------
+    # ---- process states and roles -------------------------------------------------------------------------------
 
     def heard(self, report: Report) -> None:
         node = self._node_of_process[report.name]
@@ -145,21 +150,21 @@ class RaftGroup(Group):
             case Started(pid=pid, at_us=at_us):
                 self._pids[node] = pid
                 self._serving.discard(node)
-                self._tell_process_state(node, at_us, "starting", "started")
+                self._emit_process_state(node, at_us, "starting", "started")
             case Stopped(at_us=at_us):
-                self._tell_process_state(node, at_us, "paused", "SIGSTOP")
+                self._emit_process_state(node, at_us, "paused", "SIGSTOP")
             case Continued(at_us=at_us):
-                self._tell_process_state(node, at_us, "up" if node in self._serving else "starting", "SIGCONT")
+                self._emit_process_state(node, at_us, "up" if node in self._serving else "starting", "SIGCONT")
             case Exited(at_us=at_us, status=status):
-                self._tell_process_state(node, at_us, "down", f"exited with {status}")
+                self._emit_process_state(node, at_us, "down", f"exited with {status}")
             case _:
                 pass
 
     def resolve(self, role: str) -> tuple[str, ...]:
-        return tuple(self._process_of_node[node] for node in resolve((role,), roster_of(self._chronicle.view)))
+        return tuple(self._process_of_node[node] for node in resolve((role,), roster_of(self._event_hub.view)))
 
-    def _tell_process_state(self, node: NodeId, at_us: Micros, state: str, why: str) -> None:
-        self._chronicle.tell(ProcessChanged(at_us, node, state, self._pids[node], self._epochs[node], why))
+    def _emit_process_state(self, node: NodeId, at_us: Micros, state: str, why: str) -> None:
+        self._event_hub.tell(ProcessChanged(at_us, node, state, self._pids[node], self._epochs[node], why))
 
     # ---- faults -------------------------------------------------------------------------------------------------
 
@@ -171,24 +176,24 @@ class RaftGroup(Group):
             for link in links
             if link.source in self._node_of_process and link.target in self._node_of_process
         )
-        # Through `compose`: several faults of one link are one, and links come in a fixed order.
+        # `compose` merges several faults on one link and sorts the links.
         plan = compose([FaultPlan(0, (link,)) for link in own], self._plan.version + 1)
         if plan.links == self._plan.links:
             return
         self._plan = plan
-        self._chronicle.tell(PlanChanged(now_us(), plan, sides_of(plan, self._members)))
-        self._collector.set_plan(plan)
+        self._event_hub.tell(PlanChanged(now_us(), plan, sides_of(plan, self._members)))
+        self._connected.set_plan(plan)
         try:
             async with asyncio.timeout(_CONFIRMED_WITHIN_S):
                 while self._unconfirmed():
-                    await self._next_report()
+                    await self._next_event()
         except TimeoutError:
             late = ", ".join(self._process_of_node[node] for node in self._unconfirmed())
             raise EnvironmentFailed(f"{late} did not apply a network fault within {_CONFIRMED_WITHIN_S:g} s") from None
 
     def _unconfirmed(self) -> list[NodeId]:
-        """Nodes that run and have not said that the newest plan is in force at their end."""
-        nodes = self._chronicle.view.nodes
+        """Return the running nodes that have not confirmed the newest fault plan."""
+        nodes = self._event_hub.view.nodes
         return [
             node
             for node in self._process_of_node
@@ -210,10 +215,10 @@ class RaftGroup(Group):
 
     def ready(self, event: NodeReady) -> None:
         self._serving.add(event.node)
-        self._tell_process_state(event.node, event.at_us, "up", "serves")
+        self._emit_process_state(event.node, event.at_us, "up", "serves")
 
     def _on_event(self, event: Event) -> None:
-        """Into the node's trace, as far as incidents want to know; and the bell for whoever waits."""
+        """Write the events that incidents use to the node's trace, and wake the waiters."""
         match event:
             case RoleTaken():
                 fields = {
@@ -233,20 +238,20 @@ class RaftGroup(Group):
                 self._trace_event(event, "raft.state", state)
             case _:
                 pass
-        waiting = self._report_came
-        self._report_came = asyncio.Event()
+        waiting = self._event_arrived
+        self._event_arrived = asyncio.Event()
         waiting.set()
 
     def _trace_event(self, event: RoleTaken | FaultHeard | NodeState, kind: str, fields: dict[str, object]) -> None:
-        """Nodes tell by the machine's clock when something happened; the run's records leave out for how long it stood."""
+        """Trace an event, converting its timestamp from machine time to run time, which excludes freezes."""
         self._trace(self._process_of_node[event.node], kind, {"mono_ns": then_us(event.at_us) * 1_000, **fields})
 
-    async def _next_report(self) -> None:
-        await self._report_came.wait()
+    async def _next_event(self) -> None:
+        await self._event_arrived.wait()
 
 
 async def _is_served(kv: RaftKv) -> bool:
-    """Whether a linearizable read was answered before its client gave up."""
+    """Return whether a linearizable read succeeded before the client gave up."""
     try:
         await kv.barrier()
     except Refused:
@@ -254,29 +259,6 @@ async def _is_served(kv: RaftKv) -> bool:
     return True
 
 
-class _NoSeats:
-    """Nobody watches a group by itself; a run is watched by its records."""
-
-    def greet(self, party: ControlConnection, hello: Hello) -> ConnectionHandler:
-        raise ProtocolError("a backend Raft group does not accept UI clients")
-
-
-def _lab_opened_event(members: dict[NodeId, int], policy: Policy, seed: int) -> LabOpened:
-    return LabOpened(
-        at_us=now_us(),
-        run="kv",
-        seed=seed,
-        nodes=tuple(members),
-        voters=tuple(members),
-        profile="",
-        quorum=len(members) // 2 + 1,
-        threshold=policy.detect.threshold,
-        detector=policy.detect.decider,
-        heartbeat_us=policy.raft.heartbeat_us,
-        election_min_us=policy.raft.election_min_us,
-        gossip_interval_us=policy.gossip.interval_us,
-        fanout=policy.gossip.fanout,
-        started_wall_s=time.time(),
-        version=__version__,
-        mistakes=mistakes_in(policy),
-    )
+def _reject_attached_client(connection: ControlConnection, hello: Hello) -> ConnectionHandler:
+    """Reject a UI client: a run is watched through its records, not through its backends."""
+    raise ProtocolError("a backend Raft group does not accept UI clients")

@@ -72,7 +72,7 @@ def test_the_kernels_own_kill_is_told_from_anybodys(tmp_path: Path) -> None:
 
 async def test_only_an_end_that_nobody_ordered_is_missed(tmp_path: Path) -> None:
     async with pretended(tmp_path) as lab:
-        lab.lab.start_clients("started")
+        lab.lab.members.start_clients("started")
         lab.order("crash n1,n2")
         lab.order("restart n1")
         assert lab.event_hub.view.exits == ()

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import signal
+import socket
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -14,29 +15,32 @@ from typing import Any, cast
 
 from cluster.clock.monotonic import now_us
 from cluster.processes.children import Children
+from cluster.processes.exits import size_of
 from cluster.processes.zygote import Continued, Exited, Report, Started, Stopped
 from cluster.supervisor import opening
 from cluster.supervisor.collector import Collector
 from cluster.supervisor.event_hub import EventHub
-from cluster.supervisor.judges import Judges
-from cluster.supervisor.lab import Lab, LabLocation
+from cluster.supervisor.lab import Lab
+from cluster.supervisor.members import LabLocation
 from cluster.supervisor.orders import CommandExecutor
 from cluster.supervisor.seats import Seats
-from cluster.telemetry.control import LabSpec
+from cluster.telemetry.control import Caught, LabSpec
 from cluster.telemetry.events import CommandDone, Event, NodeReady, ProcessChanged, RoleTaken
 
 
-class PretendChildren:
-    """What `Children` offers, with children that exist on paper. `sent`: every signal, in order."""
+class PretendChildren(Children):
+    """A process owner without a zygote. `sent` lists every signal in order."""
 
     def __init__(self) -> None:
+        super().__init__(0, cast(socket.socket, None), Path())
         self.sent: list[tuple[str, str]] = []
         self.spawned: list[str] = []
         self._answers: list[Report] = []
         self._alive: dict[str, bool] = {}  # name -> stopped
         self._last_pid = 1_000
 
-    def spawn(self, name: str, entry: str, payload: bytes, log_path: str) -> None:
+    def spawn(self, name: str, entry: str, payload: bytes, log: Path) -> None:
+        self._log_offsets[log] = size_of(log)
         self._last_pid += 1
         self.spawned.append(name)
         self._alive[name] = False
@@ -89,14 +93,20 @@ class PretendLab:
         self.told: list[Event] = []
         self.event_hub.listen(self.told.append)
         self.children = PretendChildren()
-        self.lab = lab = Lab(spec, place, self.event_hub, cast(Children, self.children))
-        lab.tasks = tasks
+        self.lab = lab = Lab(spec, place, self.event_hub, self.children, tasks, lambda _: None)
         self.observers: set[str] = set()
-        seats = Seats(self.event_hub, lambda *_: None, lambda _: True)
-        lab.judges = Judges(self.event_hub.tell, lambda _: None)
-        lab.collector = Collector(lab.fleet, self.event_hub, seats, lambda _: None)
-        self.event_hub.listen(lab.heard)
-        self.orders = CommandExecutor(lab, self.observers.__contains__)
+        self.breakpoint_hits: list[Caught] = []
+        seats = Seats(self.event_hub, lambda *_: None, lambda _: True, lambda _: None)
+        self.collector = Collector(
+            lab.fleet,
+            self.event_hub,
+            lab.nodes,
+            lab.clients,
+            seats.greet,
+            on_breakpoint_hit=self.breakpoint_hits.append,
+        )
+        self.event_hub.listen(lab.handle_event)
+        self.executor = CommandExecutor(lab)
         self._requests = 0
         lab.open()
         opening.complete(lab)
@@ -107,9 +117,9 @@ class PretendLab:
         """Every signal and fork takes effect, and nodes that run say that they serve."""
         while answers := self.children.answers():
             for answer in answers:
-                self.lab.fleet.hear(answer)
+                self.lab.fleet.handle_report(answer)
                 name, _, epoch = answer.name.partition(".")
-                if isinstance(answer, Started | Continued) and name in self.lab.members:
+                if isinstance(answer, Started | Continued) and name in self.lab.members.nodes:
                     ready = NodeReady(name, now_us(), int(epoch), 1, 0, 0)
                     self.event_hub.tell(ready)
                     self.lab.fleet.ready(ready)
@@ -125,7 +135,7 @@ class PretendLab:
     def ask(self, text: str, seat: str = "ada") -> CommandDone:
         """An order, and its one answer."""
         self._requests += 1
-        self.orders.obey(seat, self._requests, text)
+        self.executor.execute(seat, self._requests, text, seat in self.observers)
         done = [event for event in self.told if isinstance(event, CommandDone) and event.request == self._requests]
         assert len(done) == 1, f"{text} was answered {len(done)} times"
         assert (done[0].seat, done[0].text) == (seat, text)
@@ -159,6 +169,6 @@ async def pretended(path: Path, nodes: int = 5) -> AsyncIterator[PretendLab]:
     async with asyncio.TaskGroup() as tasks:
         pretend = PretendLab(path, nodes, tasks)
         yield pretend
-        pretend.lab.stop_clocks()
+        pretend.lab.begin_shutdown()
         for task in list(tasks._tasks):
             task.cancel()

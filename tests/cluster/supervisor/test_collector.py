@@ -10,8 +10,8 @@ import pytest
 from cluster.clock.monotonic import now_us
 from cluster.core.errors import ProtocolError
 from cluster.supervisor.clients import ClientConnection
-from cluster.supervisor.collector import NodeConnection
 from cluster.supervisor.control_connection import ControlConnection
+from cluster.supervisor.nodes import NodeConnection
 from cluster.telemetry.control import Batch, Caught, GoOn, Hello, StopAt
 from cluster.telemetry.events import NodeComplaint, NodeEvent, NodeState, RumourLearned, TermRun
 from tests.cluster.supervisor.pretend import PretendLab, pretended
@@ -20,7 +20,7 @@ from tests.cluster.telemetry.happened import role, state
 
 
 def greeted(lab: PretendLab, hello: Hello) -> object:
-    return lab.lab.collector._greet(cast(ControlConnection, PretendParty()), hello)
+    return lab.collector._greet(cast(ControlConnection, PretendParty()), hello)
 
 
 async def test_nobody_takes_the_place_of_a_process_that_is_there(tmp_path: Path) -> None:
@@ -31,8 +31,8 @@ async def test_nobody_takes_the_place_of_a_process_that_is_there(tmp_path: Path)
                 greeted(lab, impostor)
         assert isinstance(node, NodeConnection)
         assert isinstance(client, ClientConnection)
-        node.left()
-        client.left()
+        node.ended()
+        client.ended()
         assert isinstance(greeted(lab, Hello("node", "n1", 1)), NodeConnection)
         assert isinstance(greeted(lab, Hello("client", "c1")), ClientConnection)
 
@@ -52,45 +52,44 @@ async def test_what_cannot_be_is_left_out_and_told_of(tmp_path: Path) -> None:
         node = greeted(lab, Hello("node", "n1", 1))
         assert isinstance(node, NodeConnection)
         good = state("n1", now_us())
-        node.heard(Batch((*impossible(now_us()).values(), good)))
+        node.received(Batch((*impossible(now_us()).values(), good)))
         assert lab.all_of(NodeState) == [good]
         assert lab.event_hub.view.now_us < now_us() + 1
         (complaint,) = lab.all_of(NodeComplaint)
         assert "invalid RoleTaken from node n1" in complaint.what
-        assert lab.lab.collector.refusals == len(impossible(0))
+        assert lab.collector.rejections == len(impossible(0))
 
 
 async def test_who_was_stopped_before_it_could_say_that_it_was_caught_goes_on_only_after_it_has_said_so(
     tmp_path: Path,
 ) -> None:
     async with pretended(tmp_path) as lab:
-        collector, parties = lab.lab.collector, {name: PretendParty() for name in ("n1", "n2")}
+        collector, parties = lab.collector, {name: PretendParty() for name in ("n1", "n2")}
         nodes = {
             name: collector._greet(cast(ControlConnection, party), Hello("node", name, 1))
             for name, party in parties.items()
         }
-        collector.stop_at(("RequestVote",))
+        lab.lab.nodes.set_breakpoints(("RequestVote",))
         version = next(message.version for message in reversed(parties["n1"].sent) if isinstance(message, StopAt))
 
         def let_go() -> list[str]:
             return [name for name, party in parties.items() if any(isinstance(message, GoOn) for message in party.sent)]
 
-        nodes["n1"].heard(Caught("n1", version))
-        collector.go_on(())
+        nodes["n1"].received(Caught("n1", version))
+        lab.lab.nodes.continue_from_breakpoints(())
         assert let_go() == ["n1"]
-        nodes["n2"].heard(Caught("n2", version))
+        nodes["n2"].received(Caught("n2", version))
         assert let_go() == ["n1"], "it stands before its message, and so does everybody again"
-        collector.go_on(())
+        lab.lab.nodes.continue_from_breakpoints(())
         assert let_go() == ["n1", "n2"]
 
 
 async def test_who_is_caught_at_what_nobody_waits_for_any_more_goes_on_at_once(tmp_path: Path) -> None:
     async with pretended(tmp_path) as lab:
-        collector, party, heard = lab.lab.collector, PretendParty(), list[Caught]()
-        collector.hear_caught = heard.append
+        collector, party = lab.collector, PretendParty()
         node = collector._greet(cast(ControlConnection, party), Hello("node", "n1", 1))
-        collector.stop_at(("RequestVote",))
-        collector.stop_at(())
-        node.heard(Caught("n1", 1))
+        lab.lab.nodes.set_breakpoints(("RequestVote",))
+        lab.lab.nodes.set_breakpoints(())
+        node.received(Caught("n1", 1))
         assert isinstance(party.sent[-1], GoOn)
-        assert heard == []
+        assert lab.breakpoint_hits == []

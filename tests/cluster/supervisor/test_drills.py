@@ -82,7 +82,7 @@ async def test_a_node_that_never_was_there_is_refused_at_once_and_a_role_that_is
 
 
 async def _judged(lab: PretendLab, text: str, meanwhile: Callable[[], object] = lambda: None) -> CommandDone:
-    lab.orders.obey("bob", 9_998, text)
+    lab.executor.execute("bob", 9_998, text)
     meanwhile()
     await _until(lab, lambda view: view.last_command == text)
     return _answers(lab, "bob")[-1]
@@ -141,11 +141,11 @@ def _rounded(answer: str) -> str:
 async def test_only_a_write_that_was_acknowledged_since_then_counts(lab: PretendLab) -> None:
     def acknowledged(f: str) -> None:
         at_us = now_us()
-        lab.lab.judges.history(History((HistoryLine(1, "ok", f, "k", ("1",), at_us, "n1"),), ()), at_us)
+        lab.lab.checkers.history(History((HistoryLine(1, "ok", f, "k", ("1",), at_us, "n1"),), ()), at_us)
 
     acknowledged("write")
     assert not (await _judged(lab, "expect writes within 100ms", lambda: acknowledged("read"))).ok
-    lab.orders.obey("eve", 9_999, "expect writes within 5s")
+    lab.executor.execute("eve", 9_999, "expect writes within 5s")
     acknowledged("write")
     lab.ask("undo")  # whatever is told: in a lab something is, four times a second
     await _until(lab, lambda view: view.last_command == "expect writes within 5s")
@@ -160,7 +160,7 @@ async def test_role_that_matches_no_node_is_a_violation(lab: PretendLab) -> None
 
 async def test_heal_cancels_only_repeated_expectations(lab: PretendLab) -> None:
     lab.order("every 1h expect n2 up for 1h")
-    lab.orders.obey("bob", 9_998, "expect n2 up for 1h")
+    lab.executor.execute("bob", 9_998, "expect n2 up for 1h")
     await _judged(lab, "expect n1 up within 1s")  # the repetition starts meanwhile
     lab.order("heal")
     await _until(lab, lambda view: bool(_answers(lab, "#1")))

@@ -23,14 +23,14 @@ DONE = Obeyed(1, "", False)
 THREE, FOUR = Membership(("n1", "n2", "n3")), Membership(("n1", "n2", "n3"), (), ("n4",), ("n1", "n2", "n3", "n4"))
 
 
-class PretendCollector:
+class PretendNodes:
     """Nodes that answer from a list; `asked`: who was, and for what. An answer may be preceded by something that happens."""
 
     def __init__(self, *answers: Obeyed | Callable[[], Obeyed | None] | None) -> None:
         self.answers = list(answers)
         self.asked: list[tuple[str, str, str]] = []
 
-    async def command(self, node: str, verb: str, argument: str, within_s: float) -> Obeyed | None:
+    async def request(self, node: str, verb: str, argument: str, within_s: float) -> Obeyed | None:
         self.asked.append((node, verb, argument))
         answer = self.answers.pop(0)
         return answer() if callable(answer) else answer
@@ -50,11 +50,9 @@ def group(lab: PretendLab, membership: Membership, index: int, *, term: int = 1,
     return DONE
 
 
-def over(
-    lab: PretendLab, *answers: Obeyed | Callable[[], Obeyed | None] | None
-) -> tuple[LeaderRequests, PretendCollector]:
-    collector = PretendCollector(*answers)
-    return LeaderRequests(lab.event_hub, lambda: collector), collector  # type: ignore[arg-type,return-value]
+def over(lab: PretendLab, *answers: Obeyed | Callable[[], Obeyed | None] | None) -> tuple[LeaderRequests, PretendNodes]:
+    collector = PretendNodes(*answers)
+    return LeaderRequests(lab.event_hub, collector), collector  # type: ignore[arg-type]
 
 
 async def outcome(lead: LeaderRequests, text: str) -> str:

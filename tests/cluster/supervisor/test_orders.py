@@ -50,7 +50,7 @@ async def test_an_observer_and_a_line_without_sense_are_refused_and_change_nothi
 
 
 async def test_a_lab_that_ends_obeys_nobody(lab: PretendLab) -> None:
-    lab.lab.stop_clocks()
+    lab.lab.begin_shutdown()
     assert lab.refused("pause n1") == "the lab is shutting down"
 
 
@@ -166,10 +166,10 @@ async def test_what_starts_in_a_frozen_world_stands_still_with_it(lab: PretendLa
     lab.dies("n3", 1)
     lab.order("freeze")
     lab.order("restart n2,n3")
-    assert lab.children.stopped == {*lab.lab.members, "c1"}
+    assert lab.children.stopped == {*lab.lab.members.nodes, "c1"}
     assert [lab.process(node) for node in ("n1", "n2", "n3")] == ["up", "starting", "starting"]
     lab.order("thaw")
-    assert {lab.process(node) for node in lab.lab.members} == {"up"}
+    assert {lab.process(node) for node in lab.lab.members.nodes} == {"up"}
 
 
 # ---- the world ----------------------------------------------------------------------------------------------------
@@ -178,15 +178,15 @@ async def test_what_starts_in_a_frozen_world_stands_still_with_it(lab: PretendLa
 async def test_freeze_holds_everything_and_thaw_lets_go_what_no_pause_holds(lab: PretendLab) -> None:
     lab.order("pause n4")
     assert lab.order("freeze") == "lab frozen; use resume to continue"
-    assert lab.children.stopped == {*lab.lab.members, "c1"}
-    assert [node for node in lab.lab.members if lab.process(node) == "paused"] == ["n4"], (
+    assert lab.children.stopped == {*lab.lab.members.nodes, "c1"}
+    assert [node for node in lab.lab.members.nodes if lab.process(node) == "paused"] == ["n4"], (
         "the others are what they were"
     )
     assert lab.children.sent.count(("c1.1", "SIGSTOP")) == 1
     assert lab.refused("freeze") == "the lab is already frozen: use resume to continue"
     assert lab.refused("put a b") == "the lab is frozen: run resume first"
     lab.order("thaw")
-    assert [node for node in lab.lab.members if lab.process(node) == "paused"] == ["n4"]
+    assert [node for node in lab.lab.members.nodes if lab.process(node) == "paused"] == ["n4"]
     assert lab.refused("thaw").startswith("the lab is not frozen")
     assert [event.frozen for event in lab.all_of(FreezeChanged)] == [True, False]
 
@@ -209,7 +209,7 @@ async def test_heal_of_whom_nothing_touches(lab: PretendLab) -> None:
 
 
 async def test_many_ended_faults_are_named_in_one_line(lab: PretendLab) -> None:
-    for node in lab.lab.members:
+    for node in lab.lab.members.nodes:
         lab.order(f"skew {node} +1s")
     assert lab.order("heal").endswith("#4 skew n4 +1s and 1 more")
     assert lab.all_of(PlanChanged)[-1].plan.nodes == ()
@@ -236,28 +236,28 @@ async def test_transfer_goes_to_one_other_voter(lab: PretendLab) -> None:
 
 async def test_a_node_that_is_added_is_there_for_the_next_line(lab: PretendLab) -> None:
     """Whoever leads may still have to be found, and asked."""
-    lab.orders.obey("ada", 900, "add n6")
+    lab.executor.execute("ada", 900, "add n6")
     lab.kernel()
     assert lab.order("crash n6") == "#1 crash n6"
     assert lab.refused("replace n6 n7") == "cannot replace n6: it is not a voter"
-    assert "n7" not in lab.lab.members
+    assert "n7" not in lab.lab.members.nodes
 
 
 async def test_without_anybody_who_listens(lab: PretendLab, monkeypatch: pytest.MonkeyPatch) -> None:
     assert lab.refused("rumour tea") == "no node is running to receive the rumor"
     monkeypatch.setattr(orders, "_OPERATION_WITHIN_S", 0.0)
     for request, text in enumerate(("put a b", "get a"), 900):
-        lab.orders.obey("ada", request, text)
+        lab.executor.execute("ada", request, text)
         assert await _answered(lab, request) == (False, "no workload client is connected")
 
 
 async def test_who_asks_before_the_clients_have_come_is_answered_by_the_first(lab: PretendLab) -> None:
-    lab.orders.obey("ada", 900, "put a b")
+    lab.executor.execute("ada", 900, "put a b")
     party = PretendParty()
-    client = lab.lab.collector._greet(cast(ControlConnection, party), Hello("client", "c1"))
+    client = lab.collector._greet(cast(ControlConnection, party), Hello("client", "c1"))
     await _some_turns()
     (asked,) = [message for message in party.sent if isinstance(message, RunOnce)]
-    client.heard(RanOnce(asked.request, "ok", "written"))
+    client.received(RanOnce(asked.request, "ok", "written"))
     assert await _answered(lab, 900) == (True, "written")
 
 
@@ -276,7 +276,7 @@ async def _some_turns() -> None:
 async def test_the_workload_is_paced(lab: PretendLab) -> None:
     assert lab.order("workload on") == "workload: 40 operations per second"
     assert lab.order("workload 7") == "workload: 7 operations per second"
-    assert lab.lab.collector.clients.rate_each == 7
+    assert lab.lab.clients.rate_each == 7
     assert lab.order("workload off") == "workload off"
     assert lab.order("workload on") == "workload: 7 operations per second"  # as it was
 
@@ -285,16 +285,16 @@ async def test_a_field_of_the_policy_is_set_for_those_that_start_later(lab: Pret
     assert (
         lab.order("set ack_before_fsync on") == "ack_before_fsync set to on; applies to each node when it next starts"
     )
-    assert lab.lab.policy.raft.ack_before_fsync
+    assert lab.lab.members.policy.raft.ack_before_fsync
     assert lab.refused("set election_min_us 9s").startswith("election_min_us (9s) would exceed election_max_us")
-    assert lab.lab.policy.raft.election_min_us == 150_000
+    assert lab.lab.members.policy.raft.election_min_us == 150_000
 
 
 async def test_a_reset_refuses_what_comes_meanwhile_and_gives_a_clean_cluster(lab: PretendLab, tmp_path: Path) -> None:
     (tmp_path / "nodes" / "n3" / "0001.wal").write_bytes(b"x")
     lab.order("crash n1")
     lab.order("freeze")
-    lab.orders.obey("ada", 900, "reset")
+    lab.executor.execute("ada", 900, "reset")
     assert lab.refused("pause n2") == "a reset is in progress: wait for it to finish"
     plans = len(lab.all_of(PlanChanged))
     assert await lab.event_hub.until(lambda view: not view.faults, 5_000_000)
@@ -305,7 +305,7 @@ async def test_a_reset_refuses_what_comes_meanwhile_and_gives_a_clean_cluster(la
     assert await lab.event_hub.until(lambda view: view.last_command == "reset", 5_000_000)
     done = [event for event in lab.all_of(CommandDone) if event.request == 900]
     assert [(event.ok, event.answer.split(" in ")[0]) for event in done] == [(True, "cluster reset")]
-    assert {lab.process(node) for node in lab.lab.members} == {"up"}
+    assert {lab.process(node) for node in lab.lab.members.nodes} == {"up"}
     assert not lab.event_hub.view.frozen
     assert list((tmp_path / "nodes" / "n3").iterdir()) == []
     assert lab.order("pause n2") == "#2 pause n2"
@@ -325,7 +325,7 @@ async def test_everything_stands_once_when_the_next_leader_is_announced(lab: Pre
     assert (lab.event_hub.view.until, lab.children.stopped) == ("role leader", set())
     lab.leads("n2", 2)
     lab.kernel()
-    assert lab.children.stopped == {*lab.lab.members, "c1"}
+    assert lab.children.stopped == {*lab.lab.members.nodes, "c1"}
     assert (lab.event_hub.view.frozen, lab.event_hub.view.until) == (True, "")
     lab.order("thaw")
     lab.leads("n3", 3)
@@ -344,7 +344,7 @@ async def test_whoever_stands_may_run_to_the_next_leader_and_take_it_back(lab: P
 
 async def test_pace_goes_by_steps_however_quickly_they_are_asked_for(lab: PretendLab) -> None:
     for _ in range(3):  # before anybody has seen the first
-        lab.orders.obey("ada", 0, "pace slower")
+        lab.executor.execute("ada", 0, "pace slower")
     assert lab.event_hub.view.plan.pace == 0.1
     assert lab.refused("pace slower") == "already at the slowest pace"
     assert lab.order("pace faster") == "running at 1/4 speed"

@@ -42,7 +42,7 @@ class PretendParty:
         self.sent: list[ControlMessage] = []
         self.closed = self.aborted = False
 
-    def send(self, message: ControlMessage) -> None:
+    def send_message(self, message: ControlMessage) -> None:
         self.write(CONTROL.encode(message))
 
     def write(self, frame: bytes) -> None:
@@ -65,10 +65,13 @@ class Room:
     def __init__(self, *, ends: bool = True) -> None:
         self.event_hub = EventHub()
         self.event_hub.tell(opened())
-        self.asked: list[tuple[str, int, str]] = []
+        self.asked: list[tuple[str, int, str, bool]] = []
         self.deserted: list[bool] = []
         self.seats = Seats(
-            self.event_hub, lambda *asked: self.asked.append(asked), lambda end: bool(self.deserted.append(end)) or ends
+            self.event_hub,
+            lambda *asked: self.asked.append(asked),
+            lambda end: bool(self.deserted.append(end)) or ends,
+            lambda _: None,
         )
 
     def sit(self, name: str = "", *, observer: bool = False) -> tuple[Seat, PretendParty]:
@@ -149,7 +152,7 @@ async def test_a_seat_is_told_all_that_is_known_and_then_everything_that_happens
     room.event_hub.tell(process("n1", "up", 5))
     seat.flush()
     assert [type(event) for event in party.heard] == [SeatChanged, type(process("n1", "up", 5))]
-    assert room.seats.operator_came
+    assert room.seats.has_had_operator
 
 
 async def test_there_is_a_seat_however_much_was_refused() -> None:
@@ -180,10 +183,10 @@ async def test_seats_are_bounded() -> None:
 async def test_an_order_is_carried_on_with_its_seat_and_number() -> None:
     room = Room()
     seat, _ = room.sit("ada")
-    seat.heard(Ask(7, "heal"))
-    assert room.asked == [("ada", 7, "heal")]
+    seat.received(Ask(7, "heal"))
+    assert room.asked == [("ada", 7, "heal", False)]
     with pytest.raises(ProtocolError, match="unexpected Batch"):
-        seat.heard(Batch(()))
+        seat.received(Batch(()))
 
 
 async def test_many_orders_at_once_leave_the_others_their_turns(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -192,14 +195,14 @@ async def test_many_orders_at_once_leave_the_others_their_turns(monkeypatch: pyt
     seat, _ = room.sit("ada")
     monkeypatch.setattr(asyncio.get_running_loop(), "time", lambda: len(room.asked) / 1_000)
     for number in range(30):
-        seat.heard(Ask(number, "heal"))
-    seat.heard(Goodbye())
+        seat.received(Ask(number, "heal"))
+    seat.received(Goodbye())
     assert len(room.asked) == 1
     turns = 0
     while not room.deserted:
         await asyncio.sleep(0)
         turns += 1
-    assert [request for _, request, _ in room.asked] == list(range(30))
+    assert [request for _, request, *_ in room.asked] == list(range(30))
     assert turns > 3
 
 
@@ -207,10 +210,10 @@ async def test_more_orders_at_once_than_any_hand_gives_are_the_end_of_a_seat() -
     room = Room()
     seat, _ = room.sit("ada")
     for number in range(2_001):
-        seat.heard(Ask(number, "heal"))
+        seat.received(Ask(number, "heal"))
     with pytest.raises(ProtocolError, match="more than 2000 pending commands from ada"):
-        seat.heard(Ask(2_001, "heal"))
-    seat.left()
+        seat.received(Ask(2_001, "heal"))
+    seat.ended()
     await asyncio.sleep(0)
     assert len(room.asked) == 1
 
@@ -225,15 +228,15 @@ async def test_plans_of_many_links_that_nobody_reads_are_few() -> None:
     assert pending.add(plan, coalesce=True)
 
 
-async def test_an_observer_is_known_as_one() -> None:
+async def test_observer_commands_are_marked_even_after_its_goodbye() -> None:
     room = Room()
-    room.sit("ada")
-    room.sit("eve", observer=True)
-    assert (room.seats.observes("eve"), room.seats.observes("ada"), room.seats.observes("nobody")) == (
-        True,
-        False,
-        False,
-    )
+    eve, _ = room.sit("eve", observer=True)
+    eve.received(Ask(1, "heal"))
+    eve.received(Goodbye())
+    eve.received(Ask(2, "heal"))
+    for _ in range(3):
+        await asyncio.sleep(0)
+    assert room.asked == [("eve", 1, "heal", True), ("eve", 2, "heal", True)]
 
 
 # ---- reading slowly -----------------------------------------------------------------------------------------------
@@ -258,12 +261,12 @@ async def test_a_seat_that_does_not_read_is_sent_nothing_until_it_does() -> None
 async def test_turns_come_together_before_what_was_told_after_them_and_missed_ones_are_counted() -> None:
     room = Room()
     seat, party = room.sit("ada")
-    seat.heard(HearTurns())
+    seat.received(HearTurns())
     seat.flush()
     told = len(party.sent)
 
     def pass_on(body: bytes) -> None:
-        room.seats.pass_on_turns(turns := Turns("n1", body), CONTROL.encode(turns))
+        room.seats.forward_turns(turns := Turns("n1", body), CONTROL.encode(turns))
 
     pass_on(b"a")
     pass_on(b"b")
@@ -307,13 +310,13 @@ async def test_the_last_operator_ends_the_lab_and_still_hears_the_end() -> None:
     room = Room()
     (ada, at_ada), (bob, at_bob) = room.sit("ada"), room.sit("bob")
     room.sit("eve", observer=True)
-    ada.heard(Goodbye())
+    ada.received(Goodbye())
     assert room.deserted == []
     assert at_ada.closed
-    bob.heard(Goodbye())
+    bob.received(Goodbye())
     assert room.deserted == [False]
     assert not at_bob.closed  # it waits to hear how the lab ended
-    bob.heard(Goodbye())  # said twice, counted once
+    bob.received(Goodbye())  # said twice, counted once
     assert room.deserted == [False]
 
 
@@ -321,7 +324,7 @@ async def test_an_observer_ends_nothing_by_leaving() -> None:
     room = Room()
     room.sit("ada")
     eve, at_eve = room.sit("eve", observer=True)
-    eve.heard(Goodbye(end=True))
+    eve.received(Goodbye(end=True))
     assert room.deserted == []
     assert at_eve.closed
 
@@ -330,7 +333,7 @@ async def test_an_operator_may_end_the_lab_for_everyone() -> None:
     room = Room()
     ada, _ = room.sit("ada")
     room.sit("bob")
-    ada.heard(Goodbye(end=True))
+    ada.received(Goodbye(end=True))
     assert room.deserted == [True]
 
 
@@ -338,8 +341,8 @@ async def test_a_broken_connection_is_a_leaving_told_once() -> None:
     room = Room(ends=False)
     ada, _ = room.sit("ada")
     room.sit("bob")
-    ada.left()
-    ada.left()
+    ada.ended()
+    ada.ended()
     assert room.event_hub.view.seats == ("bob",)
     assert room.deserted == []
     again, _ = room.sit("ada")
@@ -354,10 +357,10 @@ async def test_at_the_end_everyone_is_sent_what_is_left_and_hung_up_on() -> None
 
     def hang_up() -> None:
         at_ada.closed = True
-        ada.left()
+        ada.ended()
 
     at_ada.close = hang_up  # type: ignore[method-assign]
-    await room.seats.close()
+    await room.seats.close(1.0)
     assert at_ada.closed
     assert _fact(5) in at_ada.heard
 
@@ -365,13 +368,13 @@ async def test_at_the_end_everyone_is_sent_what_is_left_and_hung_up_on() -> None
 async def test_who_rests_keeps_the_seat_and_is_welcomed_to_what_is_known_by_then() -> None:
     room = Room()
     ada, at_ada = room.sit("ada")
-    ada.heard(PauseEvents(True))
+    ada.received(PauseEvents(True))
     await asyncio.sleep(0)
     before = len(at_ada.sent)
     for number in range(30_000):  # more facts than a seat may have waiting
         room.event_hub.tell(CommandDone(number, "bob", number, "heal", True, ""))
     assert (room.event_hub.view.seats, at_ada.aborted, len(at_ada.sent)) == (("ada",), False, before)
-    ada.heard(PauseEvents(False))
+    ada.received(PauseEvents(False))
     await asyncio.sleep(0)
     (welcome,) = at_ada.sent[before:]
     assert isinstance(welcome, Welcome)
@@ -385,7 +388,7 @@ async def test_who_rests_keeps_the_seat_and_is_welcomed_to_what_is_known_by_then
 async def test_who_rests_still_hears_the_end() -> None:
     room = Room()
     ada, at_ada = room.sit("ada")
-    ada.heard(PauseEvents(True))
+    ada.received(PauseEvents(True))
     await asyncio.sleep(0)
     room.event_hub.tell(LabClosed(1, True, "over"))
     ada.flush(force=True)

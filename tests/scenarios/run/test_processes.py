@@ -10,6 +10,8 @@ import pytest
 
 from cluster.clock import lab_clock
 from cluster.clock.lab_clock import LabClockSetter
+from cluster.processes.children import ShutdownResult
+from cluster.processes.exits import exit_of
 from cluster.processes.zygote import Continued, Report, Stopped
 from scenarios.lines import LineFile
 from scenarios.process_messages import Acting
@@ -24,9 +26,8 @@ class Kernel:
         self.runs, self.is_at_its_line = True, False
         self.names: frozenset[str] = frozenset()
 
-    async def connect(self, _pid: int, _channel: object, hear, _lost) -> Kernel:
+    async def connect(self, hear, _lost) -> None:
         self._hear = hear
-        return self
 
     def signal(self, name: str, signum: signal.Signals) -> None:
         if signum == signal.SIGSTOP and self.runs:
@@ -42,11 +43,8 @@ class Kernel:
             self.is_at_its_line = False
             self.signal(name, signal.SIGSTOP)
 
-    async def all_gone(self) -> None:
-        """There is only this one, and it is no real one."""
-
-    async def close(self, _seconds: float) -> int:
-        return 0
+    async def shut_down(self, **_deadlines: float) -> ShutdownResult:
+        return ShutdownResult(frozenset(), exit_of(0))
 
 
 class Run:
@@ -57,7 +55,7 @@ class Run:
         self.log = LineFile(place / "supervisor.jsonl")
         self.processes = Processes(place, place, self.log, lambda word: None, self.heard.append, lambda why: None)
         lab_clock.make(str(place / "clock"))
-        self.processes.live_by(LabClockSetter(str(place / "clock")))
+        self.processes.use_clock(LabClockSetter(str(place / "clock")))
 
     async def settle(self) -> None:
         for _ in range(5):
@@ -67,7 +65,7 @@ class Run:
 @pytest.fixture
 async def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
     kernel = Kernel()
-    monkeypatch.setattr(processes, "Children", kernel)
+    monkeypatch.setattr(processes, "Children", lambda *_: kernel)
     run = Run(tmp_path, kernel)
     await run.processes.open(1, None)  # type: ignore[arg-type]
     yield run
@@ -77,25 +75,25 @@ async def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
 
 async def test_who_is_about_to_stop_itself_is_not_stopped_before(run: Run) -> None:
     run.kernel.is_at_its_line = True
-    run.processes.stands_at_its_line("w1")
-    run.processes.stand(("w1",))
+    run.processes.expect_self_stop("w1")
+    run.processes.freeze(("w1",))
     assert run.kernel.runs
     run.processes.signal("w1", signal.SIGSTOP)  # the fault that somebody chose for it
     assert run.kernel.runs
     run.kernel.come_to_its_line("w1")
-    await run.processes.stand_still()
-    run.processes.go_on(())
+    await run.processes.wait_until_frozen()
+    run.processes.resume(())
     await run.settle()
     assert (run.kernel.runs, run.heard) == (True, [])
 
 
 async def test_who_was_stopped_with_the_run_just_before_its_line_goes_on_past_it(run: Run) -> None:
     run.kernel.is_at_its_line = True
-    run.processes.stand(("w1",))
+    run.processes.freeze(("w1",))
     assert not run.kernel.runs
-    run.processes.stands_at_its_line("w1")
-    await run.processes.stand_still()
-    run.processes.go_on(())
+    run.processes.expect_self_stop("w1")
+    await run.processes.wait_until_frozen()
+    run.processes.resume(())
     await run.settle()
     assert (run.kernel.runs, run.heard) == (True, [])
     run.kernel.signal("w1", signal.SIGSTOP)  # by somebody outside
@@ -104,11 +102,11 @@ async def test_who_was_stopped_with_the_run_just_before_its_line_goes_on_past_it
 
 
 async def test_who_has_spoken_since_is_past_its_line(run: Run) -> None:
-    run.processes.stand(("w1",))
-    run.processes.stands_at_its_line("w1")
-    run.processes.go_on(())
+    run.processes.freeze(("w1",))
+    run.processes.expect_self_stop("w1")
+    run.processes.resume(())
     await run.settle()
-    run.processes.word("w1", Acting("w1", 0, ""))
+    run.processes.handle_message("w1", Acting("w1", 0, ""))
     run.kernel.signal("w1", signal.SIGSTOP)
     await run.settle()
     assert (run.kernel.runs, [type(report) for report in run.heard]) == (False, [Stopped])

@@ -1,0 +1,153 @@
+"""Applies a lab's fault leases to its processes and network, and expires them.
+
+Invariant: after every change to the leases, `reconcile` derives the state of the processes and the fault plan from
+*all* active leases. Overlapping faults therefore need no undo logic of their own.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+
+from cluster.clock.monotonic import now_us
+from cluster.commands import model
+from cluster.core.types import SECOND, Micros, NodeId
+from cluster.faults.leases import Lease, Leases
+from cluster.faults.plan import sides_of
+from cluster.supervisor.event_hub import EventHub
+from cluster.supervisor.fleet import Fleet
+from cluster.supervisor.members import Members
+from cluster.supervisor.nodes import ConnectedNodes
+from cluster.telemetry.events import FaultBegan, FaultEnded, PlanChanged
+
+
+class FaultInjector:
+    """Makes the lab match its leases. `on_healed` is called when `end_and_reconcile` ends the last fault."""
+
+    def __init__(
+        self,
+        leases: Leases,
+        event_hub: EventHub,
+        fleet: Fleet,
+        members: Members,
+        nodes: ConnectedNodes,
+        on_healed: Callable[[], None],
+    ) -> None:
+        self._leases = leases
+        self._event_hub = event_hub
+        self._fleet = fleet
+        self._members = members
+        self._nodes = nodes
+        self._on_healed = on_healed
+        self._expiry_timer: asyncio.TimerHandle | None = None
+        self._plan_version = 0
+        self._crashed: set[NodeId] = set()  # restarted once no crash lease covers them
+
+    def begin(self, lease: Lease) -> None:
+        """Report and apply a lease that was just granted."""
+        self.announce(lease)
+        self.reconcile()
+
+    def announce(self, lease: Lease, changed_us: Micros = 0) -> None:
+        """Emit `FaultBegan` for a new lease, or again for one whose deadline or targets have changed."""
+        self._event_hub.tell(
+            FaultBegan(
+                at_us=lease.began_us,
+                id=lease.id,
+                kind=lease.kind,
+                text=lease.text,
+                asked=lease.asked,
+                targets=lease.targets,
+                until_us=lease.until_us,
+                by=lease.by,
+                changed_us=changed_us,
+            )
+        )
+
+    def end(self, lease: Lease, why: str) -> None:
+        """Remove a lease if it is still active, and report its end. The caller reconciles."""
+        if lease in self._leases.active():
+            self._leases.end(lease.id)
+        self._event_hub.tell(FaultEnded(now_us(), lease.id, why, lease.residue))
+
+    def end_and_reconcile(self, leases: tuple[Lease, ...], why: str) -> None:
+        for lease in leases:
+            self.end(lease, why)
+        self.reconcile(because=f"fault {', '.join(f'#{lease.id}' for lease in leases)} {why}")
+        if leases and not len(self._leases):
+            self._on_healed()
+
+    def release(self, kind: type[model.Pause] | type[model.Crash], nodes: tuple[NodeId, ...], why: str) -> None:
+        """Remove nodes from all leases of one kind, and end the leases that become empty. The caller reconciles."""
+        ended, narrowed = self._leases.release(kind, nodes)
+        for lease in ended:
+            self.end(lease, why)
+        for lease in narrowed:
+            self.announce(lease, now_us())
+
+    def clear(self, why: str) -> None:
+        """End every lease without restarting or resuming any process. The caller takes over the processes."""
+        for lease in self._leases.active():
+            self.end(lease, why)
+        self._crashed.clear()
+
+    def reconcile(self, because: str = "") -> None:
+        """Pause, kill and restart processes as the leases require, publish a changed plan and schedule the next expiry.
+
+        `because` is reported as the reason for the resulting process changes.
+        """
+        leases = self._leases
+        for node in self._members.nodes:
+            if leases.crashed(node):
+                self._crash(node)
+                continue
+            if not self._fleet.should_run(node) and node in self._crashed:
+                self._crashed.discard(node)
+                self._members.start_node(node, f"restarted: {because}" if because else "restarted")
+            self._fleet.set_paused(node, leases.frozen or leases.paused(node), because or self._pause_reason(node))
+        for client in self._fleet.clients:
+            self._fleet.set_paused(client, leases.frozen, "freeze")
+        if leases.plan().version != self._plan_version:
+            self.publish_plan()
+        self.schedule_expiry()
+
+    def _crash(self, node: NodeId) -> None:
+        number = next(lease.id for lease in self._leases.active() if lease.kind == "crash" and node in lease.targets)
+        if self._fleet.should_run(node):
+            self._fleet.set_running(node, False, f"crash #{number}")
+        # Kill before unpausing, so that a stopped process never runs again. Its successor starts unpaused.
+        self._fleet.set_paused(node, self._leases.frozen, f"crash #{number}")
+        self._crashed.add(node)
+
+    def _pause_reason(self, node: NodeId) -> str:
+        pauses = [f"#{lease.id}" for lease in self._leases.active() if lease.kind == "pause" and node in lease.targets]
+        if pauses:
+            return f"SIGSTOP (pause {', '.join(pauses)})"
+        return "freeze" if self._leases.frozen else "SIGCONT"
+
+    def publish_plan(self) -> None:
+        """Send the current fault plan to the nodes and emit `PlanChanged`."""
+        plan = self._leases.plan()
+        self._plan_version = plan.version
+        self._nodes.set_plan(plan)
+        self._event_hub.tell(PlanChanged(now_us(), plan, sides_of(plan, self._members.ports)))
+
+    def schedule_expiry(self) -> None:
+        """Set the timer for the earliest lease deadline."""
+        self.cancel_expiry()
+        deadline_us = self._leases.deadline()
+        if deadline_us is not None:
+            wait_s = max(0, deadline_us - now_us()) / SECOND
+            self._expiry_timer = asyncio.get_running_loop().call_later(wait_s, self._expire)
+
+    def cancel_expiry(self) -> None:
+        if self._expiry_timer is not None:
+            self._expiry_timer.cancel()
+            self._expiry_timer = None
+
+    def _expire(self) -> None:
+        due = self._leases.due(now_us())
+        if due:
+            self.end_and_reconcile(due, "expired")
+        else:
+            self.schedule_expiry()

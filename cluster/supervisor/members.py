@@ -1,0 +1,162 @@
+"""The nodes and workload clients of a lab: their addresses, launch parameters and data directories."""
+
+from __future__ import annotations
+
+import shutil
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+
+import msgspec
+
+from cluster.clock.monotonic import now_us
+from cluster.core.policy import Policy
+from cluster.core.types import NodeId
+from cluster.faults.leases import Leases
+from cluster.processes import ports
+from cluster.supervisor import data
+from cluster.supervisor.clients import WorkloadClients
+from cluster.supervisor.event_hub import EventHub
+from cluster.supervisor.fleet import Fleet
+from cluster.supervisor.nodes import ConnectedNodes
+from cluster.supervisor.profiles import nodes_of, policy_of, state_interval_us, voters_of, with_quick_first_election
+from cluster.telemetry.control import LabSpec, MembersChanged, NodeSpec, WorkloadSpec
+from cluster.telemetry.events import NodeEnlisted
+
+
+class LabLocation(msgspec.Struct, frozen=True):
+    """The paths, ports and secret that a lab uses on this machine.
+
+    Attributes:
+        run: The name of the run directory.
+        first_epoch: An epoch that no earlier process on the same data has reached.
+        clock_path: The file that shares lab time with other processes. Empty if only this process needs it.
+    """
+
+    run: str
+    socket_path: str
+    log_dir: str
+    nodes_dir: str
+    ports: tuple[int, ...]
+    secret: bytes
+    first_epoch: int
+    clock_path: str = ""
+
+
+class Members:
+    """Registers a lab's nodes and workload clients with the fleet, and builds the spec for each process start.
+
+    Attributes:
+        ports: The port of every node in the lab, including nodes outside the Raft membership.
+        voters: The initial voters.
+        policy: The policy for processes that start from now on.
+    """
+
+    def __init__(
+        self,
+        spec: LabSpec,
+        location: LabLocation,
+        event_hub: EventHub,
+        fleet: Fleet,
+        leases: Leases,
+        nodes: ConnectedNodes,
+        clients: WorkloadClients,
+    ) -> None:
+        assert spec.seed is not None, "the seed is chosen before the lab is created"
+        self._spec = spec
+        self._location = location
+        self._event_hub = event_hub
+        self._fleet = fleet
+        self._leases = leases
+        self._nodes = nodes
+        self._clients = clients
+        self.seed = spec.seed
+        self.ports: dict[NodeId, int] = dict(zip(nodes_of(spec), location.ports, strict=True))
+        self.voters = voters_of(spec)
+        self.policy: Policy = policy_of(spec)
+        for node in self.ports:
+            fleet.register(node, partial(self._build_node_launch, node), is_node=True)
+        for number in range(1, spec.clients + 1):
+            fleet.register(f"c{number}", partial(self._build_client_launch, f"c{number}"), is_node=False)
+
+    @property
+    def nodes(self) -> tuple[NodeId, ...]:
+        return tuple(self.ports)
+
+    def start_node(self, node: NodeId, why: str) -> None:
+        with suppress(OSError):  # on a full disk, for example, the node hits the same error and reports it on exit
+            self._data_dir(node).mkdir(mode=0o700, parents=True, exist_ok=True)
+        self._fleet.set_running(node, True, why)
+
+    def start_clients(self, why: str) -> None:
+        for client in self._fleet.clients:
+            self._fleet.set_running(client, True, why)
+
+    def add_node(self, node: NodeId) -> None:
+        """Give a new node a port, announce it to all processes and start it.
+
+        Raise `EnvironmentFailed` if no port is free or the membership file cannot be written.
+        """
+        port = ports.another(self.ports.values())
+        if self._spec.data_dir:
+            data.remember(Path(self._location.nodes_dir), self._spec, (*self.ports, node))
+        self.ports[node] = port
+        self._fleet.register(node, partial(self._build_node_launch, node), is_node=True)
+        self._event_hub.tell(NodeEnlisted(now_us(), node))
+        self.announce()
+        self.start_node(node, "added to the lab")
+
+    def announce(self) -> None:
+        """Send the current addresses and voters to the nodes and workload clients."""
+        lab = self._event_hub.view.lab
+        members = MembersChanged(dict(self.ports), lab.voters if lab is not None else self.voters)
+        self._nodes.set_members(members)
+        self._clients.set_members(members)
+
+    def erase_data(self, node: NodeId) -> None:
+        """Delete everything that a node has stored. The node must be down."""
+        assert not self._fleet.has_process(node), f"{node} still has a process"
+        shutil.rmtree(self._data_dir(node), ignore_errors=True)
+        self._data_dir(node).mkdir(mode=0o700, parents=True, exist_ok=True)
+
+    def _data_dir(self, node: NodeId) -> Path:
+        return Path(self._location.nodes_dir) / node
+
+    def _build_node_launch(self, node: NodeId, epoch: int) -> tuple[str, bytes, Path]:
+        spec = NodeSpec(
+            node=node,
+            epoch=epoch,
+            members=self.ports,
+            voters=self.voters,
+            policy=self._policy_for(node),
+            secret=self._location.secret,
+            data_dir=str(self._data_dir(node)),
+            control_path=self._location.socket_path,
+            seed=self.seed * 1_000_003 + int(node[1:]) * 1_009 + epoch,
+            state_interval_us=state_interval_us(self._spec),
+            plan=self._leases.plan(),
+            clock_path=self._location.clock_path,
+            turns=self._nodes.recording,
+        )
+        return self._spec.node_entry, msgspec.msgpack.encode(spec), Path(self._location.log_dir, f"{node}.log")
+
+    def _policy_for(self, node: NodeId) -> Policy:
+        if self._spec.policy is not None or node not in self.voters:
+            return self.policy
+        return with_quick_first_election(self.policy, (self.voters.index(node) - self.seed) % len(self.voters))
+
+    def _build_client_launch(self, client: str, epoch: int) -> tuple[str, bytes, Path]:
+        spec = WorkloadSpec(
+            client=client,
+            members=self.ports,
+            voters=self.voters,
+            secret=self._location.secret,
+            control_path=self._location.socket_path,
+            seed=self.seed * 7_919 + int(client[1:]) + epoch * 131,
+            rate=0.0,
+            incarnation=epoch,
+            clients=self._spec.clients,
+            policy=self.policy.client,
+            clock_path=self._location.clock_path,
+        )
+        return self._spec.client_entry, msgspec.msgpack.encode(spec), Path(self._location.log_dir, f"{client}.log")

@@ -1,0 +1,215 @@
+"""The control connections of the nodes, and the settings that every node must have.
+
+Invariants:
+- A node that connects late receives the current settings.
+- The fault plan is state, not a stream. A node that is not reading, for example because it is paused, receives only
+  the newest plan when it reads again.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Protocol
+
+from cluster.clock.lab_clock import LabClock
+from cluster.core.errors import ProtocolError
+from cluster.core.policy import RaftPolicy
+from cluster.core.types import SECOND, NodeId
+from cluster.faults.plan import FaultPlan, plan_for_node
+from cluster.supervisor.control_connection import ControlConnection
+from cluster.telemetry.control import (
+    Batch,
+    Caught,
+    ControlMessage,
+    GoOn,
+    MembersChanged,
+    NodeOrder,
+    Obeyed,
+    RecordTurns,
+    SetPlan,
+    SetPolicy,
+    StopAt,
+    Turns,
+)
+
+
+class NodeListener(Protocol):
+    """Receives everything from a node's connection except the responses to requests."""
+
+    def handle_batch(self, node: NodeConnection, batch: Batch) -> None: ...
+
+    def handle_turns(self, turns: Turns) -> None: ...
+
+    def handle_breakpoint_hit(self, node: NodeConnection, caught: Caught) -> None: ...
+
+    def handle_disconnect(self, node: NodeConnection) -> None: ...
+
+
+class NodeConnection:
+    """The connection of one node process. Responses are matched to requests by number."""
+
+    def __init__(self, connection: ControlConnection, node: NodeId, epoch: int, listener: NodeListener) -> None:
+        self._connection = connection
+        self.node = node
+        self.epoch = epoch
+        self._listener = listener
+        self._unsent_plan: FaultPlan | None = None
+        self._pending: dict[int, asyncio.Future[Obeyed]] = {}
+        self._last_request = 0
+
+    def send(self, message: ControlMessage) -> None:
+        self._connection.send_message(message)
+
+    def set_plan(self, plan: FaultPlan) -> None:
+        self._unsent_plan = plan
+        self.writable()
+
+    async def request(self, verb: str, argument: str, clock: LabClock, within_s: float) -> Obeyed | None:
+        """Send a command and return the response, or None after `within_s` on `clock`."""
+        self._last_request += 1
+        number = self._last_request
+        response = self._pending[number] = asyncio.get_running_loop().create_future()
+        self.send(NodeOrder(verb, argument, number))
+        try:
+            return await clock.wait_for(response, round(within_s * SECOND))
+        except TimeoutError:
+            return None
+        finally:
+            del self._pending[number]
+
+    def close(self) -> None:
+        self._connection.close()
+
+    # ---- ConnectionHandler --------------------------------------------------------------------------------------
+
+    def received(self, message: ControlMessage) -> None:
+        match message:
+            case Caught(node=self.node):
+                self._listener.handle_breakpoint_hit(self, message)
+            case Batch():
+                self._listener.handle_batch(self, message)
+            case Turns(node=self.node):
+                self._listener.handle_turns(message)
+            case Obeyed(request=number):
+                response = self._pending.get(number)
+                if response is not None and not response.done():
+                    response.set_result(message)
+            case _:
+                raise ProtocolError(f"unexpected {type(message).__name__} from node {self.node}")
+
+    def writable(self) -> None:
+        if self._unsent_plan is not None and not self._connection.busy:
+            plan = self._unsent_plan
+            self._unsent_plan = None
+            self.send(SetPlan(plan_for_node(plan, self.node)))
+
+    def ended(self) -> None:
+        self._listener.handle_disconnect(self)
+
+
+class ConnectedNodes:
+    """The connected nodes by name. Each setter also applies to nodes that connect later.
+
+    Attributes:
+        recording: Whether nodes report their steps and messages, as `Turns`.
+    """
+
+    def __init__(self, clock: LabClock, *, recording: bool = False) -> None:
+        self._clock = clock
+        self.recording = recording
+        self._connections: dict[NodeId, NodeConnection] = {}
+        self._plan = FaultPlan()
+        self._raft_policy: RaftPolicy | None = None  # None until it is changed at run time
+        self._members: MembersChanged | None = None  # None until the membership changes
+        self._breakpoints = StopAt(())
+        self._at_breakpoint: list[NodeConnection] = []
+
+    def add(self, node: NodeConnection) -> None:
+        """Register a connection. Raise `ProtocolError` if the same process is already connected."""
+        known = self._connections.get(node.node)
+        if known is not None and known.epoch == node.epoch:
+            raise ProtocolError(f"node {node.node} is already connected")
+        self._connections[node.node] = node
+        # The node's spec lacks whatever has changed since its process was started.
+        node.set_plan(self._plan)
+        if self._raft_policy is not None:
+            node.send(SetPolicy(self._raft_policy))
+        node.send(RecordTurns(self.recording))
+        node.send(self._breakpoints)
+        if self._members is not None:
+            node.send(self._members)
+
+    def remove(self, node: NodeConnection) -> None:
+        if self._connections.get(node.node) is node:
+            del self._connections[node.node]
+
+    def close(self) -> None:
+        for node in self._connections.values():
+            node.close()
+
+    def _broadcast(self, message: ControlMessage) -> None:
+        for node in self._connections.values():
+            node.send(message)
+
+    # ---- settings -----------------------------------------------------------------------------------------------
+
+    def set_plan(self, plan: FaultPlan) -> None:
+        self._plan = plan
+        for node in self._connections.values():
+            node.set_plan(plan)
+
+    def set_policy(self, raft: RaftPolicy) -> None:
+        self._raft_policy = raft
+        self._broadcast(SetPolicy(raft))
+
+    def set_members(self, members: MembersChanged) -> None:
+        """Update the membership. Connected nodes are notified only if the addresses have changed."""
+        known = self._members
+        self._members = members
+        if known is None or known.members != members.members:
+            self._broadcast(members)
+
+    def set_recording(self, *, on: bool) -> None:
+        self.recording = on
+        self._broadcast(RecordTurns(on))
+
+    # ---- breakpoints --------------------------------------------------------------------------------------------
+
+    def set_breakpoints(self, texts: tuple[str, ...]) -> None:
+        """Replace the breakpoints, and turn recording on if there are any."""
+        self._breakpoints = StopAt(texts, self._breakpoints.version + 1)
+        if texts and not self.recording:
+            self.set_recording(on=True)
+        self._broadcast(self._breakpoints)
+
+    def hold_at_breakpoint(self, node: NodeConnection, caught: Caught) -> bool:
+        """Keep a node at the breakpoint that it hit. If that breakpoint is outdated, continue it and return False."""
+        if caught.version != self._breakpoints.version:
+            node.send(GoOn(()))
+            return False
+        self._at_breakpoint.append(node)
+        return True
+
+    def continue_from_breakpoints(self, drop_at: tuple[NodeId, ...]) -> None:
+        """Continue the nodes that have reported a hit. Those in `drop_at` drop the input at which they stopped.
+
+        A node that was frozen before it could report its hit reports it after the resume, which freezes the lab again.
+        """
+        stopped = self._at_breakpoint
+        self._at_breakpoint = []
+        for node in stopped:
+            node.send(GoOn(drop_at))
+
+    # ---- commands -----------------------------------------------------------------------------------------------
+
+    def send_command(self, node: NodeId, verb: str, argument: str) -> bool:
+        """Send a command without waiting for a response. Return False if the node is not connected."""
+        connection = self._connections.get(node)
+        if connection is not None:
+            connection.send(NodeOrder(verb, argument))
+        return connection is not None
+
+    async def request(self, node: NodeId, verb: str, argument: str, within_s: float) -> Obeyed | None:
+        """Send a command and return the response, or None if the node is not connected or times out in lab time."""
+        connection = self._connections.get(node)
+        return None if connection is None else await connection.request(verb, argument, self._clock, within_s)

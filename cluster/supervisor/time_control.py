@@ -1,0 +1,89 @@
+"""Freezes, resumes and slows down a whole lab: its clock, its processes and its fault deadlines."""
+
+from __future__ import annotations
+
+from cluster.clock.lab_clock import PARTS, LabClockSetter
+from cluster.clock.monotonic import now_us
+from cluster.core.types import NodeId, Role
+from cluster.faults.leases import Leases
+from cluster.supervisor.clients import WorkloadClients
+from cluster.supervisor.event_hub import EventHub
+from cluster.supervisor.faults import FaultInjector
+from cluster.supervisor.nodes import ConnectedNodes
+from cluster.telemetry.events import Event, FreezeChanged, RoleTaken
+
+
+class TimeControl:
+    """Controls lab time.
+
+    Attributes:
+        freeze_at: The event at which the lab will freeze, as given to the `to` command. Empty if there is none.
+    """
+
+    def __init__(
+        self,
+        clock: LabClockSetter,
+        leases: Leases,
+        event_hub: EventHub,
+        faults: FaultInjector,
+        nodes: ConnectedNodes,
+        clients: WorkloadClients,
+    ) -> None:
+        self._clock = clock
+        self._leases = leases
+        self._event_hub = event_hub
+        self._faults = faults
+        self._nodes = nodes
+        self._clients = clients
+        self.freeze_at = ""
+        self._drop_at: tuple[NodeId, ...] = ()
+
+    def freeze(self) -> None:
+        """Stop the clock and then all processes, so that no process can observe the freeze afterwards."""
+        self.freeze_at = ""
+        at_us = now_us()
+        self._clock.run(0, at_us)
+        self._leases.freeze(at_us)
+        self._faults.reconcile(because="freeze")
+        self._event_hub.tell(FreezeChanged(at_us, True))
+
+    def ensure_frozen(self) -> None:
+        if not self._leases.frozen:
+            self.freeze()
+
+    def handle_event(self, event: Event) -> None:
+        """Freeze the lab if this is the event that `freeze_at` waits for."""
+        if self.freeze_at and isinstance(event, RoleTaken) and event.role == Role.LEADER:
+            self.freeze()
+
+    def resume(self, freeze_at: str = "") -> None:
+        """Resume every process that no fault pauses. With `freeze_at`, freeze again at that event."""
+        self.freeze_at = freeze_at
+        if self._leases.frozen:
+            self.resume_clock()
+            self._faults.reconcile(because="thaw")
+            self._nodes.continue_from_breakpoints(self._drop_at)
+            self._drop_at = ()
+        self._event_hub.tell(FreezeChanged(now_us(), False, freeze_at))
+
+    def resume_dropping(self, nodes: tuple[NodeId, ...]) -> None:
+        """Resume, and make each of `nodes` drop the input at which its breakpoint stopped it."""
+        self._drop_at = nodes
+        self.resume()
+
+    def resume_clock(self) -> None:
+        """Restart the clock and postpone the fault deadlines by the length of the freeze. Signal no process."""
+        at_us = now_us()
+        self._clock.run(round(self._leases.pace * PARTS), at_us)
+        for lease in self._leases.thaw(at_us):
+            self._faults.announce(lease)
+
+    def set_pace(self, pace: float) -> None:
+        """Change the speed of lab time for all processes at once. The new fault plan makes nodes reschedule timers."""
+        at_us = now_us()
+        if not self._leases.frozen:
+            self._clock.run(round(pace * PARTS), at_us)
+        for lease in self._leases.set_pace(pace, at_us):
+            self._faults.announce(lease)
+        self._faults.reconcile()
+        self._clients.set_rate(self._clients.rate_each)

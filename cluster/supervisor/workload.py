@@ -1,0 +1,75 @@
+"""Controls a lab's client workload: its rate, and the check that acknowledged writes survived the faults."""
+
+from __future__ import annotations
+
+import asyncio
+
+from cluster.clock.monotonic import now_us
+from cluster.core.types import SECOND, Micros
+from cluster.supervisor.clients import WorkloadClients
+from cluster.supervisor.event_hub import EventHub
+from cluster.supervisor.fleet import Fleet
+from cluster.supervisor.judges import Judges
+from cluster.telemetry.control import Counted
+from cluster.telemetry.roster import leader_of
+
+LEADER_WITHIN_US: Micros = 30 * SECOND
+_COUNT_WITHIN_S = 8.0
+
+
+class Workload:
+    """The combined load of all workload clients.
+
+    Attributes:
+        rate: Operations per second while the workload is enabled. It is kept while the workload is off.
+    """
+
+    def __init__(
+        self,
+        rate: float,
+        event_hub: EventHub,
+        fleet: Fleet,
+        clients: WorkloadClients,
+        checkers: Judges,
+        tasks: asyncio.TaskGroup,
+    ) -> None:
+        self.rate = rate
+        self.enabled = True
+        self._event_hub = event_hub
+        self._fleet = fleet
+        self._clients = clients
+        self._checkers = checkers
+        self._tasks = tasks
+        self._verification: asyncio.Task[None] | None = None
+
+    def set_rate(self, rate: float) -> None:
+        """Set the operations per second of all clients together. Zero turns the workload off."""
+        self.enabled = rate > 0
+        if rate > 0:
+            self.rate = rate
+        self._checkers.rate = round(rate)
+        self._clients.set_rate(rate / max(1, len(self._fleet.clients)))
+
+    def verify_acked_writes(self) -> None:
+        """Make every client read back its acknowledged writes, unless a verification is already running."""
+        if self._verification is None or self._verification.done():
+            self._verification = self._tasks.create_task(self._verify())
+
+    async def _verify(self) -> None:
+        while not await self._event_hub.until(lambda view: not view.frozen, LEADER_WITHIN_US):
+            continue  # frozen clients cannot respond, so wait for as long as the freeze lasts
+        if not await self._event_hub.until(lambda view: leader_of(view) is not None, LEADER_WITHIN_US):
+            self._checkers.counted([], now_us(), "no leader was elected after the heal")
+            return
+        clients = dict(self._clients.connected)
+        answers = await asyncio.gather(*(client.count_acked(_COUNT_WITHIN_S) for client in clients.values()))
+        counts = {name: answer for name, answer in zip(clients, answers, strict=True) if isinstance(answer, Counted)}
+        self._checkers.counted([*counts.values()], now_us(), self._describe_missing_clients({*counts}))
+
+    def _describe_missing_clients(self, responded: set[str]) -> str:
+        """Explain why the verification is incomplete. Return "" if all clients responded."""
+        missing = [client for client in self._fleet.clients if client not in responded]
+        exited = [client for client in missing if not self._fleet.has_process(client)]
+        if exited:
+            return f"client {', '.join(exited)} exited, and its list of acknowledged writes was lost with it"
+        return f"client {', '.join(missing)} did not respond after the heal" if missing else ""
