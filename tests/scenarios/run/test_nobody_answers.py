@@ -24,16 +24,16 @@ class Stopped:
     def __init__(self) -> None:
         self.told: list[str] = []
 
-    def live_by(self, clock: object) -> None:
+    def use_clock(self, clock: object) -> None:
         """They have none."""
 
-    def stand(self, names: Iterable[str]) -> None:
+    def freeze(self, names: Iterable[str]) -> None:
         self.told += [f"stop {name}" for name in names]
 
-    async def stand_still(self) -> None:
+    async def wait_until_frozen(self) -> None:
         """They do."""
 
-    def go_on(self, held: Container[str]) -> None:
+    def resume(self, held: Container[str]) -> None:
         self.told.append("go on")
 
 
