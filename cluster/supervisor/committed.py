@@ -1,7 +1,8 @@
-"""How far a lab's group had committed, kept beside its logs: these may all be damaged alike, and then no node misses anything.
+"""Persists a lab's commit index next to the nodes' logs, to detect data loss that affects every log equally.
 
-Law 1: what stands here was committed when it was written. More may have been since: the logs know of that.
-Law 2: nobody waits for this file, and one that is missing or damaged accuses nobody.
+Invariants:
+- The stored entry was committed when it was written. The logs may hold later commits.
+- Commits never wait for this file, and a missing or damaged file never causes a violation.
 """
 
 from __future__ import annotations
@@ -20,14 +21,18 @@ _FILE = "committed.json"
 
 
 class CommittedEntry(msgspec.Struct, frozen=True, order=True):
-    """The newest that is known: a later term counts more than a longer log."""
+    """The position of a committed entry. Ordered by term first, then by index."""
 
     term: int = 0
     index: int = 0
 
 
 class CommittedProgress:
-    """`before`: what the lab before this one knew. Feed it what the nodes tell; `save` when there is time."""
+    """Tracks the newest commit that a leader has reported. Pass events to `handle_event`, and `save` periodically.
+
+    Attributes:
+        before: The entry that the previous lab on this data saved.
+    """
 
     def __init__(self, directory: Path) -> None:
         self._directory = directory
@@ -38,17 +43,18 @@ class CommittedProgress:
         self._saved = self.before = self._newest
 
     def forget(self) -> None:
-        """The disks were emptied by order: what is committed from now on counts anew."""
+        """Start from zero, because an operator has wiped data."""
         self._newest = CommittedEntry()
 
     def event(self, event: Event) -> None:
         if isinstance(event, LeaderCommit):
-            # What this group begins with is never older than `before`, unless entries are lost: that is told once, when it starts.
+            # The first commit replaces `before` even if it is older. That means lost entries, which are reported
+            # once, at startup.
             known = CommittedEntry() if self._newest is self.before else self._newest
             self._newest = max(known, CommittedEntry(event.term, event.index))
 
     def save(self) -> None:
-        """The old file, or the new one; a full disk is told by the nodes, which need it more."""
+        """Replace the file atomically. Ignore write errors: the nodes report a full disk."""
         if self._newest == self._saved:
             return
         fresh = self._directory / f"{_FILE}.new"

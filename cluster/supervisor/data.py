@@ -1,8 +1,10 @@
-"""A data directory that outlives its labs: one lab at a time, whose nodes are in it, and who founded their group.
+"""A persistent data directory (`--data`): its lock, its list of nodes and its initial voters.
 
-Law 1: the founders stand before a log's first entry, and no node's disk names them. With others the same logs would have another
-       quorum: two could lead at once, and acknowledged writes be lost. So the directory remembers them, and no start changes them.
-Law 2: a directory without that file comes from an older release: its folders say who is there, and the logs in them who founded the group.
+Invariants:
+- The initial voters never change. They precede the first log entry, so no node stores them. With different initial
+  voters the same logs would have a different quorum, which allows two leaders and the loss of acknowledged writes.
+- A directory without `group.json` comes from an older release. Its nodes are inferred from the subdirectories, and
+  its initial voters from their logs.
 """
 
 from __future__ import annotations
@@ -31,11 +33,17 @@ _NAME = re.compile(r"n[1-9][0-9]{0,8}")
 
 
 class Group(msgspec.Struct, frozen=True, kw_only=True):
-    """What `group.json` holds. `nodes`: all that ever were in the lab; `began_with`: so many of them at its first start."""
+    """The contents of `group.json`.
+
+    Attributes:
+        nodes: Every node that the lab has ever had.
+        founders: The initial voters. Empty if unknown.
+        began_with: The number of nodes at the first start.
+    """
 
     version: int = VERSION
     nodes: tuple[NodeId, ...]
-    founders: tuple[NodeId, ...] = ()  # none: nothing tells
+    founders: tuple[NodeId, ...] = ()
     began_with: int = 0
 
 
@@ -44,7 +52,7 @@ class _Version(msgspec.Struct):
 
 
 def settled(spec: LabSpec) -> LabSpec:
-    """The lab that is asked for, with the nodes and the founders that its data has. Raises `UsageError` when it asks for others."""
+    """Return the spec with the nodes and initial voters of its data directory. Raise `UsageError` on a conflict."""
     directory = Path(spec.data_dir)
     group = remembered(directory) if spec.data_dir else None
     if group is None:
@@ -55,7 +63,8 @@ def settled(spec: LabSpec) -> LabSpec:
         voters = f" (initial voters: {founders})" if founders else ""
         options = f"-n {count}" + (f" --voters {founders}" if founders else "")
         raise UsageError(
-            f"{directory} holds a lab of {count} node{'s' * (count > 1)}{voters}: use {options}, or omit -n and --voters"
+            f"{directory} holds a lab of {count} node{'s' * (count > 1)}{voters}: "
+            f"use {options}, or omit -n and --voters"
         )
     return msgspec.structs.replace(
         spec, nodes=count, voters=founders or spec.voters, members=group.nodes, founders=group.founders
@@ -63,7 +72,10 @@ def settled(spec: LabSpec) -> LabSpec:
 
 
 def remembered(directory: Path) -> Group | None:
-    """None for a directory that no lab has used. Raises `UsageError` for a newer file, `EnvironmentFailed` for a damaged one."""
+    """Read a directory's membership. Return None if no lab has used the directory.
+
+    Raise `UsageError` for a newer file format, and `EnvironmentFailed` for a damaged file.
+    """
     path = directory / _FILE
     try:
         content = read_file(path, STATE_BYTES_MAX)
@@ -85,14 +97,14 @@ def remembered(directory: Path) -> Group | None:
         group = msgspec.json.decode(content, type=Group)
     except UNDECODABLE as error:
         raise EnvironmentFailed(f"{path} is damaged ({error}): {_REPAIR_HINT}") from error
-    sound = len({*group.nodes}) == len(group.nodes) <= NODES_MAX and all(map(_NAME.fullmatch, group.nodes))
-    if not (sound and group.founders and {*group.founders} <= {*group.nodes}):
+    valid_nodes = len({*group.nodes}) == len(group.nodes) <= NODES_MAX and all(map(_NAME.fullmatch, group.nodes))
+    if not (valid_nodes and group.founders and {*group.founders} <= {*group.nodes}):
         raise EnvironmentFailed(f"{path} is damaged (invalid membership): {_REPAIR_HINT}")
     return group
 
 
 def remember(directory: Path, spec: LabSpec, nodes: tuple[NodeId, ...]) -> None:
-    """Write down who is in the lab now. Raises `EnvironmentFailed`."""
+    """Write `group.json` with the given nodes. Raise `EnvironmentFailed` if it cannot be written."""
     known = remembered(directory)
     began_with = known.began_with if known is not None and known.began_with else spec.nodes
     group = Group(nodes=nodes, founders=voters_of(spec), began_with=began_with)
@@ -105,13 +117,13 @@ def remember(directory: Path, spec: LabSpec, nodes: tuple[NodeId, ...]) -> None:
             file.write(msgspec.json.encode(group) + b"\n")
             file.flush()
             os.fsync(file.fileno())
-        fresh.replace(path)  # whole, or as it was
+        fresh.replace(path)  # atomic
     except OSError as error:
         raise EnvironmentFailed(f"cannot write {path}: {error.strerror}") from error
 
 
 def claim(path: Path, spec: LabSpec, stack: ExitStack) -> int:
-    """Lock a data directory for this lab alone. Returns an epoch that all earlier processes on it stayed below."""
+    """Lock a data directory until `stack` closes. Return an epoch above that of every earlier process on it."""
     try:
         path.mkdir(mode=0o700, parents=True, exist_ok=True)
         claim = os.open(path / "opened", os.O_CREAT | os.O_RDWR | os.O_CLOEXEC | os.O_NONBLOCK, 0o600)
@@ -126,18 +138,18 @@ def claim(path: Path, spec: LabSpec, stack: ExitStack) -> int:
         raise EnvironmentFailed(f"{path} is in use by a running lab") from None
     text = os.read(claim, 32).decode("ascii", "replace").strip()
     if text and not (text.isdecimal() and len(text) < 10):
-        why = "is damaged: replace its contents with a number greater than the number of times this directory has been used"
-        raise EnvironmentFailed(f"{path / 'opened'} {why}")
-    held = settled(spec)
-    if (nodes_of(held), voters_of(held)) != (
-        nodes_of(spec),
-        voters_of(spec),
-    ):  # another lab was here since this one looked
+        raise EnvironmentFailed(
+            f"{path / 'opened'} is damaged: "
+            "replace its contents with a number greater than the number of times this directory has been used"
+        )
+    # Another lab may have used the directory between the first read and the lock.
+    stored = settled(spec)
+    if nodes_of(stored) != nodes_of(spec) or voters_of(stored) != voters_of(spec):
         raise EnvironmentFailed(f"{path} was just modified by another lab: try again")
     opened = int(text or "0") + 1
     try:
         os.pwrite(claim, f"{opened}\n".encode(), 0)
     except OSError as error:
         raise EnvironmentFailed(f"cannot write {path / 'opened'}: {error.strerror}") from error
-    remember(path, spec, nodes_of(spec))  # last: without a lab there is no group
+    remember(path, spec, nodes_of(spec))  # last, so that a failed claim does not fix the membership
     return opened * 10_000

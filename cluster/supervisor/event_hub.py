@@ -1,7 +1,8 @@
-"""Everything that happens in a lab passes here once, in order: into the view, the journal, the judges and the seats.
+"""The lab's event bus. Every event passes through once, into the view, the recording, the checkers and the clients.
 
-Law 1: one writer, one order. A listener may cause new events; they come after the one that caused them.
-Law 2: `at_us` of truth is read here, so that what the supervisor says has one clock.
+Invariants:
+- All listeners see events in the same order. An event that a listener emits is delivered after the current one.
+- Ground-truth events are timestamped in the supervisor, so they all use one clock.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ Listener = Callable[[Event], None]
 
 
 class EventHub:
-    """`tell(event)`; `view` is all that is known; `until(...)` waits for it to become something."""
+    """Folds events into `view` and delivers them to listeners."""
 
     def __init__(self) -> None:
         self.view: ClusterView = EMPTY
@@ -32,8 +33,9 @@ class EventHub:
         self._listeners.append(listener)
 
     def tell(self, *events: Event) -> None:
+        """Deliver events to the listeners, in the order in which those were registered."""
         self._waiting_events.extend(events)
-        if self._is_dispatching:  # law 1: the one who tells now will come to these
+        if self._is_dispatching:  # called from a listener: the outer call delivers them
             return
         self._is_dispatching = True
         try:
@@ -53,7 +55,7 @@ class EventHub:
                 future.set_result(True)
 
     async def until(self, holds: Callable[[ClusterView], bool], within_us: Micros) -> bool:
-        """Wait until the view satisfies `holds`; False when it did not within the time."""
+        """Wait until the view satisfies `holds`. Return False on timeout."""
         if holds(self.view):
             return True
         future: asyncio.Future[bool] = asyncio.get_running_loop().create_future()

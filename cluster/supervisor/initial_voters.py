@@ -1,8 +1,9 @@
-"""Who founded the group of a data directory that does not say so: an older release wrote the nodes' logs and no more.
+"""Infers the initial voters of a data directory from its logs, for older releases that did not record them.
 
-Law 1: founders are the first of a lab's nodes: n1, n2 … up to some number.
-Law 2: what cannot be read says nothing here: the node that it belongs to tells what is wrong with it. What stands before the damage
-       counts: without it a founder whose log was cut would be taken for somebody who joined later, for ever.
+Invariants:
+- The initial voters are a prefix of the lab's nodes: n1, n2, and so on.
+- Unreadable data is ignored here, because its node reports the damage. Records before the damage still count.
+  Otherwise an initial voter with a truncated log would be permanently mistaken for a node that joined later.
 """
 
 from __future__ import annotations
@@ -19,18 +20,18 @@ from cluster.storage import segment_files, snapshot_files, wal
 
 
 def initial_voters_of(directory: Path, nodes: Sequence[NodeId]) -> tuple[NodeId, ...]:
-    """Those of `nodes`, which are in reading order; empty when their disks do not tell."""
+    """Return the initial voters among `nodes`, which must be sorted by number. Return () if the data does not tell."""
     disks = {node: disk for node in nodes if (disk := _read_node_disk(directory / node)) is not None}
     snapshots = [snapshot for _, snapshot in disks.values() if snapshot is not None]
-    if snapshots:  # it stands before what follows in any log, and was committed
+    if snapshots:  # a snapshot's membership is committed, and precedes the remaining entries of every log
         newest = max(snapshots, key=lambda snapshot: snapshot.index).membership
         return tuple(node for node in newest.voters if node in nodes)
     changes = [change for log, _ in disks.values() for change in _membership_changes(log)]
     if changes:
         return _voters_before_change(min(changes, key=lambda change: change[0])[1], nodes)
-    # Only who has a voice has heard of a term, and all founders have, unless one was dead from the first moment on.
-    heard = [place for place, node in enumerate(nodes, 1) if node in disks and disks[node][0].hard.term]
-    return tuple(nodes[: max(heard, default=0)])
+    # Only voters have seen a term, and every initial voter has, unless it was down from the start.
+    with_term = [number for number, node in enumerate(nodes, 1) if node in disks and disks[node][0].hard.term]
+    return tuple(nodes[: max(with_term, default=0)])
 
 
 def _read_node_disk(directory: Path) -> tuple[wal.Replay, Snapshot | None] | None:
@@ -55,7 +56,10 @@ def _membership_changes(log: wal.Replay) -> Iterator[tuple[int, Membership]]:
 
 
 def _voters_before_change(first: Membership, nodes: Sequence[NodeId]) -> tuple[NodeId, ...]:
-    """The voters before the first change: who joins only learns at first, and one who leaves alone is gone in one step."""
+    """Return the voters before the first membership change.
+
+    A joining node starts as a learner, and a single node is removed in one step, without joint consensus.
+    """
     if first.outgoing:
         return tuple(node for node in first.outgoing if node in nodes)
     count = max(place for place, node in enumerate(nodes, 1) if node in first.voters)

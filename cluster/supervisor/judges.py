@@ -1,11 +1,12 @@
-"""The live lights: client histories and telemetry go to the checkers, and what they find goes to the screen.
+"""Runs the checkers on a live lab: feeds them client histories and telemetry, and emits each check's status.
 
-Law 1: safety is judged from what clients saw and from the monitors' records, never from a node's opinion of itself.
-Law 2: history lines are put in the order of their own clock before they are judged: sockets are read in any order, and an
-       effect must not be seen before its cause.
-Law 3: what cannot be judged is `unknown`, and says why; it never turns green again by being forgotten.
-Law 4: memory is bounded: a key that all clients have left behind is judged to its end and forgotten, unknown outcomes included.
-       An operation that comes for it after all, from a client that slept, cannot be judged (Law 3).
+Invariants:
+- Safety is checked from client histories and the invariant monitors, never from a node's own assessment.
+- History lines are sorted by timestamp before they are checked. Sockets are read in any order, and an effect must
+  not be seen before its cause.
+- A check that cannot be decided is `unknown`, with a reason. Discarding state never turns it back to `ok`.
+- Memory is bounded. A key that all clients have abandoned is checked to the end, including operations with an
+  unknown outcome, and then forgotten. A late operation on it makes the check `unknown`.
 """
 
 from __future__ import annotations
@@ -27,11 +28,11 @@ from cluster.telemetry.events import AckedCounted, Event, LightChanged, OpsCount
 from cluster.telemetry.hot_keys import hot_key_unused_from
 from cluster.telemetry.violations import ViolationDetail
 
-# A client writes its `invoke` to the kernel before it sends the operation, so everything that preceded a completion is
-# in some socket by then; lines wait this long, and until all sockets have been read once (`all_sockets_read`).
+# A client writes its `invoke` line to the kernel before it sends the operation, so everything that precedes a
+# completion is in some socket by then. Lines wait this long, and until every socket has been read once.
 _HOLD_BACK_US: Micros = 100 * MS
 _LINES_MAX = 200_000
-# Hot keys are retired by the clients after a while; a key that nobody has touched for this long costs memory only.
+# Clients retire hot keys after a while. A key that has been unused for this long only costs memory.
 _KEY_IDLE_US: Micros = 60 * SECOND
 _LATENCIES_MAX = 20_000
 
@@ -39,7 +40,7 @@ Publish = Callable[[Event], None]
 
 
 class Judges:
-    """Feed `history`, `event` and `counted`; call `pulse` a few times per second."""
+    """The linearizability, invariant and acknowledged-write checks of a lab. Call `tick` a few times per second."""
 
     def __init__(
         self, publish: Publish, record_line: Callable[[HistoryLine], None], clock: LabClock | None = None
@@ -47,7 +48,7 @@ class Judges:
         self._publish = publish
         self._clock = clock or LabClock()
         self._record_line = record_line
-        self._lights: dict[str, tuple[str, str, int]] = {}
+        self._statuses: dict[str, tuple[str, str, int]] = {}  # check -> (state, evidence, number checked)
         self._counts = {"invoke": 0, "ok": 0, "fail": 0, "info": 0}
         self._latencies: list[Micros] = []
         self.rate = 0
@@ -58,7 +59,7 @@ class Judges:
         self.start_anew()
 
     def start_anew(self, now: Micros | None = None) -> None:
-        """After a reset (at `now`): another cluster with other data; what was known of the last one proves nothing."""
+        """Discard the checkers' state for a new cluster. `now` is the time of the reset, to record in the history."""
         if now is not None:
             self._record_line(HistoryLine(-1, "info", RESET, "", (), now, ""))
         self._checker = LiveChecker()
@@ -71,11 +72,12 @@ class Judges:
         self._key_last_used_us: dict[str, Micros] = {}
         self._overflowed = self._has_late_operation = False
         self._are_writes_lost = False
-        self._lights.pop("acked", None)
+        self._statuses.pop("acked", None)
 
-    # ---- in -----------------------------------------------------------------------------------------------------
+    # ---- input --------------------------------------------------------------------------------------------------
 
     def history(self, history: History, now: Micros) -> None:
+        """Count, record and queue a batch of a client's history."""
         for line in history.lines:
             self._count(line)
             if line.kind == "ok" and line.f != "read":
@@ -90,7 +92,7 @@ class Judges:
             listener(at_us)
 
     def _count(self, line: HistoryLine) -> None:
-        """A compare-and-set that met another value is a failure to a checker, and a good answer to a client."""
+        """Count a line by kind. A compare-and-set mismatch counts as `ok` here, although the checker sees a failure."""
         kind = "ok" if line.error == NOT_SWAPPED else line.kind
         self._counts[kind] = self._counts.get(kind, 0) + 1
 
@@ -102,12 +104,12 @@ class Judges:
         heapq.heappush(self._queued_lines, (line.at_us, self._lines_queued, line, now))
 
     def event(self, event: Event) -> None:
-        """Telemetry and truth, as the chronicle tells them."""
+        """Feed an event to the invariant monitors."""
         if self._monitors.feed(event):
-            self._show_invariants(event.at_us)
+            self._emit_invariant_statuses(event.at_us)
 
     def counted(self, counts: list[Counted], now: Micros, lacking: str = "") -> None:
-        """What the clients found when they looked for every write they had been promised. `lacking`: why it cannot be all of them."""
+        """Update the `acked` check from the clients' read-back. `lacking` explains why `counts` is incomplete."""
         complete = bool(counts) and not lacking and all(count.complete for count in counts)
         acked = sum(count.acked for count in counts)
         lost = sum(count.lost for count in counts)
@@ -115,46 +117,48 @@ class Judges:
         if lost:
             self._are_writes_lost = True
             evidence = f"{lost} acknowledged {'write' if lost == 1 else 'writes'} lost: {', '.join(examples)}"
-            self._set_light("acked", "violated", evidence, acked, now, _lost_writes_detail(counts))
+            self._set_status("acked", "violated", evidence, acked, now, _lost_writes_detail(counts))
         elif not complete:
             if not self._are_writes_lost:
-                self._lights.pop("acked", None)  # told again, though it may be the same answer: somebody waits for it
-                self._set_light(
+                self._statuses.pop("acked", None)  # emit the status even if it is unchanged: a caller waits for it
+                self._set_status(
                     "acked", "unknown", lacking or "the cluster could not be read after the heal", acked, now
                 )
             return
         elif not self._are_writes_lost:
-            self._set_light("acked", "ok", f"all {acked} present", acked, now)
+            self._set_status("acked", "ok", f"all {acked} present", acked, now)
         self._publish(AckedCounted(now, acked, lost, examples))
 
-    # ---- out ----------------------------------------------------------------------------------------------------
+    # ---- output -------------------------------------------------------------------------------------------------
 
     def pulse(self, now: Micros, read_us: Micros | None = None) -> None:
-        """Judge what has waited long enough, and show what changed. `read_us`: all that was in a socket by then has been read."""
+        """Check the lines that have waited long enough, and emit the statuses that changed.
+
+        `read_us` is the result of `all_sockets_read`.
+        """
         until_us = (now if read_us is None else read_us) - _HOLD_BACK_US
         while self._queued_lines and self._queued_lines[0][3] <= until_us:
-            self._judge_line(heapq.heappop(self._queued_lines)[2], now)
+            self._check_line(heapq.heappop(self._queued_lines)[2], now)
         self._forget_idle_keys(now)
-        state = (
-            "unknown"
-            if (self._overflowed or self._has_late_operation) and self._checker.state == "ok"
-            else self._checker.state
-        )
+        state = self._checker.state
+        if state == "ok" and (self._overflowed or self._has_late_operation):
+            state = "unknown"
         detail = self._checker.violations[0].detail if self._checker.violations else None
-        self._set_light("linearizable", state, self._evidence(), self._checker.checked, now, detail)
-        self._show_invariants(now)
-        if "acked" not in self._lights:
-            self._set_light("acked", "ok", "not verified yet", 0, now)
+        self._set_status("linearizable", state, self._evidence(), self._checker.checked, now, detail)
+        self._emit_invariant_statuses(now)
+        if "acked" not in self._statuses:
+            self._set_status("acked", "ok", "not verified yet", 0, now)
 
-    def _judge_line(self, line: HistoryLine, now: Micros) -> None:
-        lab_us = self._clock.then(line.at_us)  # while the lab stood still nobody was kept waiting
+    def _check_line(self, line: HistoryLine, now: Micros) -> None:
+        lab_us = self._clock.then(line.at_us)  # a freeze does not count as unavailability
         self._gaps.feed(line if lab_us == line.at_us else replace(line, at_us=lab_us))
         if line.key.startswith(SLOT_PREFIX):
-            return  # one writer each: they are judged by the count of acknowledged writes
+            return  # each has a single writer, and the `acked` check covers them
         if self._overflowed:
-            return  # a history with holes proves nothing: a read of what a lost line wrote would look like a violation
+            return  # with gaps in the history, a read of a dropped write would look like a violation
         if self._key_last_used_us.pop(line.key, None) is None and _is_key_abandoned(line.key, now):
-            self._has_late_operation |= line.kind == "invoke"  # an answer alone belongs to what was judged to its end
+            # A completion alone belongs to an operation that was already checked.
+            self._has_late_operation |= line.kind == "invoke"
             return
         self._key_last_used_us[line.key] = now  # newest last
         self._checker.feed(line)
@@ -175,7 +179,7 @@ class Judges:
             if not _is_key_abandoned(key, now):
                 self._checker.retire(key)
             else:
-                self._checker.forget(key)  # what it finds is among the checker's violations
+                self._checker.forget(key)  # adds any violation that it finds to `violations`
 
     def _evidence(self) -> str:
         if self._checker.state == "violated":
@@ -186,22 +190,22 @@ class Judges:
             return "a delayed client accessed a key that the checker no longer tracks"
         return "operations arrived faster than the checker could process them" if self._overflowed else ""
 
-    def _show_invariants(self, now: Micros) -> None:
+    def _emit_invariant_statuses(self, now: Micros) -> None:
         for light, status in self._monitors.lights().items():
-            self._set_light(light, status.state, status.evidence, status.checked, now, status.detail)
+            self._set_status(light, status.state, status.evidence, status.checked, now, status.detail)
 
-    def _set_light(
+    def _set_status(
         self, light: str, state: str, evidence: str, checked: int, now: Micros, detail: ViolationDetail | None = None
     ) -> None:
-        """Law 3: a light that was red stays red for the life of this cluster."""
-        before = self._lights.get(light)
+        """Emit `LightChanged` if the status differs from the last one emitted."""
+        before = self._statuses.get(light)
         if before is not None and before[:2] == (state, evidence) and before[2] == checked:
             return
-        self._lights[light] = (state, evidence, checked)
+        self._statuses[light] = (state, evidence, checked)
         self._publish(LightChanged(now, light, state, evidence, checked, detail))
 
     def ops(self, now: Micros) -> OpsCounted:
-        """Totals so far, and the latencies since the last call."""
+        """Return the operation totals, and the latency percentiles since the previous call."""
         latencies = sorted(self._latencies)
         self._latencies = []
         return OpsCounted(
@@ -219,10 +223,12 @@ class Judges:
 
 
 async def all_sockets_read() -> Micros:
-    """A time: what was in a socket by then has been read. On a busy machine one turn of the loop takes seconds, and a line that
-    came in it may be older than one that was judged before it."""
+    """Return a time such that all data that was in a socket by then has been read.
+
+    On a busy machine one loop iteration can take seconds, so the current time is not a safe bound.
+    """
     began_us = now_us()
-    for _ in range(2):  # in the first turn this goes on before the sockets are read
+    for _ in range(2):  # in the first iteration, this task resumes before the sockets are read
         await asyncio.sleep(0)
     return began_us
 
@@ -237,7 +243,7 @@ def _lost_writes_detail(counts: list[Counted]) -> ViolationDetail:
 
 
 def _is_key_abandoned(key: str, now: Micros) -> bool:
-    """For so long that no operation on `key` can be under way any more, but for one of a client that slept."""
+    """Return whether `key` was retired so long ago that only a stalled client could still be using it."""
     over_us = hot_key_unused_from(key)
     return over_us is not None and over_us + _KEY_IDLE_US <= now
 

@@ -191,7 +191,7 @@ class ConnectedNodes:
         return True
 
     def continue_from_breakpoints(self, drop_at: tuple[NodeId, ...]) -> None:
-        """Continue the nodes that have reported a hit. Those in `drop_at` drop the input at which they stopped.
+        """Continue the nodes that have reported a hit. Those in `drop_at` drop the message at which they stopped.
 
         A node that was frozen before it could report its hit reports it after the resume, which freezes the lab again.
         """

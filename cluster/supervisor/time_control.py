@@ -67,7 +67,7 @@ class TimeControl:
         self._event_hub.tell(FreezeChanged(now_us(), False, freeze_at))
 
     def resume_dropping(self, nodes: tuple[NodeId, ...]) -> None:
-        """Resume, and make each of `nodes` drop the input at which its breakpoint stopped it."""
+        """Resume, and make each of `nodes` drop the message at which its breakpoint stopped it."""
         self._drop_at = nodes
         self.resume()
 

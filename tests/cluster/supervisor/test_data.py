@@ -1,4 +1,4 @@
-"""A data directory remembers its group: the next start goes on with it, or is refused in one line that says what it wants."""
+"""A data directory stores its membership: the next start reuses it, or is rejected with the options to use."""
 
 from __future__ import annotations
 

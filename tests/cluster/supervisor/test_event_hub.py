@@ -1,4 +1,4 @@
-"""One order for everything: events caused by an event come after it, and whoever waits is woken by what they wait for."""
+"""The event hub delivers events in one order, and wakes a waiter when its condition holds."""
 
 from __future__ import annotations
 

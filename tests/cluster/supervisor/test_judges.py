@@ -273,7 +273,7 @@ def test_latencies_are_bounded() -> None:
 
 
 def _eras(bench: Bench, count: int) -> int:
-    """`count` eras a minute and a half apart, each with a write of unknown outcome; the most keys that were held at once."""
+    """Run `count` key generations 90 s apart, each with a write of unknown outcome. Return the peak number of keys."""
     most = 0
     for number in range(count):
         at_us, key = number * 93_000_000, f"run/{number * 93}/k0"

@@ -1,4 +1,4 @@
-"""What only a leader can do: whoever leads is asked until it is done, or until the time is up, and then the reason is told."""
+"""A leader request is retried on the current leader until it succeeds, or times out with a reason."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ THREE, FOUR = Membership(("n1", "n2", "n3")), Membership(("n1", "n2", "n3"), (),
 
 
 class PretendNodes:
-    """Nodes that answer from a list; `asked`: who was, and for what. An answer may be preceded by something that happens."""
+    """Nodes that respond from a list and record requests in `asked`. A callable response may emit events first."""
 
     def __init__(self, *answers: Obeyed | Callable[[], Obeyed | None] | None) -> None:
         self.answers = list(answers)

@@ -1,4 +1,4 @@
-"""At a tenth of the pace a cluster does in ten seconds what it does in one: per second of its own it is the same cluster."""
+"""A cluster at a tenth of the pace behaves the same per second of lab time."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def states(view: ClusterView) -> dict[NodeId, NodeState]:
 async def beats(lab: Listener, for_us: Micros) -> float:
     """Messages in a second of the lab's time: heartbeats, gossip, and the answers.
 
-    Each node's from one of its states to another: at a slow pace a state is younger, by the lab's time, when it is heard.
+    Measured between two states of each node, because at a slow pace a state arrives sooner in lab time.
     """
     before = states(await lab.until(lambda view: states(view).keys() == view.nodes.keys()))
     began_us = lab_us(lab.view, lab.view.now_us)
@@ -34,7 +34,7 @@ async def beats(lab: Listener, for_us: Micros) -> float:
 
 
 async def after_a_cut(lab: Listener) -> tuple[Micros, Micros]:
-    """How long it took, by the lab's time, until another led, and how long somebody had been silent when they were convicted."""
+    """Return the failover time, and the silence before a conviction, both in lab time."""
     since = len(lab.heard)
     old = leader_of(lab.view)
     cut = await lab.fault("cut leader,followers.1 | rest")
@@ -70,7 +70,7 @@ async def test_a_slow_cluster_is_the_same_cluster(labs: Labs) -> None:
         "a change of pace is no fault"
     )
     elected_us, silence_us = await after_a_cut(lab)
-    # A timeout of 150 to 300 ms since the last heartbeat, which came up to 50 ms before the cut; if the votes were split, another.
+    # One timeout of 150 to 300 ms from the last heartbeat, up to 50 ms before the partition; two after a split vote.
     assert 100 * MS <= elected_us <= 630 * MS
     before = len(lab.heard)
     await lab.order("pace 1")
