@@ -1,1 +1,1 @@
-"""How processes are started, signalled, given ports and folders, and ended, whoever owns them: a lab, an incident, a bench."""
+"""Process management for labs, incident runs and benchmarks: starting, signalling, ports and run directories."""

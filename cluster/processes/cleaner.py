@@ -1,7 +1,8 @@
-"""A process that removes a directory when the one that made it was killed before it could.
+"""A helper process that removes a directory if its owner is killed before it can clean up.
 
-Law 1: it knows of that end by a pipe, which the kernel closes however its other end dies.
-Law 2: it has a session of its own and ignores what a terminal sends: it must outlive whom it waits for, by a moment.
+Invariants:
+- The helper detects the owner's exit through a pipe, which the kernel closes however the owner dies.
+- The helper has its own session and ignores terminal signals, because it must briefly outlive the owner.
 """
 
 from __future__ import annotations
@@ -16,37 +17,42 @@ from pathlib import Path
 
 from cluster.runtime.platform import close_all_but
 
-_TRIES, _RETRY_PAUSE_S = 50, 0.02  # processes below may write their last files while it begins
+# Dying child processes may still write files while the removal begins.
+_TRIES = 50
+_RETRY_PAUSE_S = 0.02
 
 
 @contextmanager
 def removed_at_death(path: Path) -> Iterator[None]:
-    """Whoever dies in this block leaves no `path`. Enter it while this process has one thread and no event loop."""
+    """Remove `path` when the block ends, even if this process is killed.
+
+    This forks, so enter it while the process has one thread and no event loop.
+    """
     theirs, ours = os.pipe()
     pid = os.fork()
     if pid == 0:
         try:
             _wait_and_remove(theirs, path)
         finally:
-            os._exit(0)  # the copy of the caller's stack above must never be run again
+            os._exit(0)  # never return into the forked copy of the caller's stack
     os.close(theirs)
     try:
         yield
     finally:
         os.close(ours)
-        os.kill(pid, signal.SIGCONT)  # somebody may have stopped it, and it would be waited for in vain
+        os.kill(pid, signal.SIGCONT)  # if the helper was stopped from outside, `waitpid` would block forever
         os.waitpid(pid, 0)
 
 
-def _wait_and_remove(line: int, path: Path) -> None:
+def _wait_and_remove(pipe: int, path: Path) -> None:
     for signum in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(signum, signal.SIG_IGN)
     os.setsid()
     null = os.open(os.devnull, os.O_RDWR)
-    for standard in (0, 1, 2):  # whoever reads what the dead one said must see its end
+    for standard in (0, 1, 2):  # a reader of the owner's output must see EOF when the owner dies
         os.dup2(null, standard)
-    close_all_but(line)
-    os.read(line, 1)
+    close_all_but(pipe)
+    os.read(pipe, 1)
     for _ in range(_TRIES):
         shutil.rmtree(path, ignore_errors=True)
         if not path.exists():

@@ -1,7 +1,8 @@
-"""How a process ended, for people who did not order it: in words, by signal or exit code, with what it said last.
+"""Describes an unexpected process exit: the signal or exit code, and the last lines of the process's log.
 
-Law 1: only words of this life count: a log goes on where the last process of its name left off.
-Law 2: what somebody else has ended said nothing of its end: its last words are kept, and not taken for the reason.
+Invariants:
+- Only the output of the exited process is quoted, although successive processes of one name share a log.
+- If a process was killed from outside, its last log lines are kept but not presented as the cause.
 """
 
 from __future__ import annotations
@@ -13,16 +14,24 @@ import msgspec
 
 from cluster.runtime.platform import VM_COUNTERS_FILE
 
-FROM_OUTSIDE = "from outside"  # of signals that nobody here has sent
+FROM_OUTSIDE = "from outside"  # describes a signal that faultline did not send
 LINES_MAX = 10
 LINE_CHARS_MAX = 300
 _TAIL_BYTES = 8_192
-_OWN_DEFECTS = (signal.SIGSEGV, signal.SIGBUS, signal.SIGABRT, signal.SIGFPE, signal.SIGILL, signal.SIGSYS)
-_TRACEBACK_DRAWING = " |+-^~"  # what tracebacks are drawn with
+_CRASH_SIGNALS = (signal.SIGSEGV, signal.SIGBUS, signal.SIGABRT, signal.SIGFPE, signal.SIGILL, signal.SIGSYS)
+_TRACEBACK_DRAWING = " |+-^~"  # the decoration characters in Python tracebacks
 
 
 class Exit(msgspec.Struct, frozen=True):
-    """`signal`: its name, or ""; `code`: None after a signal. `by_itself`: no signal from outside ended it."""
+    """How a process exited.
+
+    Attributes:
+        how: A one-line description.
+        signal: The name of the fatal signal, or "".
+        code: The exit code, or None after a signal.
+        last_words: The last lines of its log.
+        by_itself: Whether the process failed on its own, rather than being terminated from outside.
+    """
 
     how: str
     signal: str
@@ -32,14 +41,14 @@ class Exit(msgspec.Struct, frozen=True):
 
 
 class OutOfMemoryKills:
-    """Whether the kernel has killed for want of memory: its SIGKILL is like anybody's, but it counts them (Linux)."""
+    """Detects OOM kills from Linux's counter, because they look like any other SIGKILL."""
 
     def __init__(self, counters: Path = VM_COUNTERS_FILE) -> None:
         self._counters = counters
         self._kills = self._count()
 
     def ran_out(self) -> bool:
-        """Since this was asked last."""
+        """Return whether the kernel has OOM-killed any process since the previous call."""
         before = self._kills
         self._kills = self._count()
         return self._kills > before
@@ -53,30 +62,28 @@ class OutOfMemoryKills:
 
 
 def exit_of(status: int, words: tuple[str, ...] = (), *, out_of_memory: bool = False) -> Exit:
-    """`status` as `os.waitstatus_to_exitcode` has it; `words` as `last_words` found them."""
-    reason = next(
-        (text for line in reversed(words) if any(map(str.isalpha, text := line.strip(_TRACEBACK_DRAWING)))), ""
-    )
-    if status >= 0:
-        # Whoever ends well without an order was asked to by somebody else.
-        how = f"exited with {status}" + (
-            f": {reason}" if status and reason else "" if status else f", probably after a SIGTERM {FROM_OUTSIDE}"
-        )
-        return Exit(how, "", status, words, by_itself=status != 0)
+    """Describe an exit. `status` comes from `os.waitstatus_to_exitcode`, and `words` from `read_log_tail`."""
+    stripped = (line.strip(_TRACEBACK_DRAWING) for line in reversed(words))
+    reason = next((text for text in stripped if any(map(str.isalpha, text))), "")
+    if status == 0:  # an unrequested clean exit means that something else asked the process to stop
+        return Exit(f"exited with 0, probably after a SIGTERM {FROM_OUTSIDE}", "", 0, words, by_itself=False)
+    if status > 0:
+        how = f"exited with {status}: {reason}" if reason else f"exited with {status}"
+        return Exit(how, "", status, words, by_itself=True)
     name = signal_name(-status)
-    if -status in _OWN_DEFECTS:
+    if -status in _CRASH_SIGNALS:
         return Exit(f"{name}: {reason}" if reason else name, name, None, words, by_itself=True)
-    starved = " (killed by the kernel: out of memory)" if out_of_memory and -status == signal.SIGKILL else ""
-    return Exit(f"{name} {FROM_OUTSIDE}{starved}", name, None, words, by_itself=False)
+    oom_note = " (killed by the kernel: out of memory)" if out_of_memory and -status == signal.SIGKILL else ""
+    return Exit(f"{name} {FROM_OUTSIDE}{oom_note}", name, None, words, by_itself=False)
 
 
 def signal_name(number: int) -> str:
-    """`SIGKILL`; those in real time have no names."""
+    """Return a name such as "SIGKILL", or "signal N" for a real-time signal."""
     return next((known.name for known in signal.Signals if known == number), f"signal {number}")
 
 
 def size_of(log: Path) -> int:
-    """Where the next life's words will begin."""
+    """Return the log's size in bytes, or 0 if it cannot be read."""
     try:
         return log.stat().st_size
     except OSError:
@@ -84,13 +91,16 @@ def size_of(log: Path) -> int:
 
 
 def last_words(log: Path, since: int = 0) -> tuple[str, ...]:
-    """The last lines that are not empty, after the first `since` bytes; none where there is no log. A log that grew too long began anew."""
+    """Return the last non-empty lines after offset `since`, or () if the log cannot be read.
+
+    `since` is ignored if the log has been truncated below it.
+    """
     try:
         with log.open("rb") as file:
             size = file.seek(0, 2)
             file.seek(max(since if since <= size else 0, size - _TAIL_BYTES))
-            said = file.read(_TAIL_BYTES).decode("utf-8", "replace")
+            tail = file.read(_TAIL_BYTES).decode("utf-8", "replace")
     except OSError:
         return ()
-    lines = [line.rstrip()[:LINE_CHARS_MAX] for line in said.splitlines() if line.strip()]
+    lines = [line.rstrip()[:LINE_CHARS_MAX] for line in tail.splitlines() if line.strip()]
     return tuple(lines[-LINES_MAX:])

@@ -1,7 +1,8 @@
-"""Starting a process of ours that takes one order on standard input and gives one answer on standard output before it goes its own way.
+"""Starts a supervisor or runner process, which reads one request on stdin and writes one response on stdout.
 
-Law 1: it is in a session of its own: a Ctrl-C at the terminal is for the front, which then says goodbye in its own words.
-Law 2: what goes wrong is one line: the process's own last words, or that it did not answer in time.
+Invariants:
+- The process has its own session. Ctrl-C reaches only the UI process, which then detaches in an orderly way.
+- A startup failure is reported in one line: the process's last error message, or a timeout.
 """
 
 from __future__ import annotations
@@ -14,28 +15,31 @@ from cluster.core.errors import EnvironmentFailed
 from cluster.net.framing import FrameSplitter
 from cluster.processes import prestart
 
-_LAST_WORDS_BYTES_MAX = 64 * 1024
+_STDERR_BYTES_MAX = 64 * 1024
 
 
 def start(module: str, order: bytes) -> subprocess.Popen[bytes]:
-    """`python -m MODULE` of this very installation, given `order` (a frame)."""
+    """Run `python -m MODULE` from this installation and write the frame `order` to its standard input."""
     process = prestart.take(module)
     assert process.stdin is not None
     try:
         process.stdin.write(order)
         process.stdin.flush()
     except BrokenPipeError:
-        pass  # it died at once: what it said on standard error is told by `answer`
+        pass  # it exited at once; `read_response` reports its error message
     return process
 
 
 async def answer(process: subprocess.Popen[bytes], what: str, within_s: float) -> bytes:
-    """The body of its one answer. Raises `EnvironmentFailed`: `what` did not happen ("the lab did not open")."""
+    """Return the body of the process's response frame.
+
+    Raise `EnvironmentFailed` if there is none in time. `what` begins the error message: "the lab did not open".
+    """
     assert process.stdout is not None
     reading = asyncio.get_running_loop().run_in_executor(None, process.stdout.read)
     done, _ = await asyncio.wait({reading}, timeout=within_s)
     if not done:
-        process.kill()  # ends the reading, too
+        process.kill()  # also unblocks the read
         await reading
         raise EnvironmentFailed(f"{what} within {within_s:.0f} s")
     frames = FrameSplitter().feed(reading.result())
@@ -51,6 +55,6 @@ def close_pipes(process: subprocess.Popen[bytes]) -> None:
 
 
 def last_words(stderr: IO[bytes] | None) -> str:
-    """The last line on standard error of a process that has ended."""
-    text = stderr.read(_LAST_WORDS_BYTES_MAX).decode(errors="replace").strip() if stderr is not None else ""
+    """Return the last line that an exited process wrote to standard error."""
+    text = stderr.read(_STDERR_BYTES_MAX).decode(errors="replace").strip() if stderr is not None else ""
     return text.splitlines()[-1] if text else "no error message"

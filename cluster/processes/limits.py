@@ -1,7 +1,7 @@
-"""How many files and processes the system lets this user have at a time.
+"""Checks and raises the limits on open files and processes.
 
-Law 1: a limit that is too low is raised as far as it may be; what is too low even then is named with its cure, before anything is started.
-Law 2: whoever meets a limit later on is told which: the system's own words for it do not say.
+A soft limit that is too low is raised up to the hard limit. If that is not enough, the error names the `ulimit`
+command to run, before anything starts. `describe_limit_error` does the same for a limit that is hit later.
 """
 
 from __future__ import annotations
@@ -12,28 +12,31 @@ import resource
 
 from cluster.core.errors import EnvironmentFailed
 
-# Enough for a hundred nodes that all vote, and for other servers beside them. On macOS a process has 256 unless it asks.
+# Enough for 100 voting nodes and other servers alongside them. The default on macOS is 256.
 FILES_USUAL = 1_024
-# The kernel counts threads as processes. Of a node: its own, that of its disk, and four of uvloop's.
+# The kernel counts threads as processes. A node has its main thread, a disk thread and four uvloop threads.
 THREADS_OF_A_NODE = 6
 
 
 def check_limits(what: str, *, files: int, processes: int) -> None:
-    """`what` ("a lab of 5 nodes") is about to be started. `files`: of the process that needs most. Raises `EnvironmentFailed`."""
+    """Raise the soft limits as needed, and raise `EnvironmentFailed` if they are still too low.
+
+    `what` names the subject in the error ("a lab of 5 nodes"). `files` is the most that any one process needs.
+    """
     if (allowed := _raise_limit(resource.RLIMIT_NOFILE, FILES_USUAL)) < files:
         raise EnvironmentFailed(
             f"{what} needs {files} open files per process, but the limit is {allowed}: run ulimit -n {FILES_USUAL}"
         )
-    if (
-        os.getuid() != 0 and (allowed := _raise_limit(resource.RLIMIT_NPROC, processes)) < processes
-    ):  # root has no such limit
+    if os.getuid() == 0:  # the process limit does not apply to root
+        return
+    if (allowed := _raise_limit(resource.RLIMIT_NPROC, processes)) < processes:
         raise EnvironmentFailed(
             f"{what} needs {processes} processes and threads, but the limit is {allowed}: run ulimit -u {2 * processes}"
         )
 
 
 def refusal(error: BaseException) -> str:
-    """The line for an error with which the system refuses a file or a process; "" for any other."""
+    """Return an actionable message if `error` means that a file or process limit was hit, and "" otherwise."""
     if isinstance(error, OSError) and error.errno in (errno.EMFILE, errno.ENFILE):
         return f"too many open files: raise the limit with ulimit -n {FILES_USUAL}"
     forked = isinstance(error, BlockingIOError) and error.strerror == os.strerror(errno.EAGAIN)
@@ -43,7 +46,7 @@ def refusal(error: BaseException) -> str:
 
 
 def _raise_limit(limit: int, wanted: int) -> int:
-    """What is allowed now: `wanted`, or more than that, where it may be."""
+    """Raise a soft limit towards `wanted`, and return the resulting limit."""
     soft, hard = (wanted if most == resource.RLIM_INFINITY else most for most in resource.getrlimit(limit))
     if soft < wanted and soft < hard:
         soft = min(wanted, hard)

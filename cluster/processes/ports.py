@@ -1,10 +1,12 @@
-"""A port per node on 127.0.0.1, free for TCP and UDP alike, and ours for the life of the lab.
+"""Allocates one port per node on 127.0.0.1, free for both TCP and UDP, from a block reserved for the lab's lifetime.
 
-Law 1: outside the ephemeral range, where an outgoing connection of anybody could take a port between our probe and the bind. Where that
-range leaves no room (some servers have it from 1024 to 65535), every port of the block is held: bound, but never listened on. The kernel
-gives such a port to no outgoing connection, and lets a server listen on it (Linux; both sides say SO_REUSEADDR).
-Law 2: two labs never share a block, whoever runs them and wherever their run directories are: each holds its block's first port,
-so that a probe cannot race with the other's start, and the kernel gives it back whatever becomes of the holder.
+Invariants:
+- Blocks outside the ephemeral range are preferred, because any outgoing connection could take an ephemeral port
+  between the probe and the bind. If that range leaves no room (on some servers it is 1024 to 65535), every port of
+  the block is held: bound but not listening. Linux gives such a port to no outgoing connection, and still lets a
+  server listen on it if both sockets set SO_REUSEADDR.
+- Two labs never share a block, whichever users run them. Each keeps the first port of its block bound as a lock,
+  which the kernel releases however the lab exits.
 """
 
 from __future__ import annotations
@@ -23,7 +25,7 @@ _PORTS_PER_BLOCK = 128
 
 
 class Ports:
-    """`ports[i]` belongs to the i-th node. `close` gives the block back."""
+    """Allocated ports, one per node in order. `close` releases their block."""
 
     def __init__(self, ports: tuple[int, ...], guards: Iterable[socket.socket]) -> None:
         self.ports = ports
@@ -35,7 +37,10 @@ class Ports:
 
 
 def allocate(count: int, explicit: int = 0) -> Ports:
-    """Free ports: from `explicit` on if given (`EnvironmentFailed` names the first one in use), else a block of our own."""
+    """Allocate `count` ports from a free block, or consecutive ports starting at `explicit`.
+
+    Raise `EnvironmentFailed` if no block is free or an explicit port is in use.
+    """
     if explicit:
         return Ports(_requested_ports(count, explicit), ())
     ephemeral = ephemeral_ports()
@@ -51,7 +56,7 @@ def allocate(count: int, explicit: int = 0) -> Ports:
 
 
 def _blocks(ephemeral: range) -> list[int]:
-    """The first ports of all blocks, those outside of the ephemeral range before the others."""
+    """Return the first port of every block, with the blocks outside the ephemeral range first."""
     return sorted(
         range(_LOWEST, _HIGHEST - _PORTS_PER_BLOCK, _PORTS_PER_BLOCK), key=lambda first: _overlaps(first, ephemeral)
     )
@@ -62,14 +67,14 @@ def _overlaps(first: int, ephemeral: range) -> bool:
 
 
 def _hold_block_ports(first: int) -> list[socket.socket]:
-    """Sockets that keep the block's other ports for those who will listen on them, now or later (law 1)."""
+    """Bind the block's remaining ports without listening, so that outgoing connections cannot take them."""
     held = []
     for port in range(first + 1, first + _PORTS_PER_BLOCK):
         guard = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
         guard.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
             guard.bind(("127.0.0.1", port))
-        except OSError:  # somebody has it, and `free` says so to whoever wants it
+        except OSError:  # in use, which the probe for a free port also detects
             guard.close()
         else:
             held.append(guard)
@@ -77,7 +82,7 @@ def _hold_block_ports(first: int) -> list[socket.socket]:
 
 
 def another(taken: Iterable[int]) -> int:
-    """One more, behind those that a lab has, in the block that is its own. Raises `EnvironmentFailed` when that is full."""
+    """Return the next free port after `taken` in the same block. Raise `EnvironmentFailed` if there is none."""
     last = max(taken)
     end = last - (last - _LOWEST) % _PORTS_PER_BLOCK + _PORTS_PER_BLOCK
     for port in range(last + 1, end):
@@ -99,7 +104,7 @@ def _requested_ports(count: int, first: int) -> tuple[int, ...]:
 
 
 def _lock_block(port: int) -> socket.socket | None:
-    """The block's first port, bound and never listened on; None when another lab holds it."""
+    """Bind a block's first port as a lock. Return None if another lab holds it."""
     guard = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
     try:
         guard.bind(("127.0.0.1", port))
@@ -112,11 +117,11 @@ def _lock_block(port: int) -> socket.socket | None:
 
 
 def free(port: int) -> bool:
-    """Whether both TCP and UDP can be bound on loopback now."""
+    """Return whether the port can be bound on loopback for both TCP and UDP."""
     for kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM):
         with socket.socket(socket.AF_INET, kind) as probe:
             if kind == socket.SOCK_STREAM:
-                # As a server would: connections of a lab just ended linger in TIME_WAIT and do not matter.
+                # Like a server, ignore connections of a previous lab that are still in TIME_WAIT.
                 probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             try:
                 probe.bind(("127.0.0.1", port))

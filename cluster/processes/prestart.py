@@ -1,7 +1,8 @@
-"""Starting a process before it is known what it will be asked: it loads its modules while ours are loaded.
+"""Starts a subprocess before its request is known, so that its imports overlap with those of this process.
 
-Law 1: this module loads next to nothing: it is used before anything else is.
-Law 2: who is started and never asked is ended with us.
+Invariants:
+- This module imports almost nothing, because it runs first at startup.
+- A process that is started but never taken is killed when this process exits.
 """
 
 from __future__ import annotations
@@ -17,14 +18,14 @@ _waiting: dict[str, subprocess.Popen[bytes]] = {}
 
 
 def start(module: str) -> None:
-    """Begin `python -m MODULE` now: whoever wants one `take`s it. What keeps it from beginning is told then."""
+    """Start `python -m MODULE` for a later `take`. A failure is ignored here and raised by `take`."""
     with suppress(OSError):
         _waiting[module] = _start_module(module)
         atexit.register(_end_waiting)
 
 
 def take(module: str) -> subprocess.Popen[bytes]:
-    """`python -m MODULE` of this very installation; it waits for its order."""
+    """Return the prestarted process for `module`, or start one. The process waits for its request on stdin."""
     return _waiting.pop(module, None) or _start_module(module)
 
 

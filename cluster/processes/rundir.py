@@ -1,7 +1,9 @@
-"""Run directories: one per lab, private, short enough for a Unix socket, and gone when the lab is.
+"""Run directories: one private, temporary directory per lab, with a path short enough for a Unix socket.
 
-Law 1: mode 0700, owned by us, never a link: whoever may enter holds the run's secret.
-Law 2: a supervisor holds a lock on its directory's `pid` file for as long as it lives, so a directory that can be locked is stale.
+Invariants:
+- A run directory has mode 0700, belongs to the current user and is not a symlink. Access to it grants access to the
+  run's secret.
+- A supervisor holds a lock on the directory's `pid` file while it runs, so a directory that can be locked is stale.
 """
 
 from __future__ import annotations
@@ -20,14 +22,14 @@ from cluster.runtime.platform import SOCKET_PATH_BYTES_MAX
 
 SOCKET_NAME = "control.sock"
 PID_NAME = "pid"
-# Incidents have a base beside this one, `…-incidents`, and in each run's directory one for every group of servers.
-_LONGER_NAMES = 20
-# A directory without its `pid` file is being made right now, or was left half-made by one that died.
-_HALF_MADE_S = 10.0
+# Extra path length for incident runs, which use the base `...-incidents` and a subdirectory per group of servers.
+_INCIDENT_PATH_BYTES = 20
+# A directory without a `pid` file is still being created if it is younger than this, and abandoned otherwise.
+_CREATION_WITHIN_S = 10.0
 
 
 class RunDir:
-    """A lab's own directory, locked. `close` removes it and everything in it."""
+    """A locked run directory. `close` removes it with all its contents."""
 
     def __init__(self, path: Path, lock: int) -> None:
         self.path = path
@@ -42,8 +44,8 @@ class RunDir:
         return self.path.name
 
     def close(self) -> None:
-        # The locked file goes last: killed on the way, this leaves a directory that anybody can tell is stale.
-        for part in self.path.iterdir() if self.path.is_dir() else ():  # somebody may have removed it under us
+        # Remove the `pid` file last, so that a partly removed directory is still recognized as stale.
+        for part in self.path.iterdir() if self.path.is_dir() else ():  # it may have been removed from outside
             if part.is_dir():
                 shutil.rmtree(part, ignore_errors=True)
             elif part.name != PID_NAME:
@@ -53,10 +55,11 @@ class RunDir:
 
 
 def base_dir(wanted: str = "", *, of: str = "") -> Path:
-    """Where this user's run directories live, made if need be. Raises `EnvironmentFailed` when no place is safe to use.
+    """Return the parent of this user's run directories, creating it if needed.
 
-    Without a wish the first usable one of several: a session may hand on the runtime directory of another user, or none at all.
-    `of`: not labs, but "incidents", say, which have a base beside theirs.
+    Without `wanted`, use the first safe default location: a login session may inherit another user's runtime
+    directory, or have none. `of` selects a sibling base for something other than labs, such as "incidents".
+    Raise `EnvironmentFailed` if no location is safe to use.
     """
     if wanted:
         return _prepare_base(Path(wanted), private=False)
@@ -67,17 +70,18 @@ def base_dir(wanted: str = "", *, of: str = "") -> Path:
         except EnvironmentFailed as error:
             reasons.append(str(error))
     raise EnvironmentFailed(
-        f"no usable location for run directories ({'; '.join(reasons)}); set XDG_RUNTIME_DIR to a short path that you own"
+        f"no usable location for run directories ({'; '.join(reasons)}); "
+        "set XDG_RUNTIME_DIR to a short path that you own"
     )
 
 
 def other_bases(chosen: Path) -> list[Path]:
-    """Where labs of this user may be that were started with other settings."""
+    """Return the other default bases that exist, which may hold labs started with a different environment."""
     return [base for base in _places() if base != chosen and _is_own(base, private=True)]
 
 
 def _places() -> list[Path]:
-    """In the order of preference. A runtime directory has to be its user's own: root, come by `su`, keeps out of that of others."""
+    """Return the default bases in order of preference. Skip another user's runtime directory, as seen after `su`."""
     named = f"faultline-{os.getuid()}"
     runtime = Path(os.environ.get("XDG_RUNTIME_DIR") or ".")
     mine = runtime.is_absolute() and _is_own(runtime.resolve(), private=False)
@@ -87,7 +91,7 @@ def _places() -> list[Path]:
 
 
 def is_text(path: Path) -> bool:
-    """A name of other bytes than UTF-8's can be opened, but not told to another process."""
+    """Return whether the path is valid UTF-8. Other paths can be opened, but not sent to another process."""
     try:
         str(path).encode()
     except UnicodeEncodeError:
@@ -96,7 +100,7 @@ def is_text(path: Path) -> bool:
 
 
 def absolute(named: str | Path) -> Path:
-    """Of what somebody named. Raises `EnvironmentFailed` when they stand in a folder that has been removed."""
+    """Return the absolute path. Raise `EnvironmentFailed` if the working directory has been removed."""
     try:
         return Path(named).absolute()
     except FileNotFoundError:
@@ -104,14 +108,14 @@ def absolute(named: str | Path) -> Path:
 
 
 def told(path: Path) -> Path:
-    """The same, if other processes can be told of it. Raises `UsageError`."""
+    """Return `path` unchanged. Raise `UsageError` if it is not valid UTF-8."""
     if not is_text(path):
         raise UsageError(f"{str(path)!a} is not valid UTF-8")
     return path
 
 
 def _prepare_base(base: Path, *, private: bool) -> Path:
-    if len(os.fsencode(base / "000000-abcd" / SOCKET_NAME)) + private * _LONGER_NAMES > SOCKET_PATH_BYTES_MAX:
+    if len(os.fsencode(base / "000000-abcd" / SOCKET_NAME)) + private * _INCIDENT_PATH_BYTES > SOCKET_PATH_BYTES_MAX:
         raise EnvironmentFailed(f"{base} is too long for a Unix socket path: choose a shorter one")
     try:
         base.mkdir(mode=0o700, parents=not private, exist_ok=True)
@@ -133,19 +137,19 @@ def _is_own(base: Path, *, private: bool) -> bool:
 
 
 def make(base: Path) -> RunDir:
-    """A new directory, its sub-directories, and the lock on it."""
+    """Create and lock a new run directory, with its subdirectories."""
     path = base / f"{time.strftime('%H%M%S')}-{secrets.token_hex(2)}"
     try:
         path.mkdir(mode=0o700)
         for part in ("nodes", "log"):
             (path / part).mkdir(mode=0o700)
-        # Locked before it has its name: nobody ever sees a `pid` file of a living lab that is not locked.
+        # Lock the file before renaming it, so that a running lab's `pid` file is never seen unlocked.
         unnamed = path / f".{PID_NAME}"
         lock = os.open(unnamed, os.O_CREAT | os.O_RDWR | os.O_CLOEXEC, 0o600)
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         os.write(lock, f"{os.getpid()}\n".encode())
         unnamed.rename(path / PID_NAME)
-    except FileExistsError:  # another lab's, of this very second
+    except FileExistsError:  # another lab chose the same name in the same second
         return make(base)
     except OSError as error:
         shutil.rmtree(path, ignore_errors=True)
@@ -154,7 +158,7 @@ def make(base: Path) -> RunDir:
 
 
 def sweep(base: Path) -> list[Path]:
-    """Remove the directories of dead supervisors. Returns what it removed."""
+    """Remove the directories of dead supervisors, and return their paths."""
     stale = [path for path in _run_dirs(base) if not alive(path)]
     for path in stale:
         shutil.rmtree(path, ignore_errors=True)
@@ -162,19 +166,20 @@ def sweep(base: Path) -> list[Path]:
 
 
 def living(base: Path) -> list[Path]:
-    """Running labs, oldest first."""
+    """Return the directories of the running labs in one base, oldest first."""
     return sorted((path for path in _run_dirs(base) if alive(path)), key=_modified_at)
 
 
 def running(base: Path, others: Iterable[Path] = ()) -> list[Path]:
-    """The running labs, also those in `others`, oldest first: `attach` counts them so, from 1 on."""
+    """Return the running labs in `base` and `others`, oldest first. `attach` numbers them in this order, from 1."""
     return sorted((path for place in (base, *others) for path in living(place)), key=_modified_at)
 
 
 def find(base: Path, run: str = "", others: Iterable[Path] = (), *, numbered: bool = False) -> Path:
-    """The running lab of this name, or the only one there is. Raises `UsageError` naming what exists.
+    """Return the running lab named `run`, or the only one. Raise `UsageError`, listing the labs, if that fails.
 
-    `numbered`: a number will do. It is another lab's as soon as an older one ends: too little to end one by.
+    With `numbered`, `run` may also be a position in the list. Positions shift when an older lab ends, so they are
+    not safe for stopping a lab.
     """
     found = running(base, others)
     named = [
@@ -194,7 +199,7 @@ def find(base: Path, run: str = "", others: Iterable[Path] = (), *, numbered: bo
 
 
 def alive(path: Path) -> bool:
-    """Whether the supervisor of this directory lives (law 2)."""
+    """Return whether the directory's supervisor is running, that is, whether its `pid` file is locked."""
     try:
         lock = os.open(path / PID_NAME, os.O_RDONLY | os.O_CLOEXEC)
     except FileNotFoundError:
@@ -209,11 +214,11 @@ def alive(path: Path) -> bool:
 
 
 def _is_being_made(path: Path) -> bool:
-    return time.time() - _modified_at(path) < _HALF_MADE_S
+    return time.time() - _modified_at(path) < _CREATION_WITHIN_S
 
 
 def _modified_at(path: Path) -> float:
-    """Long ago for one that is gone: a lab may end while others are looked at."""
+    """Return the modification time, or 0 if the lab has ended and removed its directory in the meantime."""
     try:
         return path.stat().st_mtime
     except FileNotFoundError:

@@ -1,9 +1,11 @@
-"""The process that forks all others: it loads the named modules once, then forks, signals, waits and stamps what happens.
+"""The zygote: a fork server that preloads modules once, then forks, signals and reaps all other processes.
 
-Law 1: one thread, no event loop: a fork of it is safe, and its children die with it (PR_SET_PDEATHSIG goes by thread).
-Law 2: only a parent may wait, so a pid that is not yet reaped here is nobody else's: a signal from here never hits a stranger.
-Law 3: when the socket to the supervisor ends, everything below is killed, stopped children included, and then the zygote itself.
-Law 4: what it forks it loads by name (`module:function`), so it imports neither nodes nor incidents.
+Invariants:
+- It has one thread and no event loop. Forking is therefore safe, and its children die with it (PR_SET_PDEATHSIG is
+  tied to the parent thread).
+- It signals only pids that it has not reaped, so a signal never reaches an unrelated process with a reused pid.
+- When the channel to its owner closes, it kills all children, including stopped ones, and exits.
+- It loads entry points by name (`module:function`), so it imports neither nodes nor incidents.
 """
 
 from __future__ import annotations
@@ -29,9 +31,9 @@ from cluster.runtime.platform import SIGCHLD_ON_CONTINUE, close_all_but, die_wit
 from cluster.runtime.standard_streams import install_lossy_stderr, install_lossy_stdout
 
 _LOG_BYTES_MAX = 1024 * 1024
-# By Python itself, in each child, when it first names a host.
+# Python imports these on first use of a host name, which would otherwise happen in every child.
 _LOADED_BY_SOCKETS = ("encodings.idna",)
-_BEGINS_WITHIN_MS = 1_000
+_CHILD_SETUP_WITHIN_MS = 1_000
 # Without SIGCHLD on continue: how often stopped children are checked for a SIGCONT from another process.
 _CONTINUE_POLL_MS = 20
 EXIT_CRASHED = 70  # the child's own code raised
@@ -39,7 +41,7 @@ EXIT_NOT_FOUND = 71  # there is no such module or function
 
 
 class Spawn(msgspec.Struct, frozen=True, array_like=True, tag="spawn"):
-    """Run `entry` ("module:function") with `payload` in a new child; `name` is its only name from then on."""
+    """A request to call `entry` ("module:function") with `payload` in a new child, which is addressed as `name`."""
 
     name: str
     entry: str
@@ -48,7 +50,7 @@ class Spawn(msgspec.Struct, frozen=True, array_like=True, tag="spawn"):
 
 
 class Kill(msgspec.Struct, frozen=True, array_like=True, tag="kill"):
-    """Send a signal to a child, if it is still there."""
+    """A request to send a signal to a child. It is ignored if the child has exited."""
 
     name: str
     signum: int
@@ -61,14 +63,14 @@ class Started(msgspec.Struct, frozen=True, array_like=True, tag="started"):
 
 
 class Refused(msgspec.Struct, frozen=True, array_like=True, tag="refused"):
-    """No child was made (the machine has no room for one)."""
+    """The child could not be created, for example because of a process limit."""
 
     name: str
     why: str
 
 
 class Stopped(msgspec.Struct, frozen=True, array_like=True, tag="stopped"):
-    """The kernel says that the child stands still."""
+    """The kernel reported that the child has stopped."""
 
     name: str
     at_us: Micros
@@ -80,7 +82,7 @@ class Continued(msgspec.Struct, frozen=True, array_like=True, tag="continued"):
 
 
 class Exited(msgspec.Struct, frozen=True, array_like=True, tag="exited"):
-    """Reaped. `status`: the exit code, or minus the signal that ended it."""
+    """The child was reaped. `status` is the exit code, or the negated number of the fatal signal."""
 
     name: str
     pid: int
@@ -95,7 +97,10 @@ REPORTS: Codec[Report] = Codec(Report)
 
 
 def fork_zygote(preloads: tuple[str, ...], log_path: str) -> tuple[int, socket.socket]:
-    """Fork one: (its pid, our end of the socket). Call it while this process has one thread and no event loop."""
+    """Fork a zygote and return its pid and the owner's end of the channel.
+
+    Call this while the process has one thread and no event loop.
+    """
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_STREAM)
     parent = os.getpid()
     pid = os.fork()
@@ -103,7 +108,7 @@ def fork_zygote(preloads: tuple[str, ...], log_path: str) -> tuple[int, socket.s
         try:
             ours.close()
             _run_zygote(theirs, parent, preloads, log_path)
-        except BaseException:  # noqa: BLE001 - the copy of the caller's stack above must never be run again
+        except BaseException:  # noqa: BLE001 - never return into the forked copy of the caller's stack
             traceback.print_exc()
         finally:
             os._exit(1)
@@ -121,7 +126,7 @@ def _run_zygote(channel: socket.socket, parent: int, preloads: tuple[str, ...], 
     gc.disable()
     for module in (*preloads, *_LOADED_BY_SOCKETS):
         _preload(module)
-    # What is loaded now stays shared: the collector of a child would otherwise touch, and so copy, every page of it.
+    # Keep the preloaded objects shared: a child's garbage collector would otherwise touch, and so copy, their pages.
     gc.freeze()
     gc.enable()
     zygote = _Zygote(channel)
@@ -132,26 +137,25 @@ def _run_zygote(channel: socket.socket, parent: int, preloads: tuple[str, ...], 
 def _preload(module: str) -> None:
     try:
         importlib.import_module(module)
-    except Exception:  # noqa: BLE001 - the child that needs it says so again, with an exit code that somebody hears
+    except Exception:  # noqa: BLE001 - a child that needs the module fails again, and its exit is reported
         traceback.print_exc()
 
 
 class _Zygote:
-    """The loop: requests in, forks and signals out, and a report of everything the kernel tells."""
+    """The zygote's main loop: executes requests and reports every state change of a child."""
 
     def __init__(self, channel: socket.socket) -> None:
         self._channel = channel
         self._frames = FrameSplitter()
         self._pids: dict[str, int] = {}
         self._names: dict[int, str] = {}
-        self._beginning: dict[
-            str, int
-        ] = {}  # pipes whose other end a child closes once it is bound to end with this process
+        # The read ends of pipes that each child closes once it has set its parent-death signal.
+        self._setup_pipes: dict[str, int] = {}
         self._stopped: set[int] = set()  # pids that were sent SIGSTOP or seen to stop, and not seen to continue since
         self._wake_read, self._wake_write = os.pipe()
         os.set_blocking(self._wake_read, False)
         os.set_blocking(self._wake_write, False)
-        # The handler does nothing: the byte in the pipe is what ends `poll`.
+        # The handler does nothing: the byte written to the wakeup pipe is what interrupts `poll`.
         signal.signal(signal.SIGCHLD, lambda _signum, _frame: None)
         signal.set_wakeup_fd(self._wake_write, warn_on_full_buffer=False)
 
@@ -169,7 +173,7 @@ class _Zygote:
                 if self._channel.fileno() in ready and not self._handle_requests():
                     return
         except (OSError, ProtocolError):
-            traceback.print_exc()  # the supervisor is gone or talks nonsense: either way this is the end
+            traceback.print_exc()  # the owner is gone or sent a malformed request
         finally:
             self._kill_all()
 
@@ -181,7 +185,7 @@ class _Zygote:
             pass
 
     def _handle_requests(self) -> bool:
-        """False when the supervisor is gone."""
+        """Execute the requests that have arrived. Return False if the owner has closed the channel."""
         data = self._channel.recv(256 * 1024)
         for body in self._frames.feed(data):
             match REQUESTS.decode_body(body):
@@ -210,32 +214,33 @@ class _Zygote:
             return
         if pid == 0:
             _run_child(spawn, parent)
-        self._beginning[spawn.name], held_by_child = pipe
+        self._setup_pipes[spawn.name], held_by_child = pipe
         os.close(held_by_child)
-        self._pids[spawn.name], self._names[pid] = pid, spawn.name
+        self._pids[spawn.name] = pid
+        self._names[pid] = spawn.name
         self._send_report(Started(spawn.name, pid, now_us()))
 
     def _signal(self, name: str, signum: int) -> None:
         pid = self._pids.get(name)
         if pid is not None:
             if signum == signal.SIGSTOP:
-                self._let_begin(name)
+                self._wait_for_setup(name)
                 self._stopped.add(pid)
             os.kill(pid, signum)
             if not SIGCHLD_ON_CONTINUE:
                 self._reap()  # now: the next request may stop the child again, which erases its "continued" status
 
-    def _let_begin(self, name: str) -> None:
-        """Stopped before it is bound to end with this process, a child would outlive it, and stand still for ever."""
-        pipe = self._beginning.pop(name, None)
+    def _wait_for_setup(self, name: str) -> None:
+        """Wait until a child has set its parent-death signal. If stopped earlier, it could outlive the zygote."""
+        pipe = self._setup_pipes.pop(name, None)
         if pipe is not None:
             poller = select.poll()
             poller.register(pipe, select.POLLIN)
-            poller.poll(_BEGINS_WITHIN_MS)
+            poller.poll(_CHILD_SETUP_WITHIN_MS)
             os.close(pipe)
 
     def _reap(self) -> None:
-        """Everything that happened to children since the last time: SIGCHLD does not queue."""
+        """Report all pending state changes. SIGCHLD does not queue, so one signal may stand for several."""
         while self._pids:
             pid, status = os.waitpid(-1, os.WNOHANG | os.WUNTRACED | os.WCONTINUED)
             if pid == 0:
@@ -251,12 +256,12 @@ class _Zygote:
                 self._stopped.discard(pid)
             else:
                 self._stopped.discard(pid)
-                self._let_begin(name)
+                self._wait_for_setup(name)
                 del self._pids[name], self._names[pid]
                 self._send_report(Exited(name, pid, os.waitstatus_to_exitcode(status), at_us))
 
     def _kill_all(self) -> None:
-        """Law 3. SIGKILL also ends what is stopped."""
+        """Kill and reap all children. SIGKILL also ends a stopped process."""
         for pid in self._names:
             os.kill(pid, signal.SIGKILL)
         for pid in self._names:
@@ -264,28 +269,28 @@ class _Zygote:
 
 
 def _run_child(spawn: Spawn, parent: int) -> NoReturn:
-    """In the new child: shed everything of the zygote, run the entry, leave without its clean-up."""
+    """In a new child, drop the zygote's signal handlers and files, run the entry point, and exit without cleanup."""
     status = EXIT_CRASHED
     try:
         die_with_parent(parent, watchdog=False)  # fallback: the zygote's owner kills its children by pid
         signal.set_wakeup_fd(-1)
         for signum in (signal.SIGCHLD, signal.SIGTERM):
             signal.signal(signum, signal.SIG_DFL)
-        # Whoever owns the zygote answers these, and ends what is below. A hang-up also comes from the kernel, when the shell that
-        # started it leaves while one of its processes stands still.
+        # The zygote's owner handles these and ends the children. The kernel also sends SIGHUP when the shell exits
+        # while a process in the group is stopped.
         for signum in (signal.SIGINT, signal.SIGHUP):
             signal.signal(signum, signal.SIG_IGN)
-        close_all_but(-1)  # this tells the zygote that it may stop this process
+        close_all_but(-1)  # closes the setup pipe, after which the zygote may stop this process
         _redirect_to_log(spawn.log_path)
         status = _run_entry(spawn.entry, spawn.payload)
-    except BaseException:  # noqa: BLE001 - whatever it was, it must not unwind into the zygote's stack
+    except BaseException:  # noqa: BLE001 - no exception may unwind into the zygote's stack
         traceback.print_exc()
     finally:
         try:
             sys.stdout.flush()
             sys.stderr.flush()
         finally:
-            os._exit(status)  # whatever failed: further up is the zygote's own loop, which would end everybody else
+            os._exit(status)  # returning would resume the zygote's loop in this child, and kill its siblings
 
 
 def _run_entry(entry: str, payload: bytes) -> int:
@@ -303,7 +308,7 @@ def _run_entry(entry: str, payload: bytes) -> int:
 
 
 def _redirect_to_log(log_path: str) -> None:
-    """Standard output and error into the log, which starts anew when it has grown too long. Without room for one there is none."""
+    """Redirect standard output and error to the log, truncating it if it is too large. Use /dev/null on failure."""
     null = os.open(os.devnull, os.O_RDWR | os.O_CLOEXEC)
     os.dup2(null, 0)
     try:

@@ -10,7 +10,7 @@ import pytest
 
 ROOT = Path(__file__).resolve().parents[3]
 
-# In a process of its own, which has one thread. A node without a sound spec says so and leaves; the other child waits for a signal.
+# Runs in its own single-threaded process. A node with an invalid spec exits; the other child waits for a signal.
 _TWO_CHILDREN = """
 import signal, sys
 from cluster.net.framing import FrameSplitter
