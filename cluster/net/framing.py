@@ -1,8 +1,8 @@
-"""Frames of a byte stream, and the messages in them. Sans-IO: nothing here opens a socket.
+"""Length-prefixed frames and the messages in them. Sans-IO: this module opens no socket.
 
-Frame: 4 bytes big-endian length of the body, then a msgpack body.
+A frame is the body's length as 4 big-endian bytes, followed by a msgpack body.
 
-Law 1: every byte that arrives is untrusted: whatever is malformed or too large raises `ProtocolError`, nothing else.
+Invariant: input is untrusted. Malformed or oversized data raises `ProtocolError` and no other exception.
 """
 
 from __future__ import annotations
@@ -24,27 +24,27 @@ _encoder: Final = msgspec.msgpack.Encoder()
 
 
 class Codec(Generic[T]):
-    """Frames of one union of messages. `Codec(RaftMessage).encode(m)`; feed bytes to `decoder()`."""
+    """Encodes and decodes the frames of one union of message types, such as `Codec(RaftMessage)`."""
 
     def __init__(self, union: Any) -> None:
         self._decode: Callable[[bytes | memoryview], T] = msgspec.msgpack.Decoder(union).decode
 
     def encode(self, message: Any) -> bytes:
-        """One frame, header included. Raises `ProtocolError` when it is too large to be accepted by anyone."""
+        """Return one frame, including its header. Raise `ProtocolError` if it exceeds `FRAME_BYTES_MAX`."""
         body = _encoder.encode(message)
         if len(body) > FRAME_BYTES_MAX:
             raise ProtocolError(f"message of {len(body)} bytes exceeds the limit of {FRAME_BYTES_MAX}")
         return len(body).to_bytes(HEADER_BYTES, "big") + body
 
     def decode_body(self, body: bytes | memoryview) -> T:
-        """One frame's body. Raises `ProtocolError` on anything that is not a message of this union."""
+        """Decode one frame body. Raise `ProtocolError` unless it is a message of this union."""
         try:
             return self._decode(body)
         except UNDECODABLE as error:
             raise ProtocolError(f"malformed message: {error}") from error
 
     def decode_bodies(self, bodies: list[bytes]) -> list[T]:
-        """The same for the frames of one read."""
+        """Decode several frame bodies, as `decode_body` does."""
         try:
             return list(map(self._decode, bodies))
         except UNDECODABLE as error:
@@ -52,7 +52,7 @@ class Codec(Generic[T]):
 
 
 class FrameSplitter:
-    """Cuts a byte stream into frame bodies. `feed` returns the bodies completed by these bytes; the rest waits."""
+    """Splits a byte stream into frame bodies, and buffers a partial frame until the rest arrives."""
 
     def __init__(self, limit_bytes: int = FRAME_BYTES_MAX) -> None:
         self._buffer = bytearray()
@@ -60,13 +60,13 @@ class FrameSplitter:
 
     @property
     def waiting_bytes(self) -> int:
-        """Bytes of an unfinished frame: not zero at the end of a file means the file was cut."""
+        """The size of the buffered partial frame. If it is not zero at the end of a file, the file is truncated."""
         return len(self._buffer)
 
     def feed(self, data: bytes) -> list[bytes]:
-        """Raises `ProtocolError` as soon as a header announces more than the limit."""
+        """Return the bodies that `data` completes. Raise `ProtocolError` as soon as a header exceeds the limit."""
         buffer = self._buffer
-        if not buffer:  # by far the most frequent: what arrives is whole frames, and is cut where it lies
+        if not buffer:  # fast path: most reads hold whole frames, which are split without copying into the buffer
             if len(data) == HEADER_BYTES + int.from_bytes(data[:HEADER_BYTES], "big") <= self._limit_bytes:
                 return [data[HEADER_BYTES:]]
             bodies, end = self._split_frames(data)
@@ -80,7 +80,7 @@ class FrameSplitter:
         return bodies
 
     def _split_frames(self, data: bytes | bytearray) -> tuple[list[bytes], int]:
-        """The bodies of the whole frames in `data`, and where the last of them ends."""
+        """Return the bodies of the complete frames in `data`, and the offset at which the last one ends."""
         bodies: list[bytes] = []
         begin = HEADER_BYTES
         end = 0

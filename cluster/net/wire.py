@@ -1,11 +1,13 @@
-"""Bytes <-> messages: which there are, in frames and datagrams; version, authentication. Sans-IO: nothing here opens a socket.
+"""The wire format: message codecs, the connection handshake and signed datagrams. Sans-IO: no socket is opened here.
 
-Frames are those of `cluster.net.framing`. Datagram: 16 bytes keyed BLAKE2b tag, then a msgpack body.
-Handshake of a TCP connection: the acceptor sends `Challenge`, the opener answers `Proof`, the acceptor answers `Accepted`
-(or closes). Unix sockets live in a 0700 directory and skip it.
+Frames are defined in `cluster.net.framing`. A datagram is a 16-byte keyed BLAKE2b tag followed by a msgpack body.
 
-Law 1: every byte that arrives is untrusted: whatever is malformed, too large or unsigned raises `ProtocolError`, nothing else.
-Law 2: equal messages encode to equal bytes.
+On a TCP connection, the server sends `Challenge`, the client responds with `Proof`, and the server sends `Accepted`
+or closes the connection. Unix sockets are in a directory with mode 0700 and skip the handshake.
+
+Invariants:
+- Input is untrusted. Malformed, oversized or unsigned data raises `ProtocolError` and no other exception.
+- Equal messages encode to equal bytes.
 """
 
 from __future__ import annotations
@@ -39,7 +41,7 @@ class Challenge(msgspec.Struct, frozen=True, array_like=True, tag="hi"):
 
 
 class Proof(msgspec.Struct, frozen=True, array_like=True, tag="me"):
-    """`kind`: "peer" | "client". `mac` = keyed hash over nonce, kind, name and epoch."""
+    """The response to a `Challenge`. `kind` is "peer" or "client". `mac` covers the nonce, kind, name and epoch."""
 
     version: int
     kind: str
@@ -63,7 +65,7 @@ class ClientReply(msgspec.Struct, frozen=True, array_like=True, tag="a", gc=Fals
 
 
 class ClientReplies(msgspec.Struct, frozen=True, array_like=True, tag="as", gc=False):
-    """What became known in one turn of the node for one connection."""
+    """The replies that one step of a node produced for one connection."""
 
     replies: tuple[ClientReply, ...]
 
@@ -90,12 +92,12 @@ _DATAGRAM: msgspec.msgpack.Decoder[GossipDatagram] = msgspec.msgpack.Decoder(Gos
 
 
 def heard_frames(events: tuple[Event, ...]) -> list[bytes]:
-    """`Heard` frames that carry these events in order: one, or more where one would exceed the limit (plans of many links do)."""
+    """Encode events in order as one `Heard` frame, or as several if one would be too large (big fault plans)."""
     return _encode_in_frames(Heard, events)
 
 
 def history_frames(lines: tuple[HistoryLine, ...]) -> list[bytes]:
-    """The same for what clients asked and heard."""
+    """Encode history lines in order as one `History` frame, or as several if one would be too large."""
     return _encode_in_frames(lambda some: History(some, ()), lines)
 
 
@@ -110,7 +112,7 @@ def _encode_in_frames(message: Callable[[tuple[Item, ...]], Any], items: tuple[I
 
 
 def replies_in(body: bytes) -> tuple[ClientReply, ...]:
-    """What a node says to a client in one frame. Raises `ProtocolError` when it is no answer."""
+    """Decode the replies in a frame from a node. Raise `ProtocolError` for any other message."""
     message = CLIENT.decode_body(body)
     if isinstance(message, ClientReplies):
         return message.replies
@@ -120,12 +122,12 @@ def replies_in(body: bytes) -> tuple[ClientReply, ...]:
 
 
 def prove(secret: bytes, nonce: bytes, kind: str, name: str, epoch: int) -> Proof:
-    """The opener's answer to a challenge."""
+    """Build the response to a challenge."""
     return Proof(WIRE_VERSION, kind, name, epoch, _mac(secret, nonce, kind, name, epoch))
 
 
 def check_proof(secret: bytes, nonce: bytes, proof: Proof) -> None:
-    """Raises `ProtocolError` unless the opener holds the run's secret and speaks our version."""
+    """Raise `ProtocolError` unless the peer knows the run's secret and uses the same wire version."""
     if proof.version != WIRE_VERSION:
         raise ProtocolError(f"peer uses wire version {proof.version}, expected {WIRE_VERSION}")
     if not hmac.compare_digest(proof.mac, _mac(secret, nonce, proof.kind, proof.name, proof.epoch)):
@@ -133,7 +135,7 @@ def check_proof(secret: bytes, nonce: bytes, proof: Proof) -> None:
 
 
 def decode_sent_message(data: bytes) -> RaftMessage | GossipMessage:
-    """What a frame or a datagram of our own says. Raises `ProtocolError`."""
+    """Decode a frame or datagram that this process encoded, without authenticating it. May raise `ProtocolError`."""
     if len(data) == HEADER_BYTES + int.from_bytes(data[:HEADER_BYTES], "big"):
         return PEER.decode_body(data[HEADER_BYTES:])
     try:
@@ -148,7 +150,7 @@ def _mac(secret: bytes, nonce: bytes, kind: str, name: str, epoch: int) -> bytes
 
 
 def seal(secret: bytes, datagram: GossipDatagram) -> bytes:
-    """A signed datagram. Raises `ProtocolError` when it exceeds `DATAGRAM_BYTES_MAX`."""
+    """Encode and sign a datagram. Raise `ProtocolError` if it exceeds `DATAGRAM_BYTES_MAX`."""
     body = _encoder.encode(datagram)
     if len(body) + TAG_BYTES > DATAGRAM_BYTES_MAX:
         raise ProtocolError(f"datagram of {len(body)} bytes exceeds the limit of {DATAGRAM_BYTES_MAX}")
@@ -156,7 +158,7 @@ def seal(secret: bytes, datagram: GossipDatagram) -> bytes:
 
 
 def unseal(secret: bytes, data: bytes) -> GossipDatagram:
-    """Raises `ProtocolError` for whatever this run's nodes did not sign."""
+    """Verify and decode a datagram. Raise `ProtocolError` if it is malformed or not signed with the run's secret."""
     if len(data) > DATAGRAM_BYTES_MAX:
         raise ProtocolError("datagram too large")
     tag = data[:TAG_BYTES]
