@@ -1,1 +1,1 @@
-"""Playing an incident: its servers, proxies and processes, from the first start to the last end."""
+"""Runs an incident: starts its servers, proxies and processes, injects its faults and shuts everything down."""

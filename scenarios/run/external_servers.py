@@ -1,8 +1,9 @@
-"""What a run can do to servers that are somebody else's (`--backend NAME=URL`): break the way to them, and nothing else. To a program
-that stands in for its own (`--backend kv=etcd`) it can do nearly all that it can do to its own: their links lose no single messages.
+"""Checks, before a run starts, that the servers given with `--backend` can support it.
 
-Law 1: a fault that could never land is refused before the run, not waited for in it.
-Law 2: so is a server that cannot be used, with the reason.
+For external servers (`--backend NAME=URL`), a run can only disrupt the connections to them. A substitute program
+(`--backend kv=etcd`) supports nearly all faults, except the loss of single messages between its members.
+
+A run with a fault that could never be injected, or with an unusable server, is rejected with the reason.
 """
 
 from __future__ import annotations
@@ -24,11 +25,13 @@ Urls = Mapping[str, tuple[str, ...]]
 
 
 def probe_external_servers(card: Card, urls: Urls, runs: Iterable[Mapping[str, str]], scale: float) -> float:
-    """Before runs with these toggles: whether the servers that they need can be used. Returns the scale at which they can.
+    """Check the servers for runs with these settings, and return the time scale that the runs must use.
 
-    An etcd counts the lives of leases in whole seconds, and has a least number of them. Where a run asks for less, a lock would live on
-    into what is to happen after its end; so all times of the run are stretched until its leases live as long as it asks.
-    Raises `UsageError` as `check_external_servers` does, and `EnvironmentFailed` for a server that does not answer or refuses us.
+    etcd grants leases in whole seconds and has a minimum TTL. With a shorter lease in the incident, a lock would
+    outlive its intended expiry, so the scale is increased until the requested TTL is one that etcd grants.
+
+    Raise `UsageError` as `check_external_servers` does, and `EnvironmentFailed` if a server is unreachable or rejects
+    the connection.
     """
     runs = list(runs)
     for toggles in runs:
@@ -40,14 +43,12 @@ def probe_external_servers(card: Card, urls: Urls, runs: Iterable[Mapping[str, s
         if name in urls
     }
     check_packages(used, urls)
-    theirs = {name: backend for name, backend in used.items() if not program_of(backend, urls[name])}
-    found = (
-        ask(
-            {name: ProbeRequest(backend.kind, urls[name], _servers_needed(backend)) for name, backend in theirs.items()}
-        )
-        if theirs
-        else {}
-    )
+    probes = {
+        name: ProbeRequest(backend.kind, urls[name], _servers_needed(backend))
+        for name, backend in used.items()
+        if not program_of(backend, urls[name])
+    }
+    found = ask(probes) if probes else {}
     for name, finding in found.items():
         if finding.refused:
             raise EnvironmentFailed(f"--backend {name}: {finding.refused}")
@@ -65,8 +66,10 @@ def probe_external_servers(card: Card, urls: Urls, runs: Iterable[Mapping[str, s
 
 
 def _servers_needed(backend: Backend) -> int:
-    """How many of its servers must answer. Members of one etcd stand for each other; of servers that share nothing a majority decides."""
-    return 1 if backend.kind == "etcd" else backend.count if backend.replicate else backend.count // 2 + 1
+    """Return how many servers must respond: any one of etcd, all of a replicated set, and otherwise a majority."""
+    if backend.kind == "etcd":
+        return 1
+    return backend.count if backend.replicate else backend.count // 2 + 1
 
 
 def _scale_for_leases(backend: Backend, toggles: Mapping[str, str], scale: float, least_ms: int) -> float:
@@ -75,28 +78,29 @@ def _scale_for_leases(backend: Backend, toggles: Mapping[str, str], scale: float
 
 
 def check_they_can_stand(card: Card, toggles: Mapping[str, str], urls: Urls) -> None:
-    """A run by hand stands still as a whole: raises `UsageError` for servers whose leases and lives would pass meanwhile."""
+    """Raise `UsageError` for servers that a manual run cannot freeze: their leases and TTLs would keep expiring."""
     for name, backend in needed_backends(card.backend, toggles).items():
         if name in urls and program_of(backend, urls[name]) in ("", "etcd"):
             raise UsageError(
-                f"--backend {name}: a manual run freezes all servers, but these servers cannot be frozen; omit the option"
+                f"--backend {name}: a manual run freezes all servers, but these servers cannot be frozen; "
+                "omit the option"
             )
 
 
 def check_external_servers(card: Card, toggles: Mapping[str, str], urls: Urls) -> None:
-    """Raises `UsageError` for what a run with these toggles wants of the servers that are given, and they cannot do."""
+    """Raise `UsageError` if a run with these settings needs something that the given servers do not support."""
     for name, given in urls.items():
         program = program_of(card.backend[name], given)
-        if wanted := next(_impossible_wishes(card, toggles, name, program), ""):
-            whose = (
+        if feature := next(_unsupported_features(card, toggles, name, program), ""):
+            required = (
                 "the built-in Raft cluster"
                 if program
-                else f"servers that the run starts{_stand_in_hint(card, toggles, name)}"
+                else f"servers that the run starts{_substitute_hint(card, toggles, name)}"
             )
-            raise UsageError(f"--backend {name}: {wanted} requires {whose}")
+            raise UsageError(f"--backend {name}: {feature} requires {required}")
 
 
-def _impossible_wishes(card: Card, toggles: Mapping[str, str], name: str, program: str) -> Iterator[str]:
+def _unsupported_features(card: Card, toggles: Mapping[str, str], name: str, program: str) -> Iterator[str]:
     backend = card.backend[name]
     if settings := [*backend.policy, *(timer for timer in backend.timers_ms if timer != "lease")]:
         yield f"{card.slug} configures {', '.join(settings)}, which"
@@ -104,14 +108,14 @@ def _impossible_wishes(card: Card, toggles: Mapping[str, str], name: str, progra
         if holds(setting, toggles):
             yield setting
     for i, fault in enumerate(card.fault):
-        # Between members that are not ours run streams of bytes: they lose nothing.
+        # The members of a substitute program communicate over byte streams, which cannot drop single messages.
         possible = program and not (fault.do == "loss" and backend.kind in PEERS)
         if not possible and _acts_within(fault, name, server_names(name, backend)):
             yield f"fault[{i}] of {card.slug} ({fault.do})"
 
 
-def _stand_in_hint(card: Card, toggles: Mapping[str, str], name: str) -> str:
-    """The run's own may be of another make."""
+def _substitute_hint(card: Card, toggles: Mapping[str, str], name: str) -> str:
+    """Suggest the substitute programs that would support this run."""
     programs = [
         program
         for program in STAND_INS.get(card.backend[name].kind, ())
@@ -121,7 +125,7 @@ def _stand_in_hint(card: Card, toggles: Mapping[str, str], name: str) -> str:
 
 
 def why_unusable(card: Card, toggles: Mapping[str, str], urls: Urls) -> str:
-    """Why the servers that are given are none for a run with these toggles; "" if they may be."""
+    """Return why the given servers cannot support a run with these settings, or "" if they can."""
     try:
         check_external_servers(card, toggles, urls)
     except UsageError as error:
@@ -130,6 +134,8 @@ def why_unusable(card: Card, toggles: Mapping[str, str], urls: Urls) -> str:
 
 
 def _acts_within(fault: Fault, name: str, servers: tuple[str, ...]) -> bool:
+    """Return whether the fault targets one of the servers, or a link between two of them."""
+
     def members(word: str) -> tuple[str, ...]:
         return servers if word.partition(".")[0] == name else (word,)
 

@@ -1,8 +1,9 @@
-"""One run from its first process to its last: servers, processes, arms, go, and the end when all clients are done.
+"""Drives one run through its phases: start servers, start processes, arm failpoints, run the workload, shut down.
 
-Law 1: the workload begins when everything is up and every failpoint is armed; a start that hangs upon an event is no exception, it
-is part of the workload.
-Law 2: a process that ends before the run does has spoilt the run, unless a fault asked for it.
+Invariants:
+- The workload begins once all processes are ready and all failpoints are armed. A process that starts on a trace
+  event counts as part of the workload.
+- A process that exits early fails the run, unless a fault or the server's restart policy accounts for the exit.
 """
 
 from __future__ import annotations
@@ -43,11 +44,15 @@ from scenarios.watch.messages import GO
 
 READY_DEADLINE_S = 30.0
 _KIT_ENTRY = "scenarios.kit.process:run"
-_LAST_LINE_BYTES = 4_096
 
 
 class RunPlaces(msgspec.Struct, frozen=True):
-    """Where a run happens: records that stay, a private directory that does not, and the servers that it needs."""
+    """The environment of a run.
+
+    Attributes:
+        records: The directory for the records, which is kept after the run.
+        work: The private working directory, which is removed.
+    """
 
     records: Path
     work: Path
@@ -56,11 +61,18 @@ class RunPlaces(msgspec.Struct, frozen=True):
 
 
 class _RunOver(Exception):
-    """Raised in the task group's own body: what was still waited for does not matter any more."""
+    """Raised in the task group's body to cancel its tasks at the end of the run."""
 
 
 class Orchestrator:
-    """The state of a run in progress: who is ready, armed, done; and a bell for whoever waits."""
+    """Tracks which processes are ready, armed and done, and routes their messages to the fault timeline.
+
+    Args:
+        supervisor, faults, phases: The record files of the same names.
+        failpoints: The failpoints that an operator may arm.
+        asked: Enables freezing. None for a run that cannot be frozen.
+        waits: Whether to hold the workload until a client sends `GO`.
+    """
 
     def __init__(
         self,
@@ -85,8 +97,8 @@ class Orchestrator:
         self._ready: set[str] = set()
         self._armed: set[str] = set()
         self._done: set[str] = set()
-        self._waits = waits  # until a seat says `GO`
-        self._going = False
+        self._waits = waits
+        self._workload_started = False
         self._ending = False
         self._ended_ns = 0
         self._unexpected_exits: list[UnexpectedExit] = []
@@ -94,45 +106,45 @@ class Orchestrator:
         self._task: asyncio.Task[Any] | None = None
         self._state_changed = asyncio.Event()
         self._processes = Processes(
-            place.work, place.records / "log", supervisor, self._handle_word, self._report, self._fail
+            place.work, place.records / "log", supervisor, self._handle_message, self._report, self._fail
         )
         edges: tuple[Edge, ...] = (*place.proxies.edges(self._processes.order), *place.servers.edges)
         actuators = Actuators(
             self._processes.signal,
             self._restart,
             edges,
-            self._members,
+            self._resolve_target,
             lambda name, ms: self._processes.order(name, control.Skew(ms)),
             self._processes.order,
         )
         self._timeline = Timeline(card.fault, params.toggles, params.scale, faults, actuators)
         self._restarts = ServerRestarts(place.servers.restarts_ms(params.scale), self._restart, self._timeline.later)
         links = LinksByHand(
-            self._timeline.links, self._timeline.adopt, self._members, place.proxies.streams, place.proxies.calls
+            self._timeline.links, self._timeline.adopt, self._resolve_target, place.proxies.streams, place.proxies.calls
         )
         self._by_hand = ByHand(
             self._timeline, links, {proc.name for proc in card.proc}, self._processes.order, self._change_toggle
         )
         self._phases = phases
         self.standstill = Standstill(
-            asked, self._timeline, self._processes, place.servers, self._obey_hand, self._phase
+            asked, self._timeline, self._processes, place.servers, self._execute_manual, self._record_phase
         )
-        self._failpoints = failpoints  # that somebody at a keyboard may arm
+        self._failpoints = failpoints
 
     async def play(self, zygote_pid: int, channel: socket.socket) -> str:
-        """Returns why the run failed as a run; empty when there is something to judge."""
+        """Run the incident. Return why the run itself failed, or "" if its records can be checked."""
         self._task = asyncio.current_task()
         for signum in (signal.SIGTERM, signal.SIGHUP):
-            if signal.getsignal(signum) is not signal.SIG_IGN:  # under nohup a closed terminal is no reason
+            if signal.getsignal(signum) is not signal.SIG_IGN:  # respect nohup
                 asyncio.get_running_loop().add_signal_handler(signum, self.interrupt)
-        asyncio.get_running_loop().set_exception_handler(self._failed_in_a_callback)
+        asyncio.get_running_loop().set_exception_handler(self._handle_loop_exception)
         try:
             await self._processes.open(zygote_pid, channel)
             async with asyncio.TaskGroup() as tasks:
                 try:
-                    await self._perform(tasks)
+                    await self._run_phases(tasks)
                 finally:
-                    # Before the tasks and processes that a fault would start, or somebody at a keyboard, could not be.
+                    # First, so that no fault or operator starts a task or process during the shutdown.
                     self._ending = True
                     self._timeline.close()
                 raise _RunOver
@@ -143,7 +155,7 @@ class Orchestrator:
         finally:
             self._ending = True
             self._ended_ns = now_ns()
-            self._phase("ending", done=not self._busy())
+            self._record_phase("ending", done=not self._unfinished_clients())
             clean = await self._processes.close()
             self._place.servers.close()
         if self._failed == ZYGOTE_GONE:
@@ -152,55 +164,55 @@ class Orchestrator:
 
     @property
     def unexpected_exits(self) -> tuple[UnexpectedExit, ...]:
-        """Neither the card nor a hand had asked for these ends, nor was the run over."""
+        """The exits during the run that neither a fault nor an operator caused."""
         return tuple(self._unexpected_exits)
 
     def interrupt(self) -> None:
-        """As asyncio answers SIGINT: everything is cancelled, and ends in order. Once is enough, and twice would cut off the end."""
+        """Cancel the run for an orderly shutdown, as SIGINT does. Later calls do nothing: they would abort it."""
         task = self._task
         self._task = None
         if task is not None:
             task.cancel()
 
-    def _phase(self, phase: str, **more: object) -> None:
-        """For whoever looks on or judges. The end of a run must come to its end."""
+    def _record_phase(self, phase: str, **more: object) -> None:
+        """Record a phase change. A write error fails the run instead of raising, so that the shutdown completes."""
         try:
             self._phases.write({"mono_ns": now_ns(), "phase": phase, **more})
         except EnvironmentFailed as error:
             self._fail(str(error))
 
-    def _failed_in_a_callback(self, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-        """Nobody waits for a callback: what it could not do spoils the run here. What is a bug of ours is shown as one."""
+    def _handle_loop_exception(self, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+        """Fail the run on an exception in a loop callback, which nothing awaits. Log a traceback if it is a bug."""
         error = context.get("exception")
         if isinstance(error, EnvironmentFailed):
             self._fail(str(error))
             return
         loop.default_exception_handler(context)
-        # By its kind, too: many a bug has no text of its own.
+        # Include the exception's type, because many exceptions have no message.
         self._fail(context["message"] if error is None else traceback.format_exception_only(error)[-1].strip())
 
-    async def _perform(self, tasks: asyncio.TaskGroup) -> None:
+    async def _run_phases(self, tasks: asyncio.TaskGroup) -> None:
         self.standstill.begin(tasks)
-        self._phase("servers")
-        for name in self._place.proxies.names:  # first: a server may be another one's client
+        self._record_phase("servers")
+        for name in self._place.proxies.names:  # first, because one server may be a client of another
             self._start_process(name, APP, self._place.proxies.args(name))
-        await self._until(lambda: self._started - self._ready, "is not ready")
+        await self._wait_until_empty(lambda: self._started - self._ready, "is not ready")
         await self._open_servers(tasks)
-        self._phase("processes")
+        self._record_phase("processes")
         first = [proc for proc in self._card.proc if not proc.start_on]
-        # A client's first act is to connect.
+        # Start clients last, because they connect immediately.
         for group in ([proc for proc in first if not proc.client], [proc for proc in first if proc.client]):
             for proc in group:
                 self._start(proc)
-            await self._until(lambda: self._started - self._ready, "is not ready")
+            await self._wait_until_empty(lambda: self._started - self._ready, "is not ready")
         wanted = {f"{arm.failpoint}@{name}" for name in sorted(self._started) for arm in self._arm(name)}
-        await self._until(lambda: wanted - self._armed, "is not armed")
-        await self._until_told()
+        await self._wait_until_empty(lambda: wanted - self._armed, "is not armed")
+        await self._wait_for_go()
         self._timeline.set_up()
-        await self._while(lambda: self.standstill.asks)
-        await self._until(lambda: self._timeline.not_in_force, "is not active")
-        self._going = True
-        self._phase("running")
+        await self._wait_while(lambda: self.standstill.asks)
+        await self._wait_until_empty(lambda: self._timeline.not_in_force, "is not active")
+        self._workload_started = True
+        self._record_phase("running")
         self._timeline.go()
         for name in sorted(self._started):
             self._processes.order(name, control.Go())
@@ -220,10 +232,10 @@ class Orchestrator:
         tasks.create_task(servers.watch())
         for name in servers.names:
             self._launch(name)
-            tasks.create_task(self._ask(name))
-        await self._until(lambda: {*servers.names} - self._ready, "is not responding")
+            tasks.create_task(self._wait_for_server(name))
+        await self._wait_until_empty(lambda: {*servers.names} - self._ready, "is not responding")
 
-    async def _ask(self, name: str) -> None:
+    async def _wait_for_server(self, name: str) -> None:
         await self._place.servers.answers(name)
         self._ready.add(name)
         self._state_changed.set()
@@ -256,7 +268,7 @@ class Orchestrator:
         self._processes.start(name, _KIT_ENTRY, msgspec.msgpack.encode(start))
 
     def _restart(self, name: str) -> bool:
-        """A new process with what the old one had on disk. False when the old one is still there."""
+        """Start a process again with its data on disk. Return False if it is still running."""
         if self._processes.runs(name):
             return False
         if name in self._place.servers.names:
@@ -271,10 +283,10 @@ class Orchestrator:
         self._timeline.applied(edge, version)
         self._state_changed.set()
 
-    # ---- what somebody at a keyboard may do -------------------------------------------------------------------------
+    # ---- operator commands ------------------------------------------------------------------------------------------
 
     def obey(self, text: str) -> str:
-        """One line of the operators' grammar. Returns what is being done; raises `UsageError`."""
+        """Execute a command line and return the response text. Raise `UsageError` if it is rejected."""
         if self._ending:
             raise UsageError("the run has finished")
         if text == GO:
@@ -284,16 +296,16 @@ class Orchestrator:
         if self.standstill.is_for_it(text):
             self._state_changed.set()
             return self.standstill.answer(text)
-        return self._obey_hand(text)
+        return self._execute_manual(text)
 
-    def _obey_hand(self, text: str) -> str:
+    def _execute_manual(self, text: str) -> str:
         hot = {toggle.name: toggle.values for toggle in self._card.toggle if toggle.hot}
         editors = tuple(proc.name for proc in self._card.proc if proc.editor)
         return self._by_hand.obey(
             parse(text, of_run(tuple(sorted(self._timeline.processes.states)), hot, self._failpoints, editors))
         )
 
-    def _members(self, word: str) -> tuple[str, ...]:
+    def _resolve_target(self, word: str) -> tuple[str, ...]:
         return self._place.proxies.groups.get(word) or self._place.servers.resolve(word)
 
     def _change_toggle(self, toggle: str, value: str) -> None:
@@ -303,17 +315,17 @@ class Orchestrator:
         for name in sorted(self._started):
             self._processes.order(name, control.Set(toggle, value))
 
-    def _catch_up(self, name: str) -> None:
-        """A toggle may have been changed while this process was on its way."""
+    def _send_changed_settings(self, name: str) -> None:
+        """Send a new process the settings that differ from the initial ones: it may have missed a change."""
         for toggle, value in self._toggles.items():
             if value != self._params.toggles[toggle]:
                 self._processes.order(name, control.Set(toggle, value))
 
     # ---- waiting ------------------------------------------------------------------------------------------------
 
-    async def _until(self, lacking: Callable[[], set[str]], what: str) -> None:
-        """Until nothing is lacking. The deadline is a failure of the run."""
-        within_s = READY_DEADLINE_S * max(1.0, self._params.scale)  # an election takes as long as its timers
+    async def _wait_until_empty(self, lacking: Callable[[], set[str]], what: str) -> None:
+        """Wait until `lacking()` is empty. On timeout, fail the run with its names followed by `what`."""
+        within_s = READY_DEADLINE_S * max(1.0, self._params.scale)  # election timeouts grow with the scale
         try:
             async with asyncio.timeout(within_s):
                 while lacking() and not self._failed:
@@ -324,14 +336,14 @@ class Orchestrator:
         if self._failed:
             raise _RunOver
 
-    async def _until_told(self) -> None:
-        """For as long as somebody lets it wait: whoever does is in a talk, and ends the run by leaving it."""
+    async def _wait_for_go(self) -> None:
+        """Wait for `GO` if the run was asked to. There is no timeout: the presenter ends the run by detaching."""
         if self._waits:
-            self._phase("waiting")
-        await self._while(lambda: self._waits)
+            self._record_phase("waiting")
+        await self._wait_while(lambda: self._waits)
 
-    async def _while(self, waits: Callable[[], object]) -> None:
-        """For as long as that is so: somebody decides."""
+    async def _wait_while(self, waits: Callable[[], object]) -> None:
+        """Wait without a timeout while `waits()` is true, because it depends on an operator."""
         while waits() and not self._failed:
             self._state_changed.clear()
             await self._state_changed.wait()
@@ -339,44 +351,44 @@ class Orchestrator:
             raise _RunOver
 
     async def _until_done(self) -> None:
-        """Until every client that was started is done, and what was to come at a time has come.
+        """Wait until every started client is done and every timed fault has been injected.
 
-        The end of the time is no failure: the records say what was not done.
+        Reaching the run's duration is not a failure: the records show what was left undone.
         """
         ends_ns = now_ns() + round(self._card.scenario.duration_s * self._params.scale * 1e9)
         while (
-            (self._busy() & self._started or self._timeline.coming)
+            (self._unfinished_clients() & self._started or self._timeline.coming)
             and not self._failed
             and (left_ns := ends_ns - now_ns()) > 0
         ):
             self._state_changed.clear()
-            with suppress(TimeoutError):  # perhaps the run stood still meanwhile, and there is some of its time left
+            with suppress(TimeoutError):  # after a freeze, some of the run's time may remain
                 async with asyncio.timeout(left_ns / 1e9):
                     await self._state_changed.wait()
 
-    def _busy(self) -> set[str]:
-        """Clients that have not done what they were to do, those that nothing has started yet among them."""
+    def _unfinished_clients(self) -> set[str]:
+        """Return the clients that have not finished, including those that have not started."""
         return {proc.name for proc in self._card.proc if proc.client} - self._done
 
-    # ---- what is heard ----------------------------------------------------------------------------------------------
+    # ---- messages and process reports -------------------------------------------------------------------------------
 
-    def _handle_word(self, word: control.Word) -> None:
+    def _handle_message(self, word: control.Word) -> None:
         match word:
             case control.Hello(name=name):
-                self._catch_up(name)
+                self._send_changed_settings(name)
                 self._timeline.clocks.welcome(name)
                 self._timeline.links.welcome(name)
             case control.Skewed(name=name, skew_ms=skew_ms):
                 self._timeline.clocks.skewed(name, skew_ms)
             case control.Ready(name=name):
                 self._ready.add(name)
-                if self._going:  # started late, or for the second time
+                if self._workload_started:  # started late, or for the second time
                     self._arm(name)
                     self._processes.order(name, control.Go())
             case control.Armed(name=name, failpoint=failpoint):
                 self._armed.add(f"{failpoint}@{name}")
             case control.Traced(name=name, event=event):
-                self._traced(event, name)
+                self._handle_trace_event(event, name)
             case control.Acting(name=name, step=step, value=value):
                 self._timeline.acting(name, step, value)
             case control.Routed(name=name, version=version):
@@ -389,15 +401,15 @@ class Orchestrator:
                 self._fail(why)
         self._state_changed.set()
 
-    def _traced(self, event: str, name: str) -> None:
+    def _handle_trace_event(self, event: str, name: str) -> None:
         self._timeline.heard(event, name)
         for proc in self._card.proc:
             if proc.start_on == f"trace:{event}@{name}" and proc.name not in self._started:
                 self._start(proc)
 
     def _report(self, report: Report) -> None:
-        # What a process traced before the kernel stopped or ended it is in our socket already, perhaps in this very turn of the loop:
-        # it is heard first, because the fault that explains the report may hang upon it.
+        # A trace event sent before the process stopped or exited may be read in this same loop iteration. Handle it
+        # first, because it may trigger the fault that explains this report.
         asyncio.get_running_loop().call_soon(self._handle_report, report)
 
     def _handle_report(self, report: Report) -> None:
@@ -420,9 +432,8 @@ class Orchestrator:
                     self._unexpected_exits.append(self._processes.unexpected_exit(report))
                     self._fail(f"{name} {self._processes.end_of(name, status)}")
             case Exited(name=name) if not (faults.ends(name) or 0 < self._ended_ns < report.at_us * 1_000):
-                self._unexpected_exits.append(
-                    self._processes.unexpected_exit(report)
-                )  # heard of when the run was over: told beside the verdict, which stands
+                # The exit happened during the run but was reported after it. List it without changing the verdict.
+                self._unexpected_exits.append(self._processes.unexpected_exit(report))
             case Refused(name=name, why=why):
                 self._fail(f"{name} could not be started: {why}")
             case _:

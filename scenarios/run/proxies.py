@@ -1,7 +1,8 @@
-"""The proxies of one run: where each listens, whom it leads to, and which process is sent through which.
+"""The fault-injecting proxies of one run: their addresses, their targets and the processes routed through them.
 
-Law 1: a process and a server know nothing of it: the process is told the proxy's address for the server's.
-Law 2: a link to a backend that this run's toggles do not need has no proxy.
+Invariants:
+- Proxies are transparent. A process receives the proxy's address in place of the server's.
+- A link to a backend that the run's settings do not need has no proxy.
 """
 
 from __future__ import annotations
@@ -28,7 +29,13 @@ Groups = Mapping[str, tuple[str, ...]]
 
 
 class Proxy(msgspec.Struct, frozen=True):
-    """`url`: by which its process reaches it in the place of the server's own; "" where it reaches another process."""
+    """One proxy.
+
+    Attributes:
+        one: The link that it serves.
+        args: The arguments of its process.
+        url: The URL that replaces the server's. Empty if the target is another incident process.
+    """
 
     one: LinkProxy
     args: dict[str, Any]
@@ -36,7 +43,7 @@ class Proxy(msgspec.Struct, frozen=True):
 
 
 class Proxies:
-    """In the order of their names."""
+    """The proxies of a run, by name."""
 
     def __init__(self, proxies: Iterable[Proxy], groups: Groups) -> None:
         self._proxies = {proxy.one.name: proxy for proxy in proxies}
@@ -48,32 +55,32 @@ class Proxies:
 
     @property
     def groups(self) -> dict[str, tuple[str, ...]]:
-        """Backend -> the names of its servers, as links call them: of somebody else's there may be more or fewer than in the card."""
+        """The server names of each proxied backend. An external backend may have more or fewer than the spec."""
         behind = {proxy.one.backend for proxy in self._proxies.values()}
         return {name: servers for name, servers in self._groups.items() if name in behind}
 
     @property
     def streams(self) -> frozenset[Pair]:
-        """Links that carry bytes, not our own calls."""
+        """The links that carry byte streams rather than the kit's RPCs."""
         return frozenset(
             pair for proxy in self._proxies.values() if not proxy.args["calls"] for pair in proxy.one.pairs
         )
 
     @property
     def calls(self) -> frozenset[Pair]:
-        """(caller, called) of the links that carry our own calls."""
+        """The (caller, callee) links that carry the kit's RPCs."""
         return frozenset((proxy.one.src, proxy.one.dst) for proxy in self._proxies.values() if proxy.args["calls"])
 
     def args(self, name: str) -> dict[str, Any]:
         return self._proxies[name].args
 
     def routes(self, process: str) -> dict[str, str]:
-        """Other processes -> the sockets at which this one reaches them."""
+        """Return the proxy socket through which `process` reaches each other process."""
         own = (proxy for proxy in self._proxies.values() if proxy.one.src == process and not proxy.url)
         return {proxy.one.dst: proxy.args["listen"] for proxy in own}
 
     def urls(self, process: str, urls: Groups) -> dict[str, tuple[str, ...]]:
-        """Where this process finds each backend; of a server's own group, where it finds the others."""
+        """Return `urls` with the proxies substituted that `process` must use, including those to its own peers."""
         found = {name: list(given) for name, given in urls.items()}
         for proxy in self._proxies.values():
             if process in (proxy.one.src, *proxy.one.among) and proxy.url:
@@ -85,7 +92,7 @@ class Proxies:
 
 
 class ProxyEdge:
-    """Where a timeline's link faults act; the proxy answers with `Routed`."""
+    """An `Edge` that sends link fault rules to a proxy process, which confirms them with `Routed`."""
 
     def __init__(self, one: LinkProxy, order: Callable[[str, Order], None]) -> None:
         self.name = one.name
@@ -105,31 +112,37 @@ def prepare(
     stack: ExitStack,
     peers: Groups | None = None,
 ) -> Proxies:
-    """`groups`: backend -> names of its servers, `urls`: where those are, both of what the run needs alone; `peers`: where servers listen
-    for each other that cannot break their own links."""
+    """Plan the proxies for a run's links and allocate their ports.
+
+    Args:
+        groups: The server names of each backend.
+        urls: The server URLs of each backend that the run needs.
+        peers: The peer addresses of servers that cannot inject link faults themselves.
+    """
     peers = peers or {}
     wanted = [link for link in links if backend_of(link.dst, groups) in {"", *urls}]
-    there = {name: _numbered(name, groups[name], urls[name]) for name in urls}
+    servers = {name: _server_names(name, groups[name], urls[name]) for name in urls}
     for link in wanted:
-        if (backend := backend_of(link.dst, groups)) and not backend_of(link.dst, there):
+        if (backend := backend_of(link.dst, groups)) and not backend_of(link.dst, servers):
             raise UsageError(
-                f"{backend}: this incident has a link to {link.dst}, but the backend has only {len(urls[backend])} server(s)"
+                f"{backend}: this incident has a link to {link.dst}, "
+                f"but the backend has only {len(urls[backend])} server(s)"
             )
-    ends = (*proxied(wanted, there), *(one for name in peers for one in proxies_between_members(name, there[name])))
+    ends = (*proxied(wanted, servers), *(one for name in peers for one in proxies_between_members(name, servers[name])))
     foreign = [one for one in ends if one.backend]
     allocated = ports.allocate(len(foreign)) if foreign else None
     if allocated is not None:
         stack.callback(allocated.close)
     ports_of = dict(zip((one.name for one in foreign), allocated.ports if allocated else (), strict=True))
-    return Proxies((_proxy(one, ports_of, peers if one.among else urls, params, work) for one in ends), there)
+    return Proxies((_build_proxy(one, ports_of, peers if one.among else urls, params, work) for one in ends), servers)
 
 
-def _numbered(name: str, servers: tuple[str, ...], urls: tuple[str, ...]) -> tuple[str, ...]:
-    """Somebody else's servers may be more or fewer than a card has."""
+def _server_names(name: str, servers: tuple[str, ...], urls: tuple[str, ...]) -> tuple[str, ...]:
+    """Return one server name per URL. An external backend may have more or fewer servers than the incident spec."""
     return servers if len(servers) == len(urls) else tuple(f"{name}{i}" for i in range(1, len(urls) + 1))
 
 
-def _proxy(one: LinkProxy, ports_of: Mapping[str, int], urls: Groups, params: Params, work: Path) -> Proxy:
+def _build_proxy(one: LinkProxy, ports_of: Mapping[str, int], urls: Groups, params: Params, work: Path) -> Proxy:
     delay_ms, jitter_ms = (
         length_ms(length, params.toggles, params.scale) for length in (one.link.delay_ms, one.link.jitter_ms)
     )
@@ -142,20 +155,21 @@ def _proxy(one: LinkProxy, ports_of: Mapping[str, int], urls: Groups, params: Pa
     port = ports_of[one.name]
     target = urlsplit(urls[one.backend][one.rank])
     if target.port is None or target.scheme in {form.secure for form in (ETCD, REDIS, MQTT)}:
-        # The proxy has another name than the certificate. What stands in an address may be a password: it is not repeated.
+        # The proxy's address would not match the TLS certificate. Do not quote the URL: it may contain a password.
         raise UsageError(
-            f"--backend {one.backend}: this incident proxies the connection, so the address must be HOST:PORT without TLS"
+            f"--backend {one.backend}: this incident proxies the connection, "
+            "so the address must be HOST:PORT without TLS"
         )
     if one.among:
         args["callers"] = {caller: str(pid_file(work / one.backend, caller)) for caller in one.callers}
     return Proxy(
         one,
         {**args, "calls": False, "listen": port, "target": f"{target.hostname}:{target.port}"},
-        _through(target, port),
+        _with_proxy_address(target, port),
     )
 
 
-def _through(target: SplitResult, port: int) -> str:
-    """The same URL with the proxy's address."""
+def _with_proxy_address(target: SplitResult, port: int) -> str:
+    """Return the URL with its host and port replaced by the proxy's."""
     credentials, at, _ = target.netloc.rpartition("@")
     return target._replace(netloc=f"{credentials}{at}127.0.0.1:{port}").geturl()

@@ -1,7 +1,9 @@
-"""Servers that may end by themselves, and are started again, as a service manager does it.
+"""Restarts servers that exit by themselves, with backoff, as a service manager does.
 
-Law 1: each end by itself lengthens the wait before the next start; the last wait of the card's list stays.
-Law 2: a start or an end that somebody else asked for cancels what was waited for, and the waits begin anew.
+Invariants:
+- Each consecutive exit uses the next delay in the incident spec's list. The last delay repeats.
+- A start that a fault or an operator requested cancels the pending restart and resets the backoff. A requested exit
+  also resets the backoff.
 """
 
 from __future__ import annotations
@@ -13,7 +15,7 @@ from scenarios.faults.log import Later
 
 
 class ServerRestarts:
-    """`waits_ms`: server -> waits; `restart(server)` starts it, if it does not run."""
+    """Schedules restarts. `waits_ms` holds each server's delays, and `restart` starts a server that is not running."""
 
     def __init__(self, waits_ms: Mapping[str, tuple[float, ...]], restart: Callable[[str], bool], later: Later) -> None:
         self._waits_ms = waits_ms
@@ -23,7 +25,7 @@ class ServerRestarts:
         self._due: dict[str, object] = {}
 
     def left(self, name: str) -> bool:
-        """It has ended by itself. Whether it will be started again."""
+        """Schedule a restart after a voluntary exit. Return False if the server has no restart policy."""
         waits = self._waits_ms.get(name)
         if not waits:
             return False
@@ -34,12 +36,12 @@ class ServerRestarts:
         return True
 
     def started(self, name: str) -> None:
-        """Law 2: by whom does not matter; its own wait is over in either case."""
+        """Note that a server has started. If a restart was still pending, cancel it and reset the backoff."""
         if self._due.pop(name, None) is not None:
             self._ends.pop(name, None)
 
     def ended(self, name: str) -> None:
-        """Law 2: somebody has ended it."""
+        """Reset the backoff, because a fault or an operator ended the server."""
         self._ends.pop(name, None)
 
     def _restart_if_due(self, name: str, due: object) -> None:

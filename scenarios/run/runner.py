@@ -1,8 +1,9 @@
-"""One run of an incident: real processes, real faults, records, and a verdict read back from them.
+"""Runs one incident with real processes and faults, and derives the verdict from its records.
 
-Law 1: broken and canonical run the same faults over the same workload from the same seed; toggles alone differ.
-Law 2: nothing here knows how an incident ends: the verdict is the oracle's, over files.
-Law 3: whatever happens in here, and whoever kills it, no process, server, port or working directory of the run is left.
+Invariants:
+- The broken and fixed variants run the same faults and workload from the same seed. Only the settings differ.
+- The runner does not know an incident's expected outcome. The oracle decides it from the record files.
+- No process, port or working directory of the run remains afterwards, even if the runner is killed.
 """
 
 from __future__ import annotations
@@ -50,19 +51,24 @@ from scenarios.watch.server import Seats
 
 SEED_MAX = 2**32 - 1
 _CHANGED_SUFFIX = "-changed"
-# What the smallest incident needs; of more files than these a server says itself that it lacks them.
+# The needs of the smallest incident. A server that needs more open files reports that itself.
 _FILES = 64
 _PROCESSES = 16
 
 
 class Front(msgspec.Struct, frozen=True):
-    """Who started this run and watches it: its line (the run ends when it is closed), and how it is told where the seats are."""
+    """The UI process that started this run.
+
+    Attributes:
+        line: A pipe from the UI process. The run ends when it is closed.
+        tell: Sends the startup response, which names the socket to attach to.
+    """
 
     line: int
     tell: Callable[[Accepted], None]
 
 
-Conclude = Callable[[str, tuple[UnexpectedExit, ...]], Outcome]  # why the run failed, and who ended unasked
+Conclude = Callable[[str, tuple[UnexpectedExit, ...]], Outcome]  # (why the run failed, unexpected exits)
 
 
 def drawn_seed(seed: int | None) -> int:
@@ -70,7 +76,10 @@ def drawn_seed(seed: int | None) -> int:
 
 
 def run(incident: Incident, options: RunOptions, runs: Path, front: Front | None = None) -> Outcome:
-    """Run, judge, seal. Call it while this process has one thread and no event loop. Raises `UsageError`, `EnvironmentFailed`."""
+    """Run an incident, check its records and write the verdict. Raise `UsageError` or `EnvironmentFailed`.
+
+    This forks, so call it while the process has one thread and no event loop.
+    """
     card = incident.card
     rundir.told(runs)
     check_limits(card.slug, files=_FILES, processes=_PROCESSES)
@@ -81,12 +90,9 @@ def run(incident: Incident, options: RunOptions, runs: Path, front: Front | None
         check_they_can_stand(card, toggles, urls)
     params = Params(card.slug, options.variant, toggles, drawn_seed(options.seed), options.scale)
     workload = [] if "workload" in options.without else incident.play.workload(random.Random(params.seed))
-    label = (
-        options.variant
-        if not options.without and not options.by_hand and toggles == card.toggles(options.variant)
-        else options.variant + _CHANGED_SUFFIX
-    )
-    records = _records_dir(runs, f"{card.slug}-{label}")
+    unchanged = not options.without and not options.by_hand and toggles == card.toggles(options.variant)
+    label = options.variant if unchanged else options.variant + _CHANGED_SUFFIX
+    records = _create_records_dir(runs, f"{card.slug}-{label}")
     with in_use(records):
         prune(runs)
         write_version(records)
@@ -100,31 +106,31 @@ def run(incident: Incident, options: RunOptions, runs: Path, front: Front | None
         def conclude(failed: str, exits: tuple[UnexpectedExit, ...]) -> Outcome:
             return _judge_and_seal(incident, records, round(time.monotonic() - began_s, 3), failed, exits)
 
-        there = {proc.name for proc in card.proc}
-        armable = tuple(name for name in failpoints_of(incident.card.fault) if name.partition("@")[2] in there)
-        return _play(card, params, workload, urls, records, conclude, front, armable, options)
+        processes = {proc.name for proc in card.proc}
+        armable = tuple(name for name in failpoints_of(incident.card.fault) if name.partition("@")[2] in processes)
+        return _run_processes(card, params, workload, urls, records, conclude, front, armable, options)
 
 
 def _judge_and_seal(
     incident: Incident, records: Path, duration_s: float, failed: str, exits: tuple[UnexpectedExit, ...]
 ) -> Outcome:
-    """Judge and seal. A run that was changed by hand is not one of its variant any more, and must not be taken for its last."""
+    """Compute and store the verdict. Rename a run that an operator changed, so that it does not pass as its variant."""
     try:
         outcome = judge(incident, records, duration_s, failed, exits)
-    except RecordsBroken as broken:  # not even what was asked for: somebody removed it
+    except RecordsBroken as broken:  # even the parameters are unreadable, so the directory was removed from outside
         raise EnvironmentFailed(f"{records}/{broken}") from None
     if outcome.by_hand and not records.name.endswith(_CHANGED_SUFFIX):
         records = records.rename(records.with_name(records.name + _CHANGED_SUFFIX))
         outcome = msgspec.structs.replace(outcome, run_dir=str(records))
     try:
         seal(records, outcome)
-    except EnvironmentFailed as failed:  # the records are whole, and so is what was found in them
+    except EnvironmentFailed as failed:  # the records are complete, so the verdict is still valid
         return msgspec.structs.replace(outcome, unwritten=str(failed))
     return outcome
 
 
-def _records_dir(runs: Path, label: str) -> Path:
-    """A new directory, whose name sorts by time."""
+def _create_records_dir(runs: Path, label: str) -> Path:
+    """Create a directory for the run's records, with a name that sorts by time."""
     while True:
         now_s = time.time()
         path = runs / f"{time.strftime('%Y%m%d-%H%M%S', time.localtime(now_s))}.{int(now_s * 1000) % 1000:03d}-{label}"
@@ -138,7 +144,7 @@ def _records_dir(runs: Path, label: str) -> Path:
         return path
 
 
-def _play(
+def _run_processes(
     card: Card,
     params: Params,
     workload: Any,
@@ -149,7 +155,7 @@ def _play(
     armable: tuple[str, ...],
     options: RunOptions,
 ) -> Outcome:
-    """The run itself, and what is concluded from it."""
+    """Set up the working directory, servers, proxies and zygote, then run the event loop and return the outcome."""
     with ExitStack() as stack:
         base = rundir.base_dir(of="incidents")
         rundir.sweep(base)
@@ -189,12 +195,12 @@ def _play(
             orchestrator.standstill.stood_ns,
         )
         try:
-            return asyncio.run(_play_with_seats(orchestrator, zygote_pid, channel, seats, conclude, records, front))
+            return asyncio.run(_run_and_serve(orchestrator, zygote_pid, channel, seats, conclude, records, front))
         except asyncio.CancelledError:
             raise KeyboardInterrupt from None
 
 
-async def _play_with_seats(
+async def _run_and_serve(
     orchestrator: Orchestrator,
     zygote_pid: int,
     channel: socket.socket,
@@ -203,10 +209,10 @@ async def _play_with_seats(
     records: Path,
     front: Front | None,
 ) -> Outcome:
-    """The run itself, watched by whoever connects. Everything is told before it is judged: then the files may move."""
+    """Run the incident while serving attached clients. Send all records before the verdict, which may move them."""
     await seats.open()
     if front is not None:
-        asyncio.get_running_loop().add_reader(front.line, _on_line_closed, front.line, orchestrator.interrupt)
+        asyncio.get_running_loop().add_reader(front.line, _on_ui_pipe_readable, front.line, orchestrator.interrupt)
         front.tell(Accepted(seats.path, str(records)))
     try:
         failed = await orchestrator.play(zygote_pid, channel)
@@ -218,8 +224,8 @@ async def _play_with_seats(
     return outcome
 
 
-def _on_line_closed(line: int, ended: Callable[[], None]) -> None:
-    """Nothing but its end is ever heard."""
+def _on_ui_pipe_readable(line: int, ended: Callable[[], None]) -> None:
+    """Call `ended` when the pipe from the UI process reaches EOF."""
     if not os.read(line, 1):
         asyncio.get_running_loop().remove_reader(line)
         ended()

@@ -1,7 +1,8 @@
-"""The servers of one run: prepared before anything is forked, started by the orchestrator, waited for, restarted and given back.
+"""The backend servers of one run. They are prepared here before any fork, and started by the orchestrator.
 
-Law 1: a backend that was given by URL has no servers here; one that was given by the name of a program has that one's.
-Law 2: every server is told apart by its process name; which kind it is, only its group knows.
+Invariants:
+- A backend given by URL has no servers here. One given by a program name uses that program for its servers.
+- Servers are identified by process name. Only a server's `Group` knows its kind.
 """
 
 from __future__ import annotations
@@ -30,10 +31,10 @@ Urls = Mapping[str, tuple[str, ...]]
 
 
 def check_urls(backends: Mapping[str, Backend], urls: Urls, slug: str) -> dict[str, tuple[str, ...]]:
-    """What was given, a URL a server, as processes take them; or the name of a program. A password is in them, and in no refusal.
+    """Validate the `--backend` options, and return one normalized URL per server, or a program name, for each backend.
 
-    Raises `UsageError` with the right form, and for a backend that the incident does not have. One that a run's toggles do not need is not
-    used.
+    Raise `UsageError` for a malformed URL or an unknown backend. URLs may contain passwords, so errors never quote
+    them. A backend that the run's settings do not need is accepted and not used.
     """
     found: dict[str, tuple[str, ...]] = {}
     for name, given in urls.items():
@@ -56,7 +57,7 @@ def check_urls(backends: Mapping[str, Backend], urls: Urls, slug: str) -> dict[s
                 if not any("://" in text for text in given)
             )
             raise UsageError(f"--backend {name}: {error}{programs}") from None
-        # Members of a group tell a client of each other; of servers that share nothing it must know every one.
+        # etcd members tell a client about each other. For independent servers, the client needs every URL.
         if backend.kind != "etcd" and len(found[name]) != backend.count:
             wanted = "one URL" if backend.count == 1 else f"{backend.count} comma-separated URLs"
             raise UsageError(f"--backend {name}: expected {wanted}, not {len(found[name])}")
@@ -64,18 +65,18 @@ def check_urls(backends: Mapping[str, Backend], urls: Urls, slug: str) -> dict[s
 
 
 def program_of(backend: Backend, given: tuple[str, ...]) -> str:
-    """Of `--backend kv=etcd`: the program that is to be the run's own server. "" for URLs."""
+    """Return the substitute program named by an option such as `--backend kv=etcd`, or "" for URLs."""
     text = given[0].strip().lower() if len(given) == 1 else ""
     return text if text in STAND_INS.get(backend.kind, ()) else ""
 
 
 def preloads(backends: Mapping[str, Backend]) -> tuple[str, ...]:
-    """Modules that are slow to import, loaded once for all processes. A kind whose client must not be forked names none."""
+    """Return the slow imports for the zygote to preload. A backend whose client is not fork-safe lists none."""
     return tuple(dict.fromkeys(module for backend in backends.values() for module in kind_of(backend.kind).PRELOADS))
 
 
 class PeerLinks:
-    """The links between the servers of one group, as an edge of the run (`scenarios.faults.links`): the servers break them themselves."""
+    """An `Edge` (`scenarios.faults.links`) for the links within one group, whose servers apply faults themselves."""
 
     def __init__(self, name: str, group: Group, servers: tuple[str, ...]) -> None:
         self.name = name
@@ -88,7 +89,10 @@ class PeerLinks:
     def begin(
         self, tasks: asyncio.TaskGroup, applied: Callable[[str, int], None], failed: Callable[[str], None]
     ) -> None:
-        """Before the first rule. `applied(name, version)` when all servers act by it, `failed(why)` if they never did."""
+        """Set the callbacks, before the first `apply`.
+
+        `applied(name, version)` is called once all servers have applied the rules, and `failed(why)` if they do not.
+        """
         self._tasks = tasks
         self._applied = applied
         self._failed = failed
@@ -106,22 +110,26 @@ class PeerLinks:
 
 
 class Servers:
-    """`urls`: backend -> where it is, for all of them, the given ones too. The rest is of those that this run has for itself."""
+    """The server groups that a run starts, by backend.
+
+    Attributes:
+        urls: The URLs of every backend, including external ones.
+        peers: The peer addresses of groups that cannot inject link faults themselves and so need proxies.
+        edges: The links within the groups that can.
+    """
 
     def __init__(
         self, groups: dict[str, Group], cards: Mapping[str, Backend], toggles: Mapping[str, str], given: Urls
     ) -> None:
         self._groups = groups
-        self._cards = cards
+        self._specs = cards
         self._options = {name: options(cards[name], toggles) for name in groups}
-        self._backends = {
-            server: name for name in groups for server in server_names(name, cards[name])
-        }  # process -> backend
+        # The backend of each server.
+        self._backends = {server: name for name in groups for server in server_names(name, cards[name])}
         self.edges = tuple(
-            PeerLinks(name, group, self._of(name)) for name, group in groups.items() if group.breaks_links
+            PeerLinks(name, group, self._servers_of(name)) for name, group in groups.items() if group.breaks_links
         )
         self.urls = {**{name: group.urls for name, group in groups.items()}, **given}
-        # Where servers listen for each other that cannot break their own links.
         self.peers = {name: group.peers for name, group in groups.items() if group.peers}
 
     @property
@@ -133,42 +141,43 @@ class Servers:
             await group.open()
 
     def launch(self, name: str, urls: Urls) -> Launch:
-        """`urls`: where this server finds the backends, proxies in between."""
+        """Return a server's launch parameters. `urls` are the backends as this server sees them, through proxies."""
         return self._groups[self._backends[name]].launch(name, urls[self._backends[name]])
 
     async def watch(self) -> None:
-        """For ever."""
+        """Run every group's monitoring until cancelled."""
         async with asyncio.TaskGroup() as tasks:
             for group in self._groups.values():
                 tasks.create_task(group.watch())
 
     async def answers(self, name: str) -> None:
+        """Wait until a server responds to requests. There is no timeout."""
         await self._groups[self._backends[name]].answers(name)
 
     def turn(self, toggles: Mapping[str, str]) -> None:
-        """The run's toggles are these now: those groups whose options hang on one that has changed are told.
+        """Apply changed settings to the groups whose options depend on them.
 
-        Raises `UsageError` for what only a group of our own can do, and another program stands in for it.
+        Raise `UsageError` for a setting that needs the built-in Raft cluster while a substitute program is in use.
         """
         for name, group in self._groups.items():
-            for setting in self._cards[name].own_only:
+            for setting in self._specs[name].own_only:
                 if holds(setting, toggles) and not group.breaks_links:
                     raise UsageError(f"{setting} requires the built-in Raft cluster for backend {name}")
         for name, group in self._groups.items():
-            now = options(self._cards[name], toggles)
+            now = options(self._specs[name], toggles)
             if now != self._options[name]:
                 self._options[name] = now
                 group.retune(now)
 
     def restarts_ms(self, scale: float) -> dict[str, tuple[float, ...]]:
-        """Server -> the waits after which it is started again when it has ended by itself."""
+        """Return each server's restart delays after a voluntary exit."""
         return {
-            server: tuple(wait * scale for wait in self._cards[name].restarts_ms)
+            server: tuple(wait * scale for wait in self._specs[name].restarts_ms)
             for server, name in self._backends.items()
         }
 
     def has_left(self, name: str, status: int) -> bool:
-        """Whether it ended by its own rules, and not because something in it broke."""
+        """Return whether the exit status means that a server exited voluntarily rather than crashed."""
         return name in self._backends and status == self._groups[self._backends[name]].leaves_with != 0
 
     def heard(self, report: Report) -> None:
@@ -176,10 +185,13 @@ class Servers:
             self._groups[self._backends[report.name]].heard(report)
 
     def resolve(self, target: str) -> tuple[str, ...]:
-        """`kv.leader` -> the processes that it means now; `kv`: all of them; a process is itself. Raises `UsageError` for nobody's role."""
+        """Resolve a role (`kv.leader`), a backend (`kv`) or a process name to process names.
+
+        Raise `UsageError` for an unknown backend or a role that no server has.
+        """
         name, dot, role = target.partition(".")
         if not dot:
-            return self._of(target) or (target,)
+            return self._servers_of(target) or (target,)
         if name not in self._groups:
             raise UsageError(
                 f"{target}: this run does not manage a backend named {name!r}{did_you_mean(name, self._groups)}"
@@ -188,7 +200,7 @@ class Servers:
 
     @property
     def awake(self) -> frozenset[str]:
-        """Who runs on while the run stands still."""
+        """The servers that keep running while the run is frozen."""
         return frozenset(server for server, name in self._backends.items() if self._groups[name].awake)
 
     async def stand(self) -> None:
@@ -199,7 +211,7 @@ class Servers:
         for group in self._groups.values():
             await group.go_on()
 
-    def _of(self, backend: str) -> tuple[str, ...]:
+    def _servers_of(self, backend: str) -> tuple[str, ...]:
         return tuple(server for server, owner in self._backends.items() if owner == backend)
 
     def close(self) -> None:
@@ -216,7 +228,10 @@ def prepare(
     stack: ExitStack,
     clock: str = "",
 ) -> Servers:
-    """What a run with these toggles needs: ports, folders, configuration. Raises `EnvironmentFailed` with what is missing."""
+    """Allocate the ports, directories and configuration of the servers that a run needs. Start no process.
+
+    Raise `EnvironmentFailed` if a prerequisite is missing.
+    """
     wanted = needed_backends(backends, params.toggles)
     check_packages(wanted, given)
     programs = {name: program_of(backend, given.get(name, ())) for name, backend in wanted.items()}
@@ -246,9 +261,9 @@ def prepare(
 
 
 def check_packages(wanted: Mapping[str, Backend], given: Urls) -> None:
-    """Raises `EnvironmentFailed` with the first that is missing."""
+    """Raise `EnvironmentFailed` for the first Python package that a backend needs and that is not installed."""
     for name, backend in wanted.items():
-        # Our own group needs nothing; a client of somebody else's servers is a package.
+        # The built-in Raft cluster needs no package. Other servers need a client library.
         kind = kind_of(backend.kind, program_of(backend, given.get(name, ())))
         for package in kind.PACKAGES if backend.kind != "etcd" or name in given else ():
             if importlib.util.find_spec(package) is None:
@@ -258,5 +273,5 @@ def check_packages(wanted: Mapping[str, Backend], given: Urls) -> None:
                     if package not in kind_of(backend.kind, program).PACKAGES
                 )
                 instead = "".join(f"; or install {program} and pass --backend {name}={program}" for program in others)
-                cure = extras.remedy("incidents")
-                raise EnvironmentFailed(f"this incident needs {package} from the 'incidents' extra: {cure}{instead}")
+                remedy = extras.remedy("incidents")
+                raise EnvironmentFailed(f"this incident needs {package} from the 'incidents' extra: {remedy}{instead}")

@@ -1,10 +1,12 @@
-"""A run that can stand still as a whole. One whose faults are left to somebody does so where each would land, and asks.
+"""Freezes and resumes a whole run. A manual run freezes at each planned fault and asks the operator what to inject.
 
-Law 1: its time stands with it (`cluster.clock.lab_clock`): no lease, time-out or delay passes, and its records leave that time out.
-Law 2: who stands only because all do has not been paused: no record says so. Whom a fault holds does not go on with the others.
-Law 3: "as it happened" is the card's own step, done by the same code; every other answer is a fault made by hand.
-Law 4: a question that nobody answers is answered with nothing: the run goes on unharmed.
-Law 5: a run that is given the answers beforehand asks nobody, and stands for no longer than it takes to give them.
+Invariants:
+- The run's clock (`cluster.clock.lab_clock`) stops during a freeze. No lease, timeout or delay elapses, and the
+  records exclude the frozen time.
+- A freeze is not recorded as a pause. A process that a fault pauses stays stopped when the others resume.
+- The answer `HAPPENED` injects the planned fault through the usual code. Any other command is a manual fault.
+- A question that times out is answered with `NOTHING`, and the run continues without the fault.
+- A run with predefined answers never waits for an operator.
 """
 
 from __future__ import annotations
@@ -25,13 +27,16 @@ from scenarios.run.servers import Servers
 from scenarios.watch.messages import GO_ON, HAPPENED, NOTHING, STAND
 
 ANSWER_WITHIN_S = 600.0
-TURNS = ("set", "type", "heal", "resume")  # what may be done while it stands, and decides nothing
+_NON_ANSWER_VERBS = ("set", "type", "heal", "resume")  # allowed during a question, and leave it open
 
 
 class StandstillOptions(msgspec.Struct, frozen=True):
-    """`clock`: the page of the run's time. `answers`: those given beforehand; None: somebody is asked.
+    """Options for a run that can be frozen.
 
-    `by_hand`: where a fault would land, that is a question; else it stands still only for whoever says so.
+    Attributes:
+        clock: The file that shares the run's clock between processes.
+        answers: Predefined answers, in order. None to ask the operator.
+        by_hand: Whether to ask at each planned fault. Otherwise the run freezes only on request.
     """
 
     clock: str
@@ -40,9 +45,12 @@ class StandstillOptions(msgspec.Struct, frozen=True):
 
 
 class Standstill:
-    """`ask(steps, process)` instead of doing them; `answer(text)` when somebody has decided.
+    """The freeze state of a run, and the open question of a manual run.
 
-    `obey(text)` does what is no step of the card; `tell(phase, …)` writes down that it stands, and that it goes on.
+    Args:
+        asked: None for a run that cannot be frozen.
+        obey: Executes an operator's command line.
+        tell: Records a phase change: `tell(phase, **fields)`.
     """
 
     def __init__(
@@ -57,24 +65,23 @@ class Standstill:
         self.clock = asked.clock if asked is not None else ""
         self._time = LabClockSetter(self.clock)
         self._by_hand = asked is not None and asked.by_hand
-        self._held = False  # somebody wants it to stand still, and decides nothing
+        self._freeze_requested = False  # an operator requested the freeze, as opposed to a question
         self._answers = list(asked.answers) if asked is not None and asked.answers is not None else None
         self._timeline = timeline
         self._processes = processes
         self._servers = servers
-        self._obey = obey
-        self._tell = tell
-        self._decided_by_kind: dict[
-            tuple[str, str, str], tuple[str, bool]
-        ] = {}  # what goes from one process to the next is decided once
-        self._steps: list[tuple[Step, str]] = []  # what would happen now, and which process stands at its line for it
-        self._since_ns = 0  # by the machine's clock; 0: it does not stand
+        self._execute = obey
+        self._record_phase = tell
+        # A fault that moves from one process to the next is decided once: identity -> (target, whether it is injected).
+        self._decided_by_kind: dict[tuple[str, str, str], tuple[str, bool]] = {}
+        self._steps: list[tuple[Step, str]] = []  # the open question: each step and the process stopped at it, or ""
+        self._since_ns = 0  # machine time at which the freeze began; 0 while running
         self._tasks: asyncio.TaskGroup
-        self._servers_stopped = asyncio.Event()  # what the servers know of time
+        self._servers_stopped = asyncio.Event()  # set once the servers have frozen their own timers
         self._answer_timeout: asyncio.TimerHandle | None = None
 
     def begin(self, tasks: asyncio.TaskGroup) -> None:
-        """Before the first process. Nobody is asked in a run that is not by hand."""
+        """Install the run's clock and intercept a manual run's faults. Call this before any process starts."""
         if not self.clock:
             return
         self._tasks = tasks
@@ -84,67 +91,71 @@ class Standstill:
             self._timeline.ask = self.ask
 
     def stood_ns(self) -> int:
-        """For how long it stands now."""
+        """Return how long the current freeze has lasted, or 0."""
         return time.monotonic_ns() - self._since_ns if self._since_ns else 0
 
     @property
     def asks(self) -> bool:
+        """Whether a question is open."""
         return bool(self._steps)
 
     def ask(self, steps: tuple[Step, ...], process: str = "") -> None:
-        """`process`: who has stopped itself at the line where they happen. What would happen in the same moment is one question."""
+        """Ask the operator whether to inject these steps. Steps that are due together form one question.
+
+        `process` is the process that stops itself at the steps' failpoint, if there is one.
+        """
         first = not self._steps
-        turn = self._decided_by_kind.get(_fault_identity(steps[0]))
-        if turn is not None and not process and turn[0] != steps[0].fault.target:
-            self._decide(steps, turn[1])
+        decided = self._decided_by_kind.get(_fault_identity(steps[0]))
+        if decided is not None and not process and decided[0] != steps[0].fault.target:
+            self._decide(steps, decided[1])
             return
         self._steps += [(step, process) for step in steps]
         if process:
             self._processes.expect_self_stop(process)
         if self._answers is not None:
             if first:
-                asyncio.get_running_loop().call_soon(self._answer_by_itself)
+                asyncio.get_running_loop().call_soon(self._use_predefined_answer)
             return
         if first:
-            self._stand()
+            self._freeze()
         asks = [
             {"do": step.fault.do, "target": step.fault.target, "ms": step.ms, "why": step.fault.why}
             for step, _ in self._steps
         ]
-        self._tell("stands", asks=asks)
+        self._record_phase("stands", asks=asks)
 
     def is_for_it(self, text: str) -> bool:
-        """Whether what a seat says is an answer, or about standing still."""
+        """Return whether a client's line is for `answer`: a question is open, or the line is a freeze or a resume."""
         return self.asks or text in (STAND, GO_ON)
 
-    def _stand_or_go_on(self, *, still: bool) -> str:
-        """To talk about what is there. Nothing is decided by it, and no record tells of it."""
-        self._held = still
-        if still and not self._since_ns:
-            self._stand()
-        elif not still and self._since_ns and self._answer_timeout is not None:
+    def _set_frozen(self, *, frozen: bool) -> str:
+        """Freeze or resume on an operator's request. This decides no fault and is not recorded."""
+        self._freeze_requested = frozen
+        if frozen and not self._since_ns:
+            self._freeze()
+        elif not frozen and self._since_ns and self._answer_timeout is not None:
             self._answer_timeout.cancel()
             self._answer_timeout = None
-            self._tasks.create_task(self._release())
-        return "run frozen" if still else "run resumed"
+            self._tasks.create_task(self._resume_on_request())
+        return "run frozen" if frozen else "run resumed"
 
-    async def _release(self) -> None:
-        await self._move_on()
-        if self._held:  # meanwhile somebody has thought better of it
-            self._stand()
+    async def _resume_on_request(self) -> None:
+        await self._resume()
+        if self._freeze_requested:  # another freeze was requested during the resume
+            self._freeze()
 
-    def _stand(self) -> None:
+    def _freeze(self) -> None:
         self._since_ns = time.monotonic_ns()
-        self._time.run(0, now_us())  # before anybody is stopped
+        self._time.run(0, now_us())  # stop the clock before any process
         states = self._timeline.processes.states.items()
         self._processes.freeze([name for name, state in states if state == "up" and name not in self._servers.awake])
         self._servers_stopped.clear()
         self._tasks.create_task(self._stop_servers())
-        self._answer_timeout = asyncio.get_running_loop().call_later(ANSWER_WITHIN_S, self._nobody_answers)
+        self._answer_timeout = asyncio.get_running_loop().call_later(ANSWER_WITHIN_S, self._handle_answer_timeout)
 
-    def _nobody_answers(self) -> None:
-        if self._held:
-            self._stand_or_go_on(still=False)
+    def _handle_answer_timeout(self) -> None:
+        if self._freeze_requested:
+            self._set_frozen(frozen=False)
         else:
             self.answer(NOTHING)
 
@@ -152,30 +163,30 @@ class Standstill:
         await self._servers.stand()
         self._servers_stopped.set()
 
-    def _answer_by_itself(self) -> None:
+    def _use_predefined_answer(self) -> None:
         assert self._answers is not None
         self.answer(self._answers.pop(0) if self._answers else NOTHING)
 
     def answer(self, text: str) -> str:
-        """What is to happen. Raises `UsageError` for what cannot: then it stands on."""
+        """Apply an operator's answer and return the response. On `UsageError`, the question stays open."""
         if text in (STAND, GO_ON):
-            return self._stand_or_go_on(still=text == STAND)
-        said = text
+            return self._set_frozen(frozen=text == STAND)
+        response = text
         for step, _ in self._steps:
             self._decided_by_kind[_fault_identity(step)] = (step.fault.target, text == HAPPENED)
         if text == HAPPENED:
             for step, process in self._steps:
                 self._decide((step,), True, process)
         else:
-            said = self._obey(text) if text != NOTHING else text
-            if text.split(" ", 1)[0] in TURNS:
-                return said
+            response = self._execute(text) if text != NOTHING else text
+            if text.split(" ", 1)[0] in _NON_ANSWER_VERBS:
+                return response
             self._decide(tuple(step for step, _ in self._steps), False)
         self._steps = []
         if self._answer_timeout is not None:
             self._answer_timeout.cancel()
-        self._tasks.create_task(self._go_on(text))
-        return said
+        self._tasks.create_task(self._resume_after_answer(text))
+        return response
 
     def _decide(self, steps: tuple[Step, ...], happens: bool, process: str = "") -> None:
         if not happens:
@@ -185,10 +196,10 @@ class Standstill:
             self._timeline.happen(step, process)
             self._timeline.log.chosen_by_hand(step)
 
-    async def _go_on(self, text: str) -> None:
-        await self._move_on(lambda: self._tell("goes on", answer=text))
+    async def _resume_after_answer(self, text: str) -> None:
+        await self._resume(lambda: self._record_phase("goes on", answer=text))
 
-    async def _move_on(self, tell: Callable[[], None] = lambda: None) -> None:
+    async def _resume(self, tell: Callable[[], None] = lambda: None) -> None:
         await self._processes.wait_until_frozen()
         if self._since_ns:
             await self._servers_stopped.wait()
@@ -200,5 +211,5 @@ class Standstill:
 
 
 def _fault_identity(step: Step) -> tuple[str, str, str]:
-    """The same of all steps that one fault of the card has become, which goes from one process to the next."""
+    """Return a key that is shared by all steps of one planned fault that moves from process to process."""
     return (step.fault.do, step.fault.on, step.fault.why)

@@ -1,6 +1,6 @@
-"""Traces of servers that cannot write their own: the runner does it, in the form that processes use for theirs.
+"""Writes trace files for servers that cannot write their own, in the format that incident processes use.
 
-Law 1: a trace is what somebody said of itself: good for coverage and display, never for violations.
+A trace is self-reported, so it is used for coverage and display but never to establish a violation.
 """
 
 from __future__ import annotations
@@ -13,14 +13,14 @@ from scenarios.lines import LineFile, now_ns
 
 
 class Traces:
-    """One file a process, made when it first says something."""
+    """One trace file per process, created on its first event."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
         self._files: dict[str, LineFile] = {}
 
     def write(self, process: str, event: str, fields: Mapping[str, Any]) -> None:
-        """`fields` may bring a `mono_ns` of their own."""
+        """Append an event. A `mono_ns` in `fields` overrides the current time."""
         if process not in self._files:
             self._files[process] = LineFile(self._folder / f"{process}.jsonl")
         self._files[process].write({"mono_ns": now_ns(), "process": process, "event": event, **fields})

@@ -1,1 +1,1 @@
-"""Watching a run, and touching it, from another process: what it tells, and what is known of it there."""
+"""Watches and controls an incident run from another process: the protocol, both of its ends, and the client's view."""

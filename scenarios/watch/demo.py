@@ -1,7 +1,8 @@
-"""What a run tells a room: its one large number, and the sentence whose moment has come.
+"""Computes what the demo screen shows for a run: the headline number and the current caption.
 
-Law 1: both are made from what was recorded so far, and from the verdict once it is there; which side it is makes no difference.
-Law 2: a sentence stays until it can have been read, and those that came meanwhile wait their turn; none waits for longer than the run.
+Invariants:
+- Both derive from the records so far and from the verdict, never from which variant is running.
+- A caption stays long enough to be read, and later ones queue behind it. When the run ends, the last one is shown.
 """
 
 from __future__ import annotations
@@ -14,12 +15,12 @@ from scenarios.card.view import holds, read_source, words
 from scenarios.watch.differences import rank_of_cell, text_of
 from scenarios.watch.run_view import RunView
 
-READ_S = 3.0  # that a room looks at a sentence
+READ_S = 3.0  # minimum display time of a caption
 _NUMBER = re.compile(r"\d+")
 
 
 def number_of(run: RunView, number: LargeNumber) -> int | None:
-    """None if the run was told by another version of the card."""
+    """Return the headline number, or None if the run was recorded with a spec that lacks its counter or column."""
     found = _of_counter(run, number) if number.counter else _of_column(run, number)
     scale = run.opened.scale if run.opened is not None and number.seconds else 1.0
     return None if found is None else int(found / scale)
@@ -45,50 +46,52 @@ def _of_column(run: RunView, number: LargeNumber) -> int | None:
 
 
 def sentence_of(run: RunView, demo: Demo, rule: str) -> str:
-    """The one whose turn it is; "" before the first. `rule`: of the card's verdict, whose violations are {bad}."""
-    told = _sentence_in_turn(run, demo)
-    if told is None:
+    """Return the current caption, or "" before the first. `{bad}` is replaced by the violation count of `rule`."""
+    caption = _select_caption(run, demo)
+    if caption is None:
         return ""
     bad = run.outcome.violations.by_rule.get(rule, 0) if run.outcome is not None else 0
-    return told.says.format(number=_number_with_spaces(number_of(run, demo.counter) or 0), bad=_number_with_spaces(bad))
-
-
-def _sentence_in_turn(run: RunView, demo: Demo) -> Sentence | None:
-    """Law 2. What a later line of the card says replaces what an earlier one does, never the other way round."""
     number = number_of(run, demo.counter) or 0
-    came: list[tuple[int, int]] = []  # (when, line of the card)
-    for line, sentence in enumerate(demo.say):
-        at_ns = _came_ns(run, sentence.on, number)
+    return caption.says.format(number=_number_with_spaces(number), bad=_number_with_spaces(bad))
+
+
+def _select_caption(run: RunView, demo: Demo) -> Sentence | None:
+    """Select the caption to show. A caption can be replaced only by one that comes later in the spec."""
+    number = number_of(run, demo.counter) or 0
+    due: list[tuple[int, int]] = []  # (trigger time, index in the spec)
+    for index, sentence in enumerate(demo.say):
+        at_ns = _trigger_time_ns(run, sentence.on, number)
         if at_ns is not None:
-            came.append((at_ns or (came[-1][0] if came else run.went_ns), line))
-    if not came or run.over:
-        return demo.say[came[-1][1]] if came else None
-    # A recorded run is played as slowly as a new one would go: then its own time is short.
-    quick = min(1.0, run.opened.scale / demo.scale) if run.opened is not None else 1.0
-    told = -1
+            previous_ns = due[-1][0] if due else run.went_ns
+            due.append((at_ns or previous_ns, index))
+    if not due or run.over:
+        return demo.say[due[-1][1]] if due else None
+    # A run recorded at a smaller scale is replayed at the demo's pace, so reading takes less of the run's own time.
+    time_ratio = min(1.0, run.opened.scale / demo.scale) if run.opened is not None else 1.0
+    shown = -1
     until_ns = 0
-    for at_ns, line in sorted(came):
-        if line > told:
-            if told >= 0 and until_ns > run.now_ns:
+    for at_ns, index in sorted(due):
+        if index > shown:
+            if shown >= 0 and until_ns > run.now_ns:
                 break
-            told = line
-            until_ns = max(at_ns, until_ns) + round(READ_S * quick * 1e9)
-    return demo.say[told]
+            shown = index
+            until_ns = max(at_ns, until_ns) + round(READ_S * time_ratio * 1e9)
+    return demo.say[shown]
 
 
 def sentences_due(run: RunView, demo: Demo) -> tuple[Sentence, ...]:
-    """All sentences whose moment has come, in the order of the card."""
+    """Return all captions whose trigger has occurred, in the order of the spec."""
     number = number_of(run, demo.counter) or 0
-    return tuple(sentence for sentence in demo.say if _came_ns(run, sentence.on, number) is not None)
+    return tuple(sentence for sentence in demo.say if _trigger_time_ns(run, sentence.on, number) is not None)
 
 
 def _number_with_spaces(number: int) -> str:
-    """12 345: as the cards write it."""
+    """Format a number as the incident specs do: 12 345."""
     return f"{number:,}".replace(",", " ")
 
 
-def _came_ns(run: RunView, moment: str, number: int) -> int | None:
-    """When it came, 0 where nobody knows that; None: not yet."""
+def _trigger_time_ns(run: RunView, moment: str, number: int) -> int | None:
+    """Return when a trigger occurred: 0 if it has occurred at an unknown time, and None if it has not."""
     if test := test_of(moment):
         return 0 if run.went_ns and holds(test, number) else None
     kind, _, what = moment.partition(":")

@@ -1,11 +1,12 @@
-"""What differs between the two runs of an incident: the rows and columns that decide, not everything that was recorded.
+"""Compares the broken and fixed runs of an incident, and selects the rows and columns that explain the verdicts.
 
-Law 1: the card's own tests say which value is better (`bad`, neither, `good`). A column decides when some rows are better off on the
-       canonical side, and none is worse off.
-Law 2: what is alike is one row, and what was as bad on both sides is what the fault did, not what the toggles changed.
-Law 3: no red stands on a side that passed.
-Law 4: what is right only if it is the same as another column's stands beside that one: alone, `x ✖ → x ✓` says nothing.
-Law 5: where some rows came to harm, the others are left out: what merely went another way there explains nothing.
+Selection rules:
+- The incident spec ranks each value as bad, neutral or good. A column is decisive if some rows rank higher in the
+  fixed run and none ranks lower.
+- Similar rows are merged. A value that is bad in both runs is attributed to the fault, not to the settings.
+- If the fixed run passed, a value that is bad only there is shown as neutral.
+- A column that must equal another column (`same_as`) is shown next to it. Alone, `x ✖ → x ✓` would mean nothing.
+- If some rows are bad in the broken run, the other rows are omitted: they differ but explain nothing.
 """
 
 from __future__ import annotations
@@ -18,11 +19,11 @@ from scenarios.card.view import Column, holds, read_measure, words
 from scenarios.watch.run_view import Cell, RunView
 
 VALUE_CHARS_MAX = 20
-ROWS_MAX = 5  # that are seen at one look
+ROWS_MAX = 5  # above this, rows that differ only in their numbers are merged
 
 
 class Value(msgspec.Struct, frozen=True):
-    """`rank`: 1 where the card calls it good, -1 where it calls it bad."""
+    """A displayed value. `rank` is 1 if the incident spec calls it good, -1 if bad, and otherwise 0."""
 
     text: str = ""
     rank: int = 0
@@ -34,14 +35,14 @@ class Change(msgspec.Struct, frozen=True):
 
 
 class Row(msgspec.Struct, frozen=True):
-    """These `names` are alike in every column that decides; `changes` are those of the first, or the ranges of all."""
+    """Table rows that are similar in every decisive column. `changes` holds the first row's values, or ranges."""
 
     names: tuple[str, ...]
     changes: tuple[Change, ...]
 
 
 class Texts(msgspec.Struct, frozen=True):
-    """What each editor ended with on either side, by process. `typed`: what its user typed, where that was the same on both."""
+    """The final text of each editor process in both runs. `typed` is its user's input, if equal in both runs."""
 
     typed: dict[str, str]
     broken: dict[str, str]
@@ -49,10 +50,16 @@ class Texts(msgspec.Struct, frozen=True):
 
 
 class Differences(msgspec.Struct, frozen=True):
-    """`of`: how many rows there are with those that do not differ. `totals`: violations, then counters, those that decide first.
+    """The comparison of two runs.
 
-    `rules`: what was violated, by name; `rule_words`: what the card calls some of it instead. `settings`: toggle -> its values in the two
-    runs; `cure`: those of them that are known to be enough by themselves. `texts`: of editors whose texts are not all the same.
+    Attributes:
+        of: The total number of rows, including those that do not differ.
+        totals: The violation count, then the counters, decisive ones first.
+        settings: The settings that differ, with their values in the two runs.
+        rules: The violation counts by rule.
+        cure: The settings that are known to be a sufficient fix.
+        texts: The editors' texts, if they are not all equal.
+        rule_words: The incident spec's display names for rules.
     """
 
     title: str
@@ -68,22 +75,22 @@ class Differences(msgspec.Struct, frozen=True):
 
 
 def differences(broken: RunView, canonical: RunView, cure: Sequence[str] = ()) -> Differences:
-    """Of two runs that were judged. `cure`: the least that is known to cure the incident, as `TOGGLE=VALUE`."""
+    """Compare two runs that have verdicts. `cure` is the incident's minimal fix, as `SETTING=VALUE` strings."""
     sides = broken, canonical
     names = list(dict.fromkeys(name for run in sides for name in run.rows))
     columns = broken.view.column if broken.view == canonical.view else ()
-    better = {
-        i: better for i, column in enumerate(columns) if not column.strip and (better := _better_off(sides, names, i))
-    }
-    deciding = _with_their_measure(columns, sorted(better, key=lambda i: -len(better[i])))
+    improved = {i: _improved_rows(sides, names, i) for i, column in enumerate(columns) if not column.strip}
+    better = {i: rows for i, rows in improved.items() if rows}
+    deciding = _with_reference_columns(columns, sorted(better, key=lambda i: -len(better[i])))
     alike: dict[tuple[tuple[object, ...], ...], Row] = {}
     for name in names:
         if any(name in found for found in better.values()):
             changes = tuple(_change(sides, name, i) for i in deciding)
-            row = alike.setdefault(tuple(map(_likeness_of_change, changes)), Row((), changes))
-            alike[tuple(map(_likeness_of_change, changes))] = msgspec.structs.replace(row, names=(*row.names, name))
+            key = tuple(map(_similarity_key, changes))
+            row = alike.setdefault(key, Row((), changes))
+            alike[key] = msgspec.structs.replace(row, names=(*row.names, name))
     harmed = [row for row in alike.values() if any(change.broken.rank < 0 for change in row.changes)]
-    rows = sorted(harmed or alike.values(), key=lambda row: _harm_order(row.changes))
+    rows = sorted(harmed or alike.values(), key=lambda row: _severity_key(row.changes))
     rows = rows if len(rows) <= ROWS_MAX else _with_ranges(rows)
     settings = {
         name: (value, canonical.toggles.get(name, ""))
@@ -98,14 +105,14 @@ def differences(broken: RunView, canonical: RunView, cure: Sequence[str] = ()) -
         _totals(sides),
         settings,
         _rules(sides),
-        _cure_among(settings, canonical, cure),
+        _sufficient_settings(settings, canonical, cure),
         _texts(sides),
         {rule.replace("_", " "): said for rule, said in broken.view.rules.items()},
     )
 
 
-def _cure_among(settings: Mapping[str, object], canonical: RunView, cure: Sequence[str]) -> tuple[str, ...]:
-    """Its toggles, where this run has all of it and passed; the only one in which the two differ needs no measuring."""
+def _sufficient_settings(settings: Mapping[str, object], canonical: RunView, cure: Sequence[str]) -> tuple[str, ...]:
+    """Return the settings that made the fixed run pass: the minimal fix if it was applied, or the only difference."""
     if canonical.outcome is None or canonical.outcome.verdict != "PASS":
         return ()
     parts = [one.partition("=") for one in cure]
@@ -114,21 +121,23 @@ def _cure_among(settings: Mapping[str, object], canonical: RunView, cure: Sequen
     return tuple(settings) if len(settings) == 1 else ()
 
 
-def _with_their_measure(columns: Sequence[Column], deciding: Sequence[int]) -> list[int]:
-    """Before each column the one that its values are held against (Law 4)."""
+def _with_reference_columns(columns: Sequence[Column], deciding: Sequence[int]) -> list[int]:
+    """Insert each column's `same_as` column before it."""
     titles = [column.title for column in columns]
-    shown = (at for i in deciding for at in (*([titles.index(columns[i].same_as)] if columns[i].same_as else []), i))
+    shown = []
+    for i in deciding:
+        if columns[i].same_as:
+            shown.append(titles.index(columns[i].same_as))
+        shown.append(i)
     return list(dict.fromkeys(shown))
 
 
-def _better_off(sides: tuple[RunView, RunView], names: list[str], i: int) -> list[str]:
-    """The rows for which a column decides; none if it does so against any (Law 1)."""
+def _improved_rows(sides: tuple[RunView, RunView], names: list[str], i: int) -> list[str]:
+    """Return the rows that rank higher in column `i` of the fixed run, or [] if any row ranks lower."""
     ranks = {name: (rank_of_cell(sides[0], name, i), rank_of_cell(sides[1], name, i)) for name in names}
-    return (
-        []
-        if any(after < before for before, after in ranks.values())
-        else [n for n, (before, after) in ranks.items() if after > before]
-    )
+    if any(after < before for before, after in ranks.values()):
+        return []
+    return [name for name, (before, after) in ranks.items() if after > before]
 
 
 def _change(sides: tuple[RunView, RunView], name: str, i: int) -> Change:
@@ -139,24 +148,24 @@ def _change(sides: tuple[RunView, RunView], name: str, i: int) -> Change:
         )
         for run in sides
     )
-    return _without_red_on_pass(sides, broken, canonical)
+    return _neutral_if_passed(sides, broken, canonical)
 
 
-def _without_red_on_pass(sides: tuple[RunView, RunView], broken: Value, canonical: Value) -> Change:
-    """Law 3. What is bad on both sides is left to whoever shows it: the fault did that."""
+def _neutral_if_passed(sides: tuple[RunView, RunView], broken: Value, canonical: Value) -> Change:
+    """Make a value neutral if it is bad only in a fixed run that passed. A value that is bad in both runs is kept."""
     passed = sides[1].outcome is not None and sides[1].outcome.verdict == "PASS"
     harmless = passed and canonical.rank < 0 <= broken.rank
     return Change(broken, msgspec.structs.replace(canonical, rank=0) if harmless else canonical)
 
 
-def _likeness_of_change(change: Change) -> tuple[object, ...]:
-    """What two rows must have in common to be alike: the same numbers, or words that mean the same."""
+def _similarity_key(change: Change) -> tuple[object, ...]:
+    """Return a key that is equal for similar changes: the same numbers, or any words of the same rank."""
     sides = change.broken, change.canonical
     return tuple((side.rank, side.text if side.text == "" or _number(side.text) else "word") for side in sides)
 
 
 def _with_ranges(rows: Sequence[Row]) -> list[Row]:
-    """Those that differ in their numbers alone as one, which says between what these lie."""
+    """Merge rows that differ only in their numbers, and show the numbers as ranges."""
     alike: dict[tuple[object, ...], list[Row]] = {}
     for row in rows:
         sides = (side for change in row.changes for side in (change.broken, change.canonical))
@@ -174,15 +183,15 @@ def _with_ranges(rows: Sequence[Row]) -> list[Row]:
 
 
 def _range(values: Sequence[Value]) -> Value:
-    """ "4 to 12" of numbers; of words, which are all the same, the first."""
+    """Merge numbers into a range such as "4 to 12". For equal values, return the first."""
     numbers = [int(value.text) for value in values if value.text.isdecimal()]
     if len({*numbers}) < 2:
         return values[0]
     return msgspec.structs.replace(values[0], text=f"{min(numbers)} to {max(numbers)}")
 
 
-def _harm_order(changes: tuple[Change, ...]) -> tuple[int, ...]:
-    """Order by harm on the broken side, column by column; numbers that are higher are taken for the greater harm."""
+def _severity_key(changes: tuple[Change, ...]) -> tuple[int, ...]:
+    """Sort the broken run's worst values first, column by column. A higher number counts as worse."""
     return tuple(part for change in changes for part in (change.broken.rank, -_number(change.broken.text)))
 
 
@@ -199,22 +208,22 @@ def _totals(sides: tuple[RunView, RunView]) -> dict[str, Change]:
         )
     }
     counters = {
-        column.title: _without_red_on_pass(
+        column.title: _neutral_if_passed(
             sides, *(Value(text_of(cell.value), rank_of(column, cell.compared)) for cell in (one, other))
         )
         for column, one, other in zip(sides[0].view.counter, sides[0].counters, sides[1].counters, strict=False)
-        if one.value != other.value and not (column.stage and _is_momentary(column, one, other))
+        if one.value != other.value and not (column.stage and _is_incidental(column, one, other))
     }
     return totals | dict(
         sorted(counters.items(), key=lambda counter: counter[1].broken.rank == counter[1].canonical.rank)
     )
 
 
-def _is_momentary(column: Column, broken: Cell, canonical: Cell) -> bool:
-    """Of a state: it only stood worse on the canonical side when its run ended, or one side has none."""
-    return not (text_of(broken.value) and text_of(canonical.value)) or rank_of(column, canonical.compared) < rank_of(
-        column, broken.compared
-    )
+def _is_incidental(column: Column, broken: Cell, canonical: Cell) -> bool:
+    """Return whether a stage's difference is incidental: one run has no value, or the fixed run's is worse."""
+    if not (text_of(broken.value) and text_of(canonical.value)):
+        return True
+    return rank_of(column, canonical.compared) < rank_of(column, broken.compared)
 
 
 def _texts(sides: tuple[RunView, RunView]) -> Texts | None:
@@ -230,15 +239,15 @@ def _texts(sides: tuple[RunView, RunView]) -> Texts | None:
 
 
 def _words_by_row(run: RunView, i: int) -> dict[str, str]:
-    """Of a column, whole."""
+    """Return the untruncated text of column `i` for each row."""
     return {name: words(cells[i].value) for name, cells in run.rows.items() if i in cells}
 
 
 def _rules(sides: tuple[RunView, RunView]) -> dict[str, Change]:
-    """ "duplicate charge": how often on each side; the most frequent first."""
+    """Return each rule's violation count in both runs, most frequent in the broken run first."""
     broken, canonical = ({} if run.outcome is None else run.outcome.violations.by_rule for run in sides)
     return {
-        rule.replace("_", " "): _without_red_on_pass(
+        rule.replace("_", " "): _neutral_if_passed(
             sides, *(Value(str(count), -(count > 0)) for count in (broken.get(rule, 0), canonical.get(rule, 0)))
         )
         for rule in sorted({**broken, **canonical}, key=lambda rule: -broken.get(rule, 0))
@@ -246,7 +255,7 @@ def _rules(sides: tuple[RunView, RunView]) -> dict[str, Change]:
 
 
 def struck(broken: RunView, canonical: RunView) -> frozenset[tuple[str, int]]:
-    """(row, column), and ("", counter), that are bad on both sides: the fault did that (Law 2)."""
+    """Return the cells (row, column) and counters ("", index) that are bad in both runs, so caused by the fault."""
     if broken.view != canonical.view:
         return frozenset()
     cells = {(name, i) for name in broken.rows for i in broken.rows[name]}
@@ -257,11 +266,11 @@ def struck(broken: RunView, canonical: RunView) -> frozenset[tuple[str, int]]:
     )
 
 
-# ---- what a value means ----------------------------------------------------------------------------------------------
+# ---- ranking and formatting values ------------------------------------------------------------------------------
 
 
 def rank_of(column: Column, value: object) -> int:
-    """-1 for a value that the card calls bad, 1 for a good one; of each of several, as soon as one of them is bad."""
+    """Return -1 if the incident spec calls the value bad, 1 if good, else 0. In an `each` column, one bad item wins."""
     values = words(value) if read_measure(column)[0] == "each" and value is not None else (value,)
     if any(value is not None and holds(column.bad, value) for value in values):
         return -1
@@ -269,7 +278,7 @@ def rank_of(column: Column, value: object) -> int:
 
 
 def rank_of_cell(run: RunView, name: str, i: int) -> int:
-    """The same of a row's value, which may be right only if it is the same as another one of its row."""
+    """Rank a cell as `rank_of` does. A cell in a `same_as` column is good only if it equals the other column's."""
     column = run.view.column[i]
     cells = run.rows.get(name, {})
     if i not in cells:
@@ -282,7 +291,7 @@ def rank_of_cell(run: RunView, name: str, i: int) -> int:
 
 
 def text_of(value: object) -> str:
-    """As it stands in a table."""
+    """Format a value for a table, truncated to `VALUE_CHARS_MAX`."""
     if value is None:
         return ""
     text = _rounded(value) if isinstance(value, float) else words(value)
@@ -290,5 +299,5 @@ def text_of(value: object) -> str:
 
 
 def _rounded(value: float) -> str:
-    """To three digits, and whole where it has more."""
+    """Format with three significant digits, or as an integer from 1000 up."""
     return f"{value:.0f}" if abs(value) >= 1_000 else f"{value:.3g}"

@@ -1,6 +1,6 @@
-"""`fold_all(run, news) -> run`: how what a run tells becomes what a seat knows.
+"""Folds a run's messages into a `RunView`, preserving the invariants listed in `run_view`.
 
-Law 1: the laws of `run_view`; and a record that lacks what a line of its kind has is passed over: judging it is not done here.
+A record that lacks a required field is skipped. Validating records is the verdict's job.
 """
 
 from __future__ import annotations
@@ -34,12 +34,12 @@ from scenarios.watch import run_view as s
 from scenarios.watch.messages import Answered, Clock, Judged, News, Opened, RecordLines
 
 _STATES = {"started": "up", "continued": "up", "stopped": "paused", "exited": "gone"}
-_AT_ONCE = ("set", "type", "heal", "restart")  # what is done and over in the same moment: the log tells of no end
-_UNTOLD = frozenset({"mono_ns", "process", "event"})
+_INSTANT_FAULTS = ("set", "type", "heal", "restart")  # the fault log has no "ended" line for these
+_ENVELOPE_FIELDS = frozenset({"mono_ns", "process", "event"})
 
 
 def fold_all(run: s.RunView, news: Iterable[News]) -> s.RunView:
-    """The run after all of them."""
+    """Return the view after applying the messages in order."""
     for one in news:
         match one:
             case Opened():
@@ -73,19 +73,19 @@ def _opened(run: s.RunView, opened: Opened) -> s.RunView:
     )
 
 
-def _fold_lines(run: s.RunView, told: RecordLines) -> s.RunView:
-    match told.file:
+def _fold_lines(run: s.RunView, batch: RecordLines) -> s.RunView:
+    match batch.file:
         case "phases.jsonl":
-            return _each(run, told, _fold_phase)
+            return _each(run, batch, _fold_phase)
         case "supervisor.jsonl":
-            return _each(run, told, _fold_process_event)
+            return _each(run, batch, _fold_process_event)
         case "faults.jsonl":
-            return _each(run, told, _fold_fault)
-    return _fold_records(run, told) if told.file.partition("/")[0] in KINDS else run
+            return _each(run, batch, _fold_fault)
+    return _fold_records(run, batch) if batch.file.partition("/")[0] in KINDS else run
 
 
-def _each(run: s.RunView, told: RecordLines, take: Callable[[s.RunView, dict[str, Any]], s.RunView]) -> s.RunView:
-    for line in told.lines:
+def _each(run: s.RunView, batch: RecordLines, take: Callable[[s.RunView, dict[str, Any]], s.RunView]) -> s.RunView:
+    for line in batch.lines:
         if isinstance(line.get("mono_ns"), int):
             run = take(run, line)
             run = replace(run, now_ns=max(run.now_ns, line["mono_ns"]))
@@ -139,15 +139,15 @@ def _fold_fault(run: s.RunView, line: dict[str, Any]) -> s.RunView:
         run = replace(run, toggles={**run.toggles, toggle: value})
     who = tuple(map(str, line["who"])) if isinstance(line.get("who"), list) else ()
     ms = line.get("ms")
-    at_once = do in _AT_ONCE or (do == "reset" and ms is None)
-    seen = s.FaultSeen(step, do, target, str(line.get("on", "")), ms, at_ns, at_ns if at_once else 0, who=who)
+    instant = do in _INSTANT_FAULTS or (do == "reset" and ms is None)
+    seen = s.FaultSeen(step, do, target, str(line.get("on", "")), ms, at_ns, at_ns if instant else 0, who=who)
     return replace(run, faults=(*run.faults, seen)[-s.FAULTS_MAX :])
 
 
 def _change_last_fault(
     faults: tuple[s.FaultSeen, ...], which: tuple[int, str, str], become: Callable[[s.FaultSeen], s.FaultSeen]
 ) -> tuple[s.FaultSeen, ...]:
-    """What becomes of the last one of the kind that has not ended."""
+    """Apply `become` to the newest active fault that matches `which`: (step, action, target)."""
     lasting = [
         i for i, fault in enumerate(faults) if (fault.step, fault.do, fault.target) == which and not fault.ended_ns
     ]
@@ -160,10 +160,11 @@ def _change_last_fault(
 # ---- ledgers, histories, traces --------------------------------------------------------------------------------------
 
 
-def _fold_records(run: s.RunView, told: RecordLines) -> s.RunView:
+def _fold_records(run: s.RunView, batch: RecordLines) -> s.RunView:
+    """Update the table, counters, timeline and curves with lines of a ledger, history or trace file."""
     view = run.view
-    columns = [(i, column) for i, column in enumerate(view.column) if concerns_file(column, told.file)]
-    counters = [(i, counter) for i, counter in enumerate(view.counter) if concerns_file(counter, told.file)]
+    columns = [(i, column) for i, column in enumerate(view.column) if concerns_file(column, batch.file)]
+    counters = [(i, counter) for i, counter in enumerate(view.counter) if concerns_file(counter, batch.file)]
     rows = dict(run.rows)
     counted = list(run.counters)
     left_out = run.rows_left_out
@@ -172,32 +173,32 @@ def _fold_records(run: s.RunView, told: RecordLines) -> s.RunView:
     beats = dict(run.beats)
     before = dict(run.before)
     now_ns = run.now_ns
-    asked = dict(run.asked.get(told.file, {}))
+    asked = dict(run.asked.get(batch.file, {}))
     touched: set[str] = set()
-    for line in told.lines:
-        kind = kind_of(told.file, line)
+    for line in batch.lines:
+        kind = kind_of(batch.file, line)
         at_ns = time_of(line)
-        key = f"{told.file}:{kind}"
+        key = f"{batch.file}:{kind}"
         now_ns = max(now_ns, at_ns)
         counts[key] = counts.get(key, 0) + 1
         firsts.setdefault(key, at_ns)
         marks = False
         for i, counter in counters:
-            if (part := column_part_for(counter, told.file, kind, line)) is not None:
+            if (part := column_part_for(counter, batch.file, kind, line)) is not None:
                 counted[i] = _cell_after_record(part, kind, counted[i], line, at_ns)
                 marks |= _is_event(part, f"{key}+{i}", "", line, before)
-        outcome_of = _row_of_outcome(asked, line, kind, view.rows) if told.file.startswith("history/") else None
+        outcome_of = _row_of_outcome(asked, line, kind, view.rows) if batch.file.startswith("history/") else None
         for i, column in columns:
-            part = column_part_for(column, told.file, kind, line)
+            part = column_part_for(column, batch.file, kind, line)
             if part is not None:
                 found = field(line, part.row or view.rows)
                 name = str(found if found is not None else outcome_of)
-                if found is None and outcome_of is None:  # it is of no row
+                if found is None and outcome_of is None:  # the record belongs to no row
                     continue
                 if name not in rows and len(rows) >= s.ROWS_MAX:
                     left_out += 1
                     continue
-                if name not in touched:  # copied once a batch: the run before must stay as it is
+                if name not in touched:  # copy once per batch, because the previous view must not change
                     rows[name] = dict(rows.get(name, {}))
                     touched.add(name)
                 rows[name][i] = _cell_after_record(part, kind, rows[name].get(i), line, at_ns)
@@ -214,19 +215,21 @@ def _fold_records(run: s.RunView, told: RecordLines) -> s.RunView:
         beats=beats,
         before=before,
         now_ns=now_ns,
-        asked={**run.asked, told.file: asked} if asked or told.file in run.asked else run.asked,
+        asked={**run.asked, batch.file: asked} if asked or batch.file in run.asked else run.asked,
     )
-    run = _with_curves(run, told) if view.curve else run
-    return _with_window(_with_traces(run, told) if told.file.startswith("trace/") else run, told)
+    run = _with_curves(run, batch) if view.curve else run
+    return _with_window(_with_traces(run, batch) if batch.file.startswith("trace/") else run, batch)
 
 
-def _with_curves(run: s.RunView, told: RecordLines) -> s.RunView:
+def _with_curves(run: s.RunView, batch: RecordLines) -> s.RunView:
     curves = list(run.curves)
     for i, curve in enumerate(run.view.curve):
         source = read_source(curve.of)
-        if source.is_of(told.file):
+        if source.is_of(batch.file):
             lines = [
-                line for line in told.lines if kind_of(told.file, line) == source.kind and meets_conditions(curve, line)
+                line
+                for line in batch.lines
+                if kind_of(batch.file, line) == source.kind and meets_conditions(curve, line)
             ]
             curves[i] = (
                 _with_counts(curves[i], lines) if curve.show == "count" else _with_values(curves[i], lines, curve.show)
@@ -240,7 +243,7 @@ def _with_values(before: tuple[s.Cell, ...], lines: list[dict[str, Any]], name: 
 
 
 def _with_counts(before: tuple[s.Cell, ...], lines: list[dict[str, Any]]) -> tuple[s.Cell, ...]:
-    """By beats. What would be too many are the first ones as one: they are not forgotten."""
+    """Count the records per `BEAT_NS`. Beyond the limit, merge the oldest points so that the total is preserved."""
     counts = Counter({cell.at_ns: cell.value for cell in before})
     counts.update(time_of(line) // s.BEAT_NS * s.BEAT_NS for line in lines)
     beats = sorted(counts)
@@ -250,7 +253,7 @@ def _with_counts(before: tuple[s.Cell, ...], lines: list[dict[str, Any]]) -> tup
 
 
 def _row_of_outcome(asked: dict[int, str], line: dict[str, Any], kind: str, rows: str) -> str | None:
-    """An outcome may carry no more than an error: then it is of the row that was asked for under its index."""
+    """Return the row of a completion, which may hold only an error. Record the rows of invocations in `asked`."""
     index = line.get("index")
     if not isinstance(index, int):
         return None
@@ -263,7 +266,7 @@ def _row_of_outcome(asked: dict[int, str], line: dict[str, Any], kind: str, rows
 
 
 def time_of(line: dict[str, Any]) -> int:
-    """Ledgers and traces call it `mono_ns`, histories `time`: one clock."""
+    """Return a record's timestamp: `mono_ns` in ledgers and traces, `time` in histories. Both use the same clock."""
     at_ns = line.get("mono_ns", line.get("time", 0))
     return at_ns if isinstance(at_ns, int) else 0
 
@@ -280,27 +283,28 @@ def _with_beat(beats: tuple[int, ...], beat: int) -> tuple[int, ...]:
 def _cell_after_record(
     part: Column | Stage, kind: str, before: s.Cell | None, line: dict[str, Any], at_ns: int
 ) -> s.Cell:
-    """What a record makes of a cell."""
+    """Return the cell after applying one record. `before` is None for a new cell."""
     if isinstance(part, Stage):
-        return (
-            s.Cell(said(part, line), at_ns, code=stage_value(part, line))
-            if before is None or at_ns >= before.at_ns
-            else before
-        )
-    return (_cell_taken_back if takes_value_back(part, kind) else _cell)(part, before, line, at_ns)
+        if before is not None and at_ns < before.at_ns:
+            return before
+        return s.Cell(said(part, line), at_ns, code=stage_value(part, line))
+    if takes_value_back(part, kind):
+        return _cleared_cell(part, before, line, at_ns)
+    return _cell(part, before, line, at_ns)
 
 
 def _is_event(
     part: Column | Stage, place: str, row: str, line: dict[str, Any], before: dict[str, tuple[str, str]]
 ) -> bool:
-    """Whether a lane marks this record: one that is counted, or that says something else here than the one `before` it in its file."""
+    """Return whether the timeline marks this record: it is counted, or its value has changed. Update `before`."""
     if isinstance(part, Column) and read_measure(part)[0] != "newest":
         return True
     value = said(part, line) if isinstance(part, Stage) else field(line, read_measure(part)[1])
     if isinstance(value, int | float | dict):
-        return False  # a level, told again and again
+        return False  # a gauge, which is reported repeatedly
     now = row, words(value)
-    changed, before[place] = before.get(place) != now, now
+    changed = before.get(place) != now
+    before[place] = now
     return changed
 
 
@@ -324,30 +328,28 @@ def _cell(column: Column, before: s.Cell | None, line: dict[str, Any], at_ns: in
     return s.Cell(value, at_ns) if before is None or at_ns >= before.at_ns else before
 
 
-def _cell_taken_back(column: Column, before: s.Cell | None, line: dict[str, Any], at_ns: int) -> s.Cell:
-    """What it names is over; of another one that stands there it says nothing."""
+def _cleared_cell(column: Column, before: s.Cell | None, line: dict[str, Any], at_ns: int) -> s.Cell:
+    """Clear the cell if it holds the value that the record retracts. Keep any other value."""
     if before is None or before.value == field(line, read_measure(column)[1]):
         return s.Cell(None, at_ns)
     return before
 
 
-def _with_traces(run: s.RunView, told: RecordLines) -> s.RunView:
-    name = told.file.partition("/")[2].removesuffix(".jsonl")
+def _with_traces(run: s.RunView, batch: RecordLines) -> s.RunView:
+    name = batch.file.partition("/")[2].removesuffix(".jsonl")
     marks = [
-        s.Mark(time_of(line), name, str(line["event"]), _fields_in_words(line))
-        for line in told.lines
-        if "event" in line
+        s.Mark(time_of(line), name, str(line["event"]), _format_fields(line)) for line in batch.lines if "event" in line
     ]
     if not marks:
         return run
-    run = _standing_between(run, name, told)
+    run = _with_proxy_ends(run, name, batch)
     newest = sorted((*run.marks, *marks), key=lambda mark: (mark.at_ns, mark.process))[-s.MARKS_MAX :]
     return replace(run, marks=tuple(newest))
 
 
-def _standing_between(run: s.RunView, name: str, told: RecordLines) -> s.RunView:
-    """A proxy says whose link it is on."""
-    ends = [(str(line.get("src", "")), str(line.get("dst", ""))) for line in told.lines if line.get("event") == STANDS]
+def _with_proxy_ends(run: s.RunView, name: str, batch: RecordLines) -> s.RunView:
+    """Record which link a proxy serves, from its trace."""
+    ends = [(str(line.get("src", "")), str(line.get("dst", ""))) for line in batch.lines if line.get("event") == STANDS]
     if not ends:
         return run
     return replace(
@@ -355,21 +357,23 @@ def _standing_between(run: s.RunView, name: str, told: RecordLines) -> s.RunView
     )
 
 
-def _fields_in_words(line: dict[str, Any]) -> str:
-    """Its fields, but for those that are there to be drawn."""
+def _format_fields(line: dict[str, Any]) -> str:
+    """Format a trace event's fields as `name=value`. Omit nested objects, which are data for drawings."""
     return " ".join(
-        f"{name}={words(value)}" for name, value in line.items() if name not in _UNTOLD and not isinstance(value, dict)
+        f"{name}={words(value)}"
+        for name, value in line.items()
+        if name not in _ENVELOPE_FIELDS and not isinstance(value, dict)
     )
 
 
-def _with_window(run: s.RunView, told: RecordLines) -> s.RunView:
+def _with_window(run: s.RunView, batch: RecordLines) -> s.RunView:
     window = run.opened.window if run.opened is not None else None
     if window is None:
         return run
     found: dict[str, tuple[int, ...]] = {}
     for name in ("opens", "closes"):
         source = read_source(getattr(window, name))
-        if source.is_of(told.file) and (source.name or told.file.partition("/")[2] == f"{window.process}.jsonl"):
-            times = [time_of(line) for line in told.lines if kind_of(told.file, line) == source.kind]
+        if source.is_of(batch.file) and (source.name or batch.file.partition("/")[2] == f"{window.process}.jsonl"):
+            times = [time_of(line) for line in batch.lines if kind_of(batch.file, line) == source.kind]
             found[name] = tuple(sorted((*getattr(run, name), *times))[: s.MARKS_MAX])
     return replace(run, **found) if found else run

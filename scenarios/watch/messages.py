@@ -1,8 +1,9 @@
-"""What a run tells whoever looks at it, and what they may ask: frames over a Unix socket in the run's private directory.
+"""The messages between a run and its attached clients, sent over a Unix socket in the run's private directory.
 
-Law 1: all that is told lies in the record files and is read back from there; besides the lines themselves there are only the run's
-opening (its parameters), its verdict (its `verdict.json`), the time, and answers. So a finished run is looked at like one that goes on.
-Law 2: a front is a seat, never a parent; what it asks is in the operators' grammar.
+Invariants:
+- The run's content is read back from the record files. The only other messages are the run's description, its
+  verdict, the time and command responses. A finished run can therefore be viewed like a live one.
+- A UI controls a run only as an attached client, using the operator command grammar.
 """
 
 from __future__ import annotations
@@ -15,19 +16,23 @@ from cluster.net.framing import Codec
 from scenarios.card.view import View, Window
 from scenarios.records.outcome import Outcome
 
-LINES_MAX = 500  # in one message
-# What a seat may say besides the operators' commands: to a run that waits for its word; to any, that all of it is to stand still, and
-# to go on; and to one that stands and asks what is to happen.
+LINES_MAX = 500  # per message
+# Lines that a client may send besides operator commands: start a waiting workload, freeze the run, and resume it.
 GO = "go"
 STAND = "stand"
 GO_ON = "go on"
-# Run directories store these two answers, so they must not be reworded.
+# Answers to a manual run's question. Run directories store them, so they must not be reworded.
 HAPPENED = "as it happened"
 NOTHING = "nothing"
 
 
 class Member(msgspec.Struct, frozen=True, array_like=True):
-    """A process or server of the run. `late`: it starts only when something happens. `editor`: somebody at a keyboard can write in it."""
+    """A process of the run.
+
+    Attributes:
+        late: Whether it starts only on a trace event.
+        editor: Whether an operator can type into it.
+    """
 
     name: str
     app: str
@@ -37,7 +42,7 @@ class Member(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Planned(msgspec.Struct, frozen=True, array_like=True):
-    """A fault of the card. `strikes`: not with other toggles only."""
+    """A fault in the incident spec. `strikes` is False if the run's settings disable it."""
 
     do: str
     target: str
@@ -47,10 +52,13 @@ class Planned(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Opened(msgspec.Struct, frozen=True, array_like=True, tag="opened"):
-    """The first word: what run this is. `hot`: toggle -> what it may be set to while the run goes on. `rows`: known beforehand.
+    """The first message, which describes the run.
 
-    `failpoints`: "pay.before_charge@w1": what somebody at a keyboard may arm. `fills_time`: it works until its time is over, and not longer
-    on a slow machine.
+    Attributes:
+        hot: The settings that can change during the run, with their allowed values.
+        rows: The table rows that are known in advance.
+        failpoints: The failpoints that an operator may arm, such as "pay.before_charge@w1".
+        fills_time: Whether the workload is meant to use the whole duration, rather than finish a fixed amount of work.
     """
 
     slug: str
@@ -71,7 +79,7 @@ class Opened(msgspec.Struct, frozen=True, array_like=True, tag="opened"):
 
 
 class RecordLines(msgspec.Struct, frozen=True, array_like=True, tag="told"):
-    """Lines of one record file, as they stand there; `first` is the number of the first one, counted from 1."""
+    """Consecutive lines of one record file. `first` is the 1-based number of the first line."""
 
     file: str
     first: int
@@ -79,7 +87,12 @@ class RecordLines(msgspec.Struct, frozen=True, array_like=True, tag="told"):
 
 
 class Clock(msgspec.Struct, frozen=True, array_like=True, tag="clock"):
-    """The time of the run. `behind`: bytes of records that are written and not yet told. `stood_ns`: for how long it stands still now."""
+    """The run's current time.
+
+    Attributes:
+        behind: Bytes of records that are written but not yet sent.
+        stood_ns: How long the current freeze has lasted, or 0.
+    """
 
     mono_ns: int
     behind: int
@@ -87,7 +100,7 @@ class Clock(msgspec.Struct, frozen=True, array_like=True, tag="clock"):
 
 
 class Answered(msgspec.Struct, frozen=True, array_like=True, tag="answered"):
-    """What became of a request: done (so far as a signal sent is done), or why not."""
+    """The response to an `Ask`. `ok` means that the command was issued; its effect may come later."""
 
     request: int
     ok: bool
@@ -95,13 +108,13 @@ class Answered(msgspec.Struct, frozen=True, array_like=True, tag="answered"):
 
 
 class Judged(msgspec.Struct, frozen=True, array_like=True, tag="judged"):
-    """The last word of a run that came to its end."""
+    """The last message of a completed run, with its verdict."""
 
     outcome: Outcome
 
 
 class Ask(msgspec.Struct, frozen=True, array_like=True, tag="ask"):
-    """One line of the operators' grammar, or `GO` for a run that waits."""
+    """A command line from a client: an operator command or one of the lines defined above, such as `GO`."""
 
     request: int
     text: str

@@ -1,4 +1,4 @@
-"""What a run is, said before anything happens in it: made from its card and parameters, so that a finished run can be opened as well."""
+"""Builds a run's first message from its incident spec and parameters, and loads a finished run as messages."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from scenarios.watch.tail import Tail
 
 
 def opened(card: Card, params: Params, run_dir: Path, workload: Any, failpoints: tuple[str, ...] = ()) -> Opened:
-    """`workload`: its items name the rows that a view knows beforehand."""
+    """Build the message that describes a run. The items of `workload` name the table rows known in advance."""
     return Opened(
         slug=card.slug,
         variant=params.variant,
@@ -52,12 +52,12 @@ def _rows(card: Card, workload: Any) -> tuple[str, ...]:
 
 
 def told_of(card: Card, run_dir: Path) -> list[News]:
-    """All that a run told, from its files. Raises `RecordsBroken` or `UsageError` for a directory that is none."""
+    """Return all messages of a recorded run. Raise `RecordsBroken` or `UsageError` for an invalid run directory."""
     with in_use(run_dir):
-        return _told_of(card, run_dir)
+        return _read_messages(card, run_dir)
 
 
-def _told_of(card: Card, run_dir: Path) -> list[News]:
+def _read_messages(card: Card, run_dir: Path) -> list[News]:
     records = Records(run_dir)
     params = records.params()
     news: list[News] = [
@@ -66,10 +66,9 @@ def _told_of(card: Card, run_dir: Path) -> list[News]:
     tail = Tail(run_dir)
     while more := tail.news():
         news += more
-    newest = max((time_of(line) for told in news if isinstance(told, RecordLines) for line in told.lines), default=0)
+    newest = max((time_of(line) for batch in news if isinstance(batch, RecordLines) for line in batch.lines), default=0)
     news.append(Clock(newest, 0))
     if (run_dir / VERDICT).is_file():
-        news.append(
-            Judged(replace(read_verdict(run_dir).outcome, run_dir=str(run_dir)))
-        )  # it may have been moved since
+        outcome = replace(read_verdict(run_dir).outcome, run_dir=str(run_dir))  # the directory may have been moved
+        news.append(Judged(outcome))
     return news

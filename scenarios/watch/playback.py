@@ -1,6 +1,6 @@
-"""A finished run, told once more in the order in which it happened.
+"""Replays the messages of a finished run in time order.
 
-Law 1: whoever has heard all of it knows what he would know had he been there.
+Invariant: a complete replay produces the same `RunView` as watching the run live.
 """
 
 from __future__ import annotations
@@ -22,7 +22,12 @@ class _Line(NamedTuple):
 
 
 class Playback:
-    """`until(at_ns)`: what was told since it was last asked. `went_ns`: when the workload began."""
+    """A cursor over a finished run's messages.
+
+    Attributes:
+        went_ns: When the workload began.
+        over: Whether every record has been returned.
+    """
 
     def __init__(self, news: Iterable[News]) -> None:
         news = tuple(news)
@@ -37,26 +42,27 @@ class Playback:
         self.over = False
 
     def until(self, at_ns: int) -> tuple[News, ...]:
+        """Advance to `at_ns` and return the messages since the previous call."""
         begin = self._at
         while self._at < len(self._lines) and self._lines[self._at].at_ns <= at_ns:
             self._at += 1
-        told = [
+        batch = [
             RecordLines(file, lines[0].number, tuple(line.line for line in lines))
             for file, lines in _by_file(self._lines[begin : self._at])
         ]
         first = self._first
         self._first = []
         self.over = self._at == len(self._lines)
-        return (*first, *told, Clock(min(at_ns, self._end_ns), 0), *(self._last if self.over else ()))
+        return (*first, *batch, Clock(min(at_ns, self._end_ns), 0), *(self._last if self.over else ()))
 
 
 def _lines(news: Iterable[RecordLines]) -> Iterator[_Line]:
-    """A line without a time, or that was written late, comes with the one before it: the order of a file stays."""
+    """Yield the lines with timestamps that never decrease within a file, so that sorting keeps each file's order."""
     newest: dict[str, int] = {}
-    for told in news:
-        for number, line in enumerate(told.lines, told.first):
-            newest[told.file] = max(newest.get(told.file, 0), time_of(line))
-            yield _Line(newest[told.file], told.file, number, line)
+    for batch in news:
+        for number, line in enumerate(batch.lines, batch.first):
+            newest[batch.file] = max(newest.get(batch.file, 0), time_of(line))
+            yield _Line(newest[batch.file], batch.file, number, line)
 
 
 def _by_file(lines: list[_Line]) -> Iterator[tuple[str, list[_Line]]]:

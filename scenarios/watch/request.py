@@ -1,6 +1,6 @@
-"""The first words between a front and the runner that it starts, before there is a socket: a `RunRequest` in, `Accepted` or `Refused` out.
+"""The startup handshake between the UI process and a runner: `RunRequest` on stdin, `Accepted` or `Refused` on stdout.
 
-Law 1: the front's end of the runner's standard input is the run's life line: when it is closed, however, the run ends in order.
+Invariant: the UI process keeps the runner's standard input open. When it closes, for any reason, the run shuts down.
 """
 
 from __future__ import annotations
@@ -15,15 +15,19 @@ from cluster.net.framing import HEADER_BYTES, Codec
 
 
 class RunOptions(msgspec.Struct, frozen=True):
-    """What somebody wants of a run. `without`: "faults" or "workload" are left out, to see that nothing passes for nothing.
+    """The user's options for a run.
 
-    `by_hand`: where a fault would land, the run stands still and asks. `answers`: what it is told then, in this order, and asks nobody.
-    `waits`: once everything is up, the workload and the faults wait until a seat says `GO`.
+    Attributes:
+        seed: None to choose a random seed.
+        without: Omits "faults" or "workload", to verify that a run that exercises nothing does not pass.
+        waits: Hold the workload and the faults until a client sends `GO`.
+        by_hand: Freeze at each planned fault and ask the operator what to inject.
+        answers: Predefined answers to those questions, in order. None to ask the operator.
     """
 
     variant: str = "broken"
     settings: tuple[str, ...] = ()
-    seed: int | None = None  # None: drawn
+    seed: int | None = None
     scale: float = 1.0
     backends: dict[str, tuple[str, ...]] = {}
     without: tuple[str, ...] = ()
@@ -39,14 +43,14 @@ class RunRequest(msgspec.Struct, frozen=True, array_like=True, tag="run"):
 
 
 class Accepted(msgspec.Struct, frozen=True, array_like=True, tag="accepted"):
-    """There are seats now."""
+    """The run has started, and clients can attach to `socket`."""
 
     socket: str
     run_dir: str
 
 
 class Refused(msgspec.Struct, frozen=True, array_like=True, tag="refused"):
-    """There will be no run. `usage`: because of what was asked; else because of this machine."""
+    """The run cannot start. `usage` is True for an invalid request, and False for a problem with the machine."""
 
     why: str
     usage: bool
@@ -57,7 +61,7 @@ REPLIES: Codec[Accepted | Refused] = Codec(Accepted | Refused)
 
 
 def read_request(stream: BinaryIO) -> RunRequest:
-    """One frame from the front. Raises `ProtocolError`."""
+    """Read one request frame from the UI process. Raise `ProtocolError` if it is missing or malformed."""
     header = stream.read(HEADER_BYTES)
     length = int.from_bytes(header, "big")
     if len(header) < HEADER_BYTES or length > FRAME_BYTES_MAX:

@@ -1,8 +1,9 @@
-"""What a seat knows of a run: a frozen value, made from what it was told and from nothing else.
+"""`RunView`: an immutable snapshot of an incident run, derived only from the messages that the run has sent.
 
-Law 1: pure; however the lines of different files are interleaved, the same lines make the same run.
-Law 2: everything is bounded; what was left out is counted.
-Law 3: cells and counters come from the records as they are tailed; the verdict comes with `Judged`, and nothing here foretells it.
+Invariants:
+- The same record lines produce the same view, however the files are interleaved.
+- Every collection is bounded. Omitted rows are counted.
+- Cells and counters come from the records. The verdict comes only from `Judged` and is never predicted.
 """
 
 from __future__ import annotations
@@ -23,15 +24,19 @@ SPANS_MAX = 200
 BEATS_MAX = 2_000
 FAULTS_MAX = 200
 EACH_MAX = 100
-WORDS_CHARS_MAX = 200  # of which the first are kept
+WORDS_CHARS_MAX = 200  # longer text keeps its beginning
 CURVE_MAX = 2_000
-BEAT_NS = 50_000_000  # records closer together than this are one mark on a lane
+BEAT_NS = 50_000_000  # the timeline's resolution: records within one such interval are one mark
 
 
 class Cell(msgspec.Struct, frozen=True):
-    """`value` of the newest record, at `at_ns`; or a count or sum. `known`: what its records said, where repeats are counted.
+    """A table cell or counter.
 
-    `code`: the `value` of the stage whose display text the cell holds.
+    Attributes:
+        value: The newest record's value, or a count or sum.
+        at_ns: The time of the newest record.
+        known: The values seen so far, for a cell that counts repeats.
+        code: The `value` of the stage whose display text the cell holds.
     """
 
     value: Any
@@ -46,14 +51,20 @@ class Cell(msgspec.Struct, frozen=True):
 
 
 class Span(msgspec.Struct, frozen=True):
-    """From `from_ns` on a process was "up", "paused" or "gone"."""
+    """A process's state ("up", "paused" or "gone") from `from_ns` until the next span."""
 
     from_ns: int
     state: str
 
 
 class ProcessSeen(msgspec.Struct, frozen=True):
-    """A process as its parent knows it. `status`: how it ended; `lives`: how often it was started. `between`: of a proxy, its two ends."""
+    """A process's state, as the runner recorded it.
+
+    Attributes:
+        status: Its exit status.
+        lives: How often it was started.
+        between: For a proxy, the two ends of its link.
+    """
 
     name: str
     pid: int = 0
@@ -65,9 +76,13 @@ class ProcessSeen(msgspec.Struct, frozen=True):
 
 
 class FaultSeen(msgspec.Struct, frozen=True):
-    """A fault that landed; `step` is -1 for one made by hand, `ended_ns` 0 while it lasts; `hits`: how often one that waits has struck.
+    """A fault that was injected.
 
-    `who`: the processes that it reached, where `target` has a role for a name.
+    Attributes:
+        step: Its step in the fault plan, or -1 for a manual fault.
+        ended_ns: 0 while the fault is active.
+        hits: How often an armed fault has been triggered.
+        who: The affected processes, if `target` is a role.
     """
 
     step: int
@@ -82,7 +97,7 @@ class FaultSeen(msgspec.Struct, frozen=True):
 
 
 class Mark(msgspec.Struct, frozen=True):
-    """Something that a process traced."""
+    """A trace event of a process."""
 
     at_ns: int
     process: str
@@ -91,7 +106,7 @@ class Mark(msgspec.Struct, frozen=True):
 
 
 class AskedFault(msgspec.Struct, frozen=True):
-    """What would happen now, were nobody asked."""
+    """A planned fault that a manual run is asking the operator about."""
 
     do: str
     target: str
@@ -106,12 +121,32 @@ class Answer(msgspec.Struct, frozen=True):
 
 
 class RunView(msgspec.Struct, frozen=True):
-    """`rows`: name -> cells by column. `counts`: "ledger/payd.jsonl:charged" -> how many. `firsts`: the same key -> when the first of them
-    was. `beats`: the same key -> when, in `BEAT_NS`, of those records that the picture of the incident is made of."""
+    """Everything that a client knows about a run.
+
+    `counts`, `firsts` and `beats` are keyed by file and record kind, such as "ledger/payd.jsonl:charged".
+
+    Attributes:
+        behind: Bytes of records that the run has not sent yet.
+        rows: The table: each row's cells by column index.
+        asked: For each history file, the row of each operation that has no outcome yet, by operation index.
+        curves: The points of each curve in time order. A counting curve has one point per `BEAT_NS`.
+        counts: The number of records.
+        firsts: The time of the first record.
+        beats: The times of the records that the timeline marks, in units of `BEAT_NS`.
+        before: The row and text of the previous record for each key and column, such as
+            "trace/w1.jsonl:lock.acquired.0". Used to detect changes.
+        opens, closes: The times at which the vulnerable window opened and closed.
+        answer: The response to the latest command.
+        lost: Why the run ended without a verdict.
+        asks: The open question of a frozen manual run.
+        answers: The answers to earlier questions.
+        stood_ns: How long the current freeze has lasted.
+        struck: The cells (row, column) and counters ("", index) that are bad in the other variant too.
+    """
 
     opened: Opened | None = None
-    phase: str = ""  # "servers" | "processes" | "waiting" (for somebody's word) | "running" | "ending"
-    went_ns: int = 0  # when the workload began; 0: not yet
+    phase: str = ""  # "servers" | "processes" | "waiting" (for `GO`) | "running" | "ending"
+    went_ns: int = 0  # when the workload began; 0 before that
     ended_ns: int = 0
     now_ns: int = 0
     behind: int = 0
@@ -120,25 +155,23 @@ class RunView(msgspec.Struct, frozen=True):
     toggles: dict[str, str] = {}
     rows: dict[str, dict[int, Cell]] = {}
     rows_left_out: int = 0
-    asked: dict[str, dict[int, str]] = {}  # history -> index -> the row of what was asked and has no outcome yet
+    asked: dict[str, dict[int, str]] = {}
     counters: tuple[Cell, ...] = ()
-    curves: tuple[tuple[Cell, ...], ...] = ()  # the values of each, in the order of their times; counted: in each beat
+    curves: tuple[tuple[Cell, ...], ...] = ()
     counts: dict[str, int] = {}
     firsts: dict[str, int] = {}
     beats: dict[str, tuple[int, ...]] = {}
-    before: dict[
-        str, tuple[str, str]
-    ] = {}  # "trace/w1.jsonl:lock.acquired.0" -> row and words of the newest record there, for column 0
+    before: dict[str, tuple[str, str]] = {}
     marks: tuple[Mark, ...] = ()
     opens: tuple[int, ...] = ()
     closes: tuple[int, ...] = ()
     outcome: Outcome | None = None
     answer: Answer | None = None
-    lost: str = ""  # why the run ended without a verdict
-    asks: tuple[AskedFault, ...] = ()  # it stands still, and this is what somebody has to decide
-    answers: tuple[str, ...] = ()  # what was decided before
-    stood_ns: int = 0  # for how long it stands still now
-    struck: frozenset[tuple[str, int]] = frozenset()  # (row, column), or ("", counter): bad on the other side, too
+    lost: str = ""
+    asks: tuple[AskedFault, ...] = ()
+    answers: tuple[str, ...] = ()
+    stood_ns: int = 0
+    struck: frozenset[tuple[str, int]] = frozenset()
 
     @property
     def over(self) -> bool:
@@ -146,7 +179,7 @@ class RunView(msgspec.Struct, frozen=True):
 
     @property
     def ran_out(self) -> bool:
-        """Its time was over before its work was done, and nothing came of it, though nobody at the keyboard keeps it from its work."""
+        """Whether the run is vacuous because its time ran out, with no active manual fault to explain that."""
         is_vacuous = self.outcome is not None and self.outcome.verdict == "VACUOUS"
         if any(fault.step < 0 and not fault.ended_ns for fault in self.faults):
             return False
@@ -159,7 +192,7 @@ class RunView(msgspec.Struct, frozen=True):
 
     @property
     def worked_s(self) -> float:
-        """For how long its workload goes on, or went on."""
+        """The elapsed time of the workload."""
         return max(0, (self.ended_ns or self.now_ns) - self.went_ns) / 1e9 if self.went_ns else 0.0
 
     @property
@@ -168,7 +201,7 @@ class RunView(msgspec.Struct, frozen=True):
 
 
 def windows_of(run: RunView) -> list[tuple[int, int]]:
-    """When it opened, and when it closed after that (0: it is open still). What opens again before that is the same one."""
+    """Return the vulnerable windows as (opened, closed), with 0 for one still open. Overlapping windows are merged."""
     windows: list[tuple[int, int]] = []
     closes = deque(sorted(run.closes))
     for opened in sorted(run.opens):
@@ -181,20 +214,23 @@ def windows_of(run: RunView) -> list[tuple[int, int]]:
 
 
 def is_open(run: RunView) -> bool:
-    """For longer than one look takes: what closed it may only not have been read yet."""
+    """Return whether the window is open. Ignore one that just opened: its closing record may not have been read yet."""
     windows = windows_of(run)
     return bool(windows) and not windows[-1][1] and run.now_ns - windows[-1][0] >= OPEN_LEAST_NS
 
 
 class WindowPosition(msgspec.Struct, frozen=True):
-    """When a fault landed relative to the vulnerable window. `distance_ns` is None inside it, and if no window ever opened."""
+    """When a fault was injected relative to the vulnerable window.
+
+    `distance_ns` is None inside the window, and if no window ever opened.
+    """
 
     relation: Literal["before", "inside", "after"]
     distance_ns: int | None = None
 
 
 def window_position(run: RunView, fault: FaultSeen) -> WindowPosition | None:
-    """Locate a fault relative to the window. Return None if the run has no window or the fault targets another process."""
+    """Locate a fault relative to the window. Return None without a window, or for a fault on another process."""
     window = run.opened.window if run.opened is not None else None
     if window is None or fault.target != window.process:
         return None
@@ -212,12 +248,10 @@ def position_to_window(run: RunView, fault: FaultSeen) -> str:
     position = window_position(run, fault)
     if position is None:
         return ""
-    text = {"before": "before the window", "inside": "inside the window", "after": "after the window"}[
-        position.relation
-    ]
-    return text if position.distance_ns is None else f"{_apart(position.distance_ns)} {text}"
+    text = f"{position.relation} the window"
+    return text if position.distance_ns is None else f"{_format_duration(position.distance_ns)} {text}"
 
 
-def _apart(span_ns: int) -> str:
+def _format_duration(span_ns: int) -> str:
     ms = span_ns // 1_000_000
     return f"{ms} ms" if ms < 1_000 else f"{ms / 1_000:.1f} s"

@@ -1,7 +1,8 @@
-"""Record files followed while they grow: whole lines, each told once, in the order in which they stand.
+"""Follows a run's growing record files, and returns each complete line once, in file order.
 
-Law 1: the files are the queue: what is not told yet waits there and nowhere else, however slowly somebody reads.
-Law 2: it judges nothing: a line that is no JSON object is passed over here and found by whoever judges.
+Invariants:
+- The files are the only queue, so a slow reader uses no extra memory.
+- Records are not validated here. A line that is not a JSON object becomes `{}`, and the verdict's reader reports it.
 """
 
 from __future__ import annotations
@@ -18,26 +19,26 @@ from cluster.text.input_files import open_file
 from scenarios.lines import LINE_BYTES_MAX
 from scenarios.watch.messages import LINES_MAX, RecordLines
 
-# In this order: what was done to whom comes before what they say of it.
+# Read first, so that a fault precedes the records of its effects.
 _TOP_LEVEL_FILES = ("phases.jsonl", "supervisor.jsonl", "faults.jsonl")
 _FOLDERS = ("trace", "history", "ledger")
-CHUNK_BYTES = LINE_BYTES_MAX  # a longer line would never be whole
+CHUNK_BYTES = LINE_BYTES_MAX  # a longer line would never fit in one read
 _decoder = msgspec.json.Decoder(dict[str, Any])
 
 
 class Tail:
-    """Of one run directory, from byte 0."""
+    """A reader of all record files in one run directory, starting at their first lines."""
 
     def __init__(self, root: Path) -> None:
         self._root = root
-        self._read: dict[str, tuple[int, int]] = {}  # file -> (bytes, lines) that were told
+        self._read: dict[str, tuple[int, int]] = {}  # the bytes and lines already returned from each file
 
     def news(self) -> list[RecordLines]:
-        """At most one message for each file; empty when nothing was added."""
-        return [told for file in self._files() if (told := self._next(file)) is not None]
+        """Return the new lines, as at most one message per file."""
+        return [batch for file in self._files() if (batch := self._next(file)) is not None]
 
     def behind(self) -> int:
-        """Bytes that are written and not yet told."""
+        """Return the number of bytes that are written but not yet returned."""
         return sum((self._root / file).stat().st_size - self._read.get(file, (0, 0))[0] for file in self._files())
 
     def _files(self) -> Iterator[str]:

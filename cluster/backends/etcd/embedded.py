@@ -130,7 +130,7 @@ class RaftGroup(Group):
         """Wait until a linearizable read that starts at this node succeeds, possibly after a redirect to the leader."""
         node = self._node_of_process[name]
         while self._event_hub.view.nodes[node].process != "up":
-            await self._next_event()
+            await self._next_report()
         kv = RaftKv(self.urls, f"wait.{name}", random.Random(self._spec.seed), first=node)
         try:
             while not await _is_served(kv):
@@ -186,7 +186,7 @@ class RaftGroup(Group):
         try:
             async with asyncio.timeout(_CONFIRMED_WITHIN_S):
                 while self._unconfirmed():
-                    await self._next_event()
+                    await self._next_report()
         except TimeoutError:
             late = ", ".join(self._process_of_node[node] for node in self._unconfirmed())
             raise EnvironmentFailed(f"{late} did not apply a network fault within {_CONFIRMED_WITHIN_S:g} s") from None
@@ -246,7 +246,7 @@ class RaftGroup(Group):
         """Trace an event, converting its timestamp from machine time to run time, which excludes freezes."""
         self._trace(self._process_of_node[event.node], kind, {"mono_ns": then_us(event.at_us) * 1_000, **fields})
 
-    async def _next_event(self) -> None:
+    async def _next_report(self) -> None:
         await self._event_arrived.wait()
 
 

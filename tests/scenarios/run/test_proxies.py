@@ -1,4 +1,4 @@
-"""Where proxies stand: each process is told the proxy's address for the server's, and nothing else of its URL changes."""
+"""Each process receives the proxy's address in place of the server's, with the rest of the URL unchanged."""
 
 from __future__ import annotations
 

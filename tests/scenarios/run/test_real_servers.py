@@ -1,6 +1,6 @@
-"""Every incident that names a backend, against somebody else's server of that kind: the same verdicts as with the run's own.
+"""Every incident with a backend gives the same verdicts against an external server as against the built-in one.
 
-Where an incident's faults are done to the servers themselves, somebody else's are refused, in one line and before anything starts.
+If an incident's faults target the servers themselves, external servers are rejected before anything starts.
 """
 
 from __future__ import annotations
@@ -87,7 +87,7 @@ def test_the_verdict_is_the_same_on_somebody_elses_server(card: Card, variant: s
 def test_an_etcd_as_it_comes_by_name_with_a_password_and_beside_a_proxy(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Its least lease is two seconds: the run is as slow as that wants. Nothing goes to the proxy, and no password into the records."""
+    """The run is slowed to etcd's minimum lease of 2 s. No request goes to the proxy, and no password is recorded."""
     if ETCD is None:
         pytest.skip("etcd is not installed")
     with etcd_running(tmp_path, "127.0.0.1", *DEFAULT_TIMERS) as url, socket.create_server(("127.0.0.1", 0)) as proxy:

@@ -1,4 +1,4 @@
-"""A run by hand: where a fault would land all of it stands still, for as long as somebody thinks, and what he decides happens."""
+"""A manual run freezes at each planned fault until the operator answers, and then applies the answer."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A front that has a run started and looks on: prints the runner's pid when w1 stands still, and stays until it is killed.
+"""A minimal UI process: starts a run, prints the runner's pid when w1 is paused, and waits to be killed.
 
 `python -m tests.scenarios.watch.front RUNS_DIR`
 """

@@ -1,4 +1,4 @@
-"""A run in another process, seen and touched from a seat: the same records, a toggle that is flipped in time, and nothing left behind."""
+"""Watching and controlling a run from another process: records, setting changes, manual faults and cleanup."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ async def test_a_seat_sees_what_the_records_hold_and_the_verdict_is_the_files(tm
     assert len(run.rows) == 10
     assert [position_to_window(run, fault) for fault in run.faults] == ["inside the window"]
     assert verify(session.run_dir).verdict == "FAIL"
-    # A finished run, opened from its files, is the same run but for the newest time and what its cast did after the last word.
+    # The run loaded from its files is the same, except for the time and what its processes did after the last message.
     again = fold_all(RunView(), told_of(load(SLUG).card, session.run_dir))
     assert (again.rows, again.counters, again.counts, again.faults) == (run.rows, run.counters, run.counts, run.faults)
     assert again.outcome == run.outcome
@@ -94,7 +94,7 @@ async def test_a_run_that_waits_ends_with_its_seat(tmp_path: Path) -> None:
 
 
 async def test_a_failpoint_armed_by_hand_stops_its_process_on_that_line(tmp_path: Path) -> None:
-    """The card's own fault, made by hand without waiting for the window: the same code lands it, and the run is marked as changed."""
+    """The planned fault, injected manually without waiting for the window, works and marks the run as changed."""
     session = await opened(tmp_path, without=("faults",))
     await watch(session, lambda run: run.phase == "running")
     session.ask("arm pay.before_charge@w1 pause 2.5s")
@@ -115,7 +115,7 @@ async def test_a_failpoint_armed_by_hand_stops_its_process_on_that_line(tmp_path
 
 
 async def test_answers_dropped_by_hand_are_asked_for_again(tmp_path: Path) -> None:
-    """Among the card's own: those whose answers it ate ask again when their time is out, three times as late as at scale 1."""
+    """Alongside the planned faults: clients whose responses were lost retry after three times the scale-1 timeout."""
     asked = RunOptions("broken", (), seed=5, scale=3.0)
     session = await RunSession.open(RunRequest("retry-double-charge", asked, str(tmp_path)))
     await watch(session, lambda run: run.phase == "running")

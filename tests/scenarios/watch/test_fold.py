@@ -1,4 +1,4 @@
-"""The run that a run's records make: rows, faults, processes, window; the same whatever the order in which files are told."""
+"""Folding records into a run's rows, faults, processes and window, whatever the order in which files arrive."""
 
 from __future__ import annotations
 
@@ -223,7 +223,7 @@ def test_lines_that_lack_what_they_should_have_are_passed_over() -> None:
 
 
 def test_what_is_taken_back_is_gone_and_what_is_not_stands_since_then() -> None:
-    """Who holds an account now: a promise, until that transfer is committed or aborted; another one's end says nothing of it."""
+    """A transfer holds an account until it commits or aborts. The end of another transfer does not clear the cell."""
     card = load("2pc-in-doubt").card
     first = opened(card, Params(card.slug, "broken", card.toggles("broken"), 1, 1.0), Path("/nowhere"), [])
     place = [column.title for column in card.view.column].index("locked by")
