@@ -38,9 +38,8 @@ async def _until_late(orchestrator: Orchestrator) -> None:
     await _until_done(orchestrator)
     children = orchestrator._processes._children
     assert children is not None
-    assert children._transport is not None
     os.kill(children._pids["redis"], signal.SIGKILL)
-    select.select([children._transport.get_extra_info("socket")], [], [])  # the news is there, and nobody has read it
+    select.select([children._channel], [], [])  # the news is there, and nobody has read it
 
 
 class FullAfter(LineFile):
