@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from cluster.causes.patterns import BECOMES, DEEDS, MESSAGE, OPERATORS, PARTITION, Condition, Pattern, Targets
 from cluster.commands.words import Word, missing, wrong
 from cluster.core.errors import UsageError
+from cluster.core.types import is_node_id
 from cluster.telemetry.turns import (
     APPEND,
     APPEND_RESPONSE,
@@ -30,7 +31,6 @@ from cluster.telemetry.turns import (
 )
 
 NUMBER = re.compile(r"[0-9]{1,12}\Z")
-NODE = re.compile(r"n[1-9][0-9]{0,2}\Z")
 ROLES: Final = ("leader", "followers")
 _EVENTS_WITH_KEYS = ("get", "put", "cas")
 _EVENT_VALUES = {"role": ("leader", "candidate", "precandidate", "follower"), "term": (), "commit": (), "fault": ()}
@@ -117,7 +117,7 @@ def pattern_in(line: WordReader) -> Pattern:
     - `EVENT [VALUE] [of NODES]`, or `NODE EVENT [VALUE]`
     - `NODE`, which matches any change of that node's role or leader
     """
-    if NODE.match(line.next):
+    if is_node_id(line.next):
         return _pattern_of_node(line, line.take(""))
     first = line.take("a pattern such as 'role leader' or 'RequestVote from n4'")
     begins = first.column - 1
@@ -176,7 +176,7 @@ def targets_in(line: WordReader) -> Targets:
     word = line.take("a node, leader or followers")
     atoms = tuple(word.key.split(","))
     for atom in atoms:
-        if atom not in ROLES and not NODE.match(atom):
+        if atom not in ROLES and not is_node_id(atom):
             raise wrong(Word(atom, word.column), "a node, leader or followers", ROLES)
     return atoms
 

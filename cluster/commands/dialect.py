@@ -14,7 +14,7 @@ from cluster.commands.spelling import chosen_of, named
 from cluster.commands.targets import ROLES
 from cluster.commands.toggles import check_toggle
 from cluster.commands.words import Word, wrong
-from cluster.core.types import NODES_MAX
+from cluster.core.types import NODE_ID_PATTERN, NODES_MAX
 
 _SPAN = re.compile(r"n([1-9][0-9]{0,2})-n?([1-9][0-9]{0,2})\Z")
 _NUMBERED = re.compile(r"(?:n|node)?[ _-]?0*([1-9][0-9]{0,2})\Z")
@@ -65,7 +65,7 @@ class Dialect(msgspec.Struct, frozen=True):
 
 LAB = Dialect(
     re.compile(
-        r"n[1-9][0-9]{0,3}\Z|leader(\+[0-9]{1,3})?\Z|followers(\.[1-9][0-9]{0,2})?\Z"
+        NODE_ID_PATTERN + r"\Z|leader(\+[0-9]{1,3})?\Z|followers(\.[1-9][0-9]{0,2})?\Z"
         r"|any\Z|minority\Z|majority\Z|rest\Z|all\Z"
     ),
     "a node or a role",

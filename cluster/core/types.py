@@ -6,6 +6,7 @@ a time end in `_us`. Only user input and display use milliseconds or seconds.
 
 from __future__ import annotations
 
+import re
 from enum import StrEnum
 from functools import lru_cache
 from typing import Protocol
@@ -35,6 +36,9 @@ SNAPSHOT_BYTES_MAX = 512 * 1024 * 1024
 PENDING_PROPOSALS_MAX = 8_192
 NODES_MAX = 100
 
+NODE_ID_PATTERN = r"n[1-9][0-9]{0,8}"
+_NODE_ID = re.compile(NODE_ID_PATTERN)
+
 
 class Role(StrEnum):
     """A node's Raft role (§5.1), including the pre-candidate of thesis §9.6."""
@@ -53,6 +57,11 @@ class Dice(Protocol):
     def random(self) -> float: ...
     def randrange(self, stop: int, /) -> int: ...
     def sample(self, population: list[NodeId], k: int) -> list[NodeId]: ...
+
+
+def is_node_id(text: str) -> bool:
+    """Return whether `text` has the form of a node id. The node need not exist."""
+    return _NODE_ID.fullmatch(text) is not None
 
 
 @lru_cache(maxsize=1_024)

@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
-import re
 from typing import Final
 
 from cluster.causes.recorded_run import RecordedRun
 from cluster.core.errors import ProtocolError, UsageError
+from cluster.core.types import is_node_id
 from cluster.session.recording import Recording
 from cluster.telemetry.events import LabOpened
 from cluster.text.escaping import quote_path
 
 ALL: Final = 1 << 62
 _TEXT_FIELDS: Final = ("role", "vote", "leader")
-_NODE_NAME: Final = re.compile(r"n[1-9][0-9]{0,8}")
 
 
 def run_of(recording: Recording) -> RecordedRun:
@@ -48,5 +47,5 @@ def run_of(recording: Recording) -> RecordedRun:
 
 
 def _check_node_name(node: str, path: str) -> None:
-    if not _NODE_NAME.fullmatch(node):
+    if not is_node_id(node):
         raise UsageError(f"{path}: a recorded message has an invalid node name: {node[:40]!r}")

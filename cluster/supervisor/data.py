@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import fcntl
 import os
-import re
 import stat
 from contextlib import ExitStack
 from pathlib import Path
@@ -19,7 +18,7 @@ from pathlib import Path
 import msgspec
 
 from cluster.core.errors import UNDECODABLE, EnvironmentFailed, NewerFormat, UsageError
-from cluster.core.types import NODES_MAX, NodeId, sorted_by_number
+from cluster.core.types import NODES_MAX, NodeId, is_node_id, sorted_by_number
 from cluster.supervisor.initial_voters import initial_voters_of
 from cluster.supervisor.profiles import NODES_USUAL, nodes_of, voters_of
 from cluster.telemetry.control import LabSpec
@@ -29,7 +28,6 @@ from cluster.text.input_limits import STATE_BYTES_MAX
 VERSION = 1
 _FILE = "group.json"
 _REPAIR_HINT = "delete it to rebuild the membership from the node directories"
-_NAME = re.compile(r"n[1-9][0-9]{0,8}")
 
 
 class Group(msgspec.Struct, frozen=True, kw_only=True):
@@ -81,9 +79,7 @@ def remembered(directory: Path) -> Group | None:
         content = read_file(path, STATE_BYTES_MAX)
     except FileNotFoundError:
         nodes = tuple(
-            sorted_by_number(
-                entry.name for entry in directory.glob("n*") if _NAME.fullmatch(entry.name) and entry.is_dir()
-            )
+            sorted_by_number(entry.name for entry in directory.glob("n*") if is_node_id(entry.name) and entry.is_dir())
         )
         return Group(nodes=nodes, founders=initial_voters_of(directory, nodes)) if nodes else None
     except RejectedFile:
@@ -97,7 +93,7 @@ def remembered(directory: Path) -> Group | None:
         group = msgspec.json.decode(content, type=Group)
     except UNDECODABLE as error:
         raise EnvironmentFailed(f"{path} is damaged ({error}): {_REPAIR_HINT}") from error
-    valid_nodes = len({*group.nodes}) == len(group.nodes) <= NODES_MAX and all(map(_NAME.fullmatch, group.nodes))
+    valid_nodes = len({*group.nodes}) == len(group.nodes) <= NODES_MAX and all(map(is_node_id, group.nodes))
     if not (valid_nodes and group.founders and {*group.founders} <= {*group.nodes}):
         raise EnvironmentFailed(f"{path} is damaged (invalid membership): {_REPAIR_HINT}")
     return group

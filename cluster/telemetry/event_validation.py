@@ -7,14 +7,13 @@ passes. A timestamp far ahead of all later ones is treated as corruption.
 from __future__ import annotations
 
 import math
-import re
 from collections.abc import Iterable, Sequence
 from itertools import accumulate
 from typing import Final
 
 from msgspec.structs import astuple
 
-from cluster.core.types import NODES_MAX, SECOND, VALUE_BYTES_MAX, Micros, NodeId, Role
+from cluster.core.types import NODES_MAX, SECOND, VALUE_BYTES_MAX, Micros, NodeId, Role, is_node_id
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import PROCESS_STATES
 from cluster.telemetry.group_events import GroupChanged
@@ -27,7 +26,6 @@ LAST_TIME_TOLERANCE_US: Micros = 24 * 3_600 * SECOND
 # The longest text in any event is the response to a `get`: a value and a few words.
 TEXT_CHARS_MAX: Final = VALUE_BYTES_MAX + 4_096
 
-_NAME = re.compile(r"n[1-9][0-9]{0,8}", re.ASCII)
 _ROLES = frozenset(map(str, Role))
 
 
@@ -46,7 +44,7 @@ def nodes_if_plausible(
         if not _is_within_bounds(event) or not _is_plausible(event, known):
             return None
         named = _nodes_mentioned(event)
-        if not known.issuperset(named) and ((whole and known) or not all(map(_is_node_name, named))):
+        if not known.issuperset(named) and ((whole and known) or not all(map(is_node_id, named))):
             return None
     return known
 
@@ -84,7 +82,7 @@ def _is_plausible(event: e.Event, known: frozenset[NodeId]) -> bool:
         case e.LabOpened():
             return _is_possible_lab(event, known)
         case e.NodeEnlisted(node=node):
-            return _is_node_name(node) and len(known) <= NODES_MAX
+            return is_node_id(node) and len(known) <= NODES_MAX
         case e.PlanChanged(plan=plan, sides=sides):
             fits = 0 < plan.pace <= 1 and len(plan.links) <= NODES_MAX**2 and len(plan.nodes) <= NODES_MAX
             return fits and (not (sides and known) or sorted(node for side in sides for node in side) == sorted(known))
@@ -95,7 +93,7 @@ def _is_plausible(event: e.Event, known: frozenset[NodeId]) -> bool:
             )
         case e.NodeState(role=role, leader=leader) | e.RoleTaken(role=role, leader=leader):
             # The leader may be a former member that is not part of this lab.
-            return role in _ROLES and (not leader or leader in known or _is_node_name(leader))
+            return role in _ROLES and (not leader or leader in known or is_node_id(leader))
         case e.ProcessChanged(state=state):
             return state in PROCESS_STATES
     return True
@@ -103,12 +101,8 @@ def _is_plausible(event: e.Event, known: frozenset[NodeId]) -> bool:
 
 def _is_possible_lab(lab: e.LabOpened, known: frozenset[NodeId]) -> bool:
     """Return whether the lab's parameters are valid. Panes scale by them."""
-    named = 0 < len(lab.nodes) == len(known) and all(map(_is_node_name, lab.nodes)) and known.issuperset(lab.voters)
+    named = 0 < len(lab.nodes) == len(known) and all(map(is_node_id, lab.nodes)) and known.issuperset(lab.voters)
     return named and 0 < lab.threshold < math.inf and lab.fanout >= 0
-
-
-def _is_node_name(node: NodeId) -> bool:
-    return _NAME.fullmatch(node) is not None
 
 
 def _nodes_mentioned(event: e.Event) -> tuple[NodeId, ...]:

@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-import re
-
 from cluster.commands.command import BaseCommand, NodeCommand
 from cluster.commands.line_reader import Line, atoms_in, targets_in
 from cluster.commands.targets import Targets, joined_with_commas
 from cluster.commands.verb import Verb
 from cluster.commands.words import missing, wrong
 from cluster.core.errors import UsageError
-from cluster.core.types import NODES_MAX
+from cluster.core.types import NODES_MAX, is_node_id
 
-_NODE = re.compile(r"n[1-9]\d{0,3}\Z")
 _RUMOUR_CHARS_MAX = 200
 
 
@@ -73,7 +70,7 @@ def _nodes(line: Line) -> list[str]:
     word = line.take("a node such as n6")
     nodes = [node.strip() for node in word.key.split(",")]
     for node in nodes:
-        if not _NODE.match(node):
+        if not is_node_id(node):
             raise wrong(word, "a node such as n6")
         if int(node[1:]) > NODES_MAX:
             raise wrong(word, f"allowed: a lab has at most {NODES_MAX} nodes")
