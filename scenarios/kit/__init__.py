@@ -1,1 +1,4 @@
-"""What incidents share, each written once: protected resources, locks, workers, and the process that they all live in."""
+"""Building blocks for writing incidents: the process runtime, RPC, ledgers, locks, message buses and stock services.
+
+Start with `process.Process`, which the `main(process)` of every incident process receives.
+"""

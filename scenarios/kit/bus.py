@@ -1,12 +1,12 @@
-"""A message bus behind one small interface; what it promises differs with its quality of service, and that is what incidents are about.
+"""A message bus interface over MQTT or Redis, with a selectable quality of service (QoS).
 
-QoS 0: to whoever listens now; nothing is kept. QoS 1: at least once; what a subscriber has not acknowledged is delivered again, to its
-next life too. QoS 2 (MQTT only): a packet exactly once to the client library, which is not the application.
+- QoS 0: at most once. Only connected subscribers receive a message; nothing is stored.
+- QoS 1: at least once. Unacknowledged messages are redelivered, also after the subscriber restarts.
+- QoS 2 (MQTT only): exactly once to the client library, which does not mean exactly once to the application.
 
-Law 1: `publish` with QoS 1 or 2 returns when the bus has the message.
-Law 2: a subscription with QoS 1 or 2 outlives its subscriber: `subscribe` before anything that may kill it.
-Law 3: with `acks_itself` the library acknowledges on receipt, and whatever this process holds unread dies with it; otherwise the
-application says when (`ack`).
+Invariants:
+- With QoS 1 or 2, `publish` returns after the broker has accepted the message.
+- With QoS 1 or 2, a subscription outlives its subscriber. Subscribe before any fault that may kill the process.
 """
 
 from __future__ import annotations
@@ -21,22 +21,36 @@ from scenarios.kit.process import Process
 
 
 class Bus(Protocol):
-    """Of one process. Topics are the incident's own words; runs on a shared server do not meet."""
+    """One process's connection to the bus. Topics are prefixed per run, so runs can share a server."""
 
-    async def publish(self, topic: str, body: dict[str, Any]) -> None: ...
+    async def publish(self, topic: str, body: dict[str, Any]) -> None:
+        """Publish a JSON-serializable body to a topic."""
 
-    async def subscribe(self, topic: str) -> None: ...
+    async def subscribe(self, topic: str) -> None:
+        """Subscribe to a topic, and wait for the broker to confirm."""
 
     async def next(self) -> Delivery:
-        """Waits for it. Messages of a topic come in the order of their publishing, those that are due again first."""
+        """Wait for the next message. Each topic is delivered in publication order, with redeliveries first."""
 
-    async def ack(self, delivery: Delivery) -> None: ...
+    async def ack(self, delivery: Delivery) -> None:
+        """Acknowledge a delivery so that it is not redelivered. Has no effect with QoS 0 or `acks_itself`."""
 
 
 @asynccontextmanager
 async def open_bus(process: Process, kind: str, *, qos: int, acks_itself: bool) -> AsyncIterator[Bus]:
-    """`kind`: "mqtt" or "redis" (streams for QoS 1, pub/sub for QoS 0), the backend of that name. One bus a process."""
-    # Imported here, not above: only the processes of an incident with such a backend should pay.
+    """Connect to a message bus for the duration of the context. Open at most one bus per process.
+
+    Args:
+        kind: Backend name: "mqtt", or "redis" (streams for QoS 1, pub/sub for QoS 0).
+        qos: 0, 1 or 2.
+        acks_itself: If true, the library acknowledges on receipt, so a crash loses received but unprocessed
+            messages. If false, the application must call `ack`.
+
+    Raises:
+        UsageError: The combination of `kind` and `qos` is not supported.
+        EnvironmentFailed: The server is unreachable.
+    """
+    # Import lazily, so that only incidents with this backend pay for loading its client library.
     bus: Any
     if kind == "mqtt":
         from scenarios.kit.mqtt_bus import MqttBus

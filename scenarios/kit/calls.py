@@ -1,9 +1,11 @@
-"""Calls between processes of an incident: a method, its arguments, an answer with a status, many at a time over one Unix socket.
+"""Multiplexed RPC between the processes of an incident, over Unix sockets.
 
-Law 1: the socket lies in the run's private directory: who may enter there is known.
-Law 2: a connection that ends leaves its open calls undecided (`Undecided`), and so does the end of one's patience: they may have had
-their effect. What was never sent (`Unreached`) had none.
-Law 3: what is in flight is bounded on both sides.
+A request has a method name and keyword arguments; a response has an HTTP-style status and a dict body.
+
+Invariants:
+- There is no authentication: the sockets are in the run's private directory.
+- A timeout or a lost connection raises `Undecided`: the call may have taken effect. `Unreached` means it was not sent.
+- Both sides limit each connection to `IN_FLIGHT_MAX` concurrent calls.
 """
 
 from __future__ import annotations
@@ -23,22 +25,26 @@ IN_FLIGHT_MAX = 1_000
 _RETRY_S = 0.05
 
 OK = 200
-CONFLICT = 409  # somebody else is at it: `retry_after_ms` says when to ask again
-STALE = 412  # the resource has seen a newer token
-MISMATCH = 422  # the same key, and not the same request
+CONFLICT = 409  # the same request is in progress; the body's `retry_after_ms` says when to retry
+STALE = 412  # the resource has seen a newer fencing token
+MISMATCH = 422  # the idempotency key was already used for a different request
 
 
 class Unreached(FaultlineError):
-    """The call was not sent: it certainly had no effect."""
+    """The call was not sent, so it definitely had no effect."""
 
 
 class Call(msgspec.Struct, frozen=True, array_like=True):
+    """An RPC request. `id` is unique within its connection."""
+
     id: int
     method: str
     args: dict[str, Any]
 
 
 class Answer(msgspec.Struct, frozen=True, array_like=True):
+    """The response to the `Call` with the same `id`. `status` is an HTTP-style code such as `OK`."""
+
     id: int
     status: int
     body: dict[str, Any]
@@ -50,13 +56,18 @@ Handler = Callable[[dict[str, Any]], Awaitable[tuple[int, dict[str, Any]]]]
 
 
 async def serve(path: str, methods: dict[str, Handler], tasks: asyncio.TaskGroup) -> None:
-    """Answer calls at `path` until `tasks` end. Each call is one of them: what a handler raises ends the process, loudly."""
+    """Start serving `methods` on the Unix socket `path`, and return once it is listening.
+
+    A handler takes the call's arguments and returns `(status, body)`. Each call runs as a task in `tasks`, so an
+    exception in a handler crashes the process. A call to an unknown method closes its connection. The server stops
+    when `tasks` is cancelled.
+    """
     open_connections: set[_ServerConnection] = set()
     server = await asyncio.get_running_loop().create_unix_server(
         lambda: _ServerConnection(methods, tasks, open_connections), path
     )
 
-    async def keep() -> None:
+    async def close_on_cancel() -> None:
         try:
             await asyncio.get_running_loop().create_future()
         finally:
@@ -64,7 +75,7 @@ async def serve(path: str, methods: dict[str, Handler], tasks: asyncio.TaskGroup
             for connection in list(open_connections):
                 connection.abort()
 
-    tasks.create_task(keep())
+    tasks.create_task(close_on_cancel())
 
 
 class _ServerConnection(FramedConnection[Call]):
@@ -104,7 +115,7 @@ class _ServerConnection(FramedConnection[Call]):
 
 
 class Caller:
-    """Calls to one server, over one connection at a time; a call that finds it gone makes a new one."""
+    """An RPC client for one server. It uses one connection at a time, and reconnects on the next call after a loss."""
 
     def __init__(self, path: str) -> None:
         self._path = path
@@ -113,7 +124,7 @@ class Caller:
 
     @classmethod
     async def connect(cls, path: str) -> Caller:
-        """Returns when somebody listens there: a server may be down just now, and come back."""
+        """Return a connected client, retrying indefinitely until the server listens at `path`."""
         caller = cls(path)
         while True:
             try:
@@ -127,7 +138,12 @@ class Caller:
             self._connection.close()
 
     async def call(self, method: str, within_ms: float | None = None, **args: Any) -> Answer:
-        """Raises `Unreached` when it was not sent, `Undecided` when no answer came: in time, or before the connection ended."""
+        """Call `method` once with `args`. `within_ms` is the timeout, including connecting; None waits indefinitely.
+
+        Raises:
+            Unreached: The connection failed, so the call was not sent.
+            Undecided: The call timed out, or the connection closed before the response arrived.
+        """
         try:
             async with asyncio.timeout(None if within_ms is None else within_ms / 1_000):
                 connection = await self._open_connection()
@@ -136,7 +152,7 @@ class Caller:
             raise Undecided(f"{method}: no response within {within_ms:g} ms") from None
 
     async def call_until_answered(self, method: str, **args: Any) -> Answer:
-        """Until there is an answer: for calls that may be made twice."""
+        """Retry a call indefinitely until a response arrives. Use only for calls that are safe to repeat."""
         while True:
             try:
                 return await self.call(method, **args)
@@ -162,7 +178,7 @@ class _Connection(FramedConnection[Answer]):
         self._last_id = 0
 
     def close(self) -> None:
-        """What was sent still arrives."""
+        """Close the connection after flushing buffered requests."""
         assert self._transport is not None
         self._transport.close()
 
@@ -177,7 +193,7 @@ class _Connection(FramedConnection[Answer]):
         try:
             return await answer
         finally:
-            del self._waiting[number]  # an answer that comes later finds nobody
+            del self._waiting[number]  # a late response is discarded
 
     def received(self, message: Answer) -> None:
         waiting = self._waiting.get(message.id)

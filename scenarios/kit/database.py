@@ -1,4 +1,4 @@
-"""A service's own sqlite: on disk when a transaction is committed, and gone back to what it was when one fails."""
+"""Helpers for a service's private SQLite database, with durable commits and explicit transactions."""
 
 from __future__ import annotations
 
@@ -9,7 +9,10 @@ from pathlib import Path
 
 
 def open_db(path: Path | str, *schema: str) -> sqlite3.Connection:
-    """Nothing is begun by itself: a statement outside a `transaction` is one of its own."""
+    """Open a database in WAL mode with full fsync, and execute the `schema` statements.
+
+    The connection is in autocommit mode: a statement outside `transaction` commits on its own.
+    """
     db = sqlite3.connect(path, isolation_level=None)
     for statement in ("PRAGMA journal_mode=WAL", "PRAGMA synchronous=FULL", *schema):
         db.execute(statement)
@@ -18,7 +21,7 @@ def open_db(path: Path | str, *schema: str) -> sqlite3.Connection:
 
 @contextmanager
 def transaction(db: sqlite3.Connection) -> Iterator[None]:
-    """All that the body does, or nothing of it."""
+    """Run the body in a write transaction: commit on success, roll back on any exception."""
     db.execute("BEGIN IMMEDIATE")
     try:
         yield

@@ -1,4 +1,4 @@
-"""What a message bus hands to a subscriber, and how it is written on its way."""
+"""The message type that a bus delivers to subscribers, and the JSON encoding of message bodies."""
 
 from __future__ import annotations
 
@@ -8,7 +8,12 @@ import msgspec
 
 
 class Delivery(msgspec.Struct, frozen=True):
-    """One message at one subscriber. `id` is the bus's own for it there: a message that was published twice has two."""
+    """A message received by one subscriber.
+
+    Attributes:
+        id: The bus's identifier for the message at this subscriber. A body that is published twice gets two.
+        handle: Opaque data that the bus needs to acknowledge the message.
+    """
 
     topic: str
     body: dict[str, Any]
@@ -21,5 +26,5 @@ def encode(body: dict[str, Any]) -> bytes:
 
 
 def decode(payload: bytes) -> dict[str, Any]:
-    """Raises one of `UNDECODABLE` for what is no JSON object."""
+    """Decode a message body. Raise one of `UNDECODABLE` if the payload is not a JSON object."""
     return msgspec.json.decode(payload, type=dict[str, Any])

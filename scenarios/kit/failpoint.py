@@ -1,9 +1,10 @@
-"""Failpoints: named lines of the code under trial, at which the process does something to itself.
+"""Failpoints: named places in the code under test where a process pauses, kills or delays itself.
 
-Law 1: the action happens synchronously on that line and is the kernel's own (SIGSTOP, SIGKILL): no `except`, no `finally`, no other task of
-the process runs in between. So a fault lands inside its window on any machine, however slow. A `delay` alone holds one task and lets
-the others run.
-Law 2: unarmed, a failpoint costs one look-up. Waiting at one is bounded, and giving up is told.
+Invariants:
+- A signal (SIGSTOP, SIGKILL) is raised synchronously at the failpoint. No `except`, `finally` or other task runs
+  first, so the fault hits its window even on a slow machine. Only `delay` blocks one task and lets the others run.
+- An unarmed failpoint costs one dictionary lookup.
+- A task is held at a failpoint for at most `HOLD_MAX_S`; a timeout is traced as `failpoint.gave_up`.
 """
 
 from __future__ import annotations
@@ -23,33 +24,41 @@ Say = Callable[[int, str], None]
 
 
 class Failpoints:
-    """Of one process. `tell(event)` is its trace, `say(step, value)` goes to the runner just before an action; `act` is for tests."""
+    """The armed failpoints of one process.
+
+    Args:
+        tell: Writes an event to the process's trace.
+        say: Notifies the runner with `(step, value)` just before an action.
+        act: Raises a signal. Tests replace it.
+    """
 
     def __init__(
         self, tell: Callable[[str], None], say: Say, act: Callable[[signal.Signals], None] = signal.raise_signal
     ) -> None:
         self._armed: dict[str, list[_ArmedFailpoint]] = {}
-        self._tell = tell
-        self._say = say
-        self._act = act
+        self._trace = tell
+        self._notify_runner = say
+        self._raise_signal = act
 
     def arm(self, order: Arm) -> None:
-        """Several arms of one failpoint count each for itself."""
-        self._armed.setdefault(order.failpoint, []).append(_ArmedFailpoint(order, self._tell, self._say, self._act))
+        """Arm a failpoint. If it is armed several times, each order counts its hits separately."""
+        armed = _ArmedFailpoint(order, self._trace, self._notify_runner, self._raise_signal)
+        self._armed.setdefault(order.failpoint, []).append(armed)
 
     async def hit(self, name: str, fields: Mapping[str, Any] = EMPTY) -> None:
+        """Record a hit of the failpoint `name`, and perform any action that is due."""
         for armed in self._armed.get(name, ()):
             await armed.hit(fields)
 
 
 class _ArmedFailpoint:
     def __init__(
-        self, order: Arm, tell: Callable[[str], None], say: Say, act: Callable[[signal.Signals], None]
+        self, order: Arm, trace: Callable[[str], None], notify: Say, raise_signal: Callable[[signal.Signals], None]
     ) -> None:
         self._order = order
-        self._tell = tell
-        self._say = say
-        self._act = act
+        self._trace = trace
+        self._notify_runner = notify
+        self._raise_signal = raise_signal
         self._hits = 0
         self._hits_left = dict(order.left)
         self._acted = asyncio.Event()
@@ -69,12 +78,12 @@ class _ArmedFailpoint:
             await self._perform_action(value)
 
     async def _perform_action(self, value: str) -> None:
-        self._say(self._order.step, value)
+        self._notify_runner(self._order.step, value)
         if self._order.action == "delay":
             await asyncio.sleep(self._order.ms / 1_000)
         else:
-            # To this very thread: it does not run another instruction before the kernel has stopped it.
-            self._act(_SIGNALS[self._order.action])
+            # The signal goes to the current thread, so the kernel stops it before it executes another instruction.
+            self._raise_signal(_SIGNALS[self._order.action])
         self._acted.set()
 
     async def _wait_for_action(self) -> None:
@@ -82,4 +91,4 @@ class _ArmedFailpoint:
             async with asyncio.timeout(HOLD_MAX_S):
                 await self._acted.wait()
         except TimeoutError:
-            self._tell("failpoint.gave_up")
+            self._trace("failpoint.gave_up")

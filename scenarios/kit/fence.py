@@ -1,7 +1,8 @@
-"""The fencing gate: a resource remembers the newest token that it has seen, and refuses older ones.
+"""Fencing tokens in SQLite: a resource stores the highest token it has seen and rejects lower ones.
 
-Law 1: the comparison and the effect that it guards are one transaction: two requests cannot pass each other in between.
-Law 2: the newest token itself passes again: it is the holder's second write. Fencing orders writers; it does not count their writes.
+Invariants:
+- The token check and the write that it guards share a transaction, so requests cannot interleave between them.
+- The highest token is accepted repeatedly. Fencing orders writers; it does not deduplicate their writes.
 """
 
 from __future__ import annotations
@@ -12,7 +13,11 @@ SCHEMA = "CREATE TABLE IF NOT EXISTS fence (resource TEXT PRIMARY KEY, last INTE
 
 
 def admit(db: sqlite3.Connection, resource: str, token: int) -> int | None:
-    """Inside the caller's transaction. None when the token may pass and is now the newest; else the newer one that was seen."""
+    """Check and record a fencing token. Call this inside the transaction of the guarded write.
+
+    Return None if the token is accepted, or else the higher token that the resource has seen. The database must
+    contain `SCHEMA`.
+    """
     db.execute("INSERT OR IGNORE INTO fence VALUES (?, 0)", (resource,))
     if db.execute("UPDATE fence SET last = ? WHERE resource = ? AND last <= ?", (token, resource, token)).rowcount:
         return None

@@ -1,11 +1,13 @@
-"""An API gateway: what its limiter lets through goes on to the service behind it, the rest is refused.
+"""An API gateway that rate-limits requests and forwards the admitted ones to an upstream service.
 
-Law 1: the limiter decides, and nothing else; the service never sees what was refused.
-Law 2: the requests of one pipeline are decided one after the other, in their order, and sent on together. So few pipelines of a user are
-decided at a time, and his others wait: what a slow limiter lets through over a second must not arrive at one moment. Nobody waits for
-another user's.
+An incident's own process module creates the limiters and then awaits `run`. The process argument `service` names the
+upstream process, which must serve the RPC method `serve(user, gateway, requests)`.
 
-An incident's own module is the process: it makes the limiters and ends in `run`. Args: `service`, the process behind.
+Invariants:
+- Only the limiter decides admission, and the service never sees a rejected request.
+- The requests of a pipeline (a batch) are checked in order and forwarded together.
+- At most `DECIDING_MAX` pipelines per user are checked concurrently, so that requests admitted gradually by a slow
+  limiter do not arrive as one burst. Users never wait for each other.
 """
 
 from __future__ import annotations
@@ -19,37 +21,47 @@ from scenarios.kit.calls import OK, Caller, Undecided, Unreached, serve
 from scenarios.kit.limiter import Limiter
 from scenarios.kit.process import Process
 
-DECIDING_MAX = 4  # pipelines of one user
-BAD_GATEWAY = 502  # the service did not answer: nobody knows what became of what was sent on
+DECIDING_MAX = 4  # concurrent pipelines per user
+BAD_GATEWAY = 502  # the service did not respond, so the outcome of the forwarded requests is unknown
 
 
 Clock = Callable[[dict[str, Any]], float]
 
 
 async def run(process: Process, limiter: Callable[[], Limiter], clock: Clock | None = None) -> None:
-    """Until the run ends. `limiter` says for each pipeline which one is in force: a hot toggle may have changed it.
+    """Serve the gateway's RPC method `send` until the run ends.
 
-    `clock`: what is asked -> the time in milliseconds that the limiter shall go by; this process's own when there is none.
+    Args:
+        limiter: Returns the current limiter. It is called per pipeline, because a hot setting may change it.
+        clock: Maps a call's arguments to the time in milliseconds for the limiter. Defaults to this process's wall
+            clock.
     """
     service = Caller(process.socket_of(process.args["service"]))
-    gateway = Gateway(process.name, limiter, clock or (lambda _asked: process.wall_us() / 1_000), service)
+    gateway = Gateway(process.name, limiter, clock or (lambda _args: process.wall_us() / 1_000), service)
     await serve(process.socket_of(process.name), {"send": gateway.send}, process.tasks)
     await process.for_ever()
 
 
 class Gateway:
+    """The request handler of a gateway process."""
+
     def __init__(self, name: str, limiter: Callable[[], Limiter], clock: Clock, service: Caller) -> None:
         self._name = name
         self._limiter = limiter
         self._clock = clock
         self._service = service
-        self._deciding = WeakValueDictionary[str, asyncio.Semaphore]()  # user -> turns, while he has or awaits one
+        # One semaphore per user, kept only while a pipeline holds or awaits it.
+        self._deciding = WeakValueDictionary[str, asyncio.Semaphore]()
 
     async def send(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        """`requests` (their ids) of one `user` -> how many were `refused`, and what the service says of the others."""
+        """Handle a pipeline: `args` has `user` and `requests`, a list of request IDs.
+
+        Return `(status, body)`. The body has the count `refused`, merged with the service's response body. The
+        status is `BAD_GATEWAY` if the service did not respond, and `OK` otherwise.
+        """
         user = args["user"]
-        turns = self._deciding.setdefault(user, asyncio.Semaphore(DECIDING_MAX))
-        async with turns:
+        slots = self._deciding.setdefault(user, asyncio.Semaphore(DECIDING_MAX))
+        async with slots:
             limiter = self._limiter()
             passed = [request for request in args["requests"] if await limiter.admit(user, self._clock(args))]
         refused = {"refused": len(args["requests"]) - len(passed)}

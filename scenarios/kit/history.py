@@ -1,6 +1,6 @@
-"""What a client asked and what it heard, in Jepsen's terms: invoke, then ok, fail, or info for an outcome that is not known.
+"""A client's operation history in Jepsen's format: `invoke`, followed by `ok`, `fail` or `info` (outcome unknown).
 
-Law 1: the line for `invoke` is written before the bytes leave, so there is no effect without a record of its cause.
+Call `invoke` before sending the request, so that every effect has a recorded cause.
 """
 
 from __future__ import annotations
@@ -12,7 +12,11 @@ from scenarios.lines import LineFile, now_ns
 
 
 class History:
-    """Of one client process. In a second life it goes on counting behind what the first one wrote: no index means two calls."""
+    """The history file of one client process. Indexes stay unique across restarts.
+
+    Each JSON line has `index`, `time` (monotonic nanoseconds), `type`, `process`, `f` (the operation's name) and
+    `value`.
+    """
 
     def __init__(self, process: str, path: Path) -> None:
         self._process = process
@@ -20,20 +24,21 @@ class History:
         self._file = LineFile(path)
 
     def invoke(self, f: str, value: dict[str, Any]) -> int:
-        """Returns the index that the outcome must name."""
+        """Record the start of an operation. Return the index to pass to `ok`, `fail` or `info`."""
         self._index += 1
         self._write(self._index, "invoke", f, value)
         return self._index
 
     def ok(self, index: int, f: str, value: dict[str, Any]) -> None:
+        """Record that the operation succeeded."""
         self._write(index, "ok", f, value)
 
     def fail(self, index: int, f: str, value: dict[str, Any]) -> None:
-        """It certainly had no effect."""
+        """Record that the operation definitely had no effect."""
         self._write(index, "fail", f, value)
 
     def info(self, index: int, f: str, error: str) -> None:
-        """Nobody knows."""
+        """Record that the outcome of the operation is unknown."""
         self._write(index, "info", f, {"error": error})
 
     def _write(self, index: int, kind: str, f: str, value: dict[str, Any]) -> None:

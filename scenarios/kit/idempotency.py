@@ -1,15 +1,17 @@
-"""What a server remembers of the intentions that it has served: for each key the fingerprint of the request, the status and the body.
+"""Server-side idempotency keys: store the request fingerprint, status and body for each key, and replay them.
 
-Law 1: kept in the transaction of the effect itself, a result is there if and only if the effect is. Every other place (`memory`,
-`separate`, `redis`) has a moment in which the effect is there and the result is not, and a crash in that moment makes it two effects.
-Law 2: with `locks`, whoever comes while somebody is at work on the same key is told so (409, and when to ask again). Without, both have
-looked and found nothing; the second to finish overwrites what the first one kept, as code does that looks and then writes; unless keys
-are `unique`: then it cannot keep its own (`KeyAlreadyUsed`), and if that is one transaction with its effect, it has none.
-Law 3: one key with two requests is somebody's mistake and is told (422), if fingerprints are compared; else it is answered with the
-first one's result, and nobody will ever know.
+The design follows Stripe's idempotent requests (API v1) and the IETF draft on the Idempotency-Key header. The
+guarantees depend on the configuration:
 
-The shape is that of Stripe's idempotent requests (API v1) and of the IETF's draft on the header Idempotency-Key. The lock is in the
-memory of the one process that serves: a crash that loses it loses the work that it guarded as well.
+- Storage. A result stored in the effect's own transaction exists if and only if the effect does. With any other store
+  (`memory`, `separate`, `redis`), a crash between the effect and storing its result lets a retry repeat the effect.
+- Concurrency. With `locks`, a request whose key is in progress gets 409 and `retry_after_ms`. Without, both requests
+  find no result, and the later one overwrites the earlier one's (check-then-insert). With `unique` keys, the later
+  insert raises `KeyAlreadyUsed` instead, which rolls back its effect if they share a transaction.
+- Key reuse. If fingerprints are compared, reusing a key for a different request gets 422. Otherwise it silently gets
+  the first request's result.
+
+Locks are held in the server process's memory: a crash that loses a lock also ends the work that it guarded.
 """
 
 from __future__ import annotations
@@ -35,10 +37,12 @@ _canonical = msgspec.json.Encoder(order="deterministic")
 
 
 class KeyAlreadyUsed(FaultlineError):
-    """Somebody else was faster with this key: whatever stands in the same transaction must not happen."""
+    """Another request stored a result for this key first. The enclosing transaction must roll back."""
 
 
 class StoredResult(msgspec.Struct, frozen=True):
+    """The response stored for an idempotency key. `at_ns` is the monotonic time at which it was stored."""
+
     fingerprint: str
     status: int
     body: dict[str, Any]
@@ -47,25 +51,32 @@ class StoredResult(msgspec.Struct, frozen=True):
 
 _encode = msgspec.json.Encoder().encode
 _decode = msgspec.json.Decoder(StoredResult).decode
-StoreResult = Callable[[StatusAndBody], None]  # inside the transaction of the effect
+StoreResult = Callable[[StatusAndBody], None]  # called inside the effect's transaction
 
 
 def fingerprint(request: dict[str, Any]) -> str:
-    """The same for the same request, in whatever order its fields come. Amounts are whole cents: 60 and 60.00 do not meet here."""
+    """Return the SHA-256 hex digest of a request, ignoring field order.
+
+    Use integer cents for amounts: 60 and 60.0 have different fingerprints.
+    """
     return hashlib.sha256(_canonical.encode(request)).hexdigest()
 
 
 class Store(Protocol):
-    async def find(self, key: str) -> StoredResult | None: ...
+    """Storage for results by idempotency key."""
+
+    async def find(self, key: str) -> StoredResult | None:
+        """Return the result stored for `key`, or None."""
 
     async def keep(self, key: str, kept: StoredResult) -> None:
-        """After the effect, by itself. May raise `KeyAlreadyUsed`."""
+        """Store a result after the effect, outside its transaction. May raise `KeyAlreadyUsed`."""
 
-    async def forget(self, key: str) -> None: ...
+    async def forget(self, key: str) -> None:
+        """Delete the result of an expired key."""
 
 
 class MemoryStore:
-    """Gone with the process."""
+    """An in-memory `Store` for up to `KEYS_MAX` keys. Its results are lost when the process exits."""
 
     def __init__(self) -> None:
         self._kept: dict[str, StoredResult] = {}
@@ -82,9 +93,10 @@ class MemoryStore:
 
 
 class SqlStore:
-    """In the database of the business rows: `keep_within` their transaction, or `keep` in another one.
+    """A `Store` in the service's own SQLite database, which must contain `SCHEMA`.
 
-    `unique`: a key that is there is an error, and not written over.
+    `keep_within` joins the caller's transaction; `keep` commits separately. With `unique`, storing an existing key
+    raises `KeyAlreadyUsed` instead of overwriting it.
     """
 
     def __init__(self, db: sqlite3.Connection, *, unique: bool = False) -> None:
@@ -109,7 +121,16 @@ class SqlStore:
 
 
 class IdempotencyGuard:
-    """Each key's effect once, as far as its store can promise it. `ttl_ms`: how long a key is remembered."""
+    """Runs each key's effect at most once, as far as the store can guarantee that.
+
+    Args:
+        within: Stores a result inside the effect's transaction, such as `SqlStore.keep_within`. If None, the result
+            is stored with `store.keep` after the effect.
+        locks: Whether to reject a request while another one with the same key is in progress.
+        compares: Returns whether fingerprints are currently compared.
+        ttl_ms: How long a stored result stays valid.
+        retry_after_ms: The retry delay to send with a 409 response.
+    """
 
     def __init__(
         self,
@@ -132,9 +153,13 @@ class IdempotencyGuard:
     async def serve(
         self, key: str, request: dict[str, Any], effect: Callable[[StoreResult], Awaitable[StatusAndBody]]
     ) -> tuple[How, StatusAndBody]:
-        """`effect` does it, and calls what it is given inside its own transaction, which ends with it if that raises `KeyAlreadyUsed`.
+        """Run `effect`, or replay the result stored for `key`.
 
-        What it refuses is not remembered.
+        `effect` receives a callback, which it must call with its `(status, body)` inside its transaction. If the
+        callback raises `KeyAlreadyUsed`, the effect must roll back and propagate it. Only `OK` results are stored.
+
+        Return `(how, (status, body))`, where `how` is "done", "replayed" (the body gains `replayed: True`), "busy"
+        (409) or "mismatch" (422).
         """
         if self._locks:
             if key in self._keys_in_progress:

@@ -1,7 +1,10 @@
-"""Somebody from outside who writes down what a Redis holds: every key of the run, its value, and what is left of its life.
+"""An observer process that dumps the run's Redis keys to its ledger, and then deletes them.
 
-Law 1: it reads with the server's own commands and asks no process of the application: expiry is read (PTTL), not inferred.
-Law 2: what it has written down it takes away: a server that is somebody else's is left as it was found.
+It writes one `key` record (`key`, `value`, `left_ms`) per key, followed by a `dumped` record with the count.
+
+Invariants:
+- It queries Redis directly, never the application. Expiry is read with PTTL, not inferred.
+- It deletes the keys that it dumped, so an external server is left as it was found.
 """
 
 from __future__ import annotations
@@ -10,7 +13,7 @@ from cluster.backends.redis.client import RedisPort
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
 
-# What it holds; of what is no text, of which kind it is.
+# Returns the value of a string key, or the type name of any other key.
 _VALUE = """
 local kind = redis.call('TYPE', KEYS[1]).ok
 if kind == 'string' then return redis.call('GET', KEYS[1]) end

@@ -1,7 +1,10 @@
-"""How a client names what it means to do: the rules by which idempotency keys are made, good ones and bad ones.
+"""Client-side strategies for generating idempotency keys, both correct and deliberately flawed.
 
-Law 1: a key is made before the first attempt and is the same for every further one, except by the rule that says otherwise: that rule
-is the mistake. (It stands in the client's history before the bytes leave, so a client that dies has not lost it.)
+`RULES[name](intent)` returns a function that gives the key for each attempt, or None for no key. An intent is a dict
+that describes one logical operation; the hashing rules raise `KeyError` if it lacks one of their fields.
+
+Every rule keeps the key stable across retries, except `per_attempt`, where that is the bug. The client records the key
+in its history before sending, so a crash does not lose it.
 """
 
 from __future__ import annotations
@@ -12,7 +15,7 @@ from collections.abc import Callable
 from typing import Any
 
 Intent = dict[str, Any]
-Rule = Callable[[Intent], Callable[[], str | None]]  # intent -> what to ask for the key at each attempt
+Rule = Callable[[Intent], Callable[[], str | None]]  # intent -> function that returns each attempt's key
 
 
 def _no_key(_intent: Intent) -> Callable[[], str | None]:

@@ -1,4 +1,4 @@
-"""The key-value store of a run, whichever it is: our own Raft group, or the etcd that was given in its place."""
+"""Opens a client for the run's key-value store: the built-in Raft group, or an etcd that replaces it."""
 
 from __future__ import annotations
 
@@ -17,10 +17,17 @@ async def open_kv(
     first: int = 0,
     known: int = 0,
 ) -> Kv:
-    """`timeout_ms`: how long an operation may take, elections included. `attempt_ms`: how long a read waits for one server.
+    """Open a client for the key-value backend named `backend`.
 
-    `first`: the number of the server that is asked before others; `known`: how many of them the client knows of (0: all).
-    Raises `EnvironmentFailed` when an etcd does not answer. Who names the first server is not kept waiting for a quorum here.
+    Args:
+        timeout_ms: Total time allowed per operation, including leader elections.
+        attempt_ms: How long a read waits for one server of the built-in group before trying the next.
+        first: The 1-based number of the server to try first, or 0 for no preference. If it is set, opening does not
+            wait for a quorum.
+        known: Restricts the client to the first `known` servers; 0 means all.
+
+    Raises:
+        EnvironmentFailed: An etcd backend is unreachable.
     """
     urls = process.backends[backend][: known or None]
     return await open_urls(urls, process.name, process.rng, timeout_ms=timeout_ms, attempt_ms=attempt_ms, first=first)

@@ -1,8 +1,9 @@
-"""A protected resource's own book: what it did, in the order in which it did it, hash-chained and durable.
+"""A durable, hash-chained, append-only log of the effects that a protected resource performed.
 
-Law 1: nobody hears of an effect before its line is on disk.
-Law 2: one writer; lines that come together are made durable together.
-Law 3: a process that was killed and started again goes on where the book ends. Half a line was promised to nobody: it is cut off.
+Invariants:
+- `append` returns only after its record is on disk. Await it before acknowledging the effect.
+- A ledger has one writer. Concurrent appends share one fsync (group commit).
+- A restarted process continues the chain. A partial last line was never acknowledged, and is truncated.
 """
 
 from __future__ import annotations
@@ -18,27 +19,32 @@ PENDING_MAX = 10_000
 
 
 class Ledger:
-    """`open` it in the task group of its process."""
+    """A ledger file with one JSON record per line. Create it with `Ledger.open`, which also starts the writer."""
 
     def __init__(self, path: Path) -> None:
-        self._last_digest, self._count = _read_end(path)
+        self._last_digest, self._count = _recover_tail(path)
         self._file = LineFile(path)
         self._pending: list[tuple[bytes, asyncio.Future[None]]] = []
         self._lines_waiting = asyncio.Event()
 
     @classmethod
     def open(cls, path: Path, tasks: asyncio.TaskGroup) -> Ledger:
+        """Open or create the ledger at `path`, usually `process.ledger_path`, and start its writer in `tasks`."""
         ledger = cls(path)
         tasks.create_task(ledger._write_groups())
         return ledger
 
     @property
     def count(self) -> int:
-        """Lines so far, those of earlier lives included."""
+        """The number of records appended, including those from before a restart."""
         return self._count
 
     async def append(self, kind: str, **fields: Any) -> None:
-        """Returns when it is durable."""
+        """Append a record, and wait until it is durable.
+
+        The record has `seq`, `mono_ns`, `prev_sha`, `kind` and the JSON-serializable `fields`. At most `PENDING_MAX`
+        appends may be waiting at once.
+        """
         assert len(self._pending) < PENDING_MAX
         chained = {"seq": self._count, "mono_ns": now_ns(), "prev_sha": self._last_digest, "kind": kind, **fields}
         line = encode(chained)
@@ -62,8 +68,8 @@ class Ledger:
                     durable.set_result(None)
 
 
-def _read_end(path: Path) -> tuple[str, int]:
-    """Digest of the last whole line, and how many there are."""
+def _recover_tail(path: Path) -> tuple[str, int]:
+    """Truncate a partial last line, and return the digest of the last complete line and the line count."""
     if not path.exists():
         return GENESIS, 0
     content = path.read_bytes()

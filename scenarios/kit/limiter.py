@@ -1,7 +1,8 @@
-"""Who may pass: the port behind which every rate limiter stands, and the two that count exactly, in one process's memory.
+"""The rate limiter interface, and exact in-memory fixed-window and sliding-window limiters.
 
-Law 1: a request that is let through is counted in the same step; one that is refused costs its user nothing.
-Law 2: time is an argument, in milliseconds of whatever clock the caller goes by.
+Invariants:
+- An admitted request is counted atomically with the decision. A rejected request uses no quota.
+- Limiters read no clock: the caller passes the time in milliseconds, from any clock.
 """
 
 from __future__ import annotations
@@ -15,14 +16,14 @@ USERS_MAX = 10_000
 
 
 class Limiter(Protocol):
-    """One small class, which the process of an incident hands to its gateway (`kit/gateway.py`)."""
+    """A per-user rate limiter, as used by `scenarios.kit.gateway`."""
 
     async def admit(self, user: str, now_ms: float) -> bool:
-        """Whether one more request of this user may pass now."""
+        """Return whether the user may make one more request at `now_ms`, and count the request if so."""
 
 
 class Limit(msgspec.Struct, frozen=True):
-    """So many requests of one user in a time of `period_ms`."""
+    """A quota of `requests` per user per `period_ms`."""
 
     requests: int
     period_ms: float
@@ -34,9 +35,9 @@ class _Window(msgspec.Struct):
 
 
 class FixedWindows:
-    """A user's window opens with his first request and ends `period_ms` later; the next request opens another one.
+    """A fixed-window limiter. A user's first request opens a window of `period_ms`; the first after it opens the next.
 
-    Where two windows meet, twice the limit can pass in a short time.
+    Around a window boundary, up to twice the limit can pass in a short time.
     """
 
     def __init__(self, limit: Limit) -> None:
@@ -56,7 +57,7 @@ class FixedWindows:
 
 
 class SlidingWindows:
-    """The times of what passed: never more than the limit in any stretch of `period_ms`, wherever it begins."""
+    """A sliding-window log limiter. It never admits more than the limit in any interval of `period_ms`."""
 
     def __init__(self, limit: Limit) -> None:
         self._limit = limit

@@ -1,4 +1,4 @@
-"""The bus on MQTT: topics, and for QoS 1 and 2 a persistent session by the process's name."""
+"""The `Bus` implementation for MQTT. QoS 1 and 2 use a persistent session named after the process."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ GOODBYE_S = 0.5
 
 
 class MqttBus:
-    """`prefix` keeps runs on a shared broker apart."""
+    """A `Bus` on an MQTT broker. `prefix` separates the topics and client IDs of runs that share a broker."""
 
     def __init__(self, url: str, prefix: str, name: str, *, qos: int, acks_itself: bool) -> None:
         self._url = url
@@ -28,7 +28,10 @@ class MqttBus:
         return self
 
     async def __aexit__(self, *failure: Any) -> None:
-        """The end of the run for this process: a broker of somebody else's need not remember us. One of the run's own may be gone first."""
+        """Disconnect, and delete the persistent session so that an external broker does not keep it.
+
+        This is best effort, because the run's own broker may have exited first.
+        """
         with suppress(EnvironmentFailed, TimeoutError):
             async with asyncio.timeout(GOODBYE_S):
                 await self._port.__aexit__(*failure)

@@ -1,4 +1,4 @@
-"""Keys on one Redis server that somebody owns: the value says who, and what only the owner may do is compared and done in one step."""
+"""A base class and atomic Lua scripts for Redis keys whose value names their owner, such as locks and leases."""
 
 from __future__ import annotations
 
@@ -6,14 +6,14 @@ from typing import Self
 
 from cluster.backends.redis.client import RedisPort
 
-# Owner, then the milliseconds that it shall live from now on. 0 when it is not his.
+# Resets the TTL. ARGV: owner, new TTL in milliseconds. Returns 0 if that owner does not hold the key.
 EXTEND = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('pexpire', KEYS[1], ARGV[2]) end return 0"
-# Owner. 0 when it is not his.
+# Deletes the key. ARGV: owner. Returns 0 if that owner does not hold the key.
 RELEASE = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end return 0"
 
 
 class OwnedRedisKeys:
-    """`prefix` keeps runs on a shared server apart."""
+    """Base class for clients of owned keys on one server. `prefix` separates runs that share the server."""
 
     def __init__(self, port: RedisPort, prefix: str) -> None:
         self._port = port
@@ -21,6 +21,7 @@ class OwnedRedisKeys:
 
     @classmethod
     async def open(cls, url: str, prefix: str) -> Self:
+        """Connect to the server at `url`. Raise `EnvironmentFailed` if it is unreachable."""
         port = RedisPort(url)
         await port.ping()
         return cls(port, prefix)

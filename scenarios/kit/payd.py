@@ -1,15 +1,20 @@
-"""The payment service: charges and refunds on sqlite, a ledger of what it did, and, if so configured, two ways of saying no.
+"""A payment service process: charges and refunds in SQLite, with a ledger, optional fencing and idempotency keys.
 
-Law 1: it does what it is asked to, as often as it is asked: once is the caller's business, unless `fencing` is on (a token that is too
-old is turned away) or it remembers keys (`kit/idempotency.py`).
-Law 2: whatever forbids an effect, and what remembers it, is decided in the effect's own transaction; where a store cannot do that, the
-incident is about it.
-Law 3: the ledger's line is durable before the caller hears, and a row that a crash kept from being told is told by the next life
-(`kit/telling.py`).
+Process arguments (all optional):
+    remembers: Name of the setting that enables idempotency keys.
+    store: Where results are stored: memory, separate, same_txn or redis. Required with `remembers`.
+    concurrent: How concurrent requests with one key are handled: check_then_insert, unique_key or lock.
+    retry_after_ms: The retry delay sent with a 409 response (default 0).
+    key_ttl_ms: How long a key is remembered (default one day).
 
-Args, all of which may be missing: `remembers`, the toggle that turns idempotency on; `store` (memory, separate, same_txn, redis);
-`concurrent` (check_then_insert, unique_key or lock) and `retry_after_ms`; `key_ttl_ms`. Toggles: `fencing`, `fingerprint` and the one that
-`remembers` names are read at every request.
+The settings `fencing`, `fingerprint` and the one named by `remembers` are read on every request. The failpoints are
+`payd.in_flight` (before the transaction) and `payd.committed` (before the response).
+
+Invariants:
+- Every request is executed, including duplicates, unless fencing or an idempotency key prevents it.
+- The fencing check runs in the effect's transaction, and so does storing the result with `same_txn`. The other stores
+  cannot do that, which is what their incidents demonstrate.
+- The ledger record is durable before the response is sent. Records that a crash left unwritten are added on restart.
 """
 
 from __future__ import annotations
@@ -26,7 +31,7 @@ from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
 
 DAY_MS = 86_400_000.0
-# What is said about a request, and is no part of it: two attempts at the same thing differ in these.
+# Excluded from the request fingerprint, because they can differ between attempts at the same operation.
 REQUEST_METADATA = ("key", "caller", "request")
 
 
@@ -41,7 +46,7 @@ async def main(process: Process) -> None:
 
 
 async def opened(process: Process) -> Payd:
-    """With what it had on disk."""
+    """Open the service's database and ledger, recovering any state from before a restart."""
     db = open_db(process.work / f"{process.name}.sqlite", telling.SCHEMA, fence.SCHEMA, idempotency.SCHEMA)
     ledger = await telling.opened(process, db)
     return Payd(db, ledger, process, await _idempotency_guard(process, db))
@@ -54,7 +59,8 @@ async def _idempotency_guard(process: Process, db: sqlite3.Connection) -> Idempo
     sql = SqlStore(db, unique=args.get("concurrent") == "unique_key")
     ttl_ms = args.get("key_ttl_ms", DAY_MS)
     if args["store"] == "redis":
-        from scenarios.kit.redis_idempotency import RedisStore  # a quarter of a second that nobody else should pay
+        # Import lazily: loading the Redis client takes about 250 ms.
+        from scenarios.kit.redis_idempotency import RedisStore
 
         store: idempotency.Store = await RedisStore.open(process.backends["redis"][0], process.key_prefix, ttl_ms)
     else:
@@ -70,7 +76,7 @@ async def _idempotency_guard(process: Process, db: sqlite3.Connection) -> Idempo
 
 
 class Payd:
-    """Its methods are what callers may ask: arguments in, status and body out."""
+    """The payment service's RPC handlers. Each takes the call's arguments and returns `(status, body)`."""
 
     def __init__(self, db: sqlite3.Connection, ledger: Ledger, process: Process, once: IdempotencyGuard | None) -> None:
         self._db = db
@@ -79,18 +85,21 @@ class Payd:
         self._idempotency_guard = once
 
     async def status(self, args: dict[str, Any]) -> StatusAndBody:
-        """Whether an order has been charged at all."""
+        """Report whether `args["order"]` has been charged, as the body `{"charged": bool}`."""
         row = self._db.execute(
             "SELECT count(*) FROM entries WHERE kind = 'charged' AND about = ?", (args["order"],)
         ).fetchone()
         return OK, {"charged": row[0] > 0}
 
     async def charge(self, args: dict[str, Any]) -> StatusAndBody:
-        """Take the money; or 412 when the gate has seen a newer token for this order."""
+        """Record a charge, and respond with its `receipt`. `args["key"]` is the optional idempotency key.
+
+        With fencing on, `args` must have `order` and `token`. A stale token gets 412 with the newer token as `seen`.
+        """
         return await self._serve_request("charged", args)
 
     async def refund(self, args: dict[str, Any]) -> StatusAndBody:
-        """Give money back."""
+        """Record a refund. The arguments and responses are those of `charge`."""
         return await self._serve_request("refunded", args)
 
     async def _serve_request(self, kind: str, args: dict[str, Any]) -> StatusAndBody:
@@ -115,16 +124,17 @@ class Payd:
         return OK, {"receipt": _receipt(kind, row)}
 
     def transact(self, kind: str, args: dict[str, Any], keep: StoreResult) -> tuple[int, int | None]:
-        """Its row; and the newer token that forbids it, or None when it was done."""
+        """Check the fencing token and record the effect in one transaction.
+
+        Return `(row ID, None)` on success, or `(0, newer token)` if the token is stale.
+        """
         with transaction(self._db):
             return self._insert_entry(kind, args, keep)
 
     def _insert_entry(self, kind: str, args: dict[str, Any], keep: StoreResult) -> tuple[int, int | None]:
-        seen = (
-            fence.admit(self._db, args["order"], args["token"])
-            if self._process.toggle("fencing", "off") == "on"
-            else None
-        )
+        seen = None
+        if self._process.toggle("fencing", "off") == "on":
+            seen = fence.admit(self._db, args["order"], args["token"])
         row = 0
         if seen is None:
             row = telling.enter(self._db, kind, args, args.get("order")).row

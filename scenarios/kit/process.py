@@ -1,8 +1,11 @@
-"""The process that every part of an incident lives in: its line to the runner, its records, its failpoints.
+"""The runtime of an incident process: its control connection to the runner, its records and its failpoints.
 
-Law 1: what it traces is on disk before the runner hears of it.
-Law 2: it leaves when it is told to finish, and when the runner is gone.
-Law 3: what goes wrong in it ends it, and the last line of its log says what it was: the runner repeats that line.
+A process module defines `async def main(process: Process)`, which `run` imports and awaits.
+
+Invariants:
+- A trace event is written to its file before the runner is notified.
+- The process exits when the runner sends `Finish` or disconnects.
+- An unhandled exception ends the process. The last line of its log summarizes the error, and the runner reports it.
 """
 
 from __future__ import annotations
@@ -51,14 +54,14 @@ from scenarios.process_messages import (
 
 
 def run(payload: bytes) -> None:
-    """The entry of a forked process."""
+    """Run a forked incident process. `payload` is a MessagePack-encoded `Start`."""
     start = msgspec.msgpack.decode(payload, type=Start)
     with asyncio.Runner(loop_factory=loop_with_lab_clock(start.clock)) as runner:
         runner.run(_run_process(start))
 
 
 class _RunOver(Exception):
-    """Raised in the task group's own body: everything of this process is cancelled."""
+    """Raised in the process's task group to cancel all of its tasks when the run ends."""
 
 
 async def _run_process(start: Start) -> None:
@@ -74,14 +77,14 @@ async def _run_process(start: Start) -> None:
             process.say(Done(start.name))
     except* _RunOver:
         pass
-    except* Exception as failures:  # noqa: BLE001 - law 3
+    except* Exception as failures:  # noqa: BLE001 - logged, and the process exits as crashed
         traceback.print_exception(failures)
         print(_innermost_error_text(failures), file=sys.stderr)  # noqa: T201 - standard error is this process's log
         raise SystemExit(EXIT_CRASHED) from None
 
 
 def _innermost_error_text(failure: BaseException) -> str:
-    """The innermost of what went wrong, in one line."""
+    """Return a one-line description of the first leaf exception in `failure`."""
     while isinstance(failure, BaseExceptionGroup):
         failure = failure.exceptions[0]
     text = " ".join(str(failure).split())
@@ -94,7 +97,17 @@ async def _raise_when_over(connection: _Connection) -> None:
 
 
 class Process:
-    """What an app's `main(process)` gets. `args` are the card's, filled in; `rng` is seeded for this process alone."""
+    """The context passed to a process module's `main(process)`.
+
+    Attributes:
+        name: The process's name in the run.
+        args: The process's arguments from the incident spec, with placeholders resolved.
+        rng: A random number generator seeded for this process alone.
+        tasks: The task group for background tasks. An exception in any of them crashes the process.
+        backends: Server URLs by backend name.
+        key_prefix: The prefix for all keys and topics, which separates runs that share a server.
+        work: The run's working directory, for databases and sockets.
+    """
 
     def __init__(self, start: Start, connection: _Connection, tasks: asyncio.TaskGroup) -> None:
         self.name = start.name
@@ -112,72 +125,77 @@ class Process:
         self._trace = LineFile(self._records / "trace" / f"{self.name}.jsonl")
         self._routes = start.routes
         self.failpoints = Failpoints(self.trace, lambda step, value: self.say(Acting(self.name, step, value)))
-        self.obey_route: Callable[[Route], None] = lambda _route: None  # a proxy's
-        self.obey_keyboard: Callable[[str], None] = lambda _text: None  # an editor's
+        self.obey_route: Callable[[Route], None] = lambda _route: None  # set by proxy processes
+        self.obey_keyboard: Callable[[str], None] = lambda _text: None  # set by editor processes
         self.say(Hello(self.name))
 
     @cached_property
     def history(self) -> History:
-        """Of a client: what it asks and hears."""
+        """This process's history of client operations, opened on first use."""
         return History(self.name, self._records / "history" / f"{self.name}.jsonl")
 
     def toggle(self, name: str, otherwise: str | None = None) -> str:
-        """The present value of a toggle. Ask each time you act by it: a hot one (`hot = true` in the card) may change in between.
+        """Return the current value of a setting. Read it on each use: a setting with `hot = true` can change.
 
-        `otherwise`: in an incident whose card has no such toggle.
+        If the incident has no such setting, return `otherwise`, or raise `KeyError` if that is None.
         """
         return self._toggles[name] if otherwise is None else self._toggles.get(name, otherwise)
 
     def turn(self, toggle: str, value: str) -> None:
-        """Somebody changed a hot toggle; the trace says from when on this process knows."""
+        """Apply a change to a hot setting, and trace when this process received it."""
         self._toggles[toggle] = value
         self.trace("toggle.set", toggle=toggle, value=value)
 
     def wall_us(self) -> int:
-        """The time of day by this process's own clock, which may be off."""
+        """Return this process's wall-clock time in microseconds, including any injected skew."""
         return wall_us() + self._skew_us
 
     def skew(self, skew_ms: float) -> None:
+        """Set the offset of `wall_us` to `skew_ms`, and confirm it to the runner."""
         self._skew_us = round(skew_ms * 1_000)
         self.trace("clock.skewed", skew_ms=skew_ms)
         self.say(Skewed(self.name, skew_ms))
 
     @property
     def ledger_path(self) -> Path:
+        """The path of this process's ledger file, for `Ledger.open`."""
         return self._records / "ledger" / f"{self.name}.jsonl"
 
     def socket_of(self, process: str) -> str:
-        """Where another process of the run serves, or this one. Of a link, the socket of its proxy."""
+        """Return the Unix socket path of the named process, or of the proxy if the link to it has one."""
         return self._routes.get(process) or str(self.work / f"{process}.sock")
 
     def trace(self, event: str, **fields: Any) -> None:
+        """Append an event with JSON-serializable `fields` to this process's trace, and notify the runner."""
         self._trace.write({"mono_ns": now_ns(), "process": self.name, "event": event, **fields})
         self.say(Traced(self.name, event))
 
     async def failpoint(self, name: str, **fields: Any) -> None:
-        """A line at which a fault may land. The trace has its name and fields first."""
+        """Mark a place where a fault can be injected: trace `name` and `fields`, then perform any armed action."""
         self.trace(name, **fields)
         await self.failpoints.hit(name, fields)
 
     def ready(self) -> None:
+        """Report to the runner that this process has finished starting."""
         self.say(Ready(self.name))
 
     async def go(self) -> None:
-        """Until the runner says so."""
+        """Report readiness, and wait for the runner's start signal."""
         self.ready()
         await self._connection.go.wait()
 
     async def for_ever(self) -> None:
-        """A server's last word."""
+        """Report readiness, and block until the run ends. A server awaits this at the end of `main`."""
         self.ready()
         await asyncio.get_running_loop().create_future()
 
     def say(self, word: Word) -> None:
+        """Send a control message to the runner."""
         self._connection.send(WORDS, word)
 
 
 class _Connection(FramedConnection[Order]):
-    """To the runner: without it, or after a word that is none, there is nothing more to do."""
+    """The control connection to the runner. A disconnect or an invalid message ends the process."""
 
     def __init__(self) -> None:
         super().__init__(ORDERS)

@@ -1,12 +1,20 @@
-"""A proxy on one link, between one process and what it talks to: the bytes of servers that are not ours, or the calls of our own. Or
-before one server of a group, where all others of the group come to it: each of them has a link of its own.
+"""A fault-injecting proxy process for one network link.
 
-Law 1: a cut is a black hole: nothing goes on, nothing is refused, nobody hears of it. Only a reset tears connections down.
-Law 2: what waits in it is bounded, by not reading on; what it cannot read is answered by hanging up.
-Law 3: it says that it acts by new rules when it does, and not before.
+It relays either raw bytes to a backend server, or the kit's RPC frames. It can also run in front of one member of a
+server group, where it treats the connections from each other member as a separate link.
 
-Args: `src`, `dst`; `listen` and `target`, a port of 127.0.0.1 (a target also HOST:PORT), or a socket's path; `calls`, whether what passes
-are our own calls; `delay_ms` and `jitter_ms` of the healthy link. Of a group also `callers`: name -> where its PID stands.
+Process arguments:
+    src, dst: The names of the link's endpoints.
+    listen: A port on 127.0.0.1, or a Unix socket path.
+    target: A port on 127.0.0.1, HOST:PORT, or a Unix socket path.
+    calls: Whether the traffic is the kit's RPC.
+    delay_ms, jitter_ms: The latency of the healthy link.
+    callers: In front of a group member only: the PID file of each calling process, by name.
+
+Invariants:
+- A partition is a black hole: nothing is forwarded and neither end gets an error. Only a reset closes connections.
+- Buffers are bounded by pausing reads. A malformed frame resets the connection.
+- New rules are acknowledged only after they have taken effect.
 """
 
 from __future__ import annotations
@@ -31,7 +39,7 @@ from scenarios.process_messages import Caught as CaughtWord
 from scenarios.process_messages import Route, Routed
 
 CONNECTIONS_MAX = 256
-_RESET = struct.pack("ii", 1, 0)  # SO_LINGER for no time at all: the kernel says RST instead of FIN
+_RESET = struct.pack("ii", 1, 0)  # SO_LINGER with a zero timeout: close sends RST instead of FIN
 
 
 async def main(process: Process) -> None:
@@ -42,11 +50,11 @@ async def main(process: Process) -> None:
     try:
         await process.for_ever()
     finally:
-        proxy.close()  # who still connects would find nobody who serves him
+        proxy.close()  # stop accepting connections that could no longer be served
 
 
 class Proxy:
-    """Its rules, and its open connections. A way without a rule is healthy."""
+    """The listener, fault rules and open connections of a proxy. A direction without a rule is healthy."""
 
     def __init__(self, process: Process) -> None:
         args = process.args
@@ -76,7 +84,7 @@ class Proxy:
         return _UnidentifiedConnection(self) if self.callers else _Connection(self, self.process.args["src"]).near
 
     async def dial(self, far: asyncio.Protocol) -> None:
-        """To the other end. Raises `OSError`."""
+        """Connect the protocol `far` to the target. Raise `OSError` on failure."""
         loop = asyncio.get_running_loop()
         target = self.process.args["target"]
         if "/" in target:
@@ -88,18 +96,19 @@ class Proxy:
     # ---- rules --------------------------------------------------------------------------------------------------
 
     def obey(self, route: Route) -> None:
-        torn = {connection: self._resets(connection.caller) for connection in self._connections}
+        """Replace the fault rules, apply them to open connections, and acknowledge the new version to the runner."""
+        resets_before = {connection: self._resets(connection.caller) for connection in self._connections}
         self._rules = {(rule.fault.source, rule.fault.target): rule for rule in route.rules}
         self.answer_faults.obey(answer for rule in route.rules for answer in rule.answers)
-        for connection, resets in torn.items():
+        for connection, resets in resets_before.items():
             if self._resets(connection.caller) > resets:
                 connection.reset()
             else:
-                connection.obey()
+                connection.apply_rules()
         self.process.say(Routed(self.process.name, route.version))
 
     def _rules_both_ways(self, caller: str) -> tuple[Rule, Rule]:
-        """There and back."""
+        """Return the rules for the forward and return directions of the caller's link."""
         called = self.process.args["dst"]
         there, back = (self._rules.get(pair) or Rule(LinkFault(*pair)) for pair in ((caller, called), (called, caller)))
         return there, back
@@ -108,13 +117,14 @@ class Proxy:
         return sum(rule.resets for rule in self._rules_both_ways(caller))
 
     def refuses(self, caller: str) -> bool:
+        """Return whether to reject a new connection, because of a rule or the connection limit."""
         if len(self._connections) < CONNECTIONS_MAX:
             return any(rule.refused for rule in self._rules_both_ways(caller))
         self.process.trace("proxy.full")
         return True
 
     def faults(self, caller: str) -> tuple[LinkFault, LinkFault]:
-        """There and back, on top of what the healthy link is like."""
+        """Return the forward and return faults of the caller's link, combined with the healthy link's latency."""
         there, back = (compose_links(self._healthy(rule.fault), rule.fault) for rule in self._rules_both_ways(caller))
         return there, back
 
@@ -131,7 +141,7 @@ class Proxy:
 
 
 class _UnidentifiedConnection(asyncio.Protocol):
-    """A connection of which it is not known yet whose it is. Nothing of it is read before."""
+    """An accepted connection whose calling process is not identified yet. Reading is paused until it is."""
 
     def __init__(self, proxy: Proxy) -> None:
         self._proxy = proxy
@@ -139,20 +149,20 @@ class _UnidentifiedConnection(asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         stream = cast(asyncio.Transport, transport)
         stream.pause_reading()
-        self._proxy.process.tasks.create_task(self._introduce(stream))
+        self._proxy.process.tasks.create_task(self._identify_caller(stream))
 
-    async def _introduce(self, transport: asyncio.Transport) -> None:
+    async def _identify_caller(self, transport: asyncio.Transport) -> None:
         peer = transport.get_extra_info("peername")
         if not peer:  # macOS has no peer address for a connection that was reset before it was accepted
             transport.abort()
             return
-        # In a thread: it takes milliseconds, in which all other links would stand still.
+        # Use a thread: the lookup takes milliseconds, and would block all other links.
         try:
             caller = await asyncio.to_thread(caller_of, peer[1], self._proxy.callers)
-        except asyncio.CancelledError:  # the proxy ends, and nobody else knows of this connection
+        except asyncio.CancelledError:  # the proxy is shutting down, and does not track this connection yet
             transport.abort()
             raise
-        if not caller:  # it has hung up already, or is none of the group
+        if not caller:  # already disconnected, or not a member of the group
             transport.abort()
         elif not transport.is_closing():
             near = _Connection(self._proxy, caller).near
@@ -161,7 +171,7 @@ class _UnidentifiedConnection(asyncio.Protocol):
 
 
 class _Connection:
-    """A client's connection, and the one that it was meant to be."""
+    """A proxied connection: `near` is the socket to the client, and `far` the socket to the target."""
 
     def __init__(self, proxy: Proxy, caller: str) -> None:
         self.proxy = proxy
@@ -178,22 +188,21 @@ class _Connection:
                 self.reset()
                 return
             self.proxy.opened(self)
-        self.obey()
+        self.apply_rules()
 
-    def obey(self) -> None:
-        """The rules of this moment."""
+    def apply_rules(self) -> None:
+        """Apply the current faults to both directions, and dial the target once the link allows it."""
         there, back = self.proxy.faults(self.caller)
         self.near.sends.obey(there)
         self.far.sends.obey(back)
-        if not (
-            there.cut or back.cut or self._dialling
-        ):  # neither a call for a connection nor its echo would come through
+        # A connection handshake needs both directions.
+        if not (there.cut or back.cut or self._dialling):
             self._dialling = True
             self.proxy.process.tasks.create_task(self._dial())
         self.pump()
 
     def pump(self) -> None:
-        """Both ways: first what is due goes on, then each end reads on if there is room for more."""
+        """Flush due data in both directions, then resume reading wherever the queue has room."""
         for end in (self.near, self.far):
             end.flush()
         for end in (self.near, self.far):
@@ -206,7 +215,7 @@ class _Connection:
             self.reset()
 
     def inspect_frame(self, end: _ConnectionEnd, body: bytes) -> tuple[float, bool]:
-        """At one frame of our own calls: for how many milliseconds to hold it, and whether to let it pass. Raises `ProtocolError`."""
+        """Return `(hold_ms, forward)` for an RPC frame. Raise `ProtocolError` if it is malformed."""
         if end is self.near:
             self._open_calls.passes(CALLS.decode_body(body))
             return 0.0, True
@@ -220,12 +229,12 @@ class _Connection:
         process.say(CaughtWord(process.name, caught.fault.step, caught.value))
         return caught.fault.hold_ms or 0.0, caught.fault.hold_ms is not None
 
-    def garbage(self) -> None:
+    def reject_malformed(self) -> None:
         self.proxy.process.trace("proxy.garbage")
         self.reset()
 
     def lost(self, end: _ConnectionEnd) -> None:
-        """One end is gone; the other hears of it behind everything else that was sent to it."""
+        """Handle the loss of one socket. The other one closes after its queued data has been delivered."""
         end.sends.end()
         self.pump()
         if not (self.near.open or self.far.open):
@@ -238,7 +247,7 @@ class _Connection:
 
 
 class _ConnectionEnd(asyncio.Protocol):
-    """One of a connection's two sockets. What it receives it puts into `sends`; what it gets is written to it when it is due."""
+    """One socket of a proxied connection. It queues received data in `sends`, and writes due data from `gets`."""
 
     def __init__(self, connection: _Connection, sends: DelayQueue, gets: DelayQueue) -> None:
         self.sends = sends
@@ -248,13 +257,13 @@ class _ConnectionEnd(asyncio.Protocol):
         self._transport: asyncio.Transport | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._aborted = False
-        self._is_write_paused = False  # its receiver does not read
+        self._is_write_paused = False  # the peer is not reading
         self.open = False
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)
         self.open = True
-        if self._aborted:  # while it was being dialled
+        if self._aborted:  # reset while connecting
             self.abort()
         else:
             self._connection.connected(self)
@@ -267,7 +276,7 @@ class _ConnectionEnd(asyncio.Protocol):
                 for body in self._frames.feed(data):
                     self._forward_frame(body)
             except ProtocolError:
-                self._connection.garbage()
+                self._connection.reject_malformed()
                 return
         self._connection.pump()
 
@@ -284,7 +293,7 @@ class _ConnectionEnd(asyncio.Protocol):
         self._connection.pump()
 
     def flush(self) -> None:
-        """Write what is due, and set the clock for what is not."""
+        """Write the data that is due, and set a timer for the rest."""
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
@@ -298,7 +307,7 @@ class _ConnectionEnd(asyncio.Protocol):
             self._timer = asyncio.get_running_loop().call_later(max(0, due_us - now_us()) / 1e6, self._connection.pump)
 
     def resume_reading_if_room(self) -> None:
-        """Read on while there is room, and while the way is open: of one that is cut not even the end is noticed."""
+        """Read only while the queue has room and the direction is not partitioned. A partition hides even EOF."""
         if self._transport is None or not self.open:
             return
         if self.sends.cut or self.sends.full:

@@ -1,9 +1,10 @@
-"""Which answers a proxy eats or holds: calls are looked at as they pass, and their answers known by the calls' numbers. Pure.
+"""Selects the RPC responses that a proxy drops or delays, by matching requests and tracking their IDs. Does no I/O.
 
-Law 1: the call passes whatever becomes of its answer: it has its effect.
-Law 2: a hit is taken by the call, in the order in which calls come, and told when its answer is there: one whose answer never comes is
-no hit that happened, but it is used up.
-Law 3: what is remembered is bounded: a caller with more open calls than a server allows is no caller.
+Invariants:
+- The request is always forwarded and takes effect, whatever happens to its response.
+- A matching request uses up one of the fault's hits, in arrival order. The hit is reported only when the response
+  arrives, so a request that gets no response uses a hit without reporting it.
+- Each connection tracks at most `IN_FLIGHT_MAX` requests, the limit that servers enforce.
 """
 
 from __future__ import annotations
@@ -19,14 +20,14 @@ from scenarios.kit.calls import IN_FLIGHT_MAX, Answer, Call
 
 
 class ClaimedAnswer(msgspec.Struct, frozen=True):
-    """An answer that a step is after, and the value by which it knows it."""
+    """A response selected by `fault`. `value` is the request's value for the field that the fault matches on."""
 
     fault: AnswerFault
     value: str
 
 
 class AnswerFaults:
-    """Of one proxy, for all its connections."""
+    """The active response faults and their hit counts, shared by all connections of a proxy."""
 
     def __init__(self) -> None:
         self._faults: tuple[AnswerFault, ...] = ()
@@ -36,7 +37,7 @@ class AnswerFaults:
         self._faults = tuple(faults)
 
     def claim(self, call: Call) -> ClaimedAnswer | None:
-        """A hit of the first step that wants this call's answer."""
+        """Use one hit of the first fault that matches `call` and has hits left. Return None if there is none."""
         for fault in self._faults:
             value = str(call.args.get(fault.field)) if fault.field else ""
             wanted = value in fault.values and fault.method in ("", call.method)
@@ -46,19 +47,19 @@ class AnswerFaults:
         return None
 
     def stands(self, caught: ClaimedAnswer) -> bool:
-        """Whether its step is still in force."""
+        """Return whether the fault that claimed a response is still active."""
         return caught.fault in self._faults
 
 
 class OpenCalls:
-    """Of one connection: the calls whose answers are wanted."""
+    """The in-flight requests on one connection whose responses a fault has claimed."""
 
     def __init__(self, answer_faults: AnswerFaults) -> None:
         self._answer_faults = answer_faults
         self._claimed_answers: dict[int, ClaimedAnswer] = {}
 
     def passes(self, call: Call) -> None:
-        """Raises `ProtocolError` beyond what any server allows."""
+        """Track a forwarded request if a fault claims it. Raise `ProtocolError` beyond `IN_FLIGHT_MAX` claims."""
         caught = self._answer_faults.claim(call)
         if caught is not None:
             if len(self._claimed_answers) == IN_FLIGHT_MAX:
@@ -66,6 +67,6 @@ class OpenCalls:
             self._claimed_answers[call.id] = caught
 
     def of(self, answer: Answer) -> ClaimedAnswer | None:
-        """Who is after this answer; None lets it pass."""
+        """Remove and return the active claim on a response, or None if it should be forwarded normally."""
         caught = self._claimed_answers.pop(answer.id, None)
         return caught if caught is not None and self._answer_faults.stands(caught) else None

@@ -1,6 +1,7 @@
-"""Who calls, where several may come to one port: the process that has the other end of the connection.
+"""Identifies the local process at the other end of a TCP connection.
 
-Members of an etcd tell each other one address, and not every request of theirs says whose it is: only the kernel knows of all of them.
+An etcd member advertises one address to all its peers, and not every peer request names its sender. Only the kernel
+can attribute every connection.
 """
 
 from __future__ import annotations
@@ -12,11 +13,14 @@ import psutil
 
 
 def caller_of(port: int, pid_files: Mapping[str, str]) -> str:
-    """`port`: of 127.0.0.1, where it comes from; `pid_files`: name -> where that process has left its PID. "" when it is none of them."""
+    """Return the name of the process that owns the source `port` on 127.0.0.1, or "" if no candidate does.
+
+    `pid_files` maps each candidate's name to the path of its PID file.
+    """
     for name, file in pid_files.items():
         try:
             connections = psutil.Process(int(Path(file).read_text(encoding="ascii"))).net_connections("tcp4")
-        except (OSError, ValueError, psutil.Error):  # it does not run just now
+        except (OSError, ValueError, psutil.Error):  # the process is not running
             continue
         if any(connection.laddr.port == port for connection in connections):
             return name

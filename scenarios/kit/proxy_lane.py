@@ -1,8 +1,9 @@
-"""One way of one connection through a proxy: what came in, in order, each piece with the moment from which it may go on. Pure.
+"""The delay queue for one direction of a proxied connection. Does no I/O.
 
-Law 1: first in, first out, whatever the delays: a stream of bytes has one order. A piece whose delay is shorter waits for those before.
-Law 2: while the way is cut nothing goes on and nothing is lost, as with a network that comes back before anybody gave up.
-Law 3: what waits is bounded: beyond `full`, nothing more is to be read from the sender.
+Invariants:
+- Order is FIFO regardless of delays, as in a byte stream: a chunk with a shorter delay waits for earlier chunks.
+- During a partition nothing is released and nothing is lost, as when a network heals before a connection times out.
+- The owner bounds the queue by not reading from the sender while `full` is true.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ WAITING_BYTES_MAX = 256 * 1024
 
 
 class DelayQueue:
-    """`lossy`: pieces are whole messages, so one may be lost. Of a stream's bytes none may."""
+    """A FIFO queue of chunks with release times. Set `lossy` only if chunks are whole messages, which may be lost."""
 
     def __init__(self, dice: Dice, *, lossy: bool) -> None:
         self._dice = dice
@@ -31,7 +32,7 @@ class DelayQueue:
         self.cut = False
 
     def obey(self, fault: LinkFault) -> None:
-        """From now on. What waits already keeps its moment."""
+        """Apply `fault` from now on. Queued chunks keep their release times."""
         self.cut = fault.cut
         self._fault = msgspec.structs.replace(fault, cut=False, loss=fault.loss if self._lossy else 0.0)
 
@@ -42,11 +43,11 @@ class DelayQueue:
             self._waiting_bytes += len(piece)
 
     def end(self) -> None:
-        """The sender has no more to say; the receiver learns it behind everything else."""
+        """Mark the end of the stream. The receiver sees it after all queued chunks."""
         self._ended = True
 
     def take(self, now_us: Micros) -> list[bytes]:
-        """What may go on now."""
+        """Remove and return the chunks that are due."""
         taken: list[bytes] = []
         while self._waiting and self._waiting[0][0] <= now_us and not self.cut:
             taken.append(self._waiting.popleft()[1])
@@ -59,10 +60,10 @@ class DelayQueue:
 
     @property
     def over(self) -> bool:
-        """Everything has gone on, and there will be no more."""
+        """Whether the stream has ended, all chunks were released, and no partition hides the end."""
         return self._ended and not self._waiting and not self.cut
 
     @property
     def next_due_us(self) -> Micros | None:
-        """When to take again; None while nothing waits, or nothing may pass."""
+        """The release time of the next chunk, or None if the queue is empty or partitioned."""
         return self._waiting[0][0] if self._waiting and not self.cut else None

@@ -1,4 +1,4 @@
-"""The bus on Redis: a stream a topic with a consumer group a process, or pub/sub."""
+"""The `Bus` implementations for Redis: streams and pub/sub."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ class _RedisBus:
 
 
 class StreamBus(_RedisBus):
-    """QoS 1."""
+    """A QoS 1 bus with one Redis stream per topic and one consumer group per process."""
 
     def __init__(self, url: str, prefix: str, name: str, *, acks_itself: bool) -> None:
         super().__init__(url, prefix)
@@ -57,11 +57,11 @@ class StreamBus(_RedisBus):
 
 
 class PubSubBus(_RedisBus):
-    """QoS 0."""
+    """A QoS 0 bus on Redis pub/sub."""
 
     def __init__(self, url: str, prefix: str) -> None:
         super().__init__(url, prefix)
-        self._heard = 0
+        self._received_count = 0
 
     async def publish(self, topic: str, body: dict[str, Any]) -> None:
         await self._port.publish(self._prefix + topic, encode(body))
@@ -71,8 +71,8 @@ class PubSubBus(_RedisBus):
 
     async def next(self) -> Delivery:
         channel, body = await self._port.hear()
-        self._heard += 1
-        return Delivery(channel.removeprefix(self._prefix), decode(body), str(self._heard), None)
+        self._received_count += 1
+        return Delivery(channel.removeprefix(self._prefix), decode(body), str(self._received_count), None)
 
     async def ack(self, _delivery: Delivery) -> None:
-        """There is nobody to tell."""
+        """Do nothing: pub/sub has no acknowledgements."""

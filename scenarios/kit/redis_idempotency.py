@@ -1,4 +1,4 @@
-"""Results kept in Redis, beside a database of business rows: two systems, and nothing that makes them one."""
+"""An idempotency store in Redis. Its writes cannot be atomic with the service's database transaction."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _encode = msgspec.json.Encoder().encode
 
 
 class RedisStore:
-    """`prefix` keeps runs on a shared server apart."""
+    """An `idempotency.Store` whose results expire after `ttl_ms`. `prefix` separates runs that share a server."""
 
     def __init__(self, port: RedisPort, prefix: str, ttl_ms: float) -> None:
         self._port = port
@@ -22,6 +22,7 @@ class RedisStore:
 
     @classmethod
     async def open(cls, url: str, prefix: str, ttl_ms: float) -> RedisStore:
+        """Connect to the server at `url`. Raise `EnvironmentFailed` if it is unreachable."""
         port = RedisPort(url)
         await port.ping()
         return cls(port, prefix, ttl_ms)
@@ -34,4 +35,4 @@ class RedisStore:
         await self._port.script(_KEEP, (f"{self._prefix}idem:{key}",), _encode(kept).decode(), self._ttl_ms)
 
     async def forget(self, key: str) -> None:
-        """The server does, at the key's time."""
+        """Do nothing: Redis expires the key itself."""

@@ -1,8 +1,9 @@
-"""`SET NX PX` with a compare-and-delete release, the way Redis's own documentation advises for one server.
+"""A single-server Redis lock: `SET NX PX` with a compare-and-delete release, as the Redis documentation recommends.
 
-Law 1: acquiring and drawing the token are one script: two holders never get the same number from one server.
-Law 2: a server that is gone is asked again until it is back. What it had done before nobody heard of it only costs the rest of a TTL: an
-owner is never used again.
+Invariants:
+- One script acquires the lock and increments the fencing token, so a server never gives two holders the same token.
+- Commands are retried until the server is reachable. An acquisition whose response was lost only blocks the lock for
+  the rest of its TTL, provided that callers never reuse an owner ID.
 """
 
 from __future__ import annotations
@@ -25,27 +26,33 @@ return 0
 
 
 class RedisLock(OwnedRedisKeys):
+    """Named locks with a TTL and fencing tokens. Create it with `await RedisLock.open(url, prefix)`."""
+
     async def acquire(self, name: str, owner: str, ttl_ms: int) -> int | None:
+        """Try once to acquire the lock. Return its fencing token, or None if the lock is held."""
         keys = (self._key(name), self._key(f"{name}:token"))
         token: int = await _retry_until_connected(lambda: self._port.script(ACQUIRE, keys, owner, ttl_ms))
         return token or None
 
     async def extend(self, name: str, owner: str, ttl_ms: int) -> bool:
+        """Reset the lock's TTL to `ttl_ms`. Return False if `owner` does not hold it."""
         return bool(await _retry_until_connected(lambda: self._port.script(EXTEND, (self._key(name),), owner, ttl_ms)))
 
     async def release(self, name: str, owner: str) -> bool:
+        """Release the lock. Return False if `owner` does not hold it."""
         return bool(await _retry_until_connected(lambda: self._port.script(RELEASE, (self._key(name),), owner)))
 
     async def holder(self, name: str) -> str | None:
+        """Return the lock's current owner, or None if it is free."""
         return await _retry_until_connected(lambda: self._port.get(self._key(name)))
 
     def _key(self, name: str) -> str:
         return f"{self._prefix}lock:{name}"
 
 
-async def _retry_until_connected(ask: Callable[[], Awaitable[T]]) -> T:
+async def _retry_until_connected(command: Callable[[], Awaitable[T]]) -> T:
     while True:
         try:
-            return await ask()
+            return await command()
         except (Disconnected, OSError):
             await asyncio.sleep(_RETRY_S)

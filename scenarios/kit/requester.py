@@ -1,13 +1,21 @@
-"""A client of the payment service that means to do a list of things, each once, and asks again when it hears nothing.
+"""A client process for the payment service. It submits a list of intents (logical operations), retrying on timeouts.
 
-Law 1: silence is not failure: what may have had its effect is written down as unknown, and asked for again as often as `retries` says.
-Law 2: what was never sent, and what the server says it is still at work on, is no retry: it is asked for again when it may be.
-Law 3: a refusal is an answer; it is written down and not argued with.
+Process arguments:
+    server, method: The process and RPC method to call.
+    intents: A list of dicts, each with an `id`.
+    sends: Maps each request field to the intent field that supplies it.
+    key: The name of an idempotency key rule in `scenarios.kit.keys.RULES`.
+    in_turn: An intent field. Intents with the same value form a sequence and are sent one at a time.
+    at_once: How many sequences run concurrently.
+    timeout_ms: The timeout per attempt.
+    retries: A number, "off" (0) or "on" (`UNTIL_CONFIRMED`).
+    backoff_ms: The delay before the first retry. It doubles up to `BACKOFF_DOUBLINGS` times, with 10% jitter.
+    linger_ms: Optional time to stay connected after the last response, for late responses.
 
-Args: `intents` (each with an `id`), `method`, `sends` (field of the request -> field of the intent), `key` (a rule of `kit/keys.py`),
-`in_turn` (intents that share this field go one after the other), `at_once` (how many such turns), `timeout_ms`, `retries` (a number;
-off: 0; on: until confirmed), `backoff_ms` (before the first retry, then twice as long each time), `linger_ms` (it stays that long after
-the last answer: late ones may come).
+Invariants:
+- An attempt without a response is recorded as unknown, not as failed, and is retried up to `retries` times.
+- An unsent request or a 409 response is repeated without counting against `retries`.
+- Any other rejection is recorded and is final.
 """
 
 from __future__ import annotations
@@ -20,7 +28,7 @@ from scenarios.kit.keys import RULES
 from scenarios.kit.process import Process
 
 UNTIL_CONFIRMED = 30
-ATTEMPTS_MAX = 200  # times that it waits for a server to be there, or to be done, for one intent
+ATTEMPTS_MAX = 200  # per intent, including attempts that found the server down or busy
 BACKOFF_DOUBLINGS = 3
 _RETRIES = {"off": 0, "on": UNTIL_CONFIRMED}
 
@@ -32,6 +40,8 @@ async def main(process: Process) -> None:
 
 
 class Requester:
+    """Submits the intents in a process's arguments, and records each attempt in its history."""
+
     def __init__(self, process: Process, server: Caller) -> None:
         args = process.args
         self._process = process
@@ -44,38 +54,39 @@ class Requester:
         self._retries = _RETRIES[args["retries"]] if args["retries"] in _RETRIES else int(args["retries"])
 
     async def work_off(self) -> None:
-        turns: dict[str, list[dict[str, Any]]] = {}
+        """Submit all intents, tracing `intent.settled` for each, and then wait for `linger_ms`."""
+        sequences: dict[str, list[dict[str, Any]]] = {}
         for intent in self._process.args["intents"]:
-            turns.setdefault(str(intent[self._process.args["in_turn"]]), []).append(intent)
-        waiting = iter(turns.values())
-        await asyncio.gather(*(self._settle_waiting_turns(waiting) for _ in range(self._process.args["at_once"])))
+            sequences.setdefault(str(intent[self._process.args["in_turn"]]), []).append(intent)
+        waiting = iter(sequences.values())
+        await asyncio.gather(*(self._submit_sequences(waiting) for _ in range(self._process.args["at_once"])))
         await asyncio.sleep(self._process.args.get("linger_ms", 0.0) / 1_000)
 
-    async def _settle_waiting_turns(self, waiting: Any) -> None:
-        for turn in waiting:
-            for intent in turn:
+    async def _submit_sequences(self, waiting: Any) -> None:
+        for sequence in waiting:
+            for intent in sequence:
                 outcome = await self._settle_intent(intent)
                 self._process.trace("intent.settled", intent=intent["id"], outcome=outcome)
 
     async def _settle_intent(self, intent: dict[str, Any]) -> str:
-        """One intent, until it is known what became of it, or nobody asks any more: "ok", "refused" or "unknown"."""
+        """Submit one intent with retries. Return "ok", "refused", or "unknown" if the retries run out."""
         key = self._rule(intent)
-        silences = 0
+        unanswered = 0
         for _ in range(ATTEMPTS_MAX):
             answer = await self._attempt(intent, key())
             if isinstance(answer, Answer) and answer.status != CONFLICT:
                 return "ok" if answer.status == OK else "refused"
-            silences += isinstance(answer, Undecided)
-            # Also before it goes on to another one: who has just hung up may be about to be gone.
-            await asyncio.sleep(self._pause_s(answer, silences))
-            if silences > self._retries:
+            unanswered += isinstance(answer, Undecided)
+            # Back off even before moving to the next intent: a server that just disconnected may be exiting.
+            await asyncio.sleep(self._backoff_delay_s(answer, unanswered))
+            if unanswered > self._retries:
                 return "unknown"
         return "unknown"
 
-    def _pause_s(self, answer: Answer | Exception, silences: int) -> float:
+    def _backoff_delay_s(self, answer: Answer | Exception, unanswered: int) -> float:
         if isinstance(answer, Answer):
             return float(answer.body["retry_after_ms"]) / 1_000
-        doublings: int = min(max(0, silences - 1), BACKOFF_DOUBLINGS)
+        doublings: int = min(max(0, unanswered - 1), BACKOFF_DOUBLINGS)
         return self._backoff_s * (1 << doublings) * self._process.rng.uniform(0.9, 1.1)
 
     async def _attempt(self, intent: dict[str, Any], key: str | None) -> Answer | Undecided | Unreached:
@@ -88,12 +99,12 @@ class Requester:
             answer = await self._server.call(
                 f, within_ms=self._timeout_ms, caller=self._process.name, request=index, key=key, **request
             )
-        except Undecided as silence:
-            history.info(index, f, str(silence))
-            return silence
+        except Undecided as error:
+            history.info(index, f, str(error))
+            return error
         except Unreached as error:
             history.fail(index, f, {**value, "error": str(error)})
             return error
-        tell = history.ok if answer.status == OK else history.fail
-        tell(index, f, {**value, "status": answer.status, **answer.body})
+        record = history.ok if answer.status == OK else history.fail
+        record(index, f, {**value, "status": answer.status, **answer.body})
         return answer

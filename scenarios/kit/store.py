@@ -1,7 +1,7 @@
-"""The replicated store of a run, as its clients use it: they stamp their writes themselves, and ask again under the same stamp.
+"""An incident's client for the replicated ring store, with client-side write timestamps.
 
-Law 1: a write that is not confirmed may be anywhere. The same cell sent once more changes nothing where it is already; a new stamp
-would make it newer than what others have written since.
+An unacknowledged write may have reached any replica, so retry it with the same timestamp. That is idempotent, whereas
+a new timestamp would overwrite what other clients have written since.
 """
 
 from __future__ import annotations
@@ -23,16 +23,23 @@ _BACKOFF_MAX_S = 0.2
 
 
 class Store:
+    """A client for the ring store backend named `backend`.
+
+    Args:
+        clock: The timestamp scheme, as in `cluster.core.ringstore.stamps`. The default is the wall clock.
+        factor: The replication factor that `owner` assumes.
+    """
+
     def __init__(self, process: Process, backend: str, clock: str = WALL, factor: int = 3) -> None:
         self._client = StoreClient(process.backends[backend], process.name)
-        self._dice = process.rng
+        self._rng = process.rng
         self._process = process
         self._factors = {"": factor}
         self._placement: Placement | None = None
         self.stamps = Stamps(clock)
 
     def stamp(self, after: int = 0) -> int:
-        """By this process's own clock; greater than `after`."""
+        """Return a write timestamp from this process's clock that is greater than `after`."""
         return self.stamps.next(self._process.wall_us(), after)
 
     async def write(
@@ -45,11 +52,20 @@ class Store:
         timeout_ms: float,
         over: Mapping[str, int] | None = None,
     ) -> Reply:
-        """Once, through this coordinator. `over`: column -> stamp of the cell that was read before."""
+        """Send one write through the coordinator `node`, without retrying.
+
+        Errors are not raised: the reply's `outcome` is "ok", "fail" or "unknown".
+
+        Args:
+            values: The new value of each column; None deletes the column.
+            level: A consistency level from `cluster.core.ringstore.levels`.
+            over: For each column, the timestamp of the cell that was read before this write.
+        """
         write = Write(key, dict(values), level, stamp, dict(over or {}))
         return await self._client.ask(node, write, round(timeout_ms * MS))
 
     async def read(self, node: str, key: str, level: str, timeout_ms: float) -> Reply:
+        """Read a row through the coordinator `node`, without retrying. Check the reply's `outcome` and `cells`."""
         reply = await self._client.ask(node, Read(key, level), round(timeout_ms * MS))
         self.stamps.seen(newest_stamp(reply.cells), self._process.wall_us())
         return reply
@@ -59,24 +75,25 @@ class Store:
         return self._client.nodes
 
     async def answering(self, timeout_ms: float) -> list[str]:
-        """The nodes that serve just now."""
+        """Return the nodes that respond to a ring request within `timeout_ms`."""
         replies = await asyncio.gather(
             *(self._client.ask(node, RingAsk(), round(timeout_ms * MS)) for node in self.nodes)
         )
         return [node for node, reply in zip(self.nodes, replies, strict=True) if reply.ring]
 
     async def owner(self, key: str) -> str:
-        """The first replica of a key, by the ring as this client knows it: it asks for the ring once, and again after `forget_ring`."""
+        """Return the primary replica of `key` according to the cached ring, retrying until a ring is fetched."""
         while self._placement is None:
-            node = self._dice.choice(self._client.nodes)
+            node = self._rng.choice(self._client.nodes)
             reply = await self._client.ask(node, RingAsk(), RING_TIMEOUT_US)
             if reply.ring:
                 self._placement = Placement(reply.ring, self._factors)
         return self._placement.of(key).natural[0]
 
     def forget_ring(self) -> None:
+        """Discard the cached ring, so that `owner` fetches it again."""
         self._placement = None
 
     async def back_off(self) -> None:
-        """Before asking again."""
-        await asyncio.sleep(self._dice.uniform(_BACKOFF_MIN_S, _BACKOFF_MAX_S))
+        """Sleep for a random 50 to 200 ms before a retry."""
+        await asyncio.sleep(self._rng.uniform(_BACKOFF_MIN_S, _BACKOFF_MAX_S))

@@ -1,11 +1,13 @@
-"""Somebody from outside who writes down what every node of a replicated store has on its disk: each cell, and whom it has removed
-from the ring.
+"""An observer process that dumps the on-disk state of ring store nodes to its ledger.
 
-Law 1: it reads the files and asks no node: what a replica answers could be repaired while it answers.
-Law 2: a line says from when on the file was read: what was confirmed later may not be in it.
-Law 3: `fields` is what somebody would count who looks at the rows: a value that is an object has as many as it has names.
+Process arguments: `nodes`, and `at_ms`, the delay after the start of the run. The backend must be named `db`.
 
-Args: `at_ms` (after the start), `nodes`.
+Each node gets a `held` record, and a `removal` record for each node that it removed from the ring. In `held`:
+    cells: A list of `[key, column, stamp, value]`.
+    from_ns: When reading began. Writes acknowledged later may be missing.
+    fields: The number of live values, where a JSON object counts once per member.
+
+The files are read directly, because a query could trigger read repair and change the state being observed.
 """
 
 from __future__ import annotations
@@ -36,13 +38,13 @@ async def main(process: Process) -> None:
             for key, row in sorted(rows.items())
             for column, cell in sorted(row.items())
         ]
-        fields = sum(_fields(cell.value) for row in rows.values() for cell in row.values())
+        fields = sum(_count_fields(cell.value) for row in rows.values() for cell in row.values())
         await ledger.append("held", node=node, from_ns=from_ns, fields=fields, cells=cells)
         for other, epoch, at_us in read_removals(path):
             await ledger.append("removal", by=node, of=other, epoch=epoch, decided_ns=at_us * 1_000)
 
 
-def _fields(value: str | None) -> int:
+def _count_fields(value: str | None) -> int:
     if value is None or not value.startswith("{"):
         return int(value is not None)
     return len(msgspec.json.decode(value, type=dict[str, Any]))

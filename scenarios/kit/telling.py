@@ -1,7 +1,11 @@
-"""What a database did, told by a ledger: every effect is entered in its own transaction, and told when that is committed.
+"""Keeps a ledger consistent with a SQLite database, using the transactional outbox pattern.
 
-Law 1: an entry stands or falls with its effect; between the commit and the ledger's line there is no waiting, so rows are told in order.
-Law 2: what a crash kept from being told is told by the next life, before it does anything else, and told once.
+Insert an entry in the transaction of each effect, and append it to the ledger right after the commit. Do not await
+anything in between, so that entries reach the ledger in row order.
+
+Invariants:
+- An entry commits or rolls back together with its effect.
+- Entries that a crash kept out of the ledger are appended exactly once when the ledger is reopened.
 """
 
 from __future__ import annotations
@@ -21,19 +25,22 @@ SCHEMA = (
 
 
 class Entry(msgspec.Struct, frozen=True):
-    """What there is to tell. `row` is 0 where nothing was done: then no later life owes it to anybody."""
+    """A pending ledger record with the fields in `line`.
+
+    `row` is its ID in the `entries` table, or 0 if the database was not changed and there is nothing to recover.
+    """
 
     kind: str
     line: dict[str, Any]
     row: int = 0
 
     async def tell(self, ledger: Ledger) -> None:
-        """Returns when it is durable."""
+        """Append this entry to `ledger`, and wait until it is durable."""
         await ledger.append(self.kind, **self.line, row=self.row)
 
 
 def enter(db: sqlite3.Connection, kind: str, line: dict[str, Any], about: str | None = None) -> Entry:
-    """Inside the effect's own transaction. `about`: what to find it by."""
+    """Insert an entry; call this inside the effect's transaction. `about` is an optional lookup key."""
     values = (kind, about, msgspec.json.encode(line))
     return Entry(
         kind, line, db.execute("INSERT INTO entries (kind, about, line) VALUES (?, ?, ?)", values).lastrowid or 0
@@ -41,14 +48,14 @@ def enter(db: sqlite3.Connection, kind: str, line: dict[str, Any], about: str | 
 
 
 async def opened(process: Process, db: sqlite3.Connection) -> Ledger:
-    """The process's ledger, in which all is told that its database did. Law 2."""
+    """Open the process's ledger, and append any committed entries that it lacks. `db` must contain `SCHEMA`."""
     ledger = Ledger.open(process.ledger_path, process.tasks)
     await _write_missing_lines(db, process.ledger_path, ledger)
     return ledger
 
 
 async def _write_missing_lines(db: sqlite3.Connection, path: Path, ledger: Ledger) -> None:
-    """The last row that the ledger knows is enough."""
+    """Append the entries after the highest row in the ledger. Rows are appended in order, so there are no gaps."""
     for row, kind, line in db.execute(
         "SELECT id, kind, line FROM entries WHERE id > ? ORDER BY id", (_last_row_in_ledger(path),)
     ).fetchall():

@@ -1,7 +1,7 @@
-"""A client's requests to gateways, in pipelines: many are sent before the first is answered, as HTTP allows.
+"""A client that sends requests to gateways in pipelines: batches sent without waiting, as in HTTP pipelining.
 
-Law 1: each request is sent once. What certainly did not reach a gateway is sent when there is one; of what was sent and not answered
-nobody knows, and the history says so.
+Each request is delivered at most once. A pipeline is retried only if it was never sent; one that was sent but got no
+response is recorded in the history as unknown.
 """
 
 from __future__ import annotations
@@ -17,21 +17,21 @@ _RETRY_S = 0.05
 
 
 class Traffic:
-    """Of one process, whoever it stands for."""
+    """One process's connections to the named gateways. It can send on behalf of any number of users."""
 
     def __init__(self, process: Process, gateways: Iterable[str]) -> None:
         self._process = process
         self._gateways = {name: Caller(process.socket_of(name)) for name in gateways}
 
     async def send(self, gateway: str, user: str, requests: list[str]) -> None:
-        """One pipeline, until it is known what became of it, or that nobody will know."""
+        """Send one pipeline of request IDs, waiting for the gateway if it is down, and record the outcome."""
         value = {"gateway": gateway, "user": user}
         history = self._process.history
         index = history.invoke("send", {**value, "requests": requests})
         try:
             answer = await self._send_until_reached(gateway, user, requests)
-        except Undecided as silence:
-            history.info(index, "send", str(silence))
+        except Undecided as error:
+            history.info(index, "send", str(error))
             return
         if answer.status == OK:
             history.ok(index, "send", {**value, **answer.body})
@@ -39,8 +39,9 @@ class Traffic:
             history.info(index, "send", "no response from the upstream service")
 
     async def send_steadily(self, gateway: str, user: str, parts: list[list[str]], lasts_ms: float) -> None:
-        """One pipeline after the other, evenly over that time. Who had to wait for an answer goes on at the same pace: what he could not
-        send meanwhile would be a burst.
+        """Send the pipelines in `parts` one at a time, spread evenly over `lasts_ms`.
+
+        After a slow response the pace stays the same, because catching up would cause a burst.
         """
         clock = asyncio.get_running_loop().time
         due_s = clock()
@@ -52,14 +53,13 @@ class Traffic:
     async def _send_until_reached(self, gateway: str, user: str, requests: list[str]) -> Answer:
         while True:
             try:
-                at_ms = (
-                    self._process.wall_us() / 1_000
-                )  # a client says what time it is; whether that is believed is the gateway's business
+                # The client reports its own time; the gateway decides whether to trust it.
+                at_ms = self._process.wall_us() / 1_000
                 return await self._gateways[gateway].call("send", user=user, requests=requests, at_ms=at_ms)
             except Unreached:
                 await asyncio.sleep(_RETRY_S)
 
 
 def pipelines(requests: list[str], size: int = PIPELINE) -> list[list[str]]:
-    """So many of them at a time, in their order."""
+    """Split requests, in order, into pipelines of at most `size`."""
     return [requests[at : at + size] for at in range(0, len(requests), size)]

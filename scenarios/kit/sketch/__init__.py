@@ -1,1 +1,1 @@
-"""Sketches: answers about many things in little memory, with an error that has a formula, and a size that the formula asks for."""
+"""Probabilistic data structures with known error bounds: Bloom filters, Count-Min sketches and HyperLogLog."""

@@ -1,12 +1,15 @@
-"""Bloom filters: "perhaps seen" or "certainly not", in a tenth of the memory of the list, with an error that grows as they fill.
+"""Fixed-size and scalable Bloom filters: compact set membership tests whose false positive rate grows as they fill.
 
-Law 1: what was added is found: there are no false negatives, however full it is.
-Law 2: bits depend on the item's bytes and the shape alone, the same in every process: never on Python's salted `hash()`.
-Law 3: the error just now is told from the share of bits that are set, not from a count of calls: an item that was taken for a known one
-sets no bit.
+Invariants:
+- There are no false negatives, however full a filter is.
+- Bit positions depend only on the item's bytes and the shape, never on Python's salted `hash()`, so they are the same
+  in every process.
+- The current error rate is computed from the fraction of set bits, not from the number of `add` calls, because a false
+  positive sets no bit.
 
-Sources: Bloom, "Space/Time Trade-offs in Hash Coding with Allowable Errors" (1970); two hashes stand for k: Kirsch and Mitzenmacher,
-"Less Hashing, Same Performance" (2006); growing ones: Almeida, Baquero, Preguiça and Hutchison, "Scalable Bloom Filters" (2007).
+Sources: Bloom, "Space/Time Trade-offs in Hash Coding with Allowable Errors" (1970). Double hashing: Kirsch and
+Mitzenmacher, "Less Hashing, Same Performance" (2006). Scalable filters: Almeida, Baquero, Preguiça and Hutchison,
+"Scalable Bloom Filters" (2007).
 """
 
 from __future__ import annotations
@@ -23,14 +26,17 @@ TIGHTENING = 0.5
 
 
 class Shape(msgspec.Struct, frozen=True):
-    """m bits and k hashes."""
+    """The dimensions of a filter: m bits and k hash functions."""
 
     bits: int
     hashes: int
 
 
 def shape_for(expected: int, error_rate: float) -> Shape:
-    """The smallest filter that answers wrongly at most at this rate once it holds `expected` items: m = -n ln p / ln² 2, k = m/n ln 2."""
+    """Return the smallest shape for a false positive rate of `error_rate` (between 0 and 1) at `expected` items.
+
+    Uses m = -n ln p / ln² 2 and k = m/n ln 2. The result must not exceed `BITS_MAX` bits.
+    """
     assert expected > 0
     assert 0 < error_rate < 1
     bits = math.ceil(-expected * math.log(error_rate) / math.log(2) ** 2)
@@ -39,32 +45,32 @@ def shape_for(expected: int, error_rate: float) -> Shape:
 
 
 def error_of(shape: Shape, items: int) -> float:
-    """The rate of false positives to expect after `items` distinct ones: (1 - e^(-kn/m))^k."""
+    """Return the expected false positive rate after adding `items` distinct items: (1 - e^(-kn/m))^k."""
     return (1 - math.exp(-shape.hashes * items / shape.bits)) ** shape.hashes
 
 
 class SeenFilter(Protocol):
-    """What both kinds of filter are to those who ask."""
+    """The interface shared by `Bloom` and `ScalableBloom`."""
 
     @property
     def fill(self) -> float:
-        """Share of the bits that are set."""
+        """The fraction of bits that are set."""
 
     @property
     def error(self) -> float:
-        """The rate of false positives just now, from the fill."""
+        """The current false positive rate, estimated from the fill."""
 
     @property
     def bits(self) -> int: ...
 
     def add(self, item: str) -> bool:
-        """True when it was certainly not there before; False when it perhaps was, and then nothing changes."""
+        """Add an item. Return True if it was definitely new, or False, changing nothing, if it may be present."""
 
     def __contains__(self, item: str) -> bool: ...
 
 
 class Bloom:
-    """One filter of one size."""
+    """A fixed-size Bloom filter."""
 
     def __init__(self, shape: Shape) -> None:
         self.shape = shape
@@ -100,7 +106,7 @@ class Bloom:
 
 
 def positions(item: str, shape: Shape) -> list[int]:
-    """Its k bits: h1 + i·h2 modulo m, from the two halves of one digest. h2 is odd, so it is never a step of nothing."""
+    """Return the item's k bit positions: h1 + i·h2 modulo m, from the halves of one digest. h2 is odd, so never 0."""
     digest = hashlib.blake2b(item.encode(), digest_size=16).digest()
     start = int.from_bytes(digest[:8], "little")
     step = int.from_bytes(digest[8:], "little") | 1
@@ -108,7 +114,10 @@ def positions(item: str, shape: Shape) -> list[int]:
 
 
 class ScalableBloom:
-    """Filters in a row: when the last holds what it was made for, a larger and stricter one follows. Their errors sum to the wanted one."""
+    """A series of Bloom filters that adds a larger, stricter filter whenever the last one reaches its capacity.
+
+    `expected` is the capacity of the first filter. The error rates of all filters sum to at most `error_rate`.
+    """
 
     def __init__(self, expected: int, error_rate: float) -> None:
         self._filters: list[Bloom] = []
@@ -139,7 +148,7 @@ class ScalableBloom:
         return any(item in bloom for bloom in reversed(self._filters))
 
     def _grow(self) -> None:
-        """Twice the room at half the error: p/2 + p/4 + … = p."""
+        """Append a filter with twice the capacity and half the error rate: p/2 + p/4 + … = p."""
         self._items_per_filter *= GROWTH
         self._error_rate *= TIGHTENING
         self._filters.append(Bloom(shape_for(self._items_per_filter, self._error_rate)))

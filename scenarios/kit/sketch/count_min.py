@@ -1,13 +1,16 @@
-"""Count-Min sketches: how often something came, in a table of fixed size that everybody shares, with an error that is never in his favour.
+"""The Count-Min sketch: approximate per-item counts in a fixed-size table.
 
-Law 1: an estimate is never below the true count: whoever else falls into the same cells is added.
-Law 2: each row has a hash of its own, from bytes of the digest that no other row uses: one hash with several moduli would let the same
-two collide in every row.
-Law 3: cells depend on the item's bytes and the shape alone, the same in every process: never on Python's salted `hash()`.
+Invariants:
+- An estimate is never below the true count, because collisions only add to it.
+- Each row hashes with its own bytes of the digest. One hash with several moduli could make the same two items collide
+  in every row.
+- Cell positions depend only on the item's bytes and the shape, never on Python's salted `hash()`, so they are the same
+  in every process.
 
-Sources: Cormode and Muthukrishnan, "An Improved Data Stream Summary: The Count-Min Sketch and its Applications" (2005): with w = e/ε cells
-in a row and d = ln 1/δ rows an estimate is above the truth by more than εN with probability δ at most, N being all that was counted.
-Conservative update: Estan and Varghese, "New Directions in Traffic Measurement and Accounting" (2002).
+Sources: Cormode and Muthukrishnan, "An Improved Data Stream Summary: The Count-Min Sketch and its Applications" (2005).
+With width w = e/ε, depth d = ln 1/δ and total count N, an estimate exceeds the true count by more than εN with
+probability at most δ. Conservative update: Estan and Varghese, "New Directions in Traffic Measurement and Accounting"
+(2002).
 """
 
 from __future__ import annotations
@@ -20,39 +23,39 @@ from functools import lru_cache
 import msgspec
 
 HASH_BYTES = 8
-DEPTH_MAX = 64 // HASH_BYTES  # a digest has so many bytes
+DEPTH_MAX = 64 // HASH_BYTES  # a BLAKE2b digest has at most 64 bytes
 
 
 class Shape(msgspec.Struct, frozen=True):
-    """w cells in each of d rows."""
+    """The dimensions of a sketch: `depth` rows (at most `DEPTH_MAX`) of `width` cells."""
 
     width: int
     depth: int
 
 
 class CountMin:
-    """`conservative`: an item raises only those of its cells that would be below its new estimate."""
+    """A Count-Min sketch. With `conservative`, adding an item raises only the cells below its new estimate."""
 
     def __init__(self, shape: Shape, *, conservative: bool = False) -> None:
         assert shape.width > 0
         assert 0 < shape.depth <= DEPTH_MAX
         self.shape = shape
-        self.total = 0  # N: all that was counted, whoever it was of
+        self.total = 0  # N, the total count of all items
         self.rows = tuple(array("L", bytes(array("L").itemsize * shape.width)) for _ in range(shape.depth))
         self._conservative = conservative
 
     @property
     def fill(self) -> float:
-        """Share of the cells that somebody was counted in."""
+        """The fraction of cells that are nonzero."""
         return sum(self.shape.width - row.count(0) for row in self.rows) / (self.shape.width * self.shape.depth)
 
     @property
     def error_bound(self) -> float:
-        """εN: an estimate is too high by more than this in one of e^d cases at most."""
+        """The bound εN. An estimate is too high by more than this with probability at most e^-depth."""
         return math.e * self.total / self.shape.width
 
     def add(self, item: str) -> int:
-        """One more of it; its estimate after that."""
+        """Count one occurrence of `item`, and return its new estimate."""
         self.total += 1
         cells = positions(item, self.shape)
         estimate = min(row[at] for row, at in zip(self.rows, cells, strict=True)) + 1
@@ -66,7 +69,7 @@ class CountMin:
 
 @lru_cache(maxsize=10_000)
 def positions(item: str, shape: Shape) -> tuple[int, ...]:
-    """Its cell in each row."""
+    """Return the index of the item's cell in each row."""
     digest = hashlib.blake2b(item.encode(), digest_size=HASH_BYTES * shape.depth).digest()
     hashes = (digest[at : at + HASH_BYTES] for at in range(0, len(digest), HASH_BYTES))
     return tuple(int.from_bytes(part, "little") % shape.width for part in hashes)

@@ -1,12 +1,17 @@
-"""HyperLogLog: how many different things there were, in a few kilobytes, whatever their number; and what becomes of several merged.
+"""HyperLogLog: estimates the number of distinct items in a few kilobytes, with merging and serialization.
 
-Law 1: a sketch is registers, a hash and a precision, and merging is defined only where they belong together: `merged` refuses another hash,
-and brings all to the lowest precision (`fold`), which costs accuracy and nothing else. `zipped` asks for nothing: it is a mistake.
-Law 2: a thing's register and rank depend on its bytes and the seed alone, the same in every process: never on Python's salted `hash()`.
-Law 3: as bytes it is Redis' dense encoding. Three bytes that Redis leaves zero hold precision and seed: Redis does not look at them.
+Invariants:
+- Merging is valid only for sketches with the same hash seed and precision. The checked merge rejects different seeds
+  and folds all sketches to the lowest precision, which only costs accuracy. The register-wise merge checks nothing,
+  and incidents use it as an injected bug.
+- An item's register and rank depend only on its bytes and the seed, never on Python's salted `hash()`, so they are the
+  same in every process.
+- The serialized form is Redis's dense encoding. Precision and seed are in three header bytes that Redis leaves zero
+  and ignores.
 
-Sources: Flajolet, Fusy, Gandouet and Meunier, "HyperLogLog: the analysis of a near-optimal cardinality estimation algorithm" (2007);
-the estimator is Ertl's, "New cardinality estimation algorithms for HyperLogLog sketches" (2017), which Redis has as well.
+Sources: Flajolet, Fusy, Gandouet and Meunier, "HyperLogLog: the analysis of a near-optimal cardinality estimation
+algorithm" (2007). The estimator, which Redis also uses, is from Ertl, "New cardinality estimation algorithms for
+HyperLogLog sketches" (2017).
 """
 
 from __future__ import annotations
@@ -23,7 +28,7 @@ MAGIC = b"HYLL"
 DENSE = 0
 HEADER_BYTES = 16
 REGISTER_BITS = 6
-COUNT_STALE = 1 << 63  # in the place of a count: whoever reads the string counts anew
+COUNT_STALE = 1 << 63  # marks the header's cached cardinality as invalid, so that readers recompute it
 PRECISION_LEAST = 4
 PRECISION_MOST = 16
 REDIS_PRECISION = 14
@@ -31,11 +36,14 @@ SEEDS = 1 << 16
 
 
 class Incompatible(FaultlineError):
-    """These sketches have no common meaning; the text says why."""
+    """Sketches cannot be merged, or bytes are not a valid sketch."""
 
 
 class HyperLogLog:
-    """2^p registers. Each has the highest rank that any thing of its own had."""
+    """A sketch of 2^precision registers, each holding the highest rank among the items hashed to it.
+
+    `precision` ranges from 4 to 16, and `seed` from 0 to 65,535.
+    """
 
     def __init__(self, precision: int, seed: int = 0) -> None:
         assert PRECISION_LEAST <= precision <= PRECISION_MOST
@@ -52,7 +60,7 @@ class HyperLogLog:
 
     @property
     def estimate(self) -> int:
-        """How many different things were added, give or take `error`."""
+        """The estimated number of distinct items added."""
         size = len(self.registers)
         ranks = Counter(self.registers)
         highest = HASH_BITS - self.precision
@@ -64,11 +72,11 @@ class HyperLogLog:
 
     @property
     def error(self) -> float:
-        """The standard error, as a share: 1.04/√m."""
+        """The relative standard error of the estimate: 1.04/√m for m registers."""
         return 1.04 / math.sqrt(len(self.registers))
 
     def fold(self, precision: int) -> HyperLogLog:
-        """What it would be if it had been begun with this lower precision: bits that chose a register count for the rank again."""
+        """Return the equivalent sketch at a lower or equal precision. Dropped index bits become part of the rank."""
         assert precision <= self.precision
         folded = HyperLogLog(precision, self.seed)
         spare = self.precision - precision
@@ -80,7 +88,7 @@ class HyperLogLog:
         return folded
 
     def to_bytes(self) -> bytes:
-        """Law 3."""
+        """Serialize the sketch in Redis's dense encoding."""
         packed = 0
         for rank in reversed(self.registers):
             packed = packed << REGISTER_BITS | rank
@@ -91,18 +99,18 @@ class HyperLogLog:
 
 
 def hash_of(item: str, seed: int) -> int:
-    """`HASH_BITS` of them."""
+    """Return the seeded 64-bit hash of an item."""
     digest = hashlib.blake2b(item.encode(), digest_size=HASH_BITS // 8, salt=seed.to_bytes(2, "little")).digest()
     return int.from_bytes(digest, "little")
 
 
 def is_dense(data: bytes) -> bool:
-    """Whether it begins like a string of this encoding."""
+    """Return whether `data` starts with the header of the dense encoding."""
     return len(data) > HEADER_BYTES and data.startswith(MAGIC + bytes([DENSE]))
 
 
 def from_bytes(data: bytes) -> HyperLogLog:
-    """Of `to_bytes`, or of Redis. Raises `Incompatible` for anything else."""
+    """Decode a dense sketch written by `to_bytes` or by Redis. Raise `Incompatible` for any other data."""
     precision = (data[5] or REDIS_PRECISION) if is_dense(data) else 0
     if (
         not PRECISION_LEAST <= precision <= PRECISION_MOST
@@ -118,7 +126,10 @@ def from_bytes(data: bytes) -> HyperLogLog:
 
 
 def merged(sketches: Sequence[HyperLogLog], *, ask_seeds: bool = True) -> HyperLogLog:
-    """The sketch of all that any of them has counted. Raises `Incompatible` for different hashes, if it asks."""
+    """Return the union of one or more sketches, at their lowest precision.
+
+    Raise `Incompatible` if their hash seeds differ, unless `ask_seeds` is false.
+    """
     seeds = sorted({sketch.seed for sketch in sketches})
     if ask_seeds and len(seeds) > 1:
         raise Incompatible(f"cannot merge sketches with {len(seeds)} different hash seeds")
@@ -127,7 +138,10 @@ def merged(sketches: Sequence[HyperLogLog], *, ask_seeds: bool = True) -> HyperL
 
 
 def zipped(sketches: Sequence[HyperLogLog]) -> HyperLogLog:
-    """The highest of each register, side by side, as far as the shortest goes: right only for sketches of one kind."""
+    """Return the register-wise maximum, truncated to the smallest sketch.
+
+    The result is correct only if all sketches have the same precision and seed, which is not checked.
+    """
     shortest = min(sketches, key=lambda sketch: sketch.precision)
     found = HyperLogLog(shortest.precision, shortest.seed)
     found.registers[:] = bytes(map(max, zip(*(sketch.registers for sketch in sketches), strict=False)))
@@ -135,12 +149,12 @@ def zipped(sketches: Sequence[HyperLogLog]) -> HyperLogLog:
 
 
 def _rank(bits: int, length: int) -> int:
-    """The place of the first one, counted from 1; one more than there are where all are zero."""
+    """Return the 1-based position of the lowest set bit, or `length + 1` if no bit is set."""
     return (bits & -bits).bit_length() if bits else length + 1
 
 
 def _sigma(share: float) -> float:
-    """Of registers that nothing has come to: Ertl's correction for small numbers."""
+    """Compute Ertl's small-range correction from the fraction of empty registers."""
     if share == 1:
         return math.inf
     power = share
@@ -156,7 +170,7 @@ def _sigma(share: float) -> float:
 
 
 def _tau(share: float) -> float:
-    """Of registers that can rise no more: his correction for very large ones."""
+    """Compute Ertl's large-range correction from the fraction of registers that are not saturated."""
     if share in (0, 1):
         return 0.0
     total = 1 - share

@@ -1,6 +1,7 @@
-"""A subscriber for tests to kill: takes messages, acknowledges some, says which, and then stands there.
+"""A subscriber for tests to kill: it receives messages, acknowledges some, reports them, and then hangs.
 
-`python -m tests.scenarios.kit.bus_taker KIND URL QOS ACKS_ITSELF TAKE ACK`: "ready" when it is subscribed, then a line for each.
+`python -m tests.scenarios.kit.bus_taker KIND URL QOS ACKS_ITSELF TAKE ACK` prints "ready" once it is subscribed, and
+then one line per message.
 """
 
 from __future__ import annotations

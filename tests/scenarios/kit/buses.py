@@ -1,4 +1,4 @@
-"""Buses as `open_bus` makes them, for a process that is no process of a run."""
+"""Opens buses through `open_bus` for a fake process."""
 
 from __future__ import annotations
 

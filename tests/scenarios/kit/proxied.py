@@ -1,4 +1,4 @@
-"""A proxy in this process, between a caller and a server of our own, or between a client and a server of bytes."""
+"""An in-process proxy for tests, in front of an RPC server or a raw byte server."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ CUT = Rule(LinkFault("a", "b", cut=True))
 
 
 class Lived:
-    """As much of a process as a proxy needs."""
+    """A fake `Process` with the members that a proxy uses."""
 
     name = "x1"
 

@@ -1,4 +1,4 @@
-"""What a bus promises, over every server that there is: our own broker and mosquitto, Valkey and redis-server."""
+"""The bus contract, on every supported server: the built-in broker, mosquitto, Valkey and redis-server."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Calls are answered each to its caller, and one whose connection ends is undecided."""
+"""Each response reaches its caller, and a call whose connection closes raises `Undecided`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A failpoint acts at its hit, holds those before it if told to, and is nothing while unarmed."""
+"""A failpoint acts on the configured hit, can hold earlier hits, and does nothing while unarmed."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from scenarios.process_messages import Arm
 
 
 async def _hits(order: Arm | None, count: int) -> list[str]:
-    """What happens when `count` tasks pass one failpoint, in order."""
+    """Run `count` tasks through one failpoint, and return the events in order."""
     happened: list[str] = []
     points = Failpoints(
         happened.append, lambda step, _: happened.append(f"step {step}"), lambda signum: happened.append(signum.name)

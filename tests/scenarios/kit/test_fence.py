@@ -1,4 +1,4 @@
-"""The gate refuses the past, lets the present write twice, and keeps resources apart."""
+"""Fencing rejects stale tokens, accepts the current token repeatedly, and is separate per resource."""
 
 from __future__ import annotations
 

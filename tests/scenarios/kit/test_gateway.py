@@ -1,4 +1,4 @@
-"""A gateway between a client and a service, in one process: who is refused never arrives, and every request has one outcome."""
+"""In-process gateway tests: rejected requests never reach the service, and every request has one outcome."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""An outcome names its call, also after the process was killed in between."""
+"""Each outcome refers to its invocation, also across a restart."""
 
 from __future__ import annotations
 

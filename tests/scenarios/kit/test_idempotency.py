@@ -1,4 +1,4 @@
-"""Each key's effect once, as far as its store can promise it; and what is said to the second one, in each case."""
+"""Tests of each idempotency store's guarantees, and of the responses to duplicate requests."""
 
 from __future__ import annotations
 
@@ -95,7 +95,7 @@ async def test_redis_answers_from_memory_too(port: RedisPort) -> None:
 
 
 async def test_the_result_is_in_the_effects_own_transaction_or_it_is_not(tmp_path: Path) -> None:
-    """Whoever looks from outside while the transaction is open sees neither; after a rollback neither is there."""
+    """Neither the effect nor its result is visible before the commit or after a rollback."""
     db, other = database(tmp_path / "db"), database(tmp_path / "db")
     once = once_of(SqlStore(db), within=True)
 
@@ -129,7 +129,7 @@ async def test_a_store_beside_the_effect_forgets_what_a_crash_came_before() -> N
 
 
 async def two_at_once(once: IdempotencyGuard, effects: Effects) -> list[tuple[str, StatusAndBody]]:
-    """The second comes while the first is at work."""
+    """Send the second request while the first is in progress."""
     effects.gate = asyncio.Event()
     first = asyncio.ensure_future(once.serve("k", RENT, effects))
     await asyncio.sleep(0)
@@ -158,7 +158,7 @@ async def test_under_a_unique_key_the_second_to_write_fails_and_takes_back_what_
     assert effects.count == count
 
 
-async def test_with_a_lock_the_second_is_told_when_to_ask_again() -> None:
+async def test_concurrent_request_gets_retry_after_with_a_lock() -> None:
     effects = Effects(database())
     once = once_of(MemoryStore(), locks=True)
     outcomes = await two_at_once(once, effects)
@@ -185,7 +185,7 @@ async def test_a_lock_is_given_back_whatever_happens() -> None:
         (False, "replayed", (OK, {"receipt": 1, "replayed": True})),
     ],
 )
-async def test_one_key_for_two_requests_is_told_or_swallowed(compares: bool, how: str, answered: StatusAndBody) -> None:
+async def test_reused_key_is_rejected_or_replayed(compares: bool, how: str, answered: StatusAndBody) -> None:
     effects = Effects(database())
     once = once_of(MemoryStore(), compares=compares)
     await once.serve("k", RENT, effects)

@@ -1,4 +1,4 @@
-"""What a Redis holds is written down, whatever kind it is of, and taken away."""
+"""The dump records Redis keys of every type, and then deletes them."""
 
 from __future__ import annotations
 

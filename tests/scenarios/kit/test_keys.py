@@ -1,4 +1,4 @@
-"""What a rule takes for the same intention, and what for another."""
+"""Tests of which intents each rule gives the same idempotency key."""
 
 from __future__ import annotations
 

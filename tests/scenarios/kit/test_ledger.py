@@ -1,4 +1,4 @@
-"""What a ledger writes, the records read back whole; a line is durable before its writer goes on."""
+"""Ledger records read back intact, and are durable before `append` returns."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ async def test_lines_are_chained_and_there_when_append_returns(tmp_path: Path) -
     ]
 
 
-async def test_a_second_life_goes_on_where_the_book_ends(tmp_path: Path) -> None:
+async def test_reopened_ledger_continues_the_chain(tmp_path: Path) -> None:
     path = tmp_path / "ledger" / "payd.jsonl"
     for order in ("a", "b"):
         with pytest.RaisesGroup(Over):

@@ -1,4 +1,4 @@
-"""The limiters that count in memory: a fixed window by hand, and both against their own definition."""
+"""Tests of the in-memory limiters: a fixed-window example, and both against their definitions."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The payment service in this process: what it does, remembers, refuses and writes down, and what its next life makes good."""
+"""In-process tests of the payment service: effects, idempotency, rejections, the ledger and crash recovery."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ ON = {"server_idem": "on", "fingerprint": "on"}
 async def payd(
     root: Path, args: dict[str, Any] | None = None, toggles: dict[str, str] | None = None
 ) -> AsyncIterator[tuple[Payd, Lived]]:
-    """One life of it. Whatever the body raises ends it, as a crash would."""
+    """Run one incarnation of the service. An exception in the body ends it like a crash."""
     try:
         async with asyncio.TaskGroup() as tasks:
             lived = Lived(root, args or {}, tasks, toggles)
@@ -100,7 +100,7 @@ async def test_under_a_unique_key_the_second_charge_is_taken_back(tmp_path: Path
     assert kinds(tmp_path) == ["charged", "replayed"]
 
 
-async def test_a_row_that_a_crash_kept_from_being_told_is_told_by_the_next_life(tmp_path: Path) -> None:
+async def test_restart_adds_committed_rows_to_the_ledger(tmp_path: Path) -> None:
     async with payd(tmp_path) as (service, _):
         await service.charge(CHARGE)
         service.transact("charged", {**CHARGE, "request": 2}, lambda _answered: None)  # committed, and then nothing

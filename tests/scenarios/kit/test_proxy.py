@@ -1,4 +1,4 @@
-"""Through a real proxy over real sockets: what a cut, a delay, a reset, an eaten and a held answer are to both ends."""
+"""Tests of partitions, delays, resets, and dropped or held responses, through a proxy on real sockets."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from tests.scenarios.kit.proxied import CUT, HEALTHY, Between, between, eats, ru
 
 
 class Payd:
-    """Counts what it did, and rings for each."""
+    """A fake service that counts its calls, and sets an event on each."""
 
     def __init__(self) -> None:
         self.charged: list[str] = []
@@ -173,7 +173,7 @@ async def test_what_it_cannot_read_is_answered_by_hanging_up(tmp_path: Path, gar
 
 
 class Shout(asyncio.Protocol):
-    """A server of bytes: what it hears, louder; it hangs up when it is told to."""
+    """A byte server that echoes its input in upper case, and disconnects on request."""
 
     def __init__(self) -> None:
         self._begun, self._over = asyncio.Event(), asyncio.Event()
@@ -191,7 +191,7 @@ class Shout(asyncio.Protocol):
         self._over.set()
 
     async def end(self) -> None:
-        """Its socket is closed, whoever has hung up: also one that was only just accepted."""
+        """Close the socket, whichever side disconnected, even if it was only just accepted."""
         await self._begun.wait()
         self._transport.abort()
         await self._over.wait()
@@ -199,7 +199,7 @@ class Shout(asyncio.Protocol):
 
 @asynccontextmanager
 async def shouting_on(port: int) -> AsyncIterator[None]:
-    """Over TCP. None of its connections is left behind: the proxy's end of one is heard of some turns of the loop later."""
+    """Serve over TCP, and close all connections on exit: the proxy's close is seen some loop iterations later."""
     accepted: list[Shout] = []
 
     def accept() -> Shout:

@@ -1,4 +1,4 @@
-"""An answer is caught by its call's field, as often as its step says for each value, and while its step stands."""
+"""A fault selects responses by a request field, up to its hit count per value, while it is active."""
 
 from __future__ import annotations
 

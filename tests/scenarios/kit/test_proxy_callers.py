@@ -1,4 +1,4 @@
-"""One port to which several processes come: each has links of its own, told apart by whose connection it is."""
+"""A proxy shared by several processes identifies each caller, and applies that caller's link faults."""
 
 from __future__ import annotations
 

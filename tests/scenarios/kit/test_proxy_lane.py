@@ -1,4 +1,4 @@
-"""First in, first out, whatever the delays; a cut holds everything and loses nothing; what waits is bounded."""
+"""The delay queue is FIFO regardless of delays, loses nothing during a partition, and is bounded."""
 
 from __future__ import annotations
 

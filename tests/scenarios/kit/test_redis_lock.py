@@ -1,4 +1,4 @@
-"""The Redis lock against a real server of the run's own."""
+"""Tests of the Redis lock against the built-in server."""
 
 from __future__ import annotations
 

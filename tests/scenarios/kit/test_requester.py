@@ -1,4 +1,4 @@
-"""A client that insists: what it takes for silence, refusal and patience, and what it writes down."""
+"""Tests of how the requester retries and records timeouts, rejections and busy responses."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a service did between its database's commit and its ledger's line is told by its next life: every service that has both."""
+"""Every service with a database and a ledger recovers entries that were committed but not yet in the ledger."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def orders(root: Path) -> tuple[Service, list[Callable[[], Entry]]]:
 
 
 async def live(root: Path, opened: tuple[Service, list[Callable[[], Entry]]], told: int, done: int) -> list[Entry]:
-    """One life, which begins with what the one before owes: it does `done` things, tells `told` of them, and is killed."""
+    """Simulate one incarnation: recover, commit `done` effects, append `told` of them to the ledger, and crash."""
     service, deeds = opened
     entries: list[Entry] = []
     with pytest.RaisesGroup(Over):
@@ -56,7 +56,7 @@ async def live(root: Path, opened: tuple[Service, list[Callable[[], Entry]]], to
 
 @pytest.mark.parametrize("open_service", [hotel, stock, orders])
 @pytest.mark.parametrize("told", range(5))
-async def test_what_a_killed_life_had_not_told_is_told_by_the_next_and_once(
+async def test_restart_appends_missing_entries_exactly_once(
     tmp_path: Path, open_service: Callable[[Path], tuple[Service, list[Callable[[], Entry]]]], told: int
 ) -> None:
     entries = await live(tmp_path, open_service(tmp_path), told, done=4)

@@ -1,6 +1,7 @@
-"""What the sketches of others make of the same items under our hashes: `python -m tests.scenarios.kit.sketch.peers` writes it anew.
+"""Reference results from third-party sketches with our hashes: `python -m tests.scenarios.kit.sketch.peers`.
 
-It needs datasketch and pyprobables, which are no dependency of the tests: one of them brings scipy. Their versions are in the file.
+Regenerating them needs datasketch and pyprobables, which are not test dependencies because one of them requires scipy.
+The output file records their versions.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ def digest(content: bytes | bytearray) -> str:
 
 
 def _cardinalities(precision: int) -> dict[str, Any]:
-    """Rank is for them the place of the highest bit that is set, and for us, as for Redis, of the lowest one."""
+    """Convert the hash: datasketch ranks by the highest set bit, while we and Redis use the lowest."""
     peer = import_module("datasketch").HyperLogLogPlusPlus
 
     def counted(seed: int) -> Any:

@@ -1,4 +1,4 @@
-"""Nothing that was added is ever missed, and the error is what the formula says, for fixed keys under a fixed hash."""
+"""A Bloom filter has no false negatives, and its error rate matches the formula, for fixed keys and hash."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def test_the_size_that_the_formula_asks_for(expected: int, error_rate: float, bi
 
 
 def test_bits_are_the_same_in_every_process_and_for_ever() -> None:
-    # Written down once: another hash, byte order or salt would be another filter, and all figures of the incident would move.
+    # Pinned values: another hash, byte order or salt would change all metrics of the incident.
     assert positions("https://site.example/00000", Shape(38_341, 7)) == [3992, 22902, 3471, 22381, 2950, 21860, 2429]
 
 
@@ -54,7 +54,7 @@ def test_a_growing_filter_forgets_nothing_either(items: list[str]) -> None:
 
 
 def wrong_rate(seen: SeenFilter, asked: int = 20_000) -> float:
-    """Share of items never added that it claims to know."""
+    """Return the measured false positive rate."""
     return sum(f"never {i}" in seen for i in range(asked)) / asked
 
 
@@ -64,7 +64,7 @@ def test_the_error_is_the_formulas_below_at_and_beyond_its_size(items: int) -> N
     for i in range(items):
         bloom.add(f"item {i}")
     formula = error_of(bloom.shape, items)
-    # 20 000 questions answer to about 4 standard deviations; keys and hash are fixed, so this is the same number every time.
+    # Allow about 4 standard deviations for 20,000 queries. Keys and hash are fixed, so the result is deterministic.
     tolerance = 4 * (formula * (1 - formula) / 20_000) ** 0.5 + 0.05 * formula
     assert abs(wrong_rate(bloom) - formula) < tolerance
     assert abs(bloom.error - formula) < 0.05 * formula + 1e-4

@@ -1,4 +1,4 @@
-"""A Count-Min sketch never counts too little, and too much only as often as the paper allows, for fixed keys under a fixed hash."""
+"""A Count-Min sketch never undercounts, and overcounts within the paper's bound, for fixed keys and a fixed hash."""
 
 from __future__ import annotations
 
@@ -70,7 +70,7 @@ def test_the_error_is_within_the_papers_bound_as_often_as_it_says(shape: Shape) 
 
 
 def test_rows_are_independent() -> None:
-    """Two that meet in one row meet in another one as often as any two do."""
+    """Items that collide in one row are no more likely to collide in another."""
     shape, items = Shape(64, 2), [f"item {number}" for number in range(1_000)]
     cells = [positions(item, shape) for item in items]
     pairs = [(one, other) for at, one in enumerate(cells) for other in cells[:at] if one[0] == other[0]]

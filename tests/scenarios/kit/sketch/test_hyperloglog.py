@@ -1,4 +1,4 @@
-"""A merge is the sketch of the union, and the estimate is within the paper's error, for fixed keys under fixed seeds."""
+"""A merge equals the sketch of the union, and estimates are within the paper's error, for fixed keys and seeds."""
 
 from __future__ import annotations
 

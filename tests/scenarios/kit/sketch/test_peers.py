@@ -1,4 +1,4 @@
-"""datasketch and pyprobables, given our hashes, have the same registers, cells and bits as we, and the same errors (see `peers`)."""
+"""With the same hashes, our registers, cells, bits and errors match datasketch and pyprobables (see `peers`)."""
 
 from __future__ import annotations
 
