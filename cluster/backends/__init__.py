@@ -1,1 +1,1 @@
-"""Servers that are not ours, each behind one small port: embedded for the run, or somebody's own by address."""
+"""Backend servers for incidents (etcd, MQTT, Redis, the ring store), started per run or given by URL, and clients."""

@@ -1,9 +1,10 @@
-"""Addresses of servers that are somebody else's, as people write them: `scheme://USER:PASSWORD@HOST:PORT?option=value`.
+"""Parses and formats the URLs of external servers: `scheme://USER:PASSWORD@HOST:PORT?option=value`.
 
-Law 1: what is not understood is refused with the right form; nothing in an address is guessed at or passed over.
-Law 2: a password is in `Address.url`, for the process that connects, and nowhere else: `where` has none, and no refusal repeats more of a
-text than its scheme, its host and the names of its options.
-Law 3: an address that was read, written with `url` and read again is the same one.
+Invariants:
+- Invalid input is rejected with the expected format. No part of a URL is guessed or ignored.
+- Only `Address.url` includes the password. Display text omits it, and errors avoid quoting input that may be part of
+  a password.
+- Parsing `Address.url` returns an equal address.
 """
 
 from __future__ import annotations
@@ -19,7 +20,8 @@ import msgspec
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 
-# For TLS: the certificate of the authority, our own, and its key. `etcdctl` and `redis-cli` call them so; mosquitto says `cafile`.
+# TLS file options: CA certificate, client certificate and client key. The names are those of `etcdctl` and `redis-cli`;
+# mosquitto uses `cafile`.
 TLS_FILES = {"cacert": "cacert", "cert": "cert", "key": "key", "cafile": "cacert", "ca": "cacert"}
 _QUOTES = "\"'`“”‘’„«»\u200b\ufeff"
 _BETWEEN_URLS = re.compile(r",\s*(?=[A-Za-z][A-Za-z0-9+.-]*://)")
@@ -29,10 +31,17 @@ _ENCODING_ADVICE = "percent-encode @ : / ? # % and commas in a password as %40 %
 
 
 class AddressForm(msgspec.Struct, frozen=True):
-    """How servers of one kind are named. `what`: the kind, in words.
+    """The URL format of one kind of server.
 
-    `files` and `options`: names that people write after the `?` -> the one that is passed on. Files are for `secure` alone.
-    `also`: other schemes -> the ones that they mean here. `socket`: the scheme of a Unix socket. `numbered`: `/3` is a database.
+    Attributes:
+        what: The display name of the server kind.
+        plain: The scheme without TLS.
+        secure: The scheme with TLS.
+        files: Maps accepted query options to their canonical names, for file paths. These options require TLS.
+        options: The same mapping for all other query options.
+        also: Maps alias schemes to canonical ones.
+        socket: The scheme for Unix sockets, or "" if they are not supported.
+        numbered: Whether a path such as `/3` selects a database.
     """
 
     what: str
@@ -55,7 +64,10 @@ class AddressForm(msgspec.Struct, frozen=True):
 
 
 class Address(msgspec.Struct, frozen=True):
-    """One server. `path`: "/3", a database of Redis, or where a Unix socket is. `user` and `password` are decoded."""
+    """A parsed server URL.
+
+    `path` is a Redis database such as "/3", or a Unix socket path. `user` and `password` are percent-decoded.
+    """
 
     scheme: str
     host: str = ""
@@ -67,20 +79,26 @@ class Address(msgspec.Struct, frozen=True):
 
     @property
     def where(self) -> str:
-        """For people, and for logs."""
-        return f"{f'[{self.host}]' if ':' in self.host else self.host}:{self.port}" if self.host else self.path
+        """HOST:PORT or the socket path, without credentials, for messages and logs."""
+        if not self.host:
+            return self.path
+        host = f"[{self.host}]" if ":" in self.host else self.host
+        return f"{host}:{self.port}"
 
     @property
     def url(self) -> str:
-        name = quote(self.user, safe="") + (f":{quote(self.password, safe='')}" if self.password else "")
-        server = f"{name}@" * bool(name) + self.where * bool(self.host)
-        return f"{self.scheme}://{server}{quote(self.path)}{f'?{urlencode(self.options)}' if self.options else ''}"
+        """The complete URL, including the password."""
+        userinfo = quote(self.user, safe="") + (f":{quote(self.password, safe='')}" if self.password else "")
+        credentials = f"{userinfo}@" if userinfo else ""
+        server = self.where if self.host else ""
+        query = f"?{urlencode(self.options)}" if self.options else ""
+        return f"{self.scheme}://{credentials}{server}{quote(self.path)}{query}"
 
 
 def read(form: AddressForm, text: str) -> tuple[Address, ...]:
-    """One or more servers with commas between them; what stands before and after the hosts of a URL is said once for all of them.
+    """Parse comma-separated URLs. A URL may list several hosts, which share its scheme, credentials and options.
 
-    Raises `UsageError` with what is wrong and the right form.
+    Raise `UsageError` with the problem and the expected format.
     """
     return tuple(
         address
@@ -90,7 +108,7 @@ def read(form: AddressForm, text: str) -> tuple[Address, ...]:
 
 
 def _without_quotes(text: str) -> str:
-    """Without the quotes and the space that were copied with it."""
+    """Strip the surrounding quotes and whitespace that pasted text often has."""
     return text.strip().strip(_QUOTES).strip()
 
 
@@ -113,24 +131,24 @@ def _addresses_in(form: AddressForm, text: str) -> Iterator[Address]:
         return
     common = msgspec.structs.replace(common, path=_database(form, path))
     for host in hosts.split(","):
-        yield _with_host_and_port(form, common, host.strip(), guarded="@" in server)
+        yield _with_host_and_port(form, common, host.strip(), safe_to_quote="@" in server)
 
 
 def _suggested_url(form: AddressForm, text: str) -> str:
-    """The likely form of a text that is no URL: a host alone, or a scheme with a slash or the colon lost."""
+    """Return a "did you mean" hint for a bare host or a mistyped `://`, or "" if there is no safe suggestion."""
     if "@" in text:
-        return ""  # a part of it is a password
+        return ""  # the text may contain a password
     named = re.sub(
         rf"\A(?:{'|'.join((*form.schemes, *form.also))})(?:[:;]/?|[:;]?//)(?!/)", "", text, flags=re.IGNORECASE
     )
-    bare = text if named.isdecimal() else named  # `redis:6379` is a host that is called so
+    bare = text if named.isdecimal() else named  # in `redis:6379`, "redis" is a host name
     host = _HOST_PORT.match(bare)
-    there = host is not None and (host[1] or host[2]) and re.fullmatch(r"[\w.:\[\]-]+(?:/\d+)?", bare)
-    return f" (did you mean {form.plain}://{bare}?)" if there else ""
+    is_host = host is not None and (host[1] or host[2]) and re.fullmatch(r"[\w.:\[\]-]+(?:/\d+)?", bare)
+    return f" (did you mean {form.plain}://{bare}?)" if is_host else ""
 
 
 def _credentials(form: AddressForm, server: str) -> tuple[str, str, str]:
-    """User, password, and what follows them."""
+    """Split the authority part of a URL into `(user, password, hosts)`."""
     before, at, hosts = server.rpartition("@")
     if "@" in before and "," in before:
         raise UsageError(f"give the user and password once, before the first host; {_ENCODING_ADVICE}: expected {form}")
@@ -140,8 +158,8 @@ def _credentials(form: AddressForm, server: str) -> tuple[str, str, str]:
     return unquote(user), unquote(password), hosts
 
 
-def _with_host_and_port(form: AddressForm, common: Address, text: str, *, guarded: bool) -> Address:
-    """With the host and the port that `text` is. `guarded`: nothing of a password can be in it."""
+def _with_host_and_port(form: AddressForm, common: Address, text: str, *, safe_to_quote: bool) -> Address:
+    """Return `common` with the host and port in `text`. `safe_to_quote` means that `text` holds no password."""
     if text.count(":") > 1 and not text.startswith("["):
         raise UsageError(f"an IPv6 address needs brackets: expected {form.plain}://[::1]:{form.port}")
     match = _HOST_PORT.match(text)
@@ -154,7 +172,7 @@ def _with_host_and_port(form: AddressForm, common: Address, text: str, *, guarde
     if not port:
         raise UsageError(f"missing port after {host}: expected {form}")
     if not (port.isascii() and port.isdecimal() and 0 < int(port) < 65_536):
-        hint = f"invalid port {port!r}" if guarded else f"invalid port after {host} ({_ENCODING_ADVICE})"
+        hint = f"invalid port {port!r}" if safe_to_quote else f"invalid port after {host} ({_ENCODING_ADVICE})"
         raise UsageError(f"{hint}: expected {form}")
     return msgspec.structs.replace(common, host=host.lower(), port=int(port))
 
@@ -176,7 +194,7 @@ def _options(form: AddressForm, scheme: str, query: str) -> dict[str, str]:
     for name, value in parse_qsl(query, keep_blank_values=True):
         known = names.get(name.lower())
         if known is None:
-            if "@" in query:  # the end of a password with a question mark in it, perhaps
+            if "@" in query:  # probably the rest of a password that contains a question mark
                 raise UsageError(f"{_ENCODING_ADVICE}: expected {form}")
             raise UsageError(f"unknown option {name!r}{did_you_mean(name, names)}: expected {', '.join(names)}")
         found[known] = _file(form, scheme, name, value) if name.lower() in form.files else value
@@ -184,11 +202,11 @@ def _options(form: AddressForm, scheme: str, query: str) -> dict[str, str]:
 
 
 def _file(form: AddressForm, scheme: str, name: str, value: str) -> str:
-    """Its absolute path: processes of a run live elsewhere."""
+    """Validate a TLS file option, and return an absolute path: a run's processes have another working directory."""
     if scheme != form.secure:
         raise UsageError(f"{name} requires TLS: expected {form.secure}://HOST:{form.secure_port}?{name}=FILE")
     path = Path(value)
-    with suppress(RuntimeError):  # `~` of nobody: there is no such file, either
+    with suppress(RuntimeError):  # `~` with an unknown user; reported below as a missing file
         path = path.expanduser()
     path = path.absolute()
     if not path.is_file():
@@ -203,7 +221,7 @@ REDIS = AddressForm(
     "rediss",
     6379,
     6379,
-    {  # as redis-py names them: it reads the address itself
+    {  # redis-py's option names, because it parses the URL itself
         "cacert": "ssl_ca_certs",
         "cert": "ssl_certfile",
         "key": "ssl_keyfile",

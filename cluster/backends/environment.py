@@ -1,4 +1,4 @@
-"""Isolation of the servers that a run starts, and of their loopback clients, from the user's environment variables."""
+"""Isolates the servers that a run starts, and their loopback clients, from the user's environment variables."""
 
 from __future__ import annotations
 
@@ -7,8 +7,9 @@ import os
 from collections.abc import Sequence
 from typing import Final, NoReturn
 
-# An allowlist, because servers read far more than their own prefix: etcd takes every flag from ETCD_*, sends peer traffic through
-# HTTP_PROXY and obeys GOMAXPROCS and GODEBUG; Redis does not start with an unknown locale. These variables only let the program run.
+# An allowlist, because servers read far more than their own prefix: etcd takes every flag from ETCD_*, sends peer
+# traffic through HTTP_PROXY and obeys GOMAXPROCS and GODEBUG; Redis does not start with an unknown locale. These
+# variables only let the program run.
 INHERITED: Final = (
     "PATH",
     "HOME",
@@ -24,7 +25,7 @@ INHERITED: Final = (
 
 
 def server_environment() -> dict[str, str]:
-    """Return the environment for a third-party server, which is configured only by our command line and configuration file."""
+    """Return a minimal environment, so that only the command line and configuration file configure a server."""
     return {name: os.environ[name] for name in INHERITED if name in os.environ}
 
 
@@ -34,7 +35,7 @@ def exec_server(argv: Sequence[str]) -> NoReturn:
 
 
 def bypass_proxy_for_loopback(host: str) -> None:
-    """Add a loopback `host` to this process's `no_proxy`, for client libraries that have no option to ignore proxy variables."""
+    """Add a loopback `host` to this process's `no_proxy`, for client libraries that cannot ignore proxy variables."""
     exempt = os.environ.get("no_proxy", os.environ.get("NO_PROXY", ""))
     if _is_loopback(host) and exempt != "*" and host not in exempt.split(","):
         os.environ["no_proxy"] = f"{exempt},{host}" if exempt else host

@@ -1,13 +1,12 @@
-"""A backend's servers, whatever they are: what a run asks of them, so that the runner knows no kind by name.
+"""The interface between the incident runner and a backend's servers, which keeps the runner independent of their kind.
 
-A kind is a module (`KINDS`) with `prepare(spec, trace) -> Group` and five constants: `PACKAGES` (what must be installed),
-`PRELOADS` (modules to be imported once, before processes are forked), `URLS` (how somebody else's server is named that may stand in
-its place; None where none can), `CHECK` ("module:function", which says whether a run can use such a one: `cluster.backends.probe`) and
-`PORTS_EACH` (that a server needs; the first of each server's come first in `GroupSpec.ports`).
+Each backend kind is a module that is listed in `KINDS` and implements the `Kind` protocol. Its `prepare` function
+returns a `Group`.
 
-Law 1: `prepare` starts nothing and opens nothing: it writes configuration, or raises `EnvironmentFailed` with what is missing.
-Law 2: a server is up when it answers (`answers`), not when its port is open.
-Law 3: the runner starts, signals and reaps the processes; a group hears of it (`heard`) and never signals by itself.
+Invariants:
+- `prepare` starts no process and opens no socket. It writes configuration, or raises `EnvironmentFailed`.
+- A server is ready when it responds to a request, not when its port is open.
+- The runner starts, signals and reaps the processes. A group is only notified, and never sends signals itself.
 """
 
 from __future__ import annotations
@@ -31,22 +30,27 @@ KINDS = {
     "ringstore": "cluster.backends.ringstore.embedded",
 }
 
-# Kind -> program that can stand in for the run's own servers -> the module that starts it. A program is asked for by its name.
+# Locally installed programs that can replace the built-in servers: kind -> program name -> module that starts it.
 STAND_INS = {
     "redis": {"redis-server": "cluster.backends.redis.local"},
     "etcd": {"etcd": "cluster.backends.etcd.local"},
     "mqtt": {"mosquitto": "cluster.backends.mqtt.local"},
 }
 
-# (process, event, fields): a line in the trace of one server, for display and coverage.
+# Writes (process, event, fields) to a server's trace, for display and coverage.
 Trace = Callable[[str, str, Mapping[str, Any]], None]
 
 
 class GroupSpec(msgspec.Struct, frozen=True):
-    """What a run wants of a kind. `names[i]` is a process of its own, with `ports[i]` on 127.0.0.1; `folder` is the backend's alone.
+    """The servers that a run needs for one backend.
 
-    `options` are the card's, toggles filled in; durations (`_ms`) follow the scale already. `registry`: the URLs of another backend, in
-    which these servers look each other up. `clock`: the page of the run's time (`run_clock`), where that can stand still.
+    Attributes:
+        names: One process name per server.
+        ports: Ports on 127.0.0.1. `ports[i]` is the main port of `names[i]`; any additional ports follow those.
+        folder: A directory reserved for this backend.
+        options: Options from the incident spec, with settings resolved. The backend applies `scale` to the timers.
+        registry: The URLs of another backend that these servers use for discovery.
+        clock: The shared page of the run's clock (see `run_clock`) if the run can be frozen, or else "".
     """
 
     names: tuple[str, ...]
@@ -60,77 +64,84 @@ class GroupSpec(msgspec.Struct, frozen=True):
 
 
 class Launch(msgspec.Struct, frozen=True):
-    """What the zygote is told: `entry` ("module:function") and its payload."""
+    """A request for the zygote to fork a process that calls `entry` ("module:function") with `payload`."""
 
     entry: str
     payload: bytes
 
 
 def pid_file(folder: Path, name: str) -> Path:
-    """Where a server of a group with `peers` leaves its PID: who calls is known by whose connection it is."""
+    """Return the PID file of a server in a group with `peers`. Proxies use it to attribute connections."""
     return folder / f"{name}.pid"
 
 
 class Group:
-    """Servers that belong together. A kind overrides what it has; what is here is true of servers that know nothing of each other."""
+    """Base class for the servers of one backend. The defaults suit independent servers."""
 
-    # One a server, in the order of its names: what `process.backends[NAME]` of every process is.
+    # One URL per server, in the order of `GroupSpec.names`. Processes see them as `process.backends[NAME]`.
     urls: tuple[str, ...]
-    # Whether its servers talk to each other over links that they can break (`apply`).
+    # Whether the servers inject faults on the links between them themselves.
     breaks_links = False
-    # Of servers that talk to each other and can break no link by themselves: where each listens for the others. A proxy stands before each.
+    # The peer listen addresses of servers that cannot inject link faults themselves. A proxy is placed before each.
     peers: tuple[str, ...] = ()
-    # Whether they run on while the run stands still: servers that cannot stop their own time, and are told to keep it (`stand`).
+    # Whether the servers keep running while the run is frozen, because their clocks cannot be stopped.
     awake = False
-    # The status with which a server ends that leaves by its own rules, and may be started again. 0: none does.
+    # The exit status of a server that exits deliberately and may be restarted, or 0 if servers never do.
     leaves_with = 0
 
     async def open(self) -> None:
-        """Before the first process: whatever they need of this one."""
+        """Set up resources in the runner's process, before the first server starts."""
 
     def launch(self, name: str, urls: tuple[str, ...] = ()) -> Launch:
-        """How to start a server, at first or again: with what it had on disk.
+        """Return the request to start or restart a server, which keeps its data on disk.
 
-        `urls`: where it is to find the group's servers (at `peers`, where there are any), if not at their own addresses, because proxies
-        lie between.
+        If proxies lie between the servers, `urls` are the addresses to dial instead of `peers` or the servers' own.
         """
         raise NotImplementedError
 
     async def answers(self, name: str) -> None:
-        """Until it serves. For ever, if it never does: the caller has the deadline, and hears if the process ends."""
+        """Wait until the server responds to requests. The caller must apply a timeout and watch for process exit."""
         raise NotImplementedError
 
     def heard(self, report: Report) -> None:
-        """What the kernel says of one of its processes."""
+        """Handle a state change of a server process: started, stopped, continued or exited."""
 
     async def watch(self) -> None:
-        """What is to be asked of them as long as the run lasts."""
+        """Monitor the servers for the duration of the run."""
 
     def retune(self, options: Mapping[str, Any]) -> None:
-        """Other options while it runs. Those of servers that read theirs once, at the start, do not change."""
+        """Apply changed options to running servers. Options that a server reads only at startup are unaffected."""
 
     def resolve(self, role: str) -> tuple[str, ...]:
-        """`leader`, `followers`, … -> processes, as of now. Raises `UsageError` where there is none."""
+        """Return the processes that currently have a role such as `leader`. Raise `UsageError` if there are none."""
         raise UsageError(f"this backend has no role {role!r}")
 
     async def apply(self, links: tuple[LinkFault, ...]) -> None:
-        """Put in force, between its own servers, all link faults there are (not a change of them), by process names.
+        """Replace the set of active link faults, and wait until every running server has confirmed it.
 
-        Returns when every server that runs has confirmed. What is not between two of its servers is not its business.
+        Links are identified by process names. Links with an endpoint outside this group are ignored.
         """
 
     async def stand(self) -> None:
-        """The run stands still: nothing of what they keep may grow old."""
+        """Suspend the expiry of stored data, because the run is being frozen."""
 
     async def go_on(self) -> None:
-        """It goes on: everything is as old as it was."""
+        """Resume expiry after a freeze, with the remaining TTLs unchanged."""
 
     def close(self) -> None:
-        """After the last process: give back sockets and files."""
+        """Release sockets and files, after the last server has exited."""
 
 
 class Kind(Protocol):
-    """A module of `KINDS`."""
+    """The interface of a backend module.
+
+    Attributes:
+        PACKAGES: Python packages that must be installed.
+        PRELOADS: Modules to import once, before processes are forked.
+        URLS: The URL format of an external server that can replace the built-in ones, or None if there is none.
+        CHECK: The "module:function" that verifies an external server (see `cluster.backends.probe`).
+        PORTS_EACH: The number of ports that each server needs.
+    """
 
     PACKAGES: tuple[str, ...]
     PRELOADS: tuple[str, ...]
@@ -142,4 +153,5 @@ class Kind(Protocol):
 
 
 def kind_of(name: str, program: str = "") -> Kind:
+    """Import the module of a backend kind, or of the installed `program` that replaces its built-in servers."""
     return cast(Kind, importlib.import_module(STAND_INS[name][program] if program else KINDS[name]))

@@ -1,8 +1,10 @@
-"""Whether servers that are somebody else's can be used, asked before a run by a process of its own (`python -m cluster.backends.probe`).
+"""Checks before a run that external servers are usable, in a subprocess (`python -m cluster.backends.probe`).
 
-Law 1: in that process, since what clients load does not survive a fork, and a name that nobody answers for can be waited for but not given
-up. Addresses come to it through its standard input: a password stands on no command line.
-Law 2: nothing is left on a server: what is written to try whether we may is gone when the answer is given, or within seconds.
+A subprocess is needed because client libraries do not survive a fork, and a DNS lookup cannot be cancelled.
+
+Invariants:
+- URLs are passed on standard input, so that no password appears on a command line.
+- Test data written to a server is deleted before the check returns, or expires within seconds.
 """
 
 from __future__ import annotations
@@ -27,7 +29,7 @@ WITHIN_S = 10.0
 
 
 class ProbeRequest(msgspec.Struct, frozen=True):
-    """`enough`: how many of these must answer."""
+    """The servers of one backend to check. At least `enough` of them must be usable."""
 
     kind: str
     urls: tuple[str, ...]
@@ -35,52 +37,56 @@ class ProbeRequest(msgspec.Struct, frozen=True):
 
 
 class ProbeResult(msgspec.Struct, frozen=True):
-    """`refused`: why too few can be used, "" when enough can. `least_ms`: the shortest life that a lease has there; 0: any."""
+    """The result for one backend.
+
+    Attributes:
+        refused: Why too few servers are usable, or "" on success.
+        least_ms: The servers' minimum lease TTL in milliseconds, or 0 if there is none.
+    """
 
     refused: str = ""
     least_ms: int = 0
 
 
 def ask(questions: Mapping[str, ProbeRequest]) -> dict[str, ProbeResult]:
-    """By name. Raises `EnvironmentFailed` when there is no answer in time."""
+    """Probe backends, and return the results by name. Raise `EnvironmentFailed` if the probe crashes or times out."""
     process = launch.start("cluster.backends.probe", msgspec.msgpack.encode(questions))
     with process:
         try:
-            answer, said = process.communicate(timeout=WITHIN_S)
+            stdout, stderr = process.communicate(timeout=WITHIN_S)
         except subprocess.TimeoutExpired:
             raise EnvironmentFailed(f"{_all_addresses(questions)}: no response within {WITHIN_S:g} s") from None
         finally:
             process.kill()
     if process.returncode:
-        raise EnvironmentFailed(
-            f"{_all_addresses(questions)}: {said.decode(errors='replace').strip().rpartition(chr(10))[2]}"
-        )
-    return msgspec.msgpack.decode(answer, type=dict[str, ProbeResult])
+        last_line = stderr.decode(errors="replace").strip().rpartition("\n")[2]
+        raise EnvironmentFailed(f"{_all_addresses(questions)}: {last_line}")
+    return msgspec.msgpack.decode(stdout, type=dict[str, ProbeResult])
 
 
-def _all_addresses(questions: Mapping[str, ProbeRequest]) -> str:
-    asked = [(_address_form(question), url) for question in questions.values() for url in question.urls]
-    return ", ".join(address.where for form, url in asked for address in read(form, url))
+def _all_addresses(requests: Mapping[str, ProbeRequest]) -> str:
+    urls = [(_address_form(request), url) for request in requests.values() for url in request.urls]
+    return ", ".join(address.where for form, url in urls for address in read(form, url))
 
 
-def _address_form(question: ProbeRequest) -> AddressForm:
-    form = kind_of(question.kind).URLS
+def _address_form(request: ProbeRequest) -> AddressForm:
+    form = kind_of(request.kind).URLS
     assert form is not None, "a backend with an address has a URL format"
     return form
 
 
-async def _check_all(questions: dict[str, ProbeRequest]) -> dict[str, ProbeResult]:
-    return dict(zip(questions, await asyncio.gather(*map(_check_servers, questions.values())), strict=True))
+async def _check_all(requests: dict[str, ProbeRequest]) -> dict[str, ProbeResult]:
+    return dict(zip(requests, await asyncio.gather(*map(_check_servers, requests.values())), strict=True))
 
 
-async def _check_servers(question: ProbeRequest) -> ProbeResult:
-    form = _address_form(question)
-    module, _, function = kind_of(question.kind).CHECK.partition(":")
+async def _check_servers(request: ProbeRequest) -> ProbeResult:
+    form = _address_form(request)
+    module, _, function = kind_of(request.kind).CHECK.partition(":")
     check = getattr(importlib.import_module(module), function)
 
-    async def one(url: str) -> ProbeResult:
+    async def check_server(url: str) -> ProbeResult:
         (address,) = read(form, url)
-        why = await _unreachable(form, address)
+        why = await _diagnose_connection(form, address)
         if why:
             return ProbeResult(f"{address.where}: {why}")
         try:
@@ -93,14 +99,14 @@ async def _check_servers(question: ProbeRequest) -> ProbeResult:
                 return ProbeResult(f"{address.where}: the server requires TLS: use {form.secure}://HOST:PORT")
             return ProbeResult(str(error) if address.where in str(error) else f"{address.where}: {error}")
 
-    found = await asyncio.gather(*map(one, question.urls))
-    failed = [finding.refused for finding in found if finding.refused]
-    if len(found) - len(failed) < question.enough:
+    results = await asyncio.gather(*map(check_server, request.urls))
+    failed = [result.refused for result in results if result.refused]
+    if len(results) - len(failed) < request.enough:
         return ProbeResult("; ".join(dict.fromkeys(failed)))
-    return ProbeResult(least_ms=max(finding.least_ms for finding in found))
+    return ProbeResult(least_ms=max(result.least_ms for result in results))
 
 
-async def _unreachable(form: AddressForm, address: Address) -> str:
+async def _diagnose_connection(form: AddressForm, address: Address) -> str:
     if address.scheme != form.secure:
         return await why_unreachable(address)
     files = {form.files[name]: name for name in ("cacert", "cert", "key")}
@@ -112,10 +118,10 @@ async def _unreachable(form: AddressForm, address: Address) -> str:
 
 
 async def _main() -> None:
-    questions = msgspec.msgpack.decode(sys.stdin.buffer.read(), type=dict[str, ProbeRequest])
-    sys.stdout.buffer.write(msgspec.msgpack.encode(await _check_all(questions)))
+    requests = msgspec.msgpack.decode(sys.stdin.buffer.read(), type=dict[str, ProbeRequest])
+    sys.stdout.buffer.write(msgspec.msgpack.encode(await _check_all(requests)))
     sys.stdout.flush()
-    os._exit(0)  # at once: a thread may still look up a name, and would be waited for
+    os._exit(0)  # a normal exit would wait for threads that are still blocked in DNS lookups
 
 
 if __name__ == "__main__":

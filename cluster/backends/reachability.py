@@ -1,6 +1,6 @@
-"""Whether somebody answers at an address, and if not, why: the name, the connection, the certificate, one after the other.
+"""Diagnoses why a server is unreachable: name resolution, the connection, or TLS.
 
-Clients of servers say less, each in its own words, and some say nothing but that it did not work.
+Client libraries report these failures inconsistently, and some give no cause at all.
 """
 
 from __future__ import annotations
@@ -26,15 +26,15 @@ _REASONS = {
 
 
 def tls_context_of(cacert: str = "", cert: str = "", key: str = "") -> ssl.SSLContext:
-    """Trusts this authority, or else those that the system does. Raises `OSError` for files that are no certificates."""
+    """Build a client TLS context that trusts `cacert`, or else the system CAs. Raise `OSError` for invalid files."""
     context = ssl.create_default_context(cafile=cacert or None)
     if cert:
-        context.load_cert_chain(cert, key or None, password=lambda: "")  # it would ask at the terminal
+        context.load_cert_chain(cert, key or None, password=lambda: "")  # prevents a terminal prompt
     return context
 
 
 async def why_unreachable(address: Address, secure: ssl.SSLContext | None = None) -> str:
-    """Why nobody can be talked to there; "" when somebody can. `secure`: what is trusted, if it is to speak TLS."""
+    """Try to connect, with TLS if `secure` is given. Return the reason for failure, or "" on success."""
     try:
         async with asyncio.timeout(PATIENCE_S):
             if address.host:
@@ -56,11 +56,12 @@ async def why_unreachable(address: Address, secure: ssl.SSLContext | None = None
     except ssl.SSLError as error:
         return _tls_failure_text(error)
     except OSError as error:
-        return f"{_os_error_text(error)}{' during the TLS handshake' if secure and isinstance(error, ConnectionResetError) else ''}"
+        stage = " during the TLS handshake" if secure and isinstance(error, ConnectionResetError) else ""
+        return f"{_os_error_text(error)}{stage}"
 
 
 async def _wait_for_tls_refusal(reader: asyncio.StreamReader) -> str:
-    """Since TLS 1.3 a server says only after the handshake that it wants a certificate of ours. Raises `SSLError`."""
+    """Wait briefly for an `SSLError`: in TLS 1.3, a server rejects a client certificate only after the handshake."""
     try:
         async with asyncio.timeout(_TLS_REFUSAL_WITHIN_S):
             await reader.read(1)
@@ -77,7 +78,7 @@ def _tls_failure_text(error: ssl.SSLError) -> str:
 
 
 def _os_error_text(error: OSError) -> str:
-    """Of several addresses of one name, asyncio tells all failures in one text; the first that we know says enough."""
+    """Describe a connection error. asyncio joins the errors of a host's addresses; use the first known one."""
     if error.errno is None:
         known = (text for number, text in _REASONS.items() if f"[Errno {number}]" in str(error))
         return next(known, str(error) or _REASONS[errno.ECONNRESET])
@@ -85,9 +86,9 @@ def _os_error_text(error: OSError) -> str:
 
 
 async def speaks_tls(address: Address) -> bool:
-    """Whoever it is, and whatever its certificate."""
-    anybody = ssl.create_default_context()
-    anybody.check_hostname = False
-    anybody.verify_mode = ssl.CERT_NONE
-    why = await why_unreachable(address, anybody) if address.host else "a Unix socket"
+    """Return whether the server speaks TLS, regardless of whether its certificate is valid."""
+    unverified = ssl.create_default_context()
+    unverified.check_hostname = False
+    unverified.verify_mode = ssl.CERT_NONE
+    why = await why_unreachable(address, unverified) if address.host else "a Unix socket"
     return not why or "certificate" in why

@@ -1,1 +1,5 @@
-"""etcd: one small interface, `port`; behind it our own Raft group (`embedded`, `raft_client`) or etcd itself (`local`, `etcd_client`)."""
+"""The etcd-style key-value backend.
+
+`port` defines the client interface. The built-in Raft group (`embedded`, `raft_client`) and real etcd (`local`,
+`etcd_client`) implement it.
+"""

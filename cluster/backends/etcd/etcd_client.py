@@ -1,8 +1,11 @@
-"""etcd itself. Imported only by a process that needs it and forks no more: grpc's threads do not survive a fork.
+"""The `Kv` client for real etcd, over gRPC.
 
-Law 1: whatever ends a write but etcd's own refusal leaves it undecided: of "unavailable" nobody can say whether it was before or after.
-A read has no effect: each member has its part of the time to answer it.
-Law 2: comparisons, revisions and leases are etcd's own; only lives of leases are rounded up to its whole seconds.
+Import this module only in a process that will not fork again: gRPC's threads do not survive a fork.
+
+Invariants:
+- A failed write raises `Undecided` unless etcd explicitly rejected it. "Unavailable" can occur before or after commit.
+- Reads have no effect, so they are retried, and each member gets an equal share of the timeout.
+- Comparisons, revisions and leases have etcd's semantics. Lease TTLs are rounded up to whole seconds.
 """
 
 from __future__ import annotations
@@ -38,12 +41,12 @@ from cluster.core.errors import EnvironmentFailed, Undecided
 from cluster.core.kv import span
 
 CONNECT_TIMEOUT_S = 10.0
-# Every key that a run writes begins so: whoever may read and write no others has enough.
+# The prefix of every key that a run writes. Permissions on this prefix are sufficient.
 OURS = "faultline:"
 _RETRY_S = 0.05
-_NAMELESS = "user name is empty"
-_END_OF_KEYS = b"\0"  # as a range's end: no end
-# It says so itself, before doing anything.
+_NO_USER_ERROR = "user name is empty"
+_END_OF_KEYS = b"\0"  # as a range end, this means unbounded
+# Status codes with which etcd rejects a request before executing it.
 _REFUSALS = (
     rpc.StatusCode.INVALID_ARGUMENT,
     rpc.StatusCode.FAILED_PRECONDITION,
@@ -57,29 +60,35 @@ _RELATIONS = {"=": "EQUAL", "!=": "NOT_EQUAL", "<": "LESS", ">": "GREATER"}
 
 
 class EtcdKv:
-    """On the servers that were given: with the next one when one is gone."""
+    """A `Kv` on an etcd cluster. It fails over to the next member when one is unreachable."""
 
     def __init__(self, members: Members) -> None:
         self._members = members
 
     @classmethod
     async def connecting_to(cls, urls: Iterable[str], timeout_ms: float) -> EtcdKv:
-        """Whoever is there: the first of them is the first to be asked, and nothing was asked before. Raises `EnvironmentFailed` when no
-        host has such a name."""
+        """Create a client that tries `urls` in order, without sending a request.
+
+        Raise `EnvironmentFailed` if none of the host names resolves.
+        """
         return cls(
             Members(await members_of(address for url in urls for address in read(ETCD, url)), timeout_ms / 1_000)
         )
 
     @classmethod
     async def open(cls, urls: Iterable[str], timeout_ms: float, within_s: float = 0.0) -> EtcdKv:
-        """Raises `EnvironmentFailed` when nobody there serves a linearizable read in time, or refuses it to us."""
+        """Create a client, and wait until the cluster serves a linearizable read.
+
+        Raise `EnvironmentFailed` if the read is rejected, or does not succeed within `within_s` (0 means
+        `CONNECT_TIMEOUT_S`).
+        """
         urls = tuple(urls)
         where = ", ".join(address.where for url in urls for address in read(ETCD, url))
         kv = await cls.connecting_to(urls, timeout_ms)
         failures: list[rpc.AioRpcError] = []
         try:
             async with asyncio.timeout(within_s or CONNECT_TIMEOUT_S):
-                await kv._until_it_serves(failures)
+                await kv._wait_until_serving(failures)
         except TimeoutError:
             await kv.close()
             why = f": {_connect_failure(failures[-1]) or _details(failures[-1])}" if failures else ""
@@ -88,14 +97,14 @@ class EtcdKv:
             await kv.close()
             why = (
                 "authentication required: use etcd://USER:PASSWORD@HOST:PORT"
-                if _NAMELESS in str(refused)
+                if _NO_USER_ERROR in str(refused)
                 else str(refused)
             )
             raise EnvironmentFailed(f"etcd at {where} rejected the request: {why}") from None
         return kv
 
-    async def _until_it_serves(self, failures: list[rpc.AioRpcError]) -> None:
-        """Raises `Refused` for what will not be otherwise later."""
+    async def _wait_until_serving(self, failures: list[rpc.AioRpcError]) -> None:
+        """Retry a read until it succeeds, keeping the last error in `failures`. Raise `Refused` on a permanent one."""
         while True:
             try:
                 await self._members.call("kv", "Range", rpc.RangeRequest(key=OURS.encode()))
@@ -115,8 +124,8 @@ class EtcdKv:
         return _key_value(found[0]) if found else None
 
     async def range(self, first: str, end: str | None, limit: int = 1_000) -> tuple[KeyValue, ...]:
-        asked = rpc.RangeRequest(key=first.encode(), range_end=_encoded_end_of_range(end), limit=limit)
-        return tuple(map(_key_value, (await self._read("kv", "Range", asked)).kvs))
+        request = rpc.RangeRequest(key=first.encode(), range_end=_encoded_end_of_range(end), limit=limit)
+        return tuple(map(_key_value, (await self._read("kv", "Range", request)).kvs))
 
     async def prefix(self, prefix: str, limit: int = 1_000) -> tuple[KeyValue, ...]:
         first, end = span.of_prefix(prefix)
@@ -148,7 +157,7 @@ class EtcdKv:
         return (await self.granted(ttl_ms))[0]
 
     async def granted(self, ttl_ms: float) -> tuple[int, int]:
-        """The lease, and the seconds that etcd gives it: its own least number of them, if that is more."""
+        """Grant a lease, and return `(lease ID, TTL in seconds)`. etcd raises a TTL that is below its minimum."""
         lease = await self._write("lease", "LeaseGrant", rpc.LeaseGrantRequest(TTL=math.ceil(ttl_ms / 1_000)))
         return lease.ID, lease.TTL
 
@@ -169,14 +178,14 @@ class EtcdKv:
         clock = asyncio.get_running_loop().time
         ends_s = clock() + self._members.timeout_s
         members = len(self._members)
-        asked = 0
+        attempts = 0
         while True:
-            asked += 1
+            attempts += 1
             try:
                 return await self._members.call(stub, method, request, self._members.timeout_s / members)
             except rpc.AioRpcError as error:
-                # On a machine that stood still the time may be up before the second one was asked.
-                if error.code() in _REFUSALS or (clock() >= ends_s and asked >= members):
+                # Try every member, even if a stall of this machine has already used up the timeout.
+                if error.code() in _REFUSALS or (clock() >= ends_s and attempts >= members):
                     raise Refused(_error_text(error)) from error
             await asyncio.sleep(_RETRY_S)
 
@@ -188,7 +197,10 @@ class EtcdKv:
 
 
 async def check(url: str) -> int:
-    """Whether a run could do there what runs do. Returns the least life that a lease can have, in ms. Raises `EnvironmentFailed`."""
+    """Verify that a run can use leases and write keys at `url`, or raise `EnvironmentFailed`.
+
+    Return the server's minimum lease TTL in milliseconds.
+    """
     kv = await EtcdKv.open((url,), timeout_ms=1_000 * PATIENCE_S, within_s=PATIENCE_S)
     try:
         lease, least_s = await kv.granted(1_000)
@@ -207,7 +219,7 @@ def _error_text(error: rpc.AioRpcError) -> str:
 
 
 def _connect_failure(error: rpc.AioRpcError) -> str:
-    """Return why grpc could not connect, or "" for any other error. Its message lists the addresses first and the cause last."""
+    """Return why gRPC could not connect, which is the last part of its message, or "" for any other error."""
     details = _details(error)
     return details.rpartition(": ")[2] if details.startswith("failed to connect to all addresses") else ""
 
@@ -216,7 +228,7 @@ def _details(error: rpc.AioRpcError) -> str:
     return " ".join((error.details() or error.code().name).split())
 
 
-# ---- messages -----------------------------------------------------------------------------------------------------------
+# ---- message conversion -----------------------------------------------------------------------------------------
 
 
 def _compare(compare: Compare) -> Any:
@@ -240,10 +252,10 @@ def _step_request(step: TxnStep) -> Any:
                 request_delete_range=rpc.DeleteRangeRequest(key=first.encode(), range_end=_encoded_end_of_range(end))
             )
         case Range(first=first, end=end, limit=limit, revision=revision):
-            asked = rpc.RangeRequest(
+            request = rpc.RangeRequest(
                 key=first.encode(), range_end=_encoded_end_of_range(end), limit=limit, revision=revision
             )
-            return rpc.RequestOp(request_range=asked)
+            return rpc.RequestOp(request_range=request)
 
 
 def _encoded_end_of_range(end: str | None) -> bytes:
@@ -261,7 +273,7 @@ def _step_result(response: Any) -> Wrote | Deleted | Page:
             return Page(tuple(map(_key_value, found.kvs)), found.more, found.count)
 
 
-def _key_value(held: Any) -> KeyValue:
+def _key_value(item: Any) -> KeyValue:
     return KeyValue(
-        held.key.decode(), held.value.decode(), held.create_revision, held.mod_revision, held.version, held.lease
+        item.key.decode(), item.value.decode(), item.create_revision, item.mod_revision, item.version, item.lease
     )

@@ -1,9 +1,10 @@
-"""etcd itself as the run's own servers: the program that is installed here, in the place of our Raft group (`--backend kv=etcd`).
+"""Runs the locally installed etcd in place of the built-in Raft group (`--backend kv=etcd`).
 
-Law 1: it is up when it says so of itself: `/health` is a linearizable read.
-Law 2: it listens on loopback only. It knows no password: whoever is on this machine may look in while the run lasts.
-Law 3: who leads is what the members that run say of themselves, five times a second.
-Law 4: members can break no link. They call each other where they are told to (`launch`), and whoever wants their links broken stands there.
+Invariants:
+- A member is ready when `/health`, which performs a linearizable read, reports it healthy.
+- Members listen on loopback only, without authentication. Any local user can connect during the run.
+- Leadership comes from polling the status of each running member five times per second.
+- Members cannot inject link faults. They dial the peer URLs given to `launch`, where the runner can place proxies.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ from cluster.core.errors import UNDECODABLE, EnvironmentFailed
 from cluster.processes.zygote import Continued, Exited, Report, Started, Stopped
 
 PACKAGES = ("aetcd",)
-PRELOADS: tuple[str, ...] = ()  # grpc may not be loaded before a fork
+PRELOADS: tuple[str, ...] = ()  # gRPC must not be loaded before a fork
 URLS = ETCD
 CHECK = "cluster.backends.etcd.etcd_client:check"
 PORTS_EACH = 2
@@ -34,9 +35,9 @@ PORTS_EACH = 2
 _ENTRY = "cluster.backends.etcd.local:serve"
 _RETRY_S = 0.02
 _POLL_S = 0.2
-_HEARTBEAT_MS = 100  # as our own group's, at scale 1
-_ELECTION_HEARTBEATS = 5  # heartbeats: etcd starts with no fewer
-# etcd gives no lease a shorter life than so many of these timeouts, in whole seconds.
+_HEARTBEAT_MS = 100  # same as the built-in group at scale 1
+_ELECTION_HEARTBEATS = 5  # the election timeout in heartbeats; the minimum that etcd accepts
+# etcd's minimum lease TTL in election timeouts, which it rounds up to whole seconds.
 _LEASE_ELECTION_TIMEOUTS = 1.5
 _HEALTH = b"GET /health HTTP/1.0\r\n\r\n"
 _STATUS = b"POST /v3/maintenance/status HTTP/1.0\r\nContent-Length: 2\r\n\r\n{}"
@@ -44,20 +45,20 @@ _STATES = {Started: "up", Continued: "up", Stopped: "paused", Exited: "down"}
 
 
 class Member(msgspec.Struct, frozen=True):
-    """What becomes of a forked process."""
+    """The launch payload of an etcd member."""
 
     argv: tuple[str, ...]
     pid_file: str
 
 
-class _Head(msgspec.Struct, frozen=True):
+class _ResponseHeader(msgspec.Struct, frozen=True):
     member_id: int
 
 
 class Status(msgspec.Struct, frozen=True, rename="camel"):
-    """What a member says of itself. `leader`: the id of whom it follows, which may be its own; 0 when it knows of none."""
+    """A member's status response. `leader` is the leader's member ID, possibly its own, or 0 if it knows of none."""
 
-    header: _Head
+    header: _ResponseHeader
     leader: int = 0
     raft_term: int = 0
     raft_index: int = 0
@@ -69,7 +70,7 @@ class Status(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class EtcdGroup(Group):
-    """`spec.ports`: those for clients, then those for each other."""
+    """A cluster of local etcd processes. `spec.ports` lists the client ports first, then the peer ports."""
 
     def __init__(self, spec: GroupSpec, trace: Trace, program: str) -> None:
         count = len(spec.names)
@@ -79,14 +80,14 @@ class EtcdGroup(Group):
         self._ports = dict(zip(spec.names, spec.ports, strict=False))
         self._listen = tuple(f"http://127.0.0.1:{port}" for port in spec.ports[count:])
         self._states = dict.fromkeys(spec.names, "down")
-        self._last_status: dict[str, Status] = {}  # of those that run
+        self._last_status: dict[str, Status] = {}  # running members only
         self._ids: dict[int, str] = {0: ""}
-        self._leader_of_term: dict[int, str] = {}  # a term -> who led it
+        self._leader_of_term: dict[int, str] = {}
         self.urls = tuple(f"etcd://127.0.0.1:{port}" for port in self._ports.values())
         self.peers = self._listen if count > 1 else ()
 
     def launch(self, name: str, urls: tuple[str, ...] = ()) -> Launch:
-        """`urls`: where members call each other. It is the same for all of them, the member itself included."""
+        """Return the launch command of a member. `urls` are the advertised peer URLs of all members, including it."""
         peers = dict(zip(self._spec.names, urls if self.peers and urls else self._listen, strict=True))
         client = f"http://127.0.0.1:{self._ports[name]}"
         heartbeat_ms = heartbeat_of(self._spec)
@@ -115,16 +116,16 @@ class EtcdGroup(Group):
 
     async def answers(self, name: str) -> None:
         while True:
-            if b'"health":"true"' in await _http_answer(self._ports[name], _HEALTH):
+            if b'"health":"true"' in await _send_http(self._ports[name], _HEALTH):
                 return
             await asyncio.sleep(_RETRY_S)
 
-    # ---- who is what --------------------------------------------------------------------------------------------
+    # ---- roles --------------------------------------------------------------------------------------------------
 
     def heard(self, report: Report) -> None:
         if state := _STATES.get(type(report)):
             self._states[report.name] = state
-            self._last_status.pop(report.name, None)  # it may not be so any more
+            self._last_status.pop(report.name, None)  # may be stale after a state change
 
     async def watch(self) -> None:
         async with asyncio.TaskGroup() as tasks:
@@ -136,11 +137,11 @@ class EtcdGroup(Group):
         while True:
             if (
                 self._states[name] == "up"
-                and (status := await _status_of(self._ports[name]))
+                and (status := await _fetch_status(self._ports[name]))
                 and self._states[name] == "up"
             ):
                 if status.leads and self._leader_of_term.setdefault(status.raft_term, name) != name:
-                    # It has won the next term: etcd tells who leads before it tells the term.
+                    # The member has won the next term: etcd updates the leader before the term.
                     await asyncio.sleep(_POLL_S)
                     continue
                 self._last_status[name] = status
@@ -155,12 +156,12 @@ class EtcdGroup(Group):
             await asyncio.sleep(_POLL_S)
 
     def resolve(self, role: str) -> tuple[str, ...]:
-        """Of two that say they lead, the one with the higher term does."""
+        """Return the members that have `role`. If several claim leadership, the one with the highest term wins."""
         nodes = {f"n{number}": name for number, name in enumerate(self._spec.names, 1)}
         claims = [
-            (said.raft_term, node)
+            (status.raft_term, node)
             for node, name in nodes.items()
-            if (said := self._last_status.get(name)) and said.leads
+            if (status := self._last_status.get(name)) and status.leads
         ]
         states = {
             state: tuple(node for node, name in nodes.items() if self._states[name] == state)
@@ -174,7 +175,7 @@ class EtcdGroup(Group):
 
 
 def heartbeat_of(spec: GroupSpec) -> int:
-    """In ms. Slow as the scale is, but no slower than lets leases be as short as the card wants them."""
+    """Return the scaled heartbeat interval in milliseconds, capped so that etcd allows the spec's lease TTL."""
     wanted_ms = _HEARTBEAT_MS * spec.scale
     if lease := lease_ms(spec.options) * spec.scale:
         wanted_ms = min(wanted_ms, lease / _LEASE_ELECTION_TIMEOUTS / _ELECTION_HEARTBEATS)
@@ -182,7 +183,7 @@ def heartbeat_of(spec: GroupSpec) -> int:
 
 
 def prepare(spec: GroupSpec, trace: Trace) -> EtcdGroup:
-    """Raises `EnvironmentFailed` when there is no such program here."""
+    """Create the group without starting it. Raise `EnvironmentFailed` if etcd is not on PATH."""
     program = shutil.which("etcd")
     if program is None:
         raise EnvironmentFailed(
@@ -192,28 +193,28 @@ def prepare(spec: GroupSpec, trace: Trace) -> EtcdGroup:
 
 
 def serve(payload: bytes) -> None:
-    """Become the server; the entry of a forked process. The death signal that it carries, and its PID, outlive the exec."""
+    """Write the PID file, and exec etcd in this forked process. The PID and parent-death signal survive the exec."""
     member = msgspec.msgpack.decode(payload, type=Member)
     Path(member.pid_file).write_text(str(os.getpid()), encoding="ascii")
     exec_server(member.argv)
 
 
-async def _status_of(port: int) -> Status | None:
-    """None when it says nothing in time."""
+async def _fetch_status(port: int) -> Status | None:
+    """Return a member's status, or None if it does not send a valid response in time."""
     try:
         async with asyncio.timeout(_POLL_S):
-            head, _, body = (await _http_answer(port, _STATUS)).partition(b"\r\n\r\n")
+            head, _, body = (await _send_http(port, _STATUS)).partition(b"\r\n\r\n")
     except TimeoutError:
         return None
     try:
-        # Its numbers are text: they may have 64 bits.
+        # Not strict, because etcd encodes 64-bit integers as JSON strings.
         return msgspec.json.decode(body, type=Status, strict=False) if b" 200 " in head.partition(b"\r\n")[0] else None
-    except UNDECODABLE:  # it died while it spoke
+    except UNDECODABLE:  # the member exited in the middle of the response
         return None
 
 
-async def _http_answer(port: int, request: bytes) -> bytes:
-    """Its answer, or nothing where none came."""
+async def _send_http(port: int, request: bytes) -> bytes:
+    """Send a raw HTTP request to a loopback port. Return the raw response, or b"" on a connection error."""
     try:
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
     except OSError:

@@ -1,8 +1,9 @@
-"""A lock on a consensus store, the way etcd's own does it: a key that is bound to a lease, made only where there is none.
+"""An etcd-style distributed lock: a key that is attached to a lease and created only if it does not exist.
 
-Law 1: the token is the revision that made the key. Revisions grow with every write of the store, over every failover, so a newer holder
-has a higher one; whatever a resource has seen, it can refuse the past by it.
-Law 2: an acquisition that may or may not have happened is given back: once its lease is revoked, the key cannot come into being any more.
+Invariants:
+- The fencing token is the key's creation revision. Revisions increase with every write, also across failovers, so a
+  later holder always has a higher token.
+- If the outcome of an acquisition is unknown, its lease is revoked, after which the key can no longer be created.
 """
 
 from __future__ import annotations
@@ -12,7 +13,10 @@ from cluster.core.errors import Undecided
 
 
 class KvLock:
-    """`prefix` keeps runs on a shared server apart."""
+    """Named locks on a `Kv`. `prefix` separates runs that share a server.
+
+    Methods propagate `Refused` and `Undecided` from the store, but `acquire` treats an unknown outcome as failure.
+    """
 
     def __init__(self, kv: Kv, prefix: str) -> None:
         self._kv = kv
@@ -20,12 +24,13 @@ class KvLock:
         self._leases: dict[str, int] = {}  # owner -> the lease of its acquisition
 
     async def acquire(self, name: str, owner: str, ttl_ms: int) -> int | None:
+        """Try once to acquire the lock. Return its fencing token, or None if it was not acquired."""
         if await self.holder(name) is not None:
-            return None  # a look costs nothing; a lease that is granted and not used, two writes
+            return None  # this read is cheap; granting and revoking an unused lease costs two writes
         try:
             lease = await self._kv.grant(ttl_ms)
         except Undecided:
-            return None  # a lease that nobody knows of binds nothing, and ends by itself
+            return None  # if the lease was granted, it has no keys and will expire
         token = await self._create_lock_key(self._key(name), owner, lease)
         if token is None:
             await self._revoke_lease(lease)
@@ -48,16 +53,18 @@ class KvLock:
         try:
             await self._kv.revoke(lease)
         except (Undecided, Refused):
-            pass  # nobody keeps it alive: it ends by itself
+            pass  # the lease is not renewed, so it will expire
 
     async def extend(self, name: str, owner: str, ttl_ms: int) -> bool:
-        """For as long again as it was granted for; the lease is this owner's alone, so there is nothing to compare."""
+        """Renew the owner's lease for its original TTL; `ttl_ms` is ignored. Return False if the lock was lost."""
         return owner in self._leases and await self._kv.keep_alive(self._leases[owner])
 
     async def release(self, name: str, owner: str) -> bool:
+        """Release the lock by revoking the owner's lease. Return False if `owner` no longer held it."""
         return owner in self._leases and await self._kv.revoke(self._leases.pop(owner))
 
     async def holder(self, name: str) -> str | None:
+        """Return the lock's current owner, or None if it is free."""
         held = await self._kv.get(self._key(name))
         return None if held is None else held.value
 

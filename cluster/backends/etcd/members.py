@@ -1,8 +1,9 @@
-"""The servers of one etcd that a client may ask: a channel each, and always the one that is connected.
+"""gRPC channels to the members of an etcd cluster, with authentication and failover.
 
-Law 1: a call goes to one member, once. It is sent again only where etcd refused it before it did anything: for a token that it forgot.
-Law 2: no proxy of the environment comes between: whoever names a server means that one.
-Law 3: names are looked up as the system does it, not as grpc would.
+Invariants:
+- A call is sent to one member, once. It is resent only after an expired auth token, which etcd rejects up front.
+- Proxy environment variables are ignored.
+- Host names are resolved by the system resolver, not by gRPC's.
 """
 
 from __future__ import annotations
@@ -27,12 +28,12 @@ _FINAL_CONNECTION_STATES = (
     grpc.ChannelConnectivity.TRANSIENT_FAILURE,
     grpc.ChannelConnectivity.SHUTDOWN,
 )
-# The last is what a member says that ran out of time a moment before its client did.
+# A member returns UNKNOWN when its own deadline expires just before the client's.
 _UNREACHABLE_CODES = (rpc.StatusCode.UNAVAILABLE, rpc.StatusCode.DEADLINE_EXCEEDED, rpc.StatusCode.UNKNOWN)
 
 
 class Member:
-    """`target`: one address that its name stands for."""
+    """A channel to one etcd member. `target` is a gRPC target for one resolved IP address of `address`."""
 
     def __init__(self, address: Address, target: str) -> None:
         self._address = address
@@ -48,16 +49,14 @@ class Member:
             if secure
             else rpc.insecure_channel(target, options)
         )
-        self.kv, self.lease, self.auth = (
-            rpc.KVStub(self.channel),
-            rpc.LeaseStub(self.channel),
-            rpc.AuthStub(self.channel),
-        )
+        self.kv = rpc.KVStub(self.channel)
+        self.lease = rpc.LeaseStub(self.channel)
+        self.auth = rpc.AuthStub(self.channel)
         self.needs_login = bool(address.user)
         self.token: tuple[tuple[str, str], ...] = ()
 
     async def connected(self) -> bool:
-        """Waits while it is on its way, but not for ever: of a machine that is switched off nobody hears."""
+        """Return whether the channel is ready, waiting up to `CONNECT_S`, since a powered-off host never responds."""
         try:
             async with asyncio.timeout(CONNECT_S):
                 while (state := self.channel.get_state(try_to_connect=True)) not in _FINAL_CONNECTION_STATES:
@@ -67,10 +66,10 @@ class Member:
         return state is grpc.ChannelConnectivity.READY
 
     async def log_in(self, timeout_s: float) -> None:
-        """Raises `AioRpcError`. An etcd that asks nobody who he is needs no token."""
-        wanted = rpc.AuthenticateRequest(name=self._address.user, password=self._address.password)
+        """Fetch an auth token, unless the server has authentication disabled. Raise `AioRpcError` on failure."""
+        request = rpc.AuthenticateRequest(name=self._address.user, password=self._address.password)
         try:
-            self.token = (("token", (await self.auth.Authenticate(wanted, timeout=timeout_s)).token),)
+            self.token = (("token", (await self.auth.Authenticate(request, timeout=timeout_s)).token),)
         except rpc.AioRpcError as error:
             if error.code() is not rpc.StatusCode.FAILED_PRECONDITION:
                 raise
@@ -78,7 +77,7 @@ class Member:
 
 
 class Members:
-    """In the order in which they are asked: first the one that answered last."""
+    """A failover list of members. Calls go to the same member until it becomes unreachable."""
 
     def __init__(self, members: Iterable[Member], timeout_s: float) -> None:
         self._members = deque(members)
@@ -88,40 +87,40 @@ class Members:
         return len(self._members)
 
     async def call(self, stub: str, method: str, request: Any, within_s: float = 0.0) -> Any:
-        """`within_s`: if not the whole time that an operation may take. Raises `AioRpcError`."""
+        """Call a gRPC method on a connected member. `within_s` overrides `timeout_s`. Raise `AioRpcError` on error."""
         within_s = within_s or self.timeout_s
-        member = await self._connected()
+        member = await self._pick_member()
         try:
             if member.needs_login and not member.token:
                 await member.log_in(within_s)
             return await self._send(member, stub, method, request, within_s)
         except rpc.AioRpcError as error:
             if error.code() in _UNREACHABLE_CODES:
-                self._next_after(member)
+                self._rotate_past(member)
             if error.code() is not rpc.StatusCode.UNAUTHENTICATED or not member.needs_login:
                 raise
         await member.log_in(within_s)
         return await self._send(member, stub, method, request, within_s)
 
     async def _send(self, member: Member, stub: str, method: str, request: Any, within_s: float) -> Any:
-        asked = getattr(getattr(member, stub), method)
+        invoke = getattr(getattr(member, stub), method)
         if method != "LeaseKeepAlive":
-            return await asked(request, timeout=within_s, metadata=member.token)
-        async for answer in asked([request], timeout=within_s, metadata=member.token):
-            return answer
+            return await invoke(request, timeout=within_s, metadata=member.token)
+        async for response in invoke([request], timeout=within_s, metadata=member.token):
+            return response
         raise AssertionError("an empty response stream raises an error")
 
-    async def _connected(self) -> Member:
-        """If none is, whoever is next: its error says why."""
+    async def _pick_member(self) -> Member:
+        """Return the first connected member. If there is none, return the next one, whose error will explain why."""
         for _ in tuple(self._members):
             member = self._members[0]
             if await member.connected():
                 return member
-            self._next_after(member)
+            self._rotate_past(member)
         return self._members[0]
 
-    def _next_after(self, member: Member) -> None:
-        if self._members[0] is member:  # several tasks may have found out at once
+    def _rotate_past(self, member: Member) -> None:
+        if self._members[0] is member:  # another task may have rotated already
             self._members.rotate(-1)
 
     async def close(self) -> None:
@@ -130,7 +129,7 @@ class Members:
 
 
 async def members_of(addresses: Iterable[Address]) -> list[Member]:
-    """One for each address that a name has. Raises `EnvironmentFailed` when no name has any."""
+    """Return a member for each IP address of each host. Raise `EnvironmentFailed` if no host name resolves."""
     found = []
     unknown = []
     for address in addresses:
@@ -151,7 +150,7 @@ def _target(family: int, place: tuple[Any, ...]) -> str:
 
 
 def _tls_credentials(files: dict[str, str]) -> Any:
-    """Without an authority of its own: those that the system trusts, as Python finds them; grpc would take a list that it brings."""
+    """Build TLS credentials. Without `cacert`, trust the system CAs as Python finds them, not gRPC's bundled list."""
     cacert, cert, key = (files.get(name) for name in ("cacert", "cert", "key"))
     root, cert_chain, private_key = (
         Path(name).read_bytes() if name else None

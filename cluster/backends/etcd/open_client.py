@@ -1,4 +1,4 @@
-"""A client of a group's servers, whichever they are: our own Raft group, or an etcd that was given in its place."""
+"""Opens the `Kv` client that matches a list of URLs: for the built-in Raft group, or for etcd."""
 
 from __future__ import annotations
 
@@ -10,18 +10,23 @@ from cluster.core.types import Dice
 async def open_urls(
     urls: tuple[str, ...], name: str, dice: Dice, *, timeout_ms: float, attempt_ms: float = ATTEMPT_MS, first: int = 0
 ) -> Kv:
-    """`name`: who asks. `timeout_ms`: how long an operation may take, elections included. `attempt_ms`: how long a read waits for one
-    server before it asks the next. `first`: the number of the server that is asked before others.
+    """Open a client for the servers at `urls`.
 
-    Raises `EnvironmentFailed` when an etcd does not answer. Who names the first server is not kept waiting for a quorum here.
+    Args:
+        name: The client's name.
+        timeout_ms: Total time allowed per operation, including leader elections.
+        attempt_ms: How long a read waits for one server of the built-in group before trying the next.
+        first: The 1-based number of the server to try first, or 0 for no preference. If it is set, opening does not
+            wait for a quorum.
+
+    Raises:
+        EnvironmentFailed: An etcd backend is unreachable.
     """
     if urls[0].startswith(("etcd://", "etcds://")):
-        # Imported here, in the process that needs it: what grpc keeps does not survive a fork.
+        # Import lazily, in the process that needs it: gRPC's state does not survive a fork.
         from cluster.backends.etcd.etcd_client import EtcdKv
 
-        return await (
-            EtcdKv.connecting_to((*urls[first - 1 :], *urls[: first - 1]), timeout_ms)
-            if first
-            else EtcdKv.open(urls, timeout_ms)
-        )
+        if first:
+            return await EtcdKv.connecting_to((*urls[first - 1 :], *urls[: first - 1]), timeout_ms)
+        return await EtcdKv.open(urls, timeout_ms)
     return RaftKv(urls, name, dice, attempt_ms=attempt_ms, timeout_ms=timeout_ms, first=f"n{first}" if first else "")

@@ -1,10 +1,12 @@
-"""What a card says of a Raft group, as the policy of its nodes.
+"""Builds the node policy of the built-in Raft group from the backend options in an incident spec.
 
-Timers (`timers_ms`): `heartbeat`, `election` (the smallest timeout) and `spread`, by which the largest timeout is above it: "wide" is
-twice the smallest, as the Raft paper has it, "narrow" a tenth more. A heartbeat may be told as a part of the timeout: "T/3", "T*0.9".
-`lease` is no timer of the group: it is how short a life of a lease its clients ask for (`lease_ms`).
+Keys of `timers_ms`:
+    heartbeat: The heartbeat interval, in milliseconds or as a fraction of the election timeout ("T/3", "T*0.9").
+    election: The minimum election timeout.
+    spread: The maximum election timeout: "wide" is twice the minimum, as in the Raft paper; "narrow" is 10% above it.
+    lease: The shortest lease TTL that clients request. It is not a timer of the group.
 
-Law 1: a timer is a number of milliseconds at scale 1; the scale stretches all of them alike, those that a card does not name too.
+Times are milliseconds at scale 1. The scale multiplies all timers equally, including defaults.
 """
 
 from __future__ import annotations
@@ -21,7 +23,8 @@ from cluster.core.errors import UsageError
 from cluster.core.policy import Policy
 from cluster.core.types import MS
 
-# A lock service that shares two cores with its clients: room for a scheduler's hiccups, and a new leader within about a second.
+# Defaults for a lock service that shares two cores with its clients: they tolerate scheduling delays, and elect a new
+# leader within about a second.
 HEARTBEAT_MS = "100"
 ELECTION_MS = "500"
 SPREADS = {"narrow": 1.1, "wide": 2.0}
@@ -31,7 +34,7 @@ _PART_OF_TIMEOUT = re.compile(r"T(?:/(\d+(?:\.\d+)?)|\*(\d+(?:\.\d+)?))\Z")
 
 
 def policy_of(options: Mapping[str, Any], scale: float) -> Policy:
-    """Raises `UsageError` for a field or a value that there is not."""
+    """Build the scaled policy from backend options. Raise `UsageError` for an unknown field or an invalid value."""
     timers: Mapping[str, str] = options.get("timers_ms", {})
     for name in timers:
         if name not in _TIMERS:
@@ -51,7 +54,7 @@ def policy_of(options: Mapping[str, Any], scale: float) -> Policy:
 
 
 def lease_ms(options: Mapping[str, Any]) -> float:
-    """At scale 1; 0 where a card names none. Raises `UsageError`."""
+    """Return the unscaled `lease` timer, or 0 if it is not set. Raise `UsageError` if it is invalid."""
     lease = options.get("timers_ms", {}).get("lease")
     return 0.0 if lease is None else _number("lease", lease)
 
@@ -66,7 +69,7 @@ def _policy_of_timers(heartbeat_ms: float, election_ms: float, spread: float) ->
         storage_stall_us=4 * least_us,
         transfer_timeout_us=2 * least_us,
     )
-    # A gap in its own clock that is longer than any other node would have waited: it was frozen.
+    # A node considers itself frozen after a clock gap that is longer than the election timeout.
     return Policy(raft=raft, freeze_gap_us=max(Policy().freeze_gap_us, least_us))
 
 

@@ -1,8 +1,11 @@
-"""A key-value store of etcd's shape, as much of it as incidents use. Two adapters: our own Raft group, and etcd through aetcd.
+"""The client interface of the key-value backend: the subset of etcd's API that incidents use.
 
-Law 1: an error is definite or it is not. `Refused`: it has not happened and never will. `Undecided`: it may have, or may yet.
-Law 2: reads are linearizable, and have no effect: one without an answer is `Refused`.
-Law 3: nothing is sent twice behind the caller's back, but for what certainly had no effect.
+It is implemented for the built-in Raft group and, through aetcd, for real etcd.
+
+Invariants:
+- `Refused` means that the operation had no effect and never will. `Undecided` means that it may have, or still may.
+- Reads are linearizable by default and have no effect, so a read without a response raises `Refused`.
+- An operation is retried automatically only if it definitely had no effect.
 """
 
 from __future__ import annotations
@@ -46,51 +49,57 @@ __all__ = [
 
 
 class Refused(FaultlineError):
-    """The operation certainly had no effect; the text says why."""
+    """The operation definitely had no effect. The message gives the reason."""
 
 
 class Wrote(msgspec.Struct, frozen=True):
-    """A `Put` inside a transaction, and the revision that it made."""
+    """The result of a `Put` in a transaction: the revision that it created."""
 
     revision: int
 
 
 class Txned(msgspec.Struct, frozen=True):
-    """`succeeded`: all comparisons held. `steps`: what each step of the branch that was taken came to, in order."""
+    """The result of a transaction.
+
+    Attributes:
+        succeeded: Whether all comparisons were true.
+        steps: The result of each step in the branch that ran, in order.
+    """
 
     succeeded: bool
     steps: tuple[Wrote | Deleted | Page, ...]
 
 
 class Kv(Protocol):
-    """Keys and values are text. All but `close` raise `Refused` or (writes) `Undecided`."""
+    """A key-value client with string keys and values. Operations may raise `Refused`, and writes also `Undecided`."""
 
     async def get(self, key: str, mode: str = LINEARIZABLE) -> KeyValue | None:
-        """`SERIALIZABLE`: what the node that is asked first holds, however old (Law 2 is not for these)."""
+        """Return the entry for `key`, or None. A `SERIALIZABLE` read uses one node's local state and may be stale."""
 
     async def range(self, first: str, end: str | None, limit: int = 1_000) -> tuple[KeyValue, ...]:
-        """Keys in `[first, end)`, in order; `end=None` is to the last key."""
+        """Return up to `limit` entries with keys in `[first, end)`, in key order. `end=None` means no upper bound."""
 
-    async def prefix(self, prefix: str, limit: int = 1_000) -> tuple[KeyValue, ...]: ...
+    async def prefix(self, prefix: str, limit: int = 1_000) -> tuple[KeyValue, ...]:
+        """Return up to `limit` entries whose keys start with `prefix`, in key order."""
 
     async def put(self, key: str, value: str, lease: int = 0) -> int:
-        """The revision that it made. With a lease, the key goes when the lease does."""
+        """Write a key, and return the new revision. With a `lease` ID, the key is deleted when the lease ends."""
 
     async def delete(self, key: str) -> bool:
-        """Whether it was there."""
+        """Delete a key, and return whether it existed."""
 
     async def txn(
         self, compares: tuple[Compare, ...], then: tuple[TxnStep, ...], otherwise: tuple[TxnStep, ...] = ()
     ) -> Txned:
-        """If all of `compares` hold, `then`, else `otherwise`: at once, under one revision."""
+        """Run `then` if all `compares` are true, or else `otherwise`, atomically and in one revision."""
 
     async def grant(self, ttl_ms: float) -> int:
-        """A new lease, for at least so long (etcd counts whole seconds, and has a least number of them)."""
+        """Grant a lease of at least `ttl_ms`, and return its ID. etcd rounds up to seconds and has a minimum TTL."""
 
     async def keep_alive(self, lease: int) -> bool:
-        """False when there is no such lease any more."""
+        """Renew a lease. Return False if it no longer exists."""
 
     async def revoke(self, lease: int) -> bool:
-        """End it and its keys. False when there was no such lease any more."""
+        """End a lease and delete its keys. Return False if it no longer exists."""
 
     async def close(self) -> None: ...

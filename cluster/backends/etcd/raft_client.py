@@ -1,7 +1,8 @@
-"""A client of our own Raft group, by URLs of the form `raft://:SECRET@127.0.0.1:PORT/NODE`.
+"""The `Kv` client for the built-in Raft group, with URLs of the form `raft://:SECRET@127.0.0.1:PORT/NODE`.
 
-Law 1: what nobody has taken in is asked again, elsewhere, until the time is up; what was sent and not answered is not.
-Law 2: a read may be asked again whatever became of it.
+Invariants:
+- A write that no node accepted is retried until the timeout. One that was sent but got no response is never retried.
+- A read is retried even if its outcome is unknown.
 """
 
 from __future__ import annotations
@@ -43,7 +44,7 @@ from cluster.core.types import MS, Dice
 from cluster.workload.route import Route
 from cluster.workload.run_clock import now_us
 
-# One node that is alone must not eat the whole time of a read that others could answer.
+# The timeout of one read attempt, so that an isolated node cannot use up the time in which others could respond.
 ATTEMPT_MS = 500
 TIMEOUT_MS = 5_000
 _PAUSE_S = 0.02
@@ -55,7 +56,13 @@ def url_of(node: str, port: int, secret: bytes) -> str:
 
 
 class RaftKv:
-    """`first`: the node to be asked first. `attempt_ms`: how long one is waited for; `timeout_ms`: for how long one is looked for."""
+    """A `Kv` on the built-in Raft group.
+
+    Args:
+        first: The ID of the node to try first.
+        attempt_ms: How long a read waits for one node.
+        timeout_ms: Total time allowed per operation, including retries.
+    """
 
     def __init__(
         self,
@@ -76,14 +83,14 @@ class RaftKv:
     # ---- reads --------------------------------------------------------------------------------------------------
 
     async def get(self, key: str, mode: str = LINEARIZABLE) -> KeyValue | None:
-        # By range, which tells revisions.
+        # Use a range read, because its result includes revisions.
         items = await self.range(*span.of_key(key), 1, mode)
         return items[0] if items else None
 
     async def range(
         self, first: str, end: str | None, limit: int = 1_000, mode: str = LINEARIZABLE
     ) -> tuple[KeyValue, ...]:
-        reply = await self._ask(Range(first, end, limit, mode=mode))
+        reply = await self._request(Range(first, end, limit, mode=mode))
         assert isinstance(reply.body, Page)
         return reply.body.items
 
@@ -92,30 +99,30 @@ class RaftKv:
         return await self.range(first, end, limit)
 
     async def barrier(self) -> None:
-        """A linearizable read of nothing: somebody leads, and a majority follows."""
-        await self._ask(Get("\0"))
+        """Perform a dummy linearizable read, which succeeds only if there is a leader with a quorum."""
+        await self._request(Get("\0"))
 
     # ---- writes -------------------------------------------------------------------------------------------------
 
     async def put(self, key: str, value: str, lease: int = 0) -> int:
-        return (await self._ask(Put(key, value, lease))).revision
+        return (await self._request(Put(key, value, lease))).revision
 
     async def delete(self, key: str) -> bool:
-        reply = await self._ask(DeleteRange(*span.of_key(key)))
+        reply = await self._request(DeleteRange(*span.of_key(key)))
         assert isinstance(reply.body, Deleted)
         return reply.body.count > 0
 
     async def txn(
         self, compares: tuple[Compare, ...], then: tuple[TxnStep, ...], otherwise: tuple[TxnStep, ...] = ()
     ) -> Txned:
-        reply = await self._ask(Txn(compares, then, otherwise))
+        reply = await self._request(Txn(compares, then, otherwise))
         assert isinstance(reply.body, Branch)
         return Txned(reply.body.succeeded, tuple(map(_step_result, reply.body.replies)))
 
     # ---- leases -------------------------------------------------------------------------------------------------
 
     async def grant(self, ttl_ms: float) -> int:
-        reply = await self._ask(Grant(round(ttl_ms * MS)))
+        reply = await self._request(Grant(round(ttl_ms * MS)))
         assert isinstance(reply.body, Leased)
         return reply.body.lease
 
@@ -127,7 +134,7 @@ class RaftKv:
 
     async def _does_lease_exist(self, operation: KeepAlive | Revoke) -> bool:
         try:
-            await self._ask(operation)
+            await self._request(operation)
         except Refused as refused:
             if str(refused) == NO_LEASE:
                 return False
@@ -137,14 +144,14 @@ class RaftKv:
     async def close(self) -> None:
         self._route.close()
 
-    # ---- asking -------------------------------------------------------------------------------------------------
+    # ---- requests -----------------------------------------------------------------------------------------------
 
-    async def _ask(self, operation: Operation) -> Reply:
+    async def _request(self, operation: Operation) -> Reply:
         if reason := refusal_reason(operation):
             raise Refused(reason)
         ends_us = now_us() + self._timeout_us
         while True:
-            # A write has the whole time for its one attempt: giving it up early would only make it undecided.
+            # A write attempt gets all the remaining time: abandoning it early would only make its outcome unknown.
             left_us = max(0, ends_us - now_us())
             reads = isinstance(operation, READS)
             reply, node = await self._route.ask(operation, min(self._attempt_us, left_us) if reads else left_us)
@@ -153,10 +160,11 @@ class RaftKv:
             if reply.outcome == "unknown" and not reads:
                 raise Undecided(f"{node}: {reply.error}")
             if reply.outcome == "fail" and (reply.revision > 0 or reply.error in _DEFINITE_ERRORS):
-                raise Refused(reply.error)  # the store's own word: asking again would not change it
+                raise Refused(reply.error)  # rejected by the state machine, so a retry would not help
             if now_us() >= ends_us:
                 raise Refused(
-                    f"no node served the request within {self._timeout_us // MS} ms; last error from {node}: {reply.error}"
+                    f"no node served the request within {self._timeout_us // MS} ms; "
+                    f"last error from {node}: {reply.error}"
                 )
             await asyncio.sleep(_PAUSE_S)
 

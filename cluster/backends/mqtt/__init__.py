@@ -1,1 +1,1 @@
-"""MQTT's role: a broker of our own on loopback, or any that speaks MQTT 3.1.1, by URL."""
+"""The MQTT backend: a broker started on loopback for the run, or any MQTT 3.1.1 broker given by URL."""

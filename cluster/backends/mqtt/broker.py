@@ -1,14 +1,17 @@
-"""amqtt's broker, made to keep what MQTT 3.1.1 has a broker promise. Imported by the broker's own process only.
+"""Patches amqtt's broker to meet the session guarantees of MQTT 3.1.1. Only the broker process imports this module.
 
-amqtt 0.12.1 forgets an unacknowledged message when its subscriber's connection ends, or after five seconds (its flow discards it in a
-`finally`); hands out queued messages as retained ones; serves no SUBSCRIBE before all of them are acknowledged; takes a client that is
-back before its old connection was seen to end for one that is away; and resumes clean sessions. What is here:
+amqtt 0.12.1 has these defects:
+- It discards an unacknowledged message (in a `finally`) when the subscriber disconnects, or after five seconds.
+- It delivers queued messages as retained ones, and serves no SUBSCRIBE until all of them are acknowledged.
+- It treats a client as offline if it reconnects before its old connection is seen to close.
+- It resumes clean sessions.
 
-Law 1: what a subscriber of a persistent session has not acknowledged is sent to it again when it is back [MQTT-4.4.0-1], marked DUP, before
-what was queued for it meanwhile.
-Law 2: nothing waits for a subscriber's acknowledgements but the messages themselves.
-Law 3: a session is connected while its newest connection is; a clean one ends with it [MQTT-3.1.2-6].
-Law 4: who does not know the run's password has no session.
+Invariants:
+- When a persistent session reconnects, unacknowledged messages are resent with DUP set, before any queued messages
+  [MQTT-4.4.0-1].
+- A pending acknowledgement blocks only its own message.
+- A session is connected as long as its newest connection is. A clean session ends with it [MQTT-3.1.2-6].
+- Clients must present the run's password.
 """
 
 from __future__ import annotations
@@ -33,17 +36,17 @@ _QOS_1 = 1
 
 
 class PersistentHandler(BrokerProtocolHandler):
-    """One connection. `tasks`: of the whole broker."""
+    """The protocol handler for one connection. The class attribute `tasks` is the broker-wide task group."""
 
     tasks: asyncio.TaskGroup
 
     async def start(self) -> None:
-        if not self.session.transitions.is_connected():  # the old connection's end came in between
+        if not self.session.transitions.is_connected():  # the old connection closed in the meantime
             self.session.transitions.connect()
         await super().start()
 
     async def _handle_message_flow(self, app_message: Any) -> None:
-        """Of an outgoing message: what was sent stays in flight until it is acknowledged to the end, whatever ends this flow."""
+        """Keep an outgoing message in flight until it is fully acknowledged, even if this flow is interrupted."""
         if app_message.direction == INCOMING or app_message.qos == _QOS_0:
             await super()._handle_message_flow(app_message)
             return
@@ -79,25 +82,25 @@ class PersistentHandler(BrokerProtocolHandler):
 
     async def _retry_deliveries(self) -> None:
         waited_for = {*self._puback_waiters, *self._pubrec_waiters, *self._pubcomp_waiters}
-        ours = [message for number, message in self.session.inflight_out.items() if number not in waited_for]
-        theirs = list(self.session.inflight_in.values())
-        for message in (*theirs, *ours):
+        outgoing = [message for number, message in self.session.inflight_out.items() if number not in waited_for]
+        incoming = list(self.session.inflight_in.values())
+        for message in (*incoming, *outgoing):
             self.tasks.create_task(_deliver(self._handle_message_flow(message)))
-        await asyncio.sleep(0)  # each has asked for the wire, in this order
+        await asyncio.sleep(0)  # let each task queue its write, in this order
 
 
 async def _deliver(flow: Coroutine[Any, Any, Any]) -> None:
-    with suppress(AMQTTError):  # the connection ended under it: the message stays in flight
+    with suppress(AMQTTError):  # the connection closed; the message stays in flight
         await flow
 
 
 class PersistentBroker(Broker):
-    """Of one run."""
+    """An amqtt broker with corrected disconnect handling and delivery of queued messages."""
 
     async def _handle_disconnect(
         self, client_session: Session, handler: BrokerProtocolHandler, disconnect_waiter: Any
     ) -> None:
-        """No wills here, and no plugins that would want to know."""
+        """End the session's connection unless a newer one replaced it. Skips will messages and plugin events."""
         await self._stop_handler(handler)
         if self._get_handler(client_session) is handler:
             client_session.transitions.disconnect()
@@ -105,7 +108,7 @@ class PersistentBroker(Broker):
                 await self._delete_session(client_session.client_id or "")
 
     async def _publish_session_retained_messages(self, session: Session) -> None:
-        """What was queued while the subscriber was away."""
+        """Deliver the messages that were queued while the subscriber was offline."""
         handler = self._get_handler(session)
         while handler is not None and not session.retained_messages.empty():
             queued = session.retained_messages.get_nowait()
@@ -114,14 +117,14 @@ class PersistentBroker(Broker):
 
 
 class Password(BaseAuthPlugin):
-    """One secret for all clients of a run."""
+    """An authentication plugin that checks the password shared by all clients of a run."""
 
     async def authenticate(self, *, session: Session) -> bool:
         return hmac.compare_digest(session.password or "", self.config.secret)
 
     @dataclass
     class Config:
-        """`secret`: what every client must know."""
+        """The plugin's configuration. `secret` is the password."""
 
         secret: str
 

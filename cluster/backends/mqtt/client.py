@@ -1,9 +1,10 @@
-"""The client's side, through aiomqtt. Imported only by processes that need it.
+"""An MQTT client built on aiomqtt. Import it only in processes that need it.
 
-Law 1: `publish` returns when the broker has acknowledged it, to the end of its quality of service; with QoS 0 there is nothing to wait for.
-Law 2: with `acks_itself` a message counts as received when this library has it, before the application saw it: that is what aiomqtt does.
-Without, it counts when `ack` is called; until then the broker owes it to the session, over the death of this process too.
-Law 3: a connection that ends is told, and not mended behind anybody's back.
+Invariants:
+- `publish` returns after the full acknowledgement flow of its QoS level. QoS 0 has none.
+- With `acks_itself` (aiomqtt's default), a message is acknowledged on receipt, before the application sees it.
+  Otherwise the broker keeps it for the session until `ack` is called, even if this process dies.
+- A lost connection raises an error. The client never reconnects automatically.
 """
 
 from __future__ import annotations
@@ -22,12 +23,12 @@ from cluster.backends.reachability import PATIENCE_S, tls_context_of
 from cluster.core.errors import EnvironmentFailed
 
 TIMEOUT_S = 30.0
-# Every topic of a run begins so: whoever may use no others has enough.
+# The prefix of every topic that a run uses. Permissions on this prefix are sufficient.
 OURS = "faultline:"
 
 
 class Message(msgspec.Struct, frozen=True):
-    """`number` is the broker's packet identifier in this session; the same message sent again has the same one."""
+    """A received message. `number` is its packet identifier in the session, which a redelivery keeps."""
 
     topic: str
     payload: bytes
@@ -36,7 +37,7 @@ class Message(msgspec.Struct, frozen=True):
 
 
 class MqttPort:
-    """One session. `persistent`: the broker keeps its subscriptions, and what came for them, while nobody is connected."""
+    """One MQTT session. If `persistent`, the broker keeps its subscriptions and queues messages while it is offline."""
 
     def __init__(self, url: str, client_id: str, *, persistent: bool = False, acks_itself: bool = True) -> None:
         (broker,) = read(MQTT, url)
@@ -51,11 +52,11 @@ class MqttPort:
             timeout=TIMEOUT_S,
             tls_context=tls_context_of(**broker.options) if broker.scheme == MQTT.secure else None,
         )
-        # aiomqtt 2 has no words for it; the paho client below it does, and says so publicly.
+        # aiomqtt 2 has no manual acknowledgement option, but the underlying paho client has a public one.
         self._client._client.manual_ack_set(not acks_itself)
 
     async def __aenter__(self) -> Self:
-        """Raises `EnvironmentFailed` when nobody there speaks the protocol to us."""
+        """Connect to the broker. Raise `EnvironmentFailed` on failure."""
         try:
             await self._client.__aenter__()
         except MqttError as error:
@@ -68,14 +69,14 @@ class MqttPort:
         await self._client.__aexit__(kind, error, trace)
 
     async def publish(self, topic: str, payload: bytes, qos: int) -> None:
-        """Raises `MqttError` when it is not known whether the broker has it."""
+        """Publish a message. Raise `MqttError` if it is unknown whether the broker received it."""
         await self._client.publish(topic, payload, qos)
 
     async def subscribe(self, topic: str, qos: int) -> None:
         await self._client.subscribe(topic, qos)
 
     async def next(self) -> Message:
-        """Waits for it. Raises `EnvironmentFailed` when the connection ends."""
+        """Wait for the next message. Raise `EnvironmentFailed` if the connection closes."""
         try:
             message = await anext(self._client.messages)
         except MqttError as error:
@@ -84,12 +85,12 @@ class MqttPort:
         return Message(message.topic.value, message.payload, message.qos, message.mid)
 
     def ack(self, message: Message) -> None:
-        """The application is done with it. Nothing, when the library said so already."""
+        """Acknowledge a processed message. Has no effect with `acks_itself`."""
         self._client._client.ack(message.number, message.qos)
 
 
 async def check(url: str) -> int:
-    """Whether a run could do there what runs do. Returns 0: nothing there lives by time. Raises `EnvironmentFailed`."""
+    """Verify that a run can publish and subscribe at `url`, or raise `EnvironmentFailed`. Return 0: no minimum TTL."""
     name = f"{OURS}check:{secrets.token_hex(8)}"
     async with MqttPort(url, name) as port:
         await port.subscribe(name, 1)
@@ -98,8 +99,9 @@ async def check(url: str) -> int:
             async with asyncio.timeout(PATIENCE_S):
                 await port.next()
         except TimeoutError:
-            # A broker that lets a client publish nothing tells it nothing of it.
+            # A broker silently drops messages that the client is not permitted to publish.
             raise EnvironmentFailed(
-                f"messages published to topics with the prefix {OURS!r} are not delivered: check this user's permissions"
+                f"messages published to topics with the prefix {OURS!r} are not delivered: "
+                "check this user's permissions"
             ) from None
     return 0

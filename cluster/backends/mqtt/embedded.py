@@ -1,7 +1,8 @@
-"""An amqtt broker of the run's own: on loopback, behind a password, gone with the process that asked for it.
+"""The built-in MQTT backend: password-protected amqtt brokers on loopback, which exit with their parent process.
 
-Law 1: the password is told to the broker through the zygote's socket and to clients in their URL; it stands on no command line.
-Law 2: it is up when it answers CONNECT, not when its port is open.
+Invariants:
+- The password reaches the broker through the zygote's socket and clients through their URL, never a command line.
+- A broker is ready when it accepts a CONNECT, not when its port is open.
 """
 
 from __future__ import annotations
@@ -28,11 +29,11 @@ _ACCEPTED = b"\x20\x02\x00\x00"
 
 
 class Server(msgspec.Struct, frozen=True):
-    """What it takes to start one."""
+    """The launch parameters of one broker."""
 
     port: int
     password: str
-    clock: str = ""  # the page of the run's time, where that can stand still
+    clock: str = ""  # see `GroupSpec.clock`
 
     @property
     def url(self) -> str:
@@ -40,7 +41,7 @@ class Server(msgspec.Struct, frozen=True):
 
 
 class AmqttGroup(Group):
-    """Brokers that share nothing."""
+    """A group of independent amqtt brokers."""
 
     def __init__(self, servers: dict[str, Server]) -> None:
         self._servers = servers
@@ -63,8 +64,8 @@ def prepare(spec: GroupSpec, trace: Trace) -> AmqttGroup:
 
 
 def serve(payload: bytes) -> None:
-    """Be the broker; the entry of a forked process."""
-    # Here, not above: only this process pays for it.
+    """Run the broker in a forked process. `payload` is a MessagePack-encoded `Server`."""
+    # Import lazily, so that only the broker process loads amqtt.
     from cluster.backends.mqtt.broker import run_broker
 
     server = msgspec.msgpack.decode(payload, type=Server)
@@ -73,7 +74,7 @@ def serve(payload: bytes) -> None:
 
 
 async def answers(server: Server) -> None:
-    """Until it accepts a session. For ever, if it never does."""
+    """Wait, without a timeout, until the broker accepts a session."""
     while True:
         try:
             reader, writer = await asyncio.open_connection("127.0.0.1", server.port)
@@ -81,7 +82,7 @@ async def answers(server: Server) -> None:
             await asyncio.sleep(_RETRY_S)
             continue
         try:
-            writer.write(_connect(server))
+            writer.write(_build_connect_packet(server))
             if await reader.readexactly(len(_ACCEPTED)) == _ACCEPTED:
                 writer.write(b"\xe0\x00")  # DISCONNECT
                 return
@@ -92,8 +93,8 @@ async def answers(server: Server) -> None:
         await asyncio.sleep(_RETRY_S)
 
 
-def _connect(server: Server) -> bytes:
-    """CONNECT of MQTT 3.1.1 §3.1: a clean session, user and password, no keep-alive."""
+def _build_connect_packet(server: Server) -> bytes:
+    """Build a CONNECT packet (MQTT 3.1.1 §3.1) with a clean session, credentials and no keep-alive."""
     texts = (b"ping", USER.encode(), server.password.encode())
     body = b"\x00\x04MQTT\x04\xc2\x00\x00" + b"".join(len(text).to_bytes(2, "big") + text for text in texts)
     assert len(body) < 128

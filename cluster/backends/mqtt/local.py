@@ -1,7 +1,8 @@
-"""mosquitto as the run's own broker: the program that is installed here, in the place of amqtt (`--backend mqtt=mosquitto`).
+"""Runs the locally installed mosquitto in place of the built-in amqtt broker (`--backend mqtt=mosquitto`).
 
-Law 1: the password stands in files that only we can read, and in mosquitto's only as its hash.
-Law 2: a session that was promised to outlive its client outlives the broker as well, if the broker is ended and not killed.
+Invariants:
+- Configuration files are readable only by their owner, and mosquitto's password file holds only a hash.
+- Persistent sessions survive a graceful broker restart, but not a kill.
 """
 
 from __future__ import annotations
@@ -26,13 +27,13 @@ __all__ = ["CHECK", "PACKAGES", "PORTS_EACH", "PRELOADS", "URLS", "MosquittoGrou
 PACKAGES = ("aiomqtt",)
 
 _ENTRY = "cluster.backends.mqtt.local:serve"
-# Debian keeps servers where a user's path does not lead.
+# Debian installs servers in directories that are not on a normal user's PATH.
 _PATHS = ("/usr/sbin", "/usr/local/sbin")
-_ITERATIONS = 101  # what mosquitto_passwd takes
+_ITERATIONS = 101  # the default of mosquitto_passwd
 
 
 class MosquittoGroup(Group):
-    """Brokers that share nothing."""
+    """A group of independent mosquitto brokers."""
 
     def __init__(self, servers: dict[str, Server], argv: Mapping[str, tuple[str, ...]]) -> None:
         self._servers = servers
@@ -47,7 +48,7 @@ class MosquittoGroup(Group):
 
 
 def prepare(spec: GroupSpec, trace: Trace) -> MosquittoGroup:
-    """Raises `EnvironmentFailed` when there is no such program here."""
+    """Write each broker's configuration. Raise `EnvironmentFailed` if mosquitto is not installed."""
     program = find()
     if program is None:
         raise EnvironmentFailed("mosquitto not found: install it, pass --backend mqtt=mqtt://…, or omit --backend")
@@ -64,7 +65,7 @@ def _configure(folder: Path, server: Server) -> Path:
     folder.mkdir(mode=0o700)
     passwords = folder / "passwords"
     config = folder / "mosquitto.conf"
-    _write(passwords, f"{USER}:{_hashed(server.password)}\n")
+    _write(passwords, f"{USER}:{_hash_password(server.password)}\n")
     lines = (
         f"listener {server.port} 127.0.0.1",
         "allow_anonymous false",
@@ -78,12 +79,12 @@ def _configure(folder: Path, server: Server) -> Path:
 
 
 def _user_setting() -> tuple[str, ...]:
-    """Started by root, mosquitto becomes somebody else, who could not read its folder."""
+    """Keep mosquitto running as root if root starts it. The user it would switch to cannot read its directory."""
     return ("user root",) if os.geteuid() == 0 else ()
 
 
-def _hashed(password: str) -> str:
-    """As `mosquitto_passwd` writes it: PBKDF2 with SHA-512."""
+def _hash_password(password: str) -> str:
+    """Hash a password in the format of `mosquitto_passwd`: PBKDF2 with SHA-512."""
     salt = secrets.token_bytes(12)
     key = hashlib.pbkdf2_hmac("sha512", password.encode(), salt, _ITERATIONS)
     return f"$7${_ITERATIONS}${base64.b64encode(salt).decode()}${base64.b64encode(key).decode()}"
@@ -95,6 +96,6 @@ def _write(path: Path, text: str) -> None:
 
 
 def serve(payload: bytes) -> None:
-    """Become the broker; the entry of a forked process. The death signal that it carries outlives the exec."""
+    """Exec mosquitto in this forked process. The parent-death signal survives the exec."""
     argv = msgspec.msgpack.decode(payload, type=tuple[str, ...])
     exec_server(argv)

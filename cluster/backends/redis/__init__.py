@@ -1,1 +1,1 @@
-"""Redis's role: a real Valkey of our own on loopback, or any server that speaks the protocol, by URL."""
+"""The Redis backend: a Valkey server started on loopback for the run, or any Redis-compatible server given by URL."""

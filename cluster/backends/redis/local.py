@@ -1,6 +1,6 @@
-"""Redis itself as the run's own servers: the program that is installed here, in the place of Valkey (`--backend redis=redis-server`).
+"""Runs the locally installed Redis in place of the built-in Valkey (`--backend redis=redis-server`).
 
-Law 1: everything but the program is as with the run's own: configuration, password, how it is waited for, replicas.
+Configuration, authentication, readiness checks and replication are those of the built-in backend.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ PORTS_EACH = embedded.PORTS_EACH
 
 
 def prepare(spec: GroupSpec, trace: Trace) -> embedded.ValkeyGroup:
-    """Raises `EnvironmentFailed` when there is no such program here."""
+    """Configure all servers. Raise `EnvironmentFailed` if redis-server is not on PATH."""
     program = shutil.which("redis-server")
     if program is None:
         raise EnvironmentFailed(

@@ -1,7 +1,8 @@
-"""Redis as a bus: streams with consumer groups, which remember what was not acknowledged, and pub/sub, which remembers nothing.
+"""A Redis messaging client: streams with consumer groups, which track unacknowledged entries, and pub/sub.
 
-Law 1: a group has one consumer at a time, so what is pending in it belongs to whoever comes now (`claim` waits for no idle time).
-Law 2: streams end by themselves an hour after their last entry: a server of somebody else's is left as it was.
+Invariants:
+- A group has one consumer at a time, so `claim` takes over all pending entries without a minimum idle time.
+- A stream expires an hour after its last entry, so an external server is left as it was found.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ Entry = tuple[str, str, bytes]  # stream, id, body
 
 
 class StreamPort:
-    """One client. Streams and channels are named in full."""
+    """A client for streams and pub/sub. It adds no prefix to stream or channel names."""
 
     def __init__(self, url: str) -> None:
         self._redis = Redis.from_url(url, socket_timeout=None, socket_connect_timeout=CONNECT_TIMEOUT_S, retry=None)
@@ -31,7 +32,7 @@ class StreamPort:
         self._received_messages: deque[tuple[str, bytes]] = deque()
 
     async def ping(self) -> None:
-        """Raises `EnvironmentFailed` when nobody there speaks the protocol to us."""
+        """Check the connection. Raise `EnvironmentFailed` if the server is unreachable or rejects the command."""
         try:
             await cast(Any, self._redis.ping())
         except (RedisError, OSError) as error:
@@ -42,16 +43,16 @@ class StreamPort:
             await self._channels.aclose()
         await self._redis.aclose()
 
-    # ---- streams ----------------------------------------------------------------------------------------------------
+    # ---- streams ------------------------------------------------------------------------------------------------
 
     async def append(self, stream: str, body: bytes) -> str:
-        """XADD. Returns the entry's id when the server has it."""
+        """Append an entry (XADD), and return its ID."""
         entry = await self._redis.xadd(stream, {_FIELD: body})
         await self._redis.expire(stream, KEPT_S)
         return _text(entry)
 
     async def join(self, stream: str, group: str) -> None:
-        """XGROUP CREATE, from the stream's beginning; nothing, if the group is there."""
+        """Create a consumer group that reads from the start of the stream, unless the group exists."""
         try:
             await self._redis.xgroup_create(stream, group, id="0", mkstream=True)
         except ResponseError as error:
@@ -59,7 +60,10 @@ class StreamPort:
                 raise
 
     async def claim(self, stream: str, group: str, consumer: str) -> list[Entry]:
-        """XPENDING and XCLAIM: everything that was handed out and never acknowledged, oldest first. (XAUTOCLAIM came with Redis 6.2.)"""
+        """Claim and return all delivered but unacknowledged entries, oldest first.
+
+        Uses XPENDING and XCLAIM, because XAUTOCLAIM requires Redis 6.2.
+        """
         found: list[Entry] = []
         start = "-"
         while pending := await self._redis.xpending_range(stream, group, min=start, max="+", count=BATCH):
@@ -71,7 +75,7 @@ class StreamPort:
         return found
 
     async def read(self, streams: tuple[str, ...], group: str, consumer: str, *, acknowledged: bool) -> list[Entry]:
-        """XREADGROUP: what nobody was handed yet; waits until there is some. `acknowledged`: NOACK, handing out is all."""
+        """Wait for new entries (XREADGROUP). With `acknowledged` (NOACK), delivery counts as acknowledgement."""
         wanted: dict[Any, Any] = dict.fromkeys(streams, ">")
         answer = await self._redis.xreadgroup(group, consumer, wanted, count=BATCH, block=0, noack=acknowledged)
         return [
@@ -83,14 +87,14 @@ class StreamPort:
     async def acknowledge(self, stream: str, group: str, entry: str) -> None:
         await self._redis.xack(stream, group, entry)
 
-    # ---- pub/sub ----------------------------------------------------------------------------------------------------
+    # ---- pub/sub ------------------------------------------------------------------------------------------------
 
     async def publish(self, channel: str, body: bytes) -> None:
-        """To whoever listens at this moment."""
+        """Publish a message to the channel's current subscribers."""
         await self._redis.publish(channel, body)
 
     async def listen(self, channel: str) -> None:
-        """Returns when the server has confirmed."""
+        """Subscribe to a channel, and wait for the server to confirm."""
         if self._channels is None:
             self._channels = self._redis.pubsub()
         await self._channels.subscribe(channel)
@@ -98,18 +102,18 @@ class StreamPort:
             pass
 
     async def hear(self) -> tuple[str, bytes]:
-        """The next message, with its channel."""
+        """Wait for the next pub/sub message, and return `(channel, body)`."""
         while not self._received_messages:
             await self._next_pubsub_message()
         return self._received_messages.popleft()
 
     async def _next_pubsub_message(self) -> dict[str, Any]:
-        """Whatever comes next. A message may come while we wait for a confirmation."""
-        while (said := await self._channels.get_message(timeout=None)) is None:
+        """Return the next pub/sub event. Buffer messages, because they can arrive before a subscribe confirmation."""
+        while (event := await self._channels.get_message(timeout=None)) is None:
             pass
-        if said["type"] == "message":
-            self._received_messages.append((_text(said["channel"]), said["data"]))
-        return cast("dict[str, Any]", said)
+        if event["type"] == "message":
+            self._received_messages.append((_text(event["channel"]), event["data"]))
+        return cast("dict[str, Any]", event)
 
 
 def _text(value: Any) -> str:
@@ -117,7 +121,7 @@ def _text(value: Any) -> str:
 
 
 def _pairs(answer: Any) -> list[tuple[Any, Any]]:
-    """RESP2 answers with a list of pairs, RESP3 with a map of lists of entries."""
+    """Normalize an XREADGROUP response to `(stream, entries)` pairs. RESP2 sends pairs, and RESP3 sends a map."""
     if isinstance(answer, dict):
         return [(stream, [entry for entries in parts for entry in entries]) for stream, parts in answer.items()]
     return list(answer or ())

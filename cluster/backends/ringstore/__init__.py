@@ -1,1 +1,1 @@
-"""A replicated store of real processes: `cluster.core.store_node` with a disk, sockets and links that can be broken."""
+"""The ring store backend: runs `cluster.core.store_node` as processes with real disks, sockets and link faults."""

@@ -1,6 +1,6 @@
-"""A client of the replicated store, by URLs of the form `store://:SECRET@127.0.0.1:PORT/PROCESS`.
+"""The ring store client, with URLs of the form `store://:SECRET@127.0.0.1:PORT/PROCESS`.
 
-Law 1: a request is sent once: what was sent and not answered is "unknown" for a write, and "fail" for a read, which has no effect.
+Requests are never retried. Without a response, a sent write has the outcome "unknown", and a read has "fail".
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ def url_of(process: str, port: int, secret: bytes) -> str:
 
 
 class StoreClient:
-    """Connections to all nodes, made when they are first needed."""
+    """A client that connects to each node on first use."""
 
     def __init__(self, urls: Iterable[str], name: str) -> None:
         self._name = name
@@ -38,7 +38,7 @@ class StoreClient:
         return tuple(self._node_addresses)
 
     async def ask(self, node: str, request: Request, timeout_us: Micros) -> Reply:
-        """Through this coordinator. Never raises but for cancellation; the time includes connecting."""
+        """Send a request to the coordinator `node`. The timeout includes connecting; failures are returned."""
         sent = False
         try:
             async with asyncio.timeout(timeout_us / 1e6):
@@ -61,21 +61,21 @@ class StoreClient:
 
     async def _accepted_connection(self, node: str) -> _Connection:
         known = self._connections.get(node)
-        if known is None or known.over:
+        if known is None or known.closed:
             port, secret = self._node_addresses[node]
             known = self._connections[node] = _Connection(self._name, secret)
             fresh = known
             try:
                 await asyncio.get_running_loop().create_connection(lambda: fresh, HOST, port)
             except (OSError, asyncio.CancelledError):
-                fresh.connection_lost(None)  # the next request tries again
+                fresh.connection_lost(None)  # the next request reconnects
                 raise
         await asyncio.shield(known.accepted)
         return known
 
 
 class _Connection(asyncio.Protocol):
-    """One TCP connection, from the handshake to its end."""
+    """An authenticated TCP connection to one node."""
 
     def __init__(self, name: str, secret: bytes) -> None:
         self._name = name
@@ -84,7 +84,7 @@ class _Connection(asyncio.Protocol):
         self._transport: asyncio.Transport | None = None
         self._waiting: dict[int, asyncio.Future[Reply]] = {}
         self.accepted: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        self.over = False
+        self.closed = False
 
     def send(self, id: int, request: Request) -> asyncio.Future[Reply]:
         assert self._transport is not None, "a request needs an accepted connection"
@@ -94,12 +94,12 @@ class _Connection(asyncio.Protocol):
         return answer
 
     def close(self) -> None:
-        self.over = True
+        self.closed = True
         if self._transport is not None:
             self._transport.abort()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = cast(asyncio.Transport, transport)  # uvloop's is no subclass
+        self._transport = cast(asyncio.Transport, transport)  # uvloop's transport is not a subclass
 
     def data_received(self, data: bytes) -> None:
         try:
@@ -114,13 +114,13 @@ class _Connection(asyncio.Protocol):
             self.close()
 
     def connection_lost(self, error: Exception | None) -> None:
-        """Whoever waits for an answer will not know."""
-        self.over = True
+        """Fail the handshake and all pending requests."""
+        self.closed = True
         futures: list[asyncio.Future[Any]] = [self.accepted, *self._waiting.values()]
         for waiting in futures:
             if not waiting.done():
                 waiting.set_exception(ProtocolError("the connection was lost"))
-                waiting.exception()  # nobody may be waiting any more, and that is no defect
+                waiting.exception()  # mark as retrieved, because the caller may have stopped waiting
 
     def _answer_handshake(self, message: wire.Handshake) -> None:
         assert self._transport is not None

@@ -1,9 +1,10 @@
-"""A replicated store as a backend: real processes `db1`, `db2`, … whose links their own edges break.
+"""The runner's side of the ring store backend: processes `db1`, `db2`, … that inject link faults themselves.
 
-Its nodes have the names of their processes, so that their logs say the same as every screen.
+Node IDs equal process names, so that logs match the UI.
 
-Law 1: it is up when every node holds all others for alive that run: a write at any level then finds its replicas.
-Law 2: a fault of a link is in force when every running node at either end of one has said so.
+Invariants:
+- At first start, a node is ready once a read at level ALL succeeds, so that writes at any level find their replicas.
+- A link fault is in effect once every running node has confirmed the fault plan.
 """
 
 from __future__ import annotations
@@ -41,24 +42,25 @@ from cluster.processes.zygote import Exited, Report
 
 PACKAGES: tuple[str, ...] = ()
 PRELOADS = ("cluster.backends.ringstore.process", "cluster.backends.ringstore.client")
-URLS = None  # it stands for no server of somebody else's
+URLS = None  # no external server can replace this backend
 CHECK = ""
 PORTS_EACH = 1
 
 _ENTRY = "cluster.backends.ringstore.process:run"
 _CONFIRMED_WITHIN_S = 5.0
 _PROBE_US = 1_000 * MS
-# Of a dead seed in the registry. Less than nodes look for a living one: who starts meanwhile outlives it.
+# The TTL of the seed's registry entry. It is shorter than a node's search for a live seed, so a starting node outlasts
+# the entry of a dead one.
 _ENTRY_MS = 2_000
 
 
 def prepare(spec: GroupSpec, trace: Trace) -> StoreGroup:
-    """Raises `UsageError` for a policy or timers that cannot be."""
+    """Create the group without starting it. Raise `UsageError` for an invalid policy or timer."""
     return StoreGroup(spec, trace, policy_of(spec.options, spec.scale))
 
 
 class StoreGroup(Group):
-    """The processes of one store, as a run knows them."""
+    """The nodes of one ring store, and the control connections to them."""
 
     breaks_links = True
     leaves_with = EXIT_NO_SEEDS
@@ -76,13 +78,12 @@ class StoreGroup(Group):
                 spec.registry, f"faultline:store:{secrets.token_hex(8)}:", round(_ENTRY_MS * spec.scale)
             )
         self._starts = dict.fromkeys(spec.names, 0)
-        self._ended_by_themselves: set[NodeId] = (
-            set()
-        )  # who has ended by itself: whoever starts it again follows no runbook
+        # Nodes that exited for lack of seeds. Their restart is not delayed by the runbook's start order.
+        self._ended_by_themselves: set[NodeId] = set()
         self._plan = FaultPlan()
-        self._plan_versions: dict[NodeId, int] = {}  # of those that run: the version of the plan in force there
-        self._node_of_line: dict[CallbackConnection[Any], NodeId] = {}
-        self._report_came = asyncio.Event()
+        self._plan_versions: dict[NodeId, int] = {}  # the confirmed fault plan version of each running node
+        self._node_by_connection: dict[CallbackConnection[Any], NodeId] = {}
+        self._state_changed = asyncio.Event()
         self._server: asyncio.Server | None = None
         self.urls = tuple(url_of(name, port, self._secret) for name, port in zip(spec.names, spec.ports, strict=True))
 
@@ -90,21 +91,21 @@ class StoreGroup(Group):
         path = str(self._spec.folder / "control.sock")
         loop = asyncio.get_running_loop()
         self._server = await loop.create_unix_server(
-            lambda: CallbackConnection(FROM_NODE, self._on_message, self._on_line_closed), path
+            lambda: CallbackConnection(FROM_NODE, self._on_message, self._on_connection_closed), path
         )
 
     def close(self) -> None:
         if self._server is not None:
             self._server.close()
-        for line in list(self._node_of_line):
-            line.abort()
+        for connection in list(self._node_by_connection):
+            connection.abort()
 
     def launch(self, name: str, urls: tuple[str, ...] = ()) -> Launch:
-        """The next process of a node, with what the one before left on disk. The first is told of the others: that founds the store."""
+        """Return the request to start a node. The first start bootstraps from the full ring, and needs no seeds."""
         layout = self._layout
         self._starts[name] += 1
-        again = self._starts[name] > 1
-        held_back = again and name in layout.later and name not in self._ended_by_themselves
+        is_restart = self._starts[name] > 1
+        held_back = is_restart and name in layout.later and name not in self._ended_by_themselves
         spec = StoreSpec(
             node=name,
             life=self._starts[name],
@@ -116,7 +117,7 @@ class StoreGroup(Group):
             control=str(self._spec.folder / "control.sock"),
             seed=self._spec.seed,
             plan=self._plan,
-            seeds=layout.seeds if again else None,
+            seeds=layout.seeds if is_restart else None,
             registry=self._registry,
             wait_us=round(SECOND * self._spec.scale) if held_back else 0,
             clock=self._spec.clock,
@@ -124,32 +125,33 @@ class StoreGroup(Group):
         return Launch(_ENTRY, msgspec.msgpack.encode(spec))
 
     async def answers(self, name: str) -> None:
-        """Law 1, by a read through this very node. One that comes back may find others dead, and serves all the same."""
+        """Wait until a read through this node succeeds: at level ALL, or ONE after a restart, as peers may be down."""
         while name not in self._plan_versions:
-            await self._report_came.wait()
+            await self._state_changed.wait()
         client = StoreClient(self.urls, f"wait.{name}")
         probe = Read("", ALL if self._starts[name] == 1 else ONE)
         try:
             while (await client.ask(name, probe, _PROBE_US)).outcome != "ok":
-                pass  # it took its time: a node answers when it knows, or at its own time-out
+                pass  # no backoff: the node responds only when it has a result or times out
         finally:
             client.close()
 
     def retune(self, options: Mapping[str, Any]) -> None:
         self._policy = policy_of(options, self._spec.scale)
-        for line in self._node_of_line:
-            line.send(TO_NODE, SetPolicy(self._policy.ringstore))
+        for connection in self._node_by_connection:
+            connection.send(TO_NODE, SetPolicy(self._policy.ringstore))
 
     def heard(self, report: Report) -> None:
         if isinstance(report, Exited):
             self._plan_versions.pop(report.name, None)
-            (self._ended_by_themselves.add if report.status == self.leaves_with else self._ended_by_themselves.discard)(
-                report.name
-            )
+            if report.status == self.leaves_with:
+                self._ended_by_themselves.add(report.name)
+            else:
+                self._ended_by_themselves.discard(report.name)
             self._wake_waiters()
 
     def resolve(self, role: str) -> tuple[str, ...]:
-        """`db.r2`: the nodes of a rack."""
+        """Return the nodes of the rack named `role`, as in the target `db.r2`."""
         nodes = rack_of(self._layout.ring, role)
         if not nodes:
             raise UsageError(f"the store has no node in rack {role!r}")
@@ -163,35 +165,35 @@ class StoreGroup(Group):
         if plan.links == self._plan.links:
             return
         self._plan = plan
-        for line in self._node_of_line:
-            line.send(TO_NODE, SetPlan(plan))
+        for connection in self._node_by_connection:
+            connection.send(TO_NODE, SetPlan(plan))
         try:
             async with asyncio.timeout(_CONFIRMED_WITHIN_S):
                 while self._nodes_without_plan():
-                    await self._report_came.wait()
+                    await self._state_changed.wait()
         except TimeoutError:
             late = ", ".join(self._nodes_without_plan())
             raise EnvironmentFailed(f"{late} did not apply a network fault within {_CONFIRMED_WITHIN_S:g} s") from None
 
     def _nodes_without_plan(self) -> list[str]:
-        """Nodes that run and have not said that the newest plan is in force at their end."""
+        """Return the running nodes that have not confirmed the latest fault plan."""
         return [node for node, version in self._plan_versions.items() if version < self._plan.version]
 
-    # ---- what the nodes say -------------------------------------------------------------------------------------
+    # ---- messages from nodes ------------------------------------------------------------------------------------
 
-    def _on_message(self, line: CallbackConnection[PlanInForce | Traced], message: PlanInForce | Traced) -> None:
+    def _on_message(self, connection: CallbackConnection[PlanInForce | Traced], message: PlanInForce | Traced) -> None:
         if isinstance(message, Traced):
             self._trace(message.node, f"store.{message.event}", {"mono_ns": message.at_us * 1_000, **message.fields})
         else:
-            self._node_of_line[line] = message.node
+            self._node_by_connection[connection] = message.node
             self._plan_versions[message.node] = message.version
             self._wake_waiters()
 
-    def _on_line_closed(self, line: CallbackConnection[Any]) -> None:
-        self._plan_versions.pop(self._node_of_line.pop(line, ""), None)
+    def _on_connection_closed(self, connection: CallbackConnection[Any]) -> None:
+        self._plan_versions.pop(self._node_by_connection.pop(connection, ""), None)
         self._wake_waiters()
 
     def _wake_waiters(self) -> None:
-        waiting = self._report_came
-        self._report_came = asyncio.Event()
+        waiting = self._state_changed
+        self._state_changed = asyncio.Event()
         waiting.set()

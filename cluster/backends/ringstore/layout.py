@@ -1,6 +1,6 @@
-"""Where the nodes of a store stand, whom they find each other by, and in which order a runbook starts them again.
+"""Computes the topology of a ring store: data centers, racks, tokens, seeds and restart order.
 
-Law 1: on the ring data centres and racks take turns, so that each node has a like share.
+Tokens are evenly spaced and alternate between data centers and racks, so that each node owns a similar share.
 """
 
 from __future__ import annotations
@@ -17,8 +17,12 @@ REGISTRY = "registry"
 
 
 class Layout(msgspec.Struct, frozen=True):
-    """`seeds`: None where nodes go by the ring that they know, () where a registry names them. `later`: whom the runbook starts in its
-    second half."""
+    """The topology of a ring store.
+
+    Attributes:
+        seeds: The seed nodes. None means that nodes rely on the ring they know; () means that a registry names them.
+        later: The nodes that the runbook starts in its second phase.
+    """
 
     ring: dict[NodeId, Member]
     seeds: tuple[NodeId, ...] | None
@@ -26,24 +30,20 @@ class Layout(msgspec.Struct, frozen=True):
 
 
 def layout_of(nodes: tuple[NodeId, ...], dcs: tuple[str, ...], policy_fields: Mapping[str, str]) -> Layout:
-    """`policy_fields`: the fields of a card's policy, checked. The first nodes are in the first data centre, and there in the first
-    rack.
-    """
-    each = -(-len(nodes) // len(dcs))
-    racks = int(policy_fields.get("racks", each))
-    in_rack = -(-each // racks)
-    turns = sorted(range(len(nodes)), key=lambda i: (i % each % in_rack, i % each // in_rack, i // each))
-    tokens = even_tokens([nodes[i] for i in turns], int(policy_fields.get("tokens", 1)))
-    ring = {
-        node: Member(
-            1, Standing.NORMAL, dcs[i // each], f"r{(i // each) * racks + i % each // in_rack + 1}", tokens[node]
-        )
-        for i, node in enumerate(nodes)
-    }
+    """Assign nodes, in order, to the data centers `dcs` and their racks. `policy_fields` must already be validated."""
+    per_dc = -(-len(nodes) // len(dcs))
+    racks = int(policy_fields.get("racks", per_dc))
+    per_rack = -(-per_dc // racks)
+    ring_order = sorted(range(len(nodes)), key=lambda i: (i % per_dc % per_rack, i % per_dc // per_rack, i // per_dc))
+    tokens = even_tokens([nodes[i] for i in ring_order], int(policy_fields.get("tokens", 1)))
+    ring = {}
+    for i, node in enumerate(nodes):
+        dc, position = divmod(i, per_dc)
+        rack = dc * racks + position // per_rack + 1
+        ring[node] = Member(1, Standing.NORMAL, dcs[dc], f"r{rack}", tokens[node])
     seeds = _seeds(ring, policy_fields.get("seeds", "none"))
-    return Layout(
-        ring, seeds, frozenset(_started_last(nodes, seeds, policy_fields.get("order", "together")) if seeds else ())
-    )
+    later = _started_last(nodes, seeds, policy_fields.get("order", "together")) if seeds else ()
+    return Layout(ring, seeds, frozenset(later))
 
 
 def rack_of(ring: Mapping[NodeId, Member], rack: str) -> tuple[NodeId, ...]:
@@ -51,9 +51,8 @@ def rack_of(ring: Mapping[NodeId, Member], rack: str) -> tuple[NodeId, ...]:
 
 
 def _started_last(nodes: tuple[NodeId, ...], seeds: tuple[NodeId, ...], order: str) -> tuple[NodeId, ...]:
-    return {"together": (), "seeds_last": seeds, "seeds_first": tuple(node for node in nodes if node not in seeds)}[
-        order
-    ]
+    others = tuple(node for node in nodes if node not in seeds)
+    return {"together": (), "seeds_last": seeds, "seeds_first": others}[order]
 
 
 def _seeds(ring: Mapping[NodeId, Member], which: str) -> tuple[NodeId, ...] | None:

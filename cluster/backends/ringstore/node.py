@@ -1,8 +1,9 @@
-"""One node of the store as it lives in a process: one turn after the other over what its sockets have brought.
+"""Drives a `StoreNode` state machine with real sockets, timers and storage, one step at a time.
 
-Law 1: the clock is looked at first: after a freeze the machine hears of it, then all that waits on connections, one datagram, the timers,
-and the other datagrams. What a client had asked before is so answered before any news of how others took the silence.
-Law 2: effects are performed in the order given; a turn's work for the disk is one transaction at its end.
+Invariants:
+- Each step handles, in order: a detected freeze, connection input, one datagram, timers, and the remaining datagrams.
+  After a freeze, earlier client requests are thus handled before gossip about how peers reacted to the silence.
+- Effects are performed in order. A step's disk writes are committed together at its end.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ INBOX_MAX = 8_192
 
 
 class LiveNode:
-    """`tell(message)` goes to the runner; `broken(error)` is called when the node must not go on."""
+    """A running ring store node. `tell` sends a message to the runner, and `broken` handles a fatal error."""
 
     def __init__(
         self,
@@ -45,8 +46,8 @@ class LiveNode:
         broken: Callable[[BaseException], None],
     ) -> None:
         self._spec = spec
-        self._tell_runner = tell
-        self._broken = broken
+        self._send_to_runner = tell
+        self._on_fatal_error = broken
         self._file = RowFile(spec.file)
         ring = {**spec.ring, **self._file.ring()}
         self._node = StoreNode(
@@ -60,41 +61,40 @@ class LiveNode:
         self._waiting_inputs: deque[StoreNodeInput] = deque()
         self._datagrams: deque[FromGossip] = deque()
         self._persists: list[Persist] = []
-        self._clients: dict[int, tuple[ClientSession, int]] = {}  # token -> (session, the client's own id)
+        self._clients: dict[int, tuple[ClientSession, int]] = {}  # token -> (session, client's request ID)
         self._token = 0
-        self._is_turn_due = False
+        self._is_step_scheduled = False
         self._timer: asyncio.TimerHandle | None = None
-        self.gave_up: asyncio.Future[tuple[NodeId, ...]] = (
-            asyncio.get_running_loop().create_future()
-        )  # the seeds that it has not found
+        # Resolves to the seeds that the node could not reach, if it gives up on them.
+        self.gave_up: asyncio.Future[tuple[NodeId, ...]] = asyncio.get_running_loop().create_future()
 
     async def serve(self, tasks: asyncio.TaskGroup, plan: FaultPlan) -> None:
-        """Take the port and begin. Raises `PortTaken`."""
-        self._shim.apply(plan, now_us())  # others may be heard before the port is all there
+        """Listen, dial the peers and start running. Raise `PortTaken` if the port is in use."""
+        self._shim.apply(plan, now_us())  # messages can arrive before `listen` returns
         await self._transport.listen()
         self._transport.dial(tasks, (peer for peer in self._spec.ports if peer != self._spec.node))
         self.apply(plan)
         self.wake()
 
     def apply(self, plan: FaultPlan) -> None:
-        """Put a fault plan in force, unless a newer one is, and say so."""
+        """Apply a fault plan unless a newer one is active, and confirm the active version to the runner."""
         self._shim.apply(plan, now_us())
-        self._tell_runner(PlanInForce(self._spec.node, self._shim.version))
+        self._send_to_runner(PlanInForce(self._spec.node, self._shim.version))
         self.wake()
 
     def retune(self, policy: RingstorePolicy) -> None:
-        """Between two turns."""
+        """Apply a new policy between steps."""
         self._node.store.retune(policy)
 
     def named(self, seed: NodeId) -> None:
-        """By the registry."""
+        """Queue a seed that the registry reported."""
         self._waiting_inputs.append(Named((seed,)))
         self.wake()
 
-    # ---- what comes in ------------------------------------------------------------------------------------------
+    # ---- input --------------------------------------------------------------------------------------------------
 
     def peer(self, sender: NodeId, messages: Sequence[Message]) -> None:
-        """Beyond the bound messages are dropped: whoever sent them waits no longer than for a dead node."""
+        """Queue peer messages, dropping any beyond `INBOX_MAX`. The sender then times out as for a dead node."""
         self._waiting_inputs.extend(
             [Heard(sender, message) for message in messages[: INBOX_MAX - len(self._waiting_inputs)]]
         )
@@ -112,39 +112,39 @@ class LiveNode:
         self.wake()
 
     def forget(self, session: ClientSession) -> None:
-        """The client is gone; what it asked goes on, unheard."""
+        """Discard the pending responses of a disconnected client. Its requests still run."""
         self._clients = {token: entry for token, entry in self._clients.items() if entry[0] is not session}
 
     def _open_client(self, proof: Proof, transport: asyncio.Transport) -> ClientSession:
         return ClientSession(self, transport)
 
-    # ---- a turn -------------------------------------------------------------------------------------------------
+    # ---- steps --------------------------------------------------------------------------------------------------
 
     def wake(self) -> None:
-        """Take a turn once the loop has read all its sockets."""
-        if not self._is_turn_due:
-            self._is_turn_due = True
-            asyncio.get_running_loop().call_soon(self._turn)
+        """Schedule a step for after the event loop has read all its sockets."""
+        if not self._is_step_scheduled:
+            self._is_step_scheduled = True
+            asyncio.get_running_loop().call_soon(self._run_scheduled_step)
 
-    def _turn(self) -> None:
-        self._is_turn_due = False
+    def _run_scheduled_step(self) -> None:
+        self._is_step_scheduled = False
         try:
-            self._take_turn()
-        except Exception as error:  # noqa: BLE001 - not swallowed: `broken` ends the process with it
-            self._broken(error)
+            self._step()
+        except Exception as error:  # noqa: BLE001 - the handler logs the error and ends the process
+            self._on_fatal_error(error)
 
-    def _take_turn(self) -> None:
-        """Laws 1 and 2."""
+    def _step(self) -> None:
+        """Handle all queued input and due timers, then persist the resulting writes."""
         now = now_us()
         if gap := self._freeze_watch.turn(now):
             self._trace("froze", ms=gap // 1_000)
             self._handle(Froze(gap), now)
-        mail = self._waiting_inputs
+        inputs = self._waiting_inputs
         self._waiting_inputs = deque()
         datagrams = self._datagrams
         self._datagrams = deque()
-        while mail:
-            self._handle(mail.popleft(), now)
+        while inputs:
+            self._handle(inputs.popleft(), now)
         if datagrams:
             self._handle(datagrams.popleft(), now)
         self._handle(Tick(), now)
@@ -153,14 +153,14 @@ class LiveNode:
         self._shim.release(now)
         self._transport.flush()
         while self._persists:
-            works = self._persists
+            batch = self._persists
             self._persists = []
-            self._file.write(works)
+            self._file.write(batch)
             now = now_us()
-            for work in works:
-                self._handle(Persisted(work.token), now)
+            for persist in batch:
+                self._handle(Persisted(persist.token), now)
             self._transport.flush()
-        self._schedule_next_turn()
+        self._schedule_next_step()
 
     def _handle(self, input: StoreNodeInput, now: Micros) -> None:
         for effect in self._node.handle(input, now, wall_us()):
@@ -186,9 +186,9 @@ class LiveNode:
                 self._trace("verdict", of=effect.subject, dead=effect.convicted, phi=round(effect.phi, 1))
 
     def _trace(self, event: str, **fields: Any) -> None:
-        self._tell_runner(Traced(self._spec.node, now_us(), event, fields))
+        self._send_to_runner(Traced(self._spec.node, now_us(), event, fields))
 
-    def _schedule_next_turn(self) -> None:
+    def _schedule_next_step(self) -> None:
         if self._timer is not None:
             self._timer.cancel()
         now = now_us()
@@ -202,22 +202,22 @@ class LiveNode:
 
 
 class ClientSession:
-    """One client's connection."""
+    """The node's side of one client connection."""
 
     def __init__(self, node: LiveNode, transport: asyncio.Transport) -> None:
         self._node = node
         self._transport = transport
 
     def bodies(self, bodies: list[bytes]) -> None:
-        for asked in REQUEST.decode_bodies(bodies):
-            self._node.asked(self, asked.id, asked.request)
+        for message in REQUEST.decode_bodies(bodies):
+            self._node.asked(self, message.id, message.request)
 
     def answer(self, reply: ClientReply) -> None:
         if not self._transport.is_closing():
             self._transport.write(REPLY.encode(reply))
 
     def paused(self, paused: bool) -> None:
-        """A client that does not read its answers is not read from."""
+        """Apply backpressure: stop reading requests while the client is not reading its responses."""
         if paused:
             self._transport.pause_reading()
         else:

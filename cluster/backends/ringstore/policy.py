@@ -1,16 +1,27 @@
-"""What a card says of a replicated store, as the policy and the ring of its nodes.
+"""Builds the node policy of a ring store from the backend options in an incident spec.
 
-Policy: `factor` (copies, "3", or "eu:3 us:3" for data centres), `placement` ("topology" minds them, "simple" does not), `hints`,
-`read_repair`, `on_suspect` ("mark_down" or "decommission": whoever is convicted is removed), `detector` ("timeout", "phi_exponential",
-"phi_normal", "akka"), `phi`, `local_pause` (after its own freeze a node convicts nobody for a while), and the fields of `RingstorePolicy`
-that are switches. `racks` (so many in a data centre; else each node has its own), `tokens` of each node.
-Of a start after the first: `seeds` whom a node must find before it serves ("none", "one", "each_rack", or "registry": whom that backend
-names which the card gives as `registry`), `on_no_seed` ("exit", "wait"), and `order`, in which a runbook starts nodes ("together",
-"seeds_first", "seeds_last": the others a second earlier).
-Timers (`timers_ms`): `write_timeout`, `read_timeout`, `hint_every`, `hint_window`, `repair_every` ("off": replicas are never compared),
-`ring_delay` (for how long seeds are looked for), `gossip`, `suspect` (a silence of so long convicts; without it the φ detector decides).
+Keys of `policy`, besides the boolean fields of `RingstorePolicy` ("on" or "off"):
+    factor: The replication factor: "3", or "eu:3 us:3" per data center.
+    placement: "topology" places replicas per data center; "simple" ignores data centers.
+    hints: "memory", "durable" or "off".
+    read_repair: "blocking", "background" or "off".
+    on_suspect: "mark_down", or "decommission" to remove a convicted node from the ring.
+    detector: "timeout", "phi_exponential", "phi_normal" or "akka".
+    phi: The conviction threshold of the φ detector.
+    local_pause: Whether a node convicts no peers for a while after its own freeze.
+    racks: Racks per data center. By default each node has its own.
+    tokens: Tokens per node.
+    seeds: The nodes that a restarted node must reach before serving: "none", "one", "each_rack", or "registry" to look
+        them up in the backend that the spec names as `registry`.
+    on_no_seed: "exit" or "wait".
+    order: The runbook's restart order: "together", "seeds_first" or "seeds_last". The phases are one second apart.
 
-Law 1: the scale stretches all timers alike, those that a card does not name too.
+Keys of `timers_ms`: `write_timeout`, `read_timeout`, `hint_every`, `hint_window`, `gossip`, and:
+    repair_every: The anti-entropy interval, or "off".
+    ring_delay: How long a node searches for seeds.
+    suspect: The silence after which a peer is convicted. Without it, the φ detector decides.
+
+The scale multiplies all timers equally, including defaults.
 """
 
 from __future__ import annotations
@@ -61,22 +72,25 @@ _FIELDS: Final = (
 )
 _FACTOR: Final = re.compile(r"(?:([a-z][a-z0-9]*):)?([1-9])\Z")
 _TIMER_MAX_US: Final = 86_400 * SECOND
-# Every field of the policies below that is a time.
+# Policy fields with this suffix are durations, and are scaled.
 _TIME_SUFFIX: Final = "_us"
 
 
 def policy_of(options: Mapping[str, Any], scale: float) -> Policy:
-    """Raises `UsageError` for a field or a value that there is not, and for more copies than the `count` of nodes can hold."""
-    said = options.get("policy", {})
+    """Build the scaled policy from backend options.
+
+    Raise `UsageError` for an unknown field, an invalid value, or more replicas than the `count` of nodes.
+    """
+    fields = options.get("policy", {})
     timers = options.get("timers_ms", {})
-    for known, given, part in ((_FIELDS, said, "policy"), (_TIMERS, timers, "timers_ms")):
+    for known, given, part in ((_FIELDS, fields, "policy"), (_TIMERS, timers, "timers_ms")):
         for name in given:
             if name not in known:
                 raise UsageError(f"{part}: unknown field {name!r}{did_you_mean(name, known)}")
     times_us = {name: _time_us(name, value) for name, value in timers.items()}
     gossip = GossipPolicy(interval_us=times_us.pop("gossip", GossipPolicy().interval_us))
-    detect = _detect_policy(said, times_us.pop("suspect", 0))
-    store: dict[str, Any] = {**_store_settings(said), **{f"{name}_us": time_us for name, time_us in times_us.items()}}
+    detect = _detect_policy(fields, times_us.pop("suspect", 0))
+    store: dict[str, Any] = {**_store_settings(fields), **{f"{name}_us": time_us for name, time_us in times_us.items()}}
     if "count" in options:
         _check_node_count(store["factors"], options["count"])
     return Policy(
@@ -87,9 +101,9 @@ def policy_of(options: Mapping[str, Any], scale: float) -> Policy:
     )
 
 
-def _store_settings(said: Mapping[str, str]) -> dict[str, Any]:
+def _store_settings(fields: Mapping[str, str]) -> dict[str, Any]:
     store: dict[str, Any] = {}
-    for name, value in said.items():
+    for name, value in fields.items():
         if name == "on_suspect":
             store["removal_on_suspicion"] = (
                 _checked_choice("policy.on_suspect", value, ("mark_down", "decommission")) == "decommission"
@@ -97,36 +111,37 @@ def _store_settings(said: Mapping[str, str]) -> dict[str, Any]:
         elif name == "on_no_seed":
             store[name] = _checked_choice("policy.on_no_seed", value, ("exit", "wait"))
         elif name in _LAYOUT_CHOICES:
-            _checked_choice(f"policy.{name}", value, _LAYOUT_CHOICES[name])  # the layout's
+            _checked_choice(f"policy.{name}", value, _LAYOUT_CHOICES[name])  # validated here, used by the layout
         elif name in _CHOICES:
-            # "on" is the usual way: what a toggle of two values says.
+            # Accept "on" for the first choice, so that an on/off setting can control this field.
             store[name] = _checked_choice(
                 f"policy.{name}", _CHOICES[name][0] if value == "on" else value, _CHOICES[name]
             )
         elif name in _SWITCHES:
             store[name] = _checked_choice(f"policy.{name}", value, ("off", "on")) == "on"
-    factors = _factors(said.get("factor", "3"))
-    if _checked_choice("policy.placement", said.get("placement", "topology"), ("topology", "simple")) == "simple":
+    factors = _factors(fields.get("factor", "3"))
+    if _checked_choice("policy.placement", fields.get("placement", "topology"), ("topology", "simple")) == "simple":
         factors = (("", max(copies for _, copies in factors)),)
     return {**store, "factors": factors}
 
 
-def _detect_policy(said: Mapping[str, str], suspect_us: Micros) -> DetectPolicy:
-    """A time-out alone decides where nothing else is said."""
-    usual = DetectPolicy()
-    decider = said.get("detector", "timeout" if suspect_us else "akka")
+def _detect_policy(fields: Mapping[str, str], suspect_us: Micros) -> DetectPolicy:
+    """Build the failure detector policy. The detector defaults to "timeout" if `suspect_us` is set, or else "akka"."""
+    defaults = DetectPolicy()
+    detector = fields.get("detector", "timeout" if suspect_us else "akka")
+    decider = _DETECTORS[_checked_choice("policy.detector", detector, tuple(_DETECTORS))]
+    threshold = float(_checked_choice("policy.phi", fields.get("phi", "8"), ("5", "8", "12")))
+    local_pause = _checked_choice("policy.local_pause", fields.get("local_pause", "on"), ("off", "on"))
     return DetectPolicy(
-        decider=_DETECTORS[_checked_choice("policy.detector", decider, tuple(_DETECTORS))],
-        threshold=float(_checked_choice("policy.phi", said.get("phi", "8"), ("5", "8", "12"))),
-        timeout_us=suspect_us or usual.timeout_us,
-        local_pause_us=usual.local_pause_us
-        if _checked_choice("policy.local_pause", said.get("local_pause", "on"), ("off", "on")) == "on"
-        else 0,
+        decider=decider,
+        threshold=threshold,
+        timeout_us=suspect_us or defaults.timeout_us,
+        local_pause_us=defaults.local_pause_us if local_pause == "on" else 0,
     )
 
 
 def data_centres(options: Mapping[str, Any]) -> tuple[str, ...]:
-    """Those that the factor names, in its order; one, where it names none."""
+    """Return the data centers named in `policy.factor`, in order, or ("dc1",) if it names none."""
     factors = _factors(options.get("policy", {}).get("factor", "3"))
     return tuple(dc or "dc1" for dc, _ in factors)
 
@@ -152,14 +167,15 @@ def _factors(text: str) -> tuple[tuple[str, int], ...]:
 
 
 def _check_node_count(factors: tuple[tuple[str, int], ...], nodes: int) -> None:
-    """The first nodes are in the first data centre, as the layout deals them."""
-    each = -(-nodes // len(factors))
+    """Raise `UsageError` if a data center has fewer nodes than replicas. Nodes are assigned as in the layout."""
+    per_dc = -(-nodes // len(factors))
     for number, (dc, copies) in enumerate(factors):
-        there = max(0, min(each, nodes - number * each))
-        if copies > there:
-            where = f"data center {dc} has {there}" if dc else f"there are {there}"
+        available = max(0, min(per_dc, nodes - number * per_dc))
+        if copies > available:
+            where = f"data center {dc} has {available}" if dc else f"there are {available}"
             raise UsageError(
-                f"policy.factor: {copies} replicas need {copies} nodes, but {where}: lower the factor, or raise the backend's node count"
+                f"policy.factor: {copies} replicas need {copies} nodes, but {where}: "
+                "lower the factor, or raise the backend's node count"
             )
 
 
@@ -174,7 +190,7 @@ def _time_us(name: str, text: str) -> Micros:
         return 0
     try:
         time_us = round(float(text) * MS)
-    except (ValueError, OverflowError):  # no number, or "inf"
+    except (ValueError, OverflowError):  # not a number, or "inf"
         time_us = 0
     if not 0 < time_us <= _TIMER_MAX_US:
         raise UsageError(f"timers_ms.{name}: expected milliseconds, not {text!r}")

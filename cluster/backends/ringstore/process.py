@@ -1,7 +1,8 @@
-"""A node of the store as an operating-system process: what the run's zygote forks.
+"""The entry point of a ring store node's process, which the run's zygote forks.
 
-Law 1: when the line to the runner ends, so does the process, at once.
-Law 2: a node that finds none of its seeds leaves by itself, with a status of its own: whoever started it may start it again.
+Invariants:
+- The process exits immediately when its control connection to the runner closes.
+- A node that gives up on its seeds exits with `EXIT_NO_SEEDS`, and may be restarted.
 """
 
 from __future__ import annotations
@@ -42,7 +43,7 @@ async def _run_node(spec: StoreSpec) -> None:
     node: LiveNode | None = None
     plan = spec.plan
 
-    def heard(line: CallbackConnection[SetPlan | SetPolicy], message: SetPlan | SetPolicy) -> None:
+    def on_message(connection: CallbackConnection[SetPlan | SetPolicy], message: SetPlan | SetPolicy) -> None:
         nonlocal plan
         if isinstance(message, SetPlan):
             plan = message.plan
@@ -51,28 +52,28 @@ async def _run_node(spec: StoreSpec) -> None:
         elif node is not None:
             node.retune(message.policy)
 
-    line = CallbackConnection(TO_NODE, heard, lambda line: os._exit(0))
-    await asyncio.get_running_loop().create_unix_connection(lambda: line, spec.control)
+    control = CallbackConnection(TO_NODE, on_message, lambda connection: os._exit(0))
+    await asyncio.get_running_loop().create_unix_connection(lambda: control, spec.control)
 
-    def tell(message: PlanInForce | Traced) -> None:
-        line.send(FROM_NODE, message)
+    def send_to_runner(message: PlanInForce | Traced) -> None:
+        control.send(FROM_NODE, message)
 
-    dice = random.Random(f"{spec.seed}/{spec.node}/{spec.life}")  # repeatable; nothing secret comes from it
+    rng = random.Random(f"{spec.seed}/{spec.node}/{spec.life}")  # reproducible; not used for secrets
     if spec.wait_us:
-        tell(Traced(spec.node, now_us(), "held_back", {"ms": spec.wait_us // 1_000}))
+        send_to_runner(Traced(spec.node, now_us(), "held_back", {"ms": spec.wait_us // 1_000}))
         await asyncio.sleep(spec.wait_us / 1e6)
     async with asyncio.TaskGroup() as tasks:
-        node = LiveNode(spec, dice, tell, _crash_with_error)
+        node = LiveNode(spec, rng, send_to_runner, _crash_with_error)
         await node.serve(tasks, plan)
         if spec.registry is not None:
-            tasks.create_task(follow_seed_registry(spec.registry, spec.node, spec.life, dice, node.named))
+            tasks.create_task(follow_seed_registry(spec.registry, spec.node, spec.life, rng, node.named))
         seeds = await node.gave_up
-        print(f"Unable to gossip with any seeds: [{', '.join(seeds)}]", file=sys.stderr)  # noqa: T201 - its log
-        raise SystemExit(EXIT_NO_SEEDS)  # law 2
+        print(f"Unable to gossip with any seeds: [{', '.join(seeds)}]", file=sys.stderr)  # noqa: T201 - the node's log
+        raise SystemExit(EXIT_NO_SEEDS)
 
 
 def _crash_with_error(error: BaseException) -> None:
-    """A law of our own is broken: the last line of the log says which."""
+    """Log the traceback of an internal error, and exit immediately."""
     traceback.print_exception(error, file=sys.stderr)
     sys.stderr.flush()
     os._exit(EXIT_CRASHED)

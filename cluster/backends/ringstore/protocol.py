@@ -1,4 +1,4 @@
-"""What the processes of a replicated store, their clients and their runner say to each other, as frames."""
+"""The wire messages and codecs between ring store nodes, their clients and the runner."""
 
 from __future__ import annotations
 
@@ -13,13 +13,12 @@ from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan
 from cluster.net.framing import Codec
 
-# The status with which a node leaves that has found none of its seeds.
+# The exit status of a node that could not reach any of its seeds.
 EXIT_NO_SEEDS = 1
 
 
 class Registry(msgspec.Struct, frozen=True):
-    """Where nodes look up who of them is the seed: a consensus store, the beginning of their keys there, and for how long the entry of a
-    dead one lives on."""
+    """The key-value store in which nodes look up the seed: its URLs, the key prefix, and the TTL of the entry."""
 
     urls: tuple[str, ...]
     prefix: str
@@ -27,10 +26,13 @@ class Registry(msgspec.Struct, frozen=True):
 
 
 class StoreSpec(msgspec.Struct, frozen=True):
-    """Everything that a node's process needs. `life` rises with every start; `ports`: every node's, on 127.0.0.1.
+    """The launch parameters of a node's process.
 
-    `seeds`: whom it must find before it serves; () whom the `registry` names, None nobody. `wait_us`: how much later than its process the
-    runbook starts it.
+    Attributes:
+        life: The incarnation number, which increases with every start.
+        ports: The port of every node, on 127.0.0.1.
+        seeds: The nodes to reach before serving. () means that `registry` names them; None means no seeds are needed.
+        wait_us: The delay between the start of the process and the start of the node.
     """
 
     node: NodeId
@@ -39,17 +41,17 @@ class StoreSpec(msgspec.Struct, frozen=True):
     ring: dict[NodeId, Member]
     policy: Policy
     secret: bytes
-    file: str  # its rows and hints
-    control: str  # the runner's socket
+    file: str  # the path of its SQLite database
+    control: str  # the path of the runner's control socket
     seed: int
     plan: FaultPlan = FaultPlan()
     seeds: tuple[NodeId, ...] | None = None
     registry: Registry | None = None
     wait_us: Micros = 0
-    clock: str = ""  # the page of the run's time, where that can stand still
+    clock: str = ""  # see `GroupSpec.clock`
 
 
-# ---- clients ----------------------------------------------------------------------------------------------------------
+# ---- clients ----------------------------------------------------------------------------------------------------
 
 
 class ClientRequest(msgspec.Struct, frozen=True, array_like=True, tag="q"):
@@ -62,11 +64,11 @@ class ClientReply(msgspec.Struct, frozen=True, array_like=True, tag="a"):
     reply: Reply
 
 
-# ---- node and runner --------------------------------------------------------------------------------------------------
+# ---- node and runner --------------------------------------------------------------------------------------------
 
 
 class PlanInForce(msgspec.Struct, frozen=True, array_like=True, tag="plan"):
-    """This version of the fault plan is in force at this node. The first word of one that serves."""
+    """Confirms the fault plan version that is active at a node. The first one also signals that the node listens."""
 
     node: NodeId
     version: int
@@ -84,7 +86,7 @@ class SetPlan(msgspec.Struct, frozen=True, array_like=True, tag="faults"):
 
 
 class SetPolicy(msgspec.Struct, frozen=True, array_like=True, tag="policy"):
-    """How the store repairs and forgets from now on; its ring stays as it is."""
+    """Replaces the policy of a running node. The ring is unchanged."""
 
     policy: RingstorePolicy
 

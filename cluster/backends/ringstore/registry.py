@@ -1,8 +1,9 @@
-"""Who is the seed, as a registry says: an entry in a consensus store that lives no longer than the node it names.
+"""Seed discovery through a registry: a leased key in a consensus store names the current seed.
 
-Law 1: there is one at a time. All nodes want to be it, those that serve and those that start; whoever finds no entry makes it.
-Law 2: an entry is of one life of a node: what is left of this node's last one names nobody.
-Law 3: a registry that does not answer says nothing, and what it said last holds.
+Invariants:
+- There is one seed at a time. Every node, serving or starting, tries to create the entry if it is missing.
+- An entry names one incarnation of a node. A node ignores an entry left by its own previous incarnation.
+- While the registry is unreachable, the last known entry stays in effect.
 """
 
 from __future__ import annotations
@@ -18,13 +19,13 @@ from cluster.core.errors import EnvironmentFailed, Undecided
 from cluster.core.types import Dice, NodeId
 
 _SEED = "seed"
-_LOOKS_PER_ENTRY_LIFE = 8  # in the life of an entry
+_POLLS_PER_TTL = 8
 
 
 async def follow_seed_registry(
     registry: Registry, node: NodeId, life: int, dice: Dice, named: Callable[[NodeId], None]
 ) -> None:
-    """For as long as the node lives. `named` hears of each other seed."""
+    """Compete for the seed entry until cancelled, and call `named` with the seed whenever the entry changes."""
     me = f"{node}.{life}"
     known = ""
     lock = None
@@ -40,11 +41,11 @@ async def follow_seed_registry(
         if entry not in ("", known) and (seed != node or entry == me):
             known = entry
             named(seed)
-        await asyncio.sleep(registry.entry_ms / _LOOKS_PER_ENTRY_LIFE / 1_000)
+        await asyncio.sleep(registry.entry_ms / _POLLS_PER_TTL / 1_000)
 
 
 async def _renew_or_read_entry(lock: KvLock, me: str, entry_ms: int) -> str:
-    """Law 1. "" if it has gone just now."""
+    """Renew or acquire the entry if possible, and return its holder, or "" if it has just expired."""
     if await lock.extend(_SEED, me, entry_ms) or await lock.acquire(_SEED, me, entry_ms) is not None:
         return me
     return await lock.holder(_SEED) or ""

@@ -1,7 +1,8 @@
-"""A node's rows and hints in one sqlite file.
+"""Stores a ring store node's rows, hints and ring changes in one SQLite file.
 
-Law 1: all that is persisted together is one transaction, and on disk when `write` returns.
-Law 2: the file merges as the machine does (`cells.wins`): the order of transactions decides nothing.
+Invariants:
+- Each `write` is one transaction, and is durable when it returns.
+- Cells merge by the same last-write-wins rule as in memory, so the order of writes does not matter.
 """
 
 from __future__ import annotations
@@ -27,12 +28,16 @@ CREATE TABLE IF NOT EXISTS ring (node TEXT PRIMARY KEY, member BLOB);
 CREATE TABLE IF NOT EXISTS removals (node TEXT, epoch INTEGER, at_us INTEGER);
 """
 _MERGE = """
-INSERT INTO rows VALUES (?, ?, ?, ?, ?) ON CONFLICT DO UPDATE SET stamp = excluded.stamp, value = excluded.value, over = excluded.over
-WHERE (excluded.stamp, excluded.value IS NULL, ifnull(excluded.value, '')) > (rows.stamp, rows.value IS NULL, ifnull(rows.value, ''))
+INSERT INTO rows VALUES (?, ?, ?, ?, ?)
+ON CONFLICT DO UPDATE SET stamp = excluded.stamp, value = excluded.value, over = excluded.over
+WHERE (excluded.stamp, excluded.value IS NULL, ifnull(excluded.value, ''))
+    > (rows.stamp, rows.value IS NULL, ifnull(rows.value, ''))
 """
 
 
 class RowFile:
+    """A node's open database, which is created if it does not exist."""
+
     def __init__(self, path: str) -> None:
         self._connection = sqlite3.connect(path, isolation_level=None)
         self._connection.execute("PRAGMA journal_mode = WAL")
@@ -47,12 +52,12 @@ class RowFile:
         return {number: msgspec.msgpack.decode(hint, type=Hint) for number, hint in kept}
 
     def ring(self) -> dict[str, Member]:
-        """Entries of the ring that have changed since the store was founded, this node's own among them."""
+        """Return the ring entries that have changed since bootstrap, including this node's own."""
         found = self._connection.execute("SELECT node, member FROM ring")
         return {node: msgspec.msgpack.decode(member, type=Member) for node, member in found}
 
     def write(self, works: Iterable[Persist]) -> None:
-        """Law 1."""
+        """Commit a batch of `Persist` effects in one durable transaction."""
         run = self._connection.execute
         run("BEGIN IMMEDIATE")
         for work in works:
@@ -79,13 +84,13 @@ class RowFile:
 
 
 def read_rows(path: Path) -> dict[str, Row]:
-    """What a node's disk holds, of a file that nobody has to be writing any more."""
+    """Return the rows in a node's database by key. The node does not have to be running."""
     with closing(sqlite3.connect(path)) as connection:
         return dict(rows_in(connection))
 
 
 def read_removals(path: Path) -> list[tuple[str, int, int]]:
-    """Whom this node has removed: node, epoch, and when (microseconds of the machine's own clock)."""
+    """Return the ring removals that a node performed, as `(removed node, epoch, monotonic time in microseconds)`."""
     with closing(sqlite3.connect(path)) as connection:
         return [
             (node, epoch, at_us) for node, epoch, at_us in connection.execute("SELECT node, epoch, at_us FROM removals")

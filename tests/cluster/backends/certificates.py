@@ -1,4 +1,4 @@
-"""Certificates for tests: an authority of their own, a server that is called localhost, and a client."""
+"""Generates test certificates: a CA, a server certificate for localhost, and a client certificate."""
 
 from __future__ import annotations
 

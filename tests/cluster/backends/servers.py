@@ -1,6 +1,6 @@
-"""Servers for tests: the embedded ones as a run starts them, but without a zygote, and the real ones where they are installed.
+"""Starts servers for tests: the built-in ones without a zygote, and the real ones if they are installed.
 
-`python -m tests.cluster.backends.servers ENTRY` reads a payload from standard input and becomes that server.
+`python -m tests.cluster.backends.servers ENTRY` reads a payload from standard input and runs that server.
 """
 
 from __future__ import annotations
@@ -62,7 +62,7 @@ def embedded(kind: str, folder: Path, program: str = "") -> Iterator[str]:
 
 @contextmanager
 def mosquitto(folder: Path, *lines: str) -> Iterator[str]:
-    """Skips where it is not installed. `lines`: of its configuration, in the place of letting everybody in."""
+    """Start mosquitto, or skip if it is missing. Configuration `lines` replace the default anonymous access."""
     if MOSQUITTO is None:
         pytest.skip("mosquitto is not installed")
     allocated = ports.allocate(1)
@@ -80,7 +80,7 @@ def mosquitto(folder: Path, *lines: str) -> Iterator[str]:
 
 @contextmanager
 def redis_server(folder: Path, *lines: str) -> Iterator[str]:
-    """Skips where it is not installed. `lines`: of its configuration."""
+    """Start a Redis server with additional configuration `lines`, or skip if it is missing."""
     if REDIS is None:
         pytest.skip("redis-server is not installed")
     allocated = ports.allocate(1)
@@ -93,7 +93,7 @@ def redis_server(folder: Path, *lines: str) -> Iterator[str]:
 
 @contextmanager
 def redis_6_0(folder: Path) -> Iterator[str]:
-    """One that lacks all commands that came later. It is asked how old they are; one that cannot tell (before 7.0) stays as it is."""
+    """Start a Redis without the commands added after 6.0. Servers before 7.0 cannot list those, and are unchanged."""
     with redis_server(folder) as url, Redis.from_url(url, decode_responses=True) as client:
         try:
             answer: Any = client.execute_command(

@@ -1,4 +1,4 @@
-"""Addresses as people write them, and what is said of those that cannot be read."""
+"""Tests of URL parsing, and of the error messages for invalid URLs."""
 
 from __future__ import annotations
 
@@ -97,7 +97,7 @@ def test_an_address_is_read_as_it_is_meant(kind: str, written: str, taken: str) 
 
 
 @pytest.mark.parametrize(("kind", "written", "said"), REFUSED)
-def test_what_is_no_address_is_told_with_the_right_form(kind: str, written: str, said: str) -> None:
+def test_invalid_address_error_shows_the_expected_format(kind: str, written: str, said: str) -> None:
     with pytest.raises(UsageError) as caught:
         read(FORMS[kind], written)
     assert str(caught.value) == said

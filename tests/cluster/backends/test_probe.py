@@ -1,4 +1,4 @@
-"""Why a server cannot be used, asked of real ones: one line each, without a password in it."""
+"""Probing real servers reports each failure in one line, without the password."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from cluster.backends.address import ETCD, read
-from cluster.backends.mqtt.local import _hashed as hashed
+from cluster.backends.mqtt.local import _hash_password as hashed
 from cluster.backends.probe import ProbeRequest, ask
 from cluster.backends.reachability import why_unreachable
 from tests.cluster.backends.certificates import certificates
@@ -111,7 +111,7 @@ def test_mqtt_with_tls(tmp_path: Path) -> None:
     assert found[1].startswith("the server's certificate is not trusted: ")
 
 
-def test_nobody_there_and_somebody_else(tmp_path: Path) -> None:
+def test_probe_reports_a_closed_port_and_a_wrong_protocol(tmp_path: Path) -> None:
     with redis_server(tmp_path) as url:
         other = url.replace("redis://", "mqtt://").removesuffix("/0")
         assert refused("mqtt", "mqtt://localhost:1") == ["connection refused"]

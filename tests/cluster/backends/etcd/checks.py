@@ -1,7 +1,7 @@
-"""What every adapter of the port must do, against a server that runs. The same for our own group and for etcd.
+"""Contract checks that every `Kv` client must pass against a running server, whether the built-in group or etcd.
 
-`python -m tests.cluster.backends.etcd.checks NAME etcd://HOST:PORT` does one in a process of its own: grpc must not be loaded in one
-that goes on to fork.
+`python -m tests.cluster.backends.etcd.checks NAME etcd://HOST:PORT` runs one check in its own process, because gRPC
+must not be loaded in a process that later forks.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""A Raft group with real node processes, started without a zygote; the test plays the runner."""
+"""A Raft group with real node processes, started without a zygote. The test acts as the runner."""
 
 from __future__ import annotations
 
@@ -69,7 +69,7 @@ class Running:
                 await self.group._next_report()
 
     def roles(self, name: str) -> list[str]:
-        """What one node said it was, in order."""
+        """Return the roles that one node reported, in order."""
         return [fields["role"] for process, event, fields in self.traced if process == name and event == "raft.role"]
 
     def close(self) -> None:

@@ -31,7 +31,7 @@ async def guard(target: str) -> None:
 
 
 def guard_server(url: str) -> None:
-    """From a process that goes on to fork: grpc is another one's."""
+    """Enable authentication from a subprocess, because a process that later forks must not load gRPC."""
     root = Path(__file__).resolve().parents[4]
     command = [sys.executable, "-P", "-m", "tests.cluster.backends.etcd.guarded", url.removeprefix("etcd://")]
     subprocess.run(command, cwd=root, env={**os.environ, "PYTHONPATH": str(root)}, check=True, timeout=60)

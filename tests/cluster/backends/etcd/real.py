@@ -1,4 +1,4 @@
-"""A real etcd of the test's own, on loopback ports in a directory of its own."""
+"""Starts a real etcd for a test, on loopback ports and in a private directory."""
 
 from __future__ import annotations
 
@@ -22,9 +22,9 @@ DEFAULT_TIMERS = ("--heartbeat-interval", "100", "--election-timeout", "1000")
 
 @contextmanager
 def etcd_running(folder: Path, host: str = "127.0.0.1", *options: str) -> Iterator[str]:
-    """Its URL, at once: who opens it waits until it serves. The least life of a lease is one second, by the short timeout.
+    """Start etcd, and yield its URL without waiting. Its short election timeout allows one-second leases.
 
-    `options` come last, so that they count; with a certificate among them it speaks TLS.
+    `options` come last, so they override the defaults. A certificate among them enables TLS.
     """
     allocated = ports.allocate(2)
     client, peer = (

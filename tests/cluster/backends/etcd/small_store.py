@@ -1,4 +1,4 @@
-"""As much of a consensus store as a lock uses, in the test's own hands."""
+"""A fake consensus store with the operations that a lock uses."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The port over a real etcd, on loopback ports in a directory of its own. Each check in a process of its own (grpc)."""
+"""Tests of the `Kv` client against real etcd. Each check runs in a subprocess, because it loads gRPC."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""etcd as the run's own servers: three members that find each other, and go on without one."""
+"""Tests of the local etcd backend: three members form a cluster and survive the loss of one."""
 
 from __future__ import annotations
 
@@ -115,7 +115,7 @@ def test_three_members_serve_as_one_and_without_one_of_them(members: Members) ->
 @needs_etcd
 def test_who_leads_is_what_members_say_of_themselves(members: Members) -> None:
     async def leader_but(*others: str) -> str:
-        """Once somebody else leads than these."""
+        """Wait for a leader other than the given members."""
         async with asyncio.timeout(30):
             while True:
                 try:
@@ -154,7 +154,7 @@ def test_who_leads_is_what_members_say_of_themselves(members: Members) -> None:
     asyncio.run(lives())
 
 
-def test_members_call_each_other_where_they_are_told_to(tmp_path: Path) -> None:
+def test_members_dial_the_given_peer_urls(tmp_path: Path) -> None:
     group = EtcdGroup(GroupSpec(("kv1", "kv2"), (1, 2, 3, 4), tmp_path, seed=1), lambda *_: None, "etcd")
     assert group.peers == ("http://127.0.0.1:3", "http://127.0.0.1:4")
     through = argv_of(group.launch("kv2", ("http://127.0.0.1:5", "http://127.0.0.1:6")))
@@ -191,7 +191,7 @@ asyncio.run(main())
 
 
 @needs_etcd
-def test_a_client_goes_on_with_the_next_member_when_its_own_dies(members: Members) -> None:
+def test_client_fails_over_when_its_member_dies(members: Members) -> None:
     for name in NAMES:
         members.start(name)
     members.answer(*NAMES)
@@ -217,7 +217,7 @@ def test_a_client_goes_on_with_the_next_member_when_its_own_dies(members: Member
 def test_timers_keep_the_rule_of_etcd_at_every_scale(
     scale: float, lease: str | None, heartbeat_ms: int, tmp_path: Path
 ) -> None:
-    """`lease`: 500 ms at scale 1 are a second here, and etcd gives one so short only with elections of two thirds of it."""
+    """A 500 ms `lease` scales to one second here, which etcd grants only with an election timeout of at most 2/3 s."""
     timers = {"timers_ms": {} if lease is None else {"lease": lease}}
     group = EtcdGroup(
         GroupSpec(("kv1",), (1, 2), tmp_path, seed=1, scale=scale, options=timers), lambda *_: None, "etcd"

@@ -1,4 +1,4 @@
-"""The lock on a consensus store, over a store of the test's own: what it does when an answer is lost cannot be asked of a real one."""
+"""Tests of `KvLock` against a fake store, which can lose responses on demand."""
 
 from __future__ import annotations
 

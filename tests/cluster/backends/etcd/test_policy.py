@@ -1,4 +1,4 @@
-"""What a card says of a group's timers and mistakes, as the policy of its nodes."""
+"""Tests of building a Raft node policy from the timers and injected bugs in an incident spec."""
 
 from __future__ import annotations
 

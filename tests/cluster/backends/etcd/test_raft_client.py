@@ -1,4 +1,4 @@
-"""The port over our own Raft group: the same checks as etcd, and what only a group of our own can be asked for."""
+"""Tests of the `Kv` client for the built-in Raft group: the shared contract, and group-specific features."""
 
 from __future__ import annotations
 
@@ -89,7 +89,7 @@ async def test_a_slow_link_is_in_force_when_apply_returns(running: Running) -> N
 
 
 async def test_a_group_that_runs_goes_by_another_policy(tmp_path: Path) -> None:
-    """A leader that is alone and need not look for its quorum stays; told to look, it steps down."""
+    """An isolated leader steps down only if CheckQuorum is enabled."""
     running = Running(tmp_path, options={"policy": {"check_quorum": "off"}})
     try:
         await running.open()

@@ -1,4 +1,4 @@
-"""What the nodes of a group report stands in the run's records at the run's own time."""
+"""Events from a group's nodes are recorded with timestamps from the run's clock."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Our own broker, beyond what every bus must do (tests/scenarios/kit/test_bus.py): who may come in, and when it is up."""
+"""Authentication and readiness of the built-in broker. The bus contract is in tests/scenarios/kit/test_bus.py."""
 
 from __future__ import annotations
 

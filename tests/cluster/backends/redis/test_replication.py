@@ -1,4 +1,4 @@
-"""A primary and its replica, for real: what one writes the other has, later or never; promoted, it goes its own way."""
+"""Tests of asynchronous replication and promotion with a real primary and replica."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ async def test_a_promoted_replica_and_its_primary_know_nothing_of_each_other(pai
     assert (await first.get("k"), await second.get("k")) == ("ours", "theirs")
 
 
-def test_who_is_told_of_a_proxy_follows_through_it(tmp_path: Path) -> None:
+def test_replica_follows_its_primary_through_a_proxy(tmp_path: Path) -> None:
     group = prepare(
         GroupSpec(("redis1", "redis2"), (7001, 7002), tmp_path, seed=1, options={"replicate": True}), lambda *_: None
     )

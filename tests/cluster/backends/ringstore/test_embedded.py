@@ -1,4 +1,4 @@
-"""What the runner of a store tells its nodes, and hears from them."""
+"""Tests of the messages between a ring store's runner and its nodes."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def asked(folder: Path, **policy: str) -> GroupSpec:
 
 
 async def test_nodes_have_the_names_of_their_processes(tmp_path: Path) -> None:
-    """Whatever a node writes into its log, or tells of another one, needs no translation."""
+    """Node IDs equal process names, so logs and traces need no translation."""
     heard: asyncio.Queue = asyncio.Queue()
     group = prepare(asked(tmp_path), lambda *trace: heard.put_nowait(trace))
     spec = msgspec.msgpack.decode(group.launch("db2").payload, type=StoreSpec)

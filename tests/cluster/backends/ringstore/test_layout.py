@@ -1,4 +1,4 @@
-"""Racks and tokens, seeds, and whom a runbook starts later."""
+"""Tests of rack, token and seed assignment, and of the restart order."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a card may say of a replicated store."""
+"""Tests of the ring store options in an incident spec."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Who is the seed, over a registry in the test's own hands."""
+"""Tests of seed discovery against a fake registry."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ ENTRY_MS = 16  # they look every 2 ms
 
 
 class Deaf(SmallStore):
-    """It loses what it is asked first."""
+    """A registry that loses its first request."""
 
     async def grant(self, ttl_ms: float) -> int:
         self.lose = {"grant"} if self.granted < 3 else set()
@@ -36,7 +36,7 @@ def store(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Sm
 
 @asynccontextmanager
 async def follower(node: str, life: int = 1):
-    """What a node is told, in turn."""
+    """Follow the registry as one node, and collect the reported seeds in order."""
     told: asyncio.Queue[str] = asyncio.Queue()
     task = asyncio.create_task(
         registry.follow_seed_registry(
@@ -54,7 +54,7 @@ async def heard(told: asyncio.Queue[str]) -> str:
 
 
 def ends(store: SmallStore) -> None:
-    """Nobody has said for too long that the entry's node lives."""
+    """Expire the entry, as if its node had stopped renewing the lease."""
     store.leases.clear()
     store.keys.clear()
 
@@ -64,7 +64,7 @@ async def test_the_first_is_the_seed_and_the_others_hear_of_it(store: SmallStore
         assert (await heard(first), await heard(second)) == ("n2", "n2")
 
 
-async def test_when_the_entry_of_a_dead_seed_has_ended_somebody_alive_is_it(store: SmallStore) -> None:
+async def test_live_node_becomes_seed_after_the_entry_expires(store: SmallStore) -> None:
     async with follower("n2") as first:
         assert await heard(first) == "n2"
     async with follower("n3") as second:

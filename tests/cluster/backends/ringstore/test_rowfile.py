@@ -1,4 +1,4 @@
-"""The file merges cells as the machine does, whatever their order, and keeps what was committed."""
+"""The row file merges cells like the state machine, in any order, and keeps committed data."""
 
 from __future__ import annotations
 
