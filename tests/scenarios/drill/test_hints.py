@@ -2,26 +2,24 @@
 
 from __future__ import annotations
 
-from pathlib import Path
-
 import pytest
 
 from cluster.core.errors import UsageError
 from scenarios.catalog import load
 from scenarios.drill.deeds import Deed
-from scenarios.drill.incident_shift import IncidentShift
 from scenarios.drill.kinds import planned
 from scenarios.records.outcome import AlertFired
+from tests.scenarios.drill.fakes import FakeSession
 
 CARD = load("stale-lock-holder").card
 
 
-def test_each_is_given_once_and_in_its_order(tmp_path: Path) -> None:
+def test_each_is_given_once_and_in_its_order() -> None:
     told: list[str] = []
-    shift = IncidentShift(CARD, planned(CARD, 7, 2), (), tmp_path, 1.0, {}, told.append)
+    shift = FakeSession(CARD, planned(CARD, 7, 2), listener=told.append)
     with pytest.raises(UsageError, match="not been paged"):
         shift.do(Deed("hint"))
-    shift._page(AlertFired("PaidMoreThanOnce", 0.0, 10, ""))
+    shift.journal.page(AlertFired("PaidMoreThanOnce", 0.0, 10, ""))
     for _ in CARD.drill.hints:
         shift.do(Deed("hint"))
     assert [text for text in told if text.startswith("hint")] == [f"hint {text}" for text in CARD.drill.hints]

@@ -16,10 +16,10 @@ import pytest
 
 from scenarios.catalog import load
 from scenarios.drill.history import kept
-from scenarios.drill.incident_shift import IncidentShift
 from scenarios.drill.kinds import planned
 from scenarios.drill.unfinished import kept_meanwhile
 from tests.cluster.supervisor.labs import Watched, children_of, parent_of
+from tests.scenarios.drill.fakes import FakeSession
 from tests.scenarios.faultline_runs import ROOT, faultline
 from tui.drill_run import DrillOptions, DrillRun
 from tui.drill_view import DrillView
@@ -95,7 +95,7 @@ async def test_a_runner_that_is_killed_costs_its_batch_and_not_the_drill(tmp_pat
 
 
 def test_who_leaves_a_drill_leaves_no_file_of_it(tmp_path: Path) -> None:
-    shift = IncidentShift(CARD, planned(CARD, 7, 2), (), tmp_path / "runs", 1.0, {}, lambda text: None)
+    shift = FakeSession(CARD, planned(CARD, 7, 2))
 
     def left() -> None:
         with kept_meanwhile(tmp_path / "drills", shift, CARD, blind=True):

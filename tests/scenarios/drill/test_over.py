@@ -2,19 +2,16 @@
 
 from __future__ import annotations
 
-from pathlib import Path
-
 import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import load
+from scenarios.drill.console import COMPARISON
 from scenarios.drill.deeds import Deed
-from scenarios.drill.incident_shift import IncidentShift
 from scenarios.drill.kinds import planned
-from scenarios.drill.plan import Batch
 from scenarios.drill.scoring import Played
-from scenarios.drill.shift import COMPARISON
 from scenarios.records.outcome import AlertFired
+from tests.scenarios.drill.fakes import FakeSession
 from tests.scenarios.drill.test_scoring import log
 
 CARD = load("stale-lock-holder").card
@@ -22,11 +19,11 @@ PLAN = replace(planned(CARD, 7, 2), releases=())
 UNTOUCHED = CARD.toggles("broken")
 
 
-def paged(tmp_path: Path, verdicts: str) -> IncidentShift:
+def paged(verdicts: str) -> FakeSession:
     """Whose struck batches nobody has touched."""
-    shift = IncidentShift(CARD, PLAN, (), tmp_path, 1.0, {}, lambda text: None)
-    shift.batches = [replace(batch, toggles=UNTOUCHED) for batch in log(verdicts).batches]
-    shift._page(AlertFired("PaidMoreThanOnce", 0.0, 10, ""))
+    shift = FakeSession(CARD, PLAN)
+    shift.journal.batches = [replace(batch, toggles=UNTOUCHED) for batch in log(verdicts).batches]
+    shift.journal.page(AlertFired("PaidMoreThanOnce", 0.0, 10, ""))
     return shift
 
 
@@ -38,16 +35,16 @@ def paged(tmp_path: Path, verdicts: str) -> IncidentShift:
         ("..✖✓✓", True, "incident resolved"),
     ],
 )
-def test_what_comes_of_saying_that_it_is_over(tmp_path: Path, verdicts: str, counts: bool, told: str) -> None:
-    shift = paged(tmp_path, verdicts)
+def test_what_comes_of_saying_that_it_is_over(verdicts: str, counts: bool, told: str) -> None:
+    shift = paged(verdicts)
     shift.do(Deed("over"))
     assert (shift.declared_over, shift.deeds[-1].effect) == (counts, told)
 
 
-def test_a_batch_that_is_still_to_come_is_told_beforehand(tmp_path: Path) -> None:
+def test_a_batch_that_is_still_to_come_is_told_beforehand() -> None:
     """It is played when the first struck one does not show what doing nothing brings."""
-    shift = paged(tmp_path, "..✖✓✓")
-    shift._playing = True
+    shift = paged("..✖✓✓")
+    shift.journal.running = True
     for changed, told in (
         (False, "pending: the running batch must also be clean"),
         (True, f"pending: the running batch must also be clean; {COMPARISON}"),
@@ -58,20 +55,11 @@ def test_a_batch_that_is_still_to_come_is_told_beforehand(tmp_path: Path) -> Non
         assert (shift.needs_comparison, shift.deeds[-1].effect) == (changed, told)
 
 
-class NeverJudged(IncidentShift):
-    """This machine could not play any batch."""
-
-    played = 0
-
-    async def _run(self, batch: Batch) -> Played:
-        self.played += 1
-        return Played(batch.number, batch.struck, 200.0, 220.0, "ERROR", 0, {}, "")
-
-
 @pytest.mark.parametrize(("declared", "played"), [(False, 2), (True, 1)])
-async def test_the_last_batch_is_not_played_again_for_nothing(tmp_path: Path, declared: bool, played: int) -> None:
-    shift = NeverJudged(CARD, PLAN, (), tmp_path, 1.0, {}, lambda text: None)
-    shift.batches = [*log("..✖✓✓").batches]
-    shift._over = declared
-    await shift._play_batch(PLAN.batches[-1])
-    assert shift.played == played
+async def test_the_last_batch_is_not_played_again_for_nothing(declared: bool, played: int) -> None:
+    shift = FakeSession(CARD, PLAN)
+    shift.driver.result = lambda batch: Played(batch.number, batch.struck, 200.0, 220.0, "ERROR", 0, {}, "")
+    shift.journal.batches = [*log("..✖✓✓").batches]
+    shift.console.resolve_requested = declared
+    await shift._run_batch(PLAN.batches[-1])
+    assert len(shift.driver.ran) == played

@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-from pathlib import Path
-
 import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import cards, load
 from scenarios.drill.deeds import Deed
-from scenarios.drill.incident_shift import IncidentShift
 from scenarios.drill.plan import LEVELS, NOBODY, Plan, Release, planned
+from tests.scenarios.drill.fakes import FakeSession
 
 CARDS = cards()
 
@@ -69,12 +67,12 @@ def test_releases_change_what_does_no_harm_before_the_trouble_is_noticed(slug: s
         assert planned(card, CARDS, seed, level).answers == found.answers
 
 
-def test_a_release_is_in_force_from_its_batch_on_and_gives_way_to_whoever_is_on_call(tmp_path: Path) -> None:
+def test_a_release_is_in_force_from_its_batch_on_and_gives_way_to_whoever_is_on_call() -> None:
     card = load("stale-lock-holder").card
     plan = replace(planned(card, CARDS, 7, 2), releases=(Release(3, "ttl_ms=2000"),))
-    shift = IncidentShift(card, plan, (), tmp_path, 1.0, {}, lambda text: None)
+    shift = FakeSession(card, plan)
     found = []
-    for shift.now in plan.batches[1:4]:
+    for shift.journal.current in plan.batches[1:4]:
         found.append(shift.toggles["ttl_ms"])
     assert found == ["1000", "2000", "2000"]
     shift.do(Deed("set", "ttl_ms=500"))

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from scenarios.card.model import Card
 from scenarios.catalog import cards
-from scenarios.drill.incident_shift import left_out
+from scenarios.drill.incident_driver import baseline_omissions
 from scenarios.drill.kinds import planned
 from scenarios.records import Records
 from scenarios.verdict.figures import watched
@@ -34,11 +34,11 @@ def test_a_struck_batch_pages_somebody_and_neither_a_quiet_nor_a_cured_one_does(
     def records(batch: int, variant: str, without: tuple[str, ...] = ()) -> Records:
         return Records(Path(real_runs.outcome(card.slug, variant, without=without, seed=seeds[batch]).run_dir))
 
-    first = records(0, before, left_out(card))
+    first = records(0, before, baseline_omissions(card))
     plain = [replace(alert, against="") for alert in card.drill.alert]
     usual = {watch.alert.name: watch.value(first.ended_ns()) or 0 for watch in watched(plain, first)}
     batches = {
-        "quiet": records(1, before, left_out(card)),
+        "quiet": records(1, before, baseline_omissions(card)),
         "struck": records(2, "broken"),
         "cured": records(3, "canonical"),
     }

@@ -6,18 +6,17 @@ import asyncio
 import os
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from pathlib import Path
 from typing import Any, cast
 
 import pytest
 
 from scenarios.catalog import load
 from scenarios.drill.debrief import events
-from scenarios.drill.incident_shift import IncidentShift
 from scenarios.drill.kinds import planned
 from scenarios.drill.scoring import Log
 from scenarios.drill.seats import OpenDrill, Role, Visit, open_drills, seats_at, visit
 from scenarios.watch.messages import Answered
+from tests.scenarios.drill.fakes import FakeSession
 
 CARD = load("stale-lock-holder").card
 PLAN = planned(CARD, 7, 2)
@@ -25,8 +24,8 @@ THIS = OpenDrill(os.getpid(), PLAN.seed)
 
 
 @pytest.fixture
-def shift(tmp_path: Path) -> IncidentShift:
-    return IncidentShift(CARD, PLAN, (), tmp_path, 1.0, {}, lambda text: None)
+def shift() -> FakeSession:
+    return FakeSession(CARD, PLAN)
 
 
 @asynccontextmanager
@@ -57,7 +56,7 @@ async def asked(seat: Visit, text: str, answer: str) -> None:
     await heard(seat, until=answer)
 
 
-async def test_only_an_instructor_is_told_what_it_is(shift: IncidentShift) -> None:
+async def test_only_an_instructor_is_told_what_it_is(shift: FakeSession) -> None:
     async with seats_at(shift, CARD, PLAN):
         shift.remark("hint", "begin")
         async with seated("instructor") as instructor, seated("observer") as observer:
@@ -72,7 +71,7 @@ async def test_only_an_instructor_is_told_what_it_is(shift: IncidentShift) -> No
     )
 
 
-async def test_an_instructor_hints_keeps_notes_and_lets_wait(shift: IncidentShift) -> None:
+async def test_an_instructor_hints_keeps_notes_and_lets_wait(shift: FakeSession) -> None:
     async with seats_at(shift, CARD, PLAN), seated("instructor") as seat:
         await asked(seat, "hint  who is silent?", "hint sent")
         await asked(seat, "note slow start", "note saved")
@@ -90,7 +89,7 @@ async def test_an_instructor_hints_keeps_notes_and_lets_wait(shift: IncidentShif
     assert [text for _, text in events(log)] == ["instructor hint: who is silent?", "instructor note: slow start"]
 
 
-async def test_an_instructor_injects_and_hears_what_came_of_it(shift: IncidentShift) -> None:
+async def test_an_instructor_injects_and_hears_what_came_of_it(shift: FakeSession) -> None:
     lines: list[str] = []
 
     class Session:
@@ -100,22 +99,22 @@ async def test_an_instructor_injects_and_hears_what_came_of_it(shift: IncidentSh
 
     async with seats_at(shift, CARD, PLAN), seated("instructor") as seat:
         await asked(seat, "inject pause payd 3s", "queued for the next batch")
-        shift._session = cast(Any, Session())
+        shift.driver._session = cast(Any, Session())
         assert not lines
-        shift._phase("running", 1)
+        shift.driver._enter_phase("running", 1)
         assert lines == ["pause payd 3s"]
-        shift._handle_news(Answered(1, True, "pause payd"), quiet=False)
+        shift.driver._handle_event(Answered(1, True, "pause payd"), baseline=False)
         await heard(seat, until="injected: pause payd")
         await asked(seat, "inject crash nobody", "injecting: crash nobody")
-        shift._handle_news(Answered(2, False, "nobody has not started"), quiet=False)
+        shift.driver._handle_event(Answered(2, False, "nobody has not started"), baseline=False)
         await heard(seat, until="failed: nobody has not started")
-        shift._session = None
+        shift.driver._session = None
     assert lines == ["pause payd 3s", "crash nobody"]
     assert [(remark.kind, remark.text) for remark in shift.remarks] == [("inject", "pause payd 3s")]
     assert Log(PLAN, (), (), (), 0, 1.0, tuple(shift.remarks)).injected
 
 
-async def test_who_leaves_lets_nobody_wait_for_ever(shift: IncidentShift) -> None:
+async def test_who_leaves_lets_nobody_wait_for_ever(shift: FakeSession) -> None:
     async with seats_at(shift, CARD, PLAN), seated("observer") as observer:
         async with seated("instructor") as instructor:
             await asked(instructor, "wait", "next batch on hold")
@@ -125,7 +124,7 @@ async def test_who_leaves_lets_nobody_wait_for_ever(shift: IncidentShift) -> Non
 
 
 @pytest.mark.parametrize("line", ["hint it is the lock", "wait"])
-async def test_an_observer_only_looks(shift: IncidentShift, line: str) -> None:
+async def test_an_observer_only_looks(shift: FakeSession, line: str) -> None:
     async with seats_at(shift, CARD, PLAN), seated("observer") as seat:
         await asked(seat, line, "observers cannot send commands")
     assert not shift.remarks
@@ -133,7 +132,7 @@ async def test_an_observer_only_looks(shift: IncidentShift, line: str) -> None:
 
 
 @pytest.mark.parametrize("role", ["instructor", "observer"])
-async def test_all_are_told_at_the_end_and_nothing_stays(shift: IncidentShift, role: Role) -> None:
+async def test_all_are_told_at_the_end_and_nothing_stays(shift: FakeSession, role: Role) -> None:
     async with seats_at(shift, CARD, PLAN) as seats, seated(role) as seat:
         assert THIS in open_drills()
         await heard(seat, until="service objective")
@@ -143,7 +142,7 @@ async def test_all_are_told_at_the_end_and_nothing_stays(shift: IncidentShift, r
     assert THIS not in open_drills()
 
 
-async def test_who_looks_on_is_told_when_the_drill_is_left(shift: IncidentShift) -> None:
+async def test_who_looks_on_is_told_when_the_drill_is_left(shift: FakeSession) -> None:
     async with seats_at(shift, CARD, PLAN):
         seat = await visit(THIS, "observer")
         await heard(seat, until="service objective")

@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-from pathlib import Path
-
 from scenarios.catalog import load
 from scenarios.drill.deeds import read_deed, read_deeds
-from scenarios.drill.incident_shift import IncidentShift
 from scenarios.drill.kinds import planned
 from scenarios.records.outcome import AlertFired
+from tests.scenarios.drill.fakes import FakeSession
 from tui.cli.drill import _execute_command
 
 CARD = load("stale-lock-holder").card
@@ -16,31 +14,31 @@ PLAN = planned(CARD, 7, 2)
 ALERT = AlertFired("DuplicateCharges", 0.0, 10, "")
 
 
-def test_status_reports_the_page_and_is_not_recorded(tmp_path: Path) -> None:
-    shift = IncidentShift(CARD, PLAN, (), tmp_path, 1.0, {}, lambda text: None)
+def test_status_reports_the_page_and_is_not_recorded() -> None:
+    shift = FakeSession(CARD, PLAN)
     status = read_deed("status", CARD, PLAN.choices)
     assert shift.do(status).endswith("no alerts")
-    shift._page(ALERT)
+    shift.journal.page(ALERT)
     assert shift.do(status).endswith("DuplicateCharges, not acknowledged")
     shift.do(read_deed("ack", CARD, PLAN.choices))
     assert shift.do(status).endswith("DuplicateCharges, acknowledged")
     assert [done.deed.verb for done in shift.deeds] == ["take"]
 
 
-async def test_script_reports_standard_commands_and_stores_released_verbs(tmp_path: Path) -> None:
+async def test_script_reports_standard_commands_and_stores_released_verbs() -> None:
     reported: list[str] = []
     script = read_deeds("acknowledge\nmitigate fencing on\nstatus\nresolve", "script", CARD, PLAN.choices)
-    shift = IncidentShift(CARD, PLAN, script, tmp_path, 1.0, {}, reported.append)
-    shift._page(ALERT)
-    await shift._play_script()
+    shift = FakeSession(CARD, PLAN, script, listener=reported.append)
+    shift.journal.page(ALERT)
+    await shift._run_script()
     assert [text.split()[0] for text in reported if text != shift.status] == ["PAGE", "ack", "mitigate", "resolve"]
     assert shift.status in reported
     assert [done.deed.verb for done in shift.deeds] == ["take", "set", "over"]
 
 
-def test_text_prompt_prints_the_status_and_asks_for_a_summary_on_resolve(tmp_path: Path) -> None:
-    shift = IncidentShift(CARD, PLAN, (), tmp_path, 1.0, {}, lambda text: None)
-    shift._page(ALERT)
+def test_text_prompt_prints_the_status_and_asks_for_a_summary_on_resolve() -> None:
+    shift = FakeSession(CARD, PLAN)
+    shift.journal.page(ALERT)
     assert (
         _execute_command("status\n", shift, CARD, PLAN)
         == _execute_command("\n", shift, CARD, PLAN)

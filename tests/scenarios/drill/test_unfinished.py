@@ -15,12 +15,11 @@ from scenarios.catalog import load
 from scenarios.drill import history
 from scenarios.drill.deeds import Deed
 from scenarios.drill.history import RESTS_S, TakenUp, kept, missed, resting, state_of
-from scenarios.drill.incident_shift import IncidentShift
 from scenarios.drill.kinds import planned
-from scenarios.drill.plan import Batch
 from scenarios.drill.scoring import Done, Played
 from scenarios.drill.unfinished import kept_meanwhile, take_up
 from scenarios.records.outcome import AlertFired
+from tests.scenarios.drill.fakes import FakeSession
 from tui.cli import drill_seat
 
 CARD = load("stale-lock-holder").card
@@ -28,47 +27,33 @@ PLAN = planned(CARD, 7, 2)
 QUIET = sum(not batch.struck for batch in PLAN.batches)
 
 
-class HandPlayed(IncidentShift):
-    """Its batches take no time: a struck one is clean once `fencing` is on."""
-
-    runs: Path
-
-    def __init__(self, *, backends: dict[str, tuple[str, ...]] | None = None) -> None:
-        super().__init__(CARD, PLAN, (), self.runs, 0.001, backends or {}, lambda text: None)
-        self.by_hand = True
-        self.played = list[int]()
-
-    async def _run(self, batch: Batch) -> Played:
-        self.played.append(batch.number)
-        harm = 10 if batch.struck and self.toggles["fencing"] != "on" else 0
-        now_s = self._now_s()
-        return Played(
-            batch.number, batch.struck, now_s, now_s, "FAIL" if harm else "PASS", harm, self.toggles, "/nowhere"
-        )
+def interactive_session(backends: dict[str, tuple[str, ...]] | None = None) -> FakeSession:
+    session = FakeSession(CARD, PLAN, scale=0.001, backends=backends)
+    session.by_hand = True
+    return session
 
 
 @pytest.fixture(autouse=True)
-def _other_processes(monkeypatch: pytest.MonkeyPatch, tmp_path_factory: pytest.TempPathFactory) -> None:
+def _other_processes(monkeypatch: pytest.MonkeyPatch) -> None:
     """What this test keeps is another process's, which has ended."""
     gone = next(pid for pid in range(99_999, 1, -1) if not Path(f"/proc/{pid}").exists())
     monkeypatch.setattr(os, "getpid", lambda: gone)
-    monkeypatch.setattr(HandPlayed, "runs", tmp_path_factory.mktemp("runs"), raising=False)
 
 
-def lost(folder: Path, shift: HandPlayed) -> None:
+def lost(folder: Path, shift: FakeSession) -> None:
     """The quiet batches and a struck one were over, and it was cured."""
-    shift.batches = [
+    shift.journal.batches = [
         Played(k + 1, k >= QUIET, 20.0 * k, 20.0 * k + 15, "PASS", 0, {}, "/nowhere") for k in range(QUIET + 1)
     ]
-    shift.alerts = [AlertFired("PaidMoreThanOnce", 85.0, 10, "")]
-    shift.deeds = [Done(99.0, Deed("set", "fencing=on"), "at once")]
-    shift._quiet = {"SlowAnswers": 0.2}
+    shift.journal.alerts = [AlertFired("PaidMoreThanOnce", 85.0, 10, "")]
+    shift.journal.actions = [Done(99.0, Deed("set", "fencing=on"), "at once")]
+    shift.monitor.baselines = {"SlowAnswers": 0.2}
     with pytest.raises(asyncio.CancelledError), kept_meanwhile(folder, shift, CARD, blind=True):
         raise asyncio.CancelledError
 
 
 def test_one_terminal_goes_on_with_it(tmp_path: Path) -> None:
-    lost(tmp_path, HandPlayed())
+    lost(tmp_path, interactive_session())
     assert (state_of(tmp_path, 7), state_of(tmp_path, 8), kept(tmp_path)) == ("rests", "over", ([], []))
     assert take_up(tmp_path, 8) is None
     (path, _), *others = resting(tmp_path)
@@ -81,35 +66,35 @@ def test_one_terminal_goes_on_with_it(tmp_path: Path) -> None:
 
 
 async def test_it_goes_on_with_the_batch_that_was_lost_and_the_settings_as_they_were(tmp_path: Path) -> None:
-    lost(tmp_path, HandPlayed())
+    lost(tmp_path, interactive_session())
     before = take_up(tmp_path, 7)
     assert before is not None
-    shift = HandPlayed()
+    shift = interactive_session()
     shift.go_on(before)
     assert shift.toggles["fencing"] == "on"
-    assert 99 <= shift._now_s() < 100
+    assert 99 <= shift.journal.now_s() < 100
     shift.listeners.append(lambda text: shift.do(Deed("over")) if text.startswith(f"batch {QUIET + 2}") else None)
     with kept_meanwhile(tmp_path, shift, CARD, blind=True, before=before):
         log = await shift.play()
-    assert shift.played[0] == QUIET + 2
+    assert shift.driver.ran[0] == QUIET + 2
     assert [batch.number for batch in log.batches] == [*range(1, QUIET + 3)]
     assert state_of(tmp_path, 7) == "over"
 
 
 def test_who_had_said_that_it_is_over_need_not_say_so_again(tmp_path: Path) -> None:
-    earlier = HandPlayed()
+    earlier = interactive_session()
     lost(tmp_path, earlier)
     before = take_up(tmp_path, 7)
     assert before is not None
     for at_s, said in ((0.0, False), (100.0, True)):
         log = replace(before.log, deeds=(*before.log.deeds, Done(at_s, Deed("over"))))
-        shift = HandPlayed()
+        shift = interactive_session()
         shift.go_on(TakenUp(before.file, log, before.rest, before.blind))
         assert shift.declared_over is said
 
 
 def test_when_nobody_comes_it_is_scored_as_far_as_it_went(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    lost(tmp_path, HandPlayed())
+    lost(tmp_path, interactive_session())
     later_s = time.time() + RESTS_S
     monkeypatch.setattr(history.time, "time", lambda: later_s)
     (drill,), wrong = kept(tmp_path)
@@ -120,7 +105,7 @@ def test_when_nobody_comes_it_is_scored_as_far_as_it_went(tmp_path: Path, monkey
 
 
 def test_whoever_comes_too_late_is_told_so(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    lost(tmp_path, HandPlayed())
+    lost(tmp_path, interactive_session())
     assert missed(tmp_path, None) is None, "one can still go on with it"
     later_s = time.time() + RESTS_S
     monkeypatch.setattr(history.time, "time", lambda: later_s)
@@ -135,7 +120,7 @@ def test_whoever_comes_too_late_is_told_so(tmp_path: Path, monkeypatch: pytest.M
 
 
 def test_addresses_of_somebodys_own_servers_are_written_nowhere(tmp_path: Path) -> None:
-    lost(tmp_path, HandPlayed(backends={"redis": ("redis://me:secret@127.0.0.1:1/0",)}))
+    lost(tmp_path, interactive_session(backends={"redis": ("redis://me:secret@127.0.0.1:1/0",)}))
     (path,) = tmp_path.iterdir()
     assert "secret" not in path.read_text()
     assert resting(tmp_path) == []
@@ -143,12 +128,12 @@ def test_addresses_of_somebodys_own_servers_are_written_nowhere(tmp_path: Path) 
 
 
 def test_of_one_in_which_nothing_was_over_nothing_is_told(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    with pytest.raises(asyncio.CancelledError), kept_meanwhile(tmp_path, HandPlayed(), CARD, blind=True):
+    with pytest.raises(asyncio.CancelledError), kept_meanwhile(tmp_path, interactive_session(), CARD, blind=True):
         raise asyncio.CancelledError
     (_, drill), *_ = resting(tmp_path)
     before = take_up(tmp_path, None)
     assert before is not None
-    shift = HandPlayed()
+    shift = interactive_session()
     shift.go_on(before)
     assert (shift.batches, shift.now) == ([], None)
     monkeypatch.setattr(history.time, "time", lambda: drill.rests_until_s)

@@ -1,0 +1,68 @@
+"""Evaluates an incident's alert rules against the records of the running batch, as they are written."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from scenarios.card.model import Card
+from scenarios.records.outcome import AlertFired
+from scenarios.verdict.figures import Watch, read_record
+from scenarios.watch.messages import RecordLines
+
+
+class AlertMonitor:
+    """Tracks one batch at a time and calls `page` for each alert that fires.
+
+    Alerts cover only the workload phase of a run, not its startup or shutdown.
+
+    Attributes:
+        baselines: The value of each alert's measure in the last baseline batch.
+    """
+
+    def __init__(self, card: Card, scale: float, page: Callable[[AlertFired], None]) -> None:
+        self._rules = card.drill.alert
+        self._scale = scale
+        self._page = page
+        self._evaluators: list[Watch] = []
+        self._ended_ns = 0
+        self.baselines: dict[str, float] = {}
+
+    def reset(self) -> None:
+        """Forget the previous batch, but keep the baselines."""
+        self._evaluators = []
+        self._ended_ns = 0
+
+    def start_workload(self, at_ns: int) -> None:
+        self._evaluators = [Watch(rule, at_ns, self._scale, rule.baseline(self.baselines)) for rule in self._rules]
+
+    def end_workload(self, at_ns: int) -> None:
+        self._ended_ns = at_ns
+
+    def add_records(self, records: RecordLines) -> None:
+        """Feed new lines of a process's history, trace or effects file to every rule."""
+        folder, _, name = records.file.partition("/")
+        for line in records.lines:
+            record = read_record(folder, name.removesuffix(".jsonl"), line)
+            for evaluator in self._evaluators:
+                evaluator.take(record)
+
+    def check(self, now_ns: int, *, complete: bool = False) -> None:
+        """Evaluate the rules at `now_ns`. `complete` means that no more records will arrive.
+
+        The time is capped at the end of the workload, after which every process is silent.
+        """
+        for evaluator in self._evaluators:
+            alert = evaluator.look(min(now_ns, self._ended_ns or now_ns), over=complete)
+            if alert is not None:
+                self._page(alert)
+
+    def finish(self, *, baseline: bool) -> None:
+        """Store the baselines, or check the rules a last time for an affected batch.
+
+        Call this after the last record, which can arrive after the end of the workload.
+        """
+        if baseline:
+            values = ((evaluator.alert.measure, evaluator.figure(self._ended_ns)) for evaluator in self._evaluators)
+            self.baselines = {measure: value for measure, value in values if value is not None}
+        elif self._ended_ns:
+            self.check(self._ended_ns, complete=True)

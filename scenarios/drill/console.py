@@ -1,0 +1,115 @@
+"""The on-call console: validates and performs the trainee's actions, whether typed or scripted."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+
+from msgspec.structs import replace
+
+from cluster.commands.words import did_you_mean
+from cluster.core.errors import UsageError
+from scenarios.drill.deeds import Deed, command_name
+from scenarios.drill.driver import Driver
+from scenarios.drill.journal import Journal
+from scenarios.drill.scoring import Done
+
+COMPARISON = "one unmitigated batch will run for comparison"
+
+
+class Console:
+    """Applies actions through the driver and records them in the journal.
+
+    Attributes:
+        resolve_requested: The last `resolve` came after a clean batch. One that comes earlier is rejected.
+        resolved_while_idle: Set when `resolve` succeeds between two batches, so that the session stops waiting.
+    """
+
+    def __init__(self, journal: Journal, driver: Driver, hints: Sequence[str]) -> None:
+        self._journal = journal
+        self._driver = driver
+        self._hints = hints
+        self.resolve_requested = False
+        self.resolved_while_idle = asyncio.Event()
+
+    @property
+    def resolved(self) -> bool:
+        """Whether the trainee has resolved the incident and the service has recovered."""
+        return self.resolve_requested and self._journal.recovered
+
+    @property
+    def status(self) -> str:
+        """The output of the `status` command: the last batch and the state of the page."""
+        journal = self._journal
+        if not journal.alerts:
+            return f"{journal.progress}; no alerts"
+        acknowledged = any(record.deed.verb == "take" for record in journal.actions)
+        state = "acknowledged" if acknowledged else "not acknowledged"
+        return f"{journal.progress}; last alert {journal.alerts[-1].name}, {state}"
+
+    @property
+    def log_files(self) -> tuple[str, ...]:
+        """The log files that have had records so far, and can therefore be pinned."""
+        observations = (*self._journal.observations, self._driver.observe())
+        return tuple(dict.fromkeys(file for observation in observations for file in observation.files))
+
+    def perform(self, action: Deed) -> str:
+        """Perform an action and return its result, if it has one. Raise `UsageError` if it is not possible now."""
+        if action.verb == "status":
+            return self.status
+        if action.verb in ("take", "hint", "over") and not self._journal.paged.is_set():
+            raise UsageError(f"{command_name(action.verb)}: you have not been paged yet")
+        effect = ""
+        if action.verb == "set":
+            effect = self._driver.change_setting(action.what)
+        elif action.verb == "restart":
+            effect = self._driver.restart(action.what)
+        elif action.verb == "over":
+            effect = self._resolve()
+        elif action.verb == "hint":
+            action = replace(action, what=self._next_hint())
+        elif action.verb == "pin":
+            self._check_log_file(action.what)
+        self._journal.add_action(Done(self._journal.now_s(), action, effect))
+        return effect
+
+    def perform_scripted(self, action: Deed) -> None:
+        """Perform an action from a script. Errors are announced instead of raised, since a script cannot retry."""
+        try:
+            result = self.perform(action)
+            if action.verb == "status":
+                self._journal.announce(result)
+        except UsageError as error:
+            self._journal.announce(str(error))
+
+    def resume(self) -> None:
+        """Recompute `resolve_requested` after the journal was restored."""
+        journal = self._journal
+        requested_s = max((record.at_s for record in journal.actions if record.deed.verb == "over"), default=0.0)
+        before = [batch for batch in journal.affected if batch.ended_s <= requested_s]
+        self.resolve_requested = bool(before) and before[-1].clean
+
+    def _check_log_file(self, file: str) -> None:
+        known = self.log_files
+        if known and file not in known:
+            raise UsageError(f"unknown log file {file!r}{did_you_mean(file, known)}; choose from {', '.join(known)}")
+
+    def _next_hint(self) -> str:
+        given = sum(record.deed.verb == "hint" for record in self._journal.actions)
+        if given == len(self._hints):
+            raise UsageError("hint: no hints left")
+        return self._hints[given]
+
+    def _resolve(self) -> str:
+        """Handle `resolve` and describe the outcome: rejected, pending or resolved."""
+        affected = self._journal.affected
+        self.resolve_requested = bool(affected) and affected[-1].clean
+        if not self.resolve_requested:
+            return "rejected: the service has not recovered yet"
+        if not self._journal.recovered:
+            return "pending: the next batch must also be clean"
+        comparison = f"; {COMPARISON}" if self._driver.needs_comparison else ""
+        if self._journal.running:
+            return f"pending: the running batch must also be clean{comparison}"
+        self.resolved_while_idle.set()
+        return f"incident resolved{comparison}"

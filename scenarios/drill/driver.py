@@ -1,0 +1,66 @@
+"""The interface between a drill session and the service that the trainee operates.
+
+`IncidentDriver` implements it with one incident run per batch, and `LabDriver` with one long-lived Raft cluster.
+
+Invariant: a driver pages the trainee because of what it measures during a batch, never because the plan says so.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import AbstractAsyncContextManager
+from typing import Protocol
+
+from scenarios.drill.history import Rest, TakenUp
+from scenarios.drill.plan import Batch
+from scenarios.drill.scoring import Played
+from scenarios.drill.seen import SeenBatch
+
+# Receives the result of an injected fault once it is known.
+Answer = Callable[[str], None]
+
+
+class Driver(Protocol):
+    """Runs the batches of a drill and applies the trainee's changes to the service."""
+
+    @property
+    def settings(self) -> dict[str, str]:
+        """The service settings, including changes that apply from the next batch."""
+
+    @property
+    def needs_comparison(self) -> bool:
+        """Whether `unmitigated_violations` has to run an extra batch."""
+
+    def start(self) -> AbstractAsyncContextManager[None]:
+        """Return a context that keeps the service available for the whole drill."""
+
+    async def run_batch(self, batch: Batch) -> Played:
+        """Set the journal's `batch_began_s`, run the batch to its end and return its result."""
+
+    async def unmitigated_violations(self) -> int:
+        """Return the number of violations in an affected batch with no mitigation applied."""
+
+    def observe(self, *, live: bool = False) -> SeenBatch:
+        """Return what the trainee can see of the latest batch. With `live`, measure log gaps up to the present."""
+
+    def load_observation(self, batch: Played) -> SeenBatch:
+        """Return what the trainee can see of a completed batch, with all its log lines. May block on file reads."""
+
+    def change_setting(self, setting: str) -> str:
+        """Apply `NAME=VALUE` and describe when it takes effect. Raise `UsageError` if it cannot be applied."""
+
+    def restart(self, name: str) -> str:
+        """Restart a process, killing it first if it is up, and describe the effect. Raise `UsageError` if absent."""
+
+    def inject(self, line: str, answer: Answer) -> str:
+        """Inject an instructor's fault command and describe when it will run.
+
+        The result goes to `answer`. A successful injection is recorded as a remark, which the trainee sees only in
+        the debrief.
+        """
+
+    def resume_state(self) -> Rest | None:
+        """Return what another process needs, besides the log, to resume the drill; None if it cannot be resumed."""
+
+    def resume(self, checkpoint: TakenUp) -> None:
+        """Restore the driver's state from an interrupted drill."""

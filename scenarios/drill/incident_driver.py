@@ -1,0 +1,281 @@
+"""The driver for incident drills: each batch is one run of the incident, checked by its oracle.
+
+Invariants:
+- A live (`hot`) setting changes immediately; any other setting changes with the next batch.
+- A lost run invalidates its batch but does not end the drill.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Mapping
+from contextlib import AbstractAsyncContextManager, nullcontext
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from cluster.core.errors import UsageError
+from scenarios.card.model import Card, choose
+from scenarios.card.view import KINDS
+from scenarios.drill.alerting import AlertMonitor
+from scenarios.drill.driver import Answer
+from scenarios.drill.effects import served
+from scenarios.drill.history import Rest, TakenUp
+from scenarios.drill.journal import Journal
+from scenarios.drill.observing import Observer, observed
+from scenarios.drill.plan import Batch, Plan
+from scenarios.drill.scoring import Played
+from scenarios.drill.seen import SeenBatch
+from scenarios.records.outcome import Outcome
+from scenarios.watch.client import LostRun, RunSession
+from scenarios.watch.messages import Answered, Clock, Judged, News, RecordLines
+from scenarios.watch.request import RunOptions, RunRequest
+
+
+def baseline_omissions(card: Card) -> tuple[str, ...]:
+    """Return the parts of the incident that a baseline batch runs without.
+
+    Nothing is omitted if the settings alone cause the incident: the baseline then differs only in its settings.
+    """
+    return ("faults",) if card.fault or card.drill.before != "cured" else ()
+
+
+class IncidentDriver:
+    """A `Driver` that starts one run per batch, under the directory `runs`. `scale` and `backends` apply to each."""
+
+    def __init__(
+        self,
+        card: Card,
+        plan: Plan,
+        runs: Path,
+        scale: float,
+        backends: Mapping[str, tuple[str, ...]],
+        journal: Journal,
+        monitor: AlertMonitor,
+    ) -> None:
+        self._card = card
+        self._plan = plan
+        self._runs = runs
+        self._scale = scale
+        self._backends = dict(backends)
+        self._journal = journal
+        self._monitor = monitor
+        self._overrides: dict[str, str] = {}  # the settings that the trainee changed
+        self._session: RunSession | None = None
+        self._observer = Observer(card)
+        self._run_dir = ""  # of the latest run
+        self._now_ns = 0  # the latest clock reading that a run reported
+        self._workload_running = False
+        self._awaiting_restart = set[str]()
+        self._queued_injections: list[tuple[str, Answer]] = []
+        self._pending_injections: dict[int, tuple[str, Answer]] = {}  # by request id
+
+    def start(self) -> AbstractAsyncContextManager[None]:
+        """Start nothing: each batch starts its own processes."""
+        return nullcontext()
+
+    def resume_state(self) -> Rest | None:
+        """Return None if the drill uses external servers: their addresses may hold a password and are never saved."""
+        return None if self._backends else Rest(self._scale, self._monitor.baselines)
+
+    def resume(self, checkpoint: TakenUp) -> None:
+        self._monitor.baselines = dict(checkpoint.rest.quiet)
+        self._overrides = dict(
+            record.deed.what.split("=", 1) for record in checkpoint.log.deeds if record.deed.verb == "set"
+        )
+
+    def observe(self, *, live: bool = False) -> SeenBatch:
+        return self._observer.seen(self._now_ns if live else 0)
+
+    def load_observation(self, batch: Played) -> SeenBatch:
+        return replace(observed(Path(batch.run_dir), self._card), opened_s=batch.began_s)
+
+    # ---- settings
+
+    @property
+    def settings(self) -> dict[str, str]:
+        return self._planned_settings(self._journal.current or self._plan.batches[0]) | self._overrides
+
+    def _planned_settings(self, batch: Batch) -> dict[str, str]:
+        """Return a batch's settings without the trainee's changes. Baseline batches may use the fixed variant."""
+        fixed = self._card.drill.before == "cured" and not batch.struck
+        released = dict(
+            release.setting.split("=", 1) for release in self._plan.releases if release.batch <= batch.number
+        )
+        return self._card.toggles("canonical" if fixed else "broken") | released
+
+    # ---- batches
+
+    async def run_batch(self, batch: Batch) -> Played:
+        journal = self._journal
+        settings = self._planned_settings(batch) | self._overrides
+        try:
+            outcome = await self._run(self._run_options(batch, settings))
+        except LostRun:
+            began_s = round(journal.batch_offset_s, 3)
+            return Played(batch.number, batch.struck, began_s, journal.now_s(), "ERROR", 0, settings, self._run_dir)
+        share = await asyncio.to_thread(served, self._card, outcome) if batch.struck else 1.0
+        return Played(
+            batch.number,
+            batch.struck,
+            round(journal.batch_offset_s, 3),
+            journal.now_s(),
+            outcome.verdict,
+            outcome.violations.count,
+            outcome.toggles,
+            outcome.run_dir,
+            self._evidence_files(outcome),
+            share,
+        )
+
+    def _evidence_files(self, outcome: Outcome) -> tuple[str, ...]:
+        """Return the prefixes of the log files that show the root cause."""
+        files = {
+            record.partition(".jsonl")[0] for evidence in outcome.violations.evidence for record in evidence.records
+        }
+        files |= {*self._card.drill.shown_by}
+        if self._card.window is not None:  # the window names the process whose fault causes the violations
+            files |= {f"{folder}/{self._card.window.process}" for folder in KINDS}
+        return tuple(sorted(files))
+
+    @property
+    def _first_affected(self) -> Batch:
+        return next(batch for batch in self._plan.batches if batch.struck)
+
+    @property
+    def needs_comparison(self) -> bool:
+        """Whether settings changed before the first affected batch ended, so it is no unmitigated reference."""
+        affected = self._journal.affected
+        if not affected:
+            return False
+        first = affected[0]
+        changed_early = any(
+            record.deed.verb == "set" and record.at_s < first.ended_s for record in self._journal.actions
+        )
+        return changed_early or first.toggles != self._planned_settings(self._first_affected)
+
+    async def unmitigated_violations(self) -> int:
+        """Return the violations of the first affected batch, rerunning it unmitigated if `needs_comparison`."""
+        affected = self._journal.affected
+        if not affected:
+            return 0
+        if not self.needs_comparison:
+            return affected[0].violations
+        first = self._first_affected
+        try:
+            outcome = await self._run(self._run_options(first, self._planned_settings(first)), monitored=False)
+        except LostRun:
+            return max(batch.violations for batch in affected)
+        return outcome.violations.count
+
+    def _run_options(self, batch: Batch, settings: Mapping[str, str]) -> RunOptions:
+        assignments = tuple(f"{name}={value}" for name, value in settings.items())
+        omitted = () if batch.struck else baseline_omissions(self._card)
+        return RunOptions("broken", assignments, batch.seed, self._scale, self._backends, omitted)
+
+    async def _run(self, options: RunOptions, *, monitored: bool = True) -> Outcome:
+        """Run the incident once. Unless `monitored`, the trainee sees none of its records or alerts."""
+        self._journal.batch_began_s = time.monotonic()
+        self._monitor.reset()
+        self._observer = Observer(self._card)
+        self._awaiting_restart.clear()
+        session = self._session = await RunSession.open(RunRequest(self._card.slug, options, str(self._runs)))
+        self._run_dir = str(session.run_dir)
+        outcome: Outcome | None = None
+        baseline = self._journal.current is not None and not self._journal.current.struck
+        try:
+            async for events in session.news():
+                for event in events:
+                    if isinstance(event, Judged):
+                        outcome = event.outcome
+                    elif monitored:
+                        self._handle_event(event, baseline=baseline)
+            if monitored:
+                self._monitor.finish(baseline=baseline)
+        finally:
+            self._session = None
+            await session.close()
+        assert outcome is not None, "a run without a verdict is a `LostRun`"
+        return outcome
+
+    # ---- events of the running batch
+
+    def _handle_event(self, event: News, *, baseline: bool) -> None:
+        if isinstance(event, Answered) and event.request in self._pending_injections:
+            line, answer = self._pending_injections.pop(event.request)
+            answer(f"injected: {event.text}" if event.ok else f"failed: {event.text}")
+            if event.ok:
+                self._journal.add_remark("inject", line)
+        elif isinstance(event, Clock):
+            self._now_ns = event.mono_ns
+            if not baseline:
+                self._monitor.check(event.mono_ns)
+        elif isinstance(event, RecordLines):
+            self._handle_records(event)
+
+    def _handle_records(self, records: RecordLines) -> None:
+        self._observer.take(records)
+        if records.file == "supervisor.jsonl":
+            self._finish_restarts(records)
+        elif records.file == "phases.jsonl":
+            for line in records.lines:
+                self._enter_phase(line["phase"], line["mono_ns"])
+        elif records.file.partition("/")[0] in KINDS:
+            self._monitor.add_records(records)
+
+    def _enter_phase(self, phase: str, at_ns: int) -> None:
+        self._workload_running = phase == "running"
+        if phase == "running":
+            while self._queued_injections:
+                self.inject(*self._queued_injections.pop(0))
+            self._monitor.start_workload(at_ns)
+        elif phase == "ending":
+            self._monitor.end_workload(at_ns)
+
+    def _finish_restarts(self, records: RecordLines) -> None:
+        """Start each process that `restart` killed, once the supervisor reports its exit."""
+        for line in records.lines:
+            if (
+                line.get("event") == "exited"
+                and line.get("process") in self._awaiting_restart
+                and self._session is not None
+            ):
+                self._awaiting_restart.discard(line["process"])
+                self._session.ask(f"restart {line['process']}")
+
+    # ---- commands
+
+    def change_setting(self, setting: str) -> str:
+        """Apply `NAME=VALUE`. Raise `UsageError` if it conflicts with the settings of the first or last batch."""
+        name, _, value = setting.partition("=")
+        for batch in (self._plan.batches[0], self._plan.batches[-1]):
+            settings = self._planned_settings(batch) | self._overrides | {name: value}
+            choose(self._card, "broken", (f"{other}={now}" for other, now in settings.items()))
+        self._overrides[name] = value
+        hot = next(toggle.hot for toggle in self._card.toggle if toggle.name == name)
+        if hot and self._session is not None:
+            self._session.ask(f"set {name} {value}")
+            return "applied immediately"
+        return "applies from the next batch"
+
+    def restart(self, name: str) -> str:
+        """Restart a process in the running batch. Raise `UsageError` between batches."""
+        is_up = {process.name: process.up for process in self._observer.seen().processes}
+        if self._session is None or name not in is_up:
+            raise UsageError(
+                f"cannot restart {name}: the process exists only while a batch is running; try again in the next batch"
+            )
+        if is_up[name]:
+            self._session.ask(f"crash {name}")
+            self._awaiting_restart.add(name)
+        else:
+            self._session.ask(f"restart {name}")
+        return "this batch only"
+
+    def inject(self, line: str, answer: Answer) -> str:
+        if self._session is None or not self._workload_running:
+            self._queued_injections.append((line, answer))
+            return f"queued for the next batch: {line}"
+        self._pending_injections[self._session.ask(line)] = line, answer
+        return f"injecting: {line}"

@@ -1,0 +1,111 @@
+"""The shared state of a running drill: its clock, the current batch and everything that has happened so far."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable, Sequence
+
+from msgspec.structs import replace
+
+from scenarios.drill.plan import Batch, Plan
+from scenarios.drill.scoring import Done, Log, Played, Remark, recovered_since, state_of
+from scenarios.drill.seen import SeenBatch
+from scenarios.records.outcome import AlertFired
+
+Listener = Callable[[str], None]
+
+
+class Journal:
+    """Records batches, actions, alerts and instructor remarks, and announces them to listeners as lines of text.
+
+    Attributes:
+        current: The batch that is running, or the last one that ran.
+        running: Whether `current` is running.
+        batch_began_s: When the latest run started, on the monotonic clock; 0 before the first.
+        observations: What the trainee can see of each completed batch. Only the last one keeps its log lines.
+        paged: Set once the first alert has fired.
+    """
+
+    def __init__(self, listener: Listener) -> None:
+        self.listeners = [listener]
+        self.current: Batch | None = None
+        self.running = False
+        self.batch_began_s = 0.0
+        self.batches: list[Played] = []
+        self.observations: list[SeenBatch] = []
+        self.actions: list[Done] = []
+        self.alerts: list[AlertFired] = []
+        self.remarks: list[Remark] = []
+        self.paged = asyncio.Event()
+        self._began_s = time.monotonic()
+
+    def now_s(self) -> float:
+        """Return the seconds since the drill started, rounded to milliseconds."""
+        return round(time.monotonic() - self._began_s, 3)
+
+    @property
+    def batch_offset_s(self) -> float:
+        """Seconds from the start of the drill to the start of the latest run."""
+        return self.batch_began_s - self._began_s
+
+    @property
+    def affected(self) -> list[Played]:
+        """The completed batches that the incident affected and that have a valid result."""
+        return [batch for batch in self.batches if batch.struck and not batch.strained]
+
+    @property
+    def recovered(self) -> bool:
+        """Whether enough consecutive batches were clean to resolve the incident."""
+        return recovered_since(self.affected) is not None
+
+    @property
+    def progress(self) -> str:
+        """A one-line summary of the last completed batch and whether another is running."""
+        last = "no completed batch yet"
+        if self.batches:
+            last = f"batch {self.batches[-1].number}: {state_of(self.batches[-1])}"
+        return f"{last}; next batch running" if self.running else last
+
+    def announce(self, text: str) -> None:
+        for listener in self.listeners:
+            listener(text)
+
+    def add_batch(self, result: Played, observation: SeenBatch) -> None:
+        """Record a completed batch. The log lines of older batches are dropped; the driver can reload them."""
+        self.observations = [
+            *(replace(older, lines=()) for older in self.observations),
+            replace(observation, opened_s=result.began_s),
+        ]
+        self.batches.append(result)
+        self.running = False
+        self.announce(f"batch {result.number}: {state_of(result)}")
+
+    def add_action(self, record: Done) -> None:
+        self.actions.append(record)
+        self.announce(record.description)
+
+    def add_remark(self, kind: str, text: str) -> None:
+        """Record an instructor's remark. Only hints are announced; the rest appear in the debrief."""
+        self.remarks.append(Remark(self.now_s(), kind, text))
+        if kind == "hint":
+            self.announce(f"HINT  {text}")
+
+    def page(self, alert: AlertFired) -> None:
+        """Record an alert at the current time and page the trainee."""
+        self.alerts.append(replace(alert, at_s=self.now_s()))
+        self.announce(f"PAGE  {alert.name}: {alert.says}")
+        self.paged.set()
+
+    def restore(self, log: Log, plan: Plan, observations: Sequence[SeenBatch]) -> None:
+        """Load an interrupted drill, with one observation per batch, and continue its clock."""
+        self.batches = [*log.batches]
+        self.actions = [*log.deeds]
+        self.alerts = [*log.alerts]
+        self.remarks = [*log.remarks]
+        if self.batches:
+            self.observations = [*(replace(older, lines=()) for older in observations[:-1]), observations[-1]]
+            self.current = plan.batches[self.batches[-1].number - 1]
+        if self.alerts:
+            self.paged.set()
+        self._began_s = time.monotonic() - log.lasted_s

@@ -1,0 +1,253 @@
+"""The driver for the lab drill: one long-lived Raft cluster, scored in consecutive time windows (batches).
+
+Invariants:
+- The fault is injected into the real cluster once, and stays until the trainee repairs or mitigates it.
+- A violation is one second during which an alert was firing. A batch whose throughput is well below the baseline is
+  not clean either.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import AsyncIterator, Coroutine
+from contextlib import asynccontextmanager
+from typing import Any
+
+from msgspec.structs import replace
+
+from cluster.commands import parse
+from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.core.types import SECOND, Micros
+from cluster.session.live import LiveSession
+from cluster.telemetry.control import LabSpec
+from cluster.telemetry.fold import fold_all
+from scenarios.card.model import Card
+from scenarios.drill.deeds import Deed
+from scenarios.drill.driver import Answer
+from scenarios.drill.history import Rest, TakenUp
+from scenarios.drill.journal import Journal
+from scenarios.drill.lab.alarms import Alarms
+from scenarios.drill.lab.observing import LabObserver
+from scenarios.drill.lab.troubles import NO, NODES, trouble_of_seed
+from scenarios.drill.plan import LEVELS, Batch, Plan
+from scenarios.drill.scoring import Played, last_diagnosis
+from scenarios.drill.seen import SeenBatch
+from scenarios.records.outcome import AlertFired
+
+READY_WITHIN_S = 20.0
+SETTLE_S = 2.0  # time for the clients to find the first leader
+TRANSFERS_MAX = 5
+TRANSFER_S = 1.0
+STEP_S = 0.5  # between the steps of a fault that is injected gradually
+CREW_S = 10.0  # how long a repair takes, whether or not the diagnosis is right
+RESTART_DOWNTIME = "300ms"
+
+
+class LabDriver:
+    """A `Driver` that runs a five-node lab. `card` and `plan` come from `scenarios.drill.lab.faults`."""
+
+    needs_comparison = False
+
+    def __init__(
+        self, card: Card, plan: Plan, scale: float, journal: Journal, observer: LabObserver, monitor: Alarms
+    ) -> None:
+        self._card = card
+        self._plan = plan
+        self._scale = scale
+        self._journal = journal
+        self._observer = observer
+        self._monitor = monitor
+        self._batch_s = LEVELS[plan.level].beat_s * scale
+        self._fault = trouble_of_seed(plan.seed)
+        self._fault_injected = False
+        self._up = False
+        self._firing: set[str] = set()  # alert kinds
+        self._firing_us: Micros = 0  # how long any alert has been firing in this batch
+        self._last_node_number = len(NODES)
+        self._baseline_per_s = 0.0  # successful requests
+        self._observations: dict[int, SeenBatch] = {}  # by batch number
+        self._background: list[asyncio.Task[None]] = []
+        self._tasks: asyncio.TaskGroup
+        self._session: LiveSession
+
+    @property
+    def settings(self) -> dict[str, str]:
+        return self._card.toggles("broken")
+
+    def resume_state(self) -> Rest | None:
+        """Return None: the cluster does not outlive the drill's process."""
+        return None
+
+    def resume(self, checkpoint: TakenUp) -> None:
+        """Do nothing: a lab drill has no resume state."""
+
+    def observe(self, *, live: bool = False) -> SeenBatch:
+        return self._observer.seen()
+
+    def load_observation(self, batch: Played) -> SeenBatch:
+        return replace(self._observations[batch.number], opened_s=batch.began_s)
+
+    @asynccontextmanager
+    async def start(self) -> AsyncIterator[None]:
+        """Start the lab, wait for its first leader, and stop the lab on exit."""
+        self._session = await LiveSession.open(LabSpec(nodes=len(NODES), seed=self._plan.seed))
+        self._view = self._session.initial
+        try:
+            async with asyncio.TaskGroup() as tasks:
+                self._tasks = tasks
+                follower = tasks.create_task(self._follow_lab())
+                await self._wait_for_leader()
+                self._up = True
+                yield
+                self._up = False
+                for task in (follower, *self._background):
+                    task.cancel()
+        finally:
+            await self._session.close(end=True)
+
+    async def _wait_for_leader(self) -> None:
+        until_s = time.monotonic() + READY_WITHIN_S
+        while not any(not reign.ended_us for reign in self._view.reigns):
+            if time.monotonic() > until_s:
+                raise EnvironmentFailed(f"the lab elected no leader within {READY_WITHIN_S:.0f} s")
+            await asyncio.sleep(0.05)
+        await asyncio.sleep(SETTLE_S)
+
+    async def _follow_lab(self) -> None:
+        async for events in self._session.events():
+            before_us = self._view.now_us
+            self._view = fold_all(self._view, events)
+            if self._journal.running:
+                self._observer.look(self._view)
+                self._check_alerts(self._view.now_us - before_us)
+        raise EnvironmentFailed(f"the lab stopped: {self._view.closed or 'reason unknown'}")
+
+    def _check_alerts(self, elapsed_us: Micros) -> None:
+        """Page once for each alert that starts firing. Baseline batches never page; they train the monitor."""
+        firing = self._monitor.look(self._view)
+        baseline = self._journal.current is None or not self._journal.current.struck
+        if baseline:
+            self._monitor.learn(self._view)
+        if firing:
+            self._firing_us += elapsed_us
+        for alert in firing:
+            if not baseline and alert.kind not in self._firing:
+                self._journal.page(AlertFired(alert.name, 0.0, alert.value, alert.says))
+        self._firing = {alert.kind for alert in firing}
+
+    # ---- batches
+
+    async def run_batch(self, batch: Batch) -> Played:
+        began_s = self._journal.batch_began_s = time.monotonic()
+        self._observer.begin(self._view)
+        self._firing_us = 0
+        succeeded_before = self._succeeded
+        if batch.struck and not self._fault_injected:
+            await self._inject_planned_fault()
+        await asyncio.sleep(max(0.0, began_s + self._batch_s - time.monotonic()))
+        took_s = time.monotonic() - began_s
+        succeeded_per_s = (self._succeeded - succeeded_before) / took_s
+        if not batch.struck:
+            self._baseline_per_s = max(self._baseline_per_s, succeeded_per_s)
+        self._observations[batch.number] = self._observer.seen()
+        violations = round(self._firing_us / SECOND)
+        return Played(
+            batch.number,
+            batch.struck,
+            round(self._journal.batch_offset_s, 3),
+            self._journal.now_s(),
+            "FAIL" if violations else "PASS",
+            violations,
+            self.settings,
+            "",
+            self._card.drill.shown_by,
+            round(min(1.0, succeeded_per_s / max(1e-9, self._baseline_per_s)), 3),
+        )
+
+    @property
+    def _succeeded(self) -> int:
+        """The number of successful client requests since the lab started."""
+        return self._view.ops.ok if self._view.ops is not None else 0
+
+    async def _inject_planned_fault(self) -> None:
+        """Inject the drill's fault. For a slow leader, first make the target the leader; a transfer can fail."""
+        self._fault_injected = True
+        node = self._fault.nodes[0]
+        for _ in range(TRANSFERS_MAX if self._fault.kind == "far" else 0):
+            if any(reign.node == node for reign in self._view.reigns if not reign.ended_us):
+                break
+            await self._session.submit(f"transfer {node}")
+            await asyncio.sleep(TRANSFER_S)
+        for _ in range(self._fault.steps):
+            await self._session.submit(self._fault.command)
+            await asyncio.sleep(STEP_S)
+
+    async def unmitigated_violations(self) -> int:
+        """Return the length of a batch in seconds: an unmitigated fault keeps an alert firing throughout."""
+        return round(self._batch_s)
+
+    # ---- commands
+
+    def change_setting(self, setting: str) -> str:
+        """Start the one-off operation that the setting stands for: `repair`, `transfer` or `replace`."""
+        self._require_running()
+        name, _, value = setting.partition("=")
+        if value == NO:
+            raise UsageError(f"{name}: {NO!r} has no effect; choose another value")
+        if name == "repair":
+            diagnosis = last_diagnosis(self._journal.actions)
+            if diagnosis is None:
+                raise UsageError("repair: diagnose the root cause first, so that the crew knows what to repair")
+            self._spawn(self._repair(diagnosis.deed, len(self._journal.actions)))
+            return f"repair crew dispatched, ETA {CREW_S * self._scale:.0f} s"
+        self._spawn(self._submit_operation(name, value))
+        return "applied immediately"
+
+    def restart(self, name: str) -> str:
+        self._require_running()
+        self._spawn(self._submit_operation("restart", name))
+        return "applied immediately"
+
+    def inject(self, line: str, answer: Answer) -> str:
+        self._require_running()
+        parse(line)  # raises on a syntax error, before the command is submitted
+        self._spawn(self._submit_injection(line, answer))
+        return f"injecting: {line}"
+
+    def _require_running(self) -> None:
+        if not self._up:
+            raise UsageError("the cluster is not running")
+
+    def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
+        self._background.append(self._tasks.create_task(work))
+
+    async def _submit_injection(self, line: str, answer: Answer) -> None:
+        await self._session.submit(line)
+        answer(f"sent to the lab: {line}")
+        self._journal.add_remark("inject", line)
+
+    async def _repair(self, diagnosis: Deed, index: int) -> None:
+        """Wait for the crew, heal the lab if the diagnosis is right, and store the result in action number `index`."""
+        await asyncio.sleep(CREW_S * self._scale)
+        right = diagnosis.answer_id == self._fault.id
+        if right:
+            await self._session.submit("heal")
+        result = "fault repaired" if right else "no such fault found"
+        self._observer.write("crew", f"{result}: {diagnosis.what}", self._view.now_us)
+        actions = self._journal.actions
+        actions[index] = replace(actions[index], effect=f"repair crew: {result}", since_s=self._journal.now_s())
+        self._journal.announce(f"repair crew: {result}")
+
+    async def _submit_operation(self, name: str, node: str) -> None:
+        match name:
+            case "restart" if self._view.nodes[node].process == "down":
+                line = f"restart {node}"
+            case "restart":
+                line = f"crash {node} for {RESTART_DOWNTIME}"
+            case "replace":
+                self._last_node_number += 1
+                line = f"replace {node} n{self._last_node_number}"
+            case _:
+                line = f"{name} {node}"
+        await self._session.submit(line)

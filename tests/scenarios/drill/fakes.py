@@ -1,0 +1,92 @@
+"""Drill sessions whose batches start no processes."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Mapping
+from itertools import count
+from pathlib import Path
+
+from scenarios.card.model import Card
+from scenarios.drill.alerting import AlertMonitor
+from scenarios.drill.console import Console
+from scenarios.drill.deeds import Deed
+from scenarios.drill.incident_driver import IncidentDriver
+from scenarios.drill.journal import Journal, Listener
+from scenarios.drill.plan import Batch, Plan
+from scenarios.drill.scoring import Played
+from scenarios.drill.shift import Shift
+
+
+class FakeDriver(IncidentDriver):
+    """Returns `result(batch)` for each batch, once `may_finish` is set, and lists the batches in `ran`."""
+
+    result: Callable[[Batch], Played]
+    may_finish: asyncio.Event
+    ran: list[int]
+
+    async def run_batch(self, batch: Batch) -> Played:
+        self.ran.append(batch.number)
+        await self.may_finish.wait()
+        return self.result(batch)
+
+    async def unmitigated_violations(self) -> int:
+        return 10
+
+
+class FakeSession(Shift):
+    """A session that exposes its collaborators and does not wait between batches.
+
+    By default, an affected batch has ten violations until `fencing` is on.
+    """
+
+    def __init__(
+        self,
+        card: Card,
+        plan: Plan,
+        script: tuple[Deed, ...] = (),
+        scale: float = 1.0,
+        listener: Listener = lambda text: None,
+        backends: Mapping[str, tuple[str, ...]] | None = None,
+    ) -> None:
+        self.journal = Journal(listener)
+        self.monitor = AlertMonitor(card, scale, self.journal.page)
+        self.driver = FakeDriver(card, plan, Path("/nowhere"), scale, backends or {}, self.journal, self.monitor)
+        self.driver.result = self._default_result
+        self.driver.may_finish = asyncio.Event()
+        self.driver.may_finish.set()
+        self.driver.ran = []
+        self.console = Console(self.journal, self.driver, card.drill.hints)
+        super().__init__(plan, script, scale, self.journal, self.driver, self.console)
+
+    def _default_result(self, batch: Batch) -> Played:
+        settings = self.driver.settings
+        violations = 10 if batch.struck and settings["fencing"] != "on" else 0
+        now_s = self.journal.now_s()
+        return Played(
+            batch.number, batch.struck, now_s, now_s, "FAIL" if violations else "PASS", violations, settings, "/nowhere"
+        )
+
+    async def _wait_for_next_batch(self, until_s: float) -> None:
+        pass
+
+
+class LoadSampledSession(FakeSession):
+    """A session in which each batch lasts until three load samples have been taken."""
+
+    async def _run_sampling_load(self, batch: Batch) -> Played:
+        measure = self.pace
+        loop = asyncio.get_running_loop()
+        may_finish = self.driver.may_finish = asyncio.Event()
+        samples = count(1)
+
+        def sample() -> float:
+            if next(samples) == 3:
+                loop.call_soon_threadsafe(may_finish.set)
+            return measure()
+
+        self.pace = sample
+        try:
+            return await super()._run_sampling_load(batch)
+        finally:
+            self.pace = measure
