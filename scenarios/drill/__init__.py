@@ -1,4 +1,6 @@
-"""Practice on real trouble: a service takes batches of work, and from one of them on an incident strikes each until somebody cures it.
+"""On-call drills: a service processes batches of work, and an incident affects every batch until the trainee fixes it.
 
-`plan` says which batches come and what can be answered, `deeds` what somebody on call does, `shift` plays it, `scoring` says how it went.
+`plan` defines the batches and the candidate root causes, `actions` parses the trainee's commands, `session` runs the
+drill, `scoring` grades it and `debrief` explains it. A baseline batch runs before the incident starts; an affected
+batch (`struck`) runs after.
 """

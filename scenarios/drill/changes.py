@@ -1,4 +1,4 @@
-"""What was changed in the service during a drill: by whoever is on call, and by releases, as an operator would read it."""
+"""The change log of a drill: settings and restarts by the trainee, and settings changed by releases."""
 
 from __future__ import annotations
 
@@ -9,12 +9,15 @@ from math import inf
 from scenarios.drill.scoring import Done, Played
 from scenarios.drill.seen import Change
 
-# When a batch began, and what it has.
+# The start time of a batch and its settings.
 Settings = tuple[float, Mapping[str, str]]
 
 
 def changes(batches: Sequence[Played], deeds: Sequence[Done], at_work: Settings | None = None) -> tuple[Change, ...]:
-    """One's own, and what else is not as it was in the batch before; by time. `at_work`: of the batch that is not over yet."""
+    """List all changes in time order. `at_work` describes the batch that is still running, if any.
+
+    A setting that differs from the previous batch is attributed to a release unless the trainee set it.
+    """
     own = [done for done in deeds if done.deed.verb == "set"]
     found = [
         Change(done.at_s, "trainee", f"restarted {done.deed.what}") for done in deeds if done.deed.verb == "restart"

@@ -1,6 +1,7 @@
-"""Which incident a drill is about when nobody on call is to know it.
+"""Selects the incident for a blind drill, in which the trainee is not told which incident it is.
 
-Law 1: a seed alone decides it: one number gives a whole class the same drill, and names nothing.
+Invariant: without a drill history, the seed alone determines the incident. One number therefore gives a whole class
+the same drill without revealing its name.
 """
 
 from __future__ import annotations
@@ -17,17 +18,17 @@ SEEDS = 2**32
 
 
 def drawn_incident(cards: Sequence[Card], seed: int, drills: Sequence[Saved] = (), now_s: float = 0.0) -> Card:
-    """`drills`: one's own, where what is due comes first."""
+    """Pick an incident from the seed. Incidents that are due for practice according to `drills` come first."""
     return next_due_incident(cards, drills, now_s, crc32(str(seed).encode()))
 
 
 def seed_for(slug: str, cards: Sequence[Card], first: int) -> int:
-    """The first seed from that one on by which this incident is drawn from all."""
+    """Return the first seed, counting from `first`, that picks the incident `slug` from `cards`."""
     return next(seed % SEEDS for seed in count(first) if drawn_incident(cards, seed % SEEDS).slug == slug)
 
 
 def of_family(cards: Sequence[Card], words: str) -> list[Card]:
-    """By words that only one of the families has in its name. Raises `UsageError` with all of them."""
+    """Return the incidents of the one family whose name contains `words`. Raise `UsageError` if not exactly one."""
     families = dict.fromkeys(card.scenario.family for card in cards)
     meant = [family for family in families if words.strip() and words.strip().lower() in family.lower()]
     if len(meant) != 1:

@@ -1,6 +1,6 @@
-"""The command line of a drill's desk: what could stand in it, and what a line would do.
+"""Completion and inline help for the on-call console's command line.
 
-Law 1: pure; the words are those of `drill --lines` and of scripts (`deeds`, `looking`).
+The functions are pure. The commands are those of `drill --lines` and of scripts (see `actions` and `queries`).
 """
 
 from __future__ import annotations
@@ -31,24 +31,24 @@ USAGES = {
 
 
 def offers(text: str, card: Card, plan: Plan, processes: tuple[str, ...], files: tuple[str, ...]) -> tuple[str, ...]:
-    """Whole lines that begin with this one."""
+    """Return the completed command lines that start with `text`."""
     verb, space, rest = text.partition(" ")
     if not space:
         return tuple(word for word in USAGES if word.startswith(text.lower()))
     name, named, _ = rest.partition(" ")
-    levers = {toggle.name: toggle.values for toggle in card.toggle if not toggle.staged}
+    adjustable = {toggle.name: toggle.values for toggle in card.toggle if not toggle.staged}
     known = {
         "log": processes,
         "restart": processes,
         "pin": files,
         "diagnose": tuple("ABCDEFGH"[: len(plan.answers)]),
-        "set": tuple(f"{name} {value}" for value in levers.get(name, ())) if named else tuple(levers),
+        "set": tuple(f"{name} {value}" for value in adjustable.get(name, ())) if named else tuple(adjustable),
     }
     return tuple(f"{verb} {word}" for word in known.get(stored_verb(verb), ()) if word.lower().startswith(rest.lower()))
 
 
 def explained(text: str, card: Card, plan: Plan) -> tuple[str, ...]:
-    """What it would do; of a line that is not whole yet, what belongs into it."""
+    """Return help lines for `text`: the action that it would perform, or its usage if it is incomplete."""
     verb, _, rest = text.strip().partition(" ")
     name = command_name(verb)
     if name not in USAGES:

@@ -1,6 +1,7 @@
-"""What is told after a drill: what was true, what was done, and what is left to do. As lines, and as the draft of a post-mortem.
+"""The debrief after a drill: root cause, timeline and follow-up actions, as text and as a post-mortem draft.
 
-Law 1: figures come from the log and the score; the card has the explanations. Where only people know, it says TODO.
+Numbers come from the log and the score, and explanations from the incident spec. Whatever only the trainee can know
+is marked TODO.
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ NO_ALERT = "no alert fired"
 
 
 def events(log: Log) -> list[tuple[float, str]]:
-    """Pages, batches and deeds, in the order of their times."""
+    """Return the timeline as (seconds, text): pages, actions, batches, releases and instructor remarks."""
     found = [(alert.at_s, f"PAGE {alert.name}: {alert.says}") for alert in _pages(log)]
     found += [(done.at_s, done.description) for done in log.deeds]
     found += [(batch.ended_s, f"batch {batch.number}: {state_of(batch)}") for batch in log.batches]
@@ -44,7 +45,7 @@ def events(log: Log) -> list[tuple[float, str]]:
 
 
 def _releases(log: Log) -> Iterator[tuple[float, str]]:
-    """What others changed, as the list of changes had it during the drill."""
+    """Yield the releases of the change log, marked as unrelated to the incident or as its trigger."""
     harmless = {release.setting for release in log.plan.releases}
     struck_s = next((batch.began_s for batch in log.batches if batch.struck), None)
     harmful: dict[float, list[str]] = {}
@@ -58,23 +59,23 @@ def _releases(log: Log) -> Iterator[tuple[float, str]]:
 
 
 def _pages(log: Log) -> Iterator[AlertFired]:
-    """An alert that fires in one batch after another is told once."""
-    calm_s = [batch.ended_s for batch in log.batches if batch.clean]
+    """Yield the alerts, skipping repeats of one alert unless a clean batch lies between them."""
+    clean_s = [batch.ended_s for batch in log.batches if batch.clean]
     last: dict[str, float] = {}
     for alert in log.alerts:
-        if alert.name not in last or any(last[alert.name] < at_s < alert.at_s for at_s in calm_s):
+        if alert.name not in last or any(last[alert.name] < at_s < alert.at_s for at_s in clean_s):
             yield alert
         last[alert.name] = alert.at_s
 
 
 def points(score: Score) -> str:
-    """What each part brought, of what it is worth."""
+    """Format the points earned and available for each part of the score."""
     parts = [f"{PART_NAMES[name]} {score.parts[name]:g}/{worth}" for name, worth in WORTH.items()]
     return " · ".join([*parts, f"hints −{HINT_COSTS * score.hints}"] if score.hints else parts)
 
 
 def evidence(log: Log) -> str:
-    """What was pinned, and what shows the cause."""
+    """Describe the pinned log files and the files that show the root cause."""
     pinned = dict.fromkeys(done.deed.what for done in log.deeds if done.deed.verb == "pin")
     shown_by = sorted({file for batch in log.batches if batch.struck for file in batch.shown_by if "/" in file})
     shown = f"; relevant logs: {', '.join(shown_by)}" if shown_by else ""
@@ -86,21 +87,25 @@ def telltale_sentence(card: Card) -> str:
 
 
 def why_not(card: Card, answer_id: str) -> str:
-    """Return the spec's reason why an answer is wrong, or "". In drills saved before answers had ids, the id is the answer's wording."""
+    """Return the spec's reason why an answer is wrong, or "". In older drills the id is the answer's wording."""
     return next((one.why_not for one in card.drill.diagnosis if answer_id in (one.id, *one.formerly, one.text)), "")
 
 
 def settings_changed(log: Log, card: Card) -> list[str]:
-    """What whoever was on call had changed in the end, with its sentence."""
+    """Return the last value of each setting that the trainee changed, with its help text, as Markdown."""
     helps = {toggle.name: toggle.help for toggle in card.toggle}
     last = {done.deed.what.partition("=")[0]: done.deed.what for done in log.deeds if done.deed.verb == "set"}
     return [f"{markdown_code(setting)}: {escape_markdown(helps.get(name, ''))}" for name, setting in last.items()]
 
 
 class Effect(NamedTuple):
-    """Settings that came into force together: violations in the batch before, and in the first that had them from its beginning.
+    """The measured effect of settings that took effect together.
 
-    `served_before`, `served_after`: what was done for people in these batches, of what should be (0…1).
+    Attributes:
+        before: The violations in the last batch before the change, if there was one.
+        after: The violations in the first batch that started with the change, if there was one.
+        served_before: The share of the expected work that the batch before completed, from 0 to 1.
+        served_after: The same for the batch after.
     """
 
     settings: tuple[str, ...]
@@ -111,16 +116,17 @@ class Effect(NamedTuple):
 
     @property
     def told(self) -> str:
-        """`7 → 0 violations`, and how many were served where that was not always all: harm alone would not tell what came of it."""
+        """The effect as text, such as `7 → 0 violations`, with the served shares if either is low."""
         if self.after is None:
             return "no later batch to measure"
         if self.before is None:
             return f"{violations(self.after)} afterwards{self._served(f'{self.served_after:.0%}')}"
-        return f"{self.before} → {violations(self.after)}{self._served(f'{self.served_before:.0%} → {self.served_after:.0%}')}"
+        served = self._served(f"{self.served_before:.0%} → {self.served_after:.0%}")
+        return f"{self.before} → {violations(self.after)}{served}"
 
     @property
     def helped(self) -> bool | None:
-        """None: it came to the same, or nobody knows. Who harms nobody because hardly anybody is served has not helped."""
+        """Whether the change helped; None if unknown or unchanged. Avoiding violations by not serving is no help."""
         if self.before is None or self.after is None:
             return None
         more_served = self.served_after - self.served_before
@@ -133,7 +139,7 @@ class Effect(NamedTuple):
 
 
 def effects(log: Log) -> list[Effect]:
-    """What each change came to, by what was measured."""
+    """Return the effect of each setting change, grouped by the first batch that ran with it."""
     struck = [batch for batch in log.batches if batch.struck and not batch.strained]
     found: dict[int, Effect] = {}
     for done in (done for done in log.deeds if done.deed.verb == "set"):
@@ -154,7 +160,7 @@ def effects(log: Log) -> list[Effect]:
 
 
 def faults_of_batch(batch: Played) -> tuple[str, ...]:
-    """What was done to a batch by the incident itself: "pause w1". In the plain cluster that is the answer, and stands there."""
+    """Return the faults that the spec injected into a batch, such as "pause w1". The lab drill has none to list."""
     if not batch.run_dir:
         return ()
     try:
@@ -169,7 +175,7 @@ def faults_of_batch(batch: Played) -> tuple[str, ...]:
 
 
 def harm_in_words(log: Log, score: Score, drill: Drill) -> str:
-    """How many violations there were, and which of them count: not those of batches that began before anybody could act."""
+    """Describe the customer impact: the violations, and the share that the trainee could have prevented."""
     harm = score.harm
     read_s = drill.par_detect_s * log.pars
     struck = [batch for batch in log.batches if batch.struck]
@@ -191,27 +197,28 @@ def harm_in_words(log: Log, score: Score, drill: Drill) -> str:
 
 
 def notes(log: Log) -> str:
-    """What whoever was on call made of it; "": nothing was written."""
+    """Return the trainee's last note, or ""."""
     return next((done.deed.what for done in reversed(log.deeds) if done.deed.verb == "note"), "")
 
 
 def postmortem(drill: Saved, card: Card) -> str:
-    """Markdown."""
+    """Render the post-mortem draft as Markdown."""
     return "\n".join(_postmortem(drill, card)) + "\n"
 
 
 def _postmortem(drill: Saved, card: Card) -> Iterator[str]:
     log = drill.log
     score = drill.score
-    struck = [
-        batch for batch in log.batches if batch.struck and batch.violations and not batch.strained
-    ]  # as the score counts them
+    # The same batches that the score counts.
+    struck = [batch for batch in log.batches if batch.struck and batch.violations and not batch.strained]
+    date = time.strftime("%Y-%m-%d", time.localtime(drill.at_s))
     yield f"# Post-mortem: {escape_markdown(card.scenario.title)}"
-    yield f"\nDrill on {time.strftime('%Y-%m-%d', time.localtime(drill.at_s))} (level {log.plan.level}, seed {log.plan.seed}).\n"
+    yield f"\nDrill on {date} (level {log.plan.level}, seed {log.plan.seed}).\n"
     yield f"## Summary\n\n{escape_markdown(notes(log)) or 'TODO: summarize the incident in two sentences.'}\n"
     yield "## Impact\n"
     where = f"{len(struck)} batch{'' if len(struck) == 1 else 'es'}"
-    yield f"- {violations(score.harm.count)} in {where}.{' Customer remediation is outstanding.' if score.harm.count else ''}"
+    remediation = " Customer remediation is outstanding." if score.harm.count else ""
+    yield f"- {violations(score.harm.count)} in {where}.{remediation}"
     paged = log.alerts[0] if log.alerts else None
     yield (
         f"- Detected by {escape_markdown(f'{paged.name}: {paged.says}')}.\n"
@@ -224,7 +231,8 @@ def _postmortem(drill: Saved, card: Card) -> Iterator[str]:
     yield f"\n## Root cause\n\n{escape_markdown(cause)}\n"
     if score.diagnosis and not score.right:
         reason = why_not(card, score.diagnosis_id)
-        yield f"Incorrect diagnosis submitted: {escape_markdown(score.diagnosis)}.{f' ({escape_markdown(reason)})' if reason else ''}\n"
+        aside = f" ({escape_markdown(reason)})" if reason else ""
+        yield f"Incorrect diagnosis submitted: {escape_markdown(score.diagnosis)}.{aside}\n"
     yield "## Response score\n"
     yield from (f"- {part} points" for part in points(score).split(" · "))
     yield "\n## Action items\n"

@@ -33,7 +33,7 @@ from scenarios.drill.plan import Choice
 
 # As stored in saved drills, except `status`, which is never recorded.
 VERBS = ("take", "status", "pin", "diagnose", "note", "hint", "set", "restart", "over")
-# Accepted word -> the verb that it stands for.
+# Alias -> stored verb.
 _ALIASES = {
     "ack": "take",
     "acknowledge": "take",
@@ -54,9 +54,12 @@ _PIN = re.compile(rf"(?:{'|'.join(KINDS)})/[a-z][a-z0-9]*\Z")
 
 
 class Deed(msgspec.Struct, frozen=True):
-    """`verb` and what it is about: a file of records, an answer, "TOGGLE=VALUE"; of a hint that was given, its text.
+    """A command of the trainee.
 
-    After the page, or with a batch (0: not).
+    Attributes:
+        what: The argument: a log file, a root cause, "SETTING=VALUE", a process, a note, or the text of a hint.
+        at_s: For scripts, the seconds after the first page at which to perform it.
+        batch: For scripts, the batch at whose start to perform it instead; 0 for none.
     """
 
     verb: str
@@ -66,14 +69,13 @@ class Deed(msgspec.Struct, frozen=True):
     answer_id: str = ""  # of a diagnosis; `what` is its text
 
     def __post_init__(self) -> None:
-        if (
-            self.verb == "diagnose" and not self.answer_id
-        ):  # saved before answers had ids: the stored text serves as the id
+        # Drills saved before answers had ids use the stored text as the id.
+        if self.verb == "diagnose" and not self.answer_id:
             force_setattr(self, "answer_id", self.what)
 
 
 class WrongDeed(UsageError):
-    """`column`: where in its line it is wrong, from 1."""
+    """An invalid command. `column` is the 1-based position of the error in its line."""
 
     def __init__(self, text: str, column: int) -> None:
         super().__init__(text)
@@ -92,23 +94,23 @@ def command_name(word: str) -> str:
 
 
 def read_deeds(text: str, name: str, card: Card, choices: Sequence[Choice]) -> tuple[Deed, ...]:
-    """In the order of their times. Raises `UsageError`, one line for each that is wrong."""
-    found = list[Deed]()
-    wrong = list[str]()
+    """Parse the script `name` and sort its actions by time. Raise `UsageError` with one line per invalid command."""
+    actions = list[Deed]()
+    errors = list[str]()
     for number, line in enumerate(text.removeprefix("\ufeff").splitlines(), 1):
-        said = _COMMENT.sub("", line)
-        if said.strip():
+        command = _COMMENT.sub("", line)
+        if command.strip():
             try:
-                found.append(read_deed(said, card, choices, scripted=True))
+                actions.append(read_deed(command, card, choices, scripted=True))
             except WrongDeed as error:
-                wrong.append(f"{name}:{number}:{error.column}: {error}")
-    if wrong:
-        raise UsageError("\n".join(wrong))
-    return tuple(sorted(found, key=lambda deed: deed.at_s))
+                errors.append(f"{name}:{number}:{error.column}: {error}")
+    if errors:
+        raise UsageError("\n".join(errors))
+    return tuple(sorted(actions, key=lambda action: action.at_s))
 
 
 def read_deed(line: str, card: Card, choices: Sequence[Choice], *, scripted: bool = False) -> Deed:
-    """Parse one line; without a time it is meant for now. `scripted`: the line comes from a file. Raises `WrongDeed`."""
+    """Parse one command, or raise `InvalidAction`. Set `scripted` if the line comes from a file."""
     match = _LINE.match(line)
     assert match is not None, "a line with a word in it matches"
     verb = stored_verb(match["verb"])
@@ -116,11 +118,10 @@ def read_deed(line: str, card: Card, choices: Sequence[Choice], *, scripted: boo
     try:
         if verb not in VERBS:
             names = [*map(command_name, VERBS)]
-            raise UsageError(
-                f"unknown action {match['verb']!r}{did_you_mean(verb, [*VERBS, *names])}; expected one of {', '.join(names)}"
-            )
+            suggestion = did_you_mean(verb, [*VERBS, *names])
+            raise UsageError(f"unknown action {match['verb']!r}{suggestion}; expected one of {', '.join(names)}")
         part = "time"
-        at_s, batch = _when((match["when"] or "").lower(), match["time"])
+        at_s, batch = _parse_schedule((match["when"] or "").lower(), match["time"])
         part = "rest"
         if verb == "diagnose":
             choice = _select_choice(match["rest"] or "", choices, scripted=scripted)
@@ -130,17 +131,17 @@ def read_deed(line: str, card: Card, choices: Sequence[Choice], *, scripted: boo
         raise WrongDeed(str(error), 1 + (match.start(part) if match[part] else match.end("verb"))) from None
 
 
-def _when(word: str, time: str | None) -> tuple[float, int]:
-    """Seconds after the page, or the number of a batch."""
+def _parse_schedule(word: str, time: str | None) -> tuple[float, int]:
+    """Parse `at TIME` or `batch NUMBER` into (seconds after the page, batch number); the unused one is 0."""
     if word != "batch":
-        return _seconds(time) if time else 0.0, 0
+        return _parse_seconds(time) if time else 0.0, 0
     if time is None or not time.isdecimal() or int(time) < 1:
         raise UsageError(f"expected a batch number, not {time!r}")
     return 0.0, int(time)
 
 
-def _seconds(text: str) -> float:
-    """`30`, `30s`, `1m30s`."""
+def _parse_seconds(text: str) -> float:
+    """Parse a duration such as `30`, `30s` or `1m30s`."""
     after_us = read_duration(f"{text}s" if text[-1:].isdigit() else text)
     if after_us is None or after_us < 0:
         raise UsageError(f"expected a time in seconds after the page, not {text!r}")
@@ -153,8 +154,8 @@ def _no_argument(rest: str, card: Card) -> str:
     return ""
 
 
-def _pin(rest: str, card: Card) -> str:
-    """A file of records, with or without its ending."""
+def _parse_log_file(rest: str, card: Card) -> str:
+    """Parse the name of a log file, with or without `.jsonl`."""
     file = rest.removesuffix(".jsonl")
     if not _PIN.match(file):
         raise UsageError(f"pin: expected a log file such as history/w1, not {rest!r}")
@@ -164,7 +165,8 @@ def _pin(rest: str, card: Card) -> str:
 def _select_choice(rest: str, choices: Sequence[Choice], *, scripted: bool) -> Choice:
     """Select an answer by its letter, its id, or words that only one answer contains.
 
-    A script may predate a rewording, so it is matched against former wordings first. A person reads the current text, so that comes first.
+    A script may predate a rewording, so it is matched against former wordings first. For typed commands the current
+    text comes first.
     """
     wanted = " ".join(rest.strip("\"'“”").lower().split())
     if len(wanted) == 1:
@@ -186,25 +188,25 @@ def _select_choice(rest: str, choices: Sequence[Choice], *, scripted: bool) -> C
     raise UsageError(f"diagnose: {rest!r} {found} (choose from: {options})")
 
 
-def _sentence(rest: str, card: Card) -> str:
-    said = " ".join(rest.strip('"“”').split())
-    if not said:
+def _parse_note(rest: str, card: Card) -> str:
+    text = " ".join(rest.strip('"“”').split())
+    if not text:
         raise UsageError("note: expected a one-sentence summary of the incident")
-    return said
+    return text
 
 
-def _set(rest: str, card: Card) -> str:
-    """Nothing of the card is told here but what `settings` tells: it may be a drill whose incident nobody has named."""
-    said, _, value = rest.replace("=", " ").partition(" ")
-    levers = tuple(toggle for toggle in card.toggle if not toggle.staged)
-    names = [toggle.name for toggle in levers]
-    if (name := named(said, names)) is None:
-        problem = f"unknown setting {said!r}{did_you_mean(said, names)}" if said else "expected a setting and a value"
+def _parse_setting(rest: str, card: Card) -> str:
+    """Parse `SETTING VALUE`. Errors reveal no more than the `settings` command, since the drill may be blind."""
+    text, _, value = rest.replace("=", " ").partition(" ")
+    adjustable = tuple(toggle for toggle in card.toggle if not toggle.staged)
+    names = [toggle.name for toggle in adjustable]
+    if (name := named(text, names)) is None:
+        problem = f"unknown setting {text!r}{did_you_mean(text, names)}" if text else "expected a setting and a value"
         raise UsageError(f"{problem}; choose from {', '.join(names)}")
-    return "=".join(setting(msgspec.structs.replace(card, toggle=levers), f"{name}={value.strip()}"))
+    return "=".join(setting(msgspec.structs.replace(card, toggle=adjustable), f"{name}={value.strip()}"))
 
 
-def _process(rest: str, card: Card) -> str:
+def _parse_process(rest: str, card: Card) -> str:
     known = processes_of(card)
     if rest not in known:
         problem = f"unknown process {rest!r}{did_you_mean(rest, known)}" if rest else "expected a process"
@@ -213,7 +215,7 @@ def _process(rest: str, card: Card) -> str:
 
 
 def processes_of(card: Card) -> tuple[str, ...]:
-    """Those that an operator knows of, servers included; what stands between them to strike them is none."""
+    """Return the processes and backend servers that an operator can see. Link proxies are excluded."""
     return (
         *(proc.name for proc in card.proc),
         *(server for name, backend in card.backend.items() for server in server_names(name, backend)),
@@ -224,9 +226,9 @@ _ARGUMENT_READERS = {
     "take": _no_argument,
     "over": _no_argument,
     "hint": _no_argument,
-    "pin": _pin,
-    "note": _sentence,
-    "set": _set,
-    "restart": _process,
+    "pin": _parse_log_file,
+    "note": _parse_note,
+    "set": _parse_setting,
+    "restart": _parse_process,
     "status": _no_argument,
 }

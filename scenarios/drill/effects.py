@@ -1,8 +1,9 @@
-"""What each mitigation of an incident alone comes to, and the least that cures it: measured by `faultline matrix SLUG --save`.
+"""The measured effect of each mitigation of an incident, and its minimal fix, from `faultline matrix SLUG --save`.
 
-Law 1: nothing is guessed from the card: what was not measured is not told.
-Law 2: what was saved opens in every later release (`format`).
-Law 3: what was measured on this machine is told rather than what came with the incident (`effects.json` beside its card, the same file).
+Invariants:
+- Only measured effects are reported; nothing is inferred from the incident spec.
+- A saved file stays readable in every later release (see `FORMAT`).
+- Local measurements take precedence over the `effects.json` shipped with the incident, which has the same format.
 """
 
 from __future__ import annotations
@@ -26,10 +27,10 @@ from scenarios.verdict.figures import measured
 
 FORMAT = 1
 SHIPPED = "effects.json"
-CHANGED = 0.2  # a fifth more or less is told
-SAME = 0.03
+CHANGED = 0.2  # the relative change that counts as better or worse
+SAME = 0.03  # served shares that differ by no more than this count as equal
 
-Settings = tuple[str, ...]  # `TOGGLE=VALUE` on top of the broken variant
+Settings = tuple[str, ...]  # `SETTING=VALUE` on top of the broken variant
 Warn = Callable[[str], None]
 
 
@@ -38,7 +39,7 @@ class _Version(msgspec.Struct, frozen=True):
 
 
 class Measured(msgspec.Struct, frozen=True):
-    """`served`: what was done for people, of what a cured run does (0…1)."""
+    """The result of one run. `served` is its completed work relative to the fixed variant, from 0 to 1."""
 
     settings: Settings
     verdict: str
@@ -51,10 +52,15 @@ class Measured(msgspec.Struct, frozen=True):
 
 
 class Effects(msgspec.Struct, frozen=True):
-    """`untouched`: the broken variant. `cure`: the least that cures it; empty where nothing did. `here`: on this machine.
+    """The measurements of one incident.
 
-    `harmless`: what alone is not noticed, and does not stand in the way of the cure. `again`: the violations of further runs of the broken
-    variant, for where they are not the same each time: what lies among them is chance.
+    Attributes:
+        untouched: The broken variant.
+        alone: The broken variant with one setting changed at a time.
+        cure: The minimal fix; empty if none was found.
+        here: Whether it was measured on this machine.
+        harmless: Settings that have no effect alone and do not interfere with the fix.
+        again: The violation counts of repeated runs of the broken variant. A count within their range is noise.
     """
 
     format: int
@@ -69,13 +75,13 @@ class Effects(msgspec.Struct, frozen=True):
 
     @property
     def unnoticed(self) -> Settings:
-        """What may be set alone, and neither those it harms nor those it serves tell a difference; no other value of what cures."""
-        curing = {setting.partition("=")[0] for setting in self.cure}
-        alone = (one for one in self.alone if self.of(one) is Impact.NONE and self._same(one))
-        return tuple(one.settings[0] for one in alone if one.settings[0].partition("=")[0] not in curing)
+        """The settings that alone change neither the violations nor the served share, and that the fix does not use."""
+        fix_names = {setting.partition("=")[0] for setting in self.cure}
+        alone = (one for one in self.alone if self.of(one) is Impact.NONE and self._matches_unmitigated(one))
+        return tuple(one.settings[0] for one in alone if one.settings[0].partition("=")[0] not in fix_names)
 
-    def _same(self, one: Measured) -> bool:
-        least, most = self._by_chance
+    def _matches_unmitigated(self, one: Measured) -> bool:
+        least, most = self._noise_range
         before = self.untouched
         return (
             one.verdict == before.verdict
@@ -84,8 +90,8 @@ class Effects(msgspec.Struct, frozen=True):
         )
 
     @property
-    def _by_chance(self) -> tuple[int, int]:
-        """The fewest and the most violations when nothing is changed."""
+    def _noise_range(self) -> tuple[int, int]:
+        """The lowest and highest violation counts of the unmodified broken variant."""
         untouched = (self.untouched.violations, *self.again)
         return min(untouched), max(untouched)
 
@@ -95,20 +101,20 @@ class Effects(msgspec.Struct, frozen=True):
             return Impact.FIXES
         if {*one.settings} & {*self.cure}:
             return Impact.PART_OF_FIX
-        least, most = self._by_chance
+        least, most = self._noise_range
         if one.violations >= (1 + CHANGED) * max(1, most) or one.served <= (1 - CHANGED) * self.untouched.served:
             return Impact.WORSENS
         return Impact.MITIGATES if one.violations <= (1 - CHANGED) * max(1, least) else Impact.NONE
 
     def why(self, one: Measured) -> str:
-        """What violations do not tell of that: "71% served, 41% without it"; "" where as many were served, or nothing came of it."""
+        """Describe a change in the served share, such as "71% served, 41% unmitigated"; "" if it is irrelevant."""
         if self.of(one) is Impact.NONE or abs(one.served - self.untouched.served) <= SAME:
             return ""
         return f"{one.served:.0%} served, {self.untouched.served:.0%} unmitigated"
 
 
 def served(card: Card, outcome: Outcome) -> float:
-    """What a run did for people, of what a cured one does (0…1). Of one that could not be judged nothing is said against it."""
+    """Return a run's completed work relative to the fixed variant, from 0 to 1. A run with ERROR counts as 1."""
     wanted = card.drill.served
     if wanted is None or outcome.verdict == "ERROR":
         return 1.0
@@ -120,12 +126,15 @@ def measured_of(card: Card, settings: Settings, outcome: Outcome) -> Measured:
 
 
 def canonical_settings(card: Card) -> Settings:
-    """What somebody on call would set to have the canonical variant."""
+    """Return the settings that a trainee would have to change to reach the fixed variant."""
     return tuple(f"{one.name}={one.canonical}" for one in card.toggle if one.canonical != one.broken and not one.staged)
 
 
 def smallest_cure(settings: Settings, cures: Callable[[Settings], bool]) -> Settings:
-    """One that cures it alone; else one after another is left out, for as long as the rest still cures it."""
+    """Reduce `settings` to a minimal fix, or return () if they do not fix the incident.
+
+    A single sufficient setting is preferred. Otherwise settings are dropped one at a time while the rest still work.
+    """
     if not cures(settings):
         return ()
     for setting in reversed(settings):
@@ -146,7 +155,7 @@ def save(folder: Path, effects: Effects) -> Path:
 
 
 def known(folder: Path | None, slug: str, warn: Warn | None = None) -> Effects | None:
-    """Return the effects measured on this machine, or else the shipped ones. A file that cannot be used is skipped, with a warning."""
+    """Return the local measurements, or else the shipped ones. An unusable file is skipped with a warning."""
     return _or_warning(lambda: read(folder, slug), warn) or _or_warning(lambda: shipped(slug), warn)
 
 
@@ -157,7 +166,7 @@ def least_cure(slug: str, warn: Warn | None = None) -> Settings:
 
 
 def shipped(slug: str) -> Effects | None:
-    """Read the effects that come with the incident, which are the same on every machine. Raise `UsageError` for an unusable file."""
+    """Read the effects shipped with the incident, if any. Raise `UsageError` for an unusable file."""
     found = _read(beside(slug, SHIPPED))
     return msgspec.structs.replace(found, here=False) if found is not None else None
 

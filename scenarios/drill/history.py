@@ -1,7 +1,9 @@
-"""The drills that somebody has had: a file for each, and when an incident is due again.
+"""Stores drills, one JSON file each, and schedules when each incident is due for practice again.
 
-Law 1: what was saved opens in every later release (`format`); a newer one's is refused in one line, and never half read.
-Law 2: practice that is spread over weeks and mixed lasts longer, so what went well waits longer each time, and families alternate.
+The schedule uses spaced, interleaved repetition: each success lengthens the interval, and incident families alternate.
+
+Invariant: a saved drill stays readable in every later release (see `FORMAT`). A file from a newer release is rejected
+with a one-line error, never partly read.
 """
 
 from __future__ import annotations
@@ -26,21 +28,24 @@ from scenarios.lines import write_whole
 
 FORMAT = 1
 KEPT_MAX = 1_000
-# Of a drill that goes on, without the incident's name: whoever is on call may look into the folder.
+# The checkpoint of a running drill. The name omits the incident, because the trainee may look in the directory.
 OPEN_NAME = "{stamp}-open-{pid}.json"
 _OPEN = re.compile(r"-open-(\d{1,9})\.json\Z")
-# After so many days, each time that it went well; after one that did not it is due the next day.
+# Days until an incident is due again, by the number of consecutive successes. After a failure it is due the next day.
 WAIT_DAYS = (1, 3, 7, 21, 60)
-DUE_MAX = 3  # whoever is told of more does none of them
+DUE_MAX = 3  # a longer list of due incidents discourages practice
 DAY_S = 86_400
-RESTS_S = 600.0
+RESTS_S = 600.0  # how long an interrupted drill can be resumed
 _AT_S_MAX = 2**35  # the year 3058: later dates overflow the time functions of some platforms
 
 
 class Saved(msgspec.Struct, frozen=True):
-    """`at_s`: when it ended, in seconds since 1970. `blind`: nobody had said which incident it would be.
+    """A drill as stored on disk.
 
-    `ended`: False for one that was broken off, by a lost machine say: it has the batches that were over by then.
+    Attributes:
+        at_s: When it ended, as Unix time.
+        blind: The trainee was not told which incident it was.
+        ended: False if it was interrupted; the log then holds the batches completed until then.
     """
 
     format: int
@@ -52,34 +57,35 @@ class Saved(msgspec.Struct, frozen=True):
 
     @property
     def counts(self) -> bool:
-        """Whether it says anything about whoever was on call: not when it was broken off, or the machine was too busy."""
+        """Whether the drill reflects the trainee's performance: it was finished and has a valid score."""
         return self.ended and not self.score.unscored
 
     @property
     def well(self) -> bool:
+        """Whether the trainee finished, restored the service and found the root cause."""
         return self.ended and self.score.recovered and self.score.right
 
 
 class Rest(msgspec.Struct, frozen=True):
-    """What it takes to go on with a drill, beside its log. `quiet`: alert -> its figure in the last quiet batch."""
+    """The state needed to resume a drill, besides its log. `quiet` holds the baseline of each alert's measure."""
 
     scale: float
     quiet: dict[str, float]
 
 
 class Unfinished(Saved, frozen=True):
-    """As it is kept while it goes on. `rest`: None for one that nobody can go on with."""
+    """The checkpoint of a running drill. `rest` is None if the drill cannot be resumed."""
 
     rest: Rest | None = None
 
     @property
     def rests_until_s(self) -> float:
-        """Somebody whose terminal was lost sits down again by then."""
+        """The Unix time until which the drill can be resumed; 0 if it cannot."""
         return self.at_s + RESTS_S if self.rest is not None else 0.0
 
 
 class TakenUp(msgspec.Struct, frozen=True):
-    """A drill with which another process goes on. `file`: where it is kept meanwhile."""
+    """A checkpoint that this process has claimed. `file` is where further checkpoints are written."""
 
     file: Path
     log: Log
@@ -87,12 +93,12 @@ class TakenUp(msgspec.Struct, frozen=True):
     blind: bool
 
 
-class _Form(msgspec.Struct, frozen=True):
+class _Version(msgspec.Struct, frozen=True):
     format: int
 
 
 def save(folder: Path, drill: Saved) -> Path:
-    """Raises `EnvironmentFailed`."""
+    """Save a drill, delete the oldest beyond `KEPT_MAX`, and return the path. Raise `EnvironmentFailed` on error."""
     path = folder / f"{time.strftime('%Y%m%d-%H%M%S', time.localtime(drill.at_s))}-{drill.log.plan.slug}.json"
     write(path, drill)
     for old in sorted(folder.glob("*-*-*.json"))[:-KEPT_MAX]:
@@ -101,7 +107,7 @@ def save(folder: Path, drill: Saved) -> Path:
 
 
 def write(path: Path, drill: Saved) -> None:
-    """Raises `EnvironmentFailed`."""
+    """Write a drill atomically, creating its directory. Raise `EnvironmentFailed` on error."""
     try:
         path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     except OSError as error:
@@ -110,7 +116,7 @@ def write(path: Path, drill: Saved) -> None:
 
 
 def score_and_save(log: Log, card: Card, folder: Path | None, *, blind: bool) -> Saved:
-    """A drill that is over, with its score; kept where there is a place for it."""
+    """Score a finished drill, and save it unless `folder` is None."""
     drill = Saved(FORMAT, time.time(), blind, log, scored(log, card.drill))
     if folder is not None:
         save(folder, drill)
@@ -118,12 +124,12 @@ def score_and_save(log: Log, card: Card, folder: Path | None, *, blind: bool) ->
 
 
 def read(path: Path) -> Saved:
-    """Raises `UsageError` for what is no drill, or a newer release's."""
+    """Read a saved drill. Raise `UsageError` if the file is invalid or from a newer release."""
     text = read_text(str(path), DRILL_BYTES_MAX)
     try:
-        form = decode_json(text, _Form).format
-        if form > FORMAT:
-            raise NewerFormat(str(path), "drill", form, FORMAT)
+        version = decode_json(text, _Version).format
+        if version > FORMAT:
+            raise NewerFormat(str(path), "drill", version, FORMAT)
         drill = decode_json(text, Saved)
     except DocumentError as error:
         raise UsageError(f"{error.location(str(path))}: not a saved drill: {error.reason}") from None
@@ -144,33 +150,38 @@ def _invalid_field(drill: Saved) -> str:
 
 
 def kept(folder: Path | None) -> tuple[list[Saved], list[str]]:
-    """All that can be read of a user's drills, the newest last, and why each other cannot: one damaged file does not hide the rest."""
+    """Return the readable drills, oldest first, and one error message per unreadable file.
+
+    Drills that are running, still resumable, or were interrupted before their first batch are omitted.
+    """
     found = list[Saved]()
-    wrong = list[str]()
+    errors = list[str]()
     for path in sorted(folder.glob("*.json")) if folder is not None else ():
-        if _goes_on(path) or _rests(path) is not None:
+        if _is_in_progress(path) or _read_resumable(path) is not None:
             continue
         try:
             found.append(read(path))
         except UsageError as error:
-            wrong.append(str(error))
-    return sorted((drill for drill in found if drill.ended or drill.log.batches), key=lambda drill: drill.at_s), wrong
+            errors.append(str(error))
+    return sorted((drill for drill in found if drill.ended or drill.log.batches), key=lambda drill: drill.at_s), errors
 
 
 def resting(folder: Path | None) -> list[tuple[Path, Unfinished]]:
-    """Drills whose terminal was lost, and that can be taken up again: the newest last."""
+    """Return the interrupted drills that can still be resumed, oldest first."""
     paths = sorted(folder.glob("*.json")) if folder is not None else []
-    found = [(path, drill) for path in paths if not _goes_on(path) and (drill := _rests(path)) is not None]
+    found = [
+        (path, drill) for path in paths if not _is_in_progress(path) and (drill := _read_resumable(path)) is not None
+    ]
     return sorted(found, key=lambda one: one[1].at_s)
 
 
 def missed(folder: Path | None, seed: int | None) -> Unfinished | None:
-    """The newest drill of the last day that somebody could have gone on with, and whose time for that is over."""
+    """Return the newest drill of the last 24 hours whose time to resume has expired, optionally by seed."""
     paths = folder.glob("*.json") if folder is not None else ()
     found = [
         drill
         for path in paths
-        if _OPEN.search(path.name) and not _goes_on(path) and (drill := _unfinished(path)) is not None
+        if _OPEN.search(path.name) and not _is_in_progress(path) and (drill := _read_checkpoint(path)) is not None
     ]
     over = [
         drill for drill in found if drill.rest is not None and drill.rests_until_s <= time.time() < drill.at_s + DAY_S
@@ -181,19 +192,19 @@ def missed(folder: Path | None, seed: int | None) -> Unfinished | None:
 
 
 def state_of(folder: Path | None, seed: int) -> Literal["goes on", "rests", "over"]:
-    """Of the drill with a seed, as far as it is kept here."""
+    """Return whether the drill with `seed` is running ("goes on"), resumable ("rests") or neither ("over")."""
     for path in folder.glob("*.json") if folder is not None else ():
-        if _goes_on(path) and (drill := _unfinished(path)) is not None and drill.log.plan.seed == seed:
+        if _is_in_progress(path) and (drill := _read_checkpoint(path)) is not None and drill.log.plan.seed == seed:
             return "goes on"
     return "rests" if any(drill.log.plan.seed == seed for _, drill in resting(folder)) else "over"
 
 
-def _rests(path: Path) -> Unfinished | None:
-    drill = _unfinished(path) if _OPEN.search(path.name) is not None else None
+def _read_resumable(path: Path) -> Unfinished | None:
+    drill = _read_checkpoint(path) if _OPEN.search(path.name) is not None else None
     return drill if drill is not None and time.time() < drill.rests_until_s else None
 
 
-def _unfinished(path: Path) -> Unfinished | None:
+def _read_checkpoint(path: Path) -> Unfinished | None:
     try:
         drill = read_json(path, Unfinished, DRILL_BYTES_MAX)
     except (OSError, UsageError):
@@ -201,14 +212,14 @@ def _unfinished(path: Path) -> Unfinished | None:
     return drill if drill.format <= FORMAT and not _invalid_field(drill) else None
 
 
-def _goes_on(path: Path) -> bool:
-    """Whether it is the file of a drill that is played now."""
+def _is_in_progress(path: Path) -> bool:
+    """Return whether `path` is the checkpoint of a drill whose process is alive."""
     found = _OPEN.search(path.name)
     return found is not None and is_running(int(found[1]))
 
 
 def due_s(drills: Sequence[Saved]) -> float:
-    """When an incident is due again, from all drills of it, in the order of their times. With hints it did not go well enough to wait."""
+    """Return when an incident is next due, given its drills in time order. A drill with hints is not a success."""
     well = 0
     for drill in drills:
         well = well + 1 if drill.well and not drill.score.hints else 0
@@ -216,7 +227,7 @@ def due_s(drills: Sequence[Saved]) -> float:
 
 
 def all_due_s(drills: Sequence[Saved]) -> dict[str, float]:
-    """Incident -> when it is due again."""
+    """Return the due time of each practised incident, by slug."""
     by_slug: dict[str, list[Saved]] = {}
     for drill in drills:
         if drill.counts:
@@ -225,7 +236,7 @@ def all_due_s(drills: Sequence[Saved]) -> dict[str, float]:
 
 
 def due_now(cards: Iterable[Card], drills: Sequence[Saved], now_s: float) -> list[Saved]:
-    """The last drill of each incident that is to be practised now: what has been due for longest first, and one of a family."""
+    """Return the last drill of up to `DUE_MAX` due incidents: the most overdue first, and one per family."""
     families = {card.slug: card.scenario.family for card in cards}
     last = {drill.log.plan.slug: drill for drill in drills if drill.counts}
     found: dict[str, Saved] = {}
@@ -236,7 +247,11 @@ def due_now(cards: Iterable[Card], drills: Sequence[Saved], now_s: float) -> lis
 
 
 def next_due_incident(cards: Iterable[Card], drills: Sequence[Saved], now_s: float, draw: int) -> Card:
-    """What is longest due, else one that was never practised, of another family than the last drill; `draw` decides between equals."""
+    """Pick the incident to practise next; `draw` breaks ties.
+
+    Due and unpractised incidents come first. Among them, prefer a different family from the last drill, and then the
+    most overdue.
+    """
     drills = [drill for drill in drills if drill.counts]
     by_slug = {card.slug: [drill for drill in drills if drill.log.plan.slug == card.slug] for card in cards}
     families = {card.slug: card.scenario.family for card in cards}

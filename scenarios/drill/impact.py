@@ -1,4 +1,4 @@
-"""How much a single setting helps against an incident."""
+"""Classifies the effect of a single setting on an incident."""
 
 from __future__ import annotations
 

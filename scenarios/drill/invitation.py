@@ -1,6 +1,7 @@
-"""An instructor waits for somebody to be on call, and has chosen the incident: whoever sits down learns a seed, and no name.
+"""Invitations from an instructor who has chosen an incident and waits for a trainee.
 
-Law 1: an invitation is encoded in the name of a socket, so it ends with its process (`cluster.runtime.platform.named_socket`).
+The trainee learns only a seed, not the incident's name. An invitation is encoded in the name of a socket
+(`cluster.runtime.platform.named_socket`), so it disappears with the instructor's process.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ _NAME: Final = "faultline-on-call-{uid}-{pid}-{seed}-{level}-{batches}"
 
 
 class Invitation(msgspec.Struct, frozen=True):
-    """`batches`: how many at most; 0: as the level has it."""
+    """The parameters of the offered drill. `batches` limits the number of batches; 0 uses the level's default."""
 
     seed: int
     level: int
@@ -28,14 +29,14 @@ class Invitation(msgspec.Struct, frozen=True):
 
 @contextmanager
 def invited(invitation: Invitation) -> Iterator[None]:
-    """As long as it stands. Raises `OSError` where a sandbox forbids it."""
+    """Publish the invitation for the duration of the block. Raise `OSError` if a sandbox forbids the socket."""
     asked = msgspec.structs.asdict(invitation)
     with named_socket(_NAME.format(uid=os.getuid(), pid=os.getpid(), **asked)):
         yield
 
 
 def invitations() -> list[Invitation]:
-    """Return the invitations of this user's waiting instructors, ordered by pid. Raises `EnvironmentFailed` if they cannot be listed."""
+    """Return this user's open invitations, ordered by pid. Raise `EnvironmentFailed` if they cannot be listed."""
     number = r"(\d+)"
     found = names_of_sockets(_NAME.format(uid=os.getuid(), pid=number, seed=number, level=number, batches=number))
     return [Invitation(*numbers) for _, *numbers in sorted(tuple(map(int, one)) for one in found)]

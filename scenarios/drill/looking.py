@@ -1,4 +1,4 @@
-"""What somebody on call can look at, line by line: processes, records and levers, as lines of text."""
+"""The read-only commands of the text console (`ps`, `log`, `find`, `settings` and so on), with plain-text output."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def answer_to_look(
     batch: SeenBatch | None,
     changes: Sequence[Change] = (),
 ) -> list[str] | None:
-    """The answer to one line; None for one that only a deed can be. Raises `UsageError`."""
+    """Return the output of a read-only command, or None if the line is not one. Raise `UsageError` if it fails."""
     verb, rest = split_command(text)
     match verb:
         case "help" | "?":
@@ -71,27 +71,27 @@ def answer_to_look(
         case "ps" | "log" | "find" | "pin" if batch is None:
             raise UsageError("no batch has completed yet")
         case "ps" if batch is not None:
-            return list(_processes(batch.processes))
+            return list(_format_processes(batch.processes))
         case "pin" if batch is not None:
             return [f"  {' '.join(batch.files)}"]
         case "log" if batch is not None:
             name, _, wanted = rest.partition(" ")
-            return _shown(batch, wanted, log_of(name, batch))
+            return _format_matches(batch, wanted, log_of(name, batch))
         case "find" if batch is not None:
-            return _shown(batch, rest)
+            return _format_matches(batch, rest)
     return None
 
 
 def log_of(name: str, batch: SeenBatch) -> str:
-    """A process that has a log. Raises `UsageError` with those there are."""
+    """Return `name` if that process has a log. Otherwise raise `UsageError`, listing the processes that do."""
     known = {process.name for process in batch.processes} | {file.partition("/")[2] for file in batch.files}
     if name not in known:
         raise UsageError(f"no log for {name!r}{did_you_mean(name, known)}; choose from {', '.join(sorted(known))}")
     return name
 
 
-def _shown(batch: SeenBatch, wanted: str, process: str = "") -> list[str]:
-    """The newest lines that have it in them."""
+def _format_matches(batch: SeenBatch, wanted: str, process: str = "") -> list[str]:
+    """Format the last `LINES_MAX` log lines that contain `wanted`."""
     found = batch.matching(wanted, process)
     more = [f"  … {len(found) - LINES_MAX} earlier lines omitted"] if len(found) > LINES_MAX else []
     if not found:
@@ -100,7 +100,7 @@ def _shown(batch: SeenBatch, wanted: str, process: str = "") -> list[str]:
     return [*more, *(f"  {batch.at_s(line):6.2f} s  {line.process:<10} {line.text}" for line in found[-LINES_MAX:])]
 
 
-def _processes(processes: tuple[SeenProcess, ...]) -> Iterator[str]:
+def _format_processes(processes: tuple[SeenProcess, ...]) -> Iterator[str]:
     for seen in processes:
         silence = "no log" if seen.silence_s is None else f"longest log gap {seen.silence_s:.1f} s"
         again = f", started {seen.starts} times" if seen.starts > 1 else ""

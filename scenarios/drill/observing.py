@@ -1,6 +1,6 @@
-"""From what a run tells to what somebody on call sees of it, while it goes on and after.
+"""Converts the records of an incident run into what the trainee can observe, during the run and afterwards.
 
-Law 1: what stands between processes to strike them is left out: an operator sees a link. So are the places where a fault strikes.
+Invariant: link proxies, failpoints and other traces of fault injection are hidden.
 """
 
 from __future__ import annotations
@@ -20,23 +20,19 @@ from scenarios.verdict.figures import SourceRecord, read_record
 from scenarios.watch.messages import RecordLines
 from scenarios.watch.tail import Tail
 
-_PLAIN = frozenset({"time", "process", "prev_sha", "seq", "row", "index", "request", *KINDS.values()})
-_UP = {
-    "started": True,
-    "continued": True,
-    "stopped": True,
-    "exited": False,
-}  # who stands still is there: it only says nothing
-_ASKED = {"invoke": "request sent", "ok": "request ok", "fail": "rejected", "info": "no response"}
-_STEADY = frozenset({"raft.state"})
-# What a process writes because something is done to it: a plan of cuts has arrived, its clock was set wrong.
-_STRUCK = frozenset({"raft.plan", "clock.skewed"})
-VALUE_MAX = 240  # characters of one field
-_SUMS = ("served", "refused", "dropped")  # of requests that are sent on many at a time, and answered together
+_BOOKKEEPING_FIELDS = frozenset({"time", "process", "prev_sha", "seq", "row", "index", "request", *KINDS.values()})
+# Supervisor event -> whether the process is up afterwards. A paused process is up; it is only silent.
+_UP = {"started": True, "continued": True, "stopped": True, "exited": False}
+_REQUEST_EVENT_NAMES = {"invoke": "request sent", "ok": "request ok", "fail": "rejected", "info": "no response"}
+_PERIODIC_EVENTS = frozenset({"raft.state"})
+# Events that a process logs when a fault is injected: a new link fault plan, or a clock skew.
+_INJECTION_EVENTS = frozenset({"raft.plan", "clock.skewed"})
+VALUE_MAX = 240  # characters per field
+_SUMS = ("served", "refused", "dropped")  # counters in the response to a pipeline of requests
 
 
 class Observer:
-    """`take(told)` for all that a run tells of its files; `seen(now_ns)` is what came of it by then."""
+    """Accumulates the record lines of one run and summarizes them as a `BatchObservation`."""
 
     def __init__(self, card: Card) -> None:
         self._known = frozenset(processes_of(card))
@@ -47,17 +43,17 @@ class Observer:
         self._process_events: list[dict[str, Any]] = []
         self._times_written: dict[str, list[int]] = {}
 
-    def take(self, told: RecordLines) -> None:
-        folder, _, name = told.file.removesuffix(".jsonl").partition("/")
-        if told.file == "phases.jsonl":
-            for line in filter(None, told.lines):
+    def take(self, records: RecordLines) -> None:
+        folder, _, name = records.file.removesuffix(".jsonl").partition("/")
+        if records.file == "phases.jsonl":
+            for line in filter(None, records.lines):
                 self._phase(str(line.get("phase", "")), int(line.get("mono_ns", 0)))
-        elif told.file == "supervisor.jsonl":
-            self._process_events += [line for line in told.lines if line.get("process") in self._known]
+        elif records.file == "supervisor.jsonl":
+            self._process_events += [line for line in records.lines if line.get("process") in self._known]
         elif folder in KINDS and name in self._known:
-            for said in (read_record(folder, name, line) for line in told.lines if line):
-                if said.kind not in self._failpoints | _STRUCK:
-                    self._say(said)
+            for record in (read_record(folder, name, line) for line in records.lines if line):
+                if record.kind not in self._failpoints | _INJECTION_EVENTS:
+                    self._add_record(record)
 
     def _phase(self, phase: str, at_ns: int) -> None:
         self._opened_ns = self._opened_ns or at_ns
@@ -66,20 +62,20 @@ class Observer:
         elif phase == "ending":
             self._ended_ns = at_ns
 
-    def _say(self, said: SourceRecord) -> None:
-        verb = _ASKED.get(said.kind, said.kind.replace(".", " ")).removeprefix(f"{said.process} ")
-        steady = said.kind in _STEADY
-        text = f"{verb} {_fields(said.line)}".strip()
-        self._lines.append(SeenLine(said.at_ns, f"{said.folder}/{said.process}", text, steady))
+    def _add_record(self, record: SourceRecord) -> None:
+        verb = _REQUEST_EVENT_NAMES.get(record.kind, record.kind.replace(".", " ")).removeprefix(f"{record.process} ")
+        steady = record.kind in _PERIODIC_EVENTS
+        text = f"{verb} {_format_fields(record.line)}".strip()
+        self._lines.append(SeenLine(record.at_ns, f"{record.folder}/{record.process}", text, steady))
         if not steady:
-            self._counts[f"{said.process} {verb}"] += 1
+            self._counts[f"{record.process} {verb}"] += 1
         for name in _SUMS:
-            if isinstance(many := field(said.line, name), int) and said.kind == "ok":
-                self._counts[f"{said.process} {name}"] += many
-        self._times_written.setdefault(said.process, []).append(said.at_ns)
+            if isinstance(many := field(record.line, name), int) and record.kind == "ok":
+                self._counts[f"{record.process} {name}"] += many
+        self._times_written.setdefault(record.process, []).append(record.at_ns)
 
     def seen(self, now_ns: int = 0) -> SeenBatch:
-        """`now_ns`: for a run that goes on."""
+        """Summarize the records so far. For a run in progress, `now_ns` is the end of the last log gap."""
         until_ns = self._ended_ns or now_ns
         self._lines.sort(key=lambda line: line.at_ns)
         written = {line.file for line in self._lines}
@@ -99,31 +95,33 @@ class Observer:
         for name, (up, pid) in states.items():
             times = [self._began_ns, *sorted(self._times_written.get(name, ())), until_ns]
             longest_ns = max((after - before for before, after in pairwise(times)), default=0)
-            told = name in self._times_written and self._began_ns > 0
-            yield SeenProcess(name, up, pid, starts[name], longest_ns / NS if told else None)
+            has_log = name in self._times_written and self._began_ns > 0
+            yield SeenProcess(name, up, pid, starts[name], longest_ns / NS if has_log else None)
 
 
 def observed(run_dir: Path, card: Card) -> SeenBatch:
-    """What is seen of a run that is over."""
+    """Read the records of a finished run and return what the trainee can observe."""
     observer = Observer(card)
     tail = Tail(run_dir)
     while news := tail.news():
-        for told in news:
-            observer.take(told)
+        for records in news:
+            observer.take(records)
     return observer.seen()
 
 
-def _fields(line: dict[str, Any]) -> str:
-    """What a record carries, without what only files need: moments by the machine's clock (`_ns`) are told by the time of the line."""
-    carried = line.get("value") if isinstance(line.get("value"), dict) else {}
-    assert isinstance(carried, dict), "nothing else comes through the line above"
-    told = {
-        name: value for name, value in {**line, **carried}.items() if name not in _PLAIN and not name.endswith("_ns")
+def _format_fields(line: dict[str, Any]) -> str:
+    """Format a record's payload as `name=value` pairs, without bookkeeping fields, timestamps and nested objects."""
+    payload = line.get("value") if isinstance(line.get("value"), dict) else {}
+    assert isinstance(payload, dict)
+    shown = {
+        name: value
+        for name, value in {**line, **payload}.items()
+        if name not in _BOOKKEEPING_FIELDS and not name.endswith("_ns")
     }
-    fields = {name: value for name, value in told.items() if not isinstance(value, dict)}
-    return re.sub(r"\s+", " ", " ".join(f"{name}={_shortened(words(value))}" for name, value in fields.items()))
+    fields = {name: value for name, value in shown.items() if not isinstance(value, dict)}
+    return re.sub(r"\s+", " ", " ".join(f"{name}={_truncate(words(value))}" for name, value in fields.items()))
 
 
-def _shortened(value: str) -> str:
-    """What two texts differ by is often at their end: only what no pane has room for is left out, with a sign."""
+def _truncate(value: str) -> str:
+    """Truncate a value with an ellipsis. The limit is generous because texts often differ only near their end."""
     return value if len(value) <= VALUE_MAX else f"{value[: VALUE_MAX - 1]}…"

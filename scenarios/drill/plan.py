@@ -1,9 +1,11 @@
-"""What a drill is, from card, seed and level alone: its batches, and the answers to choose from.
+"""Plans a drill: its batches, its releases and the candidate root causes.
 
-Law 1: the same card, seed and level make the same drill.
-Law 2: a batch is an ordinary run of the incident. Quiet ones come first, without faults; then all are struck, and the trouble never goes
-away by itself.
-Law 3: about that time releases change something that was measured to do neither harm nor good: a change is not yet a cause.
+Invariants:
+- The same incident spec, seed and level give the same plan.
+- A batch is an ordinary run of the incident. Baseline batches come first and have no faults. All later batches are
+  affected, so the incident never ends by itself.
+- Around the start of the incident, releases change settings that were measured to have no effect. They teach that a
+  recent change is not necessarily the cause.
 """
 
 from __future__ import annotations
@@ -21,7 +23,7 @@ from scenarios.card.model import Card, choose
 
 
 class Choice(msgspec.Struct, frozen=True):
-    """An answer that a drill offers. `id` is that of its `Diagnosis`, prefixed with `SLUG/` if it comes from another incident."""
+    """A candidate root cause. `id` is that of its `Diagnosis`, prefixed with `SLUG/` if from another incident."""
 
     id: str
     text: str
@@ -32,13 +34,21 @@ class Choice(msgspec.Struct, frozen=True):
         return cls(prefix + diagnosis.id, diagnosis.text, diagnosis.formerly)
 
 
-NOBODY = "False alarm from an oversensitive alert threshold"
+FALSE_ALARM_TEXT = "False alarm from an oversensitive alert threshold"
 # Released drill scripts match the former wording, so it must not be reworded along with the text.
-FALSE_ALARM = Choice(FALSE_ALARM_ID, NOBODY, formerly=("no customer is harmed: the alarm is too tight",))
+FALSE_ALARM = Choice(FALSE_ALARM_ID, FALSE_ALARM_TEXT, formerly=("no customer is harmed: the alarm is too tight",))
 
 
 class Level(msgspec.Struct, frozen=True):
-    """`beat_s`: from one batch to the next. `pars`: so many times the card's own times count as good. `releases`: at most so many."""
+    """The parameters of a difficulty level.
+
+    Attributes:
+        beat_s: The interval between batch starts.
+        batches: The default maximum number of batches.
+        answers: The number of candidate root causes.
+        pars: The multiplier for the spec's target times.
+        releases: The maximum number of unrelated releases.
+    """
 
     beat_s: float
     batches: int
@@ -51,20 +61,27 @@ LEVELS = {1: Level(30.0, 16, 5, 1.5, 0), 2: Level(20.0, 24, 8, 1.0, 1), 3: Level
 
 
 class Batch(msgspec.Struct, frozen=True):
+    """A planned batch. `struck` is true if the incident affects it, and false for a baseline batch."""
+
     number: int  # from 1
     seed: int
     struck: bool
 
 
 class Release(msgspec.Struct, frozen=True):
-    """From this batch on a setting (`TOGGLE=VALUE`) is another one."""
+    """A setting change (`SETTING=VALUE`) that applies from batch number `batch` onwards."""
 
     batch: int
     setting: str
 
 
 class Plan(msgspec.Struct, frozen=True):
-    """`choices` are in display order, and `right_id` identifies the root cause among them. `answers` and `right` are their texts."""
+    """The plan of one drill.
+
+    Attributes:
+        choices: The candidate root causes, in display order; `answers` holds their texts.
+        right_id: The id of the true root cause; `right` is its text.
+    """
 
     slug: str
     seed: int
@@ -85,27 +102,28 @@ class Plan(msgspec.Struct, frozen=True):
 def planned(
     card: Card, others: Iterable[Card], seed: int, level: int, batches: int = 0, harmless: Sequence[str] = ()
 ) -> Plan:
-    """`others`: the cards whose causes may be offered as well. `batches`: how many at most; 0: as the level has it.
+    """Plan a drill of the incident `card`.
 
-    `harmless`: settings that may be changed by releases.
+    The root causes of `others` serve as additional wrong answers. `batches` limits the number of batches; 0 uses the
+    level's default. `harmless` lists the settings that releases may change.
     """
-    dice = random.Random(f"{seed}/{card.slug}/{level}")
-    quiet = dice.randint(2, 4)
+    rng = random.Random(f"{seed}/{card.slug}/{level}")
+    quiet = rng.randint(2, 4)
     rules = LEVELS[level]
     count = max(batches or rules.batches, quiet + 1)
-    made = tuple(Batch(k, crc32(f"{seed}/{k}".encode()), k > quiet) for k in range(1, count + 1))
+    batch_list = tuple(Batch(k, crc32(f"{seed}/{k}".encode()), k > quiet) for k in range(1, count + 1))
     alike = sorted((other for other in others if other.slug != card.slug), key=lambda other: _distance(card, other))
     right = Choice.of(card.drill.root_cause)
     wrong = [Choice.of(diagnosis) for diagnosis in card.drill.diagnosis if not diagnosis.right]
     wrong += [Choice.of(other.drill.root_cause, f"{other.slug}/") for other in alike]
     choices = [right, *wrong[: rules.answers - 2], FALSE_ALARM]
-    dice.shuffle(choices)
-    releases = tuple(_releases(card, harmless, quiet, rules.releases, dice))
+    rng.shuffle(choices)
+    releases = tuple(_releases(card, harmless, quiet, rules.releases, rng))
     return Plan(
         card.slug,
         seed,
         level,
-        made,
+        batch_list,
         tuple(choice.text for choice in choices),
         right.text,
         releases,
@@ -114,19 +132,22 @@ def planned(
     )
 
 
-def _releases(card: Card, harmless: Sequence[str], quiet: int, count: int, dice: random.Random) -> Iterator[Release]:
-    """Not before the last quiet batch but one; with the trouble, where that begins with a change itself. One of a setting."""
+def _releases(card: Card, harmless: Sequence[str], quiet: int, count: int, rng: random.Random) -> Iterator[Release]:
+    """Yield up to `count` releases, each of a different setting, between batch 2 and the first affected batch.
+
+    If a settings change triggers the incident, all releases coincide with that change.
+    """
     first = quiet + 1 if card.drill.before == "cured" else 2
     drawn: dict[str, str] = {}
-    for setting in dice.sample(sorted(harmless), len(harmless)):
+    for setting in rng.sample(sorted(harmless), len(harmless)):
         name = setting.partition("=")[0]
         if len(drawn) < count and name not in drawn and possible(card, (*drawn.values(), setting)):
             drawn[name] = setting
-            yield Release(dice.randint(first, quiet + 1), setting)
+            yield Release(rng.randint(first, quiet + 1), setting)
 
 
 def possible(card: Card, settings: Iterable[str]) -> bool:
-    """Whether they make sense together."""
+    """Return whether the settings can be combined on top of the broken variant."""
     try:
         choose(card, "broken", settings)
     except UsageError:
@@ -135,7 +156,7 @@ def possible(card: Card, settings: Iterable[str]) -> bool:
 
 
 def _distance(card: Card, other: Card) -> tuple[bool, bool, int]:
-    """What is most like it first: it makes the choice a real one."""
+    """Return a sort key that puts similar incidents first, since their root causes are the most plausible."""
     head = card.scenario
     theirs = other.scenario
     return head.mechanism != theirs.mechanism, head.family != theirs.family, abs(head.n - theirs.n)

@@ -1,7 +1,8 @@
-"""How a drill went: a pure function of what was played and done, so it comes out the same whenever it is asked for again.
+"""The log of a drill and its score. Scoring is a pure function of the log and the incident spec.
 
-Law 1: what nobody could have prevented is not held against anybody: batches that began before the page could have been read.
-Law 2: a strained batch (the machine was too busy for it) does not count; where a third of them were, there is no score.
+Invariants:
+- Batches that started before the trainee could have read the page do not count against the trainee.
+- A batch without a valid result is not scored. If more than a third of the batches have none, there is no score.
 """
 
 from __future__ import annotations
@@ -21,8 +22,8 @@ from scenarios.records.outcome import AlertFired
 CLEAN_IN_A_ROW = 2
 STRAINED_SHARE_MAX = 1 / 3
 HARM_MAX = 2.0
-SERVED_MIN = 0.9  # of what the service does for people in a run that is cured
-# What each part is worth at most.
+SERVED_MIN = 0.9  # the share of the fixed variant's work that a clean batch must complete
+# Maximum points per part.
 WORTH = {"harm": 45, "recovered": 25, "diagnosis": 15, "evidence": 10, "taken": 5}
 # Display names of the parts; the keys are stored in saved drills.
 PART_NAMES = {
@@ -32,15 +33,18 @@ PART_NAMES = {
     "evidence": "evidence",
     "taken": "ack",
 }
-# Of each hint that was asked for. An instructor's cost nothing.
+# Points deducted per requested hint. An instructor's hints are free.
 HINT_COSTS = 4
 
 
 class Played(msgspec.Struct, frozen=True):
-    """A batch that is over. Times are seconds since the drill began.
+    """The result of a completed batch. Times are seconds since the drill started.
 
-    `shown_by`: how the files begin whose records show the cause. `served`: what was done for people, of what a cured run does (0…1).
-    `busy`: this machine had no time for it, whatever came of it.
+    Attributes:
+        struck: The incident affected the batch; false for a baseline batch.
+        shown_by: Prefixes of the log files that show the root cause.
+        served: The completed work relative to the fixed variant, from 0 to 1.
+        busy: The host was overloaded, so the result is invalid whatever the verdict.
     """
 
     number: int
@@ -57,29 +61,32 @@ class Played(msgspec.Struct, frozen=True):
 
     @property
     def clean(self) -> bool:
-        """Also when the trouble had lost its ground: who takes that away has mended it. But who stops the service has not."""
+        """Whether the batch had no violations and served enough requests. Stopping the service is not a fix."""
         return self.served >= SERVED_MIN and self.unharmed
 
     @property
     def unserved(self) -> float:
-        """The share of what was not done for people; a little may always be missing."""
+        """The share of work not completed; 0 within the tolerance of `SERVED_MIN`."""
         return 0.0 if self.served >= SERVED_MIN else 1 - self.served
 
     @property
     def unharmed(self) -> bool:
+        """Whether the verdict shows no impact. VACUOUS counts, since removing the trigger is a valid mitigation."""
         return self.verdict == "PASS" or (self.verdict == "VACUOUS" and not self.violations)
 
     @property
     def strained(self) -> bool:
+        """Whether the result is invalid: an overloaded host, an ERROR, or a baseline batch that was not clean."""
         return self.busy or self.verdict == "ERROR" or (not self.struck and not self.clean)
 
 
 def violations(count: int) -> str:
-    """`1 violation`, `10 violations`."""
+    """Format a count as `1 violation` or `10 violations`."""
     return f"{count} violation{'' if count == 1 else 's'}"
 
 
 def state_of(batch: Played) -> str:
+    """Describe the result of a batch in a few words."""
     if batch.busy:
         return "not scored (host overloaded)"
     if batch.strained:
@@ -90,7 +97,7 @@ def state_of(batch: Played) -> str:
 
 
 class Done(msgspec.Struct, frozen=True):
-    """A deed, when it was done, and what came of it. `since_s`: when that was in force, if it took a while."""
+    """A performed action with its time and result. `since_s` is when it took effect, if that was later."""
 
     at_s: float
     deed: Deed
@@ -110,7 +117,7 @@ class Done(msgspec.Struct, frozen=True):
 
 
 class Remark(msgspec.Struct, frozen=True):
-    """Of an instructor. `kind`: "hint" | "note" | "inject", a fault of their own."""
+    """An instructor's contribution. `kind` is "hint", "note" or "inject" (an additional fault)."""
 
     at_s: float
     kind: str
@@ -118,34 +125,41 @@ class Remark(msgspec.Struct, frozen=True):
 
 
 class Log(msgspec.Struct, frozen=True):
-    """All that a drill is judged by. `untouched`: the violations of a struck batch that nobody does anything about."""
+    """Everything that a drill is scored on. `untouched` is the violation count of an unmitigated affected batch."""
 
     plan: Plan
     batches: tuple[Played, ...]
     deeds: tuple[Done, ...]
-    alerts: tuple[AlertFired, ...]  # `at_s` since the drill began
+    alerts: tuple[AlertFired, ...]  # `at_s` counts from the start of the drill
     untouched: int
-    pars: float = 1.0  # of the level, and of the scale
+    pars: float = 1.0  # the multiplier for target times: the level's, times the time scale
     remarks: tuple[Remark, ...] = ()
 
     @property
     def lasted_s(self) -> float:
-        """Until the last thing that is known of it."""
-        told = (
+        """The time of the last recorded event."""
+        event_times = (
             *(done.at_s for done in self.deeds),
             *(alert.at_s for alert in self.alerts),
             *(remark.at_s for remark in self.remarks),
         )
-        return max([0.0, *(batch.ended_s for batch in self.batches), *told])
+        return max([0.0, *(batch.ended_s for batch in self.batches), *event_times])
 
     @property
     def injected(self) -> bool:
-        """An instructor did something of their own: its score compares with no other."""
+        """Whether an instructor injected a fault, which makes the score incomparable with others."""
         return any(remark.kind == "inject" for remark in self.remarks)
 
 
 class Times(msgspec.Struct, frozen=True):
-    """Seconds; None for what never happened. `take`, `diagnose` and `recover` count from the page, `diagnose` from the taking."""
+    """Response times in seconds; None if the event never happened.
+
+    Attributes:
+        page: From the start of the drill to the first page.
+        take: From the page to the acknowledgement.
+        diagnose: From the acknowledgement, or else the page, to the correct diagnosis.
+        recover: From the page to recovery.
+    """
 
     page: float | None = None
     take: float | None = None
@@ -154,7 +168,13 @@ class Times(msgspec.Struct, frozen=True):
 
 
 class Harm(msgspec.Struct, frozen=True):
-    """`count` violations in all; `share`: of what would have happened in the batches that could be prevented."""
+    """The customer impact of a drill.
+
+    Attributes:
+        count: The total number of violations.
+        untouched: The violations of one unmitigated batch.
+        share: The mean impact of the preventable batches, relative to an unmitigated one.
+    """
 
     count: int
     untouched: int
@@ -162,7 +182,13 @@ class Harm(msgspec.Struct, frozen=True):
 
 
 class Score(msgspec.Struct, frozen=True):
-    """`unscored` is empty, or says why there is no score. `hints`: how many were asked for; each costs `HINT_COSTS` of the total."""
+    """The graded result of a drill.
+
+    Attributes:
+        right: Whether the last diagnosis was correct.
+        unscored: Why the score is not valid; empty if it is.
+        hints: The number of requested hints; each deducts `HINT_COST` from the total.
+    """
 
     total: int
     parts: dict[str, float]
@@ -186,6 +212,7 @@ def last_diagnosis(deeds: Sequence[Done]) -> Done | None:
 
 
 def scored(log: Log, drill: Drill) -> Score:
+    """Grade a drill against the target times of its incident spec."""
     counted = [batch for batch in log.batches if not batch.strained]
     struck = [batch for batch in counted if batch.struck]
     page_s = log.alerts[0].at_s if log.alerts else None
@@ -194,10 +221,11 @@ def scored(log: Log, drill: Drill) -> Score:
     right = last is not None and last.deed.answer_id == log.plan.right_id
     times = _times(log, page_s, _recovered_at(log, struck), last.at_s if last and right else None)
     late = preventable(log, drill)
-    harm = _harm(log, struck, late)
+    harm = _customer_impact(log, struck, late)
     shown_by = tuple({file for batch in struck for file in batch.shown_by})
     shares = {
-        "harm": 1 - min(1.0, harm.share) if late or since_s is not None else 0.0,  # nothing came to be prevented
+        # No points if the drill ended unrecovered before any batch was preventable.
+        "harm": 1 - min(1.0, harm.share) if late or since_s is not None else 0.0,
         "recovered": _score_for_time(times.recover, 4 * drill.par_recover_s * log.pars),
         "diagnosis": float(right),
         "evidence": float(any(done.deed.verb == "pin" and done.deed.what.startswith(shown_by) for done in log.deeds)),
@@ -213,34 +241,34 @@ def scored(log: Log, drill: Drill) -> Score:
         diagnosis=last.deed.what if last else "",
         right=right,
         recovered=since_s is not None,
-        unscored=_unscored(log, struck),
+        unscored=_unscored_reason(log, struck),
         hints=hints,
         diagnosis_id=last.deed.answer_id if last else "",
     )
 
 
 def recovered_since(struck: Sequence[Played]) -> float | None:
-    """When the first of the clean batches began with which it has ended; one alone may be luck."""
-    clean = _clean_at_last(struck)
+    """Return when the final streak of clean batches started, or None if it is too short to rule out luck."""
+    clean = _final_clean_streak(struck)
     return clean[0].began_s if len(clean) >= CLEAN_IN_A_ROW else None
 
 
-def _clean_at_last(struck: Sequence[Played]) -> list[Played]:
+def _final_clean_streak(struck: Sequence[Played]) -> list[Played]:
     return [*takewhile(lambda batch: batch.clean, reversed(struck))][::-1]
 
 
 def _recovered_at(log: Log, struck: Sequence[Played]) -> float | None:
-    """By the last setting that was changed before or in the first clean batch; without any, as that began."""
+    """Return the time of recovery: the last setting change up to the streak's first clean batch, else its start."""
     if recovered_since(struck) is None:
         return None
-    first = _clean_at_last(struck)[0]
+    first = _final_clean_streak(struck)[0]
     return max(
         (done.at_s for done in log.deeds if done.deed.verb == "set" and done.at_s <= first.ended_s),
         default=first.began_s,
     )
 
 
-def _times(log: Log, page_s: float | None, mended_s: float | None, diagnosed_s: float | None) -> Times:
+def _times(log: Log, page_s: float | None, recovered_s: float | None, diagnosed_s: float | None) -> Times:
     if page_s is None:
         return Times()
     taken = next((done.at_s for done in log.deeds if done.deed.verb == "take"), None)
@@ -248,7 +276,7 @@ def _times(log: Log, page_s: float | None, mended_s: float | None, diagnosed_s: 
         page=round(page_s, 1),
         take=_seconds_since(taken, page_s),
         diagnose=_seconds_since(diagnosed_s, page_s if taken is None else taken),
-        recover=_seconds_since(mended_s, page_s),
+        recover=_seconds_since(recovered_s, page_s),
     )
 
 
@@ -257,26 +285,26 @@ def _seconds_since(at_s: float | None, since_s: float) -> float | None:
 
 
 def preventable(log: Log, drill: Drill) -> list[Played]:
-    """The struck batches that began once the page could have been read; where nobody was paged, all of them."""
+    """Return the affected batches that started after the ack target time, or all of them if no alert fired."""
     from_s = log.alerts[0].at_s + drill.par_detect_s * log.pars if log.alerts else 0.0
     return [batch for batch in log.batches if batch.struck and not batch.strained and batch.began_s >= from_s]
 
 
-def _harm(log: Log, struck: Sequence[Played], late: Sequence[Played]) -> Harm:
-    """Of each batch that could be prevented: its violations beside those of one that nobody touches, or whom it did not serve."""
+def _customer_impact(log: Log, struck: Sequence[Played], late: Sequence[Played]) -> Harm:
+    """Average the impact of the preventable batches: relative violations or unserved share, whichever is larger."""
     shares = [max(min(HARM_MAX, batch.violations / max(1, log.untouched)), batch.unserved) for batch in late]
     count = sum(batch.violations for batch in struck)
     return Harm(count, log.untouched, round(sum(shares) / len(shares), 3) if shares else 0.0)
 
 
-def _score_for_time(took_s: float | None, par_s: float) -> float:
-    """1 up to the par, and half of it less for each time as long again."""
+def _score_for_time(took_s: float | None, target_s: float) -> float:
+    """Return 1 up to the target time, and 0.5 less for each doubling beyond it."""
     if took_s is None:
         return 0.0
-    return 1.0 if took_s <= par_s else max(0.0, 1 - log2(took_s / par_s) / 2)
+    return 1.0 if took_s <= target_s else max(0.0, 1 - log2(took_s / target_s) / 2)
 
 
-def _unscored(log: Log, struck: Sequence[Played]) -> str:
+def _unscored_reason(log: Log, struck: Sequence[Played]) -> str:
     strained = sum(batch.strained for batch in log.batches)
     none_counts = not struck and any(batch.struck for batch in log.batches)
     if none_counts or strained > len(log.batches) * STRAINED_SHARE_MAX:

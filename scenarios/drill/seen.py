@@ -1,6 +1,7 @@
-"""What somebody on call sees, as values: lines of records, processes, how often each thing happened, and what was changed.
+"""Value types for what the trainee can observe: log lines, processes, event counts and changes.
 
-Law 1: it is what an operator of such a service could see; faults, failpoints and the card's own words for them are not in it.
+Invariant: they hold only what an operator of the service could see. Injected faults, failpoints and the spec's
+descriptions of them never appear.
 """
 
 from __future__ import annotations
@@ -13,7 +14,12 @@ NS = 1_000_000_000
 
 
 class SeenLine(msgspec.Struct, frozen=True):
-    """A record. `file`: "history/w1". `steady`: it comes several times a second whatever happens, and is shown to whoever asks for it."""
+    """One log line.
+
+    Attributes:
+        file: The log file without its suffix, such as "history/w1".
+        steady: The line is periodic noise, and is shown only when the trainee filters by process or text.
+    """
 
     at_ns: int
     file: str
@@ -26,7 +32,12 @@ class SeenLine(msgspec.Struct, frozen=True):
 
 
 class SeenProcess(msgspec.Struct, frozen=True):
-    """`starts`: how often it was started. `silence_s`: for how long it wrote nothing, at the longest; None: it writes no records."""
+    """The state of one process.
+
+    Attributes:
+        starts: How many times it was started.
+        silence_s: The longest gap in its log; None if it writes no log.
+    """
 
     name: str
     up: bool
@@ -36,9 +47,11 @@ class SeenProcess(msgspec.Struct, frozen=True):
 
 
 class Change(msgspec.Struct, frozen=True):
-    """`at_s`: since the drill began.
+    """A change to the service.
 
-    `since_s`: when it was in force, if that took a while.
+    Attributes:
+        at_s: When it was made, in seconds since the drill started.
+        since_s: When it took effect, if that was later.
     """
 
     at_s: float
@@ -57,14 +70,19 @@ class Change(msgspec.Struct, frozen=True):
 
 
 class SeenBatch(msgspec.Struct, frozen=True):
-    """`began_ns`: when its work began; 0: it has not. `counts`: "payd charged" -> how often. `files`: those with records.
+    """Everything that the trainee can observe of one batch.
 
-    `opened_ns`: when it was set up, by the clock of its records; `opened_s`: the same moment, since the drill began.
+    Attributes:
+        began_ns: When the workload started; 0 if it has not.
+        counts: Occurrences per event, keyed like "payd charged".
+        files: The log files that have records.
+        opened_ns: When the batch was set up, on the clock of its records.
+        opened_s: The same moment, in seconds since the drill started.
     """
 
     began_ns: int = 0
     ended_ns: int = 0
-    lines: tuple[SeenLine, ...] = ()  # by their times
+    lines: tuple[SeenLine, ...] = ()  # in time order
     processes: tuple[SeenProcess, ...] = ()
     counts: dict[str, int] = {}
     files: tuple[str, ...] = ()
@@ -72,11 +90,11 @@ class SeenBatch(msgspec.Struct, frozen=True):
     opened_s: float = 0.0
 
     def at_s(self, line: SeenLine) -> float:
-        """Since the drill began, as all other times of it."""
+        """Convert a line's timestamp to seconds since the drill started."""
         return self.opened_s + (line.at_ns - self.opened_ns) / NS
 
     def matching(self, wanted: str = "", process: str = "") -> tuple[SeenLine, ...]:
-        """The lines that have a text in them, of one process or of all."""
+        """Return the lines that contain `wanted`, ignoring case, from one process or from all."""
         wanted = wanted.strip("/\"'“” ").lower()
         if not wanted and not process:
             return tuple(line for line in self.lines if not line.steady)

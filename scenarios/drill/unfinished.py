@@ -1,8 +1,11 @@
-"""A drill is kept while it goes on. Of one whose terminal, process or machine was lost nothing runs any more: it rests for some minutes, in
-which it can be taken up again (`resting`); then the batches that were over are all that is told of it.
+"""Checkpoints a running drill, so that it can be resumed after its terminal, process or machine is lost.
 
-Law 1: of a drill that ends in the ordinary way, or is left, nothing stays here.
-Law 2: only one terminal takes it up.
+An interrupted drill stays resumable for a few minutes (`history.list_resumable`). After that, only its completed
+batches are reported.
+
+Invariants:
+- A drill that ends normally, or that the trainee quits, leaves no checkpoint.
+- Only one terminal can claim a checkpoint.
 """
 
 from __future__ import annotations
@@ -21,11 +24,11 @@ from scenarios.drill.shift import Shift
 
 
 def take_up(folder: Path | None, seed: int | None) -> TakenUp | None:
-    """The newest that rests, or that of a seed; None where there is none."""
+    """Claim the newest resumable drill, or the newest with `seed`, by renaming its file. Return None if none is."""
     for path, drill in reversed(resting(folder)):
         if seed in (None, drill.log.plan.seed) and drill.rest is not None:
-            own = _own_file(path.parent)
-            with suppress(FileNotFoundError):  # law 2: another terminal was quicker
+            own = _checkpoint_path(path.parent)
+            with suppress(FileNotFoundError):  # another terminal claimed it first
                 path.rename(own)
                 return TakenUp(own, drill.log, drill.rest, drill.blind)
     return None
@@ -35,38 +38,39 @@ def take_up(folder: Path | None, seed: int | None) -> TakenUp | None:
 def kept_meanwhile(
     folder: Path | None, shift: Shift, card: Card, *, blind: bool, before: TakenUp | None = None
 ) -> Iterator[Path | None]:
-    """After whatever happens in it, in the file that is returned. `before`: with what it goes on.
+    """Write a checkpoint after each drill event and yield its path. `before` is the checkpoint being resumed.
 
-    Whoever leaves it other than by ctrl+c removes that file (law 1): here a lost terminal looks the same.
+    The file is removed on normal exit and on ctrl+c. Other exits look like a lost terminal, so a caller that quits
+    in another way must remove the file itself.
     """
     if folder is None:
         yield None
         return
-    path = before.file if before is not None else _own_file(folder)
+    path = before.file if before is not None else _checkpoint_path(folder)
 
-    def keep(_: str = "") -> None:
+    def write_checkpoint(_: str = "") -> None:
         log = shift.log()
-        with suppress(EnvironmentFailed):  # a full disk is told of at the end
+        with suppress(EnvironmentFailed):  # a full disk is reported when the final result is saved
             write(
                 path,
                 Unfinished(FORMAT, time.time(), blind, log, scored(log, card.drill), ended=False, rest=shift.at_rest()),
             )
 
-    keep()
-    shift.listeners.append(keep)
+    write_checkpoint()
+    shift.listeners.append(write_checkpoint)
     try:
         yield path
     except KeyboardInterrupt:
         path.unlink(missing_ok=True)
         raise
     except BaseException:
-        keep()
+        write_checkpoint()
         raise
     else:
         path.unlink(missing_ok=True)
     finally:
-        shift.listeners.remove(keep)
+        shift.listeners.remove(write_checkpoint)
 
 
-def _own_file(folder: Path) -> Path:
+def _checkpoint_path(folder: Path) -> Path:
     return folder / OPEN_NAME.format(stamp=time.strftime("%Y%m%d-%H%M%S"), pid=os.getpid())

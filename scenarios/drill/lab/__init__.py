@@ -1,1 +1,1 @@
-"""A drill in the plain cluster: something is wrong with some of its machines or links, and nobody says what."""
+"""The lab drill: the trainee diagnoses an undisclosed node or network fault in a five-node Raft cluster."""

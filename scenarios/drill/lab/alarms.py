@@ -1,6 +1,6 @@
-"""What pages somebody who looks after a cluster: figures of what its nodes and clients tell, and never what was done to it.
+"""Alert rules for the lab drill, based on node and client telemetry and never on the injected fault.
 
-Law 1: a figure must stay beyond its limit for a while: an election is no reason to wake anybody.
+Invariant: a condition must persist before its alert fires, so that an ordinary election pages nobody.
 """
 
 from __future__ import annotations
@@ -26,24 +26,25 @@ NAMES: Final = {
 }
 # How long a condition must hold before its alert fires.
 LASTING_US: Final[dict[str, Micros]] = {
-    "unanswered": 0,  # it is about some seconds already
+    "unanswered": 0,  # already measured over `WINDOW_US`
     "latency": 3 * SECOND,
     "throughput": 3 * SECOND,
     "suspected": 2 * SECOND,
     "lag": 2 * SECOND,
 }
 WINDOW_US: Final[Micros] = 3 * SECOND
-ANSWERED_MIN = 0.5  # of what was asked in that time
+SUCCESS_RATE_MIN = 0.5  # the lowest acceptable success rate within the window
 SLOW_US: Final[Micros] = 150 * MS
-SLOWER = 3  # than on a calm day
-FEWER = 0.6  # of the answers of a calm day: clients that wait for one another ask less, so nothing is left unanswered
-BEHIND = 80  # entries, which is some seconds of work
-# What a node has said longer ago counts no more.
-_OLD_US: Final[Micros] = 1_500 * MS
+LATENCY_FACTOR_MAX = 3  # the highest acceptable p99 latency, as a multiple of the baseline
+# The lowest acceptable share of baseline throughput. Blocked clients send less, so the error rate can stay low.
+THROUGHPUT_SHARE_MIN = 0.6
+LAG_MAX = 80  # the highest acceptable lag in log entries, which is a few seconds of writes
+# Node states older than this are ignored.
+_STALE_US: Final[Micros] = 1_500 * MS
 
 
 class Alarm(msgspec.Struct, frozen=True):
-    """`value`: the figure that it is about; `says`: a sentence made of it."""
+    """An alert. `value` is the measurement that triggered it, and `says` its message."""
 
     kind: str
     value: float
@@ -56,59 +57,60 @@ class Alarm(msgspec.Struct, frozen=True):
 
 
 class Alarms:
-    """`look(view)` after every news: those that are raised now."""
+    """Evaluates the alert rules. Call `evaluate` after each update of the cluster view."""
 
     def __init__(self) -> None:
         self._since: dict[str, Micros] = {}
         self._counted: deque[OpsCounted] = deque()
-        self._calm: list[Micros] = []
-        self._calm_answered: list[int] = []  # in `WINDOW_US`
+        self._baseline_p99_us: list[Micros] = []
+        self._baseline_succeeded: list[int] = []  # successful requests per `WINDOW_US`
 
     def learn(self, view: ClusterView) -> None:
-        """After `look`: what answers take on a calm day, and how many there are."""
+        """Add the current latency and throughput to the baseline. Call this after `evaluate`."""
         if view.ops is not None and view.ops.p99_us:
-            self._calm.append(view.ops.p99_us)
-            asked, answered = self._served(view.ops)
-            self._calm_answered += [answered] if asked else []
+            self._baseline_p99_us.append(view.ops.p99_us)
+            sent, succeeded = self._window_counts(view.ops)
+            self._baseline_succeeded += [succeeded] if sent else []
 
     def look(self, view: ClusterView) -> list[Alarm]:
-        found = {alarm.kind: alarm for alarm in self._alarms_now(view)}
+        """Return the alerts whose condition has held long enough to fire."""
+        found = {alarm.kind: alarm for alarm in self._current_alerts(view)}
         self._since = {kind: self._since.get(kind, view.now_us) for kind in found}
         return [alarm for kind, alarm in found.items() if view.now_us - self._since[kind] >= LASTING_US[kind]]
 
-    def _alarms_now(self, view: ClusterView) -> Iterator[Alarm]:
-        """Everything that is beyond its limit now."""
+    def _current_alerts(self, view: ClusterView) -> Iterator[Alarm]:
+        """Yield an alert for each condition that holds at this instant."""
         if view.ops is not None and view.ops.rate:
-            yield from self._of_clients(view.ops)
+            yield from self._client_alerts(view.ops)
         if suspected := suspicions(view):
             most = max(suspected.values())
             nodes = [node for node, count in suspected.items() if count == most]
             yield Alarm("suspected", most, f"{listed(nodes)} suspected by {most} nodes")
-        if behind := {node: count for node, count in entries_behind(view).items() if count > BEHIND}:
+        if behind := {node: count for node, count in entries_behind(view).items() if count > LAG_MAX}:
             node, count = max(behind.items(), key=lambda one: one[1])
             yield Alarm("lag", count, f"{node} is {count} log entries behind the leader")
 
-    def _of_clients(self, ops: OpsCounted) -> Iterator[Alarm]:
-        asked, answered = self._served(ops)
-        if asked and answered < asked * ANSWERED_MIN:
+    def _client_alerts(self, ops: OpsCounted) -> Iterator[Alarm]:
+        sent, succeeded = self._window_counts(ops)
+        if sent and succeeded < sent * SUCCESS_RATE_MIN:
             yield Alarm(
                 "unanswered",
-                asked - answered,
-                f"{answered} of {asked} requests succeeded in the last {WINDOW_US // SECOND} s",
+                sent - succeeded,
+                f"{succeeded} of {sent} requests succeeded in the last {WINDOW_US // SECOND} s",
             )
             return
-        if ops.p99_us > max(SLOW_US, SLOWER * (calm_us := median(self._calm or [0]))):
-            calm = f" (baseline {calm_us / MS:.0f} ms)" if calm_us else ""
-            yield Alarm("latency", ops.p99_us / MS, f"p99 latency {ops.p99_us / MS:.0f} ms{calm}")
-        if asked and answered < FEWER * (usual := median(self._calm_answered or [0])):
+        if ops.p99_us > max(SLOW_US, LATENCY_FACTOR_MAX * (baseline_us := median(self._baseline_p99_us or [0]))):
+            baseline = f" (baseline {baseline_us / MS:.0f} ms)" if baseline_us else ""
+            yield Alarm("latency", ops.p99_us / MS, f"p99 latency {ops.p99_us / MS:.0f} ms{baseline}")
+        if sent and succeeded < THROUGHPUT_SHARE_MIN * (usual := median(self._baseline_succeeded or [0])):
             yield Alarm(
                 "throughput",
-                answered,
-                f"{answered} successful requests in {WINDOW_US // SECOND} s (baseline {usual:.0f})",
+                succeeded,
+                f"{succeeded} successful requests in {WINDOW_US // SECOND} s (baseline {usual:.0f})",
             )
 
-    def _served(self, ops: OpsCounted) -> tuple[int, int]:
-        """Requests and answers of the last seconds; none before so many have passed."""
+    def _window_counts(self, ops: OpsCounted) -> tuple[int, int]:
+        """Return the requests sent and succeeded in the last `WINDOW_US`; (0, 0) until a full window has passed."""
         counted = self._counted
         if not counted or counted[-1] != ops:
             counted.append(ops)
@@ -119,7 +121,7 @@ class Alarms:
 
 
 def suspicions(view: ClusterView) -> Counter[NodeId]:
-    """Voters that at least two others take for dead, and how many do."""
+    """Count how many nodes suspect each voter, for voters that at least two suspect."""
     voters = frozenset(view.lab.voters) if view.lab is not None else frozenset()
     dead = Counter(
         belief.node
@@ -131,23 +133,21 @@ def suspicions(view: ClusterView) -> Counter[NodeId]:
 
 
 def entries_behind(view: ClusterView) -> dict[NodeId, int]:
-    """Follower -> entries that it has not confirmed, by the word of the newest leader."""
+    """Return the number of entries that each voter has not acknowledged, according to the newest leader."""
     leading = [state for state in recent_states(view) if state.role == "leader"]
     leader = max(leading, key=lambda state: state.term, default=None)
     voters = view.lab.voters if view.lab is not None else ()
-    return (
-        {}
-        if leader is None
-        else {peer.node: leader.last_index - peer.match_index for peer in leader.progress if peer.node in voters}
-    )
+    if leader is None:
+        return {}
+    return {peer.node: leader.last_index - peer.match_index for peer in leader.progress if peer.node in voters}
 
 
 def recent_states(view: ClusterView) -> list[NodeState]:
-    """What the nodes say, as far as they have said it just now."""
+    """Return the state of each node that has reported recently."""
     states = (node.state for node in view.nodes.values())
-    return [state for state in states if state is not None and view.now_us - state.at_us < _OLD_US]
+    return [state for state in states if state is not None and view.now_us - state.at_us < _STALE_US]
 
 
 def listed(nodes: Sequence[NodeId]) -> str:
-    """`n1, n2 and n4`."""
+    """Join node names as `n1, n2 and n4`."""
     return " and ".join(filter(None, (", ".join(nodes[:-1]), nodes[-1])))

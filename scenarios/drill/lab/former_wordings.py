@@ -1,6 +1,7 @@
 """The lab drill's answers as earlier releases worded them.
 
-This is compatibility data and is never displayed: released drill scripts select an answer by these words. Do not reword it.
+This is compatibility data and is never displayed: released drill scripts select an answer by these words. Do not
+reword it.
 """
 
 from __future__ import annotations

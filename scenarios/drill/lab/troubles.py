@@ -1,8 +1,9 @@
-"""What can be wrong with a cluster of five, where, and how it is told: a drill's cause, its answers and its lesson.
+"""The faults of the lab drill, and the plan, candidate root causes and incident spec generated for each.
 
-Law 1: only what somebody on call can notice and tell apart from all else here is drawn. So there are no slow disks, lossy links or wrong
-clocks of one node: Raft hides them.
-Law 2: the same seed and level make the same drill.
+Invariants:
+- Only faults that a trainee can notice and tell apart are included. A slow disk, lossy link or skewed clock on one
+  node is not, because Raft masks it.
+- The same seed and level give the same drill.
 """
 
 from __future__ import annotations
@@ -22,18 +23,24 @@ from scenarios.drill.lab.alarms import listed
 from scenarios.drill.lab.former_wordings import former_wordings
 from scenarios.drill.plan import FALSE_ALARM, LEVELS, Batch, Choice, Plan
 
-LAB = "lab"  # in the place of an incident's name
+LAB = "lab"  # used in place of an incident slug
 NODES: tuple[NodeId, ...] = ("n1", "n2", "n3", "n4", "n5")
-NO = "no"
+NO = "no"  # the idle value of the operator settings
 WHERE_TO_LOOK = "Compare the nodes: log gaps, replication lag, disk latency, peer RTT, and which nodes are suspected."
-# As long as a fault may last, and longer than any drill.
+# The longest allowed fault duration, which exceeds any drill.
 _FOR = "60min"
 
 
 class Kind(msgspec.Struct, frozen=True):
-    """`one` and `many` say what is wrong; `command` makes it so. `shows`: how somebody on call can tell. `counts`: of so many nodes.
+    """A type of fault.
 
-    `steps`: how often the command is given, one after another: it grows.
+    Attributes:
+        one: The root cause text for one node; `many` is the text for several.
+        command: The template of the lab command that injects it.
+        shows: The symptom by which a trainee can recognize it.
+        actions: The follow-up actions for the post-mortem.
+        counts: The numbers of nodes that it can affect.
+        steps: How many times the command is repeated, for a fault that builds up gradually.
     """
 
     one: str
@@ -52,8 +59,8 @@ KINDS = {
         many="Hung processes on {nodes}",
         command=f"pause {{list}} {_FOR}",
         shows="a hung process is listed as up but logs nothing",
-        lesson="""A hung process is not down: its port and connections stay open, so callers wait instead of getting an error. The only
-symptom is silence, and only a timeout ends the wait.""",
+        lesson="""A hung process is not down: its port and connections stay open, so callers wait instead of getting an
+error. The only symptom is silence, and only a timeout ends the wait.""",
         actions=(
             "Find out why the process hung: a debugger, a frozen container or memory exhaustion",
             "Kill and restart the process if it does not recover",
@@ -64,8 +71,8 @@ symptom is silence, and only a timeout ends the wait.""",
         many="Crashed processes on {nodes}",
         command=f"crash {{list}} for {_FOR}",
         shows="a crashed process is listed as down",
-        lesson="""The cluster stays available while a majority is up, but each lost node reduces the number of further failures that it
-can tolerate. Alert on every node that is down.""",
+        lesson="""The cluster stays available while a majority is up, but each lost node reduces the number of further
+failures that it can tolerate. Alert on every node that is down.""",
         actions=(
             "Find out why the process crashed and was not restarted",
             "Run the process under a supervisor that restarts it",
@@ -76,8 +83,9 @@ can tolerate. Alert on every node that is down.""",
         many="Stalled disks on {nodes}",
         command=f"disk {{list}} hang for {_FOR}",
         shows="a node with a stalled disk still sends heartbeats and is not suspected, but its replication lag grows",
-        lesson="""A node that responds to pings is not necessarily healthy. Raft counts only persisted state, so a node with a stalled disk
-cannot acknowledge entries or vote, and falls behind. Monitor the age of the oldest pending write.""",
+        lesson="""A node that responds to pings is not necessarily healthy. Raft counts only persisted state, so a node
+with a stalled disk cannot acknowledge entries or vote, and falls behind. Monitor the age of the oldest pending
+write.""",
         actions=("Replace the disk or the machine", "Alert on the age of the oldest pending write"),
     ),
     "apart": Kind(
@@ -85,8 +93,8 @@ cannot acknowledge entries or vote, and falls behind. Monitor the age of the old
         many="Network partition separating {nodes} from {others}",
         command=f"cut {{list}} | {{rest}} for {_FOR}",
         shows="a partitioned node keeps running and logging, and each side of the partition suspects the other",
-        lesson="""Both sides of a partition see the same symptom: the other side is unreachable. The quorum decides which side continues:
-only a majority of all voters can commit.""",
+        lesson="""Both sides of a partition see the same symptom: the other side is unreachable. The quorum decides
+which side continues: only a majority of all voters can commit.""",
         actions=(
             "Repair the network",
             "Spread the voters across failure domains so that a majority survives any single partition",
@@ -97,10 +105,10 @@ only a majority of all voters can commit.""",
         one="High latency on all links of the leader, {nodes}",
         many="",
         command=f"slow {{list}} 30ms for {_FOR}",
-        steps=5,  # all at once a late heartbeat costs it its place, and nothing is wrong any more
+        steps=5,  # a sudden delay would trigger an election, which removes the symptom
         shows="a leader with slow links raises client latency, and its peer RTT is high",
-        lesson="""A slow leader can be worse than a dead one: its heartbeats arrive in time to prevent an election, yet every write waits
-for it. Transfer leadership to a healthy node.""",
+        lesson="""A slow leader can be worse than a dead one: its heartbeats arrive in time to prevent an election, yet
+every write waits for it. Transfer leadership to a healthy node.""",
         actions=("First transfer leadership to another node", "Then repair the links"),
         counts=(1,),
     ),
@@ -108,7 +116,7 @@ for it. Transfer leadership to a healthy node.""",
 
 
 class Trouble(msgspec.Struct, frozen=True):
-    """`kind`: of `KINDS`."""
+    """A fault on specific nodes. `kind` is a key of `KINDS`."""
 
     kind: str
     nodes: tuple[NodeId, ...]
@@ -131,7 +139,7 @@ class Trouble(msgspec.Struct, frozen=True):
 
     @property
     def command(self) -> str:
-        """In the operators' grammar."""
+        """The lab command that injects the fault."""
         return KINDS[self.kind].command.format(list=",".join(self.nodes), rest=",".join(self._others))
 
     @property
@@ -144,56 +152,56 @@ class Trouble(msgspec.Struct, frozen=True):
 
 
 def troubles() -> Iterator[Trouble]:
-    """All there are."""
+    """Yield every fault that a drill can have."""
     for name, kind in KINDS.items():
         for count in kind.counts:
             yield from (Trouble(name, nodes) for nodes in combinations(NODES, count))
 
 
 def trouble_of_seed(seed: int) -> Trouble:
-    """First what, then where: so no kind is rarer for having fewer places."""
-    dice = random.Random(f"{seed}/{LAB}")
-    kind = dice.choice(list(KINDS))
-    count = dice.choice(KINDS[kind].counts)
-    return dice.choice([trouble for trouble in troubles() if trouble.kind == kind and len(trouble.nodes) == count])
+    """Pick a fault from the seed. The kind is sampled before the nodes, so that all kinds are equally likely."""
+    rng = random.Random(f"{seed}/{LAB}")
+    kind = rng.choice(list(KINDS))
+    count = rng.choice(KINDS[kind].counts)
+    return rng.choice([fault for fault in troubles() if fault.kind == kind and len(fault.nodes) == count])
 
 
 def planned(seed: int, level: int, batches: int = 0) -> Plan:
-    """`batches`: how many at most; 0: as the level has it."""
-    trouble = trouble_of_seed(seed)
+    """Plan a lab drill. `batches` limits the number of batches; 0 uses the level's default."""
+    fault = trouble_of_seed(seed)
     rules = LEVELS[level]
-    dice = random.Random(f"{seed}/{LAB}/{level}")
-    quiet = dice.randint(2, 3)
+    rng = random.Random(f"{seed}/{LAB}/{level}")
+    quiet = rng.randint(2, 3)
     count = max(batches or rules.batches, quiet + 1)
-    choices = [trouble.choice, *_wrong(trouble, dice)[: rules.answers - 2], FALSE_ALARM]
-    dice.shuffle(choices)
-    made = tuple(Batch(k, crc32(f"{seed}/{k}".encode()), k > quiet) for k in range(1, count + 1))
+    choices = [fault.choice, *_wrong_choices(fault, rng)[: rules.answers - 2], FALSE_ALARM]
+    rng.shuffle(choices)
+    batch_list = tuple(Batch(k, crc32(f"{seed}/{k}".encode()), k > quiet) for k in range(1, count + 1))
     return Plan(
-        LAB, seed, level, made, tuple(choice.text for choice in choices), trouble.says, (), tuple(choices), trouble.id
+        LAB, seed, level, batch_list, tuple(choice.text for choice in choices), fault.says, (), tuple(choices), fault.id
     )
 
 
-def _wrong(trouble: Trouble, dice: random.Random) -> list[Choice]:
-    """In turn another thing in the same place, and the same thing in another place."""
-    here = [other.choice for other in _plausible_troubles(trouble.nodes) if other.kind != trouble.kind]
-    places = [nodes for nodes in combinations(NODES, len(trouble.nodes)) if nodes != trouble.nodes]
-    there = [Trouble(trouble.kind, nodes).choice for nodes in places]
-    dice.shuffle(here)
-    dice.shuffle(there)
+def _wrong_choices(fault: Trouble, rng: random.Random) -> list[Choice]:
+    """Return wrong answers, alternating between another fault on the same nodes and the same fault elsewhere."""
+    here = [other.choice for other in _plausible_faults(fault.nodes) if other.kind != fault.kind]
+    places = [nodes for nodes in combinations(NODES, len(fault.nodes)) if nodes != fault.nodes]
+    there = [Trouble(fault.kind, nodes).choice for nodes in places]
+    rng.shuffle(here)
+    rng.shuffle(there)
     return [answer for pair in zip_longest(here, there) for answer in pair if answer is not None]
 
 
-def _plausible_troubles(nodes: tuple[NodeId, ...]) -> list[Trouble]:
-    """What somebody might think of there, whether or not it is ever drawn."""
+def _plausible_faults(nodes: tuple[NodeId, ...]) -> list[Trouble]:
+    """Return the faults that could be offered as answers for `nodes`, including ones that are never injected."""
     return [Trouble(name, nodes) for name, kind in KINDS.items() if len(nodes) == 1 or kind.many]
 
 
 def card(seed: int) -> Card:
-    """The trouble as an incident's card would have it: what can be done, what was to be seen, and what to keep of it."""
-    trouble = trouble_of_seed(seed)
-    kind = KINDS[trouble.kind]
+    """Build an incident spec for the seed's fault, so that scoring and the debrief treat it like any incident."""
+    fault = trouble_of_seed(seed)
+    kind = KINDS[fault.kind]
     return Card(
-        scenario=Head(LAB, 0, trouble.says, "Lab cluster", "agreement", 600.0, ""),
+        scenario=Head(LAB, 0, fault.says, "Lab cluster", "agreement", 600.0, ""),
         seed=SeedRow(
             "", "", "A five-node cluster stores writes from four clients with low latency", "", "", (), (), ()
         ),
@@ -202,11 +210,11 @@ def card(seed: int) -> Card:
         verdict=Rule("a second during which an alert was firing", 1),
         drill=Drill(
             alerts=(),
-            diagnosis=tuple(_diagnoses(trouble)),
+            diagnosis=tuple(_diagnoses(fault)),
             right_actions=kind.actions,
             telltale=kind.shows,
-            hints=(WHERE_TO_LOOK, f"{kind.shows[:1].upper()}{kind.shows[1:]}.", f"Look at {listed(trouble.nodes)}."),
-            shown_by=tuple(f"trace/{node}" for node in trouble.nodes),
+            hints=(WHERE_TO_LOOK, f"{kind.shows[:1].upper()}{kind.shows[1:]}.", f"Look at {listed(fault.nodes)}."),
+            shown_by=tuple(f"trace/{node}" for node in fault.nodes),
             lesson=kind.lesson,
             reference="",
             par_detect_s=20.0,
@@ -215,19 +223,19 @@ def card(seed: int) -> Card:
     )
 
 
-def _diagnoses(trouble: Trouble) -> Iterator[Diagnosis]:
+def _diagnoses(fault: Trouble) -> Iterator[Diagnosis]:
     """Yield every possible answer; the wrong ones with the symptoms that they would have caused."""
     for count in range(1, len(NODES) // 2 + 2):
         for nodes in combinations(NODES, count):
-            for one in _plausible_troubles(nodes):
-                why_not = "" if one == trouble else KINDS[one.kind].shows
+            for one in _plausible_faults(nodes):
+                why_not = "" if one == fault else KINDS[one.kind].shows
                 yield Diagnosis(
-                    id=one.id, text=one.says, right=one == trouble, why_not=why_not, formerly=one.choice.formerly
+                    id=one.id, text=one.says, right=one == fault, why_not=why_not, formerly=one.choice.formerly
                 )
 
 
 def _operator_settings() -> tuple[Toggle, ...]:
-    """What an operator of such a cluster can do. Each is done once, and stands at "no" again."""
+    """Return the operator's actions as settings. Each is a one-off operation, and its value stays "no"."""
     return (
         _operator_setting(
             "repair", ("yes",), "send a crew to repair the fault you diagnosed; no effect if the diagnosis is wrong"

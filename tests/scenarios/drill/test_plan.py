@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from scenarios.catalog import cards, load
 from scenarios.drill.deeds import Deed
-from scenarios.drill.plan import LEVELS, NOBODY, Plan, Release, planned
+from scenarios.drill.plan import LEVELS, FALSE_ALARM_TEXT, Plan, Release, planned
 from tests.scenarios.drill.fakes import FakeSession
 
 CARDS = cards()
@@ -41,7 +41,7 @@ def test_the_answers_are_different_and_one_of_them_is_right(card: object) -> Non
     for level, rules in LEVELS.items():
         found = plan(slug, level=level)
         assert len({*found.answers}) == len(found.answers) == rules.answers
-        assert {found.right, NOBODY} < {*found.answers}
+        assert {found.right, FALSE_ALARM_TEXT} < {*found.answers}
     assert len({plan(slug, seed=seed).answers.index(plan(slug).right) for seed in range(30)}) > 3, (
         "its place gives it away"
     )

@@ -27,7 +27,8 @@ def _own_state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 def test_the_right_setting_ends_it(tmp_path: Path) -> None:
     script = tmp_path / "cure.txt"
     script.write_text(
-        "at 6 ack\nat 7 status\nat 8 pin history/w1\nat 10 diagnose expired_lock\nat 12 mitigate fencing on\nat 65 resolve\n"
+        "at 6 ack\nat 7 status\nat 8 pin history/w1\nat 10 diagnose expired_lock\n"
+        "at 12 mitigate fencing on\nat 65 resolve\n"
     )
     code, found = faultline("drill", SLUG, "--script", str(script), "--runs", str(tmp_path / "runs"), *OPTIONS)
     score, log = found["score"], found["log"]

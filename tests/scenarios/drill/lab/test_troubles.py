@@ -1,4 +1,4 @@
-"""What can be wrong with a plain cluster: drawn from the seed, in words that can be told apart, in commands that a lab understands."""
+"""Lab drill faults are determined by the seed, have distinct descriptions, and map to valid lab commands."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from cluster.commands.grammar import parse
 from scenarios.drill.debrief import why_not
 from scenarios.drill.deeds import read_deed
 from scenarios.drill.lab.troubles import KINDS, NODES, card, planned, trouble_of_seed, troubles
-from scenarios.drill.plan import FALSE_ALARM, LEVELS, NOBODY
+from scenarios.drill.plan import FALSE_ALARM, LEVELS, FALSE_ALARM_TEXT
 from tests.scenarios.drill.lab.seeds import SEEDS
 
 
@@ -35,7 +35,7 @@ def test_the_same_seed_makes_the_same_drill_with_one_right_answer(seed: int, lev
     plan = planned(seed, level)
     assert planned(seed, level) == plan
     assert len({*plan.answers}) == len(plan.answers) == LEVELS[level].answers
-    assert {plan.right, NOBODY} <= {*plan.answers}
+    assert {plan.right, FALSE_ALARM_TEXT} <= {*plan.answers}
     assert [batch.struck for batch in plan.batches][:2] == [False, False]
     assert any(batch.struck for batch in planned(seed, level, batches=1).batches)
 
