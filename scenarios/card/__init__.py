@@ -1,1 +1,1 @@
-"""`incident.toml`: what an incident declares, each table in a file of its own, checked before anything starts."""
+"""The incident spec (`incident.toml`): its schema and validation, with one module per table."""

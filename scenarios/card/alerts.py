@@ -1,30 +1,32 @@
-"""`[[drill.alert]]`: what pages somebody, as arithmetic over the records that a run writes.
+"""The `[[drill.alert]]` tables of an incident spec: alert rules, written as metric expressions over a run's records.
 
     [[drill.alert]]
-    name = "PaidMoreThanOnce"
+    name = "DuplicateCharges"
     is = "surplus ledger/payd:charged by order"
-    when = "> 0"                        # lengths of time in seconds; they follow the scale of the run
-    lasting_s = 1                       # or: only when it has been so for so long
-    against = "quiet"                   # or: in per cent of what it is on a quiet day, when the work is over
-    say = "charges beyond the one that is due for each order: {value}"
-    formerly = ["PaidTwice"]            # optional: names in earlier releases, under which unfinished drills stored the baseline
+    when = "> 0"                        # durations are in seconds, and follow the run's time scale
+    lasting_s = 1                       # optional: fire only after the condition has held this long
+    against = "quiet"                   # optional: test the percent change from the baseline, when the workload ends
+    say = "duplicate charges: {value}"
+    formerly = ["PaidTwice"]            # optional: former names, under which older checkpoints stored the baseline
 
-S is a source as in [view], of one process or of anybody, with conditions if need be: `history/w1:ok`, `ledger:refused where left > 0`.
+S, T and U are sources as in `[view]`, and F and G are fields. S may have conditions: `ledger:refused where left > 0`.
 
-    count S                             how many there were
-    sum F S · newest F S                the sum of a field, its newest value
-    most S by F                         how many have the value of F that most have
-    surplus S by F                      how many there are beyond one for each F (`by F,G`: for each pair)
-    distinct F S by G                   for how many G the newest F differs between processes
-    lacking S by F in T after 2s        how many F there are in S, for so long, and not in T (`in T,U`: in none of them)
-    oldest S by F until T,U             for how many seconds the oldest F has waited for a T or U
-    stale F S by G than T               how many records have a smaller F than a T of the same G had when they were asked for
-    silence S                           for how many seconds there has been none
-    share S of T                        in per cent
-    A - B                               the difference of two of them
+    count S                             the number of records
+    sum F S                             the sum of a field
+    newest F S                          the latest value of a field
+    most S by F                         the size of the largest group of records with the same F
+    surplus S by F                      the records beyond one per F (`by F,G`: per pair)
+    distinct F S by G                   the number of G for which processes disagree on the latest F
+    lacking S by F in T after 2s        the F that have been in S this long and are not in T (`in T,U`: in neither)
+    oldest S by F until T,U             the seconds that the oldest F has waited for a T or U
+    stale F S by G than T               the records whose F is below that of a T with the same G at request time
+    silence S                           the seconds since the last record
+    share S of T                        the count of S as a percentage of the count of T
+    A - B                               the difference of two expressions
 
-Law 1: an alert knows what somebody on call could measure: it is told nothing of faults, of toggles or of the verdict.
-Law 2: its sentence is made from its figure, so it cannot be untrue.
+Invariants:
+- An alert uses only what an operator could measure. It has no access to faults, settings or the verdict.
+- An alert's message is filled in from its measured value.
 """
 
 from __future__ import annotations
@@ -44,7 +46,7 @@ _S = r"(?P<of>\S+:\S+(?: where [^|]+?)?)"
 _F = r"(?P<field>[a-z_]+)"
 _BY = r"(?P<by>[a-z_,]+)"
 _T = r"(?P<other>\S+:\S+)"
-# The verb decides what follows it.
+# Function name -> the syntax of its arguments.
 _MEASURE_PATTERNS = {
     verb: re.compile(f"{verb} {rest}\\Z")
     for verb, rest in {
@@ -65,6 +67,8 @@ _MINUS = re.compile(r" (?:-|−) ")
 
 
 class Alert(Part, frozen=True, kw_only=True, rename={"measure": "is"}):
+    """One alert rule. The module docstring describes its keys; `measure` is written `is` in the spec."""
+
     name: str
     measure: str
     when: str
@@ -74,12 +78,12 @@ class Alert(Part, frozen=True, kw_only=True, rename={"measure": "is"}):
     formerly: tuple[str, ...] = ()
 
     def baseline(self, stored: Mapping[str, float]) -> float | None:
-        """Look up the alert's value in a quiet batch. Baselines are stored by `measure`; earlier releases stored them by name."""
+        """Look up the alert's baseline. Baselines are stored by `measure`; earlier releases stored them by name."""
         return next((stored[key] for key in (self.measure, *self.formerly, self.name) if key in stored), None)
 
 
 class Condition(msgspec.Struct, frozen=True):
-    """`test` as in [view]: `> 0`."""
+    """A filter on a record field. `test` is a comparison as in `[view]`, such as `> 0`."""
 
     field: str
     test: str
@@ -93,7 +97,7 @@ class ConditionedSource(msgspec.Struct, frozen=True):
 
 
 class Term(msgspec.Struct, frozen=True):
-    """One figure, taken apart."""
+    """One parsed function call of a metric expression. `verb` is the function, `of` is S and `others` are T and U."""
 
     verb: str
     of: ConditionedSource
@@ -104,23 +108,23 @@ class Term(msgspec.Struct, frozen=True):
 
 
 def terms(measure: str) -> tuple[Term, ...]:
-    """Of a card that was checked: one, or two of which the second is taken away."""
-    return tuple(map(_term, _MINUS.split(measure)))
+    """Parse a validated metric expression. Terms after the first are subtracted from it."""
+    return tuple(map(_parse_term, _MINUS.split(measure)))
 
 
-def _term(text: str) -> Term:
+def _parse_term(text: str) -> Term:
     match = _MEASURE_PATTERNS[text.partition(" ")[0]].match(text)
     assert match is not None, text
-    said = match.groupdict()
-    by = said.get("by") or ""
-    others = tuple(ConditionedSource(read_source(one)) for one in (said.get("other") or "").split(",") if one)
+    groups = match.groupdict()
+    by = groups.get("by") or ""
+    others = tuple(ConditionedSource(read_source(one)) for one in (groups.get("other") or "").split(",") if one)
     return Term(
         text.partition(" ")[0],
-        _source_with_conditions(said["of"]),
-        said.get("field") or "",
+        _source_with_conditions(groups["of"]),
+        groups.get("field") or "",
         tuple(filter(None, by.split(","))),
         others,
-        float(said.get("after") or 0),
+        float(groups.get("after") or 0),
     )
 
 
@@ -134,7 +138,7 @@ def _source_with_conditions(text: str) -> ConditionedSource:
 
 
 def alert_errors(key: str, alert: Alert, processes: tuple[str, ...]) -> Iterator[str]:
-    """What is wrong in it, one sentence each. `processes`: with the servers."""
+    """Yield an alert's validation errors. `processes` includes the backend servers."""
     if not NAME.match(alert.name):
         yield f"{key}.name: expected a CamelCase name of 4 to 30 letters, such as DuplicateCharges, not {alert.name!r}"
     yield from measure_errors(f"{key}.is", alert.measure, processes)

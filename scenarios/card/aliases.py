@@ -1,4 +1,7 @@
-"""Standard names for the keys of an incident spec. The released names keep working, and are the names of the struct fields."""
+"""Standard names for the keys and values of an incident spec.
+
+The released names keep working. They are the names of the struct fields, and the values that records and JSON store.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +13,7 @@ _SERVED_ALIASES: Final = {"fixed": "cured"}
 
 
 def apply_aliases(document: dict[str, Any]) -> dict[str, str]:
-    """Rename aliased keys in a parsed spec. Return the path that the file uses for each renamed path, for error messages.
+    """Replace the aliases in a parsed spec. Return the path that the file uses for each renamed key, for errors.
 
     A table that has both names is left alone, so that validation reports the alias as an unknown key.
     """

@@ -1,7 +1,7 @@
-"""`[backend.NAME]` of a card: which servers a run has besides its own processes, and what they are called.
+"""The `[backend.NAME]` tables of an incident spec: the servers that a run needs besides its application processes.
 
-Law 1: the servers of a backend are processes like the others: `redis` alone, or `redlock1` to `redlock5`; members of a group are always
-numbered (`kv1`).
+Servers are named like other processes: `redis` for a single one, or `redlock1` to `redlock5`. Members of a built-in
+cluster are always numbered (`kv1`).
 """
 
 from __future__ import annotations
@@ -15,30 +15,30 @@ from cluster.backends.etcd.policy import policy_of as raft_policy_of
 from cluster.backends.ringstore.policy import policy_of as store_policy_of
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
-from scenarios.card.parts import NAME
+from scenarios.card.parts import NAME, unknown_setting_error
 
 COUNT_MAX = 9
-# Kinds whose servers are one group of our own, and what reads their `policy` and `timers_ms`.
+# The kinds that have a built-in cluster implementation, each with the parser of its `policy` and `timers_ms`.
 GROUPS = {"etcd": raft_policy_of, "ringstore": store_policy_of}
 
 
 class Backend(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Servers that are not ours. `when`: "TOGGLE=VALUE", the only case in which they are needed; otherwise always.
+    """One backend and its servers.
 
-    `policy` and `timers_ms` are for groups of our own: `etcd`, a Raft group (fields of its policy, and `heartbeat`, `election`, the
-    smallest timeout, `spread`, how far above it the largest is, `lease`, the life of the leases that processes ask for: an etcd that is
-    somebody else's may give none so short), and `ringstore`, a replicated store (`cluster/backends/ringstore/policy.py` lists them). A
-    value may be `$toggle`; timers follow the scale. A hot toggle reaches a group that runs.
-
-    `restarts_ms`: after these waits a server is started again that has ended by itself, as a node of a store does that finds no seed.
-    Without them its end is that of the run.
-
-    `registry` is for `ringstore`: the backend above it, of the kind `etcd`, in which its nodes look up who of them is the seed.
-
-    `own_only`: "TOGGLE=VALUE": what an `etcd` that is not our own group cannot do. A run with it is refused there.
-
-    `replicate` is for `redis`: the first server's data goes to the others, asynchronously. A `[[link]]` from a replica to the backend
-    lays a proxy between the two.
+    Attributes:
+        when: A "SETTING=VALUE" without which the backend is not started.
+        policy: Options of a built-in cluster: the Raft policy fields for `etcd`, or those in
+            `cluster/backends/ringstore/policy.py`. A value may be `$setting`; live settings reach a running cluster.
+        timers_ms: Timers of a built-in cluster, multiplied by the time scale; a value may be `$setting`. `etcd` has
+            `heartbeat`, `election` (the minimum timeout), `spread` (maximum minus minimum) and `lease` (the TTL that
+            processes request; an external etcd may not grant one so short).
+        replicate: For `redis`, replicate the first server to the others asynchronously. A `[[link]]` from a replica to
+            the backend puts a proxy between them.
+        restarts_ms: The delays before successive restarts of a server that exits by itself, as a ringstore node does
+            when it finds no seed. Without them, such an exit ends the run.
+        registry: For `ringstore`, an earlier `etcd` backend in which the nodes look up their seed node.
+        own_only: "SETTING=VALUE" entries that only the built-in cluster supports. With an external etcd, a run that
+            uses one is rejected.
     """
 
     use: str
@@ -54,25 +54,25 @@ class Backend(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 def server_names(name: str, backend: Backend) -> tuple[str, ...]:
-    """The processes of a backend."""
+    """Return the process names of a backend's servers."""
     if backend.count == 1 and backend.kind not in GROUPS:
         return (name,)
     return tuple(f"{name}{i}" for i in range(1, backend.count + 1))
 
 
 def replicas(name: str, backend: Backend | None) -> tuple[str, ...]:
-    """Its servers that follow the first one, and may do so through a proxy."""
+    """Return the servers that replicate from the first one."""
     return server_names(name, backend)[1:] if backend is not None and backend.replicate else ()
 
 
 def needed_backends(backends: Mapping[str, Backend], toggles: Mapping[str, str]) -> dict[str, Backend]:
-    """The backends that a run with these toggles needs."""
+    """Return the backends that a run with these settings needs."""
     settings = {f"{name}={value}" for name, value in toggles.items()}
     return {name: backend for name, backend in backends.items() if backend.when in {"", *settings}}
 
 
 def options(backend: Backend, toggles: Mapping[str, str]) -> dict[str, Any]:
-    """What its servers are configured with: toggles filled in."""
+    """Return the configuration of a backend's servers, with settings substituted."""
     parts: dict[str, Mapping[str, str | int | float]] = {"policy": backend.policy, "timers_ms": backend.timers_ms}
     filled = {
         part: {name: _with_toggle_value(value, toggles) for name, value in values.items()}
@@ -96,12 +96,15 @@ def server_count_errors(backends: Mapping[str, Backend]) -> Iterator[str]:
 def backend_errors(
     backends: Mapping[str, Backend], toggles: Mapping[str, tuple[str, ...]], taken: set[str]
 ) -> Iterator[str]:
-    """What is wrong with them, a line each. `toggles`: name -> values; `taken`: names of processes."""
+    """Yield validation errors. `toggles` maps settings to values; server names are added to the used names `taken`."""
     settings = {f"{name}={value}" for name, values in toggles.items() for value in values}
     above: dict[str, Backend] = {}
     for name, backend in backends.items():
         if not NAME.match(name):
-            yield f"backend.{name}: invalid name {name!r}; expected a lowercase letter and up to 11 more letters or digits"
+            yield (
+                f"backend.{name}: invalid name {name!r}; "
+                "expected a lowercase letter and up to 11 more letters or digits"
+            )
         for server in server_names(name, backend):
             if server in taken:
                 yield f"backend.{name}: the name {server!r} is already used by another process"
@@ -109,7 +112,7 @@ def backend_errors(
         for field, named in (("when", (backend.when,) if backend.when else ()), ("own_only", backend.own_only)):
             for setting in named:
                 if setting not in settings:
-                    yield f"backend.{name}.{field}: {setting!r} is not a SETTING=VALUE of this spec{did_you_mean(setting, settings)}"
+                    yield unknown_setting_error(f"backend.{name}.{field}", setting, settings)
         if errors := [*_option_errors(f"backend.{name}", backend, toggles)]:
             yield from errors
         else:
@@ -149,14 +152,13 @@ def _registry_errors(
         yield f"{key}.registry: requires kind 'ringstore', and must name an 'etcd' backend defined earlier in the spec"
         return
     for settings in _every_value(toggles):
-        if options(backend, settings)["policy"].get("seeds") == "registry" and backend.registry not in needed_backends(
-            etcds, settings
-        ):
+        uses_registry = options(backend, settings)["policy"].get("seeds") == "registry"
+        if uses_registry and backend.registry not in needed_backends(etcds, settings):
             yield f"{key}.registry: must name a backend that is enabled whenever policy.seeds is 'registry'"
             return
 
 
 def _every_value(toggles: Mapping[str, tuple[str, ...]]) -> Iterator[dict[str, str]]:
-    """Settings in which each toggle has each of its values at least once."""
+    """Yield combinations of settings that together use each value of each setting at least once."""
     for i in range(max(map(len, toggles.values()), default=0)):
         yield {name: values[i % len(values)] for name, values in toggles.items()}

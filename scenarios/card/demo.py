@@ -1,27 +1,29 @@
-"""`[demo]`: how an incident is told to a room (`faultline demo`), in words that its own records bring up.
+"""The `[demo]` table of an incident spec: the captions that `faultline demo` shows as the run's records trigger them.
 
     [demo]
-    headline = "One worker falls asleep with ten locks in its hand."
-    question = "How many customers pay twice?"   # asked before anything runs; the answers stand in an order of their own
+    headline = "A worker pauses while it holds ten locks."
+    question = "How many customers pay twice?"   # asked before the run; the answers are shuffled
     right = "all ten"
     wrong = ["none", "one"]
-    scale = 4.0                         # so much longer does all of it take on the stage, so that each sentence can be read
+    scale = 4.0                         # slows the run down, so that the audience can read each caption
 
-    [demo.counter]                      # the one large number, the same on both sides
+    [demo.counter]                      # the large number that is shown for both variants
     title = "customers charged twice"
-    column = "charges"                  # of [view]: how many rows it calls bad; or a `counter` of [view]
-    show = "sum"                        # of the column: the sum of its values; "distinct": how many different ones there are
-    seconds = true                      # it is a length of time: told without the scale of the run
+    column = "charges"                  # counts the bad rows of this `[view]` column; or name a `counter` instead
+    show = "sum"                        # optional: the sum of the column's values, or the number of "distinct" ones
+    seconds = true                      # the number is a duration, shown without the time scale
 
     [[demo.say]]
     on = "fault:pause"
-    says = "w1 stands still. Its locks do not."
+    says = "w1 is paused, but its locks keep expiring."
 
-`on` is a moment: `begin`, `window` (it opened), `fault:DO` and `after:DO` (it is over), a kind of records as in [view] (the first of them),
-`counter > 1` (of the large number), `verdict:FAIL`, `verdict:PASS`. `says` may have {number}, and {bad}: violations of the card's rule.
+`on` is one of: `begin`; `window` (the window opened); `fault:VERB` and `after:VERB` (the fault started or ended); a
+source as in `[view]` (its first record); `counter > 1` (a test of the large number); `verdict:FAIL`; `verdict:PASS`.
+`says` may contain {number}, and {bad} for the number of violations.
 
-Law 1: of the sentences whose moment has come, the last one of the file is said, so they stand in the order of the story.
-Law 2: both sides have the same sentences: which of them is told where is up to the records.
+Invariants:
+- Of the captions that have been triggered, the last in the file is shown. List them in chronological order.
+- Both variants share the captions; their records decide which one each shows.
 """
 
 from __future__ import annotations
@@ -44,7 +46,7 @@ MOMENTS = (
     "counter > 0",
     "verdict:FAIL",
     "verdict:PASS",
-    *(f"{when}:{deed}" for deed in get_args(Verb) for when in ("fault", "after")),
+    *(f"{when}:{verb}" for verb in get_args(Verb) for when in ("fault", "after")),
 )
 _FIELD = re.compile(r"\{([^{}]*)\}")
 _RECORDS = re.compile(r"(ledger|history|trace)[/:]")
@@ -52,6 +54,8 @@ _COUNTER = "counter "
 
 
 class LargeNumber(Part, frozen=True, kw_only=True):
+    """The `[demo.counter]` table."""
+
     title: str
     column: str = ""
     counter: str = ""
@@ -60,6 +64,8 @@ class LargeNumber(Part, frozen=True, kw_only=True):
 
 
 class Sentence(Part, frozen=True, kw_only=True):
+    """A `[[demo.say]]` table: a caption and its trigger."""
+
     on: str
     says: str
 
@@ -75,7 +81,7 @@ class Demo(Part, frozen=True, kw_only=True):
 
 
 def demo_errors(demo: Demo, view: View, processes: tuple[str, ...]) -> Iterator[str]:
-    """What is wrong in it, one sentence each. `processes`: with the servers."""
+    """Yield the validation errors of `[demo]`. `processes` includes the backend servers."""
     yield from _number_errors(demo.counter, view)
     if not 1 <= len(demo.wrong) <= ANSWERS_MAX - 1:
         yield f"demo.wrong: expected 1 to {ANSWERS_MAX - 1} answers, not {len(demo.wrong)}"
@@ -92,7 +98,7 @@ def demo_errors(demo: Demo, view: View, processes: tuple[str, ...]) -> Iterator[
 
 
 def test_of(moment: str) -> str:
-    """`> 1` of `counter > 1`; "" of all other moments."""
+    """Return the comparison of a counter trigger (`> 1` for `counter > 1`), or "" for any other trigger."""
     return moment.removeprefix(_COUNTER) if moment.startswith(_COUNTER) else ""
 
 
@@ -100,9 +106,9 @@ def _number_errors(number: LargeNumber, view: View) -> Iterator[str]:
     if bool(number.column) == bool(number.counter):
         yield "demo.counter: expected exactly one of `column` and `counter`"
         return
-    part, wanted, among = (
-        ("column", number.column, view.column) if number.column else ("counter", number.counter, view.counter)
-    )
+    part = "column" if number.column else "counter"
+    wanted = number.column or number.counter
+    among = view.column if number.column else view.counter
     found = next((one for one in among if one.title == wanted), None)
     if found is None:
         titles = [one.title for one in among]

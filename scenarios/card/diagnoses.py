@@ -11,8 +11,8 @@
     text = "Client retry after a timeout"
     why_not = "a retry would show one worker and two request ids"
 
-A spec may instead have the keys `right = "TEXT"` and `wrong = ["TEXT (WHY NOT)", …]` in `[drill]`. The reader converts them to diagnoses
-whose id is their text.
+A spec may instead have the keys `right = "TEXT"` and `wrong = ["TEXT (WHY NOT)", …]` in `[drill]`. The parser converts
+them to diagnoses whose id is their text.
 """
 
 from __future__ import annotations
@@ -68,7 +68,10 @@ def diagnosis_errors(diagnoses: Sequence[Diagnosis], right: str, wrong: Sequence
     taken = {FALSE_ALARM_ID}
     for i, diagnosis in enumerate(diagnoses):
         if not _ID.match(diagnosis.id):
-            yield f"drill.diagnosis[{i}].id: expected 2 to 40 characters of a-z, 0-9 and _, starting with a letter, not {diagnosis.id!r}"
+            yield (
+                f"drill.diagnosis[{i}].id: expected 2 to 40 characters of a-z, 0-9 and _, starting with a letter, "
+                f"not {diagnosis.id!r}"
+            )
         elif diagnosis.id in taken:
             yield f"drill.diagnosis[{i}].id: {diagnosis.id!r} is already in use; choose another id"
         taken.add(diagnosis.id)

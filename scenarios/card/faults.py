@@ -1,8 +1,10 @@
-"""The faults of a card: when each step begins, what it does to whom, and when it is undone.
+"""The `[[fault]]` tables of an incident spec: when each fault starts, what it does to which target, and when it ends.
 
-Law 1: a step begins at a failpoint (the process does it to itself on that very line), on hearing of an event, or at a time; exactly one.
-Law 2: a field that its verb does not use is refused: it would be a wish that nobody grants.
-Law 3: a step may hang on a toggle only if both variants set it alike: broken and canonical run the same faults.
+Invariants:
+- A fault has exactly one trigger: a failpoint (the process injects the fault itself at that line), a trace event, or
+  a time.
+- A field that the fault's verb does not use is rejected rather than ignored.
+- A fault may depend on a setting only if both variants give it the same value, so that both run the same faults.
 """
 
 from __future__ import annotations
@@ -14,27 +16,29 @@ import msgspec
 
 from cluster.commands.words import did_you_mean
 from scenarios.card.links import Link, breakable_pairs, pairs_of, proxied, read_one_way_link, read_sides
-from scenarios.card.parts import Length, Part, find_trigger, length_errors
+from scenarios.card.parts import Length, Part, find_trigger, length_errors, unknown_setting_error
 
 Verb = Literal[
+    # Process faults.
     "pause",
     "kill",
     "term",
     "restart",
     "delay",
-    "skew",  # of a process
+    "skew",
+    # Link faults. Specs may write `partition` for `cut` and `latency` for `slow`.
     "cut",
     "slow",
     "loss",
     "reset",
     "drop_response",
-    "hold_response",  # of links
+    "hold_response",
 ]
 ON_LINKS: tuple[Verb, ...] = ("cut", "slow", "loss", "reset", "drop_response", "hold_response")
 ON_ANSWERS: tuple[Verb, ...] = ("drop_response", "hold_response")
 _SIGNALLED: tuple[Verb, ...] = ("pause", "kill", "term")
 AT_FAILPOINTS: tuple[Verb, ...] = ("pause", "kill", "term", "delay")
-# Verb -> fields that it cannot do without, fields that it may have besides.
+# Verb -> (required fields, optional fields).
 _FIELDS: dict[Verb, tuple[tuple[str, ...], tuple[str, ...]]] = {
     "pause": (("ms",), ("hold", "where", "hits", "in_turn")),
     "kill": ((), ("ms", "hold", "where", "hits", "in_turn")),
@@ -60,22 +64,23 @@ _EXPECTED = {
 
 
 class Fault(Part, frozen=True, kw_only=True):
-    """One step.
+    """One `[[fault]]` table.
 
-    `on`: "failpoint:NAME@PROCESS" or "trace:EVENT@PROCESS", its `nth` time, counted over restarts; `at_ms` counts from the start of the
-    workload, and 0 means in force before it. `after_ms`: that much later than the event.
-
-    `ms`: when it is undone (continued, restarted, healed); of an answer or a delay, how long it lasts. A process that is killed without
-    it stays dead, a link that is cut without it stays so.
-
-    `target`: a process or server, or a role of a group (`kv.leader`), computed when the step begins. Links: "A B | C D" (between the
-    groups, both ways) or "A > B" (one way).
-
-    `where`: one field and its values: what a call or a failpoint must carry. `hits`: how often, for each value.
-    `hold`: those who reach the failpoint before the nth wait there for it: all of them (true), or so many (a number).
-    `in_turn`: `target` is a [[proc]] with a `count`: upon the first event it is done to the first of them, upon the next to the next.
-    `skew_ms`: how far a process's clock is ahead of true time. It changes what the process reads as the time of day, and no timer.
-    `when`: "TOGGLE=VALUE", the only case in which it happens.
+    Attributes:
+        target: A process, a server, or a cluster role (`kv.leader`) that is resolved when the fault starts. For link
+            faults, "A B | C D" (between the groups, both directions) or "A > B" (one direction).
+        on: The trigger, "failpoint:NAME@PROCESS" or "trace:EVENT@PROCESS".
+        at_ms: The trigger time, from the start of the workload. 0 means active before the workload starts.
+        after_ms: The delay between a trace event and the fault.
+        ms: The time until the fault is undone (resumed, restarted or healed); for `delay` and `hold_response`, the
+            length of the delay. Without it, a killed process stays down and a partition stays in place.
+        nth: Which occurrence of the trigger starts the fault, counted across restarts.
+        hold: Tasks that reach the failpoint before the nth wait there for it: all (true), or this many.
+        where: One field and the values that a request or failpoint hit must have in it.
+        hits: How many times the fault applies for each value of `where`.
+        in_turn: `target` is a `[[proc]]` with a `count`; each further trigger event hits its next process.
+        skew_ms: How far the process's wall clock runs ahead. Timers are unaffected.
+        when: A "SETTING=VALUE" without which the fault is skipped.
     """
 
     do: Verb
@@ -102,16 +107,24 @@ _FAULT_WITH_DEFAULTS = Fault(do="restart", target="")
 
 
 class CardNames(msgspec.Struct, frozen=True):
-    """What faults may speak of. `groups`: backend -> its servers; `alike`: the settings of toggles that both variants share."""
+    """The names that a fault may refer to.
+
+    Attributes:
+        groups: The servers of each backend.
+        peers: The backends whose links between servers support faults.
+        toggles: The names of all settings; `settings` holds every valid `SETTING=VALUE`.
+        alike: The names of the settings that have the same value in both variants.
+        numbered: The processes of each `[[proc]]` that has a `count`.
+    """
 
     processes: frozenset[str]
     groups: Mapping[str, tuple[str, ...]]
-    peers: frozenset[str]  # the groups whose servers talk to each other over links that we can break
+    peers: frozenset[str]
     links: tuple[Link, ...]
     toggles: frozenset[str]
     settings: frozenset[str]
     alike: frozenset[str]
-    numbered: Mapping[str, tuple[str, ...]] = {}  # of [[proc]]s with a `count`: their processes
+    numbered: Mapping[str, tuple[str, ...]] = {}
 
     @property
     def names(self) -> frozenset[str]:
@@ -119,13 +132,13 @@ class CardNames(msgspec.Struct, frozen=True):
 
 
 def failpoints_of(faults: Iterable[Fault]) -> tuple[str, ...]:
-    """ "pay.before_charge@w1": all at which some step waits, whatever the toggles."""
-    ons = [fault.on.removeprefix("failpoint:") for fault in faults if fault.on.startswith("failpoint:")]
-    return tuple(dict.fromkeys(ons))
+    """Return the failpoints that trigger any fault under any settings, such as "pay.before_charge@w1"."""
+    failpoints = [fault.on.removeprefix("failpoint:") for fault in faults if fault.on.startswith("failpoint:")]
+    return tuple(dict.fromkeys(failpoints))
 
 
 def split_by_target(faults: Iterable[Fault], numbered: Mapping[str, tuple[str, ...]]) -> tuple[Fault, ...]:
-    """One for each process, where a fault goes from one to the next. Of a card that was checked."""
+    """Expand each `in_turn` fault of a validated spec into one fault per process."""
     return tuple(
         one for fault in faults for one in (_in_turn(fault, numbered[fault.target]) if fault.in_turn else (fault,))
     )
@@ -138,8 +151,8 @@ def _in_turn(fault: Fault, names: tuple[str, ...]) -> Iterator[Fault]:
 
 
 def fault_errors(key: str, fault: Fault, known: CardNames) -> Iterator[str]:
-    """What is wrong with a step, each in one line that begins with its key."""
-    yield from _moment_errors(key, fault, known)
+    """Yield a fault's validation errors, each starting with its key."""
+    yield from _trigger_errors(key, fault, known)
     yield from _field_errors(key, fault)
     for name in ("at_ms", "after_ms", "ms", "delay_ms", "jitter_ms"):
         length = getattr(fault, name)
@@ -149,28 +162,37 @@ def fault_errors(key: str, fault: Fault, known: CardNames) -> Iterator[str]:
         yield f"{key}.target: skew requires a [[proc]] of this spec, not {fault.target!r}"
     elif fault.in_turn:
         if fault.target not in known.numbered or not fault.on.startswith("trace:"):
-            yield f"{key}.in_turn: expected a target that is a [[proc]] with a `count`, and 'trace:EVENT@PROCESS' in `on`"
+            yield (
+                f"{key}.in_turn: expected a target that is a [[proc]] with a `count`, and 'trace:EVENT@PROCESS' in `on`"
+            )
     elif fault.do in ON_LINKS:
         yield from _link_errors(f"{key}.target", fault, known)
-    elif (unknown := _unknown(fault.target, known)) is not None:
+    elif (unknown := _unknown_target(fault.target, known)) is not None:
         yield f"{key}.target: {unknown}"
+    setting_name = fault.when.partition("=")[0]
     if fault.when and fault.when not in known.settings:
-        yield f"{key}.when: {fault.when!r} is not a SETTING=VALUE of this spec{did_you_mean(fault.when, known.settings)}"
-    elif fault.when and fault.when.partition("=")[0] not in known.alike:
-        yield f"{key}.when: {fault.when.partition('=')[0]!r} differs between the variants, but both variants must have the same faults"
+        yield unknown_setting_error(f"{key}.when", fault.when, known.settings)
+    elif fault.when and setting_name not in known.alike:
+        yield f"{key}.when: {setting_name!r} differs between the variants, but both variants must have the same faults"
 
 
-def _moment_errors(key: str, fault: Fault, known: CardNames) -> Iterator[str]:
+def _trigger_errors(key: str, fault: Fault, known: CardNames) -> Iterator[str]:
     on = find_trigger(fault.on)
     if bool(fault.on) == (fault.at_ms is not None):
         yield f"{key}: expected exactly one of `on` and `at_ms`"
     elif fault.on and (on is None or on.process not in known.processes):
-        yield f"{key}.on: expected 'failpoint:NAME@PROCESS' or 'trace:EVENT@PROCESS' with a process of this spec, not {fault.on!r}"
+        yield (
+            f"{key}.on: expected 'failpoint:NAME@PROCESS' or 'trace:EVENT@PROCESS' with a process of this spec, "
+            f"not {fault.on!r}"
+        )
     at_failpoint = on is not None and on.kind == "failpoint"
     if on is not None and at_failpoint and fault.do in AT_FAILPOINTS and on.process != fault.target:
         yield f"{key}.target: expected {on.process!r}, the process that contains the failpoint"
     if at_failpoint and fault.do not in AT_FAILPOINTS:
-        yield f"{key}.on: {fault.do} cannot run at a failpoint; use 'trace:EVENT@PROCESS' (failpoints are traced too) or `at_ms`"
+        yield (
+            f"{key}.on: {fault.do} cannot run at a failpoint; "
+            "use 'trace:EVENT@PROCESS' (failpoints are traced too) or `at_ms`"
+        )
     if at_failpoint and fault.after_ms:
         yield f"{key}.after_ms: cannot be used with a failpoint trigger"
     if not at_failpoint and fault.do == "delay":
@@ -210,27 +232,29 @@ def _link_errors(key: str, fault: Fault, known: CardNames) -> Iterator[str]:
         yield f"{key}: expected links in the form 'A B | C D' or 'A > B', not {fault.target!r}"
         return
     for word in (word for group in sides.groups for word in group):
-        if (unknown := _unknown(word, known)) is not None:
+        if (unknown := _unknown_target(word, known)) is not None:
             yield f"{key}: {unknown}"
             return
     proxies = proxied(known.links, known.groups)
-    lie_across = pairs_of(sides, lambda word: known.groups.get(word.partition(".")[0], (word,)))
-    if fault.do in ON_ANSWERS and read_one_way_link(fault.target) not in {
-        (one.src, one.dst) for one in proxies if one.dst in known.processes
-    }:
+    crossing = pairs_of(sides, lambda word: known.groups.get(word.partition(".")[0], (word,)))
+    rpc_links = {(proxy.src, proxy.dst) for proxy in proxies if proxy.dst in known.processes}
+    if fault.do in ON_ANSWERS and read_one_way_link(fault.target) not in rpc_links:
         yield f"{key}: {fault.do} requires a [[link]] between two processes, as 'CLIENT > SERVER', not {fault.target!r}"
-    elif lie_across.isdisjoint(breakable_pairs(known.links, known.groups, known.peers)):
-        yield f"{key}: no link in {fault.target!r} supports faults; expected a [[link]] of this spec, or servers of one built-in cluster"
-    elif fault.do == "loss" and any(one.pairs & lie_across for one in proxies if one.dst not in known.processes):
+    elif crossing.isdisjoint(breakable_pairs(known.links, known.groups, known.peers)):
+        yield (
+            f"{key}: no link in {fault.target!r} supports faults; "
+            "expected a [[link]] of this spec, or servers of one built-in cluster"
+        )
+    elif fault.do == "loss" and any(one.pairs & crossing for one in proxies if one.dst not in known.processes):
         yield f"{key}: a byte stream cannot lose messages; use 'cut', 'slow' or 'reset'"
 
 
-def _unknown(target: str, known: CardNames) -> str | None:
-    """Why nobody is meant by it. A role (`kv.leader`) is some group's."""
-    whom, dot, _ = target.partition(".")
-    if whom in known.groups or (whom in known.names and not dot):
+def _unknown_target(target: str, known: CardNames) -> str | None:
+    """Return an error message if `target` is unknown, else None. A role (`kv.leader`) must belong to a backend."""
+    name, dot, _ = target.partition(".")
+    if name in known.groups or (name in known.names and not dot):
         return None
-    return f"unknown process {target!r}{did_you_mean(whom, (*known.names, *known.groups))}"
+    return f"unknown process {target!r}{did_you_mean(name, (*known.names, *known.groups))}"
 
 
 assert set(_FIELDS) == set(get_args(Verb))

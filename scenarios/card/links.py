@@ -1,10 +1,11 @@
-"""Links of a run, the words for them, and what the faults in force make of each: pure.
+"""The `[[link]]` tables of an incident spec, link targets, and the rules that active faults impose on each link.
 
-A link is a pair of names, one way. Bytes cross it in a proxy (between a process and a server that is not ours, between two processes that
-call each other, or between the members of an etcd) or straight between the servers of a group of our own.
+A link is a directed pair of names. Its traffic goes through a proxy (from a process to an external server, between two
+processes, or between etcd members) or directly between the servers of a built-in cluster. All functions are pure.
 
-Law 1: `rules_by_link` is all there is to it: the same standing faults give the same rule for every link, in any order.
-Law 2: rules compose as those of the live cluster do: cuts by union, losses as independent chances, delays by sum.
+Invariants:
+- `rules_by_link` depends only on the set of active faults, not on their order.
+- Rules compose as in the live cluster: partitions by union, losses as independent probabilities, delays by sum.
 """
 
 from __future__ import annotations
@@ -20,14 +21,17 @@ from scenarios.card.parts import Length, Part
 Pair = tuple[str, str]  # source, target
 _WORD = re.compile(r"[a-z][a-z0-9]*(?:\.[a-z]+(?:[+.]\d+)?)?\Z")
 PROXY_PREFIX = "x"
-STANDS = "proxy.stands"  # what a proxy traces first: between whom
+STANDS = "proxy.stands"  # a proxy's first trace event, which names its two ends
 
 
 class Link(Part, frozen=True):
-    """A proxy between `src`, a process, and `dst`, a process, a backend (one for each of its servers) or one server: neither of them knows.
+    """A transparent proxy between two endpoints.
 
-    `delay_ms`: how far apart they are. `src` may be a replica, and `dst` its primary: what it replicates comes that way.
-    `when`: "TOGGLE=VALUE", the only case in which it is there; otherwise as long as both its ends are.
+    Attributes:
+        src: A process, or a replica whose replication stream from `dst` goes through the proxy.
+        dst: A process, a server, or a backend (one proxy per server).
+        delay_ms: The link's base latency.
+        when: A "SETTING=VALUE" without which the link is absent. It is also absent if either end is.
     """
 
     src: str
@@ -38,17 +42,17 @@ class Link(Part, frozen=True):
 
 
 class Sides(msgspec.Struct, frozen=True):
-    """`A B | C D`, taken apart; `one_way` for `A > B`."""
+    """A parsed link target: `A B | C D`, or `A > B` with `one_way` set."""
 
     groups: tuple[tuple[str, ...], ...]
     one_way: bool
 
 
-# ------------------------------------------------------------------------------------------------------------- targets
+# ---- targets
 
 
 def read_sides(target: str) -> Sides | None:
-    """None when it is no such thing."""
+    """Parse a link target, or return None if it is invalid."""
     one_way = ">" in target
     groups = tuple(tuple(part.split()) for part in target.split(">" if one_way else "|"))
     good = len(groups) == 2 if one_way else len(groups) >= 2
@@ -59,7 +63,7 @@ def read_sides(target: str) -> Sides | None:
 
 
 def read_one_way_link(target: str) -> Pair | None:
-    """`A > B` with one name on either side."""
+    """Parse `A > B` with exactly one name on each side, or return None."""
     sides = read_sides(target)
     if sides is None or not sides.one_way or any(len(group) != 1 for group in sides.groups):
         return None
@@ -67,21 +71,22 @@ def read_one_way_link(target: str) -> Pair | None:
 
 
 def pairs_of(sides: Sides, members: Callable[[str], Iterable[str]]) -> frozenset[Pair]:
-    """Every pair that lies across. `members`: who a word stands for just now."""
+    """Return every directed pair that crosses between the sides. `members` resolves a name or role to processes."""
     groups = [{name for word in group for name in members(word)} for group in sides.groups]
-    ahead = {
+    forward = {
         (a, b) for i, left in enumerate(groups) for right in groups[i + 1 :] for a in left for b in right if a != b
     }
-    return frozenset(ahead if sides.one_way else ahead | {(b, a) for a, b in ahead})
+    return frozenset(forward if sides.one_way else forward | {(b, a) for a, b in forward})
 
 
-# --------------------------------------------------------------------------------------------------------------- rules
+# ---- rules
 
 
 class AnswerFault(msgspec.Struct, frozen=True, array_like=True):
-    """Answers to calls whose `field` is one of `values`: so many for each value are eaten, or held for `hold_ms`. `method` "": of any.
+    """Drops responses, or holds them for `hold_ms`, for requests whose `field` is one of `values`.
 
-    `field` "", with the value "": of any call.
+    It applies `hits` times per value. An empty `method` matches any method. An empty `field` with the value ""
+    matches any request.
     """
 
     step: int
@@ -93,7 +98,12 @@ class AnswerFault(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Rule(msgspec.Struct, frozen=True, array_like=True):
-    """What is to become of one link, one way. `refused`: who connects is turned away. `resets`: how often it was torn down so far."""
+    """The combined faults of one directed link.
+
+    Attributes:
+        refused: New connections are rejected.
+        resets: How many times the link's connections have been reset so far.
+    """
 
     fault: LinkFault
     answers: tuple[AnswerFault, ...] = ()
@@ -102,7 +112,7 @@ class Rule(msgspec.Struct, frozen=True, array_like=True):
 
 
 class ActiveLinkFault(msgspec.Struct, frozen=True):
-    """A step on links that has begun and is not over, with this run's numbers."""
+    """A link fault that is in effect, with its durations evaluated for this run."""
 
     step: int
     do: str
@@ -113,14 +123,14 @@ class ActiveLinkFault(msgspec.Struct, frozen=True):
     answers: AnswerFault | None = None
 
 
-def rules_by_link(standing: Iterable[ActiveLinkFault], resets: Mapping[Pair, int]) -> dict[Pair, Rule]:
-    """The rule of every link that is not healthy (law 1). `resets`: of all steps there ever were."""
-    rules = {pair: _torn(pair, count) for pair, count in resets.items()}
-    for step in sorted(standing, key=lambda step: step.step):
+def rules_by_link(active: Iterable[ActiveLinkFault], resets: Mapping[Pair, int]) -> dict[Pair, Rule]:
+    """Return the rule of every faulty link. `resets` counts all resets so far, including those that have ended."""
+    rules = {pair: _reset_rule(pair, count) for pair, count in resets.items()}
+    for step in sorted(active, key=lambda step: step.step):
         for pair in step.pairs:
             rule = rules.get(pair) or Rule(LinkFault(*pair))
             rules[pair] = Rule(
-                fault=compose_links(rule.fault, _fault(step, pair)),
+                fault=compose_links(rule.fault, _link_fault(step, pair)),
                 answers=(*rule.answers, *([step.answers] if step.answers else [])),
                 refused=rule.refused or step.do == "reset",
                 resets=rule.resets,
@@ -128,11 +138,11 @@ def rules_by_link(standing: Iterable[ActiveLinkFault], resets: Mapping[Pair, int
     return rules
 
 
-def _torn(pair: Pair, count: int) -> Rule:
+def _reset_rule(pair: Pair, count: int) -> Rule:
     return Rule(LinkFault(*pair), resets=count)
 
 
-def _fault(step: ActiveLinkFault, pair: Pair) -> LinkFault:
+def _link_fault(step: ActiveLinkFault, pair: Pair) -> LinkFault:
     return LinkFault(
         *pair,
         cut=step.do == "cut",
@@ -143,13 +153,17 @@ def _fault(step: ActiveLinkFault, pair: Pair) -> LinkFault:
     )
 
 
-# ------------------------------------------------------------------------------------------------------------- proxies
+# ---- proxies
 
 
 class LinkProxy(msgspec.Struct, frozen=True):
-    """One proxy: `x1`, between `src` and `dst`, a process or the `rank`-th server (from 0) of `backend`, which is "" for a process.
+    """One proxy process, named like `x1`, between `src` and `dst`.
 
-    `among`: all servers of a group whose members talk to each other; then `src` is the group, and every other member calls this way.
+    Attributes:
+        backend: The backend that `dst` belongs to; empty if `dst` is a process.
+        rank: The 0-based index of `dst` among the backend's servers.
+        among: For a proxy in front of a cluster member, all members. `src` is then the backend's name, and all other
+            members connect through this proxy.
     """
 
     name: str
@@ -170,7 +184,7 @@ class LinkProxy(msgspec.Struct, frozen=True):
 
 
 def proxied(links: Iterable[Link], groups: Mapping[str, tuple[str, ...]]) -> tuple[LinkProxy, ...]:
-    """One for each server of a backend that a link leads to: a link is cut by itself. A replica has none to itself."""
+    """Return one proxy per link and destination server, so that each fails separately. None leads to its source."""
     ends = ((link, end) for link in links for end in _ends(link.dst, groups) if end[2] != link.src)
     return tuple(
         LinkProxy(f"{PROXY_PREFIX}{i}", link.src, end[2], link, end[0], end[1]) for i, (link, end) in enumerate(ends, 1)
@@ -178,7 +192,7 @@ def proxied(links: Iterable[Link], groups: Mapping[str, tuple[str, ...]]) -> tup
 
 
 def proxies_between_members(backend: str, servers: tuple[str, ...]) -> tuple[LinkProxy, ...]:
-    """One before each server of a group. No process of a card can have such a name."""
+    """Return one proxy in front of each cluster member. Their names cannot collide with a spec's process names."""
     return tuple(
         LinkProxy(f"{PROXY_PREFIX}-{server}", backend, server, Link(backend, server), backend, rank, servers)
         for rank, server in enumerate(servers)
@@ -186,7 +200,7 @@ def proxies_between_members(backend: str, servers: tuple[str, ...]) -> tuple[Lin
 
 
 def backend_of(word: str, groups: Mapping[str, tuple[str, ...]]) -> str:
-    """Whose servers are meant by a word, or one of them; "" for a process."""
+    """Return the backend that `word` names or is a server of; "" for a process."""
     return next((name for name, servers in groups.items() if word == name or word in servers), "")
 
 
@@ -200,7 +214,7 @@ def _ends(word: str, groups: Mapping[str, tuple[str, ...]]) -> list[tuple[str, i
 def breakable_pairs(
     links: Iterable[Link], groups: Mapping[str, tuple[str, ...]], peers: Iterable[str]
 ) -> Iterator[Pair]:
-    """Every pair of names between which something can be broken."""
+    """Yield every directed pair whose link supports faults."""
     for one in proxied(links, groups):
         yield from one.pairs
     for group in peers:

@@ -1,4 +1,4 @@
-"""`[matrix]` of a card: two toggles whose values `faultline matrix` runs in every combination, and what their table says.
+"""The `[matrix]` table of an incident spec: two settings whose values `faultline matrix` runs in every combination.
 
 [matrix]
 rows = "write_level"
@@ -20,9 +20,14 @@ from scenarios.card.parts import Part
 
 
 class Matrix(Part, frozen=True):
-    """Values of `rows` stand from top to bottom, those of `columns` side by side. `figures`: metrics of a run that belong into its cell.
+    """The layout of the result table.
 
-    `starred`: row -> columns of the cells that have a star; `star`: what it means.
+    Attributes:
+        rows: The setting whose values label the rows; `columns` is the one for the columns.
+        says: The caption.
+        figures: The run metrics to show in each cell.
+        starred: The cells to mark with a star, as row -> columns.
+        star: The footnote that explains the star.
     """
 
     rows: str
@@ -34,7 +39,7 @@ class Matrix(Part, frozen=True):
 
 
 def matrix_errors(matrix: Matrix, toggles: Mapping[str, tuple[str, ...]]) -> Iterator[str]:
-    """What is wrong with it, a line each. `toggles`: name -> values."""
+    """Yield validation errors. `toggles` maps each setting to its values."""
     if not {matrix.rows, matrix.columns} <= toggles.keys() or matrix.rows == matrix.columns:
         yield f"matrix: expected two different settings of this spec, not {matrix.rows!r} and {matrix.columns!r}"
         return

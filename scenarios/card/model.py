@@ -1,8 +1,9 @@
-"""`incident.toml` as structs: everything declarative of an incident, checked before anything starts.
+"""The top-level structs of an incident spec (`incident.toml`), its parser, and the selection of settings for a run.
 
-Law 1: a wrong field is one line that names the file, the line, the key and what was expected there.
-Law 2: what one part says of another (a fault of a process, an argument of a toggle) is checked here too, so a run never stumbles on it.
-Law 3: broken and canonical differ in the values of toggles and in nothing else.
+Invariants:
+- Each validation error is one line that names the file, the line, the key and the expected value.
+- References between tables (a fault's target, a setting in an argument) are validated here, before any run starts.
+- The broken and fixed (`canonical`) variants differ only in the values of settings (`[[toggle]]`).
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ from scenarios.card.faults import CardNames, Fault, fault_errors, split_by_targe
 from scenarios.card.links import Link
 from scenarios.card.matrix import Matrix, matrix_errors
 from scenarios.card.numbers import number_errors
-from scenarios.card.parts import Part, length_errors
+from scenarios.card.parts import Part, length_errors, unknown_setting_error
 from scenarios.card.positions import allowed_values, line_of
 from scenarios.card.processes import Proc, numbered_processes, proc_errors, process_count_errors
 from scenarios.card.view import View, Window, view_errors
@@ -36,18 +37,22 @@ from scenarios.card.view import View, Window, view_errors
 Variant = Literal["broken", "canonical"]
 Mechanism = Literal["selection", "agreement", "assignment", "suppression", "aggregation", "convergence"]
 _ERRORS_SHOWN_MAX = 100
-PEERS = tuple(GROUPS)  # kinds of backends whose servers are a group of our own, unless they are somebody else's
+PEERS = tuple(GROUPS)  # backend kinds that run as a built-in cluster, unless external servers are given
 _NOT_ONE_OF = re.compile(r"Invalid enum value '(.*)'\Z")
 _SWITCHES = ({"off", "on"}, {"no", "yes"})
 _SLUG = re.compile(r"[a-z0-9]+(-[a-z0-9]+)*\Z")
 
 
 class Head(Part, frozen=True):
-    """`duration_s`: after that the run is over whatever its clients say. `usual_s`: how long the two variants usually
-    work, as measured on two quiet cores; 0: nobody has. `alone`: its timers are too tight for another run beside it.
+    """The `[scenario]` table.
 
-    `exact_scale`: what all durations must be multiplied by to be the report's own; 1 where they are, or where it gives none.
-    `core_share`: the part of a core that each process must get for these durations; with less they are stretched.
+    Attributes:
+        n: The incident's number in the original report.
+        duration_s: The time limit; the run ends then even if its clients have not finished.
+        alone: Its timers are too tight for it to run concurrently with another run.
+        exact_scale: The time scale that reproduces the report's durations; 1 if they match or the report gives none.
+        usual_s: The typical workload durations of the broken and fixed variants on two idle cores; 0 if unmeasured.
+        core_share: The share of a core that each process needs. With less, all durations are scaled up.
     """
 
     slug: str
@@ -64,7 +69,7 @@ class Head(Part, frozen=True):
 
 
 class SeedRow(Part, frozen=True):
-    """The incident as it was reported, word for word: situation, task, action, result, patterns, cures, sources."""
+    """The `[seed]` table: the original report, verbatim. `canonical` lists its fixes and `real_world` its sources."""
 
     issue: str
     situation: str
@@ -77,13 +82,18 @@ class SeedRow(Part, frozen=True):
 
 
 class Toggle(Part, frozen=True):
-    """`patterns` and `cures`: which words of the seed's row it stands for. `refused`: values that are known and cannot be had, and why.
-    `formerly`: earlier names of values, which go on being understood.
+    """A `[[toggle]]` table: one setting, with its values in the broken and fixed (`canonical`) variants.
 
-    `staged`: it shapes the trouble and not the service: whoever is on call cannot turn it.
-    `hot`: it can be changed while the run goes on (`set NAME VALUE`). Then whoever acts by it asks `process.toggle(name)` each time;
-    an argument (`args = { x = "$name" }`) is read once, at the start, and makes a toggle that is not hot.
-    `late`: what its canonical value no longer mends when it comes while the run goes on, as a clause ("holds taken before never expire").
+    Attributes:
+        hot: It can be changed during a run (`set NAME VALUE`), so processes must call `process.toggle(name)` on each
+            use. A setting passed as an argument (`args = { x = "$name" }`) is read once and cannot be hot.
+        late: A clause that says what the fixed value cannot repair if it is set during a run, such as "holds taken
+            before never expire".
+        patterns: The failure patterns in `[seed]` that it reproduces.
+        cures: The fixes in `[seed]` that it implements.
+        staged: It configures the failure rather than the service, so a trainee cannot change it.
+        refused: Known but unsupported values, each with the reason.
+        formerly: Former names of values, which are still accepted, each with its current name.
     """
 
     name: str
@@ -101,14 +111,20 @@ class Toggle(Part, frozen=True):
 
 
 class Conflict(Part, frozen=True):
-    """Toggles that make no sense together, and why."""
+    """A `[[conflict]]` table: setting values that cannot be combined, and the reason."""
 
     toggles: dict[str, str]
     why: str
 
 
 class Rule(Part, frozen=True):
-    """`at_least`: as many violations the broken variant must show; fewer, and something other than the incident happened."""
+    """The `[verdict]` table.
+
+    Attributes:
+        bad: What one violation is, in words.
+        at_least: The violations that the broken variant must show. Fewer means that the incident was not reproduced.
+        max_violations: The most violations that a passing run may have.
+    """
 
     bad: str
     at_least: int
@@ -116,24 +132,33 @@ class Rule(Part, frozen=True):
 
 
 class Observable(Part, frozen=True):
+    """An `[[observable]]` table: what to watch in one of the dashboard's views."""
+
     view: Literal["topology", "raft", "phi", "gossip", "ledger", "metrics", "events"]
     what: str
 
 
 class Served(Part, frozen=True, rename={"measure": "is"}):
-    """What the service is there for, as a figure like those of alerts, and what it comes to in a run that is cured."""
+    """A metric expression (as in alerts) for the service's useful work, and its value in the fixed variant."""
 
     measure: str
     cured: float
 
 
 class Drill(Part, frozen=True, kw_only=True):
-    """`alerts` in words, as somebody reads them before anything runs; `alert`: those that a run raises, from its records.
+    """The `[drill]` table. A spec has either `diagnosis`, or `right` and `wrong`; `completed` derives the other form.
 
-    `before`: on a quiet day it had these settings; "cured" where they do harm without any fault, so that the trouble begins with a change.
-    `served`: without it a batch is clean as soon as nobody is harmed, though nothing may have been done for anybody.
-    `shown_by`: files whose records show the cause ("trace/kv": of kv1, kv2 …), beside those that the judge names.
-    A spec has either `diagnosis` or `right` and `wrong`; `completed` derives the missing form.
+    Attributes:
+        alerts: Descriptions of the alerts, for display before anything runs.
+        alert: The alert rules that are evaluated against a run's records.
+        before: The variant of the baseline batches. Use "fixed" (stored as "cured") if the broken settings cause
+            violations without any fault; the incident then starts with a settings change.
+        served: Without it, any batch with no violations is clean, even one that did no work.
+        shown_by: Prefixes of log files that show the root cause ("trace/kv" covers kv1, kv2 and so on), in addition
+            to the files that the oracle cites.
+        right_actions: Actions that fix the incident; `relieving` ones only mitigate it and `harmful` ones worsen it.
+        telltale: The key evidence for the root cause.
+        par_detect_s: The target time to acknowledge the page; `par_recover_s` is the basis of the recovery target.
     """
 
     alerts: tuple[str, ...]
@@ -168,7 +193,7 @@ class Drill(Part, frozen=True, kw_only=True):
 
 
 class Card(Part, frozen=True, kw_only=True):
-    """The whole file."""
+    """A complete incident spec."""
 
     scenario: Head
     seed: SeedRow
@@ -192,42 +217,43 @@ class Card(Part, frozen=True, kw_only=True):
         return self.scenario.slug
 
     def toggles(self, variant: str) -> dict[str, str]:
+        """Return the value of each setting in a variant, "broken" or "canonical"."""
         return {toggle.name: getattr(toggle, variant) for toggle in self.toggle}
 
     @property
     def settings(self) -> frozenset[str]:
-        """Every TOGGLE=VALUE that there can be."""
+        """Every valid `SETTING=VALUE`."""
         return frozenset(f"{toggle.name}={value}" for toggle in self.toggle for value in toggle.values)
 
 
-# ------------------------------------------------------------------------------------------------------------- reading
+# ---- parsing and validation
 
 
 def read_card(text: str, file: str) -> Card:
-    """Raises `UsageError` with every error of the file that can be told at once, one a line."""
+    """Parse and validate a spec. Raise `UsageError` with all errors that one pass can find, one per line."""
     try:
         document = parse_toml(text)
     except DocumentError as error:
         raise UsageError(f"{error.location(file)}: {error.reason}{_syntax_hint(error, text)}") from None
     if errors := list(number_errors(document)):
-        raise _card_error(errors, text, file)
+        raise _spec_error(errors, text, file)
     renamed = apply_aliases(document)
     try:
         card = msgspec.convert(document, Card)
     except msgspec.ValidationError as error:
-        raise _card_error([restore_key(_error_with_key_first(str(error)), renamed)], text, file) from None
+        raise _spec_error([restore_key(_error_with_key_first(str(error)), renamed)], text, file) from None
     # The counts come first: every other check builds a name for each process and server.
     count_errors = [*process_count_errors(card.proc), *server_count_errors(card.backend)]
     if errors := count_errors or list(islice(_errors(card), _ERRORS_SHOWN_MAX)):
-        raise _card_error([restore_key(error, renamed) for error in errors], text, file)
+        raise _spec_error([restore_key(error, renamed) for error in errors], text, file)
     card = msgspec.structs.replace(card, drill=card.drill.completed())
     return msgspec.structs.replace(
         card, proc=numbered_processes(card.proc), fault=split_by_target(card.fault, _numbered(card))
     )
 
 
-def _card_error(errors: Iterable[str], text: str, file: str) -> UsageError:
-    """Each with its line: an error begins with its key."""
+def _spec_error(errors: Iterable[str], text: str, file: str) -> UsageError:
+    """Combine errors, each starting with its key, into one exception that gives the file and line of each."""
     return UsageError(
         "\n".join(f"{file}:{line_of(error, text)}: {error}" for error in islice(errors, _ERRORS_SHOWN_MAX))
     )
@@ -242,7 +268,7 @@ def _syntax_hint(error: DocumentError, text: str) -> str:
 
 
 def _error_with_key_first(error: str) -> str:
-    """msgspec's "Expected `int`, got `str` - at `$.toggle[0].name`" with the key first."""
+    """Move the key to the front of a msgspec error such as "Expected `int`, got `str` - at `$.toggle[0].name`"."""
     what, _, at = error.partition(" - at `$")
     key = at.removesuffix("`").removeprefix(".")
     value = _NOT_ONE_OF.match(what)
@@ -296,12 +322,12 @@ def _errors(card: Card) -> Iterator[str]:
             yield f"drill.served.cured: expected more than 0, not {card.drill.served.cured:g}"
     if card.demo is not None:
         yield from demo_errors(card.demo, card.view, (*processes, *servers))
-    known = _names_of_card(card)
+    known = _known_names(card)
     for i, fault in enumerate(card.fault):
         yield from fault_errors(f"fault[{i}]", fault, known)
 
 
-def _names_of_card(card: Card) -> CardNames:
+def _known_names(card: Card) -> CardNames:
     return CardNames(
         processes=frozenset(proc.name for proc in numbered_processes(card.proc)),
         numbered=_numbered(card),
@@ -315,7 +341,7 @@ def _names_of_card(card: Card) -> CardNames:
 
 
 def _numbered(card: Card) -> dict[str, tuple[str, ...]]:
-    """Processes of which there are several under one name."""
+    """Return the process names of each `[[proc]]` that has a `count`."""
     return {proc.name: proc.names for proc in card.proc if proc.count}
 
 
@@ -344,7 +370,7 @@ def _toggle_errors(key: str, toggle: Toggle, seed: SeedRow) -> Iterator[str]:
 
 
 def _setting_errors(card: Card) -> Iterator[str]:
-    """Of backends, conflicts and the matrix: what they say of toggles."""
+    """Validate the references to settings in the matrix, the backends and the conflicts."""
     known = card.settings
     toggles = {toggle.name: toggle.values for toggle in card.toggle}
     if card.matrix is not None:
@@ -353,12 +379,12 @@ def _setting_errors(card: Card) -> Iterator[str]:
     for i, conflict in enumerate(card.conflict):
         for setting in (f"{name}={value}" for name, value in conflict.toggles.items()):
             if setting not in known:
-                yield f"conflict[{i}].toggles: {setting!r} is not a SETTING=VALUE of this spec{did_you_mean(setting, known)}"
+                yield unknown_setting_error(f"conflict[{i}].toggles", setting, known)
 
 
 def _link_errors(key: str, link: Link, card: Card, processes: Collection[str]) -> Iterator[str]:
     if link.when and link.when not in card.settings:
-        yield f"{key}.when: {link.when!r} is not a SETTING=VALUE of this spec{did_you_mean(link.when, card.settings)}"
+        yield unknown_setting_error(f"{key}.when", link.when, card.settings)
     followers = {server for name, backend in card.backend.items() for server in replicas(name, backend)}
     if link.src not in {*processes, *followers}:
         yield f"{key}.src: unknown process {link.src!r}{did_you_mean(link.src, processes)}"
@@ -368,16 +394,17 @@ def _link_errors(key: str, link: Link, card: Card, processes: Collection[str]) -
         *(server for name, backend in card.backend.items() for server in server_names(name, backend)),
     )
     if link.dst == link.src or link.dst not in known:
-        yield f"{key}.dst: expected another process, a backend or a server of this spec, not {link.dst!r}{did_you_mean(link.dst, known)}"
+        suggestion = did_you_mean(link.dst, known)
+        yield f"{key}.dst: expected another process, a backend or a server of this spec, not {link.dst!r}{suggestion}"
     for name in ("delay_ms", "jitter_ms"):
         yield from length_errors(f"{key}.{name}", getattr(link, name), card.toggles("broken"))
 
 
-# ------------------------------------------------------------------------------------------------------------- meaning
+# ---- applying settings
 
 
 def card_for_toggles(card: Card, toggles: Mapping[str, str]) -> Card:
-    """Only the processes and links that a run with these toggles has."""
+    """Return the spec without the processes and links that these settings disable."""
     settings = {"", *(f"{name}={value}" for name, value in toggles.items())}
     absent = {proc.name for proc in card.proc if proc.when not in settings}
     links = tuple(link for link in card.link if link.when in settings and absent.isdisjoint((link.src, link.dst)))
@@ -385,13 +412,13 @@ def card_for_toggles(card: Card, toggles: Mapping[str, str]) -> Card:
 
 
 def without_faults(card: Card) -> Card:
-    """The same incident without its faults, and without what stands for them where there are none."""
+    """Return the spec without its faults, and with each process's `calm` arguments applied."""
     procs = tuple(msgspec.structs.replace(proc, args=proc.args | proc.calm) for proc in card.proc)
     return msgspec.structs.replace(card, fault=(), proc=procs)
 
 
 def choose(card: Card, variant: str, settings: Iterable[str]) -> dict[str, str]:
-    """The toggles of a run: the variant's, with `name=value` settings on top. Raises `UsageError` in one clear line."""
+    """Return the variant's settings with `NAME=VALUE` overrides. Raise `UsageError` if any is invalid or conflicts."""
     toggles = card.toggles(variant) | dict(setting(card, text) for text in settings)
     for conflict in card.conflict:
         if conflict.toggles.items() <= toggles.items():
@@ -402,15 +429,15 @@ def choose(card: Card, variant: str, settings: Iterable[str]) -> dict[str, str]:
 
 
 def setting(card: Card, text: str) -> tuple[str, str]:
-    """`Fencing = ON` -> ("fencing", "on"): toggle and value by their right names. Raises `UsageError`."""
-    said, equals, wanted = text.partition("=")
-    if not equals or not said.strip():
+    """Parse `Fencing = ON` into ("fencing", "on"). Raise `UsageError` for an unknown setting or value."""
+    given, equals, wanted = text.partition("=")
+    if not equals or not given.strip():
         raise UsageError(f"--set {text}: expected SETTING=VALUE")
     by_name = {toggle.name: toggle for toggle in card.toggle}
-    name = named(said, by_name)
+    name = named(given, by_name)
     if name is None:
         raise UsageError(
-            f"{card.slug} has no setting {said!r}{did_you_mean(said, by_name)}; settings: {', '.join(by_name)}"
+            f"{card.slug} has no setting {given!r}{did_you_mean(given, by_name)}; settings: {', '.join(by_name)}"
         )
     toggle = by_name[name]
     if (refused := named(wanted, toggle.refused)) is not None:
@@ -424,15 +451,15 @@ def setting(card: Card, text: str) -> tuple[str, str]:
 
 
 def with_hot_toggle(card: Card, toggles: Mapping[str, str], name: str, value: str) -> dict[str, str]:
-    """The toggles of a run that goes on, with a hot one changed. Raises `UsageError` in one clear line."""
+    """Return a running incident's settings with one changed. Raise `UsageError` if it is invalid or not live."""
     after = choose(card, "broken", (f"{other}={now}" for other, now in {**toggles, name: value}.items()))
     if not next(toggle for toggle in card.toggle if toggle.name == name).hot:
-        warm = ", ".join(toggle.name for toggle in card.toggle if toggle.hot) or "none"
-        raise UsageError(f"{name} cannot be changed during a run; live settings: {warm}")
+        live = ", ".join(toggle.name for toggle in card.toggle if toggle.hot) or "none"
+        raise UsageError(f"{name} cannot be changed during a run; live settings: {live}")
     return after
 
 
 def holds(when: str, toggles: Mapping[str, str]) -> bool:
-    """Whether "TOGGLE=VALUE" is so; nothing at all always is."""
+    """Return whether the condition `SETTING=VALUE` holds. An empty condition always does."""
     name, _, value = when.partition("=")
     return not when or toggles[name] == value

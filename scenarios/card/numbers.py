@@ -9,7 +9,7 @@ from cluster.text.input_limits import SPEC_NUMBER_MAX
 
 
 def number_errors(value: object, key: str = "") -> Iterator[str]:
-    """Yield an error for each number in a parsed spec that is `nan`, infinite or too large. Each error starts with its key."""
+    """Yield an error, starting with its key, for each number in a parsed spec that is `nan`, infinite or too large."""
     if isinstance(value, dict):
         for name, item in value.items():
             yield from number_errors(item, f"{key}.{name}" if key else name)

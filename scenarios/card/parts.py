@@ -1,14 +1,17 @@
-"""What the parts of a card have in common: names, moments and lengths of time, and that none takes a field that it does not know.
+"""Building blocks shared by the tables of an incident spec: the base struct, names, triggers and durations.
 
-Law 1: every length of time is a number of milliseconds, a toggle named `_ms`, or such a toggle times a number; all follow the scale.
+Invariant: a duration is a number of milliseconds, a setting whose name ends in `_ms`, or such a setting times a number.
+Every duration is multiplied by the run's time scale.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Container, Iterator, Mapping
+from collections.abc import Collection, Container, Iterator, Mapping
 
 import msgspec
+
+from cluster.commands.words import did_you_mean
 
 # A name is part of a Unix socket's path, which holds about a hundred bytes.
 NAME = re.compile(r"[a-z][a-z0-9]{0,11}\Z")
@@ -16,15 +19,15 @@ _ON = re.compile(r"(failpoint|trace):([a-z][a-z_.]*)@([a-z0-9]+)\Z")
 _PRODUCT = re.compile(r"([a-z_]+_ms)(?: \* (\d+(?:\.\d+)?))?\Z")
 _NUMBER = re.compile(r"\d+(?:\.\d+)?\Z")
 
-Length = str | float  # of time, in milliseconds: law 1
+Length = str | float  # a duration in milliseconds; see the module docstring
 
 
 class Part(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """All parts refuse fields that they do not know: a misspelt one must not be a silent default."""
+    """The base of all spec tables. Unknown keys are rejected, so that a typo cannot silently select a default."""
 
 
 class Trigger(msgspec.Struct, frozen=True):
-    """`failpoint:pay.before_charge@w1`, taken apart."""
+    """A parsed trigger such as `failpoint:pay.before_charge@w1`."""
 
     kind: str
     event: str
@@ -32,20 +35,25 @@ class Trigger(msgspec.Struct, frozen=True):
 
 
 def find_trigger(text: str) -> Trigger | None:
-    """None when it is no such thing."""
+    """Parse a trigger, or return None if `text` is not one."""
     match = _ON.match(text)
     return None if match is None else Trigger(match[1], match[2], match[3])
 
 
 def read_trigger(text: str) -> Trigger:
-    """Of a card that was checked."""
+    """Parse a trigger from a validated spec."""
     on = find_trigger(text)
     assert on is not None, text
     return on
 
 
+def unknown_setting_error(key: str, setting: str, known: Collection[str]) -> str:
+    """Format the error for a `SETTING=VALUE` at `key` that is not among `known`."""
+    return f"{key}: {setting!r} is not a SETTING=VALUE of this spec{did_you_mean(setting, known)}"
+
+
 def length_errors(key: str, length: Length, toggles: Container[str]) -> Iterator[str]:
-    """What is wrong with it. Nothing, if it is none at all."""
+    """Yield an error if a duration is invalid. An empty duration is valid."""
     if isinstance(length, str):
         product = _PRODUCT.match(length)
         good = not length or (product[1] in toggles if product else bool(_NUMBER.match(length)))
@@ -56,7 +64,7 @@ def length_errors(key: str, length: Length, toggles: Container[str]) -> Iterator
 
 
 def length_ms(length: Length, toggles: Mapping[str, str], scale: float) -> float:
-    """`ttl_ms * 2.5` with this run's toggles and scale. Of a card that was checked."""
+    """Evaluate a validated duration such as `ttl_ms * 2.5` with a run's settings and time scale."""
     if not isinstance(length, str):
         return length * scale
     match = _PRODUCT.match(length)

@@ -1,6 +1,6 @@
-"""What a key of a card stands for: "toggle[0].name" -> its line in the file, so that what is wrong there can be found, and its choices.
+"""Finds the line number and the allowed values of a spec key such as "toggle[0].name", for error messages.
 
-Law 1: it reads headers and keys, not values: where the text is unusual the nearest header is named, never a wrong key.
+Only table headers and keys are scanned. For unusual TOML, the result is the nearest header, never a wrong key.
 """
 
 from __future__ import annotations
@@ -13,38 +13,41 @@ from typing import Any, Literal, get_args, get_origin, get_type_hints
 _HEADER = re.compile(r"\s*(\[\[?)\s*([^\[\]#]+?)\s*\]")
 _KEY = re.compile(r"\s*([A-Za-z0-9_.\-]+)\s*=")
 _ANY = "[...]"
-_LONG = re.compile(r'"""|\'\'\'')
+_TRIPLE_QUOTE = re.compile(r'"""|\'\'\'')
 
 
 def line_by_key(text: str) -> dict[str, int]:
-    """Every key and header, as a reader of the whole file calls it, with its line (from 1)."""
+    """Map the full path of every key and table header to its 1-based line number."""
     found: dict[str, int] = {}
     tables: Counter[str] = Counter()
-    inside, within = "", False  # the header that counts, and whether a text of several lines goes on
+    table = ""
+    in_multiline_string = False
     for number, line in enumerate(text.split("\n"), 1):
-        if not within and (header := _HEADER.match(line)):
+        if not in_multiline_string and (header := _HEADER.match(line)):
             name = header[2]
-            inside = name if header[1] == "[" else f"{name}[{tables[name]}]"
+            table = name if header[1] == "[" else f"{name}[{tables[name]}]"
             tables[name] += header[1] == "[["
-            found.setdefault(inside, number)
-        elif not within and (key := _KEY.match(line)):
-            found.setdefault(f"{inside}.{key[1]}".removeprefix("."), number)
-        within ^= len(_LONG.findall(line)) % 2 == 1
+            found.setdefault(table, number)
+        elif not in_multiline_string and (key := _KEY.match(line)):
+            found.setdefault(f"{table}.{key[1]}".removeprefix("."), number)
+        in_multiline_string ^= len(_TRIPLE_QUOTE.findall(line)) % 2 == 1
     return found
 
 
 def line_of(error: str, text: str) -> int:
-    """The line that an error is about, which begins with its key ("proc[2].args.lock: …"), or of the nearest that stands around it."""
+    """Return the line of the key that starts `error` ("proc[2].args.lock: …"), or of its nearest enclosing table."""
     known = line_by_key(text)
-    where, _, said = error.partition(":")
-    if (
-        _ANY in where
-    ):  # one of several tables of one kind, and msgspec does not say which: the one where what it quotes stands
+    where, _, message = error.partition(":")
+    # msgspec does not name the key of a mapping, so prefer the candidate line that contains the quoted value.
+    if _ANY in where:
         pattern = re.compile(re.escape(where).replace(re.escape(_ANY), r"\.[^.]+"))
         lines = text.split("\n")
-        quoted = re.search(r"'([^']*)'", said)
-        alike = [number for key, number in known.items() if pattern.fullmatch(key)]
-        return next((number for number in alike if quoted and quoted[1] in lines[number - 1]), alike[0] if alike else 1)
+        quoted = re.search(r"'([^']*)'", message)
+        candidates = [number for key, number in known.items() if pattern.fullmatch(key)]
+        return next(
+            (number for number in candidates if quoted and quoted[1] in lines[number - 1]),
+            candidates[0] if candidates else 1,
+        )
     return _nearest(where, known) or 1
 
 
@@ -55,7 +58,7 @@ def _nearest(where: str, known: Mapping[str, int]) -> int | None:
 
 
 def allowed_values(struct: type, where: str) -> tuple[str, ...]:
-    """What a key may be set to, where its type (in a file that is read as `struct`) names all that there is."""
+    """Return the values of the key `where` in `struct` if its type is a `Literal`, else ()."""
     kind: Any = struct
     for name in re.sub(r"\[[^\]]*\]", "", where).split("."):
         fields = get_type_hints(kind) if isinstance(kind, type) else {}

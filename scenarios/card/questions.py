@@ -1,7 +1,8 @@
-"""What a card lets a speaker ask a room, in the words of its drill: what happened here, and what would help.
+"""Multiple-choice questions for a talk's audience, built from an incident spec: outcome, root cause and fix.
 
-Law 1: what gives an answer away (why it is wrong, which toggle it is) is kept apart from its text.
-Law 2: the order of the answers depends on their words alone: it is the same in every talk, and the right one has no place of its own.
+Invariants:
+- An answer's explanation, which would give it away, is kept separate from its text.
+- Answers are ordered by a hash of their text, so the order is stable and does not reveal the right one.
 """
 
 from __future__ import annotations
@@ -14,14 +15,14 @@ import msgspec
 
 from scenarios.card.diagnoses import split_reason
 
-if TYPE_CHECKING:  # the dashboard needs what a card asks, and no card before its first picture
+if TYPE_CHECKING:  # the dashboard imports this module before its first frame, and must not load the spec parser
     from scenarios.card.model import Card
 
 HARMFUL_MAX = 2
 
 
 class Answer(msgspec.Struct, frozen=True):
-    """`why`: what is to be said of it once the room has chosen."""
+    """One option. `why` is the explanation to show after the audience has chosen."""
 
     text: str
     right: bool
@@ -29,9 +30,12 @@ class Answer(msgspec.Struct, frozen=True):
 
 
 class Questions(msgspec.Struct, frozen=True):
-    """`headline`, `guess` and `guesses`: of [demo], where a card has it: what will happen? `promise`: what the system was there for.
+    """The questions about one incident.
 
-    `alerts`: what whoever is on call has seen.
+    Attributes:
+        guess: The `[demo]` question about the outcome, with the options `guesses`; empty without `[demo]`.
+        promise: The service's objective.
+        alerts: The alerts that the on-call engineer saw.
     """
 
     headline: str = ""
@@ -44,12 +48,12 @@ class Questions(msgspec.Struct, frozen=True):
 
 
 def letter_of(place: int) -> str:
-    """As the answers are called out: a, b, c … A capital one might be pressed, and `A` ends the runs of a talk."""
+    """Return an option's letter. It is lowercase because users may press it, and `A` stops a talk's runs."""
     return "abcdefgh"[place]
 
 
 def questions(card: Card) -> Questions:
-    """One remedy that cures, one that only relieves, and some that do harm."""
+    """Build the questions. The remedies are one fix, at most one partial mitigation, and a few harmful actions."""
     drill = card.drill
     causes = tuple(Answer(one.text, one.right, one.why_not) for one in drill.diagnosis)
     remedies = (

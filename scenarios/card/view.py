@@ -1,55 +1,47 @@
-"""How an incident wants to be looked at: which records make the rows of its own picture, and when its window is open.
-
-A card says it in a few lines:
+"""The `[view]` and `[window]` tables of an incident spec: how the dashboard displays the incident's records.
 
     [view]
     title = "orders"
-    rows = "order"                      # the field of the records that names a row
-    workload = "id"                     # rows that are known before the first record: this field of the workload's items
+    rows = "order"                      # the record field that identifies a row
+    workload = "id"                     # the workload field that lists rows before their first record
     [[view.column]]
     title = "charges"
-    of = "ledger/payd:charged"          # ledger lines of this kind; "history/w1:ok", "trace:lock.acquired" (anybody's)
-    show = "count"                      # or "sum cents", or the name of a field: its newest value; "each cents": the first letter of each;
-                                        # "words word": each as it is, one behind the other, from the first on;
-                                        # "repeats job batch": records that have these in common with one before
-    bad = "> 1"                         # what turns it red; `good`: what turns it green
-    same_as = "refunds"                 # or: red while the row has another value in the column of this title, green while it has the same
-    gauge = 1000                        # a bar beside the number, which is full at so much
+    of = "ledger/payd:charged"          # the source; also "history/w1:ok", or "trace:lock.acquired" for any process
+    show = "count"                      # or FIELD (its latest value), "sum FIELD", "each FIELD" (first letter of each
+                                        # value), "words FIELD" (all values in order), or "repeats FIELD FIELD"
+                                        # (records that match an earlier one in these fields)
+    bad = "> 1"                         # red if this holds; `good` is the test for green
+    same_as = "refunds"                 # or: green while equal to the column with this title, otherwise red
+    gauge = 1000                        # a bar beside the number, full at this value
     [[view.column]]
-    title = "now"                       # what something is at: the newest of several kinds of records, each in words of its own
+    title = "now"                       # a state: the latest of several kinds of records, each with its own text
     [[view.column.stage]]
     of = "trace:store.shadow"
-    says = "asks {asks}"                # with fields of the record
-    value = "asking"                    # what `bad` and `good` compare, with fields too; without it they compare `says`
+    says = "asks {asks}"                # may contain record fields
+    value = "asking"                    # what `bad` and `good` compare (default: `says`); may contain fields too
     [[view.column]]
-    title = "cells"                     # the last column may be a strip: a field with a `Strip`, one sign for each of many cells
+    title = "cells"                     # the last column may show a `Strip` field, with one glyph per cell
     of = "trace/edge:sketch.row"
     show = "cells"
     strip = true
-    bad = "> 8"                         # of a cell's level
+    bad = "> 8"                         # tests each cell's level
     [[view.counter]]
     title = "charged"
     of = "ledger/payd:charged"
-    [[view.curve]]                      # a value over the time of the run, below the table
+    [[view.curve]]                      # a value plotted over time, below the table
     title = "tokens in the bucket"
     of = "trace/gateway:bucket.level"
     show = "tokens"
-    full = 6000                         # the height of the curve
+    full = 6000                         # the top of the y axis
     bad = "> 200"
-    depth = 15                          # how far below zero it is drawn, where values may fall that low
+    depth = 15                          # how far the y axis extends below zero
 
-Rows that are servers may stand where they stand in the cluster, and not in a table: `racks` names them rack by rack, `ring` in the order of
-a ring. The first column then says what a server does: on a ring, why it is out of it; the second, there, counts what it was sent.
-`tiles = true` lays the columns beside each other, each with one sign for a row, and a row at the same place in all: for a hundred and more.
-`texts` is the title of a column that holds what a row's editor shows: it is written out, and where the rows' texts differ, inverted.
-A column of "words" beside it is what its user typed.
-`cells = true` gives each row one large cell, filled by what its first column means: for a few dozen that come right one by one.
-`note` says below all of it what the signs mean, where there is room. `rules` has words for violated rules whose names do not say what is
-counted: `old_maps = "seconds with stale maps"`.
+`View` describes the layouts other than a table.
 
-Law 1: a view shows records and judges nothing: red is a hint for the eye, the verdict is the oracle's.
-Law 2: a field is looked for in the record, then in what it carries (`value`), so histories and ledgers are named alike.
-Law 3: a list is shown, and compared, as its words: "db1 db2".
+Invariants:
+- A view only displays records. Red is a visual hint; the oracle alone decides the verdict.
+- A field is looked up in the record and then in its payload (`value`), so histories and ledgers use the same names.
+- A list is displayed and compared as its space-separated items: "db1 db2".
 """
 
 from __future__ import annotations
@@ -67,16 +59,16 @@ _SOURCE = re.compile(r"(ledger|history|trace)(?:/([a-z][a-z0-9]{0,11}))?:([A-Za-
 TEST = re.compile(r"(>=|<=|==|!=|>|<) ?(\S.*)\Z")
 _FIELD = re.compile(r"\{([a-z_]+)\}")
 _SHOW = re.compile(r"count\Z|(sum|newest|each|words) ([a-z_]+)\Z|repeats( [a-z_]+)+\Z|[a-z_]+\Z")
-# The field that says of what kind a record is, by the folder that it lies in.
+# Record directory -> the field that holds a record's kind.
 KINDS = {"ledger": "kind", "history": "type", "trace": "event"}
 
 
 class _Part(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):
-    """A misspelt field must not be a silent default."""
+    """Rejects unknown keys, so that a typo cannot silently select a default."""
 
 
 class Stage(_Part, frozen=True):
-    """Something that a row comes to. `says`: in which words, with {fields} of the record; "": there is nothing to say of it any more."""
+    """One state of a row. `says` is its text, with `{field}` placeholders; an empty text clears the state."""
 
     of: str
     says: str = ""
@@ -86,9 +78,13 @@ class Stage(_Part, frozen=True):
 
 
 class Column(_Part, frozen=True):
-    """One column of the table, or one counter below it. `where`: only records with these values; `row`: named by another field here.
+    """A column of the table, or a counter below it. The module docstring shows the other keys.
 
-    `until`: records of the same file that take the value back which they name themselves: what is left is what stands now, and since when.
+    Attributes:
+        where: Use only records that have these field values.
+        row: The field that identifies the row, if it differs from `view.rows`.
+        until: Sources in the same file whose records retract the value that they name. The column shows the value that
+            remains, and since when.
     """
 
     title: str
@@ -106,9 +102,12 @@ class Column(_Part, frozen=True):
 
 
 class Strip(msgspec.Struct, frozen=True):
-    """What the field of a strip holds. `levels`: a digit for each cell, 0 for an empty one and 9 for a full one.
+    """The value of a strip column's field.
 
-    `marked`: places of cells that matter most; `used`: so many cells from the first are of use, all of them where nothing is said.
+    Attributes:
+        levels: One digit per cell, from 0 (empty) to 9 (full).
+        marked: The indexes of the cells to highlight.
+        used: How many leading cells are in use; None for all.
     """
 
     levels: str
@@ -117,10 +116,7 @@ class Strip(msgspec.Struct, frozen=True):
 
 
 class Curve(_Part, frozen=True, kw_only=True):
-    """A field of a kind of records, as it changed, or "count": how many there were. `bad` values are red.
-
-    It is drawn as high as `full`, and as deep below zero as `depth`.
-    """
+    """A plot of a record field, or of the record "count", from -`depth` to `full`. `bad` values are red."""
 
     title: str
     of: str
@@ -132,7 +128,19 @@ class Curve(_Part, frozen=True, kw_only=True):
 
 
 class View(_Part, frozen=True):
-    """The incident's own picture."""
+    """The incident's own dashboard pane. It is a table unless one of the layout keys is set.
+
+    Attributes:
+        racks: Draw the rows, which are servers, rack by rack. The first column gives each server's state.
+        ring: Draw the servers as a ring in this order. The first column says why a server is out of the ring, and the
+            second counts what it received.
+        tiles: Draw the columns side by side, each as a grid with one glyph per row. Suits a hundred rows or more.
+        texts: The title of a column that holds each editor's text. The texts are shown in full with their differences
+            inverted. A "words" column beside it shows what the user typed.
+        cells: Draw each row as one large cell, filled according to its first column. Suits a few dozen rows.
+        note: A legend, shown at the bottom if there is room.
+        rules: Display names for violation rules, such as `old_maps = "seconds with stale maps"`.
+    """
 
     title: str = ""
     rows: str = ""
@@ -150,11 +158,12 @@ class View(_Part, frozen=True):
 
 
 def rule_in_words(view: View, rule: str) -> str:
+    """Return the display name of a violation rule."""
     return view.rules.get(rule, rule.replace("_", " "))
 
 
 class Window(_Part, frozen=True):
-    """When a fault of `process` does harm: from its first record that is like `opens` to the next that is like `closes`."""
+    """The period in which a fault of `process` causes violations: from the first `opens` to the next `closes`."""
 
     process: str
     opens: str
@@ -163,56 +172,58 @@ class Window(_Part, frozen=True):
 
 
 class Source(msgspec.Struct, frozen=True):
-    """`ledger/payd:charged`, taken apart; `name` is empty for anybody's."""
+    """A parsed source such as `ledger/payd:charged`. An empty `name` matches every process."""
 
     folder: str
     name: str
     kind: str
 
     def is_of(self, file: str) -> bool:
-        """Whether records of this file can be meant (`ledger/payd.jsonl`)."""
+        """Return whether this source selects records from a file such as `ledger/payd.jsonl`."""
         folder, _, name = file.partition("/")
         return folder == self.folder and self.name in ("", name.removesuffix(".jsonl"))
 
 
 @lru_cache(maxsize=256)
 def read_source(text: str) -> Source:
-    """Of a card that was checked."""
+    """Parse a source from a validated spec."""
     match = _SOURCE.match(text)
     assert match is not None, text
     return Source(match[1], match[2] or "", match[3])
 
 
 def kind_of(file: str, line: dict[str, Any]) -> str:
+    """Return the kind of a record from `file`, or "" if it has none."""
     return str(line.get(KINDS.get(file.partition("/")[0], ""), ""))
 
 
 def concerns_file(column: Column, file: str) -> bool:
-    """Whether records of this file say something of it."""
+    """Return whether a column reads any records from `file`."""
     return any(read_source(text).is_of(file) for text in (*(part.of for part in parts(column)), *column.until))
 
 
 def parts(column: Column) -> tuple[Column | Stage, ...]:
-    """Its stages, or itself."""
+    """Return a column's stages, or the column itself if it has none."""
     return column.stage or (column,)
 
 
 def column_part_for(column: Column, file: str, kind: str, line: dict[str, Any]) -> Column | Stage | None:
-    """What of a column a record of this kind is for: itself, or one of its stages."""
+    """Return the column or the stage of it that matches a record, or None."""
     for part in parts(column):
         source = read_source(part.of)
-        if ((source.kind == kind and source.is_of(file)) or takes_value_back(column, kind)) and meets_conditions(
-            part, line
-        ):
+        selected = (source.kind == kind and source.is_of(file)) or takes_value_back(column, kind)
+        if selected and meets_conditions(part, line):
             return part
     return None
 
 
 def takes_value_back(column: Column, kind: str) -> bool:
+    """Return whether records of this kind retract a value of the column (see `Column.until`)."""
     return any(read_source(text).kind == kind for text in column.until)
 
 
 def said(stage: Stage, line: dict[str, Any]) -> str:
+    """Return the stage's text with the record's fields filled in."""
     return _FIELD.sub(lambda name: words(field(line, name[1])), stage.says)
 
 
@@ -222,52 +233,54 @@ def stage_value(stage: Stage, line: dict[str, Any]) -> str | None:
 
 
 def field(line: dict[str, Any], name: str) -> Any:
-    """Law 2. None when it is nowhere."""
-    carried = _carried(line)
-    if name in line and line[name] is not carried:  # `value` itself is what is carried, or a field of that
+    """Return a field of the record or else of its payload, or None if neither has it."""
+    payload = _payload(line)
+    if name in line and line[name] is not payload:  # if `value` is the payload, look for `value` inside it
         return line[name]
-    return carried.get(name)
+    return payload.get(name)
 
 
-def _carried(line: dict[str, Any]) -> dict[str, Any]:
+def _payload(line: dict[str, Any]) -> dict[str, Any]:
     inner = line.get("value")
     return inner if isinstance(inner, dict) else {}
 
 
 def words(value: object) -> str:
-    """Law 3."""
+    """Format a value for display and comparison. List items are joined by spaces."""
     return " ".join(map(words, value)) if isinstance(value, list | tuple) else str(value)
 
 
 def meets_conditions(column: Column | Stage | Curve, line: dict[str, Any]) -> bool:
-    """Whether a record of the right kind has the values that are asked for: itself, or in what it carries.
+    """Return whether a record satisfies every `where` condition, in its own fields or in its payload.
 
-    `time = "first"` asks for what a history's record carries: its own `time` is when it was written.
+    Both are tried because names can collide: a history record's own `time` is its timestamp, while `time = "first"`
+    refers to the payload.
     """
     return all(
-        words(field(line, name)) == wanted or (name in (carried := _carried(line)) and words(carried[name]) == wanted)
+        words(field(line, name)) == wanted or (name in (payload := _payload(line)) and words(payload[name]) == wanted)
         for name, wanted in column.where.items()
     )
 
 
 def read_measure(column: Column) -> tuple[str, str]:
-    """("count", "") · ("sum", field) · ("each", field) · ("words", field) · ("repeats", fields) · ("newest", field)."""
+    """Split a column's `show` into (function, fields). A bare field name means "newest"; "count" has no field."""
     verb, _, name = column.show.partition(" ")
     return (verb, name) if name or verb == "count" else ("newest", verb)
 
 
 def holds(test: str, value: object) -> bool:
-    """`> 1` of a value; numbers are compared as numbers, all else only for being equal. An empty test never holds."""
+    """Apply a test such as `> 1` to a value. Non-numbers support only `==` and `!=`. An empty test is false."""
     match = TEST.match(test)
     if match is None:
         return False
-    sign = match[1]
+    operator = match[1]
     wanted = match[2]
-    said = words(value)
+    text = words(value)
     try:
-        left, right = float(said), float(wanted)
+        left = float(text)
+        right = float(wanted)
     except ValueError:
-        return {"==": said == wanted, "!=": said != wanted}.get(sign, False)
+        return {"==": text == wanted, "!=": text != wanted}.get(operator, False)
     return {
         ">": left > right,
         "<": left < right,
@@ -275,20 +288,21 @@ def holds(test: str, value: object) -> bool:
         "<=": left <= right,
         "==": left == right,
         "!=": left != right,
-    }[sign]
+    }[operator]
 
 
 def view_errors(view: View, window: Window | None, processes: tuple[str, ...]) -> Iterator[str]:
-    """What is wrong in these parts of a card, one sentence each. `processes`: with the servers."""
-    yield from _places_errors(view, processes)
-    if view.texts and view.texts not in [column.title for column in view.column]:
-        yield f"view.texts: {view.texts!r} is not the title of a column{did_you_mean(view.texts, [column.title for column in view.column])}"
+    """Yield the validation errors of `[view]` and `[window]`. `processes` includes the backend servers."""
+    yield from _layout_errors(view, processes)
+    titles = [column.title for column in view.column]
+    if view.texts and view.texts not in titles:
+        yield f"view.texts: {view.texts!r} is not the title of a column{did_you_mean(view.texts, titles)}"
     for part, columns in (("column", view.column), ("counter", view.counter)):
         for i, column in enumerate(columns):
             yield from _column_errors(
                 f"view.{part}[{i}]", column, processes, named=part == "counter" or bool(column.row or view.rows)
             )
-            yield from _sameness_errors(f"view.{part}[{i}]", column, view.column if part == "column" else ())
+            yield from _same_as_errors(f"view.{part}[{i}]", column, view.column if part == "column" else ())
             if column.strip and (part == "counter" or column is not view.column[-1]):
                 yield f"view.{part}[{i}].strip: only the last column can be a strip"
     for i, curve in enumerate(view.curve):
@@ -300,14 +314,17 @@ def view_errors(view: View, window: Window | None, processes: tuple[str, ...]) -
             yield from source_errors(f"window.{name}", getattr(window, name), processes)
 
 
-def _places_errors(view: View, known: tuple[str, ...]) -> Iterator[str]:
+def _layout_errors(view: View, known: tuple[str, ...]) -> Iterator[str]:
     placed = [(f"view.racks.{rack}", name) for rack, names in view.racks.items() for name in names]
     placed += [("view.ring", name) for name in view.ring]
     for key, name in placed:
         if name not in known:
             yield f"{key}: unknown process {name!r}{did_you_mean(name, known)}"
     if placed and len(view.column) < (2 if view.ring else 1):
-        yield "view: too few columns; `racks` requires one (server state) and `ring` requires two (server state, rows received)"
+        yield (
+            "view: too few columns; `racks` requires one (server state) "
+            "and `ring` requires two (server state, rows received)"
+        )
 
 
 def _curve_errors(key: str, curve: Curve, processes: tuple[str, ...]) -> Iterator[str]:
@@ -332,7 +349,10 @@ def _column_errors(key: str, column: Column, processes: tuple[str, ...], *, name
     if not named:
         yield f"{key}.row: missing; set it or view.rows to the field that identifies a row"
     if not _SHOW.match(column.show):
-        yield f"{key}.show: expected 'count', 'sum FIELD', 'each FIELD', 'words FIELD', 'repeats FIELD …' or a field, not {column.show!r}"
+        yield (
+            f"{key}.show: expected 'count', 'sum FIELD', 'each FIELD', 'words FIELD', 'repeats FIELD …' or a field, "
+            f"not {column.show!r}"
+        )
     elif read_measure(column)[0] == "each" and (match := _SOURCE.match(column.of)) is not None and not match[2]:
         yield f"{key}.of: 'each' requires a process name, because records of different processes are unordered"
     for name in ("bad", "good"):
@@ -340,10 +360,11 @@ def _column_errors(key: str, column: Column, processes: tuple[str, ...], *, name
             yield f"{key}.{name}: expected a comparison such as '> 1', not {getattr(column, name)!r}"
 
 
-def _sameness_errors(key: str, column: Column, columns: tuple[Column, ...]) -> Iterator[str]:
+def _same_as_errors(key: str, column: Column, columns: tuple[Column, ...]) -> Iterator[str]:
     others = [other.title for other in columns if other is not column]
     if column.same_as and column.same_as not in others:
-        yield f"{key}.same_as: {column.same_as!r} is not the title of another column{did_you_mean(column.same_as, others)}"
+        suggestion = did_you_mean(column.same_as, others)
+        yield f"{key}.same_as: {column.same_as!r} is not the title of another column{suggestion}"
 
 
 def source_errors(key: str, text: str, processes: tuple[str, ...]) -> Iterator[str]:

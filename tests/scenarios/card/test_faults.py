@@ -36,7 +36,8 @@ def read(text: str) -> None:
 @pytest.mark.parametrize(
     "fault",
     [
-        'do = "pause"\ntarget = "w1"\non = "failpoint:pay.before_charge@w1"\nms = "ttl_ms * 2.5"\nnth = 10\nhold = true',
+        'do = "pause"\ntarget = "w1"\non = "failpoint:pay.before_charge@w1"\n'
+        'ms = "ttl_ms * 2.5"\nnth = 10\nhold = true',
         'do = "pause"\ntarget = "redis"\nat_ms = 3000\nms = 500',
         'do = "kill"\ntarget = "redlock3"\non = "trace:lock.acquired@w1"\nafter_ms = "ttl_ms"',
         'do = "term"\ntarget = "w2"\nat_ms = 0\nms = 10',
@@ -47,7 +48,8 @@ def read(text: str) -> None:
         'do = "slow"\ntarget = "w1>redis"\nat_ms = 3000\ndelay_ms = 80\njitter_ms = 20',
         'do = "loss"\ntarget = "w1>payd"\nat_ms = 3000\npercent = 20',
         'do = "reset"\ntarget = "w1 | redis"\nat_ms = 3000',
-        'do = "drop_response"\ntarget = "w1>payd"\nat_ms = 0\nwhere = { order = ["o-1", "o-2"] }\nhits = 2\nmethod = "charge"',
+        'do = "drop_response"\ntarget = "w1>payd"\nat_ms = 0\nwhere = { order = ["o-1", "o-2"] }\n'
+        'hits = 2\nmethod = "charge"',
         'do = "hold_response"\ntarget = "w1>payd"\nat_ms = 0\nwhere = { order = ["o-1"] }\nms = 1500',
         'do = "kill"\ntarget = "w2"\nat_ms = 100\nwhen = "watchdog=on"',
     ],

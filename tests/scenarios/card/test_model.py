@@ -368,8 +368,8 @@ def test_a_link_is_there_with_both_its_ends_and_in_the_case_that_it_is_for() -> 
 
 
 FIRST_KIT = """
-agent bank coordinator crawler flight fraud hotel inventory keydump kvwriter mailer orders payd payer payworker promoter relay
-requester reserver sagad scheduler seenset shop shopper site stockkeeper undoer urlfilter
+agent bank coordinator crawler flight fraud hotel inventory keydump kvwriter mailer orders payd payer payworker
+promoter relay requester reserver sagad scheduler seenset shop shopper site stockkeeper undoer urlfilter
 """
 
 

@@ -29,7 +29,8 @@ RACKS = (ROOT / "membership/seed_bootstrap/incident.toml").read_text(encoding="u
         (
             'show = "caller"',
             'show = "sum of all"',
-            "view.column[2].show: expected 'count', 'sum FIELD', 'each FIELD', 'words FIELD', 'repeats FIELD …' or a field",
+            "view.column[2].show: expected 'count', 'sum FIELD', 'each FIELD', 'words FIELD', "
+            "'repeats FIELD …' or a field",
         ),
         (
             'of = "ledger/payd:charged"\nshow = "caller"',
