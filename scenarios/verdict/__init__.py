@@ -1,1 +1,1 @@
-"""What a run came to: judged from its records, sealed, and told in words and in JSON."""
+"""Verdicts of incident runs: computing them from records, storing them, and formatting them as text and JSON."""

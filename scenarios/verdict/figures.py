@@ -1,6 +1,6 @@
-"""When the alerts of a card would have paged somebody during a run, and what they would have said: from its records alone.
+"""Evaluates metric expressions and alert rules over a run's records. `scenarios.card.alerts` defines the syntax.
 
-Law 1: records are taken in the order of their times, as somebody would have seen them who looked ten times a second.
+A finished run is replayed in time order, with the rules evaluated ten times per second.
 """
 
 from __future__ import annotations
@@ -17,13 +17,13 @@ from scenarios.card.view import KINDS, Source, field, holds, words
 from scenarios.records import Records, RecordsBroken
 from scenarios.records.outcome import AlertFired
 
-LOOK_NS = 100_000_000
+EVALUATION_INTERVAL_NS = 100_000_000
 NS = 1_000_000_000
 Value = float | None
 
 
 class SourceRecord(msgspec.Struct, frozen=True):
-    """One record: `file` is `ledger/payd`."""
+    """One record with its timestamp and origin: `ledger/payd.jsonl` has the folder `ledger` and the process `payd`."""
 
     at_ns: int
     folder: str
@@ -33,34 +33,38 @@ class SourceRecord(msgspec.Struct, frozen=True):
 
 
 class Figure:
-    """One term, as it grows. `value(now_ns)` is None while there is nothing to say."""
+    """Computes one term of a metric expression incrementally."""
 
     def __init__(self, term: Term, began_ns: int) -> None:
         self.term = term
         self.began_ns = began_ns
 
-    def take(self, said: SourceRecord) -> None:
-        if is_of(self.term.of, said):
-            self.own(said)
+    def take(self, record: SourceRecord) -> None:
+        if is_of(self.term.of, record):
+            self.add_primary(record)
         for other in self.term.others:
-            if is_of(other, said):
-                self.another(said)
+            if is_of(other, record):
+                self.add_other(record)
 
-    def own(self, said: SourceRecord) -> None:
+    def add_primary(self, record: SourceRecord) -> None:
+        """Process a record from the term's main source."""
         raise NotImplementedError
 
-    def another(self, said: SourceRecord) -> None:
+    def add_other(self, record: SourceRecord) -> None:
+        """Process a record from one of the sources that the term compares against."""
         raise NotImplementedError
 
     def value(self, now_ns: int) -> Value:
+        """Return the current value, or None while it is undefined."""
         raise NotImplementedError
 
-    def key(self, said: SourceRecord) -> str:
-        return " ".join(words(field(said.line, name)) for name in self.term.by)
+    def key(self, record: SourceRecord) -> str:
+        """Return the record's group: the values of the term's `by` fields."""
+        return " ".join(words(field(record.line, name)) for name in self.term.by)
 
 
 class _Count(Figure):
-    """count, sum, newest, silence and share."""
+    """Implements `count`, `sum`, `newest`, `silence` and `share`."""
 
     def __init__(self, term: Term, began_ns: int) -> None:
         super().__init__(term, began_ns)
@@ -70,15 +74,15 @@ class _Count(Figure):
         self.last_ns = began_ns
         self.newest: Value = None
 
-    def own(self, said: SourceRecord) -> None:
+    def add_primary(self, record: SourceRecord) -> None:
         self.count += 1
-        self.last_ns = max(self.last_ns, said.at_ns)
-        found = field(said.line, self.term.field) if self.term.field else None
+        self.last_ns = max(self.last_ns, record.at_ns)
+        found = field(record.line, self.term.field) if self.term.field else None
         if isinstance(found, int | float):
             self.sum += found
             self.newest = found
 
-    def another(self, said: SourceRecord) -> None:
+    def add_other(self, record: SourceRecord) -> None:
         self.others += 1
 
     def value(self, now_ns: int) -> Value:
@@ -95,14 +99,14 @@ class _Count(Figure):
 
 
 class _GroupCounts(Figure):
-    """most and surplus."""
+    """Implements `most` and `surplus`."""
 
     def __init__(self, term: Term, began_ns: int) -> None:
         super().__init__(term, began_ns)
         self.counts: Counter[str] = Counter()
 
-    def own(self, said: SourceRecord) -> None:
-        self.counts[self.key(said)] += 1
+    def add_primary(self, record: SourceRecord) -> None:
+        self.counts[self.key(record)] += 1
 
     def value(self, now_ns: int) -> Value:
         if self.term.verb == "most":
@@ -111,33 +115,35 @@ class _GroupCounts(Figure):
 
 
 class _Distinct(Figure):
+    """Implements `distinct`."""
+
     def __init__(self, term: Term, began_ns: int) -> None:
         super().__init__(term, began_ns)
         self.newest: dict[str, dict[str, str]] = defaultdict(dict)
 
-    def own(self, said: SourceRecord) -> None:
-        found = field(said.line, self.term.field)
-        self.newest[self.key(said)][words(field(said.line, "by") or said.process)] = words(found)
+    def add_primary(self, record: SourceRecord) -> None:
+        found = field(record.line, self.term.field)
+        self.newest[self.key(record)][words(field(record.line, "by") or record.process)] = words(found)
 
     def value(self, now_ns: int) -> Value:
         return sum(len({*values.values()}) > 1 for values in self.newest.values())
 
 
-class _Unfollowed(Figure):
-    """lacking and oldest: what came, and what has not followed."""
+class _Outstanding(Figure):
+    """Implements `lacking` and `oldest`: tracks the keys that have no follow-up record yet."""
 
     def __init__(self, term: Term, began_ns: int) -> None:
         super().__init__(term, began_ns)
         self.since: dict[str, int] = {}
         self.followed: set[str] = set()
 
-    def own(self, said: SourceRecord) -> None:
-        if (key := self.key(said)) not in self.followed:
-            self.since.setdefault(key, said.at_ns)
+    def add_primary(self, record: SourceRecord) -> None:
+        if (key := self.key(record)) not in self.followed:
+            self.since.setdefault(key, record.at_ns)
 
-    def another(self, said: SourceRecord) -> None:
-        self.followed.add(self.key(said))
-        self.since.pop(self.key(said), None)
+    def add_other(self, record: SourceRecord) -> None:
+        self.followed.add(self.key(record))
+        self.since.pop(self.key(record), None)
 
     def value(self, now_ns: int) -> Value:
         if self.term.verb == "oldest":
@@ -146,34 +152,34 @@ class _Unfollowed(Figure):
 
 
 class _Stale(Figure):
-    """What was known when it was asked for counts: an answer may be overtaken on its way."""
+    """Implements `stale`. It compares with the values at request time, since a write can overtake a response."""
 
     def __init__(self, term: Term, began_ns: int) -> None:
         super().__init__(term, began_ns)
         self.known: dict[str, float] = {}
-        self.asked: dict[tuple[str, Any], dict[str, float]] = {}
+        self.known_at_request: dict[tuple[str, Any], dict[str, float]] = {}
         self.count = 0
 
-    def take(self, said: SourceRecord) -> None:
-        if said.folder == "history" and said.kind == "invoke":
-            self.asked[said.process, said.line.get("index")] = dict(self.known)
-        super().take(said)
+    def take(self, record: SourceRecord) -> None:
+        if record.folder == "history" and record.kind == "invoke":
+            self.known_at_request[record.process, record.line.get("index")] = dict(self.known)
+        super().take(record)
 
-    def own(self, said: SourceRecord) -> None:
-        found = field(said.line, self.term.field)
-        known = self.asked.pop((said.process, said.line.get("index")), self.known)
-        self.count += isinstance(found, int | float) and found < known.get(self.key(said), found)
+    def add_primary(self, record: SourceRecord) -> None:
+        found = field(record.line, self.term.field)
+        known = self.known_at_request.pop((record.process, record.line.get("index")), self.known)
+        self.count += isinstance(found, int | float) and found < known.get(self.key(record), found)
 
-    def another(self, said: SourceRecord) -> None:
-        found = field(said.line, self.term.field)
+    def add_other(self, record: SourceRecord) -> None:
+        found = field(record.line, self.term.field)
         if isinstance(found, int | float):
-            self.known[self.key(said)] = max(found, self.known.get(self.key(said), found))
+            self.known[self.key(record)] = max(found, self.known.get(self.key(record), found))
 
     def value(self, now_ns: int) -> Value:
         return self.count
 
 
-_FIGURES: dict[str, Callable[[Term, int], Figure]] = {
+_METRIC_TYPES: dict[str, Callable[[Term, int], Figure]] = {
     "count": _Count,
     "sum": _Count,
     "newest": _Count,
@@ -182,42 +188,43 @@ _FIGURES: dict[str, Callable[[Term, int], Figure]] = {
     "most": _GroupCounts,
     "surplus": _GroupCounts,
     "distinct": _Distinct,
-    "lacking": _Unfollowed,
-    "oldest": _Unfollowed,
+    "lacking": _Outstanding,
+    "oldest": _Outstanding,
     "stale": _Stale,
 }
 
 
-def is_of(of: ConditionedSource, said: SourceRecord) -> bool:
+def is_of(of: ConditionedSource, record: SourceRecord) -> bool:
+    """Return whether a record belongs to a source and meets its conditions."""
     source = of.source
-    if (source.folder, source.kind) != (said.folder, said.kind) or source.name not in ("", said.process):
+    if (source.folder, source.kind) != (record.folder, record.kind) or source.name not in ("", record.process):
         return False
-    return all(holds(condition.test, field(said.line, condition.field)) for condition in of.where)
+    return all(holds(condition.test, field(record.line, condition.field)) for condition in of.where)
 
 
 class Watch:
-    """One alert over one run. `quiet`: its figure at the end of a quiet run, for one that is measured against that."""
+    """Evaluates one alert rule over one run. `quiet` is the baseline value, for a rule that compares against one."""
 
     def __init__(self, alert: Alert, began_ns: int, scale: float = 1.0, quiet: Value = None) -> None:
         self.alert = alert
         self._began_ns = began_ns
         self._scale = scale
         self._quiet = quiet
-        self._figures = [_FIGURES[term.verb](term, began_ns) for term in terms(alert.measure)]
+        self._metrics = [_METRIC_TYPES[term.verb](term, began_ns) for term in terms(alert.measure)]
         self._since_ns = 0
         self.fired: AlertFired | None = None
 
     @property
     def sources(self) -> list[Source]:
-        return [of.source for figure in self._figures for of in (figure.term.of, *figure.term.others)]
+        return [of.source for figure in self._metrics for of in (figure.term.of, *figure.term.others)]
 
-    def take(self, said: SourceRecord) -> None:
-        for figure in self._figures:
-            figure.take(said)
+    def take(self, record: SourceRecord) -> None:
+        for figure in self._metrics:
+            figure.take(record)
 
     def figure(self, now_ns: int) -> Value:
-        """Its value; lengths of time as they would be without the scale of the run."""
-        values = [figure.value(now_ns) for figure in self._figures]
+        """Return the value of the metric expression, with durations divided by the run's time scale."""
+        values = [figure.value(now_ns) for figure in self._metrics]
         if any(value is None for value in values):
             return None
         first, *rest = [
@@ -228,14 +235,17 @@ class Watch:
         return first - sum(rest)
 
     def value(self, now_ns: int) -> Value:
-        """The figure, or what it is against a quiet day."""
+        """Return the value that the rule tests: the metric, or its percent change from the baseline."""
         value = self.figure(now_ns)
         if value is None or not self.alert.against:
             return value
         return None if not self._quiet else 100 * (value - self._quiet) / self._quiet
 
     def look(self, now_ns: int, *, over: bool = False) -> AlertFired | None:
-        """The alert, when it fires; it does so once. What is measured against a quiet day is known when the work is `over`."""
+        """Return the alert if it fires now, which happens at most once.
+
+        A rule that compares against a baseline is evaluated only when the workload is `over`.
+        """
         if self.alert.against and not over:
             return None
         value = self.value(now_ns)
@@ -252,9 +262,9 @@ class Watch:
 
 
 def fired(alerts: Iterable[Alert], records: Records) -> tuple[AlertFired, ...]:
-    """In the order of their times; none over records that cannot be read: what that means is the judge's to say.
+    """Return the alerts that fired during a finished run, in time order.
 
-    What is measured against a quiet run has none to be measured against here.
+    Rules that need a baseline are skipped. Damaged records give no alerts; the verdict reports the damage.
     """
     try:
         watches = watched([alert for alert in alerts if not alert.against], records)
@@ -264,47 +274,49 @@ def fired(alerts: Iterable[Alert], records: Records) -> tuple[AlertFired, ...]:
 
 
 def measured(measure: str, records: Records) -> float:
-    """What a figure came to by the end of a run; 0 while there is nothing to say."""
+    """Return the value of a metric expression at the end of a run, or 0 if it is undefined."""
     began_ns, ended_ns = records.worked_ns() or (0, 0)
     watch = Watch(Alert(name="", measure=measure, when="", say=""), began_ns, records.params().scale)
-    for said in _records_in_order(records, watch.sources):
-        watch.take(said)
+    for record in _records_in_order(records, watch.sources):
+        watch.take(record)
     return watch.figure(ended_ns) or 0.0
 
 
 def watched(alerts: Iterable[Alert], records: Records, quiet: Mapping[str, float] | None = None) -> list[Watch]:
-    """The alerts of a card after a run: which fired, and when."""
+    """Replay a finished run through the alert rules and return their evaluators. `quiet` holds the baselines."""
     began_ns, ended_ns = records.worked_ns() or (0, 0)
     scale = records.params().scale
     watches = [Watch(alert, began_ns, scale, alert.baseline(quiet or {})) for alert in alerts]
     waiting = _records_in_order(records, [of for watch in watches for of in watch.sources])
-    said = next(waiting, None)
-    for look_ns in range(began_ns, ended_ns + LOOK_NS, LOOK_NS):
-        while said is not None and said.at_ns <= look_ns:
+    record = next(waiting, None)
+    for tick_ns in range(began_ns, ended_ns + EVALUATION_INTERVAL_NS, EVALUATION_INTERVAL_NS):
+        while record is not None and record.at_ns <= tick_ns:
             for watch in watches:
-                watch.take(said)
-            said = next(waiting, None)
+                watch.take(record)
+            record = next(waiting, None)
         for watch in watches:
-            watch.look(look_ns, over=look_ns >= ended_ns)
+            watch.look(tick_ns, over=tick_ns >= ended_ns)
     return watches
 
 
 def _records_in_order(records: Records, sources: Iterable[Source]) -> Iterator[SourceRecord]:
-    """What the processes of these sources said, in the order of their clocks, which is one."""
+    """Merge the files that the sources select, by timestamp. All processes share one clock."""
     files = [(folder, name) for folder in KINDS for name in records.writers(folder)]
-    asked = [
+    selected = [
         (folder, name) for folder, name in files if any(source.is_of(f"{folder}/{name}.jsonl") for source in sources)
     ]
-    return merge(*(_file(records, folder, name) for folder, name in asked), key=lambda said: said.at_ns)
+    return merge(
+        *(_sorted_records(records, folder, name) for folder, name in selected), key=lambda record: record.at_ns
+    )
 
 
-def _file(records: Records, folder: str, name: str) -> Iterator[SourceRecord]:
+def _sorted_records(records: Records, folder: str, name: str) -> Iterator[SourceRecord]:
     found = (read_record(folder, name, line.data) for line in records.said(folder, name))
-    return iter(sorted(found, key=lambda said: said.at_ns))
+    return iter(sorted(found, key=lambda record: record.at_ns))
 
 
 def read_record(folder: str, process: str, line: dict[str, Any]) -> SourceRecord:
-    """A record as it stands in its file."""
+    """Wrap a decoded line of a process's ledger, history or trace."""
     return SourceRecord(
         line.get("mono_ns", line.get("time", 0)), folder, process, str(line.get(KINDS[folder], "")), line
     )

@@ -1,10 +1,16 @@
-"""From records to a verdict: the oracle's findings, and what the run directory itself must prove.
+"""Computes, stores and verifies the verdict of a run, and finds earlier runs by their verdicts.
 
-ERROR if the records or the run are broken, else VACUOUS if the run was no trial, else FAIL above the allowed violations, else VACUOUS if
-the cure left no trace of having worked or something did not come to its end, else PASS.
+The first matching case applies:
+- ERROR: the run failed or its records are damaged.
+- VACUOUS: the run did not exercise the failure.
+- FAIL: there are more violations than the spec allows.
+- VACUOUS: there is no evidence that the fix acted, or some work did not finish.
+- PASS.
 
-Law 1: the verdict comes from the files alone, re-read from byte 0; the runner adds only what no file can tell: that it failed.
-Law 2: `verdict.json` holds the SHA-256 of every record, so that a file cut at its end, which no chain betrays, is noticed as well.
+Invariants:
+- The verdict comes from the files alone, reread from the start. The runner adds only what no file shows, such as its
+  own failure.
+- `verdict.json` holds the SHA-256 of every record file. This detects truncation, which a hash chain cannot.
 """
 
 from __future__ import annotations
@@ -32,7 +38,7 @@ VERDICT = "verdict.json"
 
 
 class Sealed(msgspec.Struct, frozen=True):
-    """`verdict.json`."""
+    """The contents of `verdict.json`."""
 
     outcome: Outcome
     files: dict[str, str]  # path below the run directory -> SHA-256
@@ -41,7 +47,7 @@ class Sealed(msgspec.Struct, frozen=True):
 def judge(
     incident: Incident, run_dir: Path, duration_s: float, failed: str = "", exits: tuple[UnexpectedExit, ...] = ()
 ) -> Outcome:
-    """The verdict over what lies in `run_dir`. By the runner's word: why there was no run to judge, and who ended unasked."""
+    """Compute the verdict for `run_dir`. The runner supplies why the run `failed`, if it did, and unexpected exits."""
     records = Records(run_dir)
     params = records.params()
     found = Judgement((), {}, {})
@@ -52,12 +58,12 @@ def judge(
         by_hand = records.by_hand()
         for ledger in records.ledgers():
             records.ledger(ledger)
-        if not failed:  # half a run shows what half a run shows: nothing
+        if not failed:  # a partial run proves nothing
             found = incident.oracle.judge(records, params)
             alerts = fired(incident.card.drill.alert, records)
     except RecordsBroken as broken:
         why = why or str(broken)
-    except (KeyError, TypeError, ValueError, AttributeError) as error:  # a field of another kind than the oracle knows
+    except (KeyError, TypeError, ValueError, AttributeError) as error:  # a field is missing or has an unexpected type
         why = why or f"the oracle cannot read the records: {type(error).__name__}: {error}"
     coverage = by_key(params.slug, {**found.coverage, **found.cured, **found.finished})
     status = _status(found, incident.card.verdict.max_violations, why)
@@ -96,14 +102,14 @@ def _violations(found: Judgement) -> Violations:
 
 
 def seal(run_dir: Path, outcome: Outcome) -> None:
-    """Write the verdict beside the records that it was made from. It appears whole or not at all."""
+    """Write `verdict.json` atomically, with the hashes of the run's record files."""
     write_whole(
         run_dir / VERDICT, msgspec.json.format(msgspec.json.encode(Sealed(outcome, digests(run_dir))), indent=1) + b"\n"
     )
 
 
 def digests(run_dir: Path) -> dict[str, str]:
-    """Every record of a run."""
+    """Return the SHA-256 of each record file, by relative path."""
     files = sorted(path for path in run_dir.rglob("*.json*") if path.is_file() and not path.name.endswith(VERDICT))
     return {
         path.relative_to(run_dir).as_posix(): hashlib.sha256(read_file(path, RUN_FILE_BYTES_MAX)).hexdigest()
@@ -112,12 +118,12 @@ def digests(run_dir: Path) -> dict[str, str]:
 
 
 def read_verdict(run_dir: Path) -> Sealed:
-    """Raises `UsageError` when there is none, or none that can be read."""
+    """Read a run's `verdict.json`. Raise `UsageError` if it is missing or unreadable."""
     check_version(run_dir)
-    return _sealed(run_dir)
+    return _read_verdict_file(run_dir)
 
 
-def _sealed(run_dir: Path) -> Sealed:
+def _read_verdict_file(run_dir: Path) -> Sealed:
     try:
         return read_json(run_dir / VERDICT, Sealed, RUN_FILE_BYTES_MAX)
     except (FileNotFoundError, NotADirectoryError):
@@ -125,9 +131,9 @@ def _sealed(run_dir: Path) -> Sealed:
 
 
 def verify(run_dir: Path) -> Outcome:
-    """Judge a finished run again from its files. Anything that is not as it was then makes it ERROR, with the place.
+    """Recompute a finished run's verdict. Return ERROR, with the location, if a file or the result has changed.
 
-    Records that are not those of the verdict are not judged: what an oracle makes of them says nothing of the run.
+    Modified records are not passed to the oracle, since its findings would say nothing about the original run.
     """
     with in_use(run_dir):
         return _verify_unlocked(run_dir)
@@ -139,9 +145,9 @@ def _verify_unlocked(run_dir: Path) -> Outcome:
         check_version(run_dir)
     except NewerFormat:
         raise
-    except UsageError as error:  # the number is a record like the others
+    except UsageError as error:  # a damaged version file counts as a damaged record
         damaged = str(error)
-    sealed = _sealed(run_dir)
+    sealed = _read_verdict_file(run_dir)
     before = sealed.outcome
     if changed := damaged or _first_changed_file(sealed.files, digests(run_dir)):
         return Outcome(
@@ -168,13 +174,13 @@ def _verify_unlocked(run_dir: Path) -> Outcome:
         stored, computed = (
             f"{outcome.verdict} (violations: {outcome.violations.count})" for outcome in (before, again)
         )
-        said = f"{VERDICT} has {stored}, but the records give {computed}"
-        return msgspec.structs.replace(again, verdict="ERROR", why=said)
+        mismatch = f"{VERDICT} has {stored}, but the records give {computed}"
+        return msgspec.structs.replace(again, verdict="ERROR", why=mismatch)
     return again
 
 
 def _first_broken_record(run_dir: Path) -> str:
-    """Which line of parameters or ledgers cannot be; empty when each of them could."""
+    """Return the first error in the parameters or the ledgers, or "" if they are intact."""
     records = Records(run_dir)
     try:
         records.params()
@@ -197,12 +203,11 @@ def _first_changed_file(then: dict[str, str], now: dict[str, str]) -> str:
 
 
 def raw_line(run_dir: Path, where: str) -> str:
-    """The record at `ledger/payd.jsonl:12`, as it stands in the file; the reason why not, when there is none."""
+    """Return the raw record at a location such as `ledger/payd.jsonl:12`, or the reason why it is unavailable."""
     file, _, number = where.partition(":")
     try:
-        if "\0" in file or not (run_dir / file).resolve().is_relative_to(
-            run_dir.resolve()
-        ):  # the name comes from verdict.json
+        # The file name comes from verdict.json and is untrusted.
+        if "\0" in file or not (run_dir / file).resolve().is_relative_to(run_dir.resolve()):
             return "is outside the run directory"
         lines = read_file(run_dir / file, RUN_FILE_BYTES_MAX).decode(errors="replace").splitlines()
     except OSError as error:
@@ -213,9 +218,12 @@ def raw_line(run_dir: Path, where: str) -> str:
 
 
 class LatestVerdict(msgspec.Struct, frozen=True):
-    """What the runs of a variant came to: the newest verdict that was given, and why a newer run came to none; "" if there is none newer.
+    """The latest verdict of a variant.
 
-    `verdict` is ERROR only while no run came to a verdict; `run_dir` is that of the verdict's run.
+    Attributes:
+        verdict: The newest verdict other than ERROR; ERROR only if no run has another.
+        run_dir: The directory of that run.
+        error: The reason, if the newest run ended in ERROR; otherwise empty.
     """
 
     verdict: str
@@ -224,14 +232,14 @@ class LatestVerdict(msgspec.Struct, frozen=True):
 
 
 def last_runs(runs: Path, slug: str) -> dict[str, LatestVerdict]:
-    """Variant -> its newest finished run, of those with its own toggles. One that came to nothing does not hide one that was judged."""
-    found = {variant: _last(runs, slug, variant) for variant in ("broken", "canonical")}
+    """Return the latest verdict of each variant, among the runs that override no settings."""
+    found = {variant: _latest_verdict(runs, slug, variant) for variant in ("broken", "canonical")}
     return {variant: last for variant, last in found.items() if last is not None}
 
 
 def expected_s(runs: Path, slug: str, variant: str, scale: float) -> float:
-    """How long the workload of its next run will go on, going by the last one here; 0 where there is none."""
-    last = _last(runs, slug, variant)
+    """Estimate the duration of a variant's workload from its last run. Return 0 if there is none."""
+    last = _latest_verdict(runs, slug, variant)
     if last is None or last.verdict == "ERROR":
         return 0.0
     try:
@@ -243,14 +251,14 @@ def expected_s(runs: Path, slug: str, variant: str, scale: float) -> float:
 
 
 def last_good_pair(runs: Path, slug: str) -> tuple[Path, Path] | None:
-    """The newest finished runs, broken and canonical, of one seed and one scale that came out as they should: FAIL by enough, and PASS."""
+    """Return the newest (broken, fixed) runs that share a seed and time scale and have the expected verdicts."""
     passed: dict[tuple[int, float], Path] = {}
     at_least = load(slug).card.verdict.at_least
     for run_dir in sorted(runs.glob(f"*-{slug}-canonical")):
-        if (outcome := _outcome(run_dir)) is not None and outcome.verdict == "PASS":
+        if (outcome := _read_outcome(run_dir)) is not None and outcome.verdict == "PASS":
             passed[outcome.seed, outcome.scale] = run_dir
     for run_dir in sorted(runs.glob(f"*-{slug}-broken"), reverse=True):
-        outcome = _outcome(run_dir)
+        outcome = _read_outcome(run_dir)
         if outcome is None or outcome.verdict != "FAIL" or outcome.violations.count < at_least:
             continue
         if (outcome.seed, outcome.scale) in passed:
@@ -259,8 +267,11 @@ def last_good_pair(runs: Path, slug: str) -> tuple[Path, Path] | None:
 
 
 def other_side(run_dir: Path) -> Path | None:
-    """The finished run to compare this one with: the other variant's of the same seed and scale. In a pair the broken one goes first."""
-    outcome = _outcome(run_dir)
+    """Return the nearest finished run of the other variant with the same seed and time scale, if any.
+
+    A pair runs the broken variant first, so later runs are preferred for a broken run and earlier ones for a fixed run.
+    """
+    outcome = _read_outcome(run_dir)
     if outcome is None:
         return None
     was_broken = outcome.variant == "broken"
@@ -269,20 +280,20 @@ def other_side(run_dir: Path) -> Path | None:
     later = others[place:]
     earlier = others[:place][::-1]
     for other in (*later, *earlier) if was_broken else (*earlier, *later):
-        found = _outcome(other)
+        found = _read_outcome(other)
         if found is not None and (found.seed, found.scale) == (outcome.seed, outcome.scale):
             return other
     return None
 
 
-def _outcome(run_dir: Path) -> Outcome | None:
+def _read_outcome(run_dir: Path) -> Outcome | None:
     try:
         return read_verdict(run_dir).outcome
     except UsageError:
         return None
 
 
-def _last(runs: Path, slug: str, variant: str) -> LatestVerdict | None:
+def _latest_verdict(runs: Path, slug: str, variant: str) -> LatestVerdict | None:
     newest: LatestVerdict | None = None
     for run_dir in sorted(runs.glob(f"*-{slug}-{variant}"), reverse=True):
         if not (run_dir / VERDICT).is_file():
@@ -295,7 +306,7 @@ def _last(runs: Path, slug: str, variant: str) -> LatestVerdict | None:
 
 
 def _verdict_and_reason(run_dir: Path) -> tuple[str, str]:
-    """A verdict and why it is ERROR; one that cannot be read is none that was given."""
+    """Return a run's verdict and its error reason. An unreadable verdict counts as ERROR."""
     try:
         outcome = read_verdict(run_dir).outcome
     except UsageError as error:

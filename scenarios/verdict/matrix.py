@@ -1,7 +1,7 @@
-"""The matrix of an incident: which runs make it, and what they came to.
+"""Plans the runs of `faultline matrix` and formats their results.
 
-It is the broken variant, that with each toggle changed alone, and the canonical one. A card may cross two toggles as well: then all
-combinations of their values are run, and stand in a table (`scenarios.card.matrix`).
+The matrix has the broken variant, one run per single changed setting, and the fixed variant. If the spec crosses two
+settings (`scenarios.card.matrix`), every combination of their values also runs, and is shown in a table.
 """
 
 from __future__ import annotations
@@ -19,22 +19,22 @@ from scenarios.verdict.report import violations_by_rule
 
 _WIDTH = 80
 _GAP = "  "
-_KEPT = "\N{NO-BREAK SPACE}"  # between words that stay in one line
-_NO_ANSWER = ("VACUOUS", "ERROR")
+_NBSP = "\N{NO-BREAK SPACE}"  # joins words that must not be wrapped
+_INCONCLUSIVE = ("VACUOUS", "ERROR")
 
-Settings = tuple[str, ...]  # `TOGGLE=VALUE` on top of the broken variant
+Settings = tuple[str, ...]  # `SETTING=VALUE` on top of the broken variant
 
 
 class Row(msgspec.Struct, frozen=True):
-    """One run: what was changed from the broken variant, which rules were violated then, and what came of it."""
+    """One run. `changed` is its name: the settings that differ from the broken variant."""
 
     changed: str
-    rules: dict[str, int]  # rule -> how often, the most violated first
+    rules: dict[str, int]  # violations per rule, the most frequent first
     outcome: Outcome
 
 
 class Cell(msgspec.Struct, frozen=True):
-    """`changed`: the row that it stands for. `verdict`: "" where the two values make no sense together."""
+    """One combination of values. `changed` names its run; `verdict` is empty if the values conflict."""
 
     row: str
     column: str
@@ -46,7 +46,7 @@ class Cell(msgspec.Struct, frozen=True):
 
 
 class Table(msgspec.Struct, frozen=True):
-    """Two toggles, and a cell for each pair of their values: row by row."""
+    """The results of crossing two settings, with the cells in row-major order."""
 
     rows: str
     columns: str
@@ -55,11 +55,11 @@ class Table(msgspec.Struct, frozen=True):
     cells: tuple[Cell, ...]
 
 
-# ------------------------------------------------------------------------------------------------------------ the runs
+# ---- planning
 
 
 def changes(card: Card) -> dict[Settings, str]:
-    """Every run between the broken and the canonical one -> why it cannot be had; empty if it can."""
+    """Return the settings of each run besides the two variants, with the reason to skip it ("" if none)."""
     single = [(setting,) for toggle in card.toggle for setting in _settings_unlike_broken(card, toggle.name)]
     both = (
         product(_settings_unlike_broken(card, card.matrix.rows), _settings_unlike_broken(card, card.matrix.columns))
@@ -70,12 +70,12 @@ def changes(card: Card) -> dict[Settings, str]:
 
 
 def name_of_run(settings: Settings) -> str:
-    """What a run is called that has these settings."""
+    """Return the name of the run with these settings."""
     return " ".join(settings) or "broken"
 
 
 def _settings_unlike_broken(card: Card, name: str) -> list[str]:
-    """Every setting of a toggle that is not the broken variant's."""
+    """Return `NAME=VALUE` for each value that differs from the broken variant's."""
     toggle = next(toggle for toggle in card.toggle if toggle.name == name)
     return [f"{name}={value}" for value in toggle.values if value != toggle.broken]
 
@@ -88,7 +88,7 @@ def _conflict_of(card: Card, settings: Settings) -> str:
     return ""
 
 
-# ------------------------------------------------------------------------------------------------ what they came to
+# ---- results
 
 
 def row_of(changed: str, outcome: Outcome) -> Row:
@@ -97,7 +97,7 @@ def row_of(changed: str, outcome: Outcome) -> Row:
 
 
 def table_of(card: Card, rows: Sequence[Row]) -> Table | None:
-    """None for a card that crosses no toggles."""
+    """Build the cross table, or return None if the spec has no `[matrix]`."""
     if card.matrix is None:
         return None
     return Table(
@@ -127,55 +127,58 @@ def _cells(card: Card, rows: Sequence[Row]) -> Iterator[Cell]:
         yield cell
 
 
-# -------------------------------------------------------------------------------------------------------------- words
+# ---- text output
 
 
 def words_of_matrix(rows: Sequence[Row], left_out: Mapping[str, str], table: Table | None) -> str:
-    """`left_out`: what cannot be run, and why. Runs that have their answer in the table are not listed as well."""
-    once = {cell.changed for cell in table.cells if " " in cell.changed} if table is not None else set()
-    listed = [row for row in rows if row.changed not in once or row.outcome.verdict in _NO_ANSWER]
-    wide = max(map(len, (*(variant_name(row.changed) for row in listed), *left_out)))
+    """Format the results; `left_out` maps skipped runs to reasons.
+
+    Runs that change two settings appear only in the table, unless they were inconclusive.
+    """
+    table_only = {cell.changed for cell in table.cells if " " in cell.changed} if table is not None else set()
+    listed = [row for row in rows if row.changed not in table_only or row.outcome.verdict in _INCONCLUSIVE]
+    width = max(map(len, (*(variant_name(row.changed) for row in listed), *left_out)))
     lines = ["Broken variant with one setting changed at a time:"]
-    lines.append(f"{'run':<{wide}} verdict violations")
+    lines.append(f"{'run':<{width}} verdict violations")
     for row in listed:
         name = variant_name(row.changed)
         outcome = row.outcome
-        lines += _hanging(f"{name:<{wide}} {outcome.verdict:<7} {outcome.violations.count:>10}  ", _reason(row))
+        lines += _wrap_hanging(f"{name:<{width}} {outcome.verdict:<7} {outcome.violations.count:>10}  ", _reason(row))
     for settings, why in left_out.items():
-        lines += _hanging(f"{variant_name(settings):<{wide}} ", f"skipped: {why}")
+        lines += _wrap_hanging(f"{variant_name(settings):<{width}} ", f"skipped: {why}")
     return "\n".join(lines + (_table_lines(table) if table is not None else []))
 
 
-def _hanging(head: str, text: str) -> list[str]:
-    """The text beside its head, in as many lines as it takes."""
+def _wrap_hanging(head: str, text: str) -> list[str]:
+    """Wrap `text` with a hanging indent after `head`."""
     lines = textwrap.wrap(text, _WIDTH, initial_indent=head, subsequent_indent=" " * len(head))
-    return [line.replace(_KEPT, " ") for line in lines] or [head.rstrip()]
+    return [line.replace(_NBSP, " ") for line in lines] or [head.rstrip()]
 
 
 def _reason(row: Row) -> str:
-    """Why a run is not PASS: the rules that it violated; of one that is no answer, what it lacked."""
+    """Explain why a run did not pass: its error, its unmet conditions or the rules that it violated."""
     if row.outcome.verdict == "ERROR":
         return row.outcome.why
     if row.outcome.verdict == "VACUOUS":
         return f"conditions not met: {', '.join(name for name, met in row.outcome.conditions().items() if not met)}"
     return ", ".join(
-        f"{count}{_KEPT}×{_KEPT}{rule.replace(' ', _KEPT)}" for rule, count in violations_by_rule(row.outcome)
+        f"{count}{_NBSP}×{_NBSP}{rule.replace(' ', _NBSP)}" for rule, count in violations_by_rule(row.outcome)
     )
 
 
 def _table_lines(table: Table) -> list[str]:
-    """Verdicts, below them the figures; – where two values make no sense together."""
+    """Format the cross table, with each cell's metrics below its verdict and a dash for conflicting values."""
     columns = list(dict.fromkeys(cell.column for cell in table.cells))
     rows = [table.cells[i : i + len(columns)] for i in range(0, len(table.cells), len(columns))]
-    blocks = {row[0].row: [_lines_of(cell) for cell in row] for row in rows}
+    blocks = {row[0].row: [_cell_lines(cell) for cell in row] for row in rows}
     first = max(map(len, (table.rows, *blocks)))
-    wide = [
+    width = [
         max(map(len, (column, *(line for block in blocks.values() for line in block[i]))))
         for i, column in enumerate(columns)
     ]
 
     def line(head: str, texts: Sequence[str]) -> str:
-        return _GAP.join((f"{head:<{first}}", *(f"{text:<{wide[i]}}" for i, text in enumerate(texts)))).rstrip()
+        return _GAP.join((f"{head:<{first}}", *(f"{text:<{width[i]}}" for i, text in enumerate(texts)))).rstrip()
 
     lines = ["", *textwrap.wrap(table.says, _WIDTH), "", line("", [table.columns]), line(table.rows, columns)]
     for name, cells in blocks.items():
@@ -183,7 +186,7 @@ def _table_lines(table: Table) -> list[str]:
     return lines + (textwrap.wrap(f"* {table.star}", _WIDTH, subsequent_indent=_GAP) if table.star else [])
 
 
-def _lines_of(cell: Cell) -> list[str]:
+def _cell_lines(cell: Cell) -> list[str]:
     if not cell.verdict:
         return ["–"]
     verdict = f"{cell.verdict} ({cell.violations})" if cell.violations else cell.verdict

@@ -1,4 +1,4 @@
-"""What runs came to, in words and as documents. Nothing here judges: verdicts are read, compared and laid out."""
+"""Compares finished runs with their expected verdicts, and formats runs and incident specs as text and JSON."""
 
 from __future__ import annotations
 
@@ -29,9 +29,11 @@ _MARKS = {True: "✓", False: "✗"}
 
 
 class Pair(msgspec.Struct, frozen=True):
-    """Both variants under one seed. `good`: broken FAIL by enough, canonical PASS, and the same faults for both.
+    """The runs of both variants with one seed.
 
-    `why`: what is missing where the verdicts alone do not say it.
+    Attributes:
+        good: The broken run failed with enough violations, the fixed run passed, and both had the same faults.
+        why: Why the pair is not good, if the verdicts alone do not show it.
     """
 
     slug: str
@@ -55,7 +57,7 @@ class Case(msgspec.Struct, frozen=True):
 
 
 def pair(card: Card, broken: Outcome, canonical: Outcome) -> Pair:
-    """Two runs that differ in their faults prove nothing about toggles: then the pair is not good whatever the verdicts."""
+    """Compare the runs of both variants. Runs with different faults prove nothing, whatever their verdicts."""
     same = _faults(broken) == _faults(canonical)
     failed = broken.verdict == "FAIL" and broken.violations.count >= card.verdict.at_least
     good = same and failed and canonical.verdict == "PASS"
@@ -68,16 +70,17 @@ def pair(card: Card, broken: Outcome, canonical: Outcome) -> Pair:
 
 
 def _faults(outcome: Outcome) -> list[dict[str, Any]]:
-    """Of a run that could not begin there are none."""
+    """Return a run's comparable fault log, which is empty if the run never started."""
     return comparable_log(Records(Path(outcome.run_dir)), outcome.scale) if outcome.run_dir else []
 
 
 def case(wanted: Metamorphic, outcome: Outcome) -> Case:
+    """Compare a run with the expectation of its metamorphic case."""
     good = outcome.verdict == wanted.expect and outcome.violations.count >= wanted.min_v
     return Case(wanted.name, wanted.why, wanted.expect, wanted.min_v, good, outcome)
 
 
-# -------------------------------------------------------------------------------------------------------------- words
+# ---- text and JSON output
 
 
 def _violations(count: int) -> str:
@@ -129,8 +132,8 @@ def words_of_cases(cases: Iterable[Case]) -> str:
     lines = []
     for found in cases:
         wanted = found.expect + (f" with at least {_violations(found.min_v)}" if found.min_v else "")
-        came = f"{found.outcome.verdict}, {_violations(found.outcome.violations.count)}"
-        lines.append(f"{_MARKS[found.good]} {found.name}: {came} (expected {wanted})")
+        actual = f"{found.outcome.verdict}, {_violations(found.outcome.violations.count)}"
+        lines.append(f"{_MARKS[found.good]} {found.name}: {actual} (expected {wanted})")
         lines.append(f"    {found.why}")
     return "\n".join(lines)
 
@@ -143,7 +146,7 @@ def words_of_list(entries: Iterable[Entry], last: Mapping[str, Mapping[str, Late
         if row.family != family:
             family = row.family
             lines.append(family)
-        lines.append(f"  {row.n:02} {row.slug:<26} {row.mechanism:<12} {_last_words(entry, last.get(row.slug, {}))}")
+        lines.append(f"  {row.n:02} {row.slug:<26} {row.mechanism:<12} {_format_latest(entry, last.get(row.slug, {}))}")
         lines.append(f"     {entry.title}")
         if entry.wrong:
             lines.append(f"     ! {entry.wrong}")
@@ -155,30 +158,30 @@ def words_of_list(entries: Iterable[Entry], last: Mapping[str, Mapping[str, Late
     return "\n".join(lines)
 
 
-def _last_words(entry: Entry, last: Mapping[str, LatestVerdict]) -> str:
+def _format_latest(entry: Entry, last: Mapping[str, LatestVerdict]) -> str:
     if entry.card is None:
         return "invalid spec" if entry.wrong else "not implemented"
     return "  ".join(f"{variant_name(variant)} {_verdict_text(last.get(variant))}" for variant in _VARIANTS)
 
 
 def _verdict_text(last: LatestVerdict | None) -> str:
-    """ "FAIL", or "FAIL, then ERROR": what was judged, and that a newer run came to nothing."""
+    """Format a verdict as "FAIL", or as "FAIL, then ERROR" if a newer run ended in an error."""
     if last is None:
         return "–"
     return f"{last.verdict}, then ERROR" if last.error and last.verdict != "ERROR" else last.verdict
 
 
 def words_of_row(row: Reported) -> str:
-    """Of an incident that only the report has."""
+    """Describe an incident that is in the report but not implemented."""
     lines = [f"{row.n:02} {row.seed.issue}", f"   {row.family} · {row.mechanism} · not implemented (report only)", ""]
-    return "\n".join([*lines, *_reported(row.seed)])
+    return "\n".join([*lines, *_format_report(row.seed)])
 
 
 def _report_lines(seed: SeedRow) -> tuple[str, ...]:
     return tuple(f"{name.capitalize()}: {getattr(seed, name)}" for name in ("situation", "task", "action", "result"))
 
 
-def _reported(seed: SeedRow) -> list[str]:
+def _format_report(seed: SeedRow) -> list[str]:
     lines = ["Original report", *map(_paragraph, _report_lines(seed))]
     for title, points in (
         ("Failure patterns", seed.patterns),
@@ -190,9 +193,10 @@ def _reported(seed: SeedRow) -> list[str]:
 
 
 def words_of_card(card: Card) -> str:
+    """Describe an incident in full, for `faultline show`."""
     head = card.scenario
     lines = [f"{head.n:02} {head.title}", f"   {head.family} · {head.mechanism} · time limit {head.duration_s:g} s", ""]
-    lines += [_paragraph(head.summary), "", *_reported(card.seed)]
+    lines += [_paragraph(head.summary), "", *_format_report(card.seed)]
     lines += ["", "Settings (name, values, broken → fixed)"]
     for toggle in card.toggle:
         values = "|".join((*toggle.values, *(f"({value})" for value in toggle.refused)))
@@ -202,7 +206,7 @@ def words_of_card(card: Card) -> str:
         together = " with ".join(f"{name}={value}" for name, value in conflict.toggles.items())
         lines.append(_paragraph(f"Cannot combine {together}: {conflict.why}"))
     lines += ["", "Faults"]
-    lines += map(_paragraph, _faults_in_words(card.fault))
+    lines += map(_paragraph, _describe_faults(card.fault))
     lines += ["", "What to watch", *(f"  {seen.view}: {seen.what}" for seen in card.observable)]
     if card.erratum:
         lines += ["", "Corrections to the report"]
@@ -238,7 +242,7 @@ def parts_of_card(card: Card) -> Parts:
     sections = (
         Section("summary", "SUMMARY", (card.scenario.summary,)),
         *_report_sections(card.seed),
-        Section("faults", "FAULTS", _faults_in_words(card.fault)),
+        Section("faults", "FAULTS", _describe_faults(card.fault)),
         Section("observable", "WHAT TO WATCH", tuple(f"{seen.view}: {seen.what}" for seen in card.observable)),
         Section("erratum", "CORRECTIONS TO THE REPORT", card.erratum),
         Section("telltale", "KEY EVIDENCE", (card.drill.telltale,)),
@@ -261,47 +265,47 @@ def _report_sections(seed: SeedRow) -> Parts:
     )
 
 
-def _faults_in_words(faults: Iterable[Fault]) -> tuple[str, ...]:
-    """Each in a line; one that goes from process to process is told once."""
+def _describe_faults(faults: Iterable[Fault]) -> tuple[str, ...]:
+    """Describe each fault in one line. The faults expanded from one `in_turn` entry share a line."""
     rounds: list[list[Fault]] = []
     for fault in faults:
         if rounds and _next_in_turn(rounds[-1][-1], fault):
             rounds[-1].append(fault)
         else:
             rounds.append([fault])
-    return tuple(_fault_in_words(turns[0], turns[-1]) for turns in rounds) or (
+    return tuple(_describe_fault(turns[0], turns[-1]) for turns in rounds) or (
         "none: the failure occurs without an injected fault",
     )
 
 
 def _next_in_turn(last: Fault, fault: Fault) -> bool:
-    """Whether it does to the next process, upon the next event, what the last one did."""
+    """Return whether `fault` repeats `last` on another process at the next trigger event."""
     return fault.target != last.target and replace(fault, target=last.target, nth=fault.nth - 1) == last
 
 
-def _fault_in_words(fault: Fault, last: Fault) -> str:
-    """`pause w1 for 2500 ms, at hit 10 of failpoint:pay.before_charge@w1: behind every check`.
+def _describe_fault(fault: Fault, last: Fault) -> str:
+    """Describe a fault: `pause w1 for 2500 ms, at hit 10 of failpoint:pay.before_charge@w1: REASON`.
 
-    `last`: its last turn, where it goes from one process to the next; else the same fault.
+    `last` is the final fault of an `in_turn` series, or `fault` itself.
     """
     text = f"{fault_name(fault.do)} {fault.target}" + (f" to {last.target} in turn" if last is not fault else "")
-    text += f" (+{_length(fault.delay_ms)})" if fault.delay_ms else ""
+    text += f" (+{_format_duration(fault.delay_ms)})" if fault.delay_ms else ""
     text += f" ({fault.percent:g}%)" if fault.percent else ""
     text += "".join(f" where {field} is {', '.join(values)}" for field, values in fault.where.items())
-    text += f" for {_length(fault.ms)}" if fault.ms else ""
-    text += f", {_moment(fault, last)}"
+    text += f" for {_format_duration(fault.ms)}" if fault.ms else ""
+    text += f", {_describe_trigger(fault, last)}"
     return f"{text}{f', only with {fault.when}' if fault.when else ''}: {fault.why}"
 
 
-def _moment(fault: Fault, last: Fault) -> str:
+def _describe_trigger(fault: Fault, last: Fault) -> str:
     if fault.at_ms is None:
         hits = f"hit {fault.nth}" if last is fault else f"hits {fault.nth} to {last.nth}"
-        return f"{f'{_length(fault.after_ms)} after' if fault.after_ms else 'at'} {hits} of {fault.on}"
-    return f"{_length(fault.at_ms)} into the run" if fault.at_ms else "before the run starts"
+        return f"{f'{_format_duration(fault.after_ms)} after' if fault.after_ms else 'at'} {hits} of {fault.on}"
+    return f"{_format_duration(fault.at_ms)} into the run" if fault.at_ms else "before the run starts"
 
 
-def _length(length: Length) -> str:
-    """`900 ms`, or the card's own words: `ttl_ms * 2.5`."""
+def _format_duration(length: Length) -> str:
+    """Format a duration as `900 ms`, or as the spec's expression, such as `ttl_ms * 2.5`."""
     return length if isinstance(length, str) else f"{length:g} ms"
 
 
@@ -312,8 +316,11 @@ def document_of_card(card: Card) -> dict[str, Any]:
 
 
 def document_of_list(entries: Iterable[Entry], last: Mapping[str, Mapping[str, LatestVerdict]]) -> list[dict[str, Any]]:
-    """`last` is null where no run of the variant was finished, `error` where the newest one was judged; `built` is false for what only the
-    report has, and `wrong` says why a card cannot be used."""
+    """Build the JSON form of the incident list.
+
+    Per variant, `last` is null if no run has finished, and `error` is null unless the newest run ended in ERROR.
+    `built` is false if there is no usable spec, and `wrong` holds the error of an invalid one.
+    """
     return [
         {
             "slug": entry.row.slug,
@@ -353,5 +360,5 @@ def _settings(toggles: Mapping[str, str]) -> str:
 
 
 def _paragraph(text: str, indent: int = 2) -> str:
-    """One line, however long: whoever prints it knows how wide the terminal is."""
+    """Indent a paragraph and put it on one line; the caller wraps it to the terminal's width."""
     return f"{' ' * indent}{' '.join(text.split())}"

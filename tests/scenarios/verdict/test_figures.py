@@ -9,7 +9,7 @@ import pytest
 
 from scenarios.card.alerts import Alert, alert_errors
 from scenarios.records import Records
-from scenarios.verdict.figures import LOOK_NS, NS, SourceRecord, Watch, fired
+from scenarios.verdict.figures import EVALUATION_INTERVAL_NS, NS, SourceRecord, Watch, fired
 from tests.scenarios.hand_made import run_dir
 from tests.scenarios.run_dirs import write_lines
 
@@ -96,7 +96,7 @@ def test_lengths_of_time_are_those_of_the_incident_whatever_the_scale_of_its_run
 def test_it_fires_when_it_has_lasted() -> None:
     watch = Watch(alert("silence history:ok", "> 1", lasting_s=2), 0)
     for look in range(100):
-        watch.look(look * LOOK_NS)
+        watch.look(look * EVALUATION_INTERVAL_NS)
         if look == 20:  # it was so for less than two seconds
             watch.take(said(2, "history/w1:ok"))
     assert watch.fired is not None

@@ -185,7 +185,7 @@ def test_a_verdict_that_finds_no_place_stands_and_says_so(tmp_path: Path) -> Non
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="a disk that is always full is Linux's")
 def test_a_lost_record_is_told_whoever_catches_the_error(monkeypatch: pytest.MonkeyPatch) -> None:
     heard: list[str] = []
-    monkeypatch.setattr("scenarios.lines._hearers", [])
+    monkeypatch.setattr("scenarios.lines._lost_record_callbacks", [])
     on_lost_record(heard.append)
     file = LineFile(Path("/dev/full"))
     with pytest.raises(EnvironmentFailed, match=r"^cannot write /dev/full: No space left on device$") as failed:
