@@ -1,4 +1,4 @@
-"""What is written of a run, and all of an incident that its judge may look at: an `oracle.py` imports from here."""
+"""The records of a run. This is the API for an incident's `oracle.py`, which may read nothing else."""
 
 from __future__ import annotations
 

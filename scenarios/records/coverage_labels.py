@@ -1,4 +1,4 @@
-"""Maps between the labels of an oracle's conditions and their released keys in a verdict's JSON (`coverage_labels.toml`)."""
+"""Maps the labels of oracle conditions to and from their released JSON keys, using `coverage_labels.toml`."""
 
 from __future__ import annotations
 

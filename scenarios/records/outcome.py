@@ -1,7 +1,4 @@
-"""What a run came to: values that judges make, files hold, and fronts show.
-
-Law 1: nothing here judges, reads or writes; it is the one form in which a verdict travels.
-"""
+"""Value types for the result of a run, shared by the oracles, `verdict.json` and the user interfaces."""
 
 from __future__ import annotations
 
@@ -29,10 +26,13 @@ def fault_name(do: str) -> str:
 
 
 class Evidence(msgspec.Struct, frozen=True):
-    """One violation: the rule, the records that show it (`ledger/payd.jsonl:12`), and a sentence.
+    """One violation.
 
-    `subjects`: identifiers of what it concerns, the most specific first. The first that names a row of the incident's table keeps that row
-    on screen. Verdicts and oracles that predate the field name them at the start of `text`, and they are taken from there.
+    Attributes:
+        records: The locations of the records that show it, such as `ledger/payd.jsonl:12`.
+        subjects: The identifiers that it concerns, the most specific first. The first that names a row of the
+            incident's table keeps that row on screen. For verdicts and oracles that predate this field, they are
+            taken from the start of `text`.
     """
 
     rule: str
@@ -52,7 +52,7 @@ def _legacy_subjects(text: str) -> tuple[str, ...]:
 
 
 class Violations(msgspec.Struct, frozen=True):
-    """`count` is of all; `evidence` holds the first few."""
+    """The violations of a run. `count` is the total; `evidence` holds at most the first `EVIDENCE_MAX`."""
 
     count: int
     by_rule: dict[str, int]
@@ -60,9 +60,14 @@ class Violations(msgspec.Struct, frozen=True):
 
 
 class UnexpectedExit(msgspec.Struct, frozen=True):
-    """A process that ended though neither the card nor somebody at a keyboard had asked for it, so long after the run began.
+    """A process exit that neither the spec nor the user requested.
 
-    `how` in words: "SIGKILL from outside". `exit_code` is null after a signal. `by_itself`: nobody else ended it.
+    Attributes:
+        at_ms: The time since the run started.
+        how: A description, such as "SIGKILL from outside".
+        exit_code: None if a signal ended the process.
+        last_words: The last lines of its output.
+        by_itself: No other process ended it.
     """
 
     process: str
@@ -80,7 +85,7 @@ class UnexpectedExit(msgspec.Struct, frozen=True):
 
 
 class AlertFired(msgspec.Struct, frozen=True):
-    """Somebody on call would have been paged, so long after the work of the run began, by this figure."""
+    """An alert that fired. `at_s` counts from the start of the workload, and `says` is its message."""
 
     name: str
     at_s: float
@@ -89,9 +94,13 @@ class AlertFired(msgspec.Struct, frozen=True):
 
 
 class Outcome(msgspec.Struct, frozen=True):
-    """What a run came to. `why` is empty unless the verdict is ERROR; `by_hand` is what somebody did to it while it went on.
+    """The result of a run.
 
-    `unwritten`: why the verdict does not lie beside its records: it stands, and cannot be verified later.
+    Attributes:
+        coverage: Whether each of the oracle's conditions was met, by stored key.
+        why: The reason for an ERROR verdict; otherwise empty.
+        by_hand: The user's manual actions during the run.
+        unwritten: Why `verdict.json` could not be written. The verdict is valid, but cannot be verified later.
     """
 
     slug: str
@@ -116,11 +125,11 @@ class Outcome(msgspec.Struct, frozen=True):
         return by_label(self.slug, self.coverage)
 
     def troubles(self) -> tuple[str, ...]:
-        """Why there is no verdict, or none on disk, and who ended without having been asked to, in lines for people."""
+        """Return messages for the run's error, a failure to store the verdict, and unexpected exits."""
         return (*filter(None, [self.why, self.unwritten]), *(exit.told for exit in self.unexpected_exits))
 
     def deeds(self) -> tuple[str, ...]:
-        """`by_hand` for people: what was done several times stands there once, with how often."""
+        """Return the manual actions for display, with repeats collapsed into a count."""
         actions = (
             fault_name(do) + space + target for do, space, target in (action.partition(" ") for action in self.by_hand)
         )
@@ -128,7 +137,7 @@ class Outcome(msgspec.Struct, frozen=True):
 
 
 def not_begun(slug: str, variant: str, toggles: dict[str, str], seed: int, scale: float, why: str) -> Outcome:
-    """Of a run whose servers could not be used: it has no directory and no records."""
+    """Return the ERROR outcome of a run whose servers were unusable. It has no directory and no records."""
     return Outcome(
         slug, variant, toggles, seed, scale, "ERROR", Violations(0, {}, ()), {}, {}, 0.0, run_dir="", why=why
     )

@@ -1,13 +1,19 @@
-"""The raw records of a run, read from byte 0: what an oracle judges by, and all that it may look at.
+"""Reads and validates the raw records of a run directory, which are an oracle's only input.
 
-A run directory holds `version.json` (the form of all this), `params.json` and `truth.json` (what was asked for), `faults.jsonl` and
-`supervisor.jsonl` (what was done to whom, by the parent that waits for them), `ledger/` (the protected resources, hash-chained),
-`history/` (what clients asked and heard) and `trace/` (what processes said of themselves: for coverage and display, never for
-violations). `log/` is for people.
+    version.json       the format version
+    params.json        the run's parameters
+    truth.json         the generated workload
+    faults.jsonl       the injected faults
+    supervisor.jsonl   process starts, stops and exits, as observed by their parent
+    phases.jsonl       the phases of the run
+    ledger/            writes to the protected resources, hash-chained
+    history/           client requests and responses
+    trace/             events that processes report; used for coverage and display, never for violations
+    log/               output for people
 
-Law 1: a record that does not read as one, or a ledger line that does not follow from the one before it, is `RecordsBroken` with file
-and line: a verdict over damaged records would be worth nothing.
-Law 2: times are monotonic nanoseconds of one machine-wide clock, so they compare between processes.
+Invariants:
+- An undecodable record or a broken hash chain raises `RecordsBroken` with the file and line.
+- Times are nanoseconds on one machine-wide monotonic clock, so they are comparable between processes.
 """
 
 from __future__ import annotations
@@ -26,15 +32,16 @@ from scenarios.lines import GENESIS, LINE_BYTES_MAX, digest
 from scenarios.records.outcome import Evidence
 from scenarios.records.version import check_version
 
-_DONE = (("landed", False), ("hit", True))  # a delay at a failpoint lands nowhere but where it strikes
-HAND = "hand"  # what a fault that no card asked for hangs upon
-KILLED = -9  # the status of a process that a SIGKILL ended
-AT_WORK = 409  # a server's "not yet": whoever hears it asks again
+# (phase, is a delay) of the log lines that show a fault took effect. A failpoint delay logs only hits.
+_DONE = (("landed", False), ("hit", True))
+HAND = "hand"  # the trigger (`on`) of a manually injected fault
+KILLED = -9  # the exit status after SIGKILL
+AT_WORK = 409  # the response status for "still in progress"; the client retries
 T = TypeVar("T")
 
 
 class RecordsBroken(FaultlineError):
-    """The records cannot be trusted; the text says which line of which file, and why."""
+    """The records are damaged. `where` is the file and line, and `reason` the problem."""
 
     def __init__(self, where: str, reason: str) -> None:
         super().__init__(f"{where}: {reason}")
@@ -43,7 +50,7 @@ class RecordsBroken(FaultlineError):
 
 
 class Params(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """What a run was asked to be. `scale` multiplies every duration of the incident alike."""
+    """The parameters of a run. `scale` multiplies every duration of the incident."""
 
     slug: str
     variant: str
@@ -53,7 +60,7 @@ class Params(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Line(msgspec.Struct, frozen=True):
-    """One record and where it stands (`ledger/payd.jsonl:12`)."""
+    """One record and its location (`ledger/payd.jsonl:12`). Indexing a missing field raises `RecordsBroken`."""
 
     where: str
     data: dict[str, Any]
@@ -69,12 +76,15 @@ class Line(msgspec.Struct, frozen=True):
 
 
 class Judgement(msgspec.Struct, frozen=True):
-    """What an oracle found. `coverage`: predicate -> whether the run really exercised it.
+    """An oracle's findings. The conditions map a label to whether it was met.
 
-    `cured`: what a cure that works leaves behind (an answer from memory, a refusal). Without it a run without violations proves nothing;
-    with violations its lack is no excuse: that is a cure that did not work.
-    `finished`: that all came to its end. What is missing while it has not is late, and not yet wrong: an oracle counts what is certain,
-    and a run without violations proves nothing then. What is certainly wrong stays so, however the run would have ended.
+    Attributes:
+        violations: Only certain violations. Work that is merely unfinished is late, not wrong.
+        coverage: Conditions that show that the run exercised the failure. If one is unmet, the run is VACUOUS.
+        cured: Conditions that show that the fix acted, such as a cached response or a rejected write.
+        finished: Conditions that show that all work completed.
+
+    An unmet `cured` or `finished` condition turns PASS into VACUOUS, but does not excuse violations.
     """
 
     violations: tuple[Evidence, ...]
@@ -85,17 +95,20 @@ class Judgement(msgspec.Struct, frozen=True):
 
 
 class Pause(msgspec.Struct, frozen=True):
-    """A time for which the kernel kept a process from running. `until_ns` is None when it was not continued."""
+    """A period in which a process was stopped. `until_ns` is None if it was never resumed."""
 
     from_ns: int
     until_ns: int | None
 
 
 class Asked(msgspec.Struct, frozen=True):
-    """What a client knows of each thing that it meant to have done, with the line that says so.
+    """The outcome of each of a client's intents, with the history line that shows it.
 
-    `refused`: the answer was no, for good. `given_up`: the last of so many silences that it asks no more; it will never know.
-    `unfinished`: none of these when the run ended.
+    Attributes:
+        told: Intents that succeeded.
+        refused: Intents that were definitively rejected.
+        given_up: Intents that the client stopped retrying after too many timeouts; their outcome is unknown.
+        unfinished: Intents that had none of these outcomes when the run ended.
     """
 
     told: dict[str, Line]
@@ -105,25 +118,25 @@ class Asked(msgspec.Struct, frozen=True):
 
 
 class Records:
-    """One run directory."""
+    """Read access to one run directory. Methods raise `RecordsBroken` for damaged files."""
 
     def __init__(self, root: Path) -> None:
         self._root = root
 
     def params(self) -> Params:
-        """Raises `RecordsBroken`, or `NewerFormat` for the directory of a newer faultline."""
+        """Read the run's parameters. Raise `NewerFormat` if a newer release wrote the directory."""
         check_version(self._root)
         return self._document("params.json", Params)
 
     def truth(self) -> dict[str, Any]:
-        """The workload as its generator made it, written before any of it was sent."""
+        """Read the generated workload, which was written before the run started."""
         return self._document("truth.json", dict[str, Any])
 
     def faults(self) -> list[Line]:
         return list(self._lines("faults.jsonl"))
 
     def by_hand(self) -> tuple[str, ...]:
-        """What somebody at a keyboard did to the run, in its order: "set fencing=on", "pause w1"; empty when it was left alone."""
+        """Return the user's manual actions in order, such as "set fencing=on" and "pause w1"."""
         done = (
             line
             for line in self.faults()
@@ -135,15 +148,15 @@ class Records:
         return list(self._lines("supervisor.jsonl"))
 
     def all_done(self) -> bool:
-        """Whether every client had done what it was to do when the run was ended, by the runner's word. Else its time ran out."""
+        """Return whether all clients finished before the run reached its time limit."""
         return any(line.get("done") for line in self._endings())
 
     def ended_ns(self) -> int:
-        """When the runner ended the run; 0 when it did not say so."""
+        """Return when the runner ended the run, or 0 if that was not recorded."""
         return max((line["mono_ns"] for line in self._endings()), default=0)
 
     def worked_ns(self) -> tuple[int, int] | None:
-        """When the clients could begin, and when the run was ended; None when the runner says nothing of it."""
+        """Return the start and end of the workload, or None if either was not recorded."""
         began = [line["mono_ns"] for line in self._lines("phases.jsonl") if line["phase"] == "running"]
         return (began[0], self.ended_ns()) if began and self.ended_ns() else None
 
@@ -151,17 +164,17 @@ class Records:
         return [line for line in self._lines("phases.jsonl") if line["phase"] == "ending"]
 
     def history(self, process: str) -> list[Line]:
-        """Of one client; empty when it never asked for anything."""
+        """Return a client's requests and responses."""
         return list(self._lines(f"history/{process}.jsonl"))
 
     def trace(self, process: str, event: str = "") -> list[Line]:
-        """Of one process, all of it or one kind of event."""
+        """Return a process's trace, optionally only one kind of event."""
         return [line for line in self._lines(f"trace/{process}.jsonl") if event in ("", line["event"])]
 
     def ledger(self, name: str) -> list[Line]:
-        """All lines of a protected resource, after its chain was checked. A ledger that is not there is broken records.
+        """Return a ledger's lines after verifying its hash chain.
 
-        Unless its process was never started: whatever that was to wait for did not happen, and nothing was written.
+        A missing ledger raises `RecordsBroken`, unless its process never started because its trigger did not occur.
         """
         if not (self._root / "ledger" / f"{name}.jsonl").is_file():
             started = {line["process"] for line in self.supervisor() if line["event"] == "started"}
@@ -181,15 +194,15 @@ class Records:
         return self.writers("ledger")
 
     def writers(self, folder: str) -> list[str]:
-        """Whose records are in `ledger`, `history` or `trace`."""
+        """Return the processes that have a file in `folder`: "ledger", "history" or "trace"."""
         return sorted(path.stem for path in (self._root / folder).glob("*.jsonl"))
 
     def said(self, folder: str, process: str) -> list[Line]:
-        """All that one process has in one of them."""
+        """Return all records of one process in `folder`, without verifying a hash chain."""
         return list(self._lines(f"{folder}/{process}.jsonl"))
 
     def pauses(self, process: str) -> list[Pause]:
-        """When the kernel stopped and continued it, by its parent's word."""
+        """Return the periods in which a process was stopped, as observed by its parent."""
         found: list[Pause] = []
         for line in self.supervisor():
             if line["process"] != process:
@@ -201,10 +214,10 @@ class Records:
         return found
 
     def sent_after_pause(self, process: str) -> list[Line]:
-        """What it asked for after it had stood still.
+        """Return the requests that a process sent after it resumed from its first pause.
 
-        Its parent stamped the stop while it could not run, so whatever it wrote later than that, it wrote after it woke. The stamp of the
-        waking itself is no such bound: it may run before its parent hears that it does.
+        The bound is the stop time, which the parent recorded while the process could not run. The resume time is not
+        a safe bound, because the process may run before its parent is notified.
         """
         stops = [pause.from_ns for pause in self.pauses(process) if pause.until_ns is not None]
         return [
@@ -212,28 +225,28 @@ class Records:
         ]
 
     def births(self, process: str) -> list[int]:
-        """When its lives began, by its parent's word."""
+        """Return the times at which a process started, as observed by its parent."""
         return [
             line["mono_ns"] for line in self.supervisor() if line["process"] == process and line["event"] == "started"
         ]
 
     def deaths(self, process: str, *, killed: bool = False) -> list[int]:
-        """When its lives ended; with `killed`, those that a SIGKILL ended."""
+        """Return the times at which a process exited; with `killed`, only those caused by SIGKILL."""
         ends = (line for line in self.supervisor() if line["process"] == process and line["event"] == "exited")
         return [line["mono_ns"] for line in ends if not killed or line["status"] == KILLED]
 
     def lives(self, process: str, at_ns: int) -> bool:
-        """Whether it was there at that moment, by its parent's word; standing still is being there."""
+        """Return whether a process existed at `at_ns`. A paused process counts as existing."""
         return sum(at <= at_ns for at in self.births(process)) > sum(at <= at_ns for at in self.deaths(process))
 
     def last_words(self, process: str, which: int = 0) -> Line | None:
-        """What it traced last before it was killed for the first time, or for a later one; None when it never was, or said nothing."""
+        """Return a process's last trace event before its SIGKILL number `which` (from 0), or None if there is none."""
         deaths = self.deaths(process, killed=True)
         said = [line for line in self.trace(process) if len(deaths) > which and line["mono_ns"] < deaths[which]]
         return said[-1] if said else None
 
     def stranded(self, server: str, client: str, kind: str) -> list[Line]:
-        """Effects of that kind that were the last thing in a life of the server, and of whose request the client heard nothing."""
+        """Return the `kind` ledger lines that a server wrote last before an exit, and that got no client response."""
         ledger = self.ledger(server)
         silent = {line["index"] for line in self.history(client) if line["type"] == "info"}
         lives = ([line for line in ledger if line["mono_ns"] < died_ns] for died_ns in self.deaths(server))
@@ -271,13 +284,13 @@ class Records:
 
 
 def asked(wanted: Iterable[str], history: Iterable[Line], silences_max: int) -> Asked:
-    """Of a client that asks for each `intent` until it is answered, or has met with more than `silences_max` silences."""
+    """Classify the `wanted` intents of a client that retries each until a response or over `silences_max` timeouts."""
     told: dict[str, Line] = {}
     refused: dict[str, Line] = {}
     silences: dict[str, list[Line]] = {}
     intents: dict[int, str] = {}
     for line in history:
-        # An outcome may carry no more than an error: then it is of what was asked for under its index.
+        # A completion may hold only an error; its intent is then that of the request with the same index.
         intent = intents.setdefault(line["index"], line["value"].get("intent", ""))
         if line["type"] == "ok":
             told[intent] = line
@@ -293,29 +306,31 @@ def asked(wanted: Iterable[str], history: Iterable[Line], silences_max: int) -> 
 
 
 def read_from_ns(disks: Iterable[Line]) -> int:
-    """When the first of these disks was read (`kit/storedump.py`): what was confirmed later may not be on any of them yet."""
+    """Return when the first disk dump (`kit/storedump.py`) was read. Later writes may be missing from the dumps."""
     return min((line.get("from_ns") or line["mono_ns"] for line in disks), default=0)
 
 
 def once_each(sends: Iterable[Line], arrivals: Iterable[Line]) -> bool:
-    """Whether a service's ledger tells of each request once that gateways sent on to it, by the word of the clients (`kit/traffic.py`).
+    """Return whether a service's ledger has each request that the gateways forwarded exactly once.
 
-    Of a pipeline without an answer nobody knows how much arrived.
+    `sends` are the clients' history lines (`kit/traffic.py`). Any number of the requests in an unanswered pipeline
+    may have arrived.
     """
     sent = set[str]()
-    told = 0
-    silent = 0
+    confirmed = 0
+    unanswered = 0
     for line in sends:
         value = line["value"]
         if line["type"] == "invoke":
             sent |= {*value["requests"]}
-            silent += len(value["requests"])
+            unanswered += len(value["requests"])
         elif line["type"] == "ok":
-            there = value.get("served", 0) + value.get("dropped", 0)
-            told += there
-            silent -= there + value["refused"]
+            forwarded = value.get("served", 0) + value.get("dropped", 0)
+            confirmed += forwarded
+            unanswered -= forwarded + value["refused"]
     requests = [line["request"] for line in arrivals]
-    return len({*requests}) == len(requests) and sent.issuperset(requests) and told <= len(requests) <= told + silent
+    unique = len({*requests}) == len(requests)
+    return unique and sent.issuperset(requests) and confirmed <= len(requests) <= confirmed + unanswered
 
 
 _decoder = msgspec.json.Decoder(dict[str, Any])

@@ -1,8 +1,8 @@
-"""Which run directories are kept: the newest, so many of them and so much, and any that somebody uses.
+"""Deletes the oldest run directories when their number or total size exceeds a limit.
 
-Law 1: only what has the name of a run directory is ever removed, whatever else lies beside it.
-Law 2: who writes or reads a run directory holds a lock on it; what is locked stays. The kernel gives the lock back, whatever becomes of
-its holder.
+Invariants:
+- Only directories whose name matches that of a run directory are deleted.
+- A directory that is in use holds a shared `flock` and is kept. The kernel releases the lock if its holder dies.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ _RUN_DIR_NAME = re.compile(r"\d{8}-\d{6}\.\d{3}-[a-z0-9-]+-(broken|canonical)(-c
 
 @contextmanager
 def in_use(run_dir: Path) -> Iterator[None]:
-    """For as long as it lasts, the directory stays. One that is not there, or may not be opened, is nobody's to keep."""
+    """Protect a run directory from pruning for the duration of the block. Do nothing if it cannot be opened."""
     try:
         held = os.open(run_dir, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     except OSError:
@@ -36,7 +36,7 @@ def in_use(run_dir: Path) -> Iterator[None]:
 
 
 def prune(runs: Path, kept_max: int = KEPT_MAX, kept_bytes_max: int = KEPT_BYTES_MAX) -> list[Path]:
-    """Remove what is beyond the newest `kept_max`, or beyond so many bytes of the newest. Returns what it removed."""
+    """Delete the run directories beyond the newest `kept_max` or `kept_bytes_max`, and return their paths."""
     count = 0
     size = 0
     gone = []
@@ -55,7 +55,7 @@ def _run_dirs(runs: Path) -> list[Path]:
 
 
 def _size(run_dir: Path) -> int:
-    """Of its files, in bytes. A file may go while it is looked at: somebody else removes the directory."""
+    """Return the total size of the files in bytes, ignoring files that another process deletes meanwhile."""
     total = 0
     for folder, _, files in os.walk(run_dir):
         for file in files:
@@ -67,7 +67,7 @@ def _size(run_dir: Path) -> int:
 
 
 def _remove(run_dir: Path) -> bool:
-    """False when it is in use, or not ours to remove."""
+    """Delete a run directory. Return False if it is in use or cannot be deleted."""
     try:
         held = os.open(run_dir, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     except OSError:

@@ -1,7 +1,8 @@
-"""Which form a run directory has: a number that new runs write, beside the records.
+"""The format version of a run directory, stored in `version.json`.
 
-Law 1: a directory without the number has the first form, which every later faultline reads.
-Law 2: one of a later form is refused by naming both numbers, before any of its records is believed.
+Invariants:
+- A directory without the file has version 1, which every later release can read.
+- A newer version is rejected, with both numbers in the error, before any record is read.
 """
 
 from __future__ import annotations
@@ -25,16 +26,16 @@ class _VersionFile(msgspec.Struct, frozen=True):
 
 
 def write_version(run_dir: Path) -> None:
-    """Raises `EnvironmentFailed`."""
+    """Write the current version. Raise `EnvironmentFailed` on error."""
     write_whole(run_dir / FILE, msgspec.json.encode(_VersionFile(VERSION)) + b"\n")
 
 
 def check_version(run_dir: Path) -> None:
-    """Raises `NewerFormat`, or `UsageError` when the number cannot be read."""
+    """Raise `NewerFormat` if the directory is too new, or `UsageError` if its version file is unreadable."""
     try:
         version = read_json(run_dir / FILE, _VersionFile, STATE_BYTES_MAX).run_directory
     except (FileNotFoundError, NotADirectoryError):
-        return  # law 1, or no run directory at all: whoever reads on will say so
+        return  # version 1, or not a run directory, which the next read reports
     except OSError as error:
         raise UsageError(f"{run_dir / FILE}: {error.strerror}") from None
     if version > VERSION:
