@@ -1,1 +1,1 @@
-"""What is done to a run, by its card or by hand: when it begins, when it has landed, when it is over, and the log of it."""
+"""Fault injection for incident runs: schedules the spec's faults, applies manual ones, and logs both."""

@@ -1,7 +1,8 @@
-"""What somebody at a keyboard does to a run: the operators' verbs become steps, which are done, logged and undone like the card's own.
+"""Executes the user's commands during an incident run, as fault steps that are handled like the spec's own.
 
-Law 1: asked is not done: a line is written when the kernel, an edge or a process confirms it.
-Law 2: every fault made by hand is marked as such, so the run is never taken for one that was left alone.
+Invariants:
+- A fault is logged only when the kernel, a link injector or the process confirms it.
+- Every manual fault is marked as manual, so the run cannot be mistaken for an unmodified one.
 """
 
 from __future__ import annotations
@@ -17,12 +18,19 @@ from scenarios.faults.timeline import Timeline
 from scenarios.lines import now_ns
 from scenarios.records import HAND
 
-VERBS = "pause, resume, crash, restart, partition, isolate, latency, loss, drop-response, hold-response, skew, arm, type, heal and set"
+VERBS = (
+    "pause, resume, crash, restart, partition, isolate, latency, loss, drop-response, hold-response, skew, arm, type, "
+    "heal and set"
+)
 _STATE_WORDS = {"up": "is running", "paused": "is paused", "gone": "is down"}
 
 
 class ByHand:
-    """`own`: the processes of the card, which have clocks; `order(process, …)` and `turn(toggle, value)` are how it acts besides faults."""
+    """Dispatches manual commands to the process, link and clock fault handlers.
+
+    `own` names the spec's application processes, whose clocks can be skewed. `order(process, message)` sends a control
+    message, and `turn(setting, value)` changes a live setting.
+    """
 
     def __init__(
         self,
@@ -35,12 +43,12 @@ class ByHand:
         self._timeline = timeline
         self._processes = timeline.processes
         self._links = links
-        self._own = own
-        self._order = order
-        self._turn = turn
+        self._app_processes = own
+        self._send = order
+        self._change_setting = turn
 
     def obey(self, command: Command) -> str:
-        """Returns what is being done. Raises `UsageError` for what a run cannot have done to it."""
+        """Execute a command and describe it. Raise `UsageError` if an incident run does not support it now."""
         match command:
             case Pause(targets=targets, for_us=for_us):
                 return self._begin("pause", targets, ("up",), for_us)
@@ -59,38 +67,41 @@ class ByHand:
             case Arm():
                 return self._arm(command)
             case SetToggle(toggle=toggle, value=value):
-                self._turn(toggle, value)
+                self._change_setting(toggle, value)
                 self._timeline.log.done_by_hand("set", f"{toggle}={value}", now_ns() // 1_000)
                 return f"{toggle} set to {value}"
             case Type(editor=editor, text=text):
-                self._check(editor, ("up",))
-                self._order(editor, control.Type(text))
+                self._require_state(editor, ("up",))
+                self._send(editor, control.Type(text))
                 self._timeline.log.done_by_hand("type", editor, now_ns() // 1_000)
                 return f"{editor} types {text}"
-        if said := self._links.obey(command) or self._timeline.clocks.obey(
-            command, self._timeline.adopt, self._with_clocks()
-        ):
-            return said
+        result = self._links.obey(command)
+        if not result:
+            result = self._timeline.clocks.obey(command, self._timeline.adopt, self._skewable_processes())
+        if result:
+            return result
         raise UsageError(f"{type(command).__name__.lower()} is not available in an incident run; use {VERBS}")
 
-    def _with_clocks(self) -> set[str]:
-        return {name for name, state in self._processes.states.items() if state != "gone" and name in self._own}
+    def _skewable_processes(self) -> set[str]:
+        return {
+            name for name, state in self._processes.states.items() if state != "gone" and name in self._app_processes
+        }
 
-    def _check(self, name: str, states: tuple[str, ...]) -> None:
+    def _require_state(self, name: str, states: tuple[str, ...]) -> None:
         state = self._processes.states.get(name, "")
         if state not in states:
             raise UsageError(f"{name} {_STATE_WORDS.get(state, 'has not started')}")
 
     def _begin(self, do: Verb, targets: tuple[str, ...], states: tuple[str, ...], for_us: int = 0) -> str:
         for name in targets:
-            self._check(name, states)
+            self._require_state(name, states)
         for name in targets:
             step = self._timeline.adopt(Fault(do=do, target=name, on=HAND), ms=for_us / 1_000 if for_us else None)
             self._processes.begin(step, (name,))
         return f"{do} {' '.join(targets)}"
 
     def found_stopped(self, name: str, at_us: int) -> None:
-        """Neither the card nor a seat asked for it: it was a signal from outside, and the run is no less changed by it."""
+        """Record a SIGSTOP from outside faultline as a manual pause, since it modifies the run just the same."""
         self._processes.begin(self._timeline.adopt(Fault(do="pause", target=name, on=HAND)), (name,), by_itself=True)
         self._processes.stopped(name, at_us)
 
@@ -99,13 +110,13 @@ class ByHand:
         if not targets:
             raise UsageError("nothing to resume: no process is paused")
         for name in targets:
-            self._check(name, ("paused",))
+            self._require_state(name, ("paused",))
         for name in targets:
             self._processes.heal(name)
         return f"resume {' '.join(targets)}"
 
     def _heal(self, command: Heal) -> str:
-        """Links, clocks and processes: what was done by hand is over, and whoever stands still goes on."""
+        """End the manual link and clock faults of the targets, and resume any paused targets."""
         if command.ids:
             raise UsageError("faults in an incident run have no IDs: use heal all, or heal PROCESS")
         done = [self._links.heal(command.targets), self._timeline.clocks.heal(command.targets)]
@@ -127,5 +138,5 @@ class ByHand:
             raise UsageError(f"cannot arm a failpoint: {name} is not running")
         do: Verb = "kill" if command.action == "crash" else command.action  # type: ignore[assignment]
         ms = command.for_us / 1_000 if command.for_us else None
-        self._order(name, self._timeline.arm_by_hand(command.failpoint, name, do, ms))
+        self._send(name, self._timeline.arm_by_hand(command.failpoint, name, do, ms))
         return f"armed: {command.predicted_effect()}"

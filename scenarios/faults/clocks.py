@@ -1,8 +1,9 @@
-"""Faults of wall clocks: a process is told how far its own is off, and its word that it goes by it comes back.
+"""Clock skew faults: sends each process its wall clock offset and waits for the acknowledgement.
 
-Law 1: only what a process reads as the time of day changes; its timers, and all records, go by true time.
-Law 2: skews that overlap add up.
-Law 3: a process that ended has lost its skew, and in its next life a step that stands is told again.
+Invariants:
+- Only the wall clock that a process reads changes. Its timers and all record timestamps use true time.
+- Overlapping skews add up.
+- A restarted process is sent its active skew again.
 """
 
 from __future__ import annotations
@@ -19,20 +20,19 @@ from scenarios.records import HAND
 
 
 class ClockFaults:
-    """`tell(process, skew_ms)` is answered by `skewed` once the process goes by it."""
+    """Tracks the active skews. `tell(process, skew_ms)` sends an offset; `skewed` receives the acknowledgement."""
 
     def __init__(self, log: FaultLog, tell: Callable[[str, float], None], later: Later) -> None:
         self._log = log
-        self._tell = tell
+        self._send_skew = tell
         self._later = later
         self._active_steps: dict[str, list[Step]] = {}
         self._by_hand: list[Step] = []
-        self._unconfirmed: dict[
-            str, list[tuple[float, Step, bool]]
-        ] = {}  # process -> (skew, the step, whether it begins)
+        # Process -> (total skew sent, step, whether the step begins or ends).
+        self._unconfirmed: dict[str, list[tuple[float, Step, bool]]] = {}
 
     def obey(self, command: Command, adopt: Callable[..., Step], have_clocks: Container[str]) -> str:
-        """What somebody at a keyboard asks for, done like the card's own steps; "" when it is no matter of clocks. Raises `UsageError`."""
+        """Execute and describe a manual `skew`; return "" for other commands. Raise `UsageError` for a bad target."""
         if not isinstance(command, Skew):
             return ""
         for name in command.targets:
@@ -49,26 +49,26 @@ class ClockFaults:
         return f"skew {fault.target} {write_duration(command.skew_us)}"
 
     def heal(self, targets: tuple[str, ...]) -> str:
-        """Those made by hand, "" when there is none; the card's own end at their time."""
+        """End the manual skews of `targets`, or all, and describe that; "" if there are none. Spec faults continue."""
         over = [step for step in self._by_hand if not targets or {*targets} & {*step.fault.target.split()}]
-        standing = [step for step in over if any(step in steps for steps in self._active_steps.values())]
+        active = [step for step in over if any(step in steps for steps in self._active_steps.values())]
         self._by_hand = [step for step in self._by_hand if step not in over]
-        for step in standing:
+        for step in active:
             self._end(step)
-        return f"heal {', '.join(step.fault.target for step in standing)}" if standing else ""
+        return f"heal {', '.join(step.fault.target for step in active)}" if active else ""
 
     def begin(self, step: Step, names: Iterable[str]) -> None:
         names = tuple(names)
         self._log.begin(step, names)
         for name in names:
             self._active_steps.setdefault(name, []).append(step)
-            self._ask(name, step, begins=True)
+            self._request(name, step, begins=True)
 
     def skewed(self, name: str, skew_ms: float) -> None:
-        """Everything that was asked up to this skew is in force."""
-        asked = self._unconfirmed.get(name, [])
-        while asked:
-            skew, step, begins = asked.pop(0)
+        """Handle an acknowledgement, which confirms every request up to the one with this offset."""
+        pending = self._unconfirmed.get(name, [])
+        while pending:
+            skew, step, begins = pending.pop(0)
             if not begins:
                 self._log.ended(step, name, now_ns() // 1_000)
             elif self._log.landed(step, name, now_ns() // 1_000) and step.ms is not None:
@@ -77,19 +77,19 @@ class ClockFaults:
                 return
 
     def welcome(self, name: str) -> None:
-        """A process has said hello (Law 3)."""
+        """Resend the active skew to a process that has just connected."""
         if self._active_steps.get(name):
-            self._tell(name, self._skew_ms(name))
+            self._send_skew(name, self._skew_ms(name))
 
     def _end(self, step: Step) -> None:
         for name, steps in self._active_steps.items():
             if step in steps:
                 steps.remove(step)
-                self._ask(name, step, begins=False)
+                self._request(name, step, begins=False)
 
-    def _ask(self, name: str, step: Step, *, begins: bool) -> None:
+    def _request(self, name: str, step: Step, *, begins: bool) -> None:
         self._unconfirmed.setdefault(name, []).append((self._skew_ms(name), step, begins))
-        self._tell(name, self._skew_ms(name))
+        self._send_skew(name, self._skew_ms(name))
 
     def _skew_ms(self, name: str) -> float:
         return sum(step.skew_ms for step in self._active_steps[name])

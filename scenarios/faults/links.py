@@ -1,9 +1,9 @@
-"""Faults of links: rules out to every edge of the network that they concern, and its word that it acts by them back in.
+"""Link faults: sends versioned rules to the injectors that control the links, and waits for their acknowledgements.
 
-An edge is a proxy, or the servers of one Raft group, which break their links themselves.
+An injector (`LinkInjector`) is a proxy, or a built-in cluster whose servers apply link faults themselves.
 
-Law 1: a step has landed when every edge that it concerns acts by it, and is over when every one of them acts without it. Where a
-variant has none of those edges, that is at once: it has the same faults as the other one.
+Invariant: a step has landed when every affected injector has applied it, and has ended when all have removed it. With
+no affected injector both happen immediately, so a variant that lacks the link still logs the same faults.
 """
 
 from __future__ import annotations
@@ -19,45 +19,44 @@ from scenarios.lines import now_ns
 
 
 class Edge(Protocol):
-    """`apply` is answered by `Timeline.applied(name, version, …)` sooner or later; of several versions the last counts."""
+    """Applies rules to a set of links, and acknowledges later through `Timeline.applied`. The newest version wins."""
 
     @property
     def name(self) -> str: ...
 
     @property
     def pairs(self) -> frozenset[Pair]:
-        """The links that it can break."""
+        """The links that this injector controls."""
 
     def apply(self, version: int, rules: Mapping[Pair, Rule]) -> None:
-        """From now on these, and no others. `rules` are of its own pairs; one that is missing is healthy."""
+        """Replace all rules. `rules` covers only this injector's links; a link without a rule is healthy."""
 
 
 class LinkFaults:
-    """All edges of a run, and the steps that stand."""
+    """Tracks the active link faults of a run and keeps all injectors up to date."""
 
     def __init__(self, log: FaultLog, edges: Iterable[Edge], later: Later) -> None:
         self._log = log
         self._edges = tuple(edges)
         self._later = later
-        self._standing: dict[Step, ActiveLinkFault] = {}
+        self._active: dict[Step, ActiveLinkFault] = {}
         self._resets: Counter[Pair] = Counter()
         self._version = 0
-        self._unconfirmed: dict[
-            str, list[tuple[int, Step, bool]]
-        ] = {}  # edge -> version, step, whether it lands or ends with it
+        # Injector -> (rules version, step, whether that version starts or ends the step).
+        self._unconfirmed: dict[str, list[tuple[int, Step, bool]]] = {}
 
     @property
     def pairs(self) -> frozenset[Pair]:
-        """Every link that can be broken."""
+        """Every link that supports faults."""
         return frozenset(pair for edge in self._edges for pair in edge.pairs)
 
     @property
     def rules(self) -> dict[Pair, Rule]:
-        """What is in force."""
-        return rules_by_link(self._standing.values(), self._resets)
+        """The current rule of each faulty link."""
+        return rules_by_link(self._active.values(), self._resets)
 
     def welcome(self, name: str) -> None:
-        """A process has said hello: if it is an edge that comes back from a restart, it knows nothing of what is in force."""
+        """Resend the current rules if the process that has just connected is a restarted injector."""
         for edge in self._edges:
             if edge.name == name and self._version:
                 edge.apply(self._version, self._rules_of(edge))
@@ -69,23 +68,24 @@ class LinkFaults:
         if step.fault.do == "reset":
             self._resets.update(pairs)
         if step.has_end:
-            self._standing[step] = _standing(step, pairs)
+            self._active[step] = _active_fault(step, pairs)
         self._log.begin(step, [edge.name for edge in self._edges if edge.pairs & pairs])
         self._apply(step, pairs, lands=True)
 
     def _apply(self, step: Step, pairs: frozenset[Pair], *, lands: bool) -> None:
         self._version += 1
-        concerned = [edge for edge in self._edges if edge.pairs & pairs]
-        if not concerned:
+        affected = [edge for edge in self._edges if edge.pairs & pairs]
+        if not affected:
             self._confirm(step, "", now_ns() // 1_000, lands=lands)
-        for edge in concerned:
+        for edge in affected:
             self._unconfirmed.setdefault(edge.name, []).append((self._version, step, lands))
             edge.apply(self._version, self._rules_of(edge))
 
     def applied(self, edge: str, version: int, at_us: int) -> None:
-        asked = self._unconfirmed.get(edge, [])
-        self._unconfirmed[edge] = [ask for ask in asked if ask[0] > version]
-        for _, step, lands in (ask for ask in asked if ask[0] <= version):
+        """Handle an injector's acknowledgement of all rule versions up to `version`."""
+        pending = self._unconfirmed.get(edge, [])
+        self._unconfirmed[edge] = [entry for entry in pending if entry[0] > version]
+        for _, step, lands in (entry for entry in pending if entry[0] <= version):
             self._confirm(step, edge, at_us, lands=lands)
 
     def _confirm(self, step: Step, edge: str, at_us: int, *, lands: bool) -> None:
@@ -98,19 +98,19 @@ class LinkFaults:
         self.end(step)
 
     def end(self, step: Step) -> bool:
-        """False when it is over already."""
-        standing = self._standing.pop(step, None)
-        if standing is not None:
-            self._apply(step, standing.pairs, lands=False)
-        return standing is not None
+        """End a step. Return False if it had already ended."""
+        active = self._active.pop(step, None)
+        if active is not None:
+            self._apply(step, active.pairs, lands=False)
+        return active is not None
 
 
 def values_of(fault: Fault) -> tuple[str, ...]:
-    """By which the calls are known whose answers are meant: of any call it is ""."""
+    """Return the `where` values that select a response fault's requests; ("",) selects any request."""
     return next(iter(fault.where.values()), ("",))
 
 
-def _standing(step: Step, pairs: frozenset[Pair]) -> ActiveLinkFault:
+def _active_fault(step: Step, pairs: frozenset[Pair]) -> ActiveLinkFault:
     fault = step.fault
     answers = None
     if fault.do in ON_ANSWERS:

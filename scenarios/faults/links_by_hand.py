@@ -1,7 +1,8 @@
-"""What somebody at a keyboard does to the links of a run: the operators' verbs upon its edges, logged like the card's own steps.
+"""Executes the user's link fault commands during an incident run, and logs them like the spec's faults.
 
-Law 1: only what can be broken is: where no proxy stands and no peers talk, one clear line says so.
-Law 2: several at once compose with each other and with the card's, and each ends by itself.
+Invariants:
+- A command is rejected with a one-line error if none of its links has a proxy or belongs to a built-in cluster.
+- Concurrent faults compose with each other and with the spec's, and each ends independently.
 """
 
 from __future__ import annotations
@@ -19,13 +20,13 @@ from scenarios.faults.log import Step
 from scenarios.records import HAND
 from scenarios.records.outcome import fault_name
 
-LINKS_TOLD = 4  # of those that can be broken, to whoever asked for another
+LINKS_LISTED_MAX = 4  # how many supported links an error message lists
 
 Adopt = Callable[..., Step]
 
 
 class _LinkFaultRequest(msgspec.Struct, frozen=True):
-    """A fault, and the links that it is meant for."""
+    """A requested fault and the links that it applies to."""
 
     do: Verb
     target: str
@@ -34,13 +35,16 @@ class _LinkFaultRequest(msgspec.Struct, frozen=True):
     delay_us: int = 0
     jitter_us: int = 0
     chance: float = 0.0
-    hits: int = 1  # of answers: how many
-    where: dict[str, tuple[str, ...]] = {}  # and of which calls
+    hits: int = 1  # response faults: how many responses
+    where: dict[str, tuple[str, ...]] = {}  # response faults: which requests
 
 
 class LinksByHand:
-    """`adopt`: a step with a number of its own; `members`: who is meant by a name; `streams`: links that carry bytes, of which none can
-    be lost; `calls`: (caller, called) of links whose answers a proxy knows."""
+    """Converts link commands to steps, and remembers the steps for `heal`.
+
+    `adopt` creates a numbered step, and `members` resolves a name or role to processes. `streams` are the links that
+    carry byte streams and so cannot lose messages. `calls` are the (client, server) links that have an RPC proxy.
+    """
 
     def __init__(
         self,
@@ -60,22 +64,24 @@ class LinksByHand:
     def _breakable_links_hint(self) -> str:
         """List the first few links of this run that support faults, as a suffix for an error message."""
         links = sorted({tuple(sorted(pair)) for pair in self._edges.pairs})
-        told = [" | ".join(link) for link in links[:LINKS_TOLD]]
-        return f"; supported links: {', '.join(told)}{', …' if len(links) > LINKS_TOLD else ''}" if told else ""
+        listed = [" | ".join(link) for link in links[:LINKS_LISTED_MAX]]
+        return (
+            f"; supported links: {', '.join(listed)}{', …' if len(links) > LINKS_LISTED_MAX else ''}" if listed else ""
+        )
 
     def obey(self, command: Command) -> str:
-        """What is being done; "" when it is no matter of links. Raises `UsageError`."""
-        meant = self._request_of(command)
-        if meant is None:
+        """Execute and describe a link command; return "" for other commands. Raise `UsageError` if unsupported."""
+        request = self._request_of(command)
+        if request is None:
             return ""
-        described = f"{fault_name(meant.do).replace('_', '-')} {meant.target}"
-        if meant.pairs.isdisjoint(self._edges.pairs):
+        described = f"{fault_name(request.do).replace('_', '-')} {request.target}"
+        if request.pairs.isdisjoint(self._edges.pairs):
             raise UsageError(f"{described}: none of these links supports faults{self._breakable_links_hint()}")
-        if meant.chance and meant.pairs & self._edges.pairs & self._streams:
+        if request.chance and request.pairs & self._edges.pairs & self._streams:
             raise UsageError(f"{described}: a byte stream cannot lose messages; use partition or latency")
-        step = self._step(meant)
-        self._begun.append((step, meant.pairs))
-        self._edges.begin(step, meant.pairs)
+        step = self._step(request)
+        self._begun.append((step, request.pairs))
+        self._edges.begin(step, request.pairs)
         return described
 
     def _request_of(self, command: Command) -> _LinkFaultRequest | None:
@@ -87,19 +93,19 @@ class LinksByHand:
                 return _LinkFaultRequest("cut", f"{' '.join(targets)} | all others", self._links_of(targets), for_us)
             case Slow(links=links, for_us=for_us, delay_us=delay_us, jitter_us=jitter_us):
                 return _LinkFaultRequest(
-                    "slow", _links_in_words(links), self._links_between(links), for_us, delay_us, jitter_us
+                    "slow", _format_links(links), self._links_between(links), for_us, delay_us, jitter_us
                 )
             case DropResponse(caller=caller, called=called):
-                return self._of_answers(command, "drop_response", caller, called)
+                return self._response_request(command, "drop_response", caller, called)
             case HoldResponse(caller=caller, called=called, hold_us=hold_us):
-                return self._of_answers(command, "hold_response", caller, called, hold_us)
+                return self._response_request(command, "hold_response", caller, called, hold_us)
             case Spoil(verb="loss", links=links, for_us=for_us, chance=chance):
                 return _LinkFaultRequest(
-                    "loss", _links_in_words(links), self._links_between(links), for_us, chance=chance
+                    "loss", _format_links(links), self._links_between(links), for_us, chance=chance
                 )
         return None
 
-    def _of_answers(
+    def _response_request(
         self, command: DropResponse | HoldResponse, do: Verb, caller: str, called: str, hold_us: int = 0
     ) -> _LinkFaultRequest:
         if (caller, called) not in self._calls:
@@ -117,19 +123,24 @@ class LinksByHand:
         return pairs_of(Sides((links.source, links.target), one_way=True), self._members)
 
     def _links_of(self, words: Iterable[str]) -> frozenset[Pair]:
-        """Every link from and to them."""
+        """Return every link from or to the named processes."""
         names = {name for word in words for name in self._members(word)}
         return frozenset(pair for pair in self._edges.pairs if names & {*pair})
 
-    def _step(self, meant: _LinkFaultRequest) -> Step:
+    def _step(self, request: _LinkFaultRequest) -> Step:
         fault = Fault(
-            do=meant.do, target=meant.target, on=HAND, percent=meant.chance * 100, hits=meant.hits, where=meant.where
+            do=request.do,
+            target=request.target,
+            on=HAND,
+            percent=request.chance * 100,
+            hits=request.hits,
+            where=request.where,
         )
-        ms = meant.for_us / 1_000 if meant.for_us else None
-        return self._adopt(fault, ms=ms, delay_ms=meant.delay_us / 1_000, jitter_ms=meant.jitter_us / 1_000)
+        ms = request.for_us / 1_000 if request.for_us else None
+        return self._adopt(fault, ms=ms, delay_ms=request.delay_us / 1_000, jitter_ms=request.jitter_us / 1_000)
 
     def heal(self, targets: tuple[str, ...]) -> str:
-        """Those made by hand from, to or between them, or all; "" when there is none."""
+        """End the manual faults on links of `targets`, or all, and describe that; "" if there are none."""
         names = {name for word in targets for name in self._members(word)}
         over = [step for step, pairs in self._begun if not names or any(names & {*pair} for pair in pairs)]
         healed = [step for step in over if self._edges.end(step)]
@@ -137,5 +148,5 @@ class LinksByHand:
         return f"heal {', '.join(step.fault.target for step in healed)}" if healed else ""
 
 
-def _links_in_words(links: Links) -> str:
+def _format_links(links: Links) -> str:
     return " > ".join(" ".join(side) for side in (links.source, links.target) if side)

@@ -1,9 +1,12 @@
-"""The record of what was done to a run: `faults.jsonl`, one line when a step has landed everywhere, one when it is over.
+"""Fault steps and their log, `faults.jsonl`: one line when a step has landed on all targets, and one when it ends.
 
-Law 1: it says what happened, not what was asked for: a step that never landed is not in it.
-Law 2: without times and in the order of steps, the logs of two variants are equal, or the variants must not be compared. The file itself
-is in the order of what happened, in which steps that overlap may change places from run to run.
-Law 3: what still stands when the run ends is over then, and the log says so: when a run ends is no difference between faults.
+A step is one fault of a run. It has landed once its targets confirm that it is in effect.
+
+Invariants:
+- The log records what happened, not what was requested: a step that never landed is absent.
+- Two variants are comparable only if their logs are equal without timestamps and sorted by step (`comparable_log`).
+  The file itself is in time order, which can vary between runs for overlapping steps.
+- Steps that are still active when the run ends are logged as ended, so the run's length does not affect comparison.
 """
 
 from __future__ import annotations
@@ -19,14 +22,14 @@ from scenarios.card.parts import Trigger, length_ms, read_trigger
 from scenarios.lines import LineFile, now_ns
 from scenarios.records import HAND, Records
 
-Later = Callable[[float, Callable[[], None]], None]  # after so many milliseconds, unless the run is over
-BY_HAND = -1  # the number of a step that no card knows; a run counts on downwards, and its log has this one
+Later = Callable[[float, Callable[[], None]], None]  # calls back after a delay in ms, unless the run has ended
+BY_HAND = -1  # the logged index of every manual step; in memory, their indexes count down from here
 _PHASES = ("chosen", "landed", "hit", "ended")
-_OF_THIS_RUN = ("mono_ns", "who")
+_RUN_SPECIFIC_FIELDS = ("mono_ns", "who")
 
 
 class Step(msgspec.Struct, frozen=True, eq=False):
-    """A fault with this run's numbers; each is only itself. `ms`: None when it is never undone."""
+    """A fault with its durations evaluated for this run, compared by identity. `ms` is None if it is never undone."""
 
     index: int
     fault: Fault
@@ -40,12 +43,12 @@ class Step(msgspec.Struct, frozen=True, eq=False):
 
     @property
     def by_hand(self) -> bool:
-        """Then somebody at a keyboard may undo it as well."""
+        """Whether the user injected this step, and may therefore also undo it."""
         return self.index <= BY_HAND
 
     @property
     def has_end(self) -> bool:
-        """One that is done in an instant, and never undone, has none."""
+        """Whether the step stays active for a while, as opposed to being instantaneous and never undone."""
         return (
             self.ms is not None or self.fault.do == "pause" or (self.fault.do in ON_LINKS and self.fault.do != "reset")
         )
@@ -56,7 +59,7 @@ class Step(msgspec.Struct, frozen=True, eq=False):
 
 
 def steps_of(faults: Iterable[Fault], toggles: Mapping[str, str], scale: float) -> tuple[Step, ...]:
-    """Those that these toggles have, numbered as in the card."""
+    """Build the steps of the faults that these settings enable, keeping their indexes in the spec."""
 
     def length(text: str | float) -> float:
         return length_ms(text, toggles, scale)
@@ -79,55 +82,56 @@ def steps_of(faults: Iterable[Fault], toggles: Mapping[str, str], scale: float) 
 
 
 class FaultLog:
-    """`begin` names those whom a step must reach before it has landed, and must leave before it is over."""
+    """Collects the confirmations of each step's targets, and writes a line once all have confirmed."""
 
     def __init__(self, file: LineFile) -> None:
         self._file = file
-        self._who: dict[Step, tuple[str, ...]] = {}
-        self._to_reach: dict[Step, set[str]] = {}
-        self._to_leave: dict[Step, set[str]] = {}
+        self._targets: dict[Step, tuple[str, ...]] = {}
+        self._awaiting_start: dict[Step, set[str]] = {}
+        self._awaiting_end: dict[Step, set[str]] = {}
         self._landed: set[Step] = set()
 
     def begin(self, step: Step, names: Iterable[str]) -> None:
-        self._who[step] = tuple(sorted(names))
-        self._to_reach[step] = set(self._who[step])
+        """Register the targets that must confirm the step's start and, later, its end."""
+        self._targets[step] = tuple(sorted(names))
+        self._awaiting_start[step] = set(self._targets[step])
 
     def landed(self, step: Step, name: str, at_us: int) -> bool:
-        """Whether it has now landed everywhere."""
-        waiting = self._to_reach.get(step, set())
+        """Record one target's confirmation. Return whether it was the last one outstanding."""
+        waiting = self._awaiting_start.get(step, set())
         waiting.discard(name)
-        if waiting or step not in self._to_reach:
+        if waiting or step not in self._awaiting_start:
             return False
-        del self._to_reach[step]
+        del self._awaiting_start[step]
         self._landed.add(step)
-        self._write(step, "landed", at_us, who=self._who[step])
+        self._write(step, "landed", at_us, who=self._targets[step])
         if step.has_end or step.by_hand:
-            self._to_leave[step] = set(self._who[step])
+            self._awaiting_end[step] = set(self._targets[step])
         return True
 
     def has_landed(self, step: Step) -> bool:
         return step in self._landed
 
     def hit(self, step: Step, value: str, at_us: int) -> None:
-        """One of several things that a step does while it stands."""
+        """Log one occurrence of a repeating step, such as one dropped response."""
         self._write(step, "hit", at_us, value=value)
 
     def ended(self, step: Step, name: str, at_us: int) -> None:
-        if step in self._to_leave:
-            self._to_leave[step].discard(name)
-            if not self._to_leave[step]:
-                del self._to_leave[step]
+        if step in self._awaiting_end:
+            self._awaiting_end[step].discard(name)
+            if not self._awaiting_end[step]:
+                del self._awaiting_end[step]
                 self._write(step, "ended", at_us)
 
     def close(self, at_us: int) -> None:
-        """Law 3."""
-        for step in self._to_leave:
+        """Log the end of every step that is still active."""
+        for step in self._awaiting_end:
             if step.has_end:
                 self._write(step, "ended", at_us)
-        self._to_leave.clear()
+        self._awaiting_end.clear()
 
     def done_by_hand(self, do: str, target: str, at_us: int) -> None:
-        """What is no step of its own: done in an instant, and never undone."""
+        """Log an instantaneous manual action that has no step, such as a setting change."""
         self._file.write(
             {
                 "step": BY_HAND,
@@ -141,7 +145,7 @@ class FaultLog:
         )
 
     def chosen_by_hand(self, step: Step) -> None:
-        """Somebody was asked, and let the card's own step happen."""
+        """Log that the user approved one of the spec's steps when prompted."""
         self._write(step, "chosen", now_ns() // 1_000)
 
     def _write(self, step: Step, phase: str, at_us: int, **more: Any) -> None:
@@ -159,9 +163,10 @@ class FaultLog:
 
 
 def comparable_log(records: Records, scale: float = 1.0) -> list[dict[str, Any]]:
-    """The fault log as it may be compared (law 2), also with that of a run whose times were stretched by another `scale`."""
+    """Return the fault log in a form that is comparable between runs: sorted, untimed, and divided by `scale`."""
     lines = [
-        {field: value for field, value in line.data.items() if field not in _OF_THIS_RUN} for line in records.faults()
+        {field: value for field, value in line.data.items() if field not in _RUN_SPECIFIC_FIELDS}
+        for line in records.faults()
     ]
     for line in lines:
         if line.get("ms"):

@@ -1,9 +1,10 @@
-"""Faults of processes: signals out, and what the kernel says of them back in.
+"""Process faults: sends signals, and tracks the state changes that the kernel reports to the parent.
 
-Law 1: nothing has landed before the parent of the process was told so by the kernel.
-Law 2: a process that several steps hold still is continued when the last of them is over, and one that several have ended is started
-again when the last of them is over, whoever ended it first. A kill without a time waits for nobody: another step, or a hand, may undo it.
-Law 3: a stop or an end that no step asked for is somebody else's: neither logged nor undone here.
+Invariants:
+- A step lands only when the kernel has reported the state change.
+- A process that several steps paused or killed is resumed or restarted when the last of them ends. A kill without a
+  duration does not block that: another step or the user may restart the process.
+- A stop or exit that no step requested is neither logged nor undone here.
 """
 
 from __future__ import annotations
@@ -21,7 +22,11 @@ _ENDS = ("kill", "term")
 
 
 class ProcessFaults:
-    """`send(process, signal)`; `restart(process)` is False when it runs, or cannot be run again."""
+    """Applies pause, kill, term and restart steps.
+
+    `send(process, signal)` delivers a signal. `restart(process)` returns False if the process is running or cannot be
+    started again.
+    """
 
     def __init__(
         self, log: FaultLog, send: Callable[[str, signal.Signals], None], restart: Callable[[str], bool], later: Later
@@ -30,17 +35,15 @@ class ProcessFaults:
         self._send = send
         self._restart = restart
         self._later = later
-        self.states: dict[str, State] = {}  # of every process that the kernel ever told of
+        self.states: dict[str, State] = {}  # every process that the kernel has reported on
         self._requested: dict[str, list[Step]] = {}  # process -> steps that the kernel has not yet confirmed
-        self._pauses: dict[str, list[Step]] = {}  # process -> pauses that are not over
-        self._waking: set[str] = set()  # sent a SIGCONT, not yet seen to run
-        self._healed: set[str] = set()  # of these, whom somebody at a keyboard has freed from what he had not done
-        self._keeping_down: dict[
-            str, list[Step]
-        ] = {}  # process -> steps that keep it so, and are over when it runs again
+        self._pauses: dict[str, list[Step]] = {}  # process -> active pauses
+        self._waking: set[str] = set()  # SIGCONT sent but not yet confirmed
+        self._healed: set[str] = set()  # those of `_waking` that the user resumed from a pause of the spec
+        self._keeping_down: dict[str, list[Step]] = {}  # process -> kill steps that end when it restarts
 
     def begin(self, step: Step, names: Iterable[str], *, by_itself: bool = False) -> None:
-        """`by_itself`: at a failpoint the process is doing it already."""
+        """Start a step. With `by_itself`, the process is already acting on it at a failpoint, so send no signal."""
         names = tuple(names)
         self._log.begin(step, names)
         for name in names:
@@ -51,23 +54,23 @@ class ProcessFaults:
                 if not self._restart(name):
                     self._requested[name].remove(step)
             elif step.fault.do == "pause" and self._pauses.get(name) and name not in self._waking:
-                self.stopped(name, now_ns() // 1_000)  # the kernel has nothing to say of one that stands still already
+                self.stopped(name, now_ns() // 1_000)  # the kernel reports nothing for an already stopped process
             elif step.fault.do in _ENDS and self.states.get(name) == "gone":
                 self._take_requested(name, step.fault.do)
-                self._process_ended(step, name, now_ns() // 1_000)  # nor of one that is dead
+                self._process_ended(step, name, now_ns() // 1_000)  # nor for one that has already exited
             else:
                 self._send(name, _SIGNALS[step.fault.do])
 
     def stopped(self, name: str, at_us: int) -> bool:
-        """Whether a step asked for it."""
+        """Record that a process stopped. Return whether a step requested it."""
         self.states[name] = "paused"
-        asked = self._take_requested(name, "pause")
-        for step in asked:
+        requested = self._take_requested(name, "pause")
+        for step in requested:
             self._pauses.setdefault(name, []).append(step)
             self._log.landed(step, name, at_us)
             if step.ms is not None:
                 self._later(step.ms, lambda step=step: self._release(step, name))  # type: ignore[misc]
-        return bool(asked)
+        return bool(requested)
 
     def _release(self, step: Step, name: str) -> None:
         held = self._pauses.get(name, [])
@@ -80,7 +83,7 @@ class ProcessFaults:
             self._log.ended(step, name, now_ns() // 1_000)
 
     def heal(self, name: str) -> None:
-        """By hand: it goes on, whoever holds it. That is a deed of its own where it was no hand that held it."""
+        """Resume a process at the user's request. This is logged as a manual action unless the pause was manual."""
         if not any(step.by_hand for step in self._pauses.get(name, ())):
             self._healed.add(name)
         self._wake(name)
@@ -93,33 +96,33 @@ class ProcessFaults:
         self.states[name] = "up"
         if name in self._healed:
             self._log.done_by_hand("heal", name, at_us)
-        self._free(name, at_us)
+        self._end_pauses(name, at_us)
 
-    def _free(self, name: str, at_us: int) -> None:
+    def _end_pauses(self, name: str, at_us: int) -> None:
         self._waking.discard(name)
         self._healed.discard(name)
         for step in self._pauses.pop(name, []):
             self._log.ended(step, name, at_us)
 
     def exited(self, name: str, status: int, at_us: int) -> bool:
-        """Whether a step asked for it."""
-        asked = [
+        """Record that a process exited. Return whether a step requested it."""
+        requested = [
             *(self._take_requested(name, "kill") if status == -signal.SIGKILL else []),
             *self._take_requested(name, "term"),
         ]
         self.states[name] = "gone"
-        for step in asked:
+        for step in requested:
             self._process_ended(step, name, at_us)
-        self._free(name, at_us)  # the dead are not held any more
-        return bool(asked)
+        self._end_pauses(name, at_us)  # an exit also ends all pauses
+        return bool(requested)
 
     @property
     def paused_processes(self) -> frozenset[str]:
-        """Whom a step holds still, though the kernel has not said so."""
+        """The processes with a requested pause that the kernel has not confirmed yet."""
         return frozenset(name for name, due in self._requested.items() if any(step.fault.do == "pause" for step in due))
 
     def ends(self, name: str) -> bool:
-        """Whether a step has asked for its end, and the kernel has not confirmed it."""
+        """Return whether a step has requested the process's exit and the kernel has not confirmed it yet."""
         return any(step.fault.do in _ENDS for step in self._requested.get(name, ()))
 
     def _process_ended(self, step: Step, name: str, at_us: int) -> None:
@@ -145,7 +148,7 @@ class ProcessFaults:
             self._log.ended(step, name, at_us)
         for step in self._take_requested(name, "restart"):
             self._log.landed(step, name, at_us)
-        self._requested.pop(name, None)  # asked of its former life
+        self._requested.pop(name, None)  # these were meant for the previous incarnation
 
     def _take_requested(self, name: str, do: str) -> list[Step]:
         due = self._requested.get(name, [])

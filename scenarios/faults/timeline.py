@@ -1,9 +1,10 @@
-"""When each step of a run's faults begins: upon an event, or at its time; what it then does is for processes or for links.
+"""Schedules the fault steps of a run, and passes each to the process, link or clock handler when it is due.
 
-Law 1: a step at a failpoint is armed before the workload begins and done by the process itself; the others are done here.
-Law 2: a step at the time 0 is in force before the workload begins.
-Law 3: nothing is begun or undone after `close`; what stands then is over.
-Law 4: a step that names a role which nobody has begins as soon as somebody has it: in a storm there may be no leader to kill.
+Invariants:
+- A failpoint step is armed before the workload starts, and the process performs it. This module starts all others.
+- A step at time 0 is in effect before the workload starts.
+- No step starts or is undone after `close`; active steps end then.
+- A step whose target role is vacant, such as the leader during an election storm, starts once the role is filled.
 """
 
 from __future__ import annotations
@@ -28,8 +29,8 @@ from scenarios.lines import LineFile, now_ns
 from scenarios.process_messages import Arm
 from scenarios.records import HAND
 
-EARLY_MS = 0.5  # that a timer may be
-NOBODY_MS = 20.0  # until a role that nobody had is looked for again
+EARLY_MS = 0.5  # how early a timer may fire without being rescheduled
+VACANT_ROLE_RETRY_MS = 20.0  # the retry interval for a step whose target role is vacant
 
 
 def _itself(word: str) -> tuple[str, ...]:
@@ -37,18 +38,21 @@ def _itself(word: str) -> tuple[str, ...]:
 
 
 def _do_nothing(process: str, order: object) -> None:
-    """For timelines without such a step."""
+    """Serve as the default actuator for timelines without skew or failpoint steps."""
 
 
 def _trigger_of_step(step: Step) -> tuple[object, ...]:
-    """Steps that begin together have it in common. What holds a process up at a failpoint stands there from the beginning."""
+    """Return a key that is equal for steps that start together. Failpoint delays count as starting at time 0."""
     if step.fault.do == "delay":
         return (0.0, None, 1, 0.0)
     return (step.at_ms, step.on, step.fault.nth, step.after_ms)
 
 
 class Actuators(msgspec.Struct, frozen=True):
-    """How a timeline acts. `members`: who is meant by a word of a target (`kv.leader`) just now; `UsageError` if nobody is."""
+    """The callbacks through which a timeline acts on a run.
+
+    `members` resolves a name or role (`kv.leader`) to its current processes, and raises `UsageError` if there are none.
+    """
 
     send: Callable[[str, signal.Signals], None]
     restart: Callable[[str], bool]
@@ -59,7 +63,12 @@ class Actuators(msgspec.Struct, frozen=True):
 
 
 class Timeline:
-    """It hears of everything: words of processes, reports of the kernel, edges that act by new rules."""
+    """Starts a run's fault steps from timers and trace events.
+
+    Attributes:
+        ask: If set, it is called before the spec's steps start, with the steps and the process that is waiting at a
+            failpoint, if any. The answer is `approve` or `skip_steps`. If None, all steps run unprompted.
+    """
 
     def __init__(
         self, faults: tuple[Fault, ...], toggles: Mapping[str, str], scale: float, file: LineFile, actuators: Actuators
@@ -72,23 +81,20 @@ class Timeline:
         self.processes = ProcessFaults(self.log, actuators.send, actuators.restart, self.later)
         self.clocks = ClockFaults(self.log, actuators.skew, self.later)
         self.links = LinkFaults(self.log, actuators.edges, self.later)
-        self._heard: Counter[tuple[str, str]] = Counter()  # (event, process) -> how often, over all its lives
-        self._hits: Counter[tuple[int, str]] = Counter()  # (step, value) -> how often, at a failpoint
-        self._steps_to_come = [
-            step for step in self._steps if step.at_ms is not None
-        ]  # to come, whatever the workload does
+        self._event_counts: Counter[tuple[str, str]] = Counter()  # by (event, process), across restarts
+        self._hits: Counter[tuple[int, str]] = Counter()  # by (step index, `where` value)
+        # Steps that will run whatever the workload does.
+        self._scheduled = [step for step in self._steps if step.at_ms is not None]
         self._timers: set[asyncio.TimerHandle] = set()
         self._closed = False
-        self._by_hand = 0
-        # Who decides whether a step of the card happens (`happen`, `skip_steps`), and the process that has stopped for it; None: all of
-        # them do.
+        self._manual_count = 0
         self.ask: Callable[[tuple[Step, ...], str], None] | None = None
-        self._asked: set[Step] = set()
-        self._chosen: set[Step] = set()  # that somebody lets happen
+        self._prompted: set[Step] = set()
+        self._approved: set[Step] = set()
 
     def adopt(self, fault: Fault, **numbers: Any) -> Step:
-        """A step that somebody at a keyboard asks for, done and heard of by the same code as the card's. `numbers`: as in `Step`."""
-        self._by_hand += 1
+        """Create and register a step for a manual fault. `numbers` overrides fields of `Step`."""
+        self._manual_count += 1
         blank: dict[str, Any] = {
             "on": None,
             "at_ms": None,
@@ -97,13 +103,13 @@ class Timeline:
             "delay_ms": 0.0,
             "jitter_ms": 0.0,
         }
-        step = Step(BY_HAND - self._by_hand, fault, **{**blank, **numbers})
+        step = Step(BY_HAND - self._manual_count, fault, **{**blank, **numbers})
         self._by_index[step.index] = step
         return step
 
     def arm_by_hand(self, event: str, process: str, do: Verb, ms: float | None) -> Arm:
-        """The next time that this process comes to that failpoint, also if that is in its next life."""
-        nth = self._heard[event, process] + 1
+        """Create a manual step for the next hit of a failpoint, even after a restart, and return its `Arm` message."""
+        nth = self._event_counts[event, process] + 1
         step = self.adopt(
             Fault(do=do, target=process, on=HAND, nth=nth), on=Trigger("failpoint", event, process), ms=ms
         )
@@ -112,34 +118,32 @@ class Timeline:
         assert arm is not None
         return arm
 
-    # ---- beginning ----------------------------------------------------------------------------------------------
+    # ---- starting steps
 
     def set_up(self) -> None:
-        """Before the workload: law 2."""
+        """Start the steps that must be in effect, or decided, before the workload starts."""
         for step in self._steps:
             if step.at_ms == 0 or (step.fault.do == "delay" and self._needs_decision(step)):
                 self._begin(step)
 
     def go(self) -> None:
-        """The workload begins."""
+        """Start the timers of the timed steps. Call this when the workload starts."""
         for step in self._steps:
             if step.at_ms:
                 self.later(step.at_ms, lambda step=step: self._begin(step))  # type: ignore[misc]
 
     @property
     def coming(self) -> set[str]:
-        """Steps that are certain to come and have not landed yet: a run is not over before them."""
-        return {f"fault[{step.index}]" for step in self._steps_to_come if not self.log.has_landed(step)}
+        """The scheduled steps that have not landed yet. The run must not end before they do."""
+        return {f"fault[{step.index}]" for step in self._scheduled if not self.log.has_landed(step)}
 
     @property
     def not_in_force(self) -> set[str]:
-        """Of those that should be before the workload begins (law 2)."""
-        return {
-            f"fault[{step.index}]" for step in self._steps_to_come if step.at_ms == 0 and not self.log.has_landed(step)
-        }
+        """The steps at time 0 that have not landed yet. The workload must not start before they do."""
+        return {f"fault[{step.index}]" for step in self._scheduled if step.at_ms == 0 and not self.log.has_landed(step)}
 
     def arms(self, process: str) -> list[Arm]:
-        """What a process must be armed with before it goes: in its second life, what is still to come."""
+        """Return the `Arm` messages for a starting process. After a restart, only the remaining hits are armed."""
         arms = (
             self._arm(step)
             for step in self._steps
@@ -159,22 +163,22 @@ class Timeline:
             return (
                 Arm(step.on.event, fault.do, 1, fault.hold, step.index, step.ms or 0.0, field, left) if left else None
             )
-        nth -= self._heard[step.on.event, step.on.process]
+        nth -= self._event_counts[step.on.event, step.on.process]
         do = "pause" if self._needs_decision(step) else fault.do
         return Arm(step.on.event, do, nth, fault.hold, step.index, step.ms or 0.0) if nth > 0 else None
 
     def heard(self, event: str, process: str) -> None:
-        """A process traced something: perhaps a step is due."""
-        self._heard[event, process] += 1
+        """Count a trace event and start the steps that it triggers."""
+        self._event_counts[event, process] += 1
         for step in self._steps:
             on = step.on
             if on is None or on.kind != "trace" or (on.event, on.process) != (event, process):
                 continue
-            if step.fault.nth == self._heard[event, process]:
+            if step.fault.nth == self._event_counts[event, process]:
                 self._begin_after(step, step.after_ms)
 
     def acting(self, process: str, index: int, value: str) -> None:
-        """At a failpoint a process is doing it in this moment."""
+        """Handle a process's report that it has reached the armed failpoint of step `index`."""
         step = self._by_index[index]
         self._hits[index, value] += 1
         if self.ask is not None and self._needs_decision(step):
@@ -185,25 +189,25 @@ class Timeline:
             self.processes.begin(step, (process,), by_itself=True)
 
     def _begin_after(self, step: Step, ms: float) -> None:
-        self._steps_to_come.append(step)
+        self._scheduled.append(step)
         if ms:
             self.later(ms, lambda: self._begin(step))
         else:
             self._begin(step)
 
     def _begin(self, step: Step) -> None:
-        if self._closed or step in self._asked:
+        if self._closed or step in self._prompted:
             return
         if self.ask is not None and self._needs_decision(step):
             together = tuple(one for one in self._steps if _trigger_of_step(one) == _trigger_of_step(step))
-            self._asked.update(together)
+            self._prompted.update(together)
             self.ask(together, "")
         else:
-            self._do(step)
+            self._start_or_retry(step)
 
     def happen(self, step: Step, process: str = "") -> None:
-        """Somebody was asked and wants it. `process`: it has stopped at the line where it would do it to itself."""
-        self._chosen.add(step)
+        """Run a step that the user approved. `process` is the one waiting at the step's failpoint, if any."""
+        self._approved.add(step)
         if step.fault.do == "delay":
             assert step.on is not None
             arm = self._arm(step)
@@ -212,22 +216,22 @@ class Timeline:
         elif process:
             self.processes.begin(step, (process,))
         else:
-            self._do(step)
+            self._start_or_retry(step)
 
     def _needs_decision(self, step: Step) -> bool:
-        """Whether somebody is to be asked first."""
-        return self.ask is not None and not step.by_hand and step not in self._chosen
+        """Return whether the user must approve the step first."""
+        return self.ask is not None and not step.by_hand and step not in self._approved
 
     def skip_steps(self, steps: Iterable[Step]) -> None:
-        """Somebody was asked: these do not happen."""
-        spared = {*steps}
-        self._steps_to_come = [step for step in self._steps_to_come if step not in spared]
+        """Cancel steps that the user declined."""
+        skipped = {*steps}
+        self._scheduled = [step for step in self._scheduled if step not in skipped]
 
-    def _do(self, step: Step) -> None:
+    def _start_or_retry(self, step: Step) -> None:
         try:
             self._act(step)
-        except UsageError:  # nobody has the role just now: it begins when somebody has, or never
-            self.later(NOBODY_MS, lambda: self._do(step))
+        except UsageError:  # the target role is vacant: retry until it is filled or the run ends
+            self.later(VACANT_ROLE_RETRY_MS, lambda: self._start_or_retry(step))
 
     def _act(self, step: Step) -> None:
         if step.fault.do == "skew":
@@ -240,20 +244,20 @@ class Timeline:
         assert sides is not None
         self.links.begin(step, pairs_of(sides, self._members))
 
-    # ---- what is heard ------------------------------------------------------------------------------------------
+    # ---- reports from link injectors
 
     def applied(self, edge: str, version: int) -> None:
         self.links.applied(edge, version, now_ns() // 1_000)
 
     def caught(self, index: int, value: str) -> None:
-        """A proxy ate or held an answer."""
+        """Log that a proxy dropped or held a response for step `index`."""
         step = self._by_index[index]
         self.log.hit(step, value, now_ns() // 1_000)
         self._hits[index, value] += 1
         if step.fault.on == HAND and all(self._hits[index, one] >= step.fault.hits for one in values_of(step.fault)):
-            self.links.end(step)  # it was asked for so many, and has them
+            self.links.end(step)  # all requested hits have occurred
 
-    # ---- the end ------------------------------------------------------------------------------------------------
+    # ---- timers and shutdown
 
     def close(self) -> None:
         self._closed = True
@@ -262,14 +266,13 @@ class Timeline:
         self.log.close(now_ns() // 1_000)
 
     def later(self, ms: float, do: Callable[[], None]) -> None:
-        """After so many milliseconds, unless the run is over."""
-
+        """Call `do` after `ms` milliseconds on the run's clock, unless the timeline is closed first."""
         due_ns = now_ns() + round(ms * 1e6)
 
         def now() -> None:
             self._timers.discard(timer)
             left_ms = (due_ns - now_ns()) / 1e6
-            if left_ms > EARLY_MS:  # the run stood still meanwhile
+            if left_ms > EARLY_MS:  # the run was frozen in the meantime
                 self.later(left_ms, do)
             else:
                 do()

@@ -1,4 +1,4 @@
-"""Answers and failpoints by hand: done, heard of and logged by the code of timed steps, each with a number of its own."""
+"""Manual response faults and failpoints get their own steps, and are applied and logged like the spec's."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""In a run by hand the timeline does nothing by itself: it asks, and what is wanted is done like any step of the card."""
+"""In a manual run, the timeline prompts before each fault and runs the approved ones like any other step."""
 
 from __future__ import annotations
 
