@@ -1,4 +1,4 @@
-"""Incidents: each happens for real, broken and canonical, and is judged from its records alone."""
+"""Incidents: each runs as real processes, in a broken and a fixed variant, and is checked from its records alone."""
 
 from cluster import compat
 

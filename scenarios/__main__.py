@@ -1,4 +1,4 @@
-"""`python -m scenarios`: a run for a front, started by exec, never by hand."""
+"""The runner process (`python -m scenarios`): runs one incident for a UI process. Not for interactive use."""
 
 from __future__ import annotations
 
@@ -16,20 +16,20 @@ def main() -> int:
     try:
         request = read_request(sys.stdin.buffer)
         incident = load(request.slug)
-        run(incident, request.options, Path(request.runs), Front(sys.stdin.fileno(), _say))
+        run(incident, request.options, Path(request.runs), Front(sys.stdin.fileno(), _send_reply))
     except ProtocolError as error:
         sys.stderr.write(f"{error}\n")
         return 2
     except FaultlineError as error:
-        _say(Refused(str(error), isinstance(error, UsageError)))
+        _send_reply(Refused(str(error), isinstance(error, UsageError)))
         return 4
     except KeyboardInterrupt:
         return 130
     return 0
 
 
-def _say(reply: Accepted | Refused) -> None:
-    """The only thing that is ever said on standard output: the front reads it to its end."""
+def _send_reply(reply: Accepted | Refused) -> None:
+    """Write the only reply to standard output and close it, because the UI process reads until end of file."""
     sys.stdout.buffer.write(REPLIES.encode(reply))
     sys.stdout.buffer.flush()
     os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())

@@ -1,8 +1,9 @@
-"""Which incidents there are: a folder with an `incident.toml` is one, and has its row in the report (`seed_rows`).
+"""Discovers and loads incidents: each is a directory with an `incident.toml` and a row in the report (`seed_rows`).
 
-Law 1: `play` and `oracle` are loaded by the folder's name; this file names no incident.
-Law 2: a card that is wrong costs its own incident and no other.
-Law 3: who asks for one incident reads one card, and a text that was read once in this process is not taken apart again.
+Invariants:
+- `play` and `oracle` are imported by directory name; this module names no incident.
+- An invalid spec disables only its own incident.
+- Loading one incident reads only its spec, and a process parses each spec text once.
 """
 
 from __future__ import annotations
@@ -29,11 +30,11 @@ from scenarios.seed_rows import Reported, rows
 
 _HERE = Path(__file__).parent
 FILE = "incident.toml"
-_CARDS_KEPT_MAX = 256
+_SPEC_CACHE_SIZE = 256
 
 
 class Play(Protocol):
-    """`play.py`: the workload, drawn from the run's seed, and the cases that follow from the mechanism."""
+    """An incident's `play.py`: its workload, generated from the run's seed, and its metamorphic cases."""
 
     METAMORPHIC: tuple[Metamorphic, ...]
 
@@ -41,7 +42,7 @@ class Play(Protocol):
 
 
 class Oracle(Protocol):
-    """`oracle.py`: records and what was asked for -> what is wrong with them, and whether the run was a trial at all."""
+    """An incident's `oracle.py`: finds the violations in a run's records and checks that the failure was exercised."""
 
     def judge(self, records: Records, params: Params) -> Judgement: ...
 
@@ -53,7 +54,7 @@ class Incident(msgspec.Struct, frozen=True):
 
 
 class Entry(msgspec.Struct, frozen=True):
-    """A line of the list of all incidents. `card` is None while only the report has it, or while it cannot be used: `wrong` says why."""
+    """One row of the incident list. `card` is None if the incident is unimplemented, or invalid as `wrong` explains."""
 
     row: Reported
     card: Card | None
@@ -65,14 +66,14 @@ class Entry(msgspec.Struct, frozen=True):
 
 
 class CardsRead(msgspec.Struct, frozen=True):
-    """All folders that hold a card. `wrong`: folder -> what is wrong with its card, in one line."""
+    """The result of reading specs: the valid ones, and a one-line error per directory (`wrong`) for the others."""
 
     cards: tuple[Card, ...]
     wrong: dict[str, str]
 
 
 def entries(known: CardsRead | None = None) -> list[Entry]:
-    """All that were reported, built or not, in the report's order."""
+    """Return every incident in the report's order, whether implemented or not."""
     known = known or read_all()
     return [_entry(row, known) for row in rows()]
 
@@ -84,13 +85,13 @@ def _entry(row: Reported, known: CardsRead) -> Entry:
 
 
 def errors_of_unlisted(known: CardsRead) -> list[str]:
-    """What is wrong with cards of which nobody can say whose they are: no line of the list is theirs."""
+    """Return the errors of invalid specs whose directory matches no row of the report."""
     reported = {_folder(row.slug) for row in rows()}
     return [why for folder, why in known.wrong.items() if folder not in reported]
 
 
 def entry(slug: str) -> Entry:
-    """Raises `UsageError` when nobody ever heard of it."""
+    """Return one incident's entry. Raise `UsageError` for an unknown slug."""
     known = {row.slug: row for row in rows()}
     if slug not in known:
         raise UsageError(f"unknown incident {slug!r}{did_you_mean(slug, known)} (faultline incidents lists them)")
@@ -98,7 +99,7 @@ def entry(slug: str) -> Entry:
 
 
 def cards() -> list[Card]:
-    """Every incident's card, by number. Raises `UsageError` for a file that is wrong."""
+    """Return all specs, ordered by incident number. Raise `UsageError` if any is invalid."""
     known = read_all()
     for why in known.wrong.values():
         raise UsageError(why)
@@ -106,7 +107,7 @@ def cards() -> list[Card]:
 
 
 def read_all() -> CardsRead:
-    """Law 2: what can be used, by number, beside what cannot."""
+    """Read all specs, ordered by incident number, and collect the errors of invalid ones instead of raising."""
     return _read_files(_files())
 
 
@@ -127,23 +128,22 @@ def _read(file: Path) -> Card:
     try:
         text = text_of(data)
     except NotText as error:
-        raise UsageError(f"{_shown(file)}:{error.line}: {error.reason}") from None
-    card = _card(text, _shown(file))
+        raise UsageError(f"{_display_path(file)}:{error.line}: {error.reason}") from None
+    card = _parse_cached(text, _display_path(file))
     if _folder(card.slug) != file.parent.name:
         raise UsageError(
-            f"{_shown(file)}: scenario.slug: {card.slug!r} does not match the directory name {file.parent.name}"
+            f"{_display_path(file)}: scenario.slug: {card.slug!r} does not match the directory name {file.parent.name}"
         )
     return card
 
 
-@lru_cache(_CARDS_KEPT_MAX)
-def _card(text: str, file: str) -> Card:
-    """Law 3."""
+@lru_cache(_SPEC_CACHE_SIZE)
+def _parse_cached(text: str, file: str) -> Card:
     return read_card(text, file)
 
 
 def load(slug: str) -> Incident:
-    """Raises `UsageError` when there is no such incident, or a part of it is wrong."""
+    """Load an incident's spec, workload and oracle. Raise `UsageError` if it is unknown or any part is invalid."""
     found = entry(slug)
     if found.wrong:
         raise UsageError(found.wrong)
@@ -168,7 +168,7 @@ def _import_part(name: str, required: tuple[str, ...]) -> ModuleType:
         raise UsageError(_import_error(file, error)) from error
     for attribute in required:
         if not hasattr(module, attribute):
-            raise UsageError(f"{_shown(file)}: does not define `{attribute}`")
+            raise UsageError(f"{_display_path(file)}: does not define `{attribute}`")
     return module
 
 
@@ -181,14 +181,15 @@ def _import_error(file: Path, error: BaseException) -> str:
     if isinstance(error, SyntaxError):
         locations.append((error.filename or "", error.lineno))
         message = error.msg
-    inside = [f"{_shown(Path(name))}:{line}" for name, line in locations if Path(name).is_relative_to(file.parent)]
-    return (
-        f"{inside[-1] if inside else _shown(file)}: import failed: {type(error).__name__}: {' '.join(message.split())}"
-    )
+    inside = [
+        f"{_display_path(Path(name))}:{line}" for name, line in locations if Path(name).is_relative_to(file.parent)
+    ]
+    location = inside[-1] if inside else _display_path(file)
+    return f"{location}: import failed: {type(error).__name__}: {' '.join(message.split())}"
 
 
 def beside(slug: str, name: str) -> Path:
-    """A file in the folder of an incident; it may not be there."""
+    """Return the path of a file in an incident's directory. The file need not exist."""
     return _HERE.joinpath(*_module(slug).split(".")[1:], name)
 
 
@@ -197,7 +198,7 @@ def _files() -> Iterator[Path]:
 
 
 def _folder(slug: str) -> str:
-    """`2pc-in-doubt` is in `_2pc_in_doubt`: a package's name is an identifier."""
+    """Convert a slug to its directory name, which must be an identifier: `2pc-in-doubt` to `_2pc_in_doubt`."""
     name = slug.replace("-", "_")
     return f"_{name}" if name[0].isdigit() else name
 
@@ -207,5 +208,5 @@ def _module(slug: str) -> str:
     return f"scenarios.{folder.parent.name}.{folder.name}"
 
 
-def _shown(file: Path) -> str:
+def _display_path(file: Path) -> str:
     return file.relative_to(_HERE.parent).as_posix()

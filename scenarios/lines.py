@@ -1,9 +1,11 @@
-"""How a record gets onto disk: one JSON object a line, handed to the kernel at once.
+"""Writes records to disk as JSON Lines, without user-space buffering.
 
-Law 1: a line is whole in the page cache when `write` returns, so a process that is killed next has still said it.
-Law 2: what cannot be written is told with the file's name (`EnvironmentFailed`), and half a record is none.
-Law 3: a process that has lost a record says so (`on_lost_record`), whoever catches the error: without it nothing can be judged.
-Law 4: a ledger's line names the SHA-256 of the line before it: none can be changed, removed or moved without the next one telling.
+Invariants:
+- A line is complete in the page cache when `write` returns, so it survives if the process is killed next.
+- A failed or partial write raises `EnvironmentFailed` with the file's name.
+- A lost record is also reported to the `on_lost_record` callbacks, even if the error is caught, because the run
+  cannot be checked without it.
+- Each ledger line holds the SHA-256 of the previous one, so a changed, removed or reordered line is detected.
 """
 
 from __future__ import annotations
@@ -23,49 +25,49 @@ from cluster.runtime.platform import sync_data
 from cluster.workload.run_clock import has_lab_clock, now_us
 
 GENESIS = "0" * 64
-LINE_BYTES_MAX = 256 * 1024  # all that one node of a replicated store has on its disk, when others have left it theirs
+LINE_BYTES_MAX = 256 * 1024  # fits the disk dump of one store node that also holds other nodes' data
 _encoder = msgspec.json.Encoder(order="deterministic")
 
 
 def now_ns() -> int:
-    """The one clock of all records: monotonic, the same for all processes of a run, running through a SIGSTOP."""
+    """Return the timestamp for records: monotonic, shared by all processes of a run, and unaffected by SIGSTOP."""
     return now_us() * 1_000 if has_lab_clock() else time.monotonic_ns()
 
 
 def encode(fields: dict[str, Any]) -> bytes:
-    """One line, its newline included."""
+    """Encode a record as one line, including the newline."""
     line = _encoder.encode(fields) + b"\n"
     assert len(line) <= LINE_BYTES_MAX, f"a record of {len(line)} bytes"
     return line
 
 
 def digest(line: bytes) -> str:
-    """What the next line of a ledger must name. The newline does not count."""
+    """Return the hash that the next ledger line must contain. The trailing newline is excluded."""
     return hashlib.sha256(line.rstrip(b"\n")).hexdigest()
 
 
 def write_whole(path: Path, content: bytes) -> None:
-    """A file that appears whole or not at all. Raises `EnvironmentFailed`."""
-    unnamed = path.with_name(f".{path.name}")
+    """Write a file atomically, through a rename. Raise `EnvironmentFailed` on error."""
+    temporary = path.with_name(f".{path.name}")
     try:
-        unnamed.write_bytes(content)
-        unnamed.rename(path)
+        temporary.write_bytes(content)
+        temporary.rename(path)
     except OSError as error:
         with suppress(OSError):
-            unnamed.unlink()
+            temporary.unlink()
         raise EnvironmentFailed(f"cannot write {path}: {error.strerror}") from error
 
 
-_hearers: list[Callable[[str], object]] = []
+_lost_record_callbacks: list[Callable[[str], object]] = []
 
 
 def on_lost_record(hear: Callable[[str], object]) -> None:
-    """`hear` gets one line for every record of this process that cannot be written from now on."""
-    _hearers.append(hear)
+    """Register a callback that receives an error message whenever this process fails to write a record."""
+    _lost_record_callbacks.append(hear)
 
 
 class LineFile:
-    """An append-only file of records. Raises `EnvironmentFailed`."""
+    """An append-only file of records. Opening, writing and syncing raise `EnvironmentFailed` on error."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -97,7 +99,7 @@ class LineFile:
 
 
 def _report_lost_record(why: str) -> EnvironmentFailed:
-    """Law 3."""
-    for hear in _hearers:
-        hear(why)
+    """Notify the `on_lost_record` callbacks and return the exception to raise."""
+    for callback in _lost_record_callbacks:
+        callback(why)
     return EnvironmentFailed(why)

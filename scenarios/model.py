@@ -1,4 +1,4 @@
-"""What an incident's `play.py` says besides its workload: the cases that must come out right if its mechanism is understood."""
+"""Metamorphic cases: setting changes whose verdict follows from an incident's failure mechanism."""
 
 from __future__ import annotations
 
@@ -9,7 +9,11 @@ from scenarios.card.parts import Part
 
 
 class Metamorphic(Part, frozen=True, kw_only=True):
-    """A case that follows from the mechanism: with these toggles on top of `base`, the verdict must be this, with at least `min_v`."""
+    """One case in an incident's `play.py`.
+
+    A run of the variant `base` with `overrides` must have the verdict `expect` and at least `min_v` violations. `why`
+    explains the expectation to the user.
+    """
 
     name: str
     overrides: dict[str, str]

@@ -1,6 +1,6 @@
-"""What the runner and the processes of an incident say to each other: frames over the run's Unix socket.
+"""The control messages between the runner and an incident's processes, sent as frames over the run's Unix socket.
 
-Law 1: a process whose line to the runner ends is over: it writes down nothing more and leaves.
+Invariant: a process that loses its connection to the runner writes no more records and exits.
 """
 
 from __future__ import annotations
@@ -14,30 +14,34 @@ from scenarios.card.links import Rule
 
 
 class Start(msgspec.Struct, frozen=True):
-    """Everything that a process is told before its first line. Paths are absolute; `seed` is its own, derived from the run's."""
+    """A process's startup configuration. Paths are absolute; `seed` is per process, derived from the run's seed."""
 
     name: str
     app: str  # "kit.payd": the module under `scenarios`, whose `main(process)` runs
     args: dict[str, Any]
-    toggles: dict[str, str]  # as they stand when it starts; `Set` tells of later
+    toggles: dict[str, str]  # the settings at startup; `Set` delivers later changes
     seed: int
     control: str
     records: str
     work: str
     backends: dict[str, tuple[str, ...]]  # name -> URLs
     key_prefix: str
-    clock: str = ""  # the page of the run's time, where that can stand still
-    routes: dict[str, str] = {}  # another process -> the socket at which it is reached, where that is not its own
+    clock: str = ""  # the shared memory page of the run's clock, if the run can be frozen
+    routes: dict[str, str] = {}  # process -> the socket that reaches it, if that is not its own
 
 
 class Go(msgspec.Struct, frozen=True, array_like=True, tag="go"):
-    """Everything is up and armed: begin."""
+    """Start the workload: all processes are up and all failpoints are armed."""
 
 
 class Arm(msgspec.Struct, frozen=True, array_like=True, tag="arm"):
-    """Act at the `nth` hit of a failpoint. With `hold` those before it (all, or so many) wait there for it: all are in the window at once.
+    """Arm a failpoint to perform `action` at its `nth` hit.
 
-    With `field`: act at hits that carry it with a value of `left`, so many times each. `ms`: how long an action that takes its time does.
+    Attributes:
+        hold: Earlier hits (all, or this many) wait for the nth, so that all are in the window at once.
+        step: The index of the fault, which `Acting` echoes.
+        ms: The duration of an action that takes time.
+        field: If set, act only on hits whose value of this field is a key of `left`, that many times each.
     """
 
     failpoint: str
@@ -51,33 +55,33 @@ class Arm(msgspec.Struct, frozen=True, array_like=True, tag="arm"):
 
 
 class Route(msgspec.Struct, frozen=True, array_like=True, tag="route"):
-    """To a proxy: what is to become of its links from now on, each way by itself. A way without a rule is healthy."""
+    """Replace a proxy's link rules. Each rule covers one direction; a direction without one is healthy."""
 
     version: int
     rules: tuple[Rule, ...]
 
 
 class Set(msgspec.Struct, frozen=True, array_like=True, tag="set"):
-    """A hot toggle has another value from now on. It goes to every process of the run; who does not use it is not concerned."""
+    """Change a live setting. Every process receives it, and ignores settings that it does not use."""
 
     toggle: str
     value: str
 
 
 class Skew(msgspec.Struct, frozen=True, array_like=True, tag="skew"):
-    """Your wall clock is so far ahead of true time from now on."""
+    """Set the offset of the process's wall clock from true time."""
 
     skew_ms: float
 
 
 class Type(msgspec.Struct, frozen=True, array_like=True, tag="type"):
-    """Somebody at a keyboard writes this in your editor."""
+    """Insert text that the user typed into an editor process."""
 
     text: str
 
 
 class Finish(msgspec.Struct, frozen=True, array_like=True, tag="finish"):
-    """Write down what is held, and leave."""
+    """Write any pending records and exit."""
 
 
 class Hello(msgspec.Struct, frozen=True, array_like=True, tag="hello"):
@@ -94,14 +98,14 @@ class Ready(msgspec.Struct, frozen=True, array_like=True, tag="ready"):
 
 
 class Traced(msgspec.Struct, frozen=True, array_like=True, tag="traced"):
-    """The same event that was just written to the process's trace."""
+    """Reports an event that the process has just written to its trace."""
 
     name: str
     event: str
 
 
 class Acting(msgspec.Struct, frozen=True, array_like=True, tag="acting"):
-    """At a failpoint the process does what it was armed with, in this very moment. `value`: of the field that the arm asks for."""
+    """Reports that an armed failpoint is performing its action. `value` is that of `Arm.field`."""
 
     name: str
     step: int
@@ -109,21 +113,21 @@ class Acting(msgspec.Struct, frozen=True, array_like=True, tag="acting"):
 
 
 class Routed(msgspec.Struct, frozen=True, array_like=True, tag="routed"):
-    """A proxy acts by this version of its rules."""
+    """Acknowledges that a proxy has applied this version of its rules."""
 
     name: str
     version: int
 
 
 class Skewed(msgspec.Struct, frozen=True, array_like=True, tag="skewed"):
-    """The process goes by that clock."""
+    """Acknowledges that the process has applied a clock offset."""
 
     name: str
     skew_ms: float
 
 
 class Caught(msgspec.Struct, frozen=True, array_like=True, tag="caught"):
-    """A proxy ate or held an answer that a step is after."""
+    """Reports that a proxy dropped or held a response that matches the fault `step`."""
 
     name: str
     step: int
@@ -131,21 +135,22 @@ class Caught(msgspec.Struct, frozen=True, array_like=True, tag="caught"):
 
 
 class Done(msgspec.Struct, frozen=True, array_like=True, tag="done"):
-    """A client has nothing more to do."""
+    """Reports that a client has finished its workload."""
 
     name: str
 
 
-Order = Go | Arm | Route | Set | Skew | Type | Finish
+Order = Go | Arm | Route | Set | Skew | Type | Finish  # runner to process
 
 
 class Unwritten(msgspec.Struct, frozen=True, array_like=True, tag="unwritten"):
-    """A record of this process found no room: the run cannot be judged."""
+    """Reports that the process could not write a record, so the run cannot be checked."""
 
     name: str
     why: str
 
 
+# Process to runner.
 Word = Hello | Armed | Ready | Traced | Acting | Routed | Skewed | Caught | Done | Unwritten
 ORDERS: Codec[Order] = Codec(Order)
 WORDS: Codec[Word] = Codec(Word)

@@ -1,6 +1,6 @@
-"""The report that all incidents come from, row by row: what was told of each, whether or not it is built here yet.
+"""Reads `seed.toml`, the original report that all incidents come from, including any that are not implemented.
 
-Law 1: the words are the report's. A card repeats its row, and a test compares the two.
+The text is quoted verbatim. Each incident spec repeats its row in `[seed]`, and a test compares the two.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ FILE = Path(__file__).with_name("seed.toml")
 
 
 class Reported(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """One row. `family` is the table that it stands in, `seed.issue` its title; `n`, `slug` and `mechanism` are ours."""
+    """One row. `family` is the report's table and `seed.issue` the title; we assign `n`, `slug` and `mechanism`."""
 
     n: int
     slug: str
@@ -33,7 +33,7 @@ class _File(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 @cache
 def rows() -> tuple[Reported, ...]:
-    """All of them, in the report's order, which is that of `n`. Raises `UsageError` for a file that is wrong."""
+    """Return all rows in the report's order, which is by `n`. Raise `UsageError` if the file is invalid."""
     try:
         return msgspec.convert(tomllib.loads(FILE.read_text(encoding="utf-8")), _File).incident
     except (tomllib.TOMLDecodeError, msgspec.ValidationError) as error:

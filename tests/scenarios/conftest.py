@@ -1,7 +1,4 @@
-"""What tests of incidents share: a Redis server of the test's own and a client of it, the end of the databases that a test opens, and
-
-runs of incidents, which are the same for all tests of a session.
-"""
+"""Shared fixtures: a private Redis server and its client, cleanup of SQLite databases, and cached incident runs."""
 
 from __future__ import annotations
 
@@ -42,7 +39,7 @@ async def port(server: embedded.Server) -> AsyncIterator[RedisPort]:
 
 @pytest.fixture(autouse=True)
 def _databases_end(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    """A service's database is open for as long as its process lives, and here that is a test. Since 3.13, Python warns of one left open."""
+    """Close the databases that a test opened. Services never close theirs, and Python 3.13 warns about that."""
     opened: list[sqlite3.Connection] = []
     connect = sqlite3.connect
 

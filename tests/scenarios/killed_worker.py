@@ -1,4 +1,4 @@
-"""The stale lock holder with another fault: w1 is killed where it would have stood still, and started again a little later.
+"""Runs stale-lock-holder with a different fault: w1 is killed instead of paused, and restarted shortly after.
 
 `python -m tests.scenarios.killed_worker RUNS_DIR` prints where its records are.
 """

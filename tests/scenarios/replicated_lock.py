@@ -1,4 +1,4 @@
-"""The stale lock holder with its lock on a primary that has a replica, and the link between the two cut while w1 stands still.
+"""Runs stale-lock-holder with its lock on a replicated Redis, partitioned from its replica while w1 is paused.
 
 `python -m tests.scenarios.replicated_lock RUNS_DIR` prints where its records are.
 """

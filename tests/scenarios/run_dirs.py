@@ -48,7 +48,10 @@ def charged(order: str, caller: str, kind: str = "charged") -> dict[str, Any]:
 def stale_lock_run(
     root: Path, ledger: list[dict[str, Any]], fencing: str = "off", *, late: bool = True, done: bool = True
 ) -> Path:
-    """w1 takes both locks, stands still from 100 to 200, w2 takes them at 150, w1 sends at 210 (or, not `late`, at 90); `done`: in time."""
+    """Build records in which w1 takes both locks and is paused from 100 to 200, and w2 takes the locks at 150.
+
+    w1 sends at 210 if `late`, otherwise at 90. `done` means that the clients finished in time.
+    """
     params = {
         "slug": "stale-lock-holder",
         "variant": "broken",

@@ -26,7 +26,7 @@ GARBAGE = (b"GET / HTTP/1.1\r\n\r\n", b"\xff" * 64, b"\x7f\xff\xff\xff", b"\x00\
 
 
 class Run:
-    """A run that goes on: w1 stands still. `pid` is the runner's; below it the zygote, and below that the rest, by their command."""
+    """A run in progress with w1 paused. `pid` is the runner, whose child, the zygote, is the parent of the rest."""
 
     def __init__(self, process: subprocess.Popen[str], base: Path) -> None:
         self.process = process
@@ -207,7 +207,7 @@ def test_a_disk_that_is_full_ends_the_run_in_order(tmp_path: Path, log: str, aft
 
 
 def test_a_bug_in_a_callback_is_no_verdict_but_an_error(tmp_path: Path) -> None:
-    """Nobody waits for a callback, and an assertion may have no text: the run fails all the same, and the traceback is shown."""
+    """An error in a callback, even an assertion without a message, fails the run and shows the traceback."""
     with running(tmp_path, "bug") as process:
         said, complained = process.communicate()
     assert (process.returncode, json.loads(said)["why"]) == (4, "AssertionError")

@@ -79,7 +79,7 @@ def test_an_incident_has_cases_of_both_kinds(card: Card) -> None:
 
 @each_card
 def test_an_oracle_knows_records_and_checks_and_nothing_else_of_ours(card: Card) -> None:
-    """By its imports, which are all that it may look at; the contracts forbid what they name, and this allows what it names."""
+    """Check imports against an allow list, which complements the deny lists of the layer contracts."""
     tree = ast.parse(inspect.getsource(load(card.slug).oracle))  # type: ignore[arg-type]
     found = {alias.name for node in ast.walk(tree) if isinstance(node, ast.Import) for alias in node.names}
     found |= {node.module or "" for node in ast.walk(tree) if isinstance(node, ast.ImportFrom)}

@@ -1,7 +1,7 @@
-"""Every incident for real, whichever there are: a new one is covered by being there.
+"""Runs every incident in the catalog with real processes, so a new incident is covered automatically.
 
-Broken it fails by enough, cured it passes, under the same faults; without its faults or without its workload it proves nothing; each
-case that follows from its mechanism does follow; the verdict comes again from the files, and not from files that were touched.
+Under the same faults, the broken variant fails with enough violations and the fixed variant passes. A run without
+faults or workload is vacuous, every metamorphic case holds, and verification succeeds only on unmodified files.
 
 The pairs of the shortest incidents run with the ordinary tests, for at most a minute; the rest is slow.
 """
@@ -107,7 +107,7 @@ def test_somebody_is_paged_by_the_broken_run_and_nobody_by_the_cured_one(card: C
 
 @each_card
 def test_nobody_is_paged_on_a_quiet_day(card: Card, real_runs: RealRuns) -> None:
-    """With the settings of such a day, and the same work. Where a busy machine did harm by itself, somebody should be."""
+    """Run the same workload with the baseline settings. An alert is correct if an overloaded host caused violations."""
     if card.drill.before == "broken":
         quiet = real_runs.outcome(card.slug, "broken", without=("faults",))
         assert quiet.alerts == () or quiet.violations.count

@@ -1,6 +1,6 @@
-"""Every incident by hand: it stands still where its faults would land; what happened then makes it fail, and nothing is no fault.
+"""Every incident in manual mode: the run pauses before each fault; approving reproduces it and declining does not.
 
-These are for `--all`: in thirds they would take as long as everything else, and one incident by hand is among the ordinary tests.
+These tests are slow and run only with `--all`. The default tests cover manual mode with one incident.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ async def test_standing_still_is_no_fault(struck: Card, real_runs: RealRuns) -> 
     assert {*run.answers} == {NOTHING}
     outcome, calm = outcome_of(run), real_runs.outcome(struck.slug, "broken", without=("faults",))
     assert (outcome.verdict, outcome.by_hand) == (calm.verdict, ())
-    # Some go wrong without any fault, and how often is chance; where none does, standing still makes none go wrong. But a run by hand has
-    # the rollout or the burst that a calm one lacks.
+    # Some incidents have a varying number of violations without faults. For the others, pausing must not cause any,
+    # unless the manual run includes a rollout or burst that the baseline run lacks.
     same_work = not any(proc.calm for proc in struck.proc)
     assert calm.violations.count or not outcome.violations.count or not same_work

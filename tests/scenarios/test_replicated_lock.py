@@ -1,4 +1,4 @@
-"""A replica that follows its primary through a proxy: told apart, waited for, cut off by a fault, and gone with the run."""
+"""A replica behind a proxy is named separately, awaited at startup, can be partitioned, and stops with the run."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What may become of records: a line gone, twice there, or elsewhere; and a ledger whose chain is made anew and tells nothing."""
+"""Tampers with records: removes, duplicates or moves a line, and can rebuild a ledger's hash chain to hide that."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ TOUCHES: dict[str, Touch] = {"gone": _gone, "twice": _twice, "moved": _moved}
 
 
 def touched(file: Path) -> Iterator[tuple[str, bytes]]:
-    """What was done to it, and what it is then: the last line gone, one in the middle there twice, the first at the end."""
+    """Return named modifications: the last line removed, a middle line duplicated, the first line moved to the end."""
     lines = file.read_bytes().splitlines(keepends=True)
     for at, what in ((len(lines) - 1, "gone"), (len(lines) // 2, "twice"), (0, "moved")) if lines else ():
         changed = b"".join(TOUCHES[what](lines, at))

@@ -1,9 +1,13 @@
-"""Runs an incident as the command line does, and says on standard output when the kernel has stopped w1 on its line.
+"""Runs an incident like the command line, and reports on standard output when w1 has stopped at its failpoint.
 
-`python -m tests.scenarios.until_stopped RUNS_DIR`: one line, the name of the process; then it goes on as ever, to the document and the
-exit code of `faultline run --json`. With `LOG NUMBER` after it, the disk is full for this log (`supervisor`) after so many lines; with
-`bug`, hearing of the stop fails as a bug does; what begins with `--` is for `faultline run`. `pair` runs both variants instead. With
-`late`, Redis is killed when all clients are done, and the runner hears of it when the run is over.
+`python -m tests.scenarios.until_stopped RUNS_DIR` prints the process's name, and then continues to the output and exit
+code of `faultline run --json`. Further arguments:
+
+    LOG NUMBER   simulate a full disk for this log (such as `supervisor`) after NUMBER lines
+    bug          raise an unexpected error while handling the stop
+    pair         run both variants
+    late         kill Redis once all clients are done, and report that to the runner only after the run
+    --OPTION     passed to `faultline run`
 """
 
 from __future__ import annotations
