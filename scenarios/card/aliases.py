@@ -10,6 +10,8 @@ from typing import Any, Final
 
 _TOGGLE_ALIASES: Final = {"fixed": "canonical", "fixes": "cures"}
 _SERVED_ALIASES: Final = {"fixed": "cured"}
+_VERB_ALIASES: Final = {"partition": "cut", "latency": "slow"}
+_STANDARD_VALUES: Final = {stored: alias for alias, stored in (_VERB_ALIASES | {"fixed": "cured"}).items()}
 
 
 def apply_aliases(document: dict[str, Any]) -> dict[str, str]:
@@ -23,10 +25,14 @@ def apply_aliases(document: dict[str, Any]) -> dict[str, str]:
             if alias in table and field not in table:
                 table[field] = table.pop(alias)
                 renamed[f"{path}.{field}"] = f"{path}.{alias}"
-    drill = document.get("drill")
-    if isinstance(drill, dict) and drill.get("before") == "fixed":
-        drill["before"] = "cured"
+    _replace_value_aliases(document)
     return renamed
+
+
+def standard_value(value: str) -> str:
+    """Return the standard spelling of a stored value for messages: `partition` for `cut`, also in `fault:cut`."""
+    prefix, separator, word = value.rpartition(":")
+    return prefix + separator + _STANDARD_VALUES.get(word, word)
 
 
 def restore_key(error: str, renamed: dict[str, str]) -> str:
@@ -34,6 +40,26 @@ def restore_key(error: str, renamed: dict[str, str]) -> str:
     key, separator, message = error.partition(":")
     path = key.rpartition("[")[0] if key.endswith("]") else key
     return renamed.get(path, path) + key[len(path) :] + separator + message
+
+
+def _replace_value_aliases(document: dict[str, Any]) -> None:
+    drill = document.get("drill")
+    if isinstance(drill, dict) and drill.get("before") == "fixed":
+        drill["before"] = "cured"
+    for alias, verb in _VERB_ALIASES.items():
+        for fault in _tables(document, "fault"):
+            if fault.get("do") == alias:
+                fault["do"] = verb
+        for caption in _tables(document.get("demo"), "say"):
+            for phase in ("fault", "after"):
+                if caption.get("on") == f"{phase}:{alias}":
+                    caption["on"] = f"{phase}:{verb}"
+
+
+def _tables(parent: object, key: str) -> list[dict[str, Any]]:
+    """Return the tables of an array, ignoring values of the wrong type, which validation reports later."""
+    array = parent.get(key) if isinstance(parent, dict) else None
+    return [table for table in array if isinstance(table, dict)] if isinstance(array, list) else []
 
 
 def _tables_with_aliases(document: dict[str, Any]) -> Iterator[tuple[str, dict[str, Any], dict[str, str]]]:

@@ -33,6 +33,7 @@ from collections.abc import Iterator
 from typing import Literal, get_args
 
 from cluster.commands.words import did_you_mean
+from scenarios.card.aliases import standard_value
 from scenarios.card.faults import Verb
 from scenarios.card.parts import Part
 from scenarios.card.view import TEST, View, source_errors
@@ -91,7 +92,8 @@ def demo_errors(demo: Demo, view: View, processes: tuple[str, ...]) -> Iterator[
         if _RECORDS.match(sentence.on):
             yield from source_errors(f"demo.say[{i}].on", sentence.on, processes)
         elif not (sentence.on in MOMENTS or TEST.match(test_of(sentence.on))):
-            yield f"demo.say[{i}].on: unknown trigger {sentence.on!r}{did_you_mean(sentence.on, MOMENTS)}"
+            suggestion = did_you_mean(sentence.on, [*map(standard_value, MOMENTS)])
+            yield f"demo.say[{i}].on: unknown trigger {sentence.on!r}{suggestion}"
         for name in _FIELD.findall(sentence.says):
             if name not in FIELDS:
                 yield f"demo.say[{i}].says: expected {' or '.join(f'{{{field}}}' for field in FIELDS)}, not {{{name}}}"

@@ -15,6 +15,7 @@ from typing import Literal, get_args
 import msgspec
 
 from cluster.commands.words import did_you_mean
+from scenarios.card.aliases import standard_value
 from scenarios.card.links import Link, breakable_pairs, pairs_of, proxied, read_one_way_link, read_sides
 from scenarios.card.parts import Length, Part, find_trigger, length_errors, unknown_setting_error
 
@@ -190,7 +191,7 @@ def _trigger_errors(key: str, fault: Fault, known: CardNames) -> Iterator[str]:
         yield f"{key}.target: expected {on.process!r}, the process that contains the failpoint"
     if at_failpoint and fault.do not in AT_FAILPOINTS:
         yield (
-            f"{key}.on: {fault.do} cannot run at a failpoint; "
+            f"{key}.on: {standard_value(fault.do)} cannot run at a failpoint; "
             "use 'trace:EVENT@PROCESS' (failpoints are traced too) or `at_ms`"
         )
     if at_failpoint and fault.after_ms:
@@ -213,9 +214,9 @@ def _field_errors(key: str, fault: Fault) -> Iterator[str]:
     for name in _OPTIONAL:
         given = getattr(fault, name) != getattr(_FAULT_WITH_DEFAULTS, name)
         if name in needed and not given:
-            yield f"{key}.{name}: required for {fault.do}; expected {_EXPECTED[name]}"
+            yield f"{key}.{name}: required for {standard_value(fault.do)}; expected {_EXPECTED[name]}"
         elif given and name not in (*needed, *allowed):
-            yield f"{key}.{name}: not supported by {fault.do}; remove it"
+            yield f"{key}.{name}: not supported by {standard_value(fault.do)}; remove it"
     if fault.where and (len(fault.where) != 1 or not all(fault.where.values())):
         yield f"{key}.where: expected one field with at least one value"
     if fault.where and fault.nth > 1:
@@ -246,7 +247,7 @@ def _link_errors(key: str, fault: Fault, known: CardNames) -> Iterator[str]:
             "expected a [[link]] of this spec, or servers of one built-in cluster"
         )
     elif fault.do == "loss" and any(one.pairs & crossing for one in proxies if one.dst not in known.processes):
-        yield f"{key}: a byte stream cannot lose messages; use 'cut', 'slow' or 'reset'"
+        yield f"{key}: a byte stream cannot lose messages; use 'partition', 'latency' or 'reset'"
 
 
 def _unknown_target(target: str, known: CardNames) -> str | None:

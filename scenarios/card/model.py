@@ -21,7 +21,7 @@ from cluster.core.errors import UsageError
 from cluster.text.documents import DocumentError, TomlSyntaxError, parse_toml
 from cluster.text.plaintext import look_alike_hint
 from scenarios.card.alerts import Alert, alert_errors, measure_errors
-from scenarios.card.aliases import apply_aliases, restore_key
+from scenarios.card.aliases import apply_aliases, restore_key, standard_value
 from scenarios.card.backends import GROUPS, Backend, backend_errors, replicas, server_count_errors, server_names
 from scenarios.card.demo import Demo, demo_errors
 from scenarios.card.diagnoses import Diagnosis, diagnosis_errors, from_right_and_wrong
@@ -272,7 +272,7 @@ def _error_with_key_first(error: str) -> str:
     what, _, at = error.partition(" - at `$")
     key = at.removesuffix("`").removeprefix(".")
     value = _NOT_ONE_OF.match(what)
-    known = allowed_values(Card, key) if value is not None else ()
+    known = [*map(standard_value, allowed_values(Card, key))] if value is not None else []
     offer = (
         f": expected one of {', '.join(known)}{did_you_mean(value[1].lower(), known)}"
         if value is not None and known

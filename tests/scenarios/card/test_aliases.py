@@ -1,12 +1,16 @@
-"""A spec means the same with the standard key names and with the released ones."""
+"""A spec means the same with the standard names and with the released ones."""
 
 from pathlib import Path
+from typing import get_args
 
 import pytest
 
 import scenarios
 from cluster.core.errors import UsageError
+from scenarios.card.aliases import standard_value
+from scenarios.card.faults import Verb
 from scenarios.card.model import read_card
+from scenarios.records.outcome import fault_name
 
 SPEC = (Path(scenarios.__file__).parent / "aggregation" / "cms_collateral" / "incident.toml").read_text(
     encoding="utf-8"
@@ -39,3 +43,55 @@ def test_error_names_the_key_and_line_that_the_file_uses(key, value):
 def test_both_names_in_one_table_are_rejected():
     with pytest.raises(UsageError, match="`fixed`"):
         read_card(SPEC.replace("\nfixed = ", '\ncanonical = "x"\nfixed = ', 1), "spec")
+
+
+def spec_with_fault(verb: str, fields: str = "", trigger: str = "begin") -> str:
+    """Return a spec that ends with a link fault and a demo caption."""
+    path = Path(scenarios.__file__).parent / "election" / "stale_lock_holder" / "incident.toml"
+    return f"""{path.read_text(encoding="utf-8")}
+[[link]]
+src = "w2"
+dst = "payd"
+
+[[fault]]
+do = "{verb}"
+target = "w2 | payd"
+at_ms = 100
+{fields}
+
+[[demo.say]]
+on = "{trigger}"
+says = "The link is faulty."
+"""
+
+
+@pytest.mark.parametrize("phase", ["fault", "after"])
+@pytest.mark.parametrize(("alias", "stored", "fields"), [("partition", "cut", ""), ("latency", "slow", "delay_ms = 5")])
+def test_standard_fault_verbs_give_the_same_spec(alias, stored, fields, phase):
+    spec = read_card(spec_with_fault(alias, fields, f"{phase}:{alias}"), "spec")
+    assert spec.fault[-1].do == stored
+    assert spec == read_card(spec_with_fault(stored, fields, f"{phase}:{stored}"), "spec")
+
+
+@pytest.mark.parametrize(
+    ("verb", "trigger", "expected"),
+    [
+        ("partiton", "begin", "skew, partition, latency, loss"),
+        ("partiton", "begin", "did you mean 'partition'"),
+        ("latency", "begin", "delay_ms: required for latency"),
+        ("partition", "fault:partiton", "did you mean 'fault:partition'"),
+    ],
+)
+def test_errors_recommend_the_standard_verbs(verb, trigger, expected):
+    with pytest.raises(UsageError, match=expected):
+        read_card(spec_with_fault(verb, trigger=trigger), "spec")
+
+
+@pytest.mark.parametrize("table", ["fault = 5", "fault = [5]", "fault = [{ do = [] }]", "demo = 5", "demo.say = [5]"])
+def test_malformed_tables_are_reported_by_validation(table):
+    with pytest.raises(UsageError):
+        read_card(table, "spec")
+
+
+def test_spec_errors_and_reports_use_the_same_verb_names():
+    assert [*map(standard_value, get_args(Verb))] == [*map(fault_name, get_args(Verb))]
