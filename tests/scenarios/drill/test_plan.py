@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from scenarios.catalog import cards, load
 from scenarios.drill.deeds import Deed
-from scenarios.drill.plan import LEVELS, FALSE_ALARM_TEXT, Plan, Release, planned
+from scenarios.drill.plan import FALSE_ALARM_TEXT, LEVELS, Plan, Release, planned
 from tests.scenarios.drill.fakes import FakeSession
 
 CARDS = cards()

@@ -186,7 +186,7 @@ async def test_the_dead_are_not_held_any_more(tmp_path: Path) -> None:
 async def test_a_kill_of_one_who_is_dead_keeps_him_so(tmp_path: Path) -> None:
     """Somebody at a keyboard was first. The step has its time all the same, and of two the longer one counts."""
     kernel = Kernel()
-    kills = (Fault(on=f"trace:{event}@w2", do="kill", target="w1", ms=ms) for event, ms in (("a", 1), ("b", 10)))
+    kills = (Fault(on=f"trace:{event}@w2", do="kill", target="w1", ms=ms) for event, ms in (("a", 1), ("b", 250)))
     timeline = timeline_of(kernel, tmp_path, *kills)
     assert not timeline.processes.exited("w1", -signal.SIGKILL, 1)
     timeline.heard("b", "w2")

@@ -8,7 +8,7 @@ from cluster.commands.grammar import parse
 from scenarios.drill.debrief import why_not
 from scenarios.drill.deeds import read_deed
 from scenarios.drill.lab.troubles import KINDS, NODES, card, planned, trouble_of_seed, troubles
-from scenarios.drill.plan import FALSE_ALARM, LEVELS, FALSE_ALARM_TEXT
+from scenarios.drill.plan import FALSE_ALARM, FALSE_ALARM_TEXT, LEVELS
 from tests.scenarios.drill.lab.seeds import SEEDS
 
 
