@@ -29,7 +29,7 @@ from scenarios.drill.scoring import (
     violations,
 )
 from scenarios.records import HAND, Records, RecordsBroken
-from scenarios.records.outcome import AlertFired
+from scenarios.records.outcome import AlertFired, fault_name
 
 NO_ALERT = "no alert fired"
 
@@ -169,7 +169,7 @@ def faults_of_batch(batch: Played) -> tuple[str, ...]:
             for line in Records(Path(batch.run_dir)).faults()
             if line.get("phase") == "landed" and line.get("on") != HAND
         ]
-        return tuple(dict.fromkeys(f"{line['do']} {line['target']}" for line in landed))
+        return tuple(dict.fromkeys(f"{fault_name(line['do'])} {line['target']}" for line in landed))
     except RecordsBroken:
         return ()
 

@@ -23,7 +23,28 @@ from scenarios.watch.tail import Tail
 _BOOKKEEPING_FIELDS = frozenset({"time", "process", "prev_sha", "seq", "row", "index", "request", *KINDS.values()})
 # Supervisor event -> whether the process is up afterwards. A paused process is up; it is only silent.
 _UP = {"started": True, "continued": True, "stopped": True, "exited": False}
-_REQUEST_EVENT_NAMES = {"invoke": "request sent", "ok": "request ok", "fail": "rejected", "info": "no response"}
+# Display names of stored record kinds. Any other kind is shown with spaces in place of its dots.
+_EVENT_NAMES = {
+    "invoke": "request sent",
+    "ok": "request ok",
+    "fail": "rejected",
+    "info": "no response",
+    "comp.ignored": "compensation ignored",
+    "coord.leads": "became leader",
+    "inv.delivered": "event delivered",
+    "outbox.passed_on": "outbox published",
+    "sched.leading": "became leader",
+    "sched.not_extended": "lease not renewed",
+    "sched.resigned": "stepped down",
+    "shop.all_placed": "all orders placed",
+    "shop.gave_up": "gave up",
+    "text.heard": "edit received",
+    "text.too_late": "input ignored",
+    "toggle.set": "setting changed",
+    "watchdog.too_late": "renewal too late",
+    "worker.gave_up": "gave up",
+    "worker.holds_all": "worker has locks",
+}
 _PERIODIC_EVENTS = frozenset({"raft.state"})
 # Events that a process logs when a fault is injected: a new link fault plan, or a clock skew.
 _INJECTION_EVENTS = frozenset({"raft.plan", "clock.skewed"})
@@ -63,7 +84,7 @@ class Observer:
             self._ended_ns = at_ns
 
     def _add_record(self, record: SourceRecord) -> None:
-        verb = _REQUEST_EVENT_NAMES.get(record.kind, record.kind.replace(".", " ")).removeprefix(f"{record.process} ")
+        verb = _EVENT_NAMES.get(record.kind, record.kind.replace(".", " ")).removeprefix(f"{record.process} ")
         steady = record.kind in _PERIODIC_EVENTS
         text = f"{verb} {_format_fields(record.line)}".strip()
         self._lines.append(SeenLine(record.at_ns, f"{record.folder}/{record.process}", text, steady))
