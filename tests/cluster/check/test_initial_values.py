@@ -20,6 +20,7 @@ from tests.cluster.check.histories import scattered
 from tests.cluster.check.objects import Store
 from tests.cluster.check.test_judge import entries, places
 from tests.cluster.check.test_witness import proves
+from tests.marks import exhaustive_except
 
 
 @pytest.fixture(params=["quick", "patient"])
@@ -69,9 +70,10 @@ def expected(lines: list[HistoryLine], values: list[str]) -> tuple[str, Any]:
     ) // 1_000
 
 
-def test_registers_agree_with_the_definition_whatever_they_began_with(who: str) -> None:
+@pytest.mark.parametrize("seeds", exhaustive_except([500, 2_500], [500]))
+def test_registers_agree_with_the_definition_whatever_they_began_with(who: str, seeds: int) -> None:
     verdicts = {"linearizable": 0, "unknown": 0, "not-linearizable": 0}
-    for seed in range(2_500):
+    for seed in range(seeds):
         dice = random.Random(seed)
         values = list("abc")[: dice.randrange(1, 4)]
         lines = scattered(dice, dice.randrange(2, 9), dice.randrange(2, 5), values)
@@ -84,7 +86,7 @@ def test_registers_agree_with_the_definition_whatever_they_began_with(who: str) 
             assert judgement.first_values == ({'"x"': judgement.first_values['"x"']} if detail else {}), seed
             assert {value.strip('"') for value in judgement.first_values.get('"x"', ())} == (detail or set()), seed
         verdicts[verdict] += 1
-    assert min(verdicts.values()) > 300, "all three occur"
+    assert min(verdicts.values()) > seeds * 12 // 100, "all three occur"
 
 
 def beginnings(records: list[objects.Record], empty: Any) -> list[Any]:
@@ -97,9 +99,10 @@ def beginnings(records: list[objects.Record], empty: Any) -> list[Any]:
     return [None, *found.values()]
 
 
-def test_growing_objects_agree_with_the_definition_whatever_they_began_with() -> None:
+@pytest.mark.parametrize("seeds", exhaustive_except([400, 1_200], [400]))
+def test_growing_objects_agree_with_the_definition_whatever_they_began_with(seeds: int) -> None:
     verdicts = {"linearizable": 0, "unknown": 0, "not-linearizable": 0}
-    for seed in range(1_200):
+    for seed in range(seeds):
         dice = random.Random(seed)
         empty: Any = dice.choice(["", []])
         store = Store(dice, empty, dice.choice([0, 0.3]))
@@ -123,12 +126,13 @@ def test_growing_objects_agree_with_the_definition_whatever_they_began_with() ->
                 max(objects.first_inexplicable(records, empty, first) or 0 for first in firsts)
             ], seed
         verdicts[wanted] += 1
-    assert min(verdicts.values()) > 30, verdicts
+    assert min(verdicts.values()) > seeds // 40, verdicts
 
 
-def test_every_witness_proves_its_violation_from_the_value_that_it_begins_with() -> None:
+@pytest.mark.parametrize("seeds", exhaustive_except([400, 2_000], [400]))
+def test_every_witness_proves_its_violation_from_the_value_that_it_begins_with(seeds: int) -> None:
     found = 0
-    for seed in range(2_000):
+    for seed in range(seeds):
         dice = random.Random(seed)
         operations = operations_of_entries(
             entries(scattered(dice, dice.randrange(2, 12), dice.randrange(2, 6), list("abc")[: dice.randrange(1, 4)]))
@@ -136,4 +140,4 @@ def test_every_witness_proves_its_violation_from_the_value_that_it_begins_with()
         for finding in judge(operations, initial=UNSTATED).findings:
             assert proves(witness(finding, operations.by_key[finding.key])), seed
             found += 1
-    assert found > 500
+    assert found > seeds // 4

@@ -20,7 +20,8 @@ from cluster.telemetry.control import HistoryLine
 from tests.cluster.check import histories, objects
 from tests.cluster.check.histories import TrueRegisters, all_at_once, scattered, small_histories
 from tests.cluster.check.objects import Record, Store
-from tests.marks import interpreted
+from tests.cluster.examples import scaled_examples
+from tests.marks import exhaustive_except, interpreted
 
 
 def entries(lines: list[HistoryLine]) -> list[HistoryEntry]:
@@ -67,7 +68,7 @@ def who(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, step_by
 # ---- agreement with the definition ----------------------------------------------------------------------------------
 
 
-@settings(max_examples=600, deadline=None)
+@settings(max_examples=scaled_examples(600), deadline=None)
 @given(lines=small_histories())
 def test_registers_agree_with_the_definition(lines: list[HistoryLine]) -> None:
     judgement = judged(lines)
@@ -78,15 +79,16 @@ def test_registers_agree_with_the_definition(lines: list[HistoryLine]) -> None:
     assert judgement.verdict == ("not-linearizable" if expected else "linearizable" if answered else "unknown")
 
 
-def test_wider_registers_agree_with_the_definition(who: str) -> None:
+@pytest.mark.parametrize("seeds", exhaustive_except([300, 1_500], [300]))
+def test_wider_registers_agree_with_the_definition(who: str, seeds: int) -> None:
     found = 0
-    for seed in range(1_500):
+    for seed in range(seeds):
         dice = random.Random(seed)
         lines = scattered(dice, dice.randrange(4, 13), dice.randrange(3, 7), list("abc")[: dice.randrange(1, 4)])
         expected = histories.first_inexplicable(lines)
         found += expected is not None
         assert places(judged(lines)) == ([expected // 1_000] if expected else []), seed
-    assert 150 < found < 1_350, "both verdicts occur"
+    assert seeds // 10 < found < seeds * 9 // 10, "both verdicts occur"
 
 
 def scattered_objects(dice: random.Random) -> tuple[list[Record], Any]:
@@ -94,7 +96,7 @@ def scattered_objects(dice: random.Random) -> tuple[list[Record], Any]:
     return Store(dice, empty, dice.choice([0, 0.3, 0.6])).run(dice.randrange(3, 10), dice.randrange(2, 5)), empty
 
 
-@settings(max_examples=400, deadline=None)
+@settings(max_examples=scaled_examples(400), deadline=None)
 @given(seed=st.integers(0, 2**32))
 def test_growing_objects_agree_with_the_definition(seed: int) -> None:
     records, empty = scattered_objects(random.Random(seed))
@@ -104,15 +106,16 @@ def test_growing_objects_agree_with_the_definition(seed: int) -> None:
     assert places(judgement) == ([expected] if expected else [])
 
 
-def test_many_growing_objects_agree_with_the_definition() -> None:
+@pytest.mark.parametrize("seeds", exhaustive_except([400, 2_000], [400]))
+def test_many_growing_objects_agree_with_the_definition(seeds: int) -> None:
     """The histories are fixed, because few of them expose a bug in a single pruning rule."""
     found = 0
-    for seed in range(2_000):
+    for seed in range(seeds):
         records, empty = scattered_objects(random.Random(seed))
         expected = objects.first_inexplicable(records, empty)
         found += expected is not None
         assert places(judged_records(records)) == ([expected] if expected else []), seed
-    assert found > 100
+    assert found > seeds // 20
 
 
 @pytest.mark.parametrize("weakened", ["_unseen", "_is_viable"])
@@ -250,7 +253,7 @@ def test_the_steps_do_not_depend_on_what_values_are_called() -> None:
     assert len(steps) == 1, steps
 
 
-@pytest.mark.parametrize("clients", [5, 10, 30])
+@pytest.mark.parametrize("clients", exhaustive_except([5, 10, 30], [10]))
 def test_long_histories_of_a_growing_key_take_few_steps(clients: int) -> None:
     """Without look-ahead, a depth-first search is infeasible after a few hundred operations."""
     records = Store(random.Random(1), "", 0, PUT_APPEND_GET, repeats=0).run(1_000, clients, unknown=0.0)
@@ -298,12 +301,13 @@ def test_unknown_writes_of_few_values_do_not_add_up_either() -> None:
 
 
 @pytest.mark.usefixtures("step_by_step")
+@pytest.mark.parametrize("seeds", exhaustive_except([1, 6], [1]))
 def test_a_long_history_of_few_values_and_unknown_outcomes_is_judged_by_excerpts(
-    monkeypatch: pytest.MonkeyPatch,
+    monkeypatch: pytest.MonkeyPatch, seeds: int
 ) -> None:
     """Any indeterminate write may be the source of a later read, so an exhaustive search never finishes."""
     monkeypatch.setattr(judging.RegisterJudge, "hear", lambda self, steps: setattr(self, "state", "unknown"))
-    for seed in range(6):
+    for seed in range(seeds):
         lines = TrueRegisters(seed, 6, 1, unknown=0.01).run(2_000)
         good = judged(lines)
         reads = [n for n, line in enumerate(lines) if n > 3_600 and line.kind == "ok" and line.f == "read"]
@@ -315,14 +319,15 @@ def test_a_long_history_of_few_values_and_unknown_outcomes_is_judged_by_excerpts
 @pytest.mark.usefixtures("step_by_step")
 @interpreted
 @pytest.mark.parametrize("size", [1, 3, 6])
-def test_an_excerpt_accuses_nobody_wrongly(size: int, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("seeds", exhaustive_except([150, 1_000], [150]))
+def test_an_excerpt_accuses_nobody_wrongly(size: int, monkeypatch: pytest.MonkeyPatch, seeds: int) -> None:
     """Treat every history as long and every search as stuck, so that excerpts are always used."""
     monkeypatch.setattr(judging.RegisterJudge, "hear", lambda self, steps: setattr(self, "state", "unknown"))
     for name, value in (("_WHOLE_MAX", 0), ("_STUCK_TURNS", 1), ("TURN_STEPS", 1), ("_EXCERPT", size)):
         monkeypatch.setattr(judging, name, value)
     monkeypatch.setattr(orders, "_SLICE_STEPS", 1)
     monkeypatch.setattr(excerpt, "_NEARBY", 2 * size)
-    for seed in range(202_000, 203_000):
+    for seed in range(202_000, 202_000 + seeds):
         dice = random.Random(seed)
         values = list("abc")[: dice.randrange(1, 4)]
         lines = scattered(dice, dice.randrange(4, 13), dice.randrange(2, 5), values)

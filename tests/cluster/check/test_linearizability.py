@@ -20,6 +20,8 @@ from tests.cluster.check.histories import (
     scattered,
     small_histories,
 )
+from tests.cluster.examples import scaled_examples
+from tests.marks import exhaustive_except
 
 GOOD = {
     "absent at first": """
@@ -197,7 +199,7 @@ def test_inexplicable_exactly_at(name: str) -> None:
     assert [violation.at_us for violation in checker.violations] == [at_ms * 1_000]
 
 
-@settings(max_examples=1_500, deadline=None)
+@settings(max_examples=scaled_examples(1_500), deadline=None)
 @given(lines=small_histories())
 def test_agrees_with_the_definition_and_names_the_same_record(lines: list[HistoryLine]) -> None:
     expected = first_inexplicable(lines)
@@ -218,17 +220,18 @@ def room(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> int
     return value
 
 
-def test_wider_histories_agree_with_the_definition_whoever_judges_them(room: int | None) -> None:
+@pytest.mark.parametrize("seeds", exhaustive_except([400, 4_000], [400]))
+def test_wider_histories_agree_with_the_definition_whoever_judges_them(room: int | None, seeds: int) -> None:
     """The histories are fixed, because few of them expose a subtle bug."""
     verdicts = {"ok": 0, "violated": 0}
-    for seed in range(4_000):
+    for seed in range(seeds):
         dice = random.Random(seed)
         lines = scattered(dice, dice.randrange(4, 13), dice.randrange(3, 7), list("abc")[: dice.randrange(1, 4)])
         checker = check(lines)
         verdicts[checker.state] += 1
         expected = first_inexplicable(lines)
         assert [violation.at_us for violation in checker.violations] == ([expected] if expected else []), seed
-    assert min(verdicts.values()) > 400, "both verdicts occur"
+    assert min(verdicts.values()) > seeds // 10, "both verdicts occur"
 
 
 def test_what_is_unknown_outlives_a_burst(room: int | None) -> None:
@@ -255,7 +258,7 @@ def test_what_is_unknown_outlives_a_burst(room: int | None) -> None:
     assert check(lines).state == "violated"
 
 
-@settings(max_examples=600, deadline=None)
+@settings(max_examples=scaled_examples(600), deadline=None)
 @given(lines=small_histories(), allowed=st.sampled_from([1, 3, 10]))
 def test_at_its_bounds_it_is_right_or_unknown(lines: list[HistoryLine], allowed: int) -> None:
     """With very low configuration limits, the burst search takes over and gives the same verdict."""

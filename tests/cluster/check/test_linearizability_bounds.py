@@ -12,6 +12,7 @@ from cluster.check.linearizability import LiveChecker, check
 from cluster.core.types import SECOND
 from cluster.telemetry.control import HistoryLine
 from tests.cluster.check.histories import TrueRegisters, all_at_once, history
+from tests.marks import exhaustive_except
 
 CROWD = (
     "1 invoke w a\n2 invoke w b\n3 invoke c a d\n1 info w a\n2 ok w b\n"
@@ -143,9 +144,12 @@ def test_memory_stays_bounded_over_a_long_history() -> None:
 
 @pytest.mark.parametrize("shares", [(1, 1, 0), (1, 1, 1), (2, 1, 4)])
 @pytest.mark.parametrize("values", [[], list("01234")], ids=["unique", "few"])
-def test_a_hundred_and_fifty_at_once_take_few_steps(shares: tuple[float, float, float], values: list[str]) -> None:
+@pytest.mark.parametrize("seeds", exhaustive_except([1, 5], [1]))
+def test_a_hundred_and_fifty_at_once_take_few_steps(
+    shares: tuple[float, float, float], values: list[str], seeds: int
+) -> None:
     """Measured: at most 8,726 steps of about 1 µs each, although 150 operations have 10^262 orders."""
-    for seed in range(5):
+    for seed in range(seeds):
         lines = all_at_once(random.Random(seed), 150, shares, values)
         checker = check(lines)
         assert (checker.state, checker.steps < 10_000) == ("ok", True), f"seed {seed}: {checker.steps} steps"

@@ -16,6 +16,7 @@ from tests.cluster.check import objects
 from tests.cluster.check.histories import TrueRegisters, history, scattered
 from tests.cluster.check.objects import Store
 from tests.cluster.check.test_judge import PUT_APPEND_GET, entries
+from tests.marks import exhaustive_except
 
 
 def first_witness(operations_of: object) -> Witness | None:
@@ -116,9 +117,10 @@ def proves(found: Witness) -> bool:
     return LinearizationSearch(Linearizations(shown), found.before).advance(100_000) is False
 
 
-def test_every_witness_proves_its_violation_by_itself() -> None:
+@pytest.mark.parametrize("seeds", exhaustive_except([100, 400], [100]))
+def test_every_witness_proves_its_violation_by_itself(seeds: int) -> None:
     sizes = []
-    for seed in range(400):
+    for seed in range(seeds):
         dice = random.Random(seed)
         lines = scattered(dice, 30, dice.randrange(3, 7), list("abc")[: dice.randrange(1, 4)])
         found = first_witness(entries(lines))
@@ -130,7 +132,7 @@ def test_every_witness_proves_its_violation_by_itself() -> None:
                 seed
             )
             sizes.append(len(found.shown))
-    assert len(sizes) > 200
+    assert len(sizes) > seeds // 2
     assert sum(sizes) / len(sizes) < 4
 
 
@@ -149,8 +151,9 @@ def test_a_witness_from_the_middle_of_a_long_history_is_small(clients: int) -> N
     assert found.shown[-1].operation.node == "n9"
 
 
-def test_a_witness_of_a_growing_key_is_small() -> None:
-    records = Store(random.Random(1), "", 0, PUT_APPEND_GET, repeats=0).run(600, 10, unknown=0.0)
+@pytest.mark.parametrize("operations", exhaustive_except([100, 600], [100]))
+def test_a_witness_of_a_growing_key_is_small(operations: int) -> None:
+    records = Store(random.Random(1), "", 0, PUT_APPEND_GET, repeats=0).run(operations, 10, unknown=0.0)
     gets = [n for n, r in enumerate(records) if r["type"] == "ok" and r["f"] == "get" and r["value"]]
     records[gets[-1]] = {**records[gets[-1]], "value": records[gets[3]]["value"]}
     found = first_witness(read(objects.text(records)))

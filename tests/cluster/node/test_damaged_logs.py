@@ -21,6 +21,7 @@ from cluster.telemetry.events import LabOpened
 from tests.cluster.check.invariants.stream import opened as lab_opened
 from tests.cluster.node import disks
 from tests.cluster.node.disks import COUNT, ENTRIES, NODES, found, is_prefix, opened, records_of, zero_from
+from tests.marks import exhaustive_except
 from tests.released.samples import unpacked
 
 
@@ -111,8 +112,9 @@ def test_a_new_segment_that_nothing_was_written_to_may_be_the_last(data: Path, m
 
 
 @pytest.mark.parametrize("nodes", [NODES[:1], NODES[1:], NODES], ids=len)
+@pytest.mark.parametrize("stride", exhaustive_except([9, 1], [9]))
 def test_what_cut_logs_no_longer_hold_is_named_by_whoever_goes_on_with_the_rest(
-    data: Path, nodes: tuple[str, ...]
+    data: Path, nodes: tuple[str, ...], stride: int
 ) -> None:
     """Cut at every hundredth. If all nodes are, only the lab that was here before knows what was committed."""
     before = msgspec.structs.replace(lab_opened(), committed=COUNT - 1, committed_term=ENTRIES[-1].term)
@@ -121,7 +123,7 @@ def test_what_cut_logs_no_longer_hold_is_named_by_whoever_goes_on_with_the_rest(
         for node in nodes
     }
     lost = set()
-    for hundredth in range(100):
+    for hundredth in range(0, 100, stride):
         for path, written in whole.items():
             path.write_bytes(written[: len(written) * hundredth // 100])
         held = {node: salvage(data / node).recovered_log for node in NODES}

@@ -110,6 +110,16 @@ def killer_of_one_at_work(here: Farm, after_seeds: int) -> tuple[Callable[[Total
 
 @pytest.mark.processes
 @pytest.mark.timeout(120)
+def test_remote_sweep_matches_local_sweep(tmp_path: Path) -> None:
+    with farm(tmp_path, "only") as here:
+        remote = sweep(SMALL, 0, 3, machines(here.address))
+    local = sweep(SMALL, 0, 3)
+    assert (remote.seeds, remote.trace_hash, remote.exercised) == (4, local.trace_hash, local.exercised)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.processes
+@pytest.mark.timeout(120)
 def test_a_killed_worker_loses_no_seed(tmp_path: Path) -> None:
     with farm(tmp_path, "one", "two") as here:
         progress, had = killer_of_one_at_work(here, after_seeds=8)

@@ -21,6 +21,7 @@ from cluster.check.formats.edn import (
     only_value_in_text,
     values_in_text,
 )
+from tests.cluster.examples import scaled_examples
 
 READ = {
     "nil": None,
@@ -208,7 +209,7 @@ def _nested(children: st.SearchStrategy[Any]) -> st.SearchStrategy[Any]:
     )
 
 
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=scaled_examples(300), deadline=None)
 @given(st.recursive(_ATOMS, _nested, max_leaves=12))
 def test_what_is_written_is_read_back(value: Any) -> None:
     again = only_value_in_text(edn_text(value))
@@ -219,7 +220,7 @@ def test_what_is_written_is_read_back(value: Any) -> None:
 _PIECES = [*"[]{}()\"\\:;#\n 1-aé,\x00'", "#{", "#_", "#a ", "nil", "##NaN", "\\u", "e9"]
 
 
-@settings(max_examples=1_500, deadline=None)
+@settings(max_examples=scaled_examples(1_500), deadline=None)
 @given(st.lists(st.sampled_from(_PIECES), max_size=40).map("".join) | st.text(max_size=60))
 def test_any_text_is_read_or_refused(text: str) -> None:
     values: list[tuple[Any, int]] = []

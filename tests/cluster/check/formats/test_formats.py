@@ -9,6 +9,7 @@ from hypothesis import strategies as st
 from cluster.check.formats import FORMATS, detected_format, jsonl, read
 from cluster.check.formats.entry import KINDS, HistoryEntry, Malformed, SkipReasons
 from cluster.telemetry.control import RESET, HistoryLine
+from tests.cluster.examples import scaled_examples
 
 # One history in three formats: p1 writes 1, the nemesis acts, p2 swaps 1 for 2, p1's read times out,
 # and p3's write stays pending.
@@ -192,7 +193,7 @@ _PIECES = [
 ]
 
 
-@settings(max_examples=600, deadline=None)
+@settings(max_examples=scaled_examples(600), deadline=None)
 @given(st.lists(st.sampled_from(_PIECES), max_size=40).map("".join), st.sampled_from(["", *FORMATS]))
 def test_any_text_is_read_or_refused(text: str, name: str) -> None:
     entries: list[HistoryEntry] = []

@@ -8,6 +8,7 @@ from cluster.check.formats import read
 from cluster.check.formats.entry import Malformed
 from cluster.check.judge import LINEARIZABLE, NOT_LINEARIZABLE, judge
 from cluster.check.operations import operations_of_entries
+from tests.marks import exhaustive_except
 
 # 1 is written, then 22, then a client with a name reads 1.
 RECORDS = [("0", "write", "1"), ("1", "write", "22"), ("w1", "read", "1")]
@@ -49,11 +50,12 @@ def verdict(text: str) -> str:
 
 
 @pytest.mark.parametrize("text", [MAPS, OBJECTS, COLUMNS, LOG], ids=["edn", "jsonl", "columns", "log"])
-def test_no_stray_character_hides_a_violation(text: str) -> None:
+@pytest.mark.parametrize("stride", exhaustive_except([5, 1], [5]))
+def test_no_stray_character_hides_a_violation(text: str, stride: int) -> None:
     assert verdict(text) == NOT_LINEARIZABLE
     hidden = [
         (at, stray)
-        for at in range(len(text) + 1)
+        for at in range(0, len(text) + 1, stride)
         for stray in UNDECODABLE_BYTE
         if verdict(text[:at] + stray + text[at:]) == LINEARIZABLE
     ]

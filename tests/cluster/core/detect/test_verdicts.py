@@ -11,6 +11,7 @@ from cluster.core.detect.ready import DetectEvent, VerdictChanged
 from cluster.core.detect.verdicts import NEVER_US, START_TIMEOUTS, Detector
 from cluster.core.policy import DetectPolicy
 from cluster.core.types import MS, SECOND
+from tests.cluster.examples import scaled_examples
 
 POLICY = DetectPolicy()
 
@@ -186,7 +187,7 @@ def test_detector_without_subjects_is_never_due() -> None:
     assert detector.deadline() == NEVER_US
 
 
-@settings(max_examples=80, deadline=None)
+@settings(max_examples=scaled_examples(80), deadline=None)
 @given(
     steps=st.lists(
         st.tuples(st.sampled_from(["heard n2", "heard n3", "froze", "wait"]), st.integers(0, 900 * MS)), max_size=40

@@ -16,6 +16,7 @@ from cluster.core.policy import GossipPolicy
 from cluster.core.types import MS, NODES_MAX
 from cluster.net.wire import GossipDatagram, seal
 from tests.cluster.core.gossip.world import World
+from tests.cluster.examples import scaled_examples
 
 POLICY = GossipPolicy()
 
@@ -314,7 +315,7 @@ OWNERS_MOVES = st.lists(
 )
 
 
-@settings(max_examples=60, deadline=None, suppress_health_check=[HealthCheck.too_slow])
+@settings(max_examples=scaled_examples(60), deadline=None, suppress_health_check=[HealthCheck.too_slow])
 @given(moves=OWNERS_MOVES, seed=st.integers(0, 10_000), mtu=st.sampled_from([120, 300, 8_192]), restart=st.booleans())
 def test_nodes_converge_despite_loss_duplication_and_delay(
     moves: list[tuple[str, str, bool, int]], seed: int, mtu: int, restart: bool

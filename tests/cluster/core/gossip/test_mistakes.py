@@ -12,6 +12,7 @@ from cluster.core.gossip.messages import Ack, Ack2, Digest, Push, Syn
 from cluster.core.gossip.ready import Heard, SetKey, Tick
 from cluster.core.policy import GossipPolicy
 from tests.cluster.core.gossip.world import World
+from tests.marks import exhaustive_except
 
 
 def rounds(policy: GossipPolicy, seed: int) -> float:
@@ -21,12 +22,13 @@ def rounds(policy: GossipPolicy, seed: int) -> float:
     return world.rounds_until_all_know("n1", "rumour", limit=400)
 
 
-def test_fewer_entries_per_message_slow_down_propagation() -> None:
+@pytest.mark.parametrize("seeds", exhaustive_except([1, 3], [1]))
+def test_fewer_entries_per_message_slow_down_propagation(seeds: int) -> None:
     two, ten, all_of_them = (
-        median(rounds(GossipPolicy(fanout=2, random_entries=n), seed) for seed in range(3)) for n in (2, 10, 30)
+        median(rounds(GossipPolicy(fanout=2, random_entries=n), seed) for seed in range(seeds)) for n in (2, 10, 30)
     )
     assert two > 2 * ten > 2 * all_of_them
-    assert all_of_them <= 1.5 * median(rounds(GossipPolicy(fanout=2), seed) for seed in range(3)) + 1
+    assert all_of_them <= 1.5 * median(rounds(GossipPolicy(fanout=2), seed) for seed in range(seeds)) + 1
 
 
 def test_random_entries_are_sampled_per_receiver() -> None:

@@ -10,6 +10,7 @@ from cluster.core.gossip.machine import expected_rounds, floor_rounds
 from cluster.core.gossip.ready import SetKey
 from cluster.core.policy import GossipPolicy
 from tests.cluster.core.gossip.world import World
+from tests.marks import exhaustive_except
 
 POLICY = GossipPolicy()
 
@@ -21,15 +22,19 @@ def rounds(count: int, fanout: int, seed: int, loss: float = 0.0) -> float:
     return world.rounds_until_all_know("n1", "rumour", limit=40)
 
 
-def test_fifty_nodes_know_within_the_expected_rounds() -> None:
-    measured = [rounds(50, 3, seed) for seed in range(9)]
+@pytest.mark.parametrize("seeds", exhaustive_except([1, 9], [1]))
+def test_fifty_nodes_know_within_the_expected_rounds(seeds: int) -> None:
+    measured = [rounds(50, 3, seed) for seed in range(seeds)]
     assert median(measured) <= 1.5 * expected_rounds(50, 3)
     assert max(measured) <= 2 * expected_rounds(50, 3)
     assert min(measured) >= 1, "nobody is told before anyone speaks"
 
 
-def test_a_smaller_fanout_takes_longer() -> None:
-    assert median([rounds(50, 1, seed) for seed in range(5)]) > median([rounds(50, 5, seed) for seed in range(5)])
+@pytest.mark.parametrize("seeds", exhaustive_except([1, 5], [1]))
+def test_a_smaller_fanout_takes_longer(seeds: int) -> None:
+    assert median([rounds(50, 1, seed) for seed in range(seeds)]) > median(
+        [rounds(50, 5, seed) for seed in range(seeds)]
+    )
 
 
 def test_a_third_of_all_messages_lost_only_delays() -> None:

@@ -15,6 +15,7 @@ from cluster.core.kv.ops import Cas, Compact, Delete, Grant, InSession, OpenSess
 from cluster.core.kv.store import Store
 from cluster.core.types import SECOND
 from tests.cluster.core.kv.entries import applied
+from tests.cluster.examples import scaled_examples
 
 KEYS = st.sampled_from(["a", "ab", "b", "", "ü"])
 VALUES = st.text(max_size=3)
@@ -23,7 +24,7 @@ WRITES = st.one_of(
 )
 
 
-@settings(max_examples=60, deadline=None)
+@settings(max_examples=scaled_examples(60), deadline=None)
 @given(st.lists(WRITES, max_size=20), st.lists(WRITES, max_size=20))
 def test_loaded_store_behaves_like_the_dumped_one(before: list[Write], after: list[Write]) -> None:
     one = applied(*before)

@@ -37,6 +37,7 @@ from cluster.core.kv.ops import (
 )
 from cluster.core.kv.store import Store
 from cluster.core.types import SECOND
+from tests.cluster.examples import scaled_examples
 
 KEYS = st.sampled_from(["a", "ab", "b", "c", ""])
 ENDS = st.none() | KEYS
@@ -325,4 +326,4 @@ class StoreMachine(RuleBasedStateMachine):
 
 
 TestStore = StoreMachine.TestCase
-TestStore.settings = settings(max_examples=60, stateful_step_count=40, deadline=None)
+TestStore.settings = settings(max_examples=scaled_examples(60), stateful_step_count=40, deadline=None)

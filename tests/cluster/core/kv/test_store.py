@@ -11,6 +11,7 @@ from cluster.core.kv.keyspace import REPLY_CHARS_MAX
 from cluster.core.kv.ops import Cas, Delete, KeyValue, Put, Reply, Write, decode_write, encode_write
 from cluster.core.kv.store import Store
 from cluster.core.types import KEY_BYTES_MAX, VALUE_BYTES_MAX
+from tests.cluster.examples import scaled_examples
 
 
 def apply(store: Store, *writes: Write) -> list[Reply]:
@@ -102,7 +103,7 @@ WRITES = st.one_of(
 )
 
 
-@settings(max_examples=60, deadline=None)
+@settings(max_examples=scaled_examples(60), deadline=None)
 @given(st.lists(WRITES, max_size=30), st.integers(0, 30))
 def test_the_store_behaves_like_a_dictionary_however_it_is_scanned(writes: list[Write], scan_at: int) -> None:
     store, model = Store(), {}

@@ -10,6 +10,7 @@ from cluster.core.errors import LawBroken
 from cluster.core.raft.log import Log
 from cluster.core.raft.messages import Entry
 from cluster.core.types import APPEND_BYTES_MAX, APPEND_ENTRIES_MAX
+from tests.cluster.examples import scaled_examples
 
 
 def entries(*terms: int) -> list[Entry]:
@@ -21,7 +22,7 @@ BATCHES = st.lists(st.lists(st.integers(0, 1), max_size=4), max_size=8)
 CUTS = st.lists(st.integers(1, 12), max_size=8)
 
 
-@settings(max_examples=150, deadline=None)
+@settings(max_examples=scaled_examples(150), deadline=None)
 @given(BATCHES, CUTS, st.integers(1, 5))
 def test_runs_and_terms_follow_a_plain_list(batches: list[list[int]], cuts: list[int], first: int) -> None:
     log, model = Log(first_index=first, base_term=1), list[int]()

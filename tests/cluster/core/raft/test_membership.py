@@ -9,6 +9,7 @@ from hypothesis import strategies as st
 
 from cluster.core.raft.membership import History, Membership, decode_membership, encode_membership, next_configuration
 from tests.cluster.core.raft.monitors import disjoint
+from tests.cluster.examples import scaled_examples
 
 NODES = [f"n{number}" for number in range(1, 7)]
 GROUP = st.lists(st.sampled_from(NODES), unique=True, min_size=1, max_size=5)
@@ -38,7 +39,7 @@ def steps(
     return way
 
 
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=scaled_examples(300), deadline=None)
 @given(GROUP, OTHERS, GROUP, OTHERS, st.lists(st.sampled_from(NODES)), st.lists(st.sampled_from(NODES)))
 def test_every_target_is_reached_through_overlapping_quorums(
     old: list[str],

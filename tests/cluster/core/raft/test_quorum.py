@@ -10,6 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from cluster.core.raft.quorum import Outcome, committed_index, held_by_majority, majority, vote_result
+from tests.cluster.examples import scaled_examples
 
 NODES = [f"n{number}" for number in range(1, 8)]
 HALF = st.lists(st.sampled_from(NODES), unique=True, max_size=6)
@@ -29,7 +30,7 @@ def decided(halves: Sequence[Sequence[str]], agree: set[str]) -> bool:
     return bool(asked) and all(any(quorum <= agree for quorum in quorums(half)) for half in asked)
 
 
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=scaled_examples(300), deadline=None)
 @given(HALVES, st.dictionaries(st.sampled_from(NODES), st.integers(0, 9)))
 def test_the_committed_index_is_the_largest_that_a_quorum_of_every_half_holds(
     halves: list[list[str]], held: dict[str, int]
@@ -38,7 +39,7 @@ def test_the_committed_index_is_the_largest_that_a_quorum_of_every_half_holds(
     assert committed_index(halves, held) == max(reached, default=0)
 
 
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=scaled_examples(300), deadline=None)
 @given(HALVES, st.dictionaries(st.sampled_from(NODES), st.booleans()))
 def test_an_election_is_won_lost_or_open_as_the_missing_votes_can_still_decide(
     halves: list[list[str]], votes: dict[str, bool]
@@ -52,7 +53,7 @@ def test_an_election_is_won_lost_or_open_as_the_missing_votes_can_still_decide(
     assert vote_result(halves, votes) is wanted
 
 
-@settings(max_examples=200, deadline=None)
+@settings(max_examples=scaled_examples(200), deadline=None)
 @given(HALF, HALF, st.sets(st.sampled_from(NODES)), st.sets(st.sampled_from(NODES)))
 def test_joint_quorum_overlaps_with_quorums_of_both_halves(
     old: list[str], new: list[str], some: set[str], others: set[str]

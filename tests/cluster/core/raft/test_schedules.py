@@ -7,8 +7,8 @@ import pytest
 
 from cluster.core.policy import RaftPolicy
 from tests.cluster.core.raft.chaos import USUAL, Chances, Chaos, Exercised, first_violation
+from tests.marks import exhaustive_except
 
-SEEDS = 250
 STEPS = 450
 
 NOTHING = Chances(**dict.fromkeys(Chances.__struct_fields__, 0.0))
@@ -21,27 +21,29 @@ LEASES = Chances(heal=4, usurp=6, crash=0, transfer=0, change=0)
 NAIVE = {"pre_vote": False, "check_quorum": False}
 
 
-def test_correct_cluster_keeps_all_invariants() -> None:
+@pytest.mark.parametrize("seeds", exhaustive_except([50, 250], [50]))
+def test_correct_cluster_keeps_all_invariants(seeds: int) -> None:
     total = Exercised()
-    for seed in range(SEEDS):
+    for seed in range(seeds):
         done = Chaos(seed, RaftPolicy()).run(STEPS)
         for field in Exercised.__struct_fields__:
             setattr(total, field, getattr(total, field) + getattr(done, field))
     # A run that exercised nothing proves nothing.
-    assert total.acked > 5 * SEEDS
-    assert total.reads > 2 * SEEDS
-    assert total.leaders > SEEDS
-    assert total.crashes > SEEDS
-    assert total.truncations > 10
-    assert total.snapshots > SEEDS
-    assert total.installs > 20
-    assert total.changes > SEEDS
-    assert total.joint > SEEDS // 10
+    assert total.acked > 5 * seeds
+    assert total.reads > 2 * seeds
+    assert total.leaders > seeds
+    assert total.crashes > seeds
+    assert total.truncations > seeds // 25
+    assert total.snapshots > seeds
+    assert total.installs > seeds * 2 // 25
+    assert total.changes > seeds
+    assert total.joint > seeds // 10
 
 
 @pytest.mark.parametrize("chances", [USUAL, RESTARTS, REIGNS], ids=["usual", "restarts", "reigns"])
-def test_safety_holds_without_pre_vote_and_check_quorum(chances: Chances) -> None:
-    assert first_violation(RaftPolicy(**NAIVE), range(60), 40 if chances is REIGNS else STEPS, chances) is None
+@pytest.mark.parametrize("seeds", exhaustive_except([10, 60], [10]))
+def test_safety_holds_without_pre_vote_and_check_quorum(chances: Chances, seeds: int) -> None:
+    assert first_violation(RaftPolicy(**NAIVE), range(seeds), 40 if chances is REIGNS else STEPS, chances) is None
 
 
 @pytest.mark.parametrize(
@@ -49,7 +51,14 @@ def test_safety_holds_without_pre_vote_and_check_quorum(chances: Chances) -> Non
     [
         (RaftPolicy(forget_vote_on_restart=True, **NAIVE), RESTARTS, 400, "one vote per term"),
         (RaftPolicy(ack_before_fsync=True), USUAL, STEPS, "acknowledged entries are durable"),
-        (RaftPolicy(commit_old_terms_by_counting=True, **NAIVE), REIGNS, 40, "leader completeness"),
+        # Takes over 200 seeds to find. The transcript figure-8-mistake covers this bug in the default tier.
+        pytest.param(
+            RaftPolicy(commit_old_terms_by_counting=True, **NAIVE),
+            REIGNS,
+            40,
+            "leader completeness",
+            marks=pytest.mark.exhaustive,
+        ),
         (RaftPolicy(serve_reads_locally=True), USUAL, STEPS, "reads are fresh"),
         (RaftPolicy(append_without_prev_check=True), USUAL, STEPS, "log matching|state machine safety|durable"),
         (RaftPolicy(credit_acks_to_wrong_follower=True, **NAIVE), REIGNS, 40, "leader completeness"),

@@ -16,6 +16,7 @@ import pytest
 from cluster.core.policy import RingstorePolicy
 from tests.cluster.core.ringstore import mistakes
 from tests.cluster.core.ringstore.chaos import Chaos, Outcome
+from tests.marks import exhaustive_except
 
 POLICY = RingstorePolicy(repair_every_us=2_000_000)
 REMOVES = msgspec.structs.replace(POLICY, removal_on_suspicion=True)
@@ -38,12 +39,14 @@ def holds(seeds: range, policy: RingstorePolicy, how: dict[str, Any]) -> None:
     assert came_back >= len(seeds) * policy.removal_on_suspicion
 
 
-def test_quorums_overlap_and_replicas_converge() -> None:
-    holds(range(12), POLICY, THREE)
+@pytest.mark.parametrize("seeds", exhaustive_except([2, 12], [2]))
+def test_quorums_overlap_and_replicas_converge(seeds: int) -> None:
+    holds(range(seeds), POLICY, THREE)
 
 
-def test_quorums_overlap_while_members_are_removed_and_rejoin() -> None:
-    holds(range(12), REMOVES, FIVE)
+@pytest.mark.parametrize("seeds", exhaustive_except([2, 12], [2]))
+def test_quorums_overlap_while_members_are_removed_and_rejoin(seeds: int) -> None:
+    holds(range(seeds), REMOVES, FIVE)
 
 
 @pytest.mark.slow
