@@ -26,7 +26,7 @@ def drawn(seed: int) -> list[HistoryLine]:
     return with_distinct_writes(dice, scattered(dice, dice.randrange(2, 9), dice.randrange(2, 5), ["a"]))
 
 
-def test_it_agrees_with_the_definition() -> None:
+def test_fast_path_matches_brute_force() -> None:
     explained = 0
     for seed in range(4_000):
         lines = drawn(seed)
@@ -42,20 +42,18 @@ def test_it_agrees_with_the_definition() -> None:
     [("_can_be_ordered", lambda blocks: True), ("_joined_in_order", lambda spans: min(spans))],
     ids=["any order of blocks", "any order within a block"],
 )
-def test_a_look_that_overlooks_something_is_found(
-    broken: str, planted: object, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_bug_in_the_fast_path_is_detected(broken: str, planted: object, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(distinct_values, broken, planted)
     assert any(looked(lines) != histories.linearizable(lines) for lines in map(drawn, range(1_000)))
 
 
-def test_a_value_that_was_written_twice_is_left_to_others() -> None:
+def test_fast_path_declines_duplicate_values() -> None:
     lines = histories.history("1 invoke w a\n1 ok w a\n2 invoke w a\n2 ok w a\n1 invoke r\n1 ok r a")
     assert not looked(lines)
     assert judged(lines).verdict == "linearizable"
 
 
-def test_a_long_history_costs_one_step_for_each_operation() -> None:
+def test_long_history_costs_one_step_per_operation() -> None:
     lines = TrueRegisters(seed=3, clients=12, keys=1, unknown=0.05).run(2_000)
     judgement = judged(lines)
     assert (judgement.verdict, judgement.steps) == ("linearizable", sum(line.kind == "invoke" for line in lines))

@@ -71,7 +71,7 @@ def expected(lines: list[HistoryLine], values: list[str]) -> tuple[str, Any]:
 
 
 @pytest.mark.parametrize("seeds", exhaustive_except([500, 2_500], [500]))
-def test_registers_agree_with_the_definition_whatever_they_began_with(who: str, seeds: int) -> None:
+def test_registers_match_brute_force_for_any_initial_value(who: str, seeds: int) -> None:
     verdicts = {"linearizable": 0, "unknown": 0, "not-linearizable": 0}
     for seed in range(seeds):
         dice = random.Random(seed)
@@ -100,7 +100,7 @@ def beginnings(records: list[objects.Record], empty: Any) -> list[Any]:
 
 
 @pytest.mark.parametrize("seeds", exhaustive_except([400, 1_200], [400]))
-def test_growing_objects_agree_with_the_definition_whatever_they_began_with(seeds: int) -> None:
+def test_appendable_objects_match_brute_force_for_any_initial_value(seeds: int) -> None:
     verdicts = {"linearizable": 0, "unknown": 0, "not-linearizable": 0}
     for seed in range(seeds):
         dice = random.Random(seed)
@@ -130,7 +130,7 @@ def test_growing_objects_agree_with_the_definition_whatever_they_began_with(seed
 
 
 @pytest.mark.parametrize("seeds", exhaustive_except([400, 2_000], [400]))
-def test_every_witness_proves_its_violation_from_the_value_that_it_begins_with(seeds: int) -> None:
+def test_witness_proves_its_violation_from_its_initial_value(seeds: int) -> None:
     found = 0
     for seed in range(seeds):
         dice = random.Random(seed)

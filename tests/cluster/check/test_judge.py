@@ -65,12 +65,12 @@ def who(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, step_by
     return str(request.param)
 
 
-# ---- agreement with the definition ----------------------------------------------------------------------------------
+# ---- agreement with brute force --------------------------------------------------------------------------------------
 
 
 @settings(max_examples=scaled_examples(600), deadline=None)
 @given(lines=small_histories())
-def test_registers_agree_with_the_definition(lines: list[HistoryLine]) -> None:
+def test_registers_match_brute_force(lines: list[HistoryLine]) -> None:
     judgement = judged(lines)
     expected = histories.first_inexplicable(lines)
     event(judgement.verdict)
@@ -80,7 +80,7 @@ def test_registers_agree_with_the_definition(lines: list[HistoryLine]) -> None:
 
 
 @pytest.mark.parametrize("seeds", exhaustive_except([300, 1_500], [300]))
-def test_wider_registers_agree_with_the_definition(who: str, seeds: int) -> None:
+def test_wider_register_histories_match_brute_force(who: str, seeds: int) -> None:
     found = 0
     for seed in range(seeds):
         dice = random.Random(seed)
@@ -98,7 +98,7 @@ def scattered_objects(dice: random.Random) -> tuple[list[Record], Any]:
 
 @settings(max_examples=scaled_examples(400), deadline=None)
 @given(seed=st.integers(0, 2**32))
-def test_growing_objects_agree_with_the_definition(seed: int) -> None:
+def test_appendable_objects_match_brute_force(seed: int) -> None:
     records, empty = scattered_objects(random.Random(seed))
     judgement = judged_records(records)
     expected = objects.first_inexplicable(records, empty)
@@ -107,7 +107,7 @@ def test_growing_objects_agree_with_the_definition(seed: int) -> None:
 
 
 @pytest.mark.parametrize("seeds", exhaustive_except([400, 2_000], [400]))
-def test_many_growing_objects_agree_with_the_definition(seeds: int) -> None:
+def test_appendable_objects_match_brute_force_on_fixed_seeds(seeds: int) -> None:
     """The histories are fixed, because few of them expose a bug in a single pruning rule."""
     found = 0
     for seed in range(seeds):
@@ -119,7 +119,7 @@ def test_many_growing_objects_agree_with_the_definition(seeds: int) -> None:
 
 
 @pytest.mark.parametrize("weakened", ["_unseen", "_is_viable"])
-def test_without_its_short_cuts_the_search_says_the_same(weakened: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_pruning_does_not_change_the_verdict(weakened: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(orders.Linearizations, weakened, lambda self, *_: weakened == "_is_viable")
     for seed in range(300):
         records, empty = scattered_objects(random.Random(seed))
@@ -132,7 +132,7 @@ def test_without_its_short_cuts_the_search_says_the_same(weakened: str, monkeypa
     ("broken", "planted"),
     [("_unseen", lambda self, state, first: state is not None), ("_is_viable", lambda self, node: node[0] is None)],
 )
-def test_a_short_cut_that_goes_too_far_is_found(broken: str, planted: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unsound_pruning_is_detected(broken: str, planted: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(orders.Linearizations, broken, planted)
     wrong = 0
     for seed in range(300):
@@ -142,11 +142,11 @@ def test_a_short_cut_that_goes_too_far_is_found(broken: str, planted: Any, monke
     assert wrong > 0
 
 
-# ---- kv by hand -----------------------------------------------------------------------------------------------------
+# ---- literal key-value histories -------------------------------------------------------------------------------------
 
 
 def kv(text: str) -> Judgement:
-    """Records of `process kind f value`, one a line, on one key."""
+    """Parse one `process kind f value` record per line, all on one key."""
     records = []
     for line in text.strip().splitlines():
         process, kind, f, *value = line.split(None, 3)
@@ -198,12 +198,12 @@ BAD_KV = {
 
 
 @pytest.mark.parametrize("name", GOOD_KV)
-def test_explicable_objects(name: str) -> None:
+def test_linearizable_objects(name: str) -> None:
     assert kv(GOOD_KV[name]).verdict == "linearizable"
 
 
 @pytest.mark.parametrize("name", BAD_KV)
-def test_inexplicable_objects(name: str) -> None:
+def test_non_linearizable_objects(name: str) -> None:
     judgement = kv(BAD_KV[name])
     assert judgement.verdict == "not-linearizable"
     assert places(judgement) == [len(BAD_KV[name].splitlines())]
@@ -216,7 +216,7 @@ def test_inexplicable_objects(name: str) -> None:
         '1 invoke append "a"\n2 invoke append 1\n3 invoke get\n3 ok get "a"',
     ],
 )
-def test_values_that_no_key_can_hold_are_malformed(text: str) -> None:
+def test_impossible_values_are_malformed(text: str) -> None:
     with pytest.raises(Malformed, match="require a list"):
         kv(text)
 
@@ -227,7 +227,7 @@ def test_values_that_no_key_can_hold_are_malformed(text: str) -> None:
 @pytest.mark.usefixtures("step_by_step")
 @pytest.mark.parametrize("shares", [(1, 1, 0), (1, 1, 1), (2, 1, 4)])
 @pytest.mark.parametrize("values", [[], list("01234")], ids=["unique", "few"])
-def test_a_hundred_and_fifty_at_once(shares: tuple[float, float, float], values: list[str]) -> None:
+def test_150_concurrent_operations(shares: tuple[float, float, float], values: list[str]) -> None:
     for seed in range(3):
         lines = all_at_once(random.Random(seed), 150, shares, values)
         judgement = judged(lines)
@@ -238,7 +238,7 @@ PUT_APPEND_GET = "get get put append append append"
 
 
 @pytest.mark.usefixtures("step_by_step")
-def test_the_steps_do_not_depend_on_what_values_are_called() -> None:
+def test_step_count_is_independent_of_value_names() -> None:
     """The steps therefore do not depend on hash order either."""
     lines = TrueRegisters(seed=3, clients=12, keys=1, unknown=0.05).run(600)
     steps = set()
@@ -254,7 +254,7 @@ def test_the_steps_do_not_depend_on_what_values_are_called() -> None:
 
 
 @pytest.mark.parametrize("clients", exhaustive_except([5, 10, 30], [10]))
-def test_long_histories_of_a_growing_key_take_few_steps(clients: int) -> None:
+def test_long_append_histories_take_few_steps(clients: int) -> None:
     """Without look-ahead, a depth-first search is infeasible after a few hundred operations."""
     records = Store(random.Random(1), "", 0, PUT_APPEND_GET, repeats=0).run(1_000, clients, unknown=0.0)
     judgement = judged_records(records)
@@ -278,7 +278,7 @@ def test_ten_thousand_operations_on_two_hundred_registers() -> None:
 
 
 @pytest.mark.usefixtures("step_by_step")
-def test_unknown_writes_do_not_add_up() -> None:
+def test_indeterminate_writes_do_not_compound_the_cost() -> None:
     """Each write could take effect at any time, but most are never observed and the rest only briefly."""
     per_operation = []
     for operations in (2_000, 20_000):
@@ -289,7 +289,7 @@ def test_unknown_writes_do_not_add_up() -> None:
     assert per_operation[1] < 1.5 * per_operation[0], per_operation
 
 
-def test_unknown_writes_of_few_values_do_not_add_up_either() -> None:
+def test_indeterminate_writes_of_few_values_do_not_compound_the_cost() -> None:
     """Any of the writes may be the source of any later read."""
     per_operation = []
     for operations in (2_000, 20_000):
@@ -302,7 +302,7 @@ def test_unknown_writes_of_few_values_do_not_add_up_either() -> None:
 
 @pytest.mark.usefixtures("step_by_step")
 @pytest.mark.parametrize("seeds", exhaustive_except([1, 6], [1]))
-def test_a_long_history_of_few_values_and_unknown_outcomes_is_judged_by_excerpts(
+def test_long_history_with_indeterminate_writes_is_checked_by_excerpts(
     monkeypatch: pytest.MonkeyPatch, seeds: int
 ) -> None:
     """Any indeterminate write may be the source of a later read, so an exhaustive search never finishes."""
@@ -320,7 +320,7 @@ def test_a_long_history_of_few_values_and_unknown_outcomes_is_judged_by_excerpts
 @interpreted
 @pytest.mark.parametrize("size", [1, 3, 6])
 @pytest.mark.parametrize("seeds", exhaustive_except([150, 1_000], [150]))
-def test_an_excerpt_accuses_nobody_wrongly(size: int, monkeypatch: pytest.MonkeyPatch, seeds: int) -> None:
+def test_excerpts_cause_no_false_verdict(size: int, monkeypatch: pytest.MonkeyPatch, seeds: int) -> None:
     """Treat every history as long and every search as stuck, so that excerpts are always used."""
     monkeypatch.setattr(judging.RegisterJudge, "hear", lambda self, steps: setattr(self, "state", "unknown"))
     for name, value in (("_WHOLE_MAX", 0), ("_STUCK_TURNS", 1), ("TURN_STEPS", 1), ("_EXCERPT", size)):
@@ -355,14 +355,14 @@ def stale(key: str) -> list[Record]:
     return [*did("put", "old"), *did("append", "!"), *did("get", "old")]
 
 
-def test_a_bound_makes_unknown_and_says_so() -> None:
+def test_reaching_a_limit_gives_unknown_with_a_reason() -> None:
     judgement = judged_records(hard("h"), steps=300)
     assert (judgement.verdict, judgement.findings) == ("unknown", ())
     assert judgement.undecided == {'"h"': "search limit of 300 steps reached"}
     assert judgement.steps < 300 + 2 * judging.TURN_STEPS
 
 
-def test_a_hard_key_hides_no_violation_on_another() -> None:
+def test_hard_key_does_not_hide_a_violation_on_another() -> None:
     hard_first = [*hard("h"), *[record for n in range(20) for record in stale(f"k{n}")]]
     judgement = judged_records(hard_first, steps=50_000)
     assert judgement.verdict == "not-linearizable"
@@ -370,7 +370,7 @@ def test_a_hard_key_hides_no_violation_on_another() -> None:
     assert judgement.steps < 20 * judging.TURN_STEPS, "the hard key had its turns, and no more"
 
 
-def test_a_register_that_is_too_hard_for_the_quick_judge_is_searched(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_hard_register_falls_back_to_search(monkeypatch: pytest.MonkeyPatch) -> None:
     from cluster.check import burst
 
     for name, value in (("CROWD", -1), ("CROWD_CONFIGS_MAX", 1), ("CROWD_STEPS_MAX", 1)):
@@ -388,7 +388,7 @@ def test_a_register_that_is_too_hard_for_the_quick_judge_is_searched(monkeypatch
     assert searched > 20
 
 
-def test_too_many_overlaps_are_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_too_many_overlaps_give_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(orders, "OVERLAPS_MAX", 100)
     judgement = judged_records(hard("h"))
     assert (judgement.verdict, judgement.undecided) == ("unknown", {'"h"': "too many operations overlap"})
@@ -398,5 +398,5 @@ def test_too_many_overlaps_are_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
     "text",
     ["", '{"type": "invoke", "process": 1, "f": "read"}', '{"type": "info", "process": "nemesis", "f": "start"}'],
 )
-def test_a_history_in_which_nothing_returned_proves_nothing(text: str) -> None:
+def test_history_without_completions_is_unknown(text: str) -> None:
     assert judge(operations_of_entries(read(text))).verdict == "unknown"

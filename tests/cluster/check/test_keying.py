@@ -23,14 +23,14 @@ def ok(process: int, f: str, value: str, more: str = "") -> str:
     return asked(process, f, value, more).replace("invoke", "ok")
 
 
-def test_maelstrom_puts_pairs_into_pairs() -> None:
+def test_maelstrom_nested_pairs_are_keyed() -> None:
     found = keys(
         asked(0, "write", "[7 1]"), asked(1, "cas", "[7 [1 2]]"), asked(2, "read", "[8 nil]"), ok(2, "read", "[8 nil]")
     )
     assert found == {"7": [("write", None, "1"), ("cas", "1", "2")], "8": [("read", None, None)]}
 
 
-def test_a_compare_and_set_may_have_three_parts() -> None:
+def test_cas_may_have_three_parts() -> None:
     found = keys(
         asked(0, "write", '["x" 1]'),
         asked(1, "cas", '["x" nil 2]'),
@@ -40,14 +40,14 @@ def test_a_compare_and_set_may_have_three_parts() -> None:
     assert found == {'"x"': [("write", None, "1"), ("cas", None, "2"), ("read", None, "2")]}
 
 
-def test_a_history_that_fills_in_what_reads_saw_is_keyed_all_the_same() -> None:
+def test_history_with_completed_read_invocations_is_keyed() -> None:
     """Knossos can complete invocations."""
     assert keys(asked(0, "write", "[7 1]"), asked(1, "read", "[7 1]"), ok(1, "read", "[7 1]")) == {
         "7": [("write", None, "1"), ("read", None, "1")]
     }
 
 
-def test_an_answer_without_a_key_is_about_that_of_its_request() -> None:
+def test_completion_without_a_key_uses_that_of_its_invocation() -> None:
     key = ", :key 7"
     assert keys(
         asked(0, "write", "1", key), ok(0, "write", "nil"), asked(1, "read", "nil", key), ok(1, "read", "1")
@@ -72,7 +72,7 @@ def test_an_answer_without_a_key_is_about_that_of_its_request() -> None:
         ([asked(0, "cas", "[7 1 2]"), asked(1, "write", "[7 1,5]")], r"value \[7 1 5\] is not a \[key value\]"),
     ],
 )
-def test_an_operation_on_another_key_is_not_made_up(maps: list[str], reason: str) -> None:
+def test_no_operation_is_invented_on_another_key(maps: list[str], reason: str) -> None:
     with pytest.raises(Malformed, match=reason) as refused:
         keys(*maps)
     assert refused.value.line == 2

@@ -89,7 +89,7 @@ GOOD = {
         3 invoke r
         3 ok     r b""",
 }
-# Each with the time (ms) of the record that cannot be explained.
+# Each with the time (ms) of the first record that makes the history non-linearizable.
 BAD = {
     "a value from nowhere": (
         """
@@ -183,14 +183,14 @@ BAD = {
 
 
 @pytest.mark.parametrize("name", GOOD)
-def test_explicable(name: str) -> None:
+def test_linearizable_histories(name: str) -> None:
     lines = history(GOOD[name])
     assert linearizable(lines), "the example itself is right"
     assert check(lines).state == "ok"
 
 
 @pytest.mark.parametrize("name", BAD)
-def test_inexplicable_exactly_at(name: str) -> None:
+def test_violation_is_reported_at_the_exact_record(name: str) -> None:
     text, at_ms = BAD[name]
     lines = history(text)
     assert first_inexplicable(lines) == at_ms * 1_000, "the example itself is right"
@@ -201,7 +201,7 @@ def test_inexplicable_exactly_at(name: str) -> None:
 
 @settings(max_examples=scaled_examples(1_500), deadline=None)
 @given(lines=small_histories())
-def test_agrees_with_the_definition_and_names_the_same_record(lines: list[HistoryLine]) -> None:
+def test_verdict_and_failing_record_match_brute_force(lines: list[HistoryLine]) -> None:
     expected = first_inexplicable(lines)
     event("inexplicable" if expected else "explicable")
     checker = check(lines)
@@ -221,7 +221,7 @@ def room(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> int
 
 
 @pytest.mark.parametrize("seeds", exhaustive_except([400, 4_000], [400]))
-def test_wider_histories_agree_with_the_definition_whoever_judges_them(room: int | None, seeds: int) -> None:
+def test_wider_histories_match_brute_force_with_any_strategy(room: int | None, seeds: int) -> None:
     """The histories are fixed, because few of them expose a subtle bug."""
     verdicts = {"ok": 0, "violated": 0}
     for seed in range(seeds):
@@ -234,7 +234,7 @@ def test_wider_histories_agree_with_the_definition_whoever_judges_them(room: int
     assert min(verdicts.values()) > seeds // 10, "both verdicts occur"
 
 
-def test_what_is_unknown_outlives_a_burst(room: int | None) -> None:
+def test_indeterminate_write_stays_pending_after_a_burst(room: int | None) -> None:
     """An isolated read after a burst does not settle the value while a write is indeterminate."""
     lines = history("""
         1 invoke w a
@@ -260,7 +260,7 @@ def test_what_is_unknown_outlives_a_burst(room: int | None) -> None:
 
 @settings(max_examples=scaled_examples(600), deadline=None)
 @given(lines=small_histories(), allowed=st.sampled_from([1, 3, 10]))
-def test_at_its_bounds_it_is_right_or_unknown(lines: list[HistoryLine], allowed: int) -> None:
+def test_verdict_is_correct_at_low_limits(lines: list[HistoryLine], allowed: int) -> None:
     """With very low configuration limits, the burst search takes over and gives the same verdict."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(register, "CROWD", -1)
@@ -275,13 +275,11 @@ def test_at_its_bounds_it_is_right_or_unknown(lines: list[HistoryLine], allowed:
 @pytest.mark.parametrize(
     ("clients", "keys", "unknown"), [(4, 6, 0.0), (4, 1, 0.05), (8, 1, 0.05), (16, 1, 0.0), (16, 3, 0.02)]
 )
-def test_long_true_histories_stay_green_and_a_lie_in_the_middle_is_found(
-    clients: int, keys: int, unknown: float
-) -> None:
+def test_long_valid_history_passes_and_a_corrupted_read_is_found(clients: int, keys: int, unknown: float) -> None:
     lines = TrueRegisters(7, clients, keys, unknown).run(1_500)
     checker = check(lines)
     assert checker.state == "ok", checker.evidence
-    # Every write, refused ones included, is judged; reads that returned nothing constrain nothing.
+    # Every write is checked, including rejected ones; reads that returned nothing constrain nothing.
     assert checker.checked == sum(line.kind == "ok" or (line.kind != "invoke" and line.f != "read") for line in lines)
     middle = next(n for n, line in enumerate(lines) if n > len(lines) // 2 and line.kind == "ok" and line.f == "read")
     read = lines[middle]
@@ -290,13 +288,13 @@ def test_long_true_histories_stay_green_and_a_lie_in_the_middle_is_found(
     assert check(lines).state == "violated"
 
 
-def test_a_violation_is_told_at_once_when_nothing_is_open() -> None:
+def test_violation_is_reported_immediately_when_nothing_is_pending() -> None:
     checker = LiveChecker()
     told = [checker.feed(line) for line in history(BAD["a stale read"][0])]
     assert [violation is not None for violation in told] == [False] * 5 + [True]
 
 
-def test_the_witness_is_the_shortest_prefix_with_times_processes_and_replicas() -> None:
+def test_witness_is_the_shortest_prefix_with_times_processes_and_replicas() -> None:
     lines = history("""
         1 invoke w old
         1 ok     w old
@@ -320,7 +318,7 @@ def test_the_witness_is_the_shortest_prefix_with_times_processes_and_replicas() 
     )
 
 
-def test_the_verdict_waits_for_open_reads_and_then_names_the_earlier_record() -> None:
+def test_verdict_waits_for_pending_reads_and_names_the_earlier_record() -> None:
     checker = LiveChecker()
     *lines, last = history("""
         1 invoke w a
@@ -337,15 +335,15 @@ def test_the_verdict_waits_for_open_reads_and_then_names_the_earlier_record() ->
     assert violation.at_us == 5_000
 
 
-def test_a_completion_without_an_invocation_is_ignored() -> None:
+def test_completion_without_invocation_is_ignored() -> None:
     assert check(history("1 ok r a\n1 invoke r\n1 ok r -\n1 ok r a")).state == "ok"
 
 
-def test_a_process_that_does_two_things_at_once_makes_its_key_unknown() -> None:
+def test_overlapping_operations_of_one_process_make_the_key_unknown() -> None:
     assert check(history("1 invoke w a\n1 invoke w b")).state == "unknown"
 
 
 @pytest.mark.parametrize(("f", "value"), [("write", ()), ("cas", ("a",)), ("append", ("a",)), ("read", ("a", "b"))])
-def test_what_is_no_register_operation_is_refused(f: str, value: tuple[str, ...]) -> None:
+def test_non_register_operation_is_rejected(f: str, value: tuple[str, ...]) -> None:
     with pytest.raises(ProtocolError):
         LiveChecker().feed(HistoryLine(1, "invoke", f, "x", value, 1, "n1"))

@@ -21,7 +21,7 @@ CROWD = (
 STALE_READ = "1 invoke w a\n1 ok w a\n1 invoke w b\n1 ok w b\n2 invoke r\n2 ok r a"
 
 
-def test_a_read_lost_with_its_client_does_not_hold_the_rest_for_ever() -> None:
+def test_lost_read_does_not_block_checking_forever() -> None:
     stale = history("1 invoke w a\n1 ok w a\n9 invoke r\n2 invoke r\n2 ok r nonsense")
     checker = LiveChecker(Bounds(lost_read_us=SECOND))
     assert [checker.feed(line) for line in stale] == [None] * 5
@@ -33,7 +33,7 @@ def test_a_read_lost_with_its_client_does_not_hold_the_rest_for_ever() -> None:
     assert [violation.at_us for violation in waiting.finish()] == [5_000]
 
 
-def test_a_lost_read_that_returns_after_all_makes_its_key_unknown() -> None:
+def test_lost_read_that_returns_late_makes_the_key_unknown() -> None:
     checker = LiveChecker(Bounds(lost_read_us=SECOND))
     for line in history("9 invoke r\n1 invoke w a\n1 ok w a"):
         checker.feed(line)
@@ -43,7 +43,7 @@ def test_a_lost_read_that_returns_after_all_makes_its_key_unknown() -> None:
     assert "had timed it out" in checker.evidence
 
 
-def test_a_hard_key_is_unknown_and_hides_no_violation_on_another() -> None:
+def test_hard_key_is_unknown_and_does_not_hide_other_violations() -> None:
     crowd = all_at_once(random.Random(3), 40, (0.2, 0.2, 0.6), list("ab"))
     checker = LiveChecker(Bounds(waiting=30))
     with pytest.MonkeyPatch.context() as patch:
@@ -61,7 +61,7 @@ def test_a_hard_key_is_unknown_and_hides_no_violation_on_another() -> None:
     assert checker.violations[0].key == "y"
 
 
-def test_more_keys_than_there_is_room_for_are_unknown_not_green() -> None:
+def test_keys_beyond_the_limit_are_unknown() -> None:
     checker = LiveChecker(Bounds(keys=2))
     for key in ("a", "b", "c"):
         for line in history("1 invoke w v\n1 ok w v", key):
@@ -69,7 +69,7 @@ def test_more_keys_than_there_is_room_for_are_unknown_not_green() -> None:
     assert (checker.keys, checker.state) == (2, "unknown")
 
 
-def test_a_retired_key_comes_back_with_its_value() -> None:
+def test_retired_key_is_restored_with_its_value() -> None:
     checker = LiveChecker()
     for line in history("1 invoke w a\n1 ok w a"):
         checker.feed(line)
@@ -82,7 +82,7 @@ def test_a_retired_key_comes_back_with_its_value() -> None:
 
 
 @pytest.mark.parametrize("open_end", ["1 invoke w b", "1 invoke w b\n1 info w b", "1 invoke r"])
-def test_a_key_that_is_not_settled_does_not_retire(open_end: str) -> None:
+def test_unsettled_key_is_not_retired(open_end: str) -> None:
     checker = LiveChecker()
     for line in history(f"1 invoke w a\n1 ok w a\n{open_end}"):
         checker.feed(line)
@@ -90,7 +90,7 @@ def test_a_key_that_is_not_settled_does_not_retire(open_end: str) -> None:
     assert checker.keys == 1
 
 
-def test_past_the_memory_of_retired_keys_an_unknown_name_is_not_judged() -> None:
+def test_new_key_is_not_checked_once_retired_keys_are_evicted() -> None:
     checker = LiveChecker(Bounds(resting=1))
     for key in ("a", "b"):
         for line in history("1 invoke w v\n1 ok w v", key):
@@ -101,7 +101,7 @@ def test_past_the_memory_of_retired_keys_an_unknown_name_is_not_judged() -> None
     assert checker.state == "unknown"
 
 
-def test_a_forgotten_key_is_free_even_if_a_write_is_adrift() -> None:
+def test_forgotten_key_is_freed_despite_an_indeterminate_write() -> None:
     checker = LiveChecker()
     for line in history("1 invoke w a\n1 ok w a\n2 invoke w b\n2 info w b"):
         checker.feed(line)
@@ -110,14 +110,14 @@ def test_a_forgotten_key_is_free_even_if_a_write_is_adrift() -> None:
     assert (checker.keys, checker.checked, checker.state) == (0, 2, "ok")
 
 
-def test_a_key_with_an_operation_open_is_not_idle() -> None:
+def test_key_with_a_pending_operation_is_not_idle() -> None:
     checker = LiveChecker()
     for line in history("1 invoke w a\n1 ok w a\n2 invoke w b"):
         checker.feed(line)
     assert not checker.idle("x")
 
 
-def test_what_still_waits_on_a_key_is_judged_when_it_is_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_buffered_operations_are_checked_when_a_key_is_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
     """A burst with an indeterminate write, then a read of an unwritten value, stays buffered until the end."""
     monkeypatch.setattr(register, "CROWD", -1)
     monkeypatch.setattr(register, "CROWD_CONFIGS_MAX", 1)
@@ -145,7 +145,7 @@ def test_memory_stays_bounded_over_a_long_history() -> None:
 @pytest.mark.parametrize("shares", [(1, 1, 0), (1, 1, 1), (2, 1, 4)])
 @pytest.mark.parametrize("values", [[], list("01234")], ids=["unique", "few"])
 @pytest.mark.parametrize("seeds", exhaustive_except([1, 5], [1]))
-def test_a_hundred_and_fifty_at_once_take_few_steps(
+def test_150_concurrent_operations_take_few_steps(
     shares: tuple[float, float, float], values: list[str], seeds: int
 ) -> None:
     """Measured: at most 8,726 steps of about 1 µs each, although 150 operations have 10^262 orders."""

@@ -11,7 +11,7 @@ from cluster.check.operations import operations_of_entries
 
 
 def judged(*operations: str) -> str:
-    """`f value [key]`, one after the other by one client."""
+    """Check sequential `f value [key]` operations of one client."""
     lines = []
     for operation in operations:
         f, value, *key = operation.split(" ")
@@ -35,7 +35,7 @@ def judged(*operations: str) -> str:
         ("[1,2]", '["1","2"]'),
     ],
 )
-def test_a_client_that_turns_numbers_into_text_accuses_nobody(wrote: str, returned: str) -> None:
+def test_stringified_numbers_are_not_a_violation(wrote: str, returned: str) -> None:
     with pytest.raises(Malformed, match="use the same representation") as refused:
         judged(f"write {wrote}", "write 7", f"read {returned}")
     assert refused.value.line == 5
@@ -59,7 +59,7 @@ def test_a_client_that_turns_numbers_into_text_accuses_nobody(wrote: str, return
         ("1", '"\uff11"'),
     ],
 )
-def test_a_client_that_spells_it_otherwise_accuses_nobody(wrote: str, returned: str) -> None:
+def test_differently_spelled_value_is_not_a_violation(wrote: str, returned: str) -> None:
     for seen in (f"read {returned}", f"cas [{returned},8]"):
         with pytest.raises(Malformed, match="use the same representation") as refused:
             judged(f"write {wrote}", seen)
@@ -77,18 +77,18 @@ def test_a_client_that_spells_it_otherwise_accuses_nobody(wrote: str, returned: 
         ("15", "1.5"),
     ],
 )
-def test_another_value_is_a_violation(wrote: str, returned: str) -> None:
+def test_different_value_is_a_violation(wrote: str, returned: str) -> None:
     assert judged(f"write {wrote}", f"read {returned}") == NOT_LINEARIZABLE
 
 
 @pytest.mark.parametrize("nothing", ['"None"', "null", '"nil"', ":undefined"])
-def test_a_word_for_nothing_is_no_value_from_nowhere(nothing: str) -> None:
+def test_null_word_is_not_an_unwritten_value(nothing: str) -> None:
     with pytest.raises(Malformed, match="write nil"):
         judged("write 1", f"read {nothing}")
     assert judged(f"write {nothing}", f"read {nothing}") == LINEARIZABLE
 
 
-def test_a_key_that_is_a_number_here_and_text_there_hides_no_violation() -> None:
+def test_key_as_number_and_string_does_not_hide_a_violation() -> None:
     with pytest.raises(Malformed, match='read of key "1", but line 1 has key 1'):
         judged("write 5 1", 'read nil "1"')
     for key in ('"x\\n"', '"x\u200b"', '"\u00a0x"'):
@@ -97,7 +97,7 @@ def test_a_key_that_is_a_number_here_and_text_there_hides_no_violation() -> None
     assert judged('write 5 "x"', 'write 6 "X"') == LINEARIZABLE
 
 
-def test_where_both_were_written_both_are_meant() -> None:
+def test_spellings_are_distinct_if_both_were_written() -> None:
     assert judged("write 1", 'write "1"', 'read "1"') == LINEARIZABLE
     assert judged("write 1", 'write "1"', "read 1") == NOT_LINEARIZABLE
     assert judged("write 1", "read 2") == NOT_LINEARIZABLE

@@ -18,17 +18,17 @@ def test_every_effect_is_accounted_for(wanted: set[str], effects: list[str]) -> 
     assert not set(count.strange) & wanted
 
 
-def test_an_example() -> None:
+def test_example_counts() -> None:
     count = exactly_once(["a", "b"], ["a", "a", "a", "z"])
     assert (count.extra, count.missing, count.strange) == ({"a": 2}, ("b",), ("z",))
 
 
-def test_each_beyond_the_first_comes_behind_the_first() -> None:
+def test_duplicates_follow_the_first_occurrence() -> None:
     effects = [("a", 1), ("b", 2), ("a", 3), ("a", 4)]
     assert list(repeats(effects, lambda effect: effect[0])) == [(("a", 1), ("a", 3)), (("a", 1), ("a", 4))]
 
 
 @hypothesis.given(st.lists(st.tuples(KEYS, st.integers())))
-def test_as_many_as_are_counted_extra(effects: list[tuple[str, int]]) -> None:
+def test_listed_duplicates_match_the_count(effects: list[tuple[str, int]]) -> None:
     extra = exactly_once([], (key for key, _ in effects)).extra
     assert len(list(repeats(effects, lambda effect: effect[0]))) == sum(extra.values())

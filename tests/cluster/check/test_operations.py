@@ -37,7 +37,7 @@ def keys(operations: Operations) -> dict[str, list[tuple[str, str | None]]]:
     return {key: [(o.f, o.value) for o in own] for key, own in operations.by_key.items()}
 
 
-def test_pairs_and_outcomes() -> None:
+def test_records_are_paired_with_outcomes() -> None:
     operations = operations_of_entries(
         [
             entry(1, "invoke", "1", "write", 5),
@@ -56,7 +56,7 @@ def test_pairs_and_outcomes() -> None:
     assert (read.until(2).outcome, read.until(2).constrains, read.until(3)) == ("", False, read)
 
 
-def test_values_of_pairs_are_keys_when_all_are() -> None:
+def test_pairs_are_keyed_only_if_all_values_are_pairs() -> None:
     keyed = [
         entry(1, "invoke", "1", "write", ("x", 1)),
         entry(2, "invoke", "2", "read", (7, None)),
@@ -73,7 +73,7 @@ def test_values_of_pairs_are_keys_when_all_are() -> None:
     assert keys(operations_of_entries(bare)) == {"": [("write", "[1 2]"), ("read", "[1 2]")]}
 
 
-def test_the_smallest_model_that_knows_all_operations() -> None:
+def test_smallest_model_with_all_operations_is_chosen() -> None:
     assert operations_of_entries([entry(1, "invoke", "1", "get", key="x")]).model == "kv"
     assert operations_of_entries([entry(1, "invoke", "1", "cas", (1, 2))]).model == "register"
     assert keys(
@@ -81,7 +81,7 @@ def test_the_smallest_model_that_knows_all_operations() -> None:
     ) == {'"x"': [("write", None), ("write", "1")]}
 
 
-def test_the_index_orders_before_the_time_and_the_time_before_the_text() -> None:
+def test_order_is_by_index_then_time_then_file_position() -> None:
     first, second = entry(1, "invoke", "1", "write", 1), entry(2, "invoke", "2", "write", 2)
 
     def order(**more: tuple[int, int]) -> list[str | None]:
@@ -97,7 +97,7 @@ def test_the_index_orders_before_the_time_and_the_time_before_the_text() -> None
 
 
 @pytest.mark.parametrize("field", ["index", "time_ns"])
-def test_a_record_without_a_place_is_refused_where_it_matters(field: str) -> None:
+def test_unordered_record_is_rejected_if_its_position_matters(field: str) -> None:
     """File order is used if the other records are sorted; otherwise the record's position is unknown."""
     lines = [entry(n, "invoke", str(n), "write", n, **{field: at}) for n, at in ((1, 10), (2, None), (3, 30))]
     assert [o.line for o in operations_of_entries(lines).by_key[""]] == [1, 2, 3]
@@ -106,7 +106,7 @@ def test_a_record_without_a_place_is_refused_where_it_matters(field: str) -> Non
     assert refused.value.line == 2
 
 
-def test_times_that_are_all_the_same_order_nothing() -> None:
+def test_identical_times_fall_back_to_file_order() -> None:
     """If every time is zero, file order applies and the second write is the last."""
     lines = [("invoke", 1), ("ok", 1), ("invoke", 2), ("ok", 2)]
     writes = [entry(line, kind, "1", "write", value, time_ns=0) for line, (kind, value) in enumerate(lines, 1)]
@@ -115,7 +115,7 @@ def test_times_that_are_all_the_same_order_nothing() -> None:
     assert last.ended < seen.begun
 
 
-def test_a_long_tick_is_put_in_order_in_time() -> None:
+def test_many_records_at_one_time_sort_quickly() -> None:
     """Every process has one record at the same time, and sorting must not be quadratic."""
     tick = [entry(n, "invoke", str(n), "write", n, time_ns=7) for n in range(1, 20_001)]
     first = [entry(0, "invoke", "0", "write", 0, time_ns=1), entry(0, "ok", "0", "write", 0, time_ns=7)]
@@ -126,7 +126,7 @@ def _fields(one: HistoryEntry) -> dict[str, Any]:
     return {name: getattr(one, name) for name in one.__struct_fields__}
 
 
-def test_records_of_one_tick_overlap_but_a_process_keeps_its_own_order() -> None:
+def test_simultaneous_records_overlap_but_keep_process_order() -> None:
     """The write's completion and the read's invocation have the same time, so the read may see the old value."""
     tick = [
         entry(1, "invoke", "1", "write", 1, time_ns=1),
@@ -139,7 +139,7 @@ def test_records_of_one_tick_overlap_but_a_process_keeps_its_own_order() -> None
     assert read.begun < one.ended < two.begun
 
 
-def test_a_reset_empties_every_key_and_loses_what_is_open() -> None:
+def test_reset_clears_every_key_and_drops_pending_operations() -> None:
     operations = operations_of_entries(
         [
             entry(1, "invoke", "1", "write", 1, key="x"),
@@ -152,7 +152,7 @@ def test_a_reset_empties_every_key_and_loses_what_is_open() -> None:
     assert operations.by_key['"x"'][0].ended == NEVER
 
 
-def test_what_an_answer_to_a_write_says_itself_is_counted() -> None:
+def test_value_in_a_write_completion_is_counted() -> None:
     records = [entry(1, "invoke", "1", "write", 1), entry(2, "ok", "1", "write", "OK")]
     operations = operations_of_entries(records)
     assert (keys(operations), operations.passed_over) == (
@@ -161,7 +161,7 @@ def test_what_an_answer_to_a_write_says_itself_is_counted() -> None:
     )
 
 
-def test_a_value_under_another_name_is_asked_for() -> None:
+def test_value_under_another_field_name_is_rejected() -> None:
     with pytest.raises(Malformed, match="read returned ok without a value: if `result` holds the value"):
         operations_of_entries(
             read('{"type":"invoke","process":1,"f":"read"}\n{"type":"ok","process":1,"f":"read","result":5}')
@@ -175,12 +175,12 @@ def test_a_value_under_another_name_is_asked_for() -> None:
         '{"type":"invoke","process":1,"f":"write","value":[["w",9,1]]}',
     ],
 )
-def test_a_transaction_is_no_value(text: str) -> None:
+def test_transaction_is_rejected_as_a_value(text: str) -> None:
     with pytest.raises(Malformed, match="is a transaction"):
         operations_of_entries(read(text))
 
 
-def test_a_history_is_let_go_while_it_is_gathered() -> None:
+def test_entries_are_released_while_operations_are_built() -> None:
     """Entries from an iterator are not retained alongside the operations."""
     entries = iter([entry(1, "invoke", "1", "write", 1), entry(2, "ok", "1", "write", 1)])
     assert operations_of_entries(entries).count == 1
@@ -206,18 +206,18 @@ MALFORMED = {
 
 
 @pytest.mark.parametrize("reason", MALFORMED)
-def test_what_is_no_history_is_refused_with_its_line(reason: str) -> None:
+def test_malformed_history_is_rejected_with_its_line(reason: str) -> None:
     with pytest.raises(Malformed) as refused:
         operations_of_entries([entry(line, *record) for line, record in enumerate(MALFORMED[reason], 1)])
     assert (refused.value.line, refused.value.reason.startswith(reason)) == (2, True)
 
 
-def test_an_index_used_twice_is_refused() -> None:
+def test_duplicate_index_is_rejected() -> None:
     with pytest.raises(Malformed, match="duplicate index 3"):
         operations_of_entries([entry(1, "invoke", "1", "read", index=3), entry(2, "invoke", "2", "read", index=3)])
 
 
-def test_an_operation_outside_the_model_is_refused() -> None:
+def test_operation_outside_the_model_is_rejected() -> None:
     with pytest.raises(Malformed, match="model register has no operation append"):
         operations_of_entries([entry(1, "invoke", "1", "append", "a")], "register")
 
@@ -230,23 +230,21 @@ def test_an_operation_outside_the_model_is_refused() -> None:
         (False, ({"index": 2}, {"index": 1}, {"index": 3})),
         (False, ({"index": 1}, {}, {"index": 2})),
         (True, ({"time_ns": 10}, {"time_ns": 20}, {"time_ns": 30})),
-        (False, ({"time_ns": 10}, {"time_ns": 10}, {"time_ns": 30})),  # what happened at one time may overlap
+        (False, ({"time_ns": 10}, {"time_ns": 10}, {"time_ns": 30})),  # simultaneous records may overlap
         (True, ({"key": "a"}, {"key": "a"}, {"key": "b"})),
         (False, ({}, {}, {"key": "b"})),
         (False, ({"key": "a"}, {"key": "a"}, {})),
         (False, ({"value": ("a", 1)}, {"value": ("a", 1)}, {"value": ("b", 2)})),
     ],
 )
-def test_a_history_is_held_once_if_its_order_and_its_keys_are_plain(
-    held_once: bool, more: tuple[dict[str, Any], ...]
-) -> None:
+def test_simple_history_is_held_in_memory_once(held_once: bool, more: tuple[dict[str, Any], ...]) -> None:
     plain = {"process": "1", "f": "write", "value": 1}
     kinds = zip(("invoke", "ok", "invoke"), more, strict=True)
     entries = [HistoryEntry(line=line, kind=kind, **{**plain, **one}) for line, (kind, one) in enumerate(kinds, 1)]
     assert (operations_in_order(entries, "", SkipReasons()) is not None) is held_once
 
 
-def test_a_reset_before_the_first_operation_counts() -> None:
+def test_reset_before_the_first_operation_counts() -> None:
     emptied = [
         entry(1, "info", None, "reset"),
         entry(2, "invoke", "1", "read", key="x"),

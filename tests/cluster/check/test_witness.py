@@ -30,7 +30,7 @@ def words(operation: Operation) -> str:
     return f"{operation.f} {expect}{operation.value} at {operation.node}"
 
 
-def test_a_stale_read_among_others_is_two_operations() -> None:
+def test_stale_read_witness_has_two_operations() -> None:
     found = first_witness(
         entries(
             history("""
@@ -58,13 +58,13 @@ def test_a_stale_read_among_others_is_two_operations() -> None:
     assert culprit.operation.node == "n1"
 
 
-def test_a_failure_after_its_effect_was_seen_shows_the_failure() -> None:
+def test_witness_includes_a_failed_write_that_was_observed() -> None:
     found = first_witness(entries(history("1 invoke w a\n2 invoke r\n2 ok r a\n1 fail w a")))
     assert found is not None
     assert [(shown.operation.outcome, shown.culprit) for shown in found.shown] == [("fail", True), ("ok", False)]
 
 
-def test_it_begins_with_a_value_that_the_key_could_have() -> None:
+def test_witness_starts_from_a_possible_value() -> None:
     """Only a later read determines the order of the first two writes."""
     found = first_witness(
         entries(
@@ -102,7 +102,7 @@ REASONS = {
 
 
 @pytest.mark.parametrize("kind", REASONS)
-def test_the_reason_is_named_and_shown(kind: str) -> None:
+def test_witness_states_its_reason(kind: str) -> None:
     found = first_witness(entries(history(REASONS[kind])))
     assert found is not None
     assert found.reason is not None
@@ -118,7 +118,7 @@ def proves(found: Witness) -> bool:
 
 
 @pytest.mark.parametrize("seeds", exhaustive_except([100, 400], [100]))
-def test_every_witness_proves_its_violation_by_itself(seeds: int) -> None:
+def test_witness_is_non_linearizable_by_itself(seeds: int) -> None:
     sizes = []
     for seed in range(seeds):
         dice = random.Random(seed)
@@ -137,7 +137,7 @@ def test_every_witness_proves_its_violation_by_itself(seeds: int) -> None:
 
 
 @pytest.mark.parametrize("clients", [5, 20])
-def test_a_witness_from_the_middle_of_a_long_history_is_small(clients: int) -> None:
+def test_witness_from_a_long_history_is_small(clients: int) -> None:
     lines = TrueRegisters(3, clients, 1).run(2_000)
     middle = next(n for n, line in enumerate(lines) if n > 2_500 and line.kind == "ok" and line.f == "read")
     old = next(line.value for line in lines if line.kind == "ok" and line.f == "write")
@@ -152,7 +152,7 @@ def test_a_witness_from_the_middle_of_a_long_history_is_small(clients: int) -> N
 
 
 @pytest.mark.parametrize("operations", exhaustive_except([100, 600], [100]))
-def test_a_witness_of_a_growing_key_is_small(operations: int) -> None:
+def test_witness_of_an_append_history_is_small(operations: int) -> None:
     records = Store(random.Random(1), "", 0, PUT_APPEND_GET, repeats=0).run(operations, 10, unknown=0.0)
     gets = [n for n, r in enumerate(records) if r["type"] == "ok" and r["f"] == "get" and r["value"]]
     records[gets[-1]] = {**records[gets[-1]], "value": records[gets[3]]["value"]}
@@ -162,7 +162,7 @@ def test_a_witness_of_a_growing_key_is_small(operations: int) -> None:
     assert len(found.shown) <= 8
 
 
-def test_the_work_does_not_grow_with_the_history(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_cost_is_independent_of_history_length(monkeypatch: pytest.MonkeyPatch) -> None:
     looked: list[int] = []
     explained = BudgetedJudge.explained
     monkeypatch.setattr(

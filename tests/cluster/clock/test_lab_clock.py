@@ -1,4 +1,4 @@
-"""The lab's time stands and runs as the supervisor says, for every process, and never falls."""
+"""The lab clock freezes and resumes for every process under the supervisor's control, and is monotonic."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ from cluster.core.types import MS, SECOND
 S = SECOND
 
 
-def test_without_a_page_it_is_the_clock_of_the_machine() -> None:
+def test_without_a_shared_page_it_follows_the_machine_clock() -> None:
     assert [LabClock().now(at_us) for at_us in (0, 7, 12 * S)] == [0, 7, 12 * S]
 
 
-def test_every_reader_of_the_page_sees_it_stand_and_run(tmp_path: Path) -> None:
+def test_every_reader_sees_freeze_and_resume(tmp_path: Path) -> None:
     make(str(tmp_path / "clock"))
     setter = LabClockSetter(str(tmp_path / "clock"))
     reader = LabClock(str(tmp_path / "clock"))
@@ -33,7 +33,7 @@ def test_every_reader_of_the_page_sees_it_stand_and_run(tmp_path: Path) -> None:
     assert (reader.now(30 * S), reader.lasts_us(50 * MS)) == (13 * S, 200 * MS)
 
 
-def test_it_knows_what_time_it_was(tmp_path: Path) -> None:
+def test_past_machine_time_converts_to_lab_time(tmp_path: Path) -> None:
     clock = LabClockSetter()
     for second in range(0, 100, 2):
         clock.run(0, second * S)
@@ -51,7 +51,7 @@ def test_it_knows_what_time_it_was(tmp_path: Path) -> None:
         max_size=200,
     )
 )
-def test_it_never_falls_for_a_process_that_was_stopped_between_the_machines_clock_and_the_page(
+def test_monotonic_for_a_process_paused_between_reading_clock_and_page(
     steps: list[tuple[int, int, bool]],
 ) -> None:
     clock, true_us, looked_us, last_us = LabClockSetter(), 0, 0, 0
@@ -65,7 +65,7 @@ def test_it_never_falls_for_a_process_that_was_stopped_between_the_machines_cloc
         last_us = now
 
 
-async def test_who_waits_for_a_lab_that_stands_waits_on() -> None:
+async def test_wait_continues_during_a_freeze() -> None:
     clock = LabClockSetter()
     clock.run(0, now_us())
     answer: asyncio.Future[str] = asyncio.get_running_loop().create_future()
@@ -75,6 +75,6 @@ async def test_who_waits_for_a_lab_that_stands_waits_on() -> None:
     assert await waiting == "late"
 
 
-async def test_who_waits_in_vain_is_told() -> None:
+async def test_wait_times_out() -> None:
     with pytest.raises(TimeoutError):
         await LabClock().wait_for(asyncio.get_running_loop().create_future(), 5 * MS)

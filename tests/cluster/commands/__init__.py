@@ -1,1 +1,1 @@
-"""Mirrors cluster/commands."""
+"""Tests of the command language."""

@@ -1,4 +1,4 @@
-"""Every command there can be, for hypothesis."""
+"""Hypothesis strategies for every command type."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A command written down and read back is the same command, whatever it was."""
+"""Every command round-trips through its canonical text."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ from cluster.core.errors import UsageError
 from tests.cluster.commands.asked import COMMANDS, RUN
 
 
-def test_the_strategies_know_every_command() -> None:
+def test_strategies_cover_every_command() -> None:
     assert set(COMMANDS) == set(get_args(model.Command))
 
 
 @pytest.mark.parametrize("kind", COMMANDS, ids=lambda kind: kind.__name__)
 @given(data=st.data())
-def test_parse_reads_what_canonical_writes_and_its_verb_is_in_the_table(kind: type, data: st.DataObject) -> None:
+def test_canonical_text_round_trips_and_has_a_known_verb(kind: type, data: st.DataObject) -> None:
     command = data.draw(COMMANDS[kind])
     if isinstance(command, model.SetToggle) and not _fits(command):
         return
@@ -63,5 +63,5 @@ def _fits(command: model.SetToggle) -> bool:
         ("crash n1 1min", "crash n1 for 60s"),
     ],
 )
-def test_there_is_one_text_for_what_can_be_said_in_several(asked: str, written: str) -> None:
+def test_equivalent_spellings_have_one_canonical_text(asked: str, written: str) -> None:
     assert parse(asked).canonical() == written

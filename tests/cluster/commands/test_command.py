@@ -1,4 +1,4 @@
-"""A command and its moment: roles become nodes, sides stay apart, and every fault knows the links it touches."""
+"""Command resolution: roles become nodes, partition sides are disjoint, and faults list the links they affect."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ FIFTY = Roster(nodes=tuple(f"n{n}" for n in range(1, 51)), voters=("n1", "n2", "
         ("undo", "undo"),
     ],
 )
-def test_roles_become_nodes_when_it_fires(asked: str, meant: str) -> None:
+def test_roles_resolve_to_nodes(asked: str, meant: str) -> None:
     assert parse(asked).resolved(FIVE).canonical() == meant
 
 
@@ -61,7 +61,7 @@ def test_roles_become_nodes_when_it_fires(asked: str, meant: str) -> None:
         ("pause n9", "unknown node n9 (did you mean 'n5'?): the nodes are n1 to n5"),
     ],
 )
-def test_what_means_nothing_now_is_refused(asked: str, answer: str) -> None:
+def test_unresolvable_command_is_rejected(asked: str, answer: str) -> None:
     with pytest.raises(UsageError) as refused:
         parse(asked).resolved(FIVE)
     assert str(refused.value) == answer
@@ -80,7 +80,7 @@ def _arrows(asked: str, roster: Roster = FIVE) -> str:
         ("cut n1 | n2", "1>2 2>1"),
         ("cut n1 | n2 | n3", "1>2 1>3 2>1 2>3 3>1 3>2"),
         ("isolate n2", "1>2 2>1 2>3 2>4 2>5 3>2 4>2 5>2"),
-        ("loss n1>n2,n1 20%", "1>2"),  # nobody has a link to itself
+        ("loss n1>n2,n1 20%", "1>2"),  # a node has no link to itself
         ("slow n5 80ms", "1>5 2>5 3>5 4>5 5>1 5>2 5>3 5>4"),
         ("cut bridge", "1>4 1>5 2>4 2>5 4>1 4>2 5>1 5>2"),
         ("cut ring", "1>3 1>4 2>4 2>5 3>1 3>5 4>1 4>2 5>2 5>3"),
@@ -88,12 +88,12 @@ def _arrows(asked: str, roster: Roster = FIVE) -> str:
         ("disk n1 hang", ""),
     ],
 )
-def test_the_links_that_a_fault_touches(asked: str, arrows: str) -> None:
+def test_fault_lists_its_links(asked: str, arrows: str) -> None:
     assert _arrows(asked) == arrows
 
 
 @pytest.mark.parametrize("count", range(4, 51))
-def test_in_a_ring_every_node_keeps_its_own_majority_and_no_two_the_same(count: int) -> None:
+def test_ring_gives_every_node_a_distinct_majority(count: int) -> None:
     nodes = tuple(f"n{n}" for n in range(1, count + 1))
     severed = set(shape_pairs("ring", nodes))
     seen = [frozenset(other for other in nodes if (node, other) not in severed) for node in nodes]
@@ -103,7 +103,7 @@ def test_in_a_ring_every_node_keeps_its_own_majority_and_no_two_the_same(count: 
 
 
 @pytest.mark.parametrize("count", range(3, 51))
-def test_over_a_bridge_one_node_sees_all_and_the_halves_do_not_see_each_other(count: int) -> None:
+def test_bridge_node_reaches_both_halves_which_cannot_reach_each_other(count: int) -> None:
     nodes = tuple(f"n{n}" for n in range(1, count + 1))
     severed = set(shape_pairs("bridge", nodes))
     bridges = [node for node in nodes if not any(node in pair for pair in severed)]
@@ -113,7 +113,7 @@ def test_over_a_bridge_one_node_sees_all_and_the_halves_do_not_see_each_other(co
 
 
 @pytest.mark.parametrize("shape", ["ring", "bridge"])
-def test_a_shape_is_one_of_voters_and_everyone_else_shares_the_links_of_one(shape: str) -> None:
+def test_shapes_use_voters_and_non_voters_share_a_voters_links(shape: str) -> None:
     nodes = tuple(f"n{n}" for n in range(1, 51))
     voters, others = nodes[:5], nodes[5:]
     severed = set(shape_pairs(shape, voters, others))
@@ -125,7 +125,7 @@ def test_a_shape_is_one_of_voters_and_everyone_else_shares_the_links_of_one(shap
         assert shape == "ring" or seen != set(nodes), "only the bridge itself sees both halves"
 
 
-def test_shapes_want_enough_voters() -> None:
+def test_shapes_need_enough_voters() -> None:
     with pytest.raises(UsageError, match=r"bridge.* 3 voters.* 2"):
         shape_pairs("bridge", ("n1", "n2"))
     with pytest.raises(UsageError, match="at least 4 voters"):
@@ -141,8 +141,8 @@ def test_fifty_nodes() -> None:
 
 @pytest.mark.parametrize("kind", COMMANDS, ids=lambda kind: kind.__name__)
 @given(data=st.data())
-def test_what_is_resolved_depends_on_no_moment_any_more(kind: type, data: st.DataObject) -> None:
-    """Law 1: resolving it again, when somebody else leads and others run, changes nothing."""
+def test_resolved_command_is_independent_of_the_roster(kind: type, data: st.DataObject) -> None:
+    """Resolving a command again, with another leader and other running nodes, changes nothing."""
     command = data.draw(COMMANDS[kind])
     try:
         once = command.resolved(FIFTY)
@@ -154,7 +154,7 @@ def test_what_is_resolved_depends_on_no_moment_any_more(kind: type, data: st.Dat
     assert all(source != target for source, target in once.links_touched(later))
 
 
-def test_only_what_carries_nothing_any_more_cuts() -> None:
+def test_only_total_loss_counts_as_a_partition() -> None:
     texts = [
         "cut n1 | n2",
         "cut ring",
@@ -168,7 +168,7 @@ def test_only_what_carries_nothing_any_more_cuts() -> None:
     assert [parse(text).cuts for text in texts] == [True, True, True, True, False, False, False, False]
 
 
-def test_every_fault_names_whom_it_concerns() -> None:
+def test_every_fault_lists_its_nodes() -> None:
     for text in (
         "cut n1 | n2",
         "cut ring",

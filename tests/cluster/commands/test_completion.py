@@ -1,4 +1,4 @@
-"""What is offered is right: the table of verbs and the roster say it, and the grammar takes it."""
+"""Completions come from the verb table and the roster, and the grammar accepts them."""
 
 from __future__ import annotations
 
@@ -69,18 +69,18 @@ NODES = ["n1", "n2", "n3"]
         ("x" * 501, []),
     ],
 )
-def test_what_could_stand_next(text: str, offers: list[str]) -> None:
+def test_candidates_for_the_next_word(text: str, offers: list[str]) -> None:
     stem = text[: max(text.rfind(sign) for sign in " ,|>") + 1]
     assert complete(text, THREE) == [stem + offer for offer in offers]
 
 
-def test_fifty_nodes_are_found_by_their_first_letters() -> None:
+def test_fifty_nodes_complete_by_prefix() -> None:
     assert len(complete("pause ", FIFTY)) == OFFERS_MAX
     assert complete("pause n4", FIFTY) == ["pause n40", *(f"pause n4{n}" for n in range(1, 10))]
 
 
 @given(st.lists(st.integers(0, 60), max_size=8))
-def test_whoever_follows_the_offers_always_types_what_the_grammar_takes(choices: list[int]) -> None:
+def test_following_completions_always_gives_a_valid_command(choices: list[int]) -> None:
     line = ""
     for choice in choices:
         offers = complete(line, THREE)
@@ -90,4 +90,4 @@ def test_whoever_follows_the_offers_always_types_what_the_grammar_takes(choices:
         try:
             parse(line)
         except LineEnds:
-            pass  # right as far as it goes
+            pass  # a valid prefix

@@ -1,4 +1,4 @@
-"""What a command would cost, by arithmetic on who runs, votes and reaches whom."""
+"""Warnings about a command's consequences, computed from node state, voters and connectivity."""
 
 from __future__ import annotations
 
@@ -59,18 +59,18 @@ def _unstored(after: int, back: str = "the fault ends") -> str:
         (FIVE, "transfer n1", None),
         (FIVE, "add n6", None),
         (FIVE, "remove n1 n2", None),
-        (SEVEN, "crash n6 n7", None),  # they have no vote
+        (SEVEN, "crash n6 n7", None),  # they are not voters
         (SEVEN, "cut n1 n2 n6 n7 | n3 n4 n5", None),
         (FIFTY, "crash minority", None),
         (FIFTY, "crash minority n45", _lost(25, 50, 26, "enough nodes restart")),
     ],
     ids=lambda value: value[:24] if isinstance(value, str) else "",
 )
-def test_a_lost_quorum_is_said_before_it_happens(roster: Roster, asked: str, sentence: str | None) -> None:
+def test_quorum_loss_is_predicted(roster: Roster, asked: str, sentence: str | None) -> None:
     assert consequence(parse(asked), roster) == sentence
 
 
-def test_what_is_down_and_cut_already_counts() -> None:
+def test_existing_faults_are_taken_into_account() -> None:
     two_down = msgspec.structs.replace(FIVE, down=("n1",), paused=("n2",))
     assert consequence(parse("crash n3"), two_down) == _lost(2, back="enough nodes restart")
     two_hang = msgspec.structs.replace(FIVE, diskless=("n1", "n2"))
@@ -83,7 +83,7 @@ def test_what_is_down_and_cut_already_counts() -> None:
     )
 
 
-def test_a_group_must_be_able_to_decide_without_those_who_leave() -> None:
+def test_membership_needs_a_quorum_without_the_removed_nodes() -> None:
     two_down = msgspec.structs.replace(FIVE, down=("n1",), paused=("n2",))
     assert consequence(parse("remove n1 n2"), two_down) is None
     assert consequence(parse("remove n5"), two_down) == (
@@ -91,7 +91,7 @@ def test_a_group_must_be_able_to_decide_without_those_who_leave() -> None:
     )
 
 
-def test_a_quorum_that_is_lost_already_cannot_be_lost_again() -> None:
+def test_no_warning_if_the_quorum_is_already_lost() -> None:
     three_down = msgspec.structs.replace(FIVE, down=("n1", "n2", "n3"), leader=None)
     assert consequence(parse("crash n4"), three_down) is None
 
@@ -107,13 +107,13 @@ def test_a_quorum_that_is_lost_already_cannot_be_lost_again() -> None:
         ("reset", "Deletes all data on every node"),
     ],
 )
-def test_lost_data_is_said_in_words(asked: str, part: str) -> None:
+def test_data_loss_is_described(asked: str, part: str) -> None:
     sentence = consequence(parse(asked), SEVEN)
     assert sentence is not None
     assert sentence.startswith(part)
     assert sentence.endswith("cannot be undone.")
 
 
-def test_what_means_nothing_now_has_no_consequence_but_an_answer() -> None:
+def test_unresolvable_command_has_no_consequence() -> None:
     with pytest.raises(UsageError, match="there is no leader"):
         consequence(parse("crash leader"), msgspec.structs.replace(FIVE, leader=None))

@@ -1,4 +1,4 @@
-"""The operators' grammar, verb by verb: what it takes, and the one line that answers what it does not take."""
+"""The command grammar, verb by verb: valid lines, and the one-line errors for invalid ones."""
 
 from __future__ import annotations
 
@@ -97,12 +97,12 @@ RIGHT: list[tuple[str, m.Command]] = [
 
 
 @pytest.mark.parametrize(("text", "command"), RIGHT, ids=[text for text, _ in RIGHT])
-def test_a_right_line_is_its_command(text: str, command: m.Command) -> None:
+def test_valid_line_parses_to_its_command(text: str, command: m.Command) -> None:
     assert parse(text) == command
     assert parse(f"  {text.replace(' for ', '   for  ')} ") == command
 
 
-def test_every_verb_is_shown_right_above() -> None:
+def test_every_verb_has_a_valid_case() -> None:
     assert {text.split()[0] for text, _ in RIGHT} == {verb.verb for verb in VERBS}
 
 
@@ -255,18 +255,18 @@ WRONG = [
 @pytest.mark.parametrize(
     ("text", "answer"), WRONG, ids=[text[:30].encode("unicode_escape").decode() for text, _ in WRONG]
 )
-def test_a_wrong_line_gets_one_line_that_says_where_and_what_was_expected(text: str, answer: str) -> None:
+def test_invalid_line_error_gives_column_and_expectation(text: str, answer: str) -> None:
     with pytest.raises(UsageError) as refused:
         parse(text)
     assert str(refused.value) == answer
 
 
-def test_every_verb_but_those_that_take_anything_is_shown_wrong_above() -> None:
-    # `rumour` alone and `heal` alone are whole; they are refused above for what they do not take.
+def test_every_verb_with_restricted_arguments_has_an_invalid_case() -> None:
+    # `rumour` and `heal` are valid without arguments; their error cases above have invalid arguments.
     assert {text.split()[0] for text, _ in WRONG if text} >= {verb.verb for verb in VERBS}
 
 
-def test_a_cut_has_a_bounded_number_of_sides() -> None:
+def test_partition_sides_are_bounded() -> None:
     with pytest.raises(UsageError, match=r"17 .*maximum 16"):
         parse("cut " + " | ".join(f"n{number}" for number in range(1, 18)))
 
@@ -302,7 +302,7 @@ _SOUP = st.lists(
 
 
 @given(_SOUP)
-def test_whatever_is_typed_parses_or_is_refused_in_one_line(words: list[str]) -> None:
+def test_arbitrary_input_parses_or_gives_a_one_line_error(words: list[str]) -> None:
     assert len(_answer(" ".join(words)).splitlines()) <= 1
 
 
@@ -328,7 +328,7 @@ RUN = of_run(("w1", "w2", "payd"), {"fencing": ("off", "on")})
         ("set fencing on", m.SetToggle("fencing", "on")),
     ],
 )
-def test_in_a_run_processes_are_named_and_its_toggles_set(text: str, command: m.Command) -> None:
+def test_incident_run_accepts_process_names_and_settings(text: str, command: m.Command) -> None:
     assert parse(text, RUN) == command
 
 
@@ -342,7 +342,7 @@ def test_in_a_run_processes_are_named_and_its_toggles_set(text: str, command: m.
         ("set fencing 2", "column 13: '2' is not a value of fencing: off, on"),
     ],
 )
-def test_in_a_run_what_is_wrong_names_what_there_is(text: str, said: str) -> None:
+def test_incident_run_error_lists_the_valid_choices(text: str, said: str) -> None:
     with pytest.raises(UsageError) as caught:
         parse(text, RUN)
     assert str(caught.value) == said

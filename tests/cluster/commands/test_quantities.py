@@ -1,4 +1,4 @@
-"""Amounts: what is written is read back unchanged, and what is no amount is None."""
+"""Quantities round-trip through their text, and invalid text parses to None."""
 
 from __future__ import annotations
 
@@ -12,22 +12,22 @@ _FAR = 10**15
 
 
 @given(st.integers(-_FAR, _FAR))
-def test_durations(duration_us: int) -> None:
+def test_durations_round_trip(duration_us: int) -> None:
     assert q.read_duration(q.write_duration(duration_us)) == duration_us
 
 
 @given(st.floats(0, 1))
-def test_shares(chance: float) -> None:
+def test_shares_round_trip(chance: float) -> None:
     assert q.read_percent(q.write_percent(chance)) == chance
 
 
 @given(st.integers(1, _FAR))
-def test_rates(bytes_per_s: int) -> None:
+def test_rates_round_trip(bytes_per_s: int) -> None:
     assert q.read_rate(q.write_rate(bytes_per_s)) == bytes_per_s
 
 
 @given(st.floats(0, 1e17))
-def test_numbers(value: float) -> None:
+def test_numbers_round_trip(value: float) -> None:
     assert q.read_number(q.write_number(value)) == value
 
 
@@ -49,7 +49,7 @@ def test_numbers(value: float) -> None:
         ("999999999999999999h", 999_999_999_999_999_999 * 3_600_000_000),
     ],
 )
-def test_a_duration_in_words(text: str, us: int) -> None:
+def test_duration_with_unit_words(text: str, us: int) -> None:
     assert q.read_duration(text) == us
 
 
@@ -74,7 +74,7 @@ def test_a_duration_in_words(text: str, us: int) -> None:
         "1 500s",
     ],
 )
-def test_what_is_no_duration(text: str) -> None:
+def test_invalid_duration(text: str) -> None:
     assert q.read_duration(text) is None
 
 
@@ -107,7 +107,7 @@ def test_what_is_no_duration(text: str) -> None:
         ("2 sec.", 2_000_000),
     ],
 )
-def test_a_duration_as_people_type_it(text: str, us: int) -> None:
+def test_common_duration_spellings(text: str, us: int) -> None:
     assert q.read_duration(text) == us
 
 
@@ -132,7 +132,7 @@ def test_a_duration_as_people_type_it(text: str, us: int) -> None:
         ("1 MB/sec", 1_000_000),
     ],
 )
-def test_a_rate_is_in_bytes_or_in_bits_as_it_says(text: str, bytes_per_s: int | None) -> None:
+def test_rate_unit_selects_bytes_or_bits(text: str, bytes_per_s: int | None) -> None:
     assert q.read_rate(text) == bytes_per_s
 
 
@@ -152,10 +152,10 @@ def test_a_rate_is_in_bytes_or_in_bits_as_it_says(text: str, bytes_per_s: int | 
         ("Mb", 64_000_000, 8_000_000),
     ],
 )
-def test_every_spelling_that_a_stored_script_may_hold_is_in_bytes_but_for_bps(
+def test_released_rate_spellings_mean_bytes_except_bps(
     unit: str, byte_rate: int, bit_rate: int | None, per_second: str
 ) -> None:
-    """The first release read all of these, as bytes; `kbps` and `Mbps` are bits wherever networks are spoken of."""
+    """The first release read all of these as bytes. In networking, `kbps` and `Mbps` always mean bits."""
     in_bits = bit_rate is not None and per_second.lower() == "ps"
     assert q.read_rate(f"64{unit}{per_second}") == (bit_rate if in_bits else byte_rate)
 
@@ -163,7 +163,7 @@ def test_every_spelling_that_a_stored_script_may_hold_is_in_bytes_but_for_bps(
 @pytest.mark.parametrize(
     ("text", "share"), [("20 %", 0.2), ("20\u00a0%", 0.2), ("0,5%", 0.005), ("20 percent", 0.2), ("20％", 0.2)]
 )
-def test_a_share_as_people_type_it(text: str, share: float) -> None:
+def test_common_share_spellings(text: str, share: float) -> None:
     assert q.read_percent(text) == share
 
 
@@ -185,7 +185,7 @@ def test_a_share_as_people_type_it(text: str, share: float) -> None:
         ("1..2..3", None),
     ],
 )
-def test_a_range_has_both_ends(text: str, found: tuple[int, int] | None) -> None:
+def test_range_includes_both_ends(text: str, found: tuple[int, int] | None) -> None:
     assert q.read_range(text) == found
 
 
@@ -221,22 +221,22 @@ def test_operations_per_second(text: str, pace: float | None) -> None:
         ("", ()),
     ],
 )
-def test_what_could_mean_two_things_is_offered_both_ways(text: str, ways: tuple[str, ...]) -> None:
+def test_ambiguous_input_suggests_both_readings(text: str, ways: tuple[str, ...]) -> None:
     assert q.both_readings(text) == ways
 
 
 @pytest.mark.parametrize("text", ["", "20", "%", "-1%", "100.1%", "1e1%", "nan%", "9" * 400 + "%"])
-def test_what_is_no_share(text: str) -> None:
+def test_invalid_share(text: str) -> None:
     assert q.read_percent(text) is None
 
 
 @pytest.mark.parametrize("text", ["", "64", "kB/s", "-1kB/s", "64kB/h", "9" * 400 + "MB/s", "64 knots"])
-def test_what_is_no_rate(text: str) -> None:
+def test_invalid_rate(text: str) -> None:
     assert q.read_rate(text) is None
 
 
 @pytest.mark.parametrize("text", ["", "-1", "+1", "1e3", "inf", "nan", "1_0", "1,500", "9" * 400])
-def test_what_is_no_number(text: str) -> None:
+def test_invalid_number(text: str) -> None:
     assert q.read_number(text) is None
 
 
@@ -252,5 +252,5 @@ def test_what_is_no_number(text: str) -> None:
         (90_000_000, "90s"),
     ],
 )
-def test_a_duration_is_written_shortly(us: int, text: str) -> None:
+def test_duration_is_formatted_compactly(us: int, text: str) -> None:
     assert q.write_duration(us) == text

@@ -1,4 +1,4 @@
-"""Roles are computed when the fault fires: from whoever leads, runs and votes at that moment."""
+"""Roles resolve when a fault is injected, from the current leader, running nodes and voters."""
 
 from __future__ import annotations
 
@@ -37,18 +37,18 @@ FIFTY_OF_FIVE = msgspec.structs.replace(FIFTY, voters=FIFTY.nodes[:5], leader="n
         (FIVE, "followers.4", "n5"),
         (FIVE, "leader+0", "n3"),
         (FIVE, "leader+1", "n4"),
-        (FIVE, "leader+3", "n1"),  # the ring goes on at its beginning
+        (FIVE, "leader+3", "n1"),  # the ring wraps around
         (FIVE, "leader+5", "n3"),
         (FIVE, "minority", "n3 n4"),
         (FIVE, "majority", "n1 n2 n5"),
         (FIVE, "all", "n1 n2 n3 n4 n5"),
         (FIVE, "n2 rest", "n2 n1 n3 n4 n5"),
-        (FIVE, "leader n3 leader", "n3"),  # each once
-        (FIVE, "n5 n1", "n5 n1"),  # as they were named
-        # Those without a vote do not follow; those that do not run cannot be hit by a role.
+        (FIVE, "leader n3 leader", "n3"),  # without duplicates
+        (FIVE, "n5 n1", "n5 n1"),  # in the order given
+        # Non-voters are not followers, and a role never selects a node that is not running.
         (SEVEN, "followers", "n2 n5"),
         (SEVEN, "followers.2", "n5"),
-        (SEVEN, "leader+1", "n4"),  # a place in the ring, whoever stands there
+        (SEVEN, "leader+1", "n4"),  # a position in the ring, regardless of the node's state
         (SEVEN, "minority", "n3 n4"),
         (SEVEN, "all", "n1 n2 n3 n4 n5 n6 n7"),
         (SEVEN, "followers rest", "n2 n5 n1 n3 n4 n6 n7"),
@@ -60,34 +60,34 @@ FIFTY_OF_FIVE = msgspec.structs.replace(FIFTY, voters=FIFTY.nodes[:5], leader="n
     ],
     ids=lambda value: value if isinstance(value, str) else str(len(value.nodes)),
 )
-def test_a_role_means_these_nodes_now(roster: Roster, text: str, nodes: str) -> None:
+def test_role_resolves_to_the_current_nodes(roster: Roster, text: str, nodes: str) -> None:
     assert resolve(tuple(text.split()), roster) == tuple(nodes.split())
 
 
 def test_fifty_voters() -> None:
     minority, majority = resolve(("minority",), FIFTY), resolve(("majority",), FIFTY)
     assert (len(minority), len(majority), FIFTY.quorum) == (24, 26, 26)
-    assert minority[0] == "n37"  # the leader is on the side that must give up
-    assert minority[-2:] == ("n9", "n10")  # the ring went on at n1
+    assert minority[0] == "n37"  # the leader is on the side that loses its quorum
+    assert minority[-2:] == ("n9", "n10")  # the ring wrapped around to n1
     assert sorted(minority + majority) == sorted(FIFTY.nodes)
     assert len(resolve(("followers",), FIFTY)) == 49
     assert resolve(("leader", "rest"), FIFTY) == ("n37", *(node for node in FIFTY.nodes if node != "n37"))
 
 
-def test_the_same_expression_means_another_node_when_another_leads() -> None:
+def test_role_follows_a_leader_change() -> None:
     later = msgspec.structs.replace(FIVE, leader="n5")
     assert resolve(("leader", "leader+1"), FIVE) == ("n3", "n4")
     assert resolve(("leader", "leader+1"), later) == ("n5", "n1")
 
 
-def test_any_is_one_running_node_by_the_draw() -> None:
+def test_any_selects_one_running_node_at_random() -> None:
     drawn = {resolve(("any",), msgspec.structs.replace(SEVEN, draw=draw)) for draw in range(20)}
     assert drawn == {("n2",), ("n3",), ("n5",), ("n6",), ("n7",)}
     assert resolve(("any",), SEVEN) == resolve(("any",), SEVEN)
     assert len({resolve(("any",), msgspec.structs.replace(FIFTY, draw=draw)) for draw in range(50)}) == 50
 
 
-def test_rest_beside_names_of_another_side() -> None:
+def test_rest_excludes_nodes_named_on_another_side() -> None:
     assert resolve(("rest",), FIVE, named=("n1", "n2")) == ("n3", "n4", "n5")
     assert resolve(("n5", "rest"), FIVE, named=("n1", "n2")) == ("n5", "n3", "n4")
 
@@ -117,17 +117,17 @@ ODD = msgspec.structs.replace(SEVEN, leader="n6")
     ],
     ids=lambda value: value[:20] if isinstance(value, str) else str(len(value.nodes)),
 )
-def test_a_role_that_means_nobody_now_is_refused_in_words(roster: Roster, text: str, answer: str) -> None:
+def test_empty_role_is_rejected_with_a_reason(roster: Roster, text: str, answer: str) -> None:
     with pytest.raises(UsageError) as refused:
         resolve((text,), roster)
     assert str(refused.value) == answer
 
 
-def test_followers_without_a_leader_are_all_that_run() -> None:
+def test_followers_without_a_leader_are_all_running_nodes() -> None:
     assert resolve(("followers",), NOBODY_LEADS) == FIVE.nodes
 
 
-def test_rest_of_a_side_when_every_node_is_named() -> None:
+def test_rest_when_every_node_is_named() -> None:
     with pytest.raises(UsageError, match="every node is already named"):
         resolve(("rest",), FIVE, named=FIVE.nodes)
 
@@ -158,7 +158,7 @@ _ANY_ATOMS = st.lists(
 
 
 @given(rosters(), _ANY_ATOMS)
-def test_what_is_meant_exists_each_once_and_is_never_empty(roster: Roster, targets: tuple[str, ...]) -> None:
+def test_resolved_nodes_exist_are_unique_and_nonempty(roster: Roster, targets: tuple[str, ...]) -> None:
     try:
         nodes = resolve(targets, roster)
     except UsageError:
@@ -169,7 +169,7 @@ def test_what_is_meant_exists_each_once_and_is_never_empty(roster: Roster, targe
 
 
 @given(rosters())
-def test_losing_the_minority_leaves_a_quorum_and_one_more_would_not(roster: Roster) -> None:
+def test_minority_is_the_largest_loss_that_leaves_a_quorum(roster: Roster) -> None:
     majority = resolve(("majority",), roster)
     assert len(majority) == roster.quorum
     assert len(roster.voters) - len(majority) == len(roster.voters) - roster.quorum

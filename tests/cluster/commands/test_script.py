@@ -1,4 +1,4 @@
-"""Scripts: commands in time, and every bad line named by file, line, column and reason, all together."""
+"""Script parsing: timed commands, and all errors reported together with file, line, column and reason."""
 
 from __future__ import annotations
 
@@ -17,13 +17,13 @@ def _refused(text: str, name: str = "drill.txt") -> list[str]:
     return str(refused.value).splitlines()
 
 
-def test_commands_come_in_the_order_of_their_times() -> None:
+def test_commands_are_sorted_by_time() -> None:
     script = "\n# first a pause\nat 3.0 pause leader 2s  # like a GC\n\n  at 1500ms heal\nat 3 thaw\nat 0 crash n1\n"
     assert parse_script(script) == [
         (0, m.Crash(targets=("n1",))),
         (1_500_000, m.Heal()),
         (3_000_000, m.Pause(targets=("leader",), for_us=2_000_000)),
-        (3_000_000, m.Thaw()),  # at one time: as they stand in the file
+        (3_000_000, m.Thaw()),  # equal times keep their file order
     ]
 
 
@@ -40,16 +40,16 @@ def test_commands_come_in_the_order_of_their_times() -> None:
         ("at 3 “pause n1”", 3_000_000),
     ],
 )
-def test_a_time_as_people_type_it(line: str, at_us: int) -> None:
+def test_common_time_spellings(line: str, at_us: int) -> None:
     assert parse_script(line) == [(at_us, m.Pause(targets=("n1",)))]
 
 
 @pytest.mark.parametrize("ends", ["\r", "\r\n", "\n", "\x85", "\u2028"])
-def test_any_editor_s_line_ends(ends: str) -> None:
+def test_all_line_endings_are_accepted(ends: str) -> None:
     assert parse_script(f"at 1 undo{ends}# one{ends}at 2 heal{ends}") == [(1_000_000, m.Undo()), (2_000_000, m.Heal())]
 
 
-def test_an_empty_script_does_nothing() -> None:
+def test_empty_script_has_no_commands() -> None:
     assert parse_script("") == parse_script("# nothing\n\n   \n") == []
 
 
@@ -68,7 +68,7 @@ def test_an_empty_script_does_nothing() -> None:
         ("\ufeff", ...),
     ],
 )
-def test_where_a_comment_begins(line: str, command: m.Command | None) -> None:
+def test_comment_start_is_recognized(line: str, command: m.Command | None) -> None:
     if command is None:
         assert _refused(line)
     else:
@@ -99,7 +99,7 @@ def test_where_a_comment_begins(line: str, command: m.Command | None) -> None:
     ],
     ids=lambda text: text[:16].encode("unicode_escape").decode(),
 )
-def test_a_bad_line_is_named_by_file_line_column_and_reason(line: str, reason: str) -> None:
+def test_error_gives_file_line_column_and_reason(line: str, reason: str) -> None:
     assert _refused(f"# a drill\nat 1 undo\n{line}\nat 9 heal\n") == [f"drill.txt:3:{reason}"]
 
 
@@ -110,30 +110,30 @@ def test_very_long_time_is_rejected_with_a_shortened_message() -> None:
     assert "is not a time" in error
 
 
-def test_every_bad_line_is_told_and_nothing_runs() -> None:
+def test_all_errors_are_reported_and_nothing_runs() -> None:
     told = _refused("at 1 undoo\nat 2 crash n1\nat x heal\n")
     assert [line.split(": ")[0] for line in told] == ["drill.txt:1:6", "drill.txt:3:4"]
 
 
-def test_a_form_feed_is_no_line() -> None:
+def test_form_feed_does_not_start_a_line() -> None:
     """The number must be the one that an editor shows."""
     assert [line.split(": ")[0] for line in _refused("# one\x0cstill one\nat 1 undoo\n")] == ["drill.txt:2:6"]
 
 
-def test_bad_lines_beyond_fifty_are_counted() -> None:
+def test_errors_beyond_fifty_are_only_counted() -> None:
     told = _refused("nonsense\n" * 60)
     assert len(told) == 51
     assert told[-1] == "… and 10 more invalid lines"
 
 
-def test_a_script_has_a_bounded_number_of_lines() -> None:
+def test_script_length_is_bounded() -> None:
     assert _refused("\n" * (SCRIPT_LINES_MAX + 5), "big") == [
         f"big: script too long: {SCRIPT_LINES_MAX + 5} lines (maximum 10000)"
     ]
 
 
 @given(st.text(max_size=200))
-def test_any_text_is_a_script_or_refused_with_a_place_in_every_line(text: str) -> None:
+def test_arbitrary_text_parses_or_gives_located_errors(text: str) -> None:
     try:
         steps, told = parse_script(f"at 1 {text}", "f"), []
     except UsageError as refused:
@@ -150,13 +150,13 @@ def test_any_text_is_a_script_or_refused_with_a_place_in_every_line(text: str) -
         ("at 1 crash followers.9", "s.txt:1:1: there is no followers.9"),
     ],
 )
-def test_a_node_that_the_lab_does_not_have_is_a_fault_of_the_script(line: str, reason: str) -> None:
+def test_unknown_node_is_a_script_error(line: str, reason: str) -> None:
     with pytest.raises(UsageError, match=reason.replace(".", r"\.")):
         parse_script(line, "s.txt", ("n1", "n2", "n3"))
     assert len(parse_script(line, "s.txt")) == 1, "for whom the lab is not known, any node may be"
 
 
-def test_what_a_script_adds_it_may_name() -> None:
+def test_script_may_name_a_node_that_it_adds() -> None:
     assert (
         len(
             parse_script(
@@ -167,14 +167,14 @@ def test_what_a_script_adds_it_may_name() -> None:
     )
 
 
-def test_roles_that_mean_nothing_yet_are_no_fault() -> None:
+def test_currently_empty_role_is_not_an_error() -> None:
     assert (
         len(parse_script("at 1 crash leader\nat 2 restart all\nat 3 cut minority | rest", "s.txt", ("n1", "n2", "n3")))
         == 3
     )
 
 
-def test_what_repeats_is_one_command_and_begins_with_the_run_or_at_its_time() -> None:
+def test_repeat_is_one_command_starting_at_zero_or_its_time() -> None:
     pause = m.Pause(targets=("any",), for_us=1_000_000)
     assert parse_script("at 3 every 5s for 30s pause any 1s\nevery 10s expect leader within 2s") == [
         (0, m.Every(every_us=10_000_000, command=m.Expect(what="leader", within_us=2_000_000))),
@@ -182,7 +182,7 @@ def test_what_repeats_is_one_command_and_begins_with_the_run_or_at_its_time() ->
     ]
 
 
-def test_what_repeats_may_not_name_what_never_is_there() -> None:
+def test_repeat_may_not_name_an_unknown_node() -> None:
     with pytest.raises(UsageError, match="unknown node n9"):
         parse_script("every 5s pause n9 1s", "s.txt", ("n1", "n2", "n3"))
 
@@ -197,6 +197,6 @@ def test_what_repeats_may_not_name_what_never_is_there() -> None:
         ("at 1 heal\nat 1 every 9s pause any", "1 heal,1 pause any,10 pause any"),
     ],
 )
-def test_a_script_is_unrolled_up_to_the_end_of_a_run(script: str, played: str) -> None:
+def test_repeats_are_unrolled_to_the_end_of_the_run(script: str, played: str) -> None:
     steps = list(unrolled(parse_script(script), 15_000_000))
     assert ",".join(f"{at_us // 1_000_000} {command.canonical()}" for at_us, command in steps) == played

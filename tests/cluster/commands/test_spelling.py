@@ -1,4 +1,4 @@
-"""Lines as people type and paste them -> the one text that stands for each; and what was accepted keeps its meaning."""
+"""Typed and pasted lines normalize to their canonical text, and previously valid lines keep their meaning."""
 
 from __future__ import annotations
 
@@ -58,14 +58,14 @@ RUN = of_run(
         ("expect N3 Up Within 1 sec", "expect n3 up within 1s"),
     ],
 )
-def test_what_is_typed_is_understood(typed: str, meant: str) -> None:
+def test_spelling_variants_are_normalized(typed: str, meant: str) -> None:
     command = parse(typed)
     assert command.canonical() == meant
     assert parse(meant) == command
 
 
 @pytest.mark.parametrize("data", ["put Key “a – b”", "put k n1, n2", "rumour It’s 20 % – at 2 s", "put k -> ２"])
-def test_data_is_the_users_own_to_the_letter(data: str) -> None:
+def test_user_data_is_preserved_exactly(data: str) -> None:
     assert parse(data).canonical() == data
     assert parse(data.replace("put", "Put").replace("rumour", "RUMOUR")).canonical() == data
 
@@ -81,18 +81,18 @@ def test_data_is_the_users_own_to_the_letter(data: str) -> None:
         ("arm Pay.Before_Charge@W1 Pause 2 s", "arm pay.before_charge@w1 pause 2s"),
     ],
 )
-def test_in_a_run_as_well(typed: str, meant: str) -> None:
+def test_normalization_applies_in_an_incident_run(typed: str, meant: str) -> None:
     assert parse(typed, RUN).canonical() == meant
 
 
 @given(st.text(max_size=60))
-def test_columns_stay(text: str) -> None:
+def test_columns_are_preserved(text: str) -> None:
     assert len(with_keyboard_signs(text)) == len(text)
     assert with_keyboard_signs(with_keyboard_signs(text)) == with_keyboard_signs(text)
     assert text.startswith(without_outer_quotes(text).strip()) or without_outer_quotes(text).strip() in text
 
 
-def test_a_name_is_found_however_it_is_written_but_never_guessed() -> None:
+def test_name_matches_any_spelling_but_is_never_guessed() -> None:
     known = ("pre_vote", "split-brain-scheduler", "On", "ON")
     assert named("Pre Vote", known) == "pre_vote"
     assert named("split_brain scheduler", known) == "split-brain-scheduler"
@@ -106,7 +106,7 @@ def test_a_name_is_found_however_it_is_written_but_never_guessed() -> None:
     )
 
 
-def test_a_line_begins_with_its_verb_in_whatever_letters() -> None:
+def test_verb_is_recognized_in_any_spelling() -> None:
     assert [getattr(verb_at(line), "verb", None) for line in ("PAUSE n1", " “cut n1 | n2”", "pauses", "  ")] == [
         "pause",
         "cut",

@@ -1,4 +1,4 @@
-"""`set FIELD VALUE`: every field of the policy by name, each with values that a process can start with."""
+"""`set FIELD VALUE` covers every policy field, and accepts only values that a process can start with."""
 
 from __future__ import annotations
 
@@ -25,14 +25,14 @@ from cluster.core.policy import Policy
 PARTS = {"raft": Policy().raft, "gossip": Policy().gossip, "detect": Policy().detect, "client": Policy().client}
 
 
-def test_every_field_of_every_part_is_there_once() -> None:
+def test_every_policy_field_is_listed_once() -> None:
     fields = [field for part in PARTS.values() for field in part.__struct_fields__]
     assert sorted(toggles()) == sorted(fields)
     assert len(set(fields)) == len(fields)
 
 
 @pytest.mark.parametrize("field", sorted(toggles()))
-def test_every_field_can_be_set_to_something_and_keeps_its_type(field: str) -> None:
+def test_every_field_is_settable_and_keeps_its_type(field: str) -> None:
     part = toggles()[field]
     default = getattr(PARTS[part], field)
     value = {bool: "off" if default is True else "on", str: "normal", int: "4", float: "5.5"}[type(default)]
@@ -66,7 +66,7 @@ def test_every_field_can_be_set_to_something_and_keeps_its_type(field: str) -> N
         ("threshold", "nan", "a number between 0.1 and 1000"),
     ],
 )
-def test_a_value_that_no_process_could_work_with_is_refused(field: str, value: str, wanted: str) -> None:
+def test_unusable_value_is_rejected(field: str, value: str, wanted: str) -> None:
     with pytest.raises(UsageError) as refused:
         check_toggle(Word(field, 5), Word(value, 20))
     assert str(refused.value) == f"column 20: {value!r} is not a valid value for {field}: {wanted}"
@@ -74,7 +74,7 @@ def test_a_value_that_no_process_could_work_with_is_refused(field: str, value: s
         with_toggle(Policy(), field, value)
 
 
-def test_the_smallest_election_timeout_stays_below_the_largest() -> None:
+def test_minimum_election_timeout_stays_below_the_maximum() -> None:
     with pytest.raises(UsageError, match=r"election_min_us \(2s\) would exceed election_max_us \(300ms\)"):
         with_toggle(Policy(), "election_min_us", "2s")
     slow = with_toggle(with_toggle(Policy(), "election_max_us", "4s"), "election_min_us", "2s")
@@ -84,12 +84,12 @@ def test_the_smallest_election_timeout_stays_below_the_largest() -> None:
 @pytest.mark.parametrize(
     ("field", "value"), [("mtu_bytes", "8192"), ("mtu_bytes", "512"), ("fanout", "100"), ("interval_us", "1ms")]
 )
-def test_a_node_starts_with_the_limits_of_gossip(field: str, value: str) -> None:
+def test_node_starts_with_gossip_settings_at_their_limits(field: str, value: str) -> None:
     policy = with_toggle(Policy(), field, value)
     Gossip("n1", [f"n{number}" for number in range(1, 101)], 1, policy.gossip, random.Random(1))
 
 
-def test_what_can_be_listed_fits() -> None:
+def test_listed_values_are_valid() -> None:
     for field in toggles():
         for value in values(field):
             check_toggle(Word(field, 1), Word(value, 1))
@@ -98,7 +98,7 @@ def test_what_can_be_listed_fits() -> None:
     assert values("heartbeat_us") == ()
 
 
-def test_every_mistake_can_be_made_alone_and_is_then_told() -> None:
+def test_every_bug_can_be_injected_alone_and_is_reported() -> None:
     assert mistakes_in(Policy()) == ()
     for name in mistakes():
         assert mistakes_in(with_mistakes(Policy(), [name])) == (name,)

@@ -53,31 +53,31 @@ PROMISED = [
 ]
 
 
-def test_the_verbs_are_those_that_operators_were_promised() -> None:
+def test_table_has_the_documented_verbs() -> None:
     assert sorted(BY_NAME) == sorted(PROMISED)
     assert len(VERBS) == len(BY_NAME)
 
 
 @pytest.mark.parametrize("verb", VERBS, ids=lambda verb: verb.verb)
 class TestEveryVerb:
-    def test_has_help_that_fits_a_line(self, verb: Verb) -> None:
+    def test_help_fits_on_one_line(self, verb: Verb) -> None:
         assert verb.help.endswith(".")
         assert len(verb.help) <= 100
         assert verb.usage.startswith(verb.name)
         assert verb.group
 
-    def test_says_what_undo_brings_back_exactly_when_undo_brings_something_back(self, verb: Verb) -> None:
+    def test_undo_is_documented_exactly_for_undoable_verbs(self, verb: Verb) -> None:
         assert bool(verb.undo) == (verb.danger in ("reversible", "residue"))
 
-    def test_parses_its_example_and_writes_it_back(self, verb: Verb) -> None:
+    def test_example_round_trips(self, verb: Verb) -> None:
         command = parse(verb.example)
         assert command.verb == verb.verb
         assert parse(command.canonical()) == command
 
-    def test_is_completed_from_its_first_letters(self, verb: Verb) -> None:
+    def test_verb_completes_from_its_prefix(self, verb: Verb) -> None:
         assert verb.name in complete(verb.name[:2], ROSTER)
 
-    def test_lasts_if_and_only_if_it_is_a_fault_with_an_end(self, verb: Verb) -> None:
+    def test_only_faults_with_an_end_have_a_duration(self, verb: Verb) -> None:
         assert verb.lasts == isinstance(parse(verb.example), model.Fault)
         if verb.lasts:
             command = parse(f"{re.sub(r' for .*| 2s$', '', verb.example)} for 7s")
@@ -85,7 +85,7 @@ class TestEveryVerb:
             assert model.lasting(command) == 7_000_000
 
 
-def test_a_fault_that_nobody_ends_ends_by_itself() -> None:
+def test_fault_without_a_duration_expires_by_default() -> None:
     for kind in get_args(model.Fault):
         assert "for_us" in kind.__struct_fields__
     assert model.lasting(model.Pause(targets=("n1",))) == 10_000_000

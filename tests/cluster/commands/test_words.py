@@ -1,4 +1,4 @@
-"""Words keep their columns, so that an error can point at them."""
+"""The tokenizer keeps the column of each word, so that an error can point at it."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ from cluster.commands.words import WORDS_MAX, LineEnds, Word, did_you_mean, miss
 from cluster.core.errors import UsageError
 
 
-def test_signs_stand_alone_unless_they_are_letters() -> None:
+def test_symbols_are_separate_tokens_unless_part_of_a_word() -> None:
     assert split("a|b > c") == [Word("a", 1), Word("|", 2), Word("b", 3), Word(">", 5), Word("c", 7)]
     assert split("a|b > c", signs=False) == [Word("a|b", 1), Word(">", 5), Word("c", 7)]
 
 
 @given(st.text(max_size=50), st.booleans())
-def test_a_word_stands_where_its_column_says(text: str, signs: bool) -> None:
+def test_word_column_matches_its_position(text: str, signs: bool) -> None:
     try:
         words = split(text, signs=signs)
     except UsageError:
@@ -26,7 +26,7 @@ def test_a_word_stands_where_its_column_says(text: str, signs: bool) -> None:
     assert "".join(word.text for word in words) == "".join(text.split())
 
 
-def test_a_tab_is_white_space_and_other_controls_are_refused() -> None:
+def test_tab_is_whitespace_and_other_controls_are_rejected() -> None:
     assert [word.text for word in split("a\tb")] == ["a", "b"]
     for control in "\x00\n\r\x0b\x0c\x1b\x7f\x85\u2028\ud800":
         with pytest.raises(UsageError, match=r"column 2: .* is not a printable character"):
@@ -47,6 +47,6 @@ def test_errors_name_the_column_and_what_was_expected() -> None:
     assert isinstance(missing("", ""), LineEnds)
 
 
-def test_a_guess_is_made_only_when_it_is_close() -> None:
+def test_only_close_matches_are_suggested() -> None:
     assert did_you_mean("LEADR", ("leader", "rest")) == " (did you mean 'leader'?)"
     assert did_you_mean("xyz", ("leader", "rest")) == ""

@@ -1,4 +1,4 @@
-"""Leases: who holds what until when, however they overlap, and whose an undo is."""
+"""Fault leases: deadlines, overlapping faults, undo and heal."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def _heal(leases: Leases, text: str) -> list[int]:
     return [lease.id for lease in leases.meant(heal)]
 
 
-def test_a_lease_says_what_it_is() -> None:
+def test_lease_describes_its_fault() -> None:
     leases = Leases()
     lease = _grant(leases, "crash leader for 5s", now=3 * S)
     assert (lease.id, lease.kind, lease.text, lease.asked) == (1, "crash", "crash n2 for 5s", "crash leader for 5s")
@@ -39,7 +39,7 @@ def test_a_lease_says_what_it_is() -> None:
     assert _grant(leases, "pause n1").residue == ""
 
 
-def test_a_lease_without_a_length_ends_by_itself() -> None:
+def test_lease_without_a_duration_expires_by_default() -> None:
     leases = Leases()
     assert _grant(leases, "pause n1").until_us == model.PAUSE_DEFAULT_US
     assert _grant(leases, "cut ring").until_us == model.LEASE_DEFAULT_US
@@ -48,7 +48,7 @@ def test_a_lease_without_a_length_ends_by_itself() -> None:
 # ---- deadlines ----------------------------------------------------------------------------------------------------
 
 
-def test_a_lease_is_due_at_its_deadline_and_not_a_microsecond_before() -> None:
+def test_lease_expires_exactly_at_its_deadline() -> None:
     leases = Leases()
     lease = _grant(leases, "isolate n1 for 1s", now=5)
     assert leases.deadline() == 5 + S
@@ -56,7 +56,7 @@ def test_a_lease_is_due_at_its_deadline_and_not_a_microsecond_before() -> None:
     assert leases.due(5 + S) == (lease,)
 
 
-def test_what_is_over_is_told_in_the_order_in_which_it_was_over() -> None:
+def test_expired_leases_are_reported_in_deadline_order() -> None:
     leases = Leases()
     for text in ("pause n1 3s", "pause n2 1s", "pause n3 2s", "pause n4 9s"):
         _grant(leases, text)
@@ -64,7 +64,7 @@ def test_what_is_over_is_told_in_the_order_in_which_it_was_over() -> None:
     assert leases.deadline() == S
 
 
-def test_in_a_frozen_world_no_deadline_comes_nearer() -> None:
+def test_freeze_suspends_deadlines() -> None:
     leases = Leases()
     early = _grant(leases, "pause n1 5s")
     leases.freeze(2 * S)
@@ -72,7 +72,7 @@ def test_in_a_frozen_world_no_deadline_comes_nearer() -> None:
     assert leases.frozen
     assert leases.deadline() is None
     assert leases.due(900 * S) == ()
-    leases.freeze(70 * S)  # again: the first freeze counts
+    leases.freeze(70 * S)  # freezing again has no effect
     moved = {lease.id: lease.until_us for lease in leases.thaw(100 * S)}
     assert moved == {early.id: 103 * S, during.id: 101 * S}  # three seconds were left of one; the other begins now
     assert not leases.frozen
@@ -80,7 +80,7 @@ def test_in_a_frozen_world_no_deadline_comes_nearer() -> None:
     assert [lease.id for lease in leases.due(101 * S)] == [during.id]
 
 
-def test_at_a_quarter_of_the_pace_a_lease_lasts_four_times_as_long() -> None:
+def test_lease_lasts_four_times_as_long_at_quarter_speed() -> None:
     leases = Leases()
     early = _grant(leases, "pause n1 5s")
     moved = leases.set_pace(0.25, 1 * S)
@@ -97,7 +97,7 @@ def test_at_a_quarter_of_the_pace_a_lease_lasts_four_times_as_long() -> None:
 # ---- overlap ------------------------------------------------------------------------------------------------------
 
 
-def test_a_node_is_held_until_the_last_pause_of_it_ends() -> None:
+def test_node_stays_paused_until_its_last_pause_ends() -> None:
     leases = Leases()
     one, other = _grant(leases, "pause n1"), _grant(leases, "pause n1,n2")
     leases.end(one.id)
@@ -106,7 +106,7 @@ def test_a_node_is_held_until_the_last_pause_of_it_ends() -> None:
     assert not leases.paused("n1")
 
 
-def test_a_link_carries_messages_again_when_no_cut_of_it_is_left() -> None:
+def test_link_recovers_when_its_last_partition_ends() -> None:
     leases = Leases()
     wide, narrow = _grant(leases, "isolate n1"), _grant(leases, "cut n1 > n2")
     leases.end(wide.id)
@@ -115,7 +115,7 @@ def test_a_link_carries_messages_again_when_no_cut_of_it_is_left() -> None:
     assert leases.plan().links == ()
 
 
-def test_the_version_of_the_plan_rises_with_every_change_and_with_nothing_else() -> None:
+def test_plan_version_increases_only_on_change() -> None:
     leases = Leases()
     versions = [leases.plan().version]
     pause = _grant(leases, "pause n1")
@@ -132,7 +132,7 @@ def test_the_version_of_the_plan_rises_with_every_change_and_with_nothing_else()
     assert versions == [0, 1, 2, 3, 3]
 
 
-def test_a_crash_takes_a_node_out_of_its_pauses() -> None:
+def test_crash_removes_a_node_from_its_pauses() -> None:
     leases = Leases()
     alone, both, crash = _grant(leases, "pause n1"), _grant(leases, "pause n1,n2 7s"), _grant(leases, "crash n3")
     over, smaller = leases.release(model.Pause, ("n1", "n3"))
@@ -141,14 +141,14 @@ def test_a_crash_takes_a_node_out_of_its_pauses() -> None:
         (both.id, ("n2",), "pause n2 for 7s", 7 * S)
     ]
     assert [lease.id for lease in leases.active()] == [both.id, crash.id]
-    assert leases.crashed("n3")  # a release of pauses lets no crash go
+    assert leases.crashed("n3")  # releasing pauses does not release a crash
     assert leases.release(model.Pause, ("n1",)) == ([], [])
 
 
 # ---- undo and heal ------------------------------------------------------------------------------------------------
 
 
-def test_undo_is_of_ones_own_newest_fault() -> None:
+def test_undo_ends_the_clients_own_newest_fault() -> None:
     leases = Leases()
     first, second = _grant(leases, "pause n1", by="ada"), _grant(leases, "pause n2", by="ada")
     theirs = _grant(leases, "pause n3", by="bob")
@@ -162,7 +162,7 @@ def test_undo_is_of_ones_own_newest_fault() -> None:
     assert leases.active() == (theirs,)
 
 
-def test_a_lease_made_smaller_or_thawed_is_no_newer_for_it() -> None:
+def test_shrinking_or_resuming_a_lease_keeps_its_undo_order() -> None:
     leases = Leases()
     _grant(leases, "pause n1,n2")
     newest = _grant(leases, "cut ring")
@@ -174,20 +174,23 @@ def test_a_lease_made_smaller_or_thawed_is_no_newer_for_it() -> None:
     assert found.id == newest.id
 
 
-def test_heal_ends_what_is_named_or_touched_or_everything() -> None:
+def test_heal_ends_faults_by_id_by_node_or_all() -> None:
     leases = Leases()
     for text in ("pause n1", "cut n2 > n3", "crash n4", "cut ring", "slow n5 1s"):
         _grant(leases, text)
     assert _heal(leases, "heal") == [1, 2, 3, 4, 5]
     assert _heal(leases, "heal 3") == [3]
     assert _heal(leases, "heal #5 1") == [1, 5]
-    assert _heal(leases, "heal n3") == [2, 4]  # whom a cut keeps from hearing is touched by it; a ring touches everyone
+    assert _heal(leases, "heal n3") == [
+        2,
+        4,
+    ]  # a partition affects the nodes that it keeps from receiving; a ring affects all nodes
     assert _heal(leases, "heal 1 leader") == [1, 2, 4]
     assert _heal(Leases(), "heal") == []
     assert _heal(Leases(), "heal n1") == []
 
 
-def test_a_number_that_is_not_in_force_is_refused_with_those_that_are() -> None:
+def test_unknown_id_is_rejected_with_the_active_ids() -> None:
     leases = Leases()
     with pytest.raises(UsageError, match=r"^fault #4 is not active; there are no active faults$"):
         _heal(leases, "heal 4")
@@ -198,10 +201,10 @@ def test_a_number_that_is_not_in_force_is_refused_with_those_that_are() -> None:
         _heal(leases, "heal 1 2")
 
 
-# ---- refusals -----------------------------------------------------------------------------------------------------
+# ---- rejections ------------------------------------------------------------------------------------------------------
 
 
-def test_a_fault_that_touches_no_link_is_refused_and_takes_no_number() -> None:
+def test_fault_without_links_is_rejected_and_uses_no_id() -> None:
     leases = Leases()
     with pytest.raises(UsageError, match=r"^loss n1 > n1 20% affects no link"):
         _grant(leases, "loss n1>n1 20%")
@@ -218,12 +221,12 @@ def test_leases_are_bounded() -> None:
     assert _grant(leases, "pause n1").id == LEASES_MAX + 1
 
 
-def test_what_is_over_at_once_has_a_number_of_its_own() -> None:
+def test_instantaneous_fault_gets_its_own_id() -> None:
     leases = Leases()
     assert (leases.next_id(), _grant(leases, "pause n1").id, leases.next_id()) == (1, 2, 3)
 
 
-# ---- all of it together -------------------------------------------------------------------------------------------
+# ---- model-based test ------------------------------------------------------------------------------------------------
 
 _TEXTS = st.sampled_from(
     [
@@ -243,7 +246,7 @@ _TEXTS = st.sampled_from(
 
 
 class Overlap(RuleBasedStateMachine):
-    """Law 1 and law 3 against the plainest model there is: a list of (lease, time left to run)."""
+    """Compares overlap and expiry with a minimal model: a list of (lease, remaining time)."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -305,7 +308,7 @@ TestOverlap = Overlap.TestCase
 
 
 @given(st.lists(_TEXTS, max_size=12))
-def test_when_all_are_ended_nothing_is_left(texts: list[str]) -> None:
+def test_ending_all_leases_leaves_no_state(texts: list[str]) -> None:
     leases = Leases()
     for text in texts:
         _grant(leases, text)

@@ -1,4 +1,4 @@
-"""Fault plans: how leases compose, and what one message meets on its link."""
+"""Fault plans: how leases compose, and how link faults affect a message."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ def node_faults(draw: st.DrawFn) -> NodeFault:
 
 @st.composite
 def plans(draw: st.DrawFn) -> list[FaultPlan]:
-    """One plan per lease, each naming a link or node once, as leases do."""
+    """Generate one plan per lease, each listing a link or node at most once."""
     made: list[FaultPlan] = []
     for lease in range(1, draw(st.integers(1, 5)) + 1):
         links = draw(st.lists(link_faults(lease), max_size=6, unique_by=lambda link: (link.source, link.target)))
@@ -65,13 +65,13 @@ def plans(draw: st.DrawFn) -> list[FaultPlan]:
 
 
 @given(plans())
-def test_a_plan_survives_the_wire(leases: list[FaultPlan]) -> None:
+def test_plan_round_trips(leases: list[FaultPlan]) -> None:
     plan = compose(leases, version=3)
     assert msgspec.msgpack.decode(msgspec.msgpack.encode(plan), type=FaultPlan) == plan
 
 
 @given(plans(), st.randoms(use_true_random=False))
-def test_the_order_in_which_faults_began_does_not_matter(leases: list[FaultPlan], dice: random.Random) -> None:
+def test_composition_is_order_independent(leases: list[FaultPlan], dice: random.Random) -> None:
     shuffled = list(leases)
     dice.shuffle(shuffled)
     one, other = compose(leases), compose(shuffled)
@@ -86,7 +86,7 @@ def test_the_order_in_which_faults_began_does_not_matter(leases: list[FaultPlan]
 
 
 @given(plans())
-def test_every_link_stands_once_in_a_fixed_order_and_no_fault_is_weaker_for_company(leases: list[FaultPlan]) -> None:
+def test_composition_lists_links_once_in_order_and_weakens_no_fault(leases: list[FaultPlan]) -> None:
     plan = compose(leases)
     places = [(int(link.source[1:]), int(link.target[1:])) for link in plan.links]
     assert places == sorted(set(places))
@@ -101,7 +101,7 @@ def test_every_link_stands_once_in_a_fixed_order_and_no_fault_is_weaker_for_comp
 
 
 @given(plans())
-def test_each_node_is_sent_its_own_part_and_the_parts_are_the_whole(leases: list[FaultPlan]) -> None:
+def test_per_node_plans_add_up_to_the_whole(leases: list[FaultPlan]) -> None:
     plan = compose(leases, version=9)
     parts = {node: plan_for_node(plan, node) for node in (f"n{number}" for number in range(1, 13))}
     assert all(part.version == 9 for part in parts.values())
@@ -111,7 +111,7 @@ def test_each_node_is_sent_its_own_part_and_the_parts_are_the_whole(leases: list
     assert {fault for part in parts.values() for fault in part.nodes} == set(plan.nodes)
 
 
-def test_what_composes_how() -> None:
+def test_link_faults_compose() -> None:
     slow = FaultPlan(links=(LinkFault("n1", "n2", delay_us=80_000, jitter_us=5_000, lease=1),))
     loss = FaultPlan(links=(LinkFault("n1", "n2", loss=0.5, bytes_per_s=900, lease=2),))
     more = FaultPlan(links=(LinkFault("n1", "n2", loss=0.5, delay_us=20_000, bytes_per_s=64_000, lease=3),))
@@ -121,10 +121,10 @@ def test_what_composes_how() -> None:
     )
     assert [compose([one, cut]).links[0].lease for one in (slow, loss, more)] == [4, 4, 4]
     assert [compose([cut, one]).links[0].cut for one in (slow, loss, more)] == [True, True, True]
-    assert compose([slow, loss]).links[0].lease == 2  # a drop is the loss's fault, not the delay's
+    assert compose([slow, loss]).links[0].lease == 2  # a drop is attributed to the loss, not to the delay
 
 
-def test_disks_are_as_bad_as_the_worst_and_clocks_add_up() -> None:
+def test_worst_disk_fault_wins_and_clock_skews_add_up() -> None:
     one = FaultPlan(nodes=(NodeFault("n1", skew_us=500, drift=2.0, disk="slow", disk_delay_us=7),))
     other = FaultPlan(nodes=(NodeFault("n1", skew_us=-200, drift=0.5, disk="hang"),))
     assert compose([one, other]).nodes == (NodeFault("n1", 300, 1.0, "hang", 7),)
@@ -136,34 +136,34 @@ def test_drifts_multiply_within_bounds() -> None:
     assert compose([fast] * 256).nodes[0].drift == DRIFT_MAX
 
 
-def test_no_fault_is_no_plan() -> None:
+def test_no_faults_give_an_empty_plan() -> None:
     assert compose([], version=7) == FaultPlan(version=7)
     assert decide(None, 100, random.Random(1)) is PASS
 
 
-def test_a_cut_drops_everything_and_is_blamed() -> None:
+def test_partition_drops_everything_and_is_attributed() -> None:
     decision = decide(LinkFault("n1", "n2", cut=True, duplicate=1.0, delay_us=5, lease=6), 100, random.Random(1))
     assert (decision.delays_us, decision.blame) == ((), 6)
 
 
-def test_chances_are_what_they_say() -> None:
+def test_loss_and_duplication_match_their_probabilities() -> None:
     dice = random.Random(2)
     fault = LinkFault("n1", "n2", loss=0.2, duplicate=0.5, lease=3)
     copies = [len(decide(fault, 100, dice).delays_us) for _ in range(20_000)]
-    # 20 % lost; of the rest one half comes twice. Six sigma at this many draws is under 0.02.
+    # 20 % are lost, and half of the rest are duplicated. Six sigma for this many samples is under 0.02.
     assert copies.count(0) / len(copies) == pytest.approx(0.2, abs=0.02)
     assert copies.count(2) / len(copies) == pytest.approx(0.4, abs=0.02)
 
 
 @given(st.integers(0, 100_000), st.integers(0, 100_000), st.integers(0, 1 << 32))
-def test_jitter_is_around_the_delay_and_never_before_now(delay_us: int, jitter_us: int, seed: int) -> None:
+def test_jitter_is_centred_on_the_delay_and_never_negative(delay_us: int, jitter_us: int, seed: int) -> None:
     (delayed_us,) = decide(
         LinkFault("n1", "n2", delay_us=delay_us, jitter_us=jitter_us), 1, random.Random(seed)
     ).delays_us
     assert max(0, delay_us - jitter_us) <= delayed_us <= delay_us + jitter_us
 
 
-def test_a_reordered_message_is_held_back_behind_later_ones() -> None:
+def test_reordered_message_is_delayed_behind_later_ones() -> None:
     fault = LinkFault("n1", "n2", reorder=1.0)
     assert all(5_000 <= decide(fault, 1, random.Random(seed)).delays_us[0] < 50_000 for seed in range(200))
 
@@ -176,7 +176,7 @@ def _cut(*pairs: str) -> FaultPlan:
     ("plan", "sides"),
     [
         (_cut(), "n1 n2 n3 n10"),
-        (_cut("n1>n2", "n1>n3", "n1>n10"), "n1 n2 n3 n10"),  # one way makes no sides
+        (_cut("n1>n2", "n1>n3", "n1>n10"), "n1 n2 n3 n10"),  # a one-way partition creates no sides
         (_cut("n1>n2", "n2>n1"), "n1 n2 n3 n10"),  # n3 sees both
         (_cut("n1>n2", "n2>n1", "n1>n3", "n3>n1", "n1>n10", "n10>n1"), "n2 n3 n10|n1"),
         (
@@ -186,6 +186,6 @@ def _cut(*pairs: str) -> FaultPlan:
         (FaultPlan(links=(LinkFault("n1", "n2", loss=1.0), LinkFault("n2", "n1", loss=1.0))), "n1 n2 n3 n10"),
     ],
 )
-def test_sides_are_who_can_still_reach_each_other(plan: FaultPlan, sides: str) -> None:
+def test_sides_are_groups_of_mutually_reachable_nodes(plan: FaultPlan, sides: str) -> None:
     found = sides_of(plan, ("n10", "n3", "n2", "n1"))
     assert "|".join(" ".join(side) for side in found) == sides

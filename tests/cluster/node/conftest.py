@@ -1,4 +1,4 @@
-"""A run directory, a supervisor's ear, and nodes."""
+"""Fixtures: a run directory, a fake supervisor, and nodes."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.cluster.node.lab import Nodes, Processes, Supervisor, specs
 
 @pytest.fixture
 def run_dir() -> Iterator[Path]:
-    """Short, because the path of a Unix socket must be."""
+    """Create a directory with a path short enough for Unix sockets."""
     with tempfile.TemporaryDirectory(prefix="fl-", dir="/tmp") as name:
         yield Path(name)
 
@@ -28,7 +28,7 @@ async def supervisor(run_dir: Path) -> AsyncIterator[Supervisor]:
 
 @pytest.fixture
 async def trio(run_dir: Path, supervisor: Supervisor) -> AsyncIterator[Nodes]:
-    """Three voters in this process, started."""
+    """Start three voters in this process."""
     nodes = Nodes(specs(run_dir, 3))
     for name in nodes.specs:
         nodes.start(name)

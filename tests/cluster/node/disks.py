@@ -1,4 +1,4 @@
-"""The disks of three nodes that wrote one history, small enough to be damaged a thousand times."""
+"""Data directories of three nodes with the same log, small enough to be corrupted a thousand times."""
 
 from __future__ import annotations
 
@@ -28,13 +28,13 @@ ENTRIES = tuple(
 
 
 def small_segments(patch: pytest.MonkeyPatch) -> None:
-    """So that a short log has several."""
+    """Reduce the segment size so that a short log has several segments."""
     patch.setattr(segment_files, "SEGMENT_BYTES_FIRST", wal.LENGTH_UNIT)
     patch.setattr(segment_files, "SEGMENT_BYTES_MAX", wal.LENGTH_UNIT)
 
 
 def write(directory: Path, *, snapshot_at: int = 0, count: int = COUNT) -> None:
-    """One node's log: an entry in each write, of which the one before is known to be committed."""
+    """Write one node's log, one entry per write. Each write records the previous entry as committed."""
     log = Segments(directory)
     for index, entry in enumerate(ENTRIES[:count], 1):
         news = index == 1 or entry.term > ENTRIES[index - 2].term
@@ -48,7 +48,7 @@ def write(directory: Path, *, snapshot_at: int = 0, count: int = COUNT) -> None:
 
 
 def opened(directory: Path) -> Recovered:
-    """What a node that starts there would have, read and not mended. Raises `CorruptLog`."""
+    """Read the state that a node would start with, without repairing it. May raise `CorruptLog`."""
     replay, segments, snapshot = segment_files.read(directory)
     replay.meet(snapshot, str(directory))
     base = replay.first_index - 1, replay.base_term or 0
@@ -57,7 +57,7 @@ def opened(directory: Path) -> Recovered:
 
 
 def is_prefix(held: Recovered) -> bool:
-    """Of the one history, from its beginning or from a snapshot of it."""
+    """Return whether the log is a prefix of the written one, starting at its beginning or at a snapshot."""
     first, (last, _) = held.base[0], held.last
     covered = held.snapshot is None or held.snapshot.data == b"the state at %d" % held.snapshot.index
     return (
@@ -68,7 +68,7 @@ def is_prefix(held: Recovered) -> bool:
 
 
 def found(node: str, held: Recovered) -> NodeReady:
-    """What the node says when it starts."""
+    """Build the event that the node reports at startup."""
     last_index, last_term = held.last
     return NodeReady(node, 1, 1, 1, held.hard.term, last_index, last_term, *held.committed, GROUP)
 
@@ -79,7 +79,7 @@ def zero_from(path: Path, offset: int) -> None:
 
 
 def records_of(path: Path) -> list[int]:
-    """Where records begin, found by their lengths alone."""
+    """Return the offsets of the records, using only their length fields."""
     data, at, found = path.read_bytes(), wal.SEGMENT_HEADER_BYTES, []
     while data[at : at + 4] == wal.MARKER:
         found.append(at)
@@ -102,7 +102,7 @@ KINDS: Final = (
 
 
 def damage(folder: Path, kind: str, dice: random.Random) -> None:
-    """Something of `kind` happens to a file of this node."""
+    """Apply damage of type `kind` to one of the node's files."""
     path = dice.choice(sorted(folder.iterdir()))
     data = path.read_bytes()
     at = dice.randrange(len(data.rstrip(b"\x00")))

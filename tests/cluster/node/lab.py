@@ -1,4 +1,4 @@
-"""A supervisor's side of the control socket, free ports, and nodes in this process or in their own."""
+"""A fake supervisor, free ports, and nodes that run in this process or in their own."""
 
 from __future__ import annotations
 
@@ -22,11 +22,11 @@ from cluster.telemetry.control import Batch, Hello, NodeOrder, NodeSpec, SetPlan
 from cluster.telemetry.events import NodeState, RoleTaken
 
 SECRET = b"a secret of this run"
-PATIENCE_S = 60.0  # for what never comes
+PATIENCE_S = 60.0  # reached only if the awaited event never occurs
 
 
 def free_ports(count: int) -> list[int]:
-    """Ports that are free for TCP and UDP alike (until someone else takes them)."""
+    """Return ports that are currently free for both TCP and UDP."""
     held: list[socket.socket] = []
     ports: list[int] = []
     while len(ports) < count:
@@ -61,7 +61,7 @@ class Line(asyncio.Protocol):
 
 
 class Supervisor:
-    """Listens on the control socket, keeps every event, and says when something has been heard."""
+    """Listens on the control socket, records every event, and lets tests wait for events."""
 
     def __init__(self, path: Path) -> None:
         self.path = str(path)
@@ -88,7 +88,7 @@ class Supervisor:
         self.lines[node].transport.write(wire.CONTROL.encode(message))
 
     async def plan(self, plan: FaultPlan) -> None:
-        """Put a plan in force everywhere and wait until every node has said so."""
+        """Send a fault plan to every node and wait until all have acknowledged it."""
         since = len(self.events)
         for node in self.lines:
             self.tell(node, SetPlan(plan))
@@ -96,7 +96,7 @@ class Supervisor:
             await self.heard("fault-ack", lambda e, n=node: e.node == n and e.version == plan.version, since=since)
 
     async def heard(self, tag: str, wanted: Callable[[Any], bool] = lambda _: True, since: int = 0) -> Any:
-        """The first event of this tag, from number `since` on, for which `wanted` holds; waits for it."""
+        """Wait for the first event with this tag, from number `since` on, that satisfies `wanted`."""
         seen = since
         async with asyncio.timeout(PATIENCE_S):
             while True:
@@ -114,7 +114,7 @@ class Supervisor:
         return await self.heard("state", wanted, since=len(self.events))
 
     def take(self, line: Line, message: object) -> None:
-        """A message of the node at the other end of `line`."""
+        """Handle a message from the node connected through `line`."""
         if isinstance(message, Hello):
             self.hellos.append(message)
             self.lines[message.name] = line
@@ -125,7 +125,7 @@ class Supervisor:
 
 
 def specs(run_dir: Path, count: int, voters: int | None = None, policy: Policy | None = None) -> dict[NodeId, NodeSpec]:
-    """Specs of n1…n`count`, all in one run."""
+    """Build the specs of n1…n`count` for one run."""
     nodes = [f"n{number}" for number in range(1, count + 1)]
     members = dict(zip(nodes, free_ports(count), strict=True))
     return {
@@ -195,13 +195,13 @@ class Processes:
 
 
 async def exit_of(process: subprocess.Popen[bytes]) -> tuple[int, str]:
-    """Exit code and standard error of a process that is about to end."""
+    """Wait for a process to exit, and return its exit code and standard error."""
     _, stderr = await asyncio.to_thread(process.communicate, timeout=PATIENCE_S)
     return process.returncode, stderr.decode()
 
 
 async def soon(holds: Callable[[], bool]) -> None:
-    """Wait, with a deadline, for what another connection's callbacks bring about and nobody announces."""
+    """Poll, with a deadline, for a condition that no event announces."""
     async with asyncio.timeout(PATIENCE_S):
         while not holds():  # noqa: ASYNC110 - the thing under test has no event for it
             await asyncio.sleep(0.001)

@@ -1,4 +1,4 @@
-"""Every case counted, one line a second."""
+"""Warnings are all counted, but logged at most once per second."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from cluster.core.types import SECOND
 from cluster.node.complaints import Complaints
 
 
-def test_a_flood_is_one_line_and_a_number() -> None:
+def test_flood_is_logged_as_one_line_with_a_count() -> None:
     told: list[str] = []
     now = [0]
     complaints = Complaints(told.append, lambda: now[0])
@@ -22,7 +22,7 @@ def test_a_flood_is_one_line_and_a_number() -> None:
     assert told[2:] == ["wrong secret"]
 
 
-def test_a_line_is_bounded() -> None:
+def test_line_length_is_bounded() -> None:
     told: list[str] = []
     Complaints(told.append, lambda: 0).add("garbage", "x" * 10_000)
     assert len(told[0]) <= 300

@@ -1,4 +1,4 @@
-"""The node's line to its supervisor: nothing safety-related is lost silently, and nobody's memory grows."""
+"""The node's control connection: safety events are never lost silently, and buffers are bounded."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from tests.cluster.node.lab import Supervisor
 
 
 class Ears:
-    """What a node's control link has been told."""
+    """Records the callbacks of a node's control link."""
 
     def __init__(self) -> None:
         self.orders: list[SetPlan | NodeOrder] = []
@@ -54,14 +54,14 @@ async def ears(supervisor: Supervisor) -> AsyncIterator[Ears]:
     ears.link.close()
 
 
-async def test_the_first_frame_says_who_speaks(ears: Ears, supervisor: Supervisor) -> None:
+async def test_first_frame_identifies_the_node(ears: Ears, supervisor: Supervisor) -> None:
     ears.link.urgent(commit(1))
     ears.link.flush()
     await supervisor.heard("lcommit")
     assert supervisor.hellos == [Hello("node", "n1", 3)]
 
 
-async def test_orders_arrive(ears: Ears, supervisor: Supervisor) -> None:
+async def test_commands_are_delivered(ears: Ears, supervisor: Supervisor) -> None:
     ears.link.urgent(commit(1))
     ears.link.flush()
     await supervisor.heard("lcommit")
@@ -74,7 +74,7 @@ async def test_orders_arrive(ears: Ears, supervisor: Supervisor) -> None:
     assert ears.orders == [SetPlan(FaultPlan(4)), NodeOrder("transfer", "n2")]
 
 
-async def test_eof_is_the_end(ears: Ears, supervisor: Supervisor) -> None:
+async def test_eof_ends_the_link(ears: Ears, supervisor: Supervisor) -> None:
     ears.link.urgent(commit(1))
     ears.link.flush()
     await supervisor.heard("lcommit")
@@ -83,7 +83,7 @@ async def test_eof_is_the_end(ears: Ears, supervisor: Supervisor) -> None:
         assert await ears.ended == ""
 
 
-async def test_what_a_supervisor_does_not_say_is_the_end(ears: Ears, supervisor: Supervisor) -> None:
+async def test_invalid_message_ends_the_link(ears: Ears, supervisor: Supervisor) -> None:
     ears.link.urgent(commit(1))
     ears.link.flush()
     await supervisor.heard("lcommit")
@@ -92,13 +92,13 @@ async def test_what_a_supervisor_does_not_say_is_the_end(ears: Ears, supervisor:
         assert "Goodbye" in await ears.ended
 
 
-async def test_a_missing_supervisor_is_one_clear_line(tmp_path: Path) -> None:
+async def test_missing_supervisor_is_a_one_line_error(tmp_path: Path) -> None:
     with pytest.raises(NoSupervisor, match="nowhere"):
         await connect(Ears().link, str(tmp_path / "nowhere"), 1)
 
 
 class Wire:
-    """Stands for the transport of a supervisor that reads when the test says so."""
+    """A fake transport to a supervisor that reads only when the test allows it."""
 
     def __init__(self) -> None:
         self.events: list[object] = []
@@ -118,14 +118,14 @@ class Wire:
 
 @pytest.fixture
 async def slow() -> tuple[ControlLink, Wire]:
-    """A link whose supervisor has stopped reading."""
+    """Build a link whose supervisor has stopped reading."""
     link, far_end = Ears().link, Wire()
     link.connection_made(far_end)  # type: ignore[arg-type]
     link.pause_writing()
     return link, far_end
 
 
-async def test_of_the_states_only_the_newest_waits(slow: tuple[ControlLink, Wire]) -> None:
+async def test_only_the_newest_state_is_queued(slow: tuple[ControlLink, Wire]) -> None:
     link, far_end = slow
     for at_us in range(50):
         link.periodic(state("n1", at_us))
@@ -136,7 +136,7 @@ async def test_of_the_states_only_the_newest_waits(slow: tuple[ControlLink, Wire
     assert link.telemetry_lost == 49
 
 
-async def test_urgent_events_wait_in_order(slow: tuple[ControlLink, Wire]) -> None:
+async def test_urgent_events_are_queued_in_order(slow: tuple[ControlLink, Wire]) -> None:
     link, far_end = slow
     for index in range(1_000):
         link.urgent(commit(index))
@@ -146,7 +146,7 @@ async def test_urgent_events_wait_in_order(slow: tuple[ControlLink, Wire]) -> No
     assert link.telemetry_lost == 0
 
 
-async def test_dropped_safety_events_are_announced_where_the_gap_is(
+async def test_dropped_safety_events_are_reported_at_the_gap(
     slow: tuple[ControlLink, Wire], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(control_module, "URGENT_MAX", 300)
@@ -164,6 +164,6 @@ async def test_dropped_safety_events_are_announced_where_the_gap_is(
     assert link.telemetry_lost == 10
 
 
-def test_every_event_of_a_node_fits_a_batch() -> None:
+def test_every_node_event_fits_in_a_batch() -> None:
     batch = Batch((commit(1), state("n1", 5)))
     assert msgspec.msgpack.decode(msgspec.msgpack.encode(batch), type=Batch) == batch

@@ -27,7 +27,7 @@ from tests.released.samples import unpacked
 
 @pytest.fixture(scope="module")
 def written(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Three nodes; of n2's log the first segment went when it made a snapshot."""
+    """Write the logs of three nodes. A snapshot has replaced n2's first segment."""
     data = tmp_path_factory.mktemp("written")
     with pytest.MonkeyPatch.context() as patch:
         disks.small_segments(patch)
@@ -49,8 +49,8 @@ def refusal(directory: Path) -> CorruptLog:
 
 
 @pytest.mark.parametrize("node", NODES)
-def test_a_log_cut_at_any_hundredth_is_refused(data: Path, node: str) -> None:
-    """A segment is made at its full length: a shorter file is no unfinished write."""
+def test_log_truncated_at_any_percent_is_rejected(data: Path, node: str) -> None:
+    """Segments are preallocated, so a shorter file cannot be an unfinished write."""
     path = segment_files.segments_in(data / node)[-1]
     whole = path.read_bytes()
     for hundredth in range(100):
@@ -63,7 +63,7 @@ def test_a_log_cut_at_any_hundredth_is_refused(data: Path, node: str) -> None:
     assert opened(data / node).last[0] == COUNT
 
 
-def test_a_node_refuses_a_cut_log_and_names_the_way_to_the_rest(data: Path) -> None:
+def test_node_rejects_a_truncated_log_and_suggests_recovery(data: Path) -> None:
     path = segment_files.segments_in(data / "n1")[-1]
     path.write_bytes(path.read_bytes()[:50_000])
     before = {each.name: each.read_bytes() for each in path.parent.iterdir()}
@@ -74,14 +74,14 @@ def test_a_node_refuses_a_cut_log_and_names_the_way_to_the_rest(data: Path) -> N
 
 
 @pytest.mark.parametrize("node", NODES)
-def test_a_missing_last_segment_is_noticed(data: Path, node: str) -> None:
+def test_missing_last_segment_is_detected(data: Path, node: str) -> None:
     *_, before, last = segment_files.segments_in(data / node)
     last.unlink()
     refused = refusal(data / node)
     assert (refused.path, refused.reason) == (str(before), "the next segment is missing")
 
 
-def test_a_snapshot_without_a_log_is_refused(data: Path) -> None:
+def test_snapshot_without_a_log_is_rejected(data: Path) -> None:
     for path in segment_files.segments_in(data / "n2"):
         path.unlink()
     refused = refusal(data / "n2")
@@ -91,8 +91,8 @@ def test_a_snapshot_without_a_log_is_refused(data: Path) -> None:
     )
 
 
-def test_a_new_segment_that_nothing_was_written_to_may_be_the_last(data: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The process died when the next segment was there, before or after the one before it was marked."""
+def test_empty_new_segment_may_be_the_last(data: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The process died after creating the next segment, before or after marking the previous one."""
     disks.small_segments(monkeypatch)
     for marked in (False, True):
         log = Segments(data / "n1")
@@ -113,10 +113,8 @@ def test_a_new_segment_that_nothing_was_written_to_may_be_the_last(data: Path, m
 
 @pytest.mark.parametrize("nodes", [NODES[:1], NODES[1:], NODES], ids=len)
 @pytest.mark.parametrize("stride", exhaustive_except([9, 1], [9]))
-def test_what_cut_logs_no_longer_hold_is_named_by_whoever_goes_on_with_the_rest(
-    data: Path, nodes: tuple[str, ...], stride: int
-) -> None:
-    """Cut at every hundredth. If all nodes are, only the lab that was here before knows what was committed."""
+def test_entries_lost_to_truncation_are_reported_after_salvage(data: Path, nodes: tuple[str, ...], stride: int) -> None:
+    """If all logs are truncated, only the previous lab knows what was committed."""
     before = msgspec.structs.replace(lab_opened(), committed=COUNT - 1, committed_term=ENTRIES[-1].term)
     whole = {
         segment_files.segments_in(data / node)[-1]: segment_files.segments_in(data / node)[-1].read_bytes()
@@ -130,13 +128,13 @@ def test_what_cut_logs_no_longer_hold_is_named_by_whoever_goes_on_with_the_rest(
         gone = sum(each.last[0] < COUNT - 1 for each in held.values()) > len(NODES) // 2
         assert bool(red(held, before)) == gone, hundredth
         lost.add(gone)
-    assert lost == {False, len(nodes) > 1}  # the last hundredths of a segment are empty
+    assert lost == {False, len(nodes) > 1}  # the end of a segment is empty
 
 
 # ---- segments of earlier releases, without a length or a `followed` flag ---------------------------------------------
 
 
-def test_a_released_log_that_was_cut_is_refused(tmp_path: Path) -> None:
+def test_truncated_log_of_an_earlier_release_is_rejected(tmp_path: Path) -> None:
     node = unpacked("data-wal2.tar.gz", tmp_path) / "d" / "n1"
     (path,) = segment_files.segments_in(node)
     whole = path.read_bytes()
@@ -146,7 +144,7 @@ def test_a_released_log_that_was_cut_is_refused(tmp_path: Path) -> None:
         assert refusal(node).path == str(path)
 
 
-def test_an_older_log_is_marked_when_it_is_opened(data: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_older_log_is_marked_when_opened(data: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     disks.small_segments(monkeypatch)
     paths = segment_files.segments_in(data / "n1")
     for path in paths:
@@ -162,28 +160,28 @@ def test_an_older_log_is_marked_when_it_is_opened(data: Path, monkeypatch: pytes
 
 
 def red(held: dict[str, Recovered], lab: LabOpened | None = None) -> str:
-    """What the monitors say of a lab whose nodes start with this."""
+    """Return the violations that the monitors report when nodes start with these logs."""
     monitors = Monitors()
     monitors.feed(lab or lab_opened())
     return " ".join(violation.evidence for node, each in held.items() for violation in monitors.feed(found(node, each)))
 
 
 def may_be_forgotten(held: dict[str, Recovered]) -> bool:
-    """Whether two of the three could elect one of them that lacks what somebody knows to be committed (§5.4.1)."""
+    """Return whether two of the three nodes could elect a leader that lacks a committed entry (§5.4.1)."""
     known = max(each.committed[0] for each in held.values())
     ends = [each.last[::-1] for each in held.values()]
     return any(max(pair)[1] < known for pair in combinations(ends, 2))
 
 
 def after(damage: str, data: Path) -> dict[str, Recovered]:
-    """The nodes that start, each with a prefix. The others refuse, and name a file of their own."""
+    """Return the nodes that start, each with a prefix of the log. The others must fail and name their own file."""
     held, refused = {}, {}
     for node in NODES:
         try:
             held[node] = opened(data / node)
         except CorruptLog as error:
             refused[node] = Path(error.path)
-        except NewerFormat as error:  # of a snapshot: a damaged version is one that nobody has written yet
+        except NewerFormat as error:  # in a snapshot, a corrupted version looks like a future one
             refused[node] = Path(str(error).partition(":")[0])
     assert all(map(is_prefix, held.values())), damage
     assert all(path.is_relative_to(data / node) for node, path in refused.items()), damage
@@ -191,7 +189,7 @@ def after(damage: str, data: Path) -> dict[str, Recovered]:
 
 
 @pytest.mark.parametrize("seeds", [range(150), pytest.param(range(150, 2_000), marks=pytest.mark.slow)], ids=str)
-def test_damaged_copies_are_prefixes_or_refused(data: Path, seeds: range) -> None:
+def test_damaged_log_is_a_prefix_or_is_rejected(data: Path, seeds: range) -> None:
     whole, outcomes = disks.contents(data), Counter[str]()
     assert red(after("nothing", data)) == ""
     for seed in seeds:
@@ -210,8 +208,8 @@ def test_damaged_copies_are_prefixes_or_refused(data: Path, seeds: range) -> Non
     assert min(outcomes.values()) > len(seeds) // 50, outcomes
 
 
-def test_what_a_majority_has_lost_is_named(data: Path) -> None:
-    """Emptied from a record on, at its full length: no node alone can tell that from a log that ends there."""
+def test_entries_lost_by_a_majority_are_reported(data: Path) -> None:
+    """A log zeroed from some record on looks, to a single node, like a log that ends there."""
     for node in ("n1", "n3"):
         path = segment_files.segments_in(data / node)[-1]
         zero_from(path, records_of(path)[5])

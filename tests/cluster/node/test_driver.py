@@ -29,7 +29,7 @@ NEVER: Micros = 1 << 62
 
 
 class Script:
-    """A replica that writes down its inputs and does as the test says."""
+    """A scripted replica that records its inputs."""
 
     node, members = "n1", ("n1", "n2")
     proposals_waiting = 0
@@ -58,7 +58,7 @@ class Script:
 
 
 class Around:
-    """Transport, storage and control at once: writes down what the driver asks of them, in order."""
+    """A fake transport, storage and control link that records the driver's calls in order."""
 
     telemetry_lost = 0
 
@@ -76,7 +76,7 @@ class Around:
         self.done.append(persist)
 
     def write(self, *, aside: bool) -> int:
-        """The disk: quick as often as the test says."""
+        """Record a write, which completes synchronously as many times as the test specifies."""
         if aside:
             self.done.append("aside")
         if aside or not self.quick_writes:
@@ -108,7 +108,7 @@ class Around:
 
 
 class Bench:
-    """A driver on the bench, with its clock in the test's hands."""
+    """A driver with fake surroundings and a clock that the test controls."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch | None) -> None:
         self.replica, self.around, self.lab_clock = Script(), Around(), LabClockSetter()
@@ -142,12 +142,12 @@ class Bench:
 @pytest.fixture
 async def bench(monkeypatch: pytest.MonkeyPatch) -> Bench:
     bench = Bench(monkeypatch)
-    await asyncio.sleep(0)  # the turn that starting has scheduled
+    await asyncio.sleep(0)  # the step that startup scheduled
     bench.around.done.clear()
     return bench
 
 
-async def test_after_a_freeze_the_replica_hears_of_it_before_anything_else(bench: Bench) -> None:
+async def test_pause_is_reported_to_the_replica_first(bench: Bench) -> None:
     bench.replica.due = START + 150 * MS
     bench.driver.inbox.peer("n2", [TimeoutNow(1)])
     bench.turn(after_us=2 * SECOND)
@@ -155,7 +155,7 @@ async def test_after_a_freeze_the_replica_hears_of_it_before_anything_else(bench
     assert bench.did(ClockGap) == [ClockGap("n1", START + 2 * SECOND, 2 * SECOND)]
 
 
-async def test_a_lab_that_stood_still_leaves_no_gap_and_a_pause_meanwhile_leaves_its_own(bench: Bench) -> None:
+async def test_lab_freeze_leaves_no_gap_but_a_concurrent_pause_does(bench: Bench) -> None:
     bench.lab_clock.run(0, bench.now)
     bench.lab_clock.run(PARTS, bench.now + 2 * SECOND)
     bench.replica.due = START + 150 * MS
@@ -167,7 +167,7 @@ async def test_a_lab_that_stood_still_leaves_no_gap_and_a_pause_meanwhile_leaves
     assert bench.did(ClockGap) == [ClockGap("n1", bench.now, 3 * SECOND)]
 
 
-async def test_on_a_busy_machine_arrivals_come_before_timers(bench: Bench) -> None:
+async def test_inputs_come_before_timers_on_a_busy_machine(bench: Bench) -> None:
     bench.replica.due = START + 50 * MS
     bench.driver.inbox.peer("n2", [TimeoutNow(1)])
     bench.turn(after_us=90 * MS)
@@ -175,7 +175,7 @@ async def test_on_a_busy_machine_arrivals_come_before_timers(bench: Bench) -> No
     assert bench.did(ClockGap) == []
 
 
-async def test_no_tick_before_its_time(bench: Bench) -> None:
+async def test_no_tick_before_the_deadline(bench: Bench) -> None:
     bench.replica.due = START + 50 * MS
     bench.turn(after_us=49 * MS)
     assert bench.replica.inputs == []
@@ -183,7 +183,7 @@ async def test_no_tick_before_its_time(bench: Bench) -> None:
     assert bench.replica.inputs == [Tick()]
 
 
-async def test_what_the_turn_made_durable_is_handled_in_the_same_turn_after_the_messages_left(
+async def test_synchronous_write_is_handled_in_the_same_step_after_sending(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     bench = Bench(monkeypatch)
@@ -194,7 +194,7 @@ async def test_what_the_turn_made_durable_is_handled_in_the_same_turn_after_the_
     assert bench.around.done.index("flush") < bench.around.done.index("write")
 
 
-async def test_a_leader_under_load_does_not_wait_for_its_own_disk(bench: Bench) -> None:
+async def test_leader_under_load_does_not_wait_for_its_disk(bench: Bench) -> None:
     bench.around.quick_writes = 1
     bench.replica.proposals_waiting = driver_module.PROPOSALS_UNDER_LOAD
     bench.driver.inbox.peer("n2", [TimeoutNow(1)])
@@ -206,7 +206,7 @@ async def test_a_leader_under_load_does_not_wait_for_its_own_disk(bench: Bench) 
     assert "write" in bench.around.done
 
 
-async def test_effects_are_performed_in_the_order_given(bench: Bench) -> None:
+async def test_effects_are_performed_in_order(bench: Bench) -> None:
     persist = Persist(1, None, None, 1, ())
     bench.replica.effects = [
         persist,
@@ -224,12 +224,12 @@ async def test_effects_are_performed_in_the_order_given(bench: Bench) -> None:
         RoleTaken("n1", START + 1, "leader", 2, "n1", "elected"),
         ("gossip", "n2", Syn(())),
         "flush",
-        ("state", "of a leader"),  # at once: everything may stop at this moment
+        ("state", "of a leader"),  # immediately, because the process may be stopped at this point
         "trickle",
     ]
 
 
-async def test_the_replica_lives_in_skewed_time_and_telemetry_in_true_time(bench: Bench) -> None:
+async def test_replica_uses_skewed_time_and_telemetry_true_time(bench: Bench) -> None:
     bench.driver.apply(FaultPlan(1, (), (NodeFault("n1", skew_us=500 * MS, disk="slow", disk_delay_us=7),)))
     assert bench.did(FaultHeard) == [FaultHeard("n1", START, 1)]
     assert ("disk", "slow", 7) in bench.around.done
@@ -238,7 +238,7 @@ async def test_the_replica_lives_in_skewed_time_and_telemetry_in_true_time(bench
     assert bench.replica.times[-1] == START + 500 * MS + 10
 
 
-async def test_a_broken_law_is_told_and_nothing_more_is_done(bench: Bench) -> None:
+async def test_invariant_violation_is_reported_and_stops_the_driver(bench: Bench) -> None:
     def broken(input: ReplicaInput, now: Micros) -> list[Effect]:
         raise AssertionError("commit fell")
 
@@ -251,8 +251,8 @@ async def test_a_broken_law_is_told_and_nothing_more_is_done(bench: Bench) -> No
     assert not bench.driver.started
 
 
-async def test_the_timer_brings_the_tick() -> None:
-    """On the real clock: nothing arrives, and yet the deadline is kept."""
+async def test_timer_triggers_the_tick() -> None:
+    """On the real clock, the deadline is met although no input arrives."""
     bench = Bench(None)
     bench.replica.news.clear()
     bench.replica.due = driver_module.true_us() + 30 * MS
@@ -273,7 +273,7 @@ async def test_the_timer_brings_the_tick() -> None:
         (UsageError("nothing to change"), (5, "nothing to change", False)),
     ],
 )
-async def test_whoever_waits_for_an_order_is_answered(
+async def test_caller_waiting_for_a_command_gets_a_response(
     bench: Bench, refusal: UsageError | None, answer: tuple[int, str, bool]
 ) -> None:
     bench.replica.refusal = refusal
@@ -281,6 +281,6 @@ async def test_whoever_waits_for_an_order_is_answered(
     bench.turn(after_us=1)
     assert bench.did(tuple) == [answer]
     assert bench.replica.inputs == ([] if refusal else [Order("add", "n4")])
-    bench.driver.inbox.order("rumour", "x")  # nobody waits
+    bench.driver.inbox.order("rumour", "x")  # no caller is waiting
     bench.turn(after_us=1)
     assert bench.did(tuple) == [answer]

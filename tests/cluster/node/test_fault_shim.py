@@ -1,4 +1,4 @@
-"""The faults of the plan at a node's edge, in times that the test gives."""
+"""Network fault injection at a node, on a clock that the test controls."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from cluster.node.fault_shim import FaultShim
 
 
 class Edge:
-    """A shim for n1 and what came out of it."""
+    """A fault shim for n1 that records its output."""
 
     def __init__(self, *links: LinkFault) -> None:
         self.shim = FaultShim("n1", random.Random(1))
@@ -33,13 +33,13 @@ class Edge:
         return [data for _, data in self.out]
 
 
-def test_a_healthy_link_passes_at_once() -> None:
+def test_healthy_link_delivers_immediately() -> None:
     edge = Edge(LinkFault("n1", "n3", cut=True))
     edge.send(b"a")
     assert edge.out == [("n2", b"a")]
 
 
-def test_a_cut_drops_on_both_sides_and_counts() -> None:
+def test_partition_drops_and_counts_in_both_directions() -> None:
     edge = Edge(LinkFault("n1", "n2", cut=True), LinkFault("n3", "n1", cut=True))
     edge.send(b"a")
     edge.send(b"b", to="n3")
@@ -49,7 +49,7 @@ def test_a_cut_drops_on_both_sides_and_counts() -> None:
     assert edge.shim.drops(["n1", "n2", "n3"]) == (("n2", 1), ("n3", 1))
 
 
-def test_a_delay_holds_back_until_it_is_due() -> None:
+def test_delay_holds_messages_until_due() -> None:
     edge = Edge(LinkFault("n1", "n2", delay_us=80 * MS))
     edge.send(b"a", now_us=1_000)
     assert edge.shim.due_us() == 81 * MS
@@ -60,7 +60,7 @@ def test_a_delay_holds_back_until_it_is_due() -> None:
     assert edge.shim.due_us() is None
 
 
-def test_equal_delays_keep_the_order() -> None:
+def test_equal_delays_preserve_order() -> None:
     edge = Edge(LinkFault("n1", "n2", delay_us=10 * MS))
     for data in (b"a", b"b", b"c"):
         edge.send(data)
@@ -68,7 +68,7 @@ def test_equal_delays_keep_the_order() -> None:
     assert edge.arrived == [b"a", b"b", b"c"]
 
 
-def test_a_cut_catches_what_was_under_way() -> None:
+def test_partition_drops_messages_in_flight() -> None:
     edge = Edge(LinkFault("n1", "n2", delay_us=80 * MS))
     edge.send(b"a")
     edge.plan(LinkFault("n1", "n2", cut=True, delay_us=80 * MS))
@@ -77,7 +77,7 @@ def test_a_cut_catches_what_was_under_way() -> None:
     assert edge.shim.drops(["n2"]) == (("n2", 1),)
 
 
-def test_healing_releases_at_once_and_in_order_of_sending() -> None:
+def test_healing_releases_messages_immediately_in_order() -> None:
     edge = Edge(LinkFault("n1", "n2", delay_us=80 * MS, jitter_us=70 * MS))
     sent = [bytes([n]) for n in range(20)]
     for data in sent:
@@ -87,7 +87,7 @@ def test_healing_releases_at_once_and_in_order_of_sending() -> None:
     assert edge.arrived == sent
 
 
-def test_loss_and_duplication_follow_their_chances() -> None:
+def test_loss_and_duplication_match_their_probabilities() -> None:
     edge = Edge(LinkFault("n1", "n2", loss=0.2), LinkFault("n1", "n3", duplicate=0.5))
     for _ in range(1_000):
         edge.send(b"a")
@@ -108,7 +108,7 @@ def test_reordering_lets_later_messages_overtake() -> None:
     assert edge.arrived != sent
 
 
-def test_a_throttle_spreads_bytes_over_time_and_its_buffer_is_bounded() -> None:
+def test_throttle_limits_bandwidth_with_a_bounded_buffer() -> None:
     edge = Edge(LinkFault("n1", "n2", bytes_per_s=1_000))
     for _ in range(20):
         edge.send(bytes(500))
@@ -119,7 +119,7 @@ def test_a_throttle_spreads_bytes_over_time_and_its_buffer_is_bounded() -> None:
     assert edge.shim.dropped["n2"] == 10
 
 
-def test_the_slowest_link_still_passes_one_message() -> None:
+def test_slowest_link_still_delivers_one_message() -> None:
     edge = Edge(LinkFault("n1", "n2", bytes_per_s=1))
     edge.send(bytes(60))
     edge.shim.release(60 * SECOND)
@@ -127,8 +127,8 @@ def test_the_slowest_link_still_passes_one_message() -> None:
 
 
 @pytest.mark.parametrize(("messages", "size"), [(3, 10), (100, 40)])
-def test_the_delay_queue_is_bounded(monkeypatch: pytest.MonkeyPatch, messages: int, size: int) -> None:
-    """By messages in the first case, by bytes in the second."""
+def test_delay_queue_is_bounded(monkeypatch: pytest.MonkeyPatch, messages: int, size: int) -> None:
+    """The limit is on messages in the first case, and on bytes in the second."""
     monkeypatch.setattr(fault_shim, "HELD_MESSAGES_MAX", messages)
     monkeypatch.setattr(fault_shim, "HELD_BYTES_MAX", 120)
     edge = Edge(LinkFault("n1", "n2", delay_us=MS))
@@ -142,7 +142,7 @@ def test_the_delay_queue_is_bounded(monkeypatch: pytest.MonkeyPatch, messages: i
     assert len(edge.arrived) == 4, "what was released makes room"
 
 
-def test_the_latest_plan_wins() -> None:
+def test_latest_plan_wins() -> None:
     edge = Edge(LinkFault("n1", "n2", cut=True))
     assert not edge.shim.apply(FaultPlan(0), 0)
     edge.send(b"a")

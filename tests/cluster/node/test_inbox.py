@@ -1,4 +1,4 @@
-"""What waits for a node's turn, and its bounds."""
+"""The queue of inputs for a node's next step, and its limits."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def inbox() -> Inbox:
     return Inbox(wake=lambda: None)
 
 
-def test_one_turn_takes_the_disk_first_and_the_clients_as_one_batch(inbox: Inbox) -> None:
+def test_step_takes_disk_completions_first_and_requests_as_one_batch(inbox: Inbox) -> None:
     inbox.clients([FromClient(1, Get("a"))])
     inbox.peer("n2", [TimeoutNow(1)])
     inbox.clients([FromClient(2, Get("b"))])
@@ -34,7 +34,7 @@ def test_one_turn_takes_the_disk_first_and_the_clients_as_one_batch(inbox: Inbox
     assert inbox.take() == []
 
 
-def test_every_arrival_wakes(inbox: Inbox) -> None:
+def test_every_input_wakes_the_driver(inbox: Inbox) -> None:
     woken: list[int] = []
     inbox = Inbox(wake=lambda: woken.append(1))
     inbox.clients([FromClient(1, Get("a"))])
@@ -44,7 +44,7 @@ def test_every_arrival_wakes(inbox: Inbox) -> None:
     assert len(woken) == 4
 
 
-def test_bounds_are_kept_and_counted(inbox: Inbox, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_limits_are_enforced_and_drops_counted(inbox: Inbox, monkeypatch: pytest.MonkeyPatch) -> None:
     for name in ("MESSAGES_MAX", "CLIENTS_MAX", "ORDERS_MAX"):
         monkeypatch.setattr(inbox_module, name, 2)
     for number in range(3):
@@ -60,7 +60,7 @@ def test_bounds_are_kept_and_counted(inbox: Inbox, monkeypatch: pytest.MonkeyPat
     assert len(inbox) == 6
 
 
-def test_a_flood_is_taken_in_several_turns(inbox: Inbox) -> None:
+def test_flood_is_split_over_several_steps(inbox: Inbox) -> None:
     for number in range(inbox_module.TURN_MAX + 1):
         inbox.peer("n2", [TimeoutNow(number)])
     assert len(inbox.take()) == inbox_module.TURN_MAX

@@ -31,7 +31,7 @@ async def taken(watch: AsyncIterator[KeyValue], count: int) -> list[tuple[str, s
         return [(change.key, change.value, change.version) for change in [await anext(watch) for _ in range(count)]]
 
 
-async def test_a_transaction_and_a_range_at_its_revision(trio: Nodes, supervisor: Supervisor) -> None:
+async def test_transaction_and_range_read_at_its_revision(trio: Nodes, supervisor: Supervisor) -> None:
     await supervisor.leader(TRIO)
     async with program(trio) as client:
         transfer = Txn((Compare("a", "version", "=", 0),), (Put("a", "1"), Put("b", "2")), (Range("a"),))
@@ -45,19 +45,19 @@ async def test_a_transaction_and_a_range_at_its_revision(trio: Nodes, supervisor
         assert [(item.key, item.value) for item in past.body.items] == [("a", "1"), ("b", "2")]
 
 
-async def test_a_watcher_sees_a_lease_come_and_go(trio: Nodes, supervisor: Supervisor) -> None:
+async def test_watcher_sees_leased_key_created_and_expired(trio: Nodes, supervisor: Supervisor) -> None:
     await supervisor.leader(TRIO)
     async with program(trio) as client, program(trio) as observer:
         watch = observer.watch(*span.of_prefix("members/"), revision=1)
         lease = await client.grant(300 * MS)
         assert (await client.ask(Put("members/c1", "here", lease.id))).outcome == "ok"
         assert await taken(watch, 1) == [("members/c1", "here", 1)]
-        # Nobody keeps it alive: the leader's clock ends it.
+        # Without keep-alives, the lease expires on the leader's clock.
         assert await taken(watch, 1) == [("members/c1", "", 0)]
         await watch.aclose()  # type: ignore[attr-defined]
 
 
-async def test_a_watch_goes_on_when_its_node_stops(trio: Nodes, supervisor: Supervisor) -> None:
+async def test_watch_resumes_when_its_node_stops(trio: Nodes, supervisor: Supervisor) -> None:
     leader = await supervisor.leader(TRIO)
     async with program(trio) as client, program(trio, ClientPolicy(attempts=16)) as writer:
         client._route.target = leader.node
@@ -68,7 +68,7 @@ async def test_a_watch_goes_on_when_its_node_stops(trio: Nodes, supervisor: Supe
         await trio.stop(leader.node)
         await supervisor.leader([node for node in TRIO if node != leader.node], since)
         reply, _ = await writer.write(Cas("k", "1", "2"))
-        # Asked under one number until somebody led who could say what came of it.
+        # The write is retried with one sequence number until a leader can report its outcome.
         assert reply.outcome == "ok"
         assert reply.swapped
         assert await taken(watch, 1) == [("k", "2", 2)]

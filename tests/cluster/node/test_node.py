@@ -1,4 +1,4 @@
-"""Three whole nodes on loopback: they elect, serve, and behave under every fault of the plan."""
+"""Three complete nodes on loopback: elections, requests, and behaviour under each type of fault."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def client_of(nodes: Nodes, node: NodeId) -> Iterator[Connection]:
 
 
 def isolation(version: int, node: NodeId) -> FaultPlan:
-    """`node` on one side, the others on the other."""
+    """Build a partition between `node` and all other nodes."""
     others = [each for each in TRIO if each != node]
     links = [LinkFault(node, each, cut=True) for each in others] + [LinkFault(each, node, cut=True) for each in others]
     return FaultPlan(version, tuple(links))
@@ -55,7 +55,7 @@ async def test_three_nodes_elect_a_leader_and_serve(trio: Nodes, supervisor: Sup
         assert state.cpu_us > 0
 
 
-async def test_a_follower_sends_the_client_on(trio: Nodes, supervisor: Supervisor) -> None:
+async def test_follower_redirects_the_client(trio: Nodes, supervisor: Supervisor) -> None:
     leader = await supervisor.leader(TRIO)
     follower = next(node for node in TRIO if node != leader.node)
     await supervisor.heard("role", lambda e: e.node == follower and e.leader == leader.node)
@@ -64,7 +64,7 @@ async def test_a_follower_sends_the_client_on(trio: Nodes, supervisor: Superviso
     assert (reply.outcome, reply.leader) == ("fail", leader.node)
 
 
-async def test_an_isolated_leader_is_replaced_and_its_writes_do_not_count(trio: Nodes, supervisor: Supervisor) -> None:
+async def test_isolated_leader_is_replaced_and_its_writes_are_discarded(trio: Nodes, supervisor: Supervisor) -> None:
     old = await supervisor.leader(TRIO)
     since = len(supervisor.events)
     await supervisor.plan(isolation(1, old.node))
@@ -81,7 +81,7 @@ async def test_an_isolated_leader_is_replaced_and_its_writes_do_not_count(trio: 
     await supervisor.state(lambda s: s.node == old.node and s.leader == new.node)
 
 
-async def test_a_restarted_node_recovers_from_its_disk(trio: Nodes, supervisor: Supervisor) -> None:
+async def test_restarted_node_recovers_from_disk(trio: Nodes, supervisor: Supervisor) -> None:
     leader = await supervisor.leader(TRIO)
     with client_of(trio, leader.node) as client:
         for number in range(20):
@@ -96,7 +96,7 @@ async def test_a_restarted_node_recovers_from_its_disk(trio: Nodes, supervisor: 
     await supervisor.state(lambda s: s.node == leader.node and s.epoch == 2 and s.applied >= 21)
 
 
-async def test_the_whole_cluster_restarts_from_its_disks(trio: Nodes, supervisor: Supervisor) -> None:
+async def test_whole_cluster_restarts_from_disk(trio: Nodes, supervisor: Supervisor) -> None:
     leader = await supervisor.leader(TRIO)
     with client_of(trio, leader.node) as client:
         assert (await client.request(Put("k", "kept"), 5 * SECOND)).outcome == "ok"
@@ -111,7 +111,7 @@ async def test_the_whole_cluster_restarts_from_its_disks(trio: Nodes, supervisor
         assert (await client.request(Get("k"), 5 * SECOND)).value == "kept"
 
 
-async def test_a_leader_with_a_hanging_disk_is_replaced(trio: Nodes, supervisor: Supervisor) -> None:
+async def test_leader_with_a_hung_disk_is_replaced(trio: Nodes, supervisor: Supervisor) -> None:
     old = await supervisor.leader(TRIO)
     since = len(supervisor.events)
     await supervisor.plan(FaultPlan(1, nodes=(NodeFault(old.node, disk="hang"),)))
@@ -125,7 +125,7 @@ async def test_a_leader_with_a_hanging_disk_is_replaced(trio: Nodes, supervisor:
     await supervisor.state(lambda s: s.node == old.node and s.disk_busy_us == 0 and s.leader == new.node)
 
 
-async def test_a_follower_with_a_failing_disk_complains_and_catches_up_when_healed(
+async def test_follower_with_a_failing_disk_warns_and_catches_up_when_healed(
     trio: Nodes, supervisor: Supervisor
 ) -> None:
     leader = await supervisor.leader(TRIO)
@@ -141,21 +141,21 @@ async def test_a_follower_with_a_failing_disk_complains_and_catches_up_when_heal
     await supervisor.state(lambda s: s.node == ill and s.applied >= reply.revision + 1 and s.disk_busy_us == 0)
 
 
-async def test_slow_links_show_in_the_round_trips(trio: Nodes, supervisor: Supervisor) -> None:
+async def test_slow_links_raise_round_trip_times(trio: Nodes, supervisor: Supervisor) -> None:
     leader = await supervisor.leader(TRIO)
     peer = next(node for node in TRIO if node != leader.node)
     await supervisor.plan(FaultPlan(1, (LinkFault(leader.node, peer, delay_us=40 * MS),)))
     await supervisor.state(lambda s: s.node == leader.node and dict(s.rtt).get(peer, 0) > 30 * MS)
 
 
-async def test_a_skewed_clock_is_reported(trio: Nodes, supervisor: Supervisor) -> None:
+async def test_clock_skew_is_reported(trio: Nodes, supervisor: Supervisor) -> None:
     await supervisor.leader(TRIO)
     await supervisor.plan(FaultPlan(1, nodes=(NodeFault("n2", skew_us=700 * MS),)))
     state = await supervisor.state(lambda s: s.node == "n2")
     assert state.skew_us == 700 * MS
 
 
-async def test_plans_of_the_spec_are_in_force_from_the_start(trio: Nodes, supervisor: Supervisor) -> None:
+async def test_fault_plan_in_the_spec_applies_from_startup(trio: Nodes, supervisor: Supervisor) -> None:
     await supervisor.leader(TRIO)
     await trio.stop("n3")
     trio.specs["n3"] = msgspec.structs.replace(trio.specs["n3"], epoch=2, plan=isolation(9, "n3"))
@@ -166,7 +166,7 @@ async def test_plans_of_the_spec_are_in_force_from_the_start(trio: Nodes, superv
     assert state.leader is None
 
 
-async def test_an_older_plan_changes_nothing(trio: Nodes, supervisor: Supervisor) -> None:
+async def test_older_plan_is_ignored(trio: Nodes, supervisor: Supervisor) -> None:
     await supervisor.leader(TRIO)
     await supervisor.plan(FaultPlan(5, nodes=(NodeFault("n1", skew_us=300 * MS),)))
     since = len(supervisor.events)
@@ -175,7 +175,7 @@ async def test_an_older_plan_changes_nothing(trio: Nodes, supervisor: Supervisor
     assert (await supervisor.state(lambda s: s.node == "n1")).skew_us == 300 * MS
 
 
-async def test_a_rumour_reaches_everyone(trio: Nodes, supervisor: Supervisor) -> None:
+async def test_rumour_reaches_every_node(trio: Nodes, supervisor: Supervisor) -> None:
     await supervisor.leader(TRIO)
     supervisor.tell("n1", NodeOrder("rumour", "the coffee is ready"))
     for node in TRIO:
@@ -184,7 +184,7 @@ async def test_a_rumour_reaches_everyone(trio: Nodes, supervisor: Supervisor) ->
 
 
 @interpreted
-async def test_an_order_that_a_machine_refuses_is_a_complaint_not_a_crash(trio: Nodes, supervisor: Supervisor) -> None:
+async def test_rejected_command_causes_a_warning_not_a_crash(trio: Nodes, supervisor: Supervisor) -> None:
     await supervisor.leader(TRIO)
     driver = trio.nodes["n1"]._driver
     assert driver is not None
@@ -202,7 +202,7 @@ async def test_an_order_that_a_machine_refuses_is_a_complaint_not_a_crash(trio: 
     await supervisor.state(lambda s: s.node == "n1" and s.leader is not None)
 
 
-async def test_leadership_is_handed_over_on_order(trio: Nodes, supervisor: Supervisor) -> None:
+async def test_leadership_is_transferred_on_command(trio: Nodes, supervisor: Supervisor) -> None:
     old = await supervisor.leader(TRIO)
     target = next(node for node in TRIO if node != old.node)
     await supervisor.state(lambda s: s.node == old.node and s.commit >= 1)
@@ -210,7 +210,7 @@ async def test_leadership_is_handed_over_on_order(trio: Nodes, supervisor: Super
     await supervisor.leader([target])
 
 
-async def test_a_taken_port_ends_the_node_with_one_line(trio: Nodes, supervisor: Supervisor) -> None:
+async def test_port_in_use_stops_the_node_with_a_one_line_error(trio: Nodes, supervisor: Supervisor) -> None:
     await supervisor.leader(TRIO)
     squatter = msgspec.structs.replace(trio.specs["n1"], data_dir=trio.specs["n1"].data_dir + "-other")
     twin = Nodes({"n1": squatter})
@@ -221,7 +221,7 @@ async def test_a_taken_port_ends_the_node_with_one_line(trio: Nodes, supervisor:
 
 
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="a disk that is always full is Linux's")
-async def test_a_full_disk_ends_the_node_and_is_named(trio: Nodes, supervisor: Supervisor) -> None:
+async def test_full_disk_stops_the_node_and_is_reported(trio: Nodes, supervisor: Supervisor) -> None:
     old = (await supervisor.leader(TRIO)).node
     storage = trio.nodes[old]._storage
     assert storage is not None
@@ -230,14 +230,14 @@ async def test_a_full_disk_ends_the_node_and_is_named(trio: Nodes, supervisor: S
     os.close(full)
     supervisor.tell(
         old, NodeOrder("transfer", next(node for node in TRIO if node != old))
-    )  # there is a new term to write down
+    )  # the new term must be persisted
     assert await trio.runs.pop(old) == EXIT_ENVIRONMENT
     complaint = await supervisor.heard("complaint", lambda e: e.node == old)
     assert complaint.what == f"{trio.specs[old].data_dir}: No space left on device"
 
 
 @interpreted
-async def test_a_broken_law_ends_the_node(
+async def test_invariant_violation_stops_the_node(
     trio: Nodes, supervisor: Supervisor, capfd: pytest.CaptureFixture[str]
 ) -> None:
     await supervisor.leader(TRIO)
@@ -250,7 +250,7 @@ async def test_a_broken_law_ends_the_node(
     assert "Traceback" in capfd.readouterr().err
 
 
-async def test_a_stopped_node_gives_its_port_and_files_back(trio: Nodes, supervisor: Supervisor) -> None:
+async def test_stopped_node_releases_its_port_and_files(trio: Nodes, supervisor: Supervisor) -> None:
     await supervisor.leader(TRIO)
     assert await trio.stop("n1") == EXIT_GOOD
     trio.start("n1")

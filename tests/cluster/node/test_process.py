@@ -1,4 +1,4 @@
-"""Nodes as processes: how they end, and what a stop signal of the kernel does to them."""
+"""Nodes as processes: how they exit, and how they handle SIGSTOP and SIGKILL."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ pytestmark = pytest.mark.processes
 
 
 def flip(directory: Path, offset: int) -> Path:
-    """Damage one byte of the only segment there."""
+    """Corrupt one byte of the only segment."""
     (path,) = directory.glob("wal-*")
     data = bytearray(path.read_bytes())
     data[offset] ^= 1
@@ -29,7 +29,7 @@ def flip(directory: Path, offset: int) -> Path:
     return path
 
 
-async def test_the_end_of_the_control_line_is_the_end_of_the_process(
+async def test_process_exits_when_the_control_connection_closes(
     run_dir: Path, supervisor: Supervisor, processes: Processes
 ) -> None:
     process = processes.start(specs(run_dir, 1)["n1"])
@@ -40,9 +40,7 @@ async def test_the_end_of_the_control_line_is_the_end_of_the_process(
     assert asyncio.get_running_loop().time() - began < 0.5
 
 
-async def test_the_end_does_not_wait_for_a_hanging_disk(
-    run_dir: Path, supervisor: Supervisor, processes: Processes
-) -> None:
+async def test_exit_does_not_wait_for_a_hung_disk(run_dir: Path, supervisor: Supervisor, processes: Processes) -> None:
     process = processes.start(specs(run_dir, 1)["n1"])
     await supervisor.leader(["n1"])
     await supervisor.plan(FaultPlan(1, nodes=(NodeFault("n1", disk="hang"),)))
@@ -50,7 +48,9 @@ async def test_the_end_does_not_wait_for_a_hanging_disk(
     assert (await exit_of(process))[0] == 0
 
 
-async def test_sigterm_ends_it_and_ctrl_c_does_not(run_dir: Path, supervisor: Supervisor, processes: Processes) -> None:
+async def test_sigterm_stops_the_node_and_sigint_does_not(
+    run_dir: Path, supervisor: Supervisor, processes: Processes
+) -> None:
     process = processes.start(specs(run_dir, 1)["n1"])
     await supervisor.leader(["n1"])
     process.send_signal(signal.SIGINT)
@@ -59,9 +59,7 @@ async def test_sigterm_ends_it_and_ctrl_c_does_not(run_dir: Path, supervisor: Su
     assert await exit_of(process) == (0, "")
 
 
-async def test_a_damaged_log_is_refused_with_one_line(
-    run_dir: Path, supervisor: Supervisor, processes: Processes
-) -> None:
+async def test_damaged_log_is_a_one_line_error(run_dir: Path, supervisor: Supervisor, processes: Processes) -> None:
     spec = specs(run_dir, 1)["n1"]
     process = processes.start(spec)
     await supervisor.leader(["n1"])
@@ -80,7 +78,7 @@ async def test_a_damaged_log_is_refused_with_one_line(
     assert "corrupt record" in complaint.what
 
 
-async def test_without_a_supervisor_there_is_no_node(run_dir: Path, processes: Processes) -> None:
+async def test_node_does_not_start_without_a_supervisor(run_dir: Path, processes: Processes) -> None:
     code, line = await exit_of(processes.start(specs(run_dir, 1)["n1"]))
     assert code == 4
     assert line.count("\n") == 1
@@ -88,13 +86,13 @@ async def test_without_a_supervisor_there_is_no_node(run_dir: Path, processes: P
 
 
 @pytest.mark.parametrize("spec", [b"", b"\xc1", b"\x80"])
-async def test_a_malformed_spec_is_a_usage_error(processes: Processes, spec: bytes) -> None:
+async def test_malformed_spec_is_a_usage_error(processes: Processes, spec: bytes) -> None:
     code, line = await exit_of(processes.start_from("n1", spec))
     assert code == 2
     assert line.count("\n") == 1
 
 
-async def test_a_frozen_follower_notices_and_disturbs_nobody(
+async def test_paused_follower_detects_the_pause_and_starts_no_election(
     run_dir: Path, supervisor: Supervisor, processes: Processes
 ) -> None:
     """After a pause of several election timeouts, a node must read the queued heartbeats before it campaigns."""
@@ -118,10 +116,8 @@ async def test_a_frozen_follower_notices_and_disturbs_nobody(
     assert roles == []
 
 
-async def test_writes_acknowledged_before_sigkill_are_there_after_it(
-    run_dir: Path, supervisor: Supervisor, processes: Processes
-) -> None:
-    """One voter: nobody else could help it to remember."""
+async def test_acknowledged_writes_survive_sigkill(run_dir: Path, supervisor: Supervisor, processes: Processes) -> None:
+    """With a single voter, the writes can only come from its own disk."""
     spec = specs(run_dir, 1)["n1"]
     acked: dict[str, str] = {}
     for epoch in (1, 2, 3):
@@ -157,10 +153,10 @@ sys.exit(max(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) for child in chi
 """
 
 
-async def test_forked_from_a_parent_that_has_imported_everything(
+async def test_nodes_run_when_forked_from_a_preloaded_parent(
     run_dir: Path, supervisor: Supervisor, processes: Processes
 ) -> None:
-    """As the zygote does it: no exec, one import, many nodes."""
+    """Start nodes as the zygote does: import once, then fork without exec."""
     paths: list[str] = []
     for spec in specs(run_dir, 3).values():
         paths.append(str(run_dir / f"{spec.node}.spec"))

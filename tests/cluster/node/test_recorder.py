@@ -1,4 +1,4 @@
-"""What a node reports of its turns: each message that leaves, as often as it does."""
+"""A node's step recorder reports every transmission of a message."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from cluster.telemetry.turns import RECORD
 BEAT, ANSWER = Append(1, 0, 0, (), 0, 1), Appended(1, True, 0, 0, 0, 1)
 
 
-async def test_what_a_link_doubles_was_sent_twice() -> None:
+async def test_duplicated_message_is_recorded_twice() -> None:
     told: list[bytes] = []
     effects = [SendPeer("n2", ANSWER), SendPeer("n3", ANSWER)]
     replica = SimpleNamespace(

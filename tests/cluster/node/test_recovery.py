@@ -1,4 +1,4 @@
-"""A new cluster from one survivor's directory."""
+"""Disaster recovery: creating a new cluster from one survivor's data directory."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ GROUP = Membership(("n1", "n2", "n3"))
 
 
 def survivor(path: Path, *, snapshot_at: int = 0) -> Path:
-    """A node that holds a no-op, four writes and a configuration, with a snapshot of some of it perhaps."""
+    """Write a node with a no-op, four writes, a configuration and, optionally, a snapshot."""
     writes = [Entry(2, EntryKind.COMMAND, encode_write(Put(f"k{number}", str(number)))) for number in range(4)]
     entries = (Entry(1, EntryKind.NOOP, b""), *writes, Entry(2, EntryKind.CONFIG, encode_membership(GROUP)))
     log = Segments(path)
@@ -38,7 +38,7 @@ def survivor(path: Path, *, snapshot_at: int = 0) -> Path:
 
 
 @pytest.mark.parametrize("snapshot_at", [0, 3])
-def test_every_new_node_begins_with_all_that_the_survivor_holds(tmp_path: Path, snapshot_at: int) -> None:
+def test_new_nodes_start_with_all_of_the_survivors_data(tmp_path: Path, snapshot_at: int) -> None:
     done = recover(survivor(tmp_path / "n3", snapshot_at=snapshot_at), tmp_path / "new", 3)
     assert done == Recovery(6, 2, 6 - snapshot_at, 4, 0, ("n1", "n2", "n3"))
     images = set()
@@ -54,14 +54,14 @@ def test_every_new_node_begins_with_all_that_the_survivor_holds(tmp_path: Path, 
     assert Store.load(image).scan("", 9).items == tuple((f"k{number}", str(number)) for number in range(4))
 
 
-def test_a_survivor_is_left_as_a_restart_would_leave_it(tmp_path: Path) -> None:
+def test_survivor_is_left_as_after_a_restart(tmp_path: Path) -> None:
     directory = survivor(tmp_path / "n3")
     before = {path.name: path.read_bytes() for path in directory.iterdir()}
     recover(directory, tmp_path / "new", 1)
     assert {path.name: path.read_bytes() for path in directory.iterdir()} == before
 
 
-def test_what_cannot_be_recovered_is_refused_and_nothing_is_made(tmp_path: Path) -> None:
+def test_unrecoverable_directory_is_rejected_and_nothing_is_created(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match="contains no log"):
         recover(tmp_path / "nowhere", tmp_path / "new", 3)
     assert not (tmp_path / "nowhere").exists()
@@ -82,8 +82,8 @@ def test_what_cannot_be_recovered_is_refused_and_nothing_is_made(tmp_path: Path)
     assert not (tmp_path / "new").exists()
 
 
-def test_a_new_cluster_that_cannot_be_made_whole_is_not_there(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The disk is full at the second node: nothing is left of the first, and the next attempt finds the place empty."""
+def test_failed_recovery_leaves_no_partial_cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The disk fills up at the second node. The first is removed too, so the next attempt finds an empty target."""
     held, save, made = survivor(tmp_path / "n3"), snapshot_files.save, list[Path]()
 
     def full(directory: Path, directory_fd: int, snapshot: Snapshot) -> None:
@@ -100,10 +100,10 @@ def test_a_new_cluster_that_cannot_be_made_whole_is_not_there(tmp_path: Path, mo
     assert recover(held, tmp_path / "new", 3).nodes == ("n1", "n2", "n3")
 
 
-def test_of_two_who_make_a_cluster_in_one_place_the_second_is_refused_and_takes_nothing(
+def test_concurrent_recovery_to_one_target_is_rejected_and_removes_nothing(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The first one begins when the second has found the place empty."""
+    """One recovery starts after the other has found the target empty."""
     held, load, first = survivor(tmp_path / "n3"), Store.dump, list[Recovery]()
 
     def meanwhile(store: Store) -> bytes:

@@ -1,4 +1,4 @@
-"""Round trips from the node's own messages."""
+"""Round-trip times measured from the node's own messages."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ def answer(seq: int) -> Appended:
     return Appended(1, True, 0, 0, 0, seq)
 
 
-def test_a_heartbeat_and_its_answer_are_a_sample() -> None:
+def test_heartbeat_and_response_give_a_sample() -> None:
     trips = RoundTrips()
     trips.sent("n2", beat(1), 1_000)
     trips.sent("n2", beat(2), 1_200)
@@ -34,14 +34,14 @@ def test_samples_are_smoothed() -> None:
     assert trips.smoothed == {"n2": 900}
 
 
-def test_entries_are_no_sample_for_they_include_a_disk() -> None:
+def test_appends_are_not_sampled_because_they_include_disk_time() -> None:
     trips = RoundTrips()
     trips.sent("n2", Append(1, 0, 0, (Entry(1, 1, b""),), 0, 1), 0)
     trips.heard("n2", answer(1), 500)
     assert trips.smoothed == {}
 
 
-def test_a_lost_answer_is_no_sample_and_blocks_nothing() -> None:
+def test_lost_response_gives_no_sample_and_blocks_nothing() -> None:
     trips = RoundTrips()
     trips.sent("n2", beat(1), 0)
     trips.heard("n2", answer(2), 900)

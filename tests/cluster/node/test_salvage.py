@@ -1,4 +1,4 @@
-"""What can be read of a damaged log, for whoever asks for it."""
+"""Salvaging the readable part of a damaged log, and repairing the log."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def entry(index: int) -> Entry:
 
 @pytest.fixture
 def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Forty keys in four segments."""
+    """Write forty keys in four segments."""
     disks.small_segments(monkeypatch)
     log = Segments(tmp_path / "n1")
     for index in range(1, COUNT + 1):
@@ -42,7 +42,7 @@ def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def with_snapshot(node: Path, index: int) -> None:
-    """Made while all of the log was still there."""
+    """Add a snapshot that was taken before any segment was removed."""
     store = Store()
     for each in range(1, index + 1):
         store.apply(each, 1, EntryKind.COMMAND, entry(each).data)
@@ -52,13 +52,13 @@ def with_snapshot(node: Path, index: int) -> None:
 
 
 def flip(path: Path, record: int) -> None:
-    """A bit within this record."""
+    """Flip a bit in the given record."""
     data, at = bytearray(path.read_bytes()), records_of(path)[record] + 100
     data[at] ^= 1
     path.write_bytes(data)
 
 
-def test_the_part_before_the_damage_is_taken_and_the_rest_is_told(node: Path, tmp_path: Path) -> None:
+def test_prefix_is_salvaged_and_the_loss_is_reported(node: Path, tmp_path: Path) -> None:
     path = segment_files.segments_in(node)[1]
     flip(path, 3)
     before = {each.name: each.read_bytes() for each in node.iterdir()}
@@ -78,7 +78,7 @@ def test_the_part_before_the_damage_is_taken_and_the_rest_is_told(node: Path, tm
     assert {each.name: each.read_bytes() for each in node.iterdir()} == before
 
 
-def test_a_cut_log_is_read_up_to_the_cut(node: Path) -> None:
+def test_truncated_log_is_read_up_to_the_truncation(node: Path) -> None:
     path = segment_files.segments_in(node)[-1]
     path.write_bytes(path.read_bytes()[: records_of(path)[4] + 10])
     found = salvage(node)
@@ -87,17 +87,17 @@ def test_a_cut_log_is_read_up_to_the_cut(node: Path) -> None:
     assert "bytes, expected" in found.damage[0]
 
 
-def test_what_lies_behind_the_damage_counts_if_a_snapshot_has_what_is_missing(node: Path) -> None:
+def test_entries_after_the_damage_are_kept_if_a_snapshot_covers_the_gap(node: Path) -> None:
     with_snapshot(node, 25)
     flip(segment_files.segments_in(node)[0], 2)
     found = salvage(node)
     assert (len(found.damage), found.recovered_log.last[0]) == (1, COUNT)
     assert found.recovered_log.base[0] <= 25
-    flip(segment_files.segments_in(node)[2], 6)  # now nothing joins the rest to the snapshot
+    flip(segment_files.segments_in(node)[2], 6)  # this leaves a gap between the snapshot and the rest
     assert salvage(node).recovered_log.last[0] < salvage(node).last_seen == COUNT
 
 
-def test_a_snapshot_alone_is_something(node: Path) -> None:
+def test_snapshot_alone_is_salvaged(node: Path) -> None:
     with_snapshot(node, 25)
     for path in segment_files.segments_in(node):
         path.unlink()
@@ -106,7 +106,7 @@ def test_a_snapshot_alone_is_something(node: Path) -> None:
     assert "no log segments" in found.damage[0]
 
 
-def test_a_log_does_without_its_damaged_snapshot_only_if_it_is_whole(node: Path) -> None:
+def test_damaged_snapshot_is_skipped_only_if_the_log_is_complete(node: Path) -> None:
     with_snapshot(node, 25)
     (path,) = snapshot_files.snapshots_in(node)
     path.write_bytes(path.read_bytes()[:-1])
@@ -116,7 +116,7 @@ def test_a_log_does_without_its_damaged_snapshot_only_if_it_is_whole(node: Path)
         salvage(node)
 
 
-def test_a_whole_log_is_whole_and_one_in_use_is_refused(node: Path, tmp_path: Path) -> None:
+def test_intact_log_is_complete_and_locked_log_is_rejected(node: Path, tmp_path: Path) -> None:
     found = salvage(node)
     assert (found.damage, found.recovered_log.last[0], found.last_seen) == ((), COUNT, COUNT)
     log = Segments(node)
@@ -133,7 +133,7 @@ def test_a_whole_log_is_whole_and_one_in_use_is_refused(node: Path, tmp_path: Pa
 
 
 @pytest.mark.parametrize("snapshot_at", [0, 25])
-def test_a_mended_log_takes_the_place_of_the_damaged_one(node: Path, snapshot_at: int) -> None:
+def test_repaired_log_replaces_the_damaged_one(node: Path, snapshot_at: int) -> None:
     if snapshot_at:
         with_snapshot(node, snapshot_at)
     flip(segment_files.segments_in(node)[-1], 3)
@@ -153,9 +153,7 @@ def test_a_mended_log_takes_the_place_of_the_damaged_one(node: Path, snapshot_at
     assert sorted(each.name for each in node.parent.iterdir()) == ["n1", "n1.damaged-1"]
 
 
-def test_a_mending_that_was_broken_off_is_finished_by_the_next_start(
-    node: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_interrupted_repair_is_finished_at_the_next_start(node: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     flip(segment_files.segments_in(node)[1], 3)
     rename = Path.rename
 

@@ -1,4 +1,4 @@
-"""The log's files: recovered, mended, rolled over, locked; and nothing reported durable is lost to SIGKILL."""
+"""Segment files: recovery, repair, rollover, locking, and durability under SIGKILL."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def recovered_indexes(segments: Segments) -> list[int]:
     return [int.from_bytes(each.data[:8], "big") for each in segments.recovered.entries]
 
 
-def test_what_was_appended_is_recovered(tmp_path: Path) -> None:
+def test_appended_entries_are_recovered(tmp_path: Path) -> None:
     log = Segments(tmp_path / "n1")
     assert (log.recovered.hard, log.recovered.entries) == (HardState(), [])
     log.append([entry(1), entry(2)])
@@ -45,7 +45,7 @@ def test_what_was_appended_is_recovered(tmp_path: Path) -> None:
     log.close()
 
 
-def test_the_last_words_say_what_is_committed_if_that_is_news(tmp_path: Path) -> None:
+def test_final_record_stores_the_commit_index_if_it_advanced(tmp_path: Path) -> None:
     log = Segments(tmp_path)
     log.append([entry(1), entry(2)])
     log.record_commit(3)  # which this log lacks
@@ -61,7 +61,7 @@ def test_the_last_words_say_what_is_committed_if_that_is_news(tmp_path: Path) ->
     assert path.read_bytes() == before
 
 
-def test_a_full_segment_is_followed_by_the_next(tmp_path: Path) -> None:
+def test_full_segment_rolls_over(tmp_path: Path) -> None:
     log = Segments(tmp_path)
     for index in range(1, 31):
         log.append([entry(index, size=40_000)])
@@ -73,7 +73,7 @@ def test_a_full_segment_is_followed_by_the_next(tmp_path: Path) -> None:
     log.close()
 
 
-def test_a_write_larger_than_a_segment_gets_its_own(tmp_path: Path) -> None:
+def test_oversized_write_gets_its_own_segment(tmp_path: Path) -> None:
     log = Segments(tmp_path)
     log.append([entry(1, size=3_000_000)])
     log.append([entry(2)])
@@ -83,7 +83,7 @@ def test_a_write_larger_than_a_segment_gets_its_own(tmp_path: Path) -> None:
     log.close()
 
 
-def test_an_unfinished_write_is_cut_and_its_bytes_never_come_back(tmp_path: Path) -> None:
+def test_torn_write_is_truncated_and_never_reappears(tmp_path: Path) -> None:
     log = Segments(tmp_path)
     log.append([entry(1)])
     log.append([entry(2), entry(3), entry(4)])
@@ -95,7 +95,7 @@ def test_an_unfinished_write_is_cut_and_its_bytes_never_come_back(tmp_path: Path
     log = Segments(tmp_path)
     assert recovered_indexes(log) == [1]
     assert log.recovered.cut_bytes > 0
-    # Of the same length as the records that were cut, so that stale ones would line up behind it.
+    # The same length as the truncated records, so that stale records would be aligned after it.
     log.append([entry(2)])
     log.close()
     log = Segments(tmp_path)
@@ -104,7 +104,7 @@ def test_an_unfinished_write_is_cut_and_its_bytes_never_come_back(tmp_path: Path
     log.close()
 
 
-def test_a_damaged_middle_is_refused_with_path_and_offset(tmp_path: Path) -> None:
+def test_corruption_in_the_middle_is_rejected_with_path_and_offset(tmp_path: Path) -> None:
     log = Segments(tmp_path)
     for index in range(1, 5):
         log.append([entry(index)])
@@ -118,10 +118,10 @@ def test_a_damaged_middle_is_refused_with_path_and_offset(tmp_path: Path) -> Non
     assert str(path) in str(caught.value)
     assert caught.value.offset == wal.SEGMENT_HEADER_BYTES
     with pytest.raises(CorruptLog):
-        Segments(tmp_path)  # the refusal has released the lock
+        Segments(tmp_path)  # the failed open has released the lock
 
 
-def test_a_missing_segment_is_refused(tmp_path: Path) -> None:
+def test_missing_segment_is_rejected(tmp_path: Path) -> None:
     log = Segments(tmp_path)
     for index in range(1, 31):
         log.append([entry(index, size=80_000)])
@@ -133,7 +133,7 @@ def test_a_missing_segment_is_refused(tmp_path: Path) -> None:
         Segments(tmp_path)
 
 
-def test_a_half_made_segment_is_no_segment(tmp_path: Path) -> None:
+def test_partially_created_segment_is_ignored(tmp_path: Path) -> None:
     log = Segments(tmp_path)
     log.append([entry(1)])
     log.close()
@@ -151,7 +151,7 @@ def test_two_processes_never_share_a_log(tmp_path: Path) -> None:
     Segments(tmp_path).close()
 
 
-def test_a_directory_that_cannot_be_made_is_one_clear_line(tmp_path: Path) -> None:
+def test_uncreatable_directory_is_a_one_line_error(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
     with pytest.raises(StorageFailed, match="file"):
         Segments(tmp_path / "file" / "n1")
@@ -179,8 +179,8 @@ while True:
 
 
 @pytest.mark.processes
-def test_sigkill_loses_nothing_that_was_reported_durable(tmp_path: Path) -> None:
-    """Four lives of one log; each ends by SIGKILL at a moment of the writer's, not of our choosing."""
+def test_sigkill_loses_no_durable_write(tmp_path: Path) -> None:
+    """Four writer processes use one log in turn, and each is killed at an arbitrary point."""
     promised = 0
     for life in range(4):
         process = subprocess.Popen(
@@ -207,7 +207,7 @@ def test_sigkill_loses_nothing_that_was_reported_durable(tmp_path: Path) -> None
 
 
 def taken(index: int, keep_from: int, *, installed: bool = False, term: int | None = None) -> Persist:
-    """A snapshot up to `index` (`entry(index)` has its index as its term)."""
+    """Build a snapshot up to `index`. The term of `entry(index)` equals its index."""
     snapshot = Snapshot(index, index if term is None else term, Membership(("n1", "n2")), b"state %d" % index)
     return Persist(1_000 + index, None, None, index + 1, (), snapshot, installed, keep_from)
 
@@ -217,7 +217,7 @@ def reopened(log: Segments, directory: Path) -> Segments:
     return Segments(directory)
 
 
-def test_a_snapshot_and_the_log_after_it_are_recovered_together(tmp_path: Path) -> None:
+def test_snapshot_and_following_log_are_recovered_together(tmp_path: Path) -> None:
     log = Segments(tmp_path)
     log.append([entry(1), entry(2), taken(2, keep_from=2), entry(3)])
     log = reopened(log, tmp_path)
@@ -226,7 +226,7 @@ def test_a_snapshot_and_the_log_after_it_are_recovered_together(tmp_path: Path) 
     log.close()
 
 
-def test_segments_behind_a_snapshot_go_and_what_is_left_is_enough(tmp_path: Path) -> None:
+def test_segments_covered_by_a_snapshot_are_removed(tmp_path: Path) -> None:
     log = Segments(tmp_path)
     for index in range(1, 200):
         log.append([entry(index, size=40_000)])
@@ -251,7 +251,7 @@ def test_segments_behind_a_snapshot_go_and_what_is_left_is_enough(tmp_path: Path
     log.close()
 
 
-def test_an_installed_snapshot_takes_the_place_of_the_log(tmp_path: Path) -> None:
+def test_installed_snapshot_replaces_the_log(tmp_path: Path) -> None:
     log = Segments(tmp_path)
     log.append([entry(1), entry(2)])
     log.append([taken(50, keep_from=51, installed=True), entry(51)])
@@ -260,8 +260,8 @@ def test_an_installed_snapshot_takes_the_place_of_the_log(tmp_path: Path) -> Non
     log.close()
 
 
-def test_a_snapshot_that_came_alone_voids_a_log_that_does_not_reach_it(tmp_path: Path) -> None:
-    """The process died between the file and the log's own record of it."""
+def test_unrecorded_snapshot_discards_a_log_that_ends_before_it(tmp_path: Path) -> None:
+    """The process died after writing the snapshot file but before recording it in the log."""
     log = Segments(tmp_path)
     log.append([entry(1), entry(2)])
     log.close()
@@ -278,7 +278,7 @@ def test_a_snapshot_that_came_alone_voids_a_log_that_does_not_reach_it(tmp_path:
     log.close()
 
 
-def test_an_unfinished_snapshot_file_is_nothing(tmp_path: Path) -> None:
+def test_unfinished_snapshot_file_is_ignored(tmp_path: Path) -> None:
     log = Segments(tmp_path)
     log.append([entry(1), taken(1, keep_from=1)])
     (tmp_path / "snap-0000000000000009.new").write_bytes(b"half")
@@ -289,7 +289,7 @@ def test_an_unfinished_snapshot_file_is_nothing(tmp_path: Path) -> None:
     log.close()
 
 
-def test_a_damaged_snapshot_is_refused_at_every_byte(tmp_path: Path) -> None:
+def test_snapshot_corrupted_at_any_byte_is_rejected(tmp_path: Path) -> None:
     log = Segments(tmp_path)
     log.append([entry(1), taken(1, keep_from=1)])
     log.close()
@@ -298,8 +298,8 @@ def test_a_damaged_snapshot_is_refused_at_every_byte(tmp_path: Path) -> None:
     for at in range(len(whole)):
         path.write_bytes(whole[:at] + bytes([whole[at] ^ 0xFF]) + whole[at + 1 :])
         if whole[10:16] != path.read_bytes()[10:16]:
-            continue  # the header's padding says nothing
-        with pytest.raises((CorruptLog, NewerFormat)):  # a damaged version is one that nobody has written yet
+            continue  # the header's padding is ignored
+        with pytest.raises((CorruptLog, NewerFormat)):  # a corrupted version looks like a future one
             Segments(tmp_path)
     for length in range(len(whole)):
         path.write_bytes(whole[:length])
@@ -307,7 +307,7 @@ def test_a_damaged_snapshot_is_refused_at_every_byte(tmp_path: Path) -> None:
             Segments(tmp_path)
 
 
-def test_a_log_without_its_snapshot_is_refused(tmp_path: Path) -> None:
+def test_log_without_its_snapshot_is_rejected(tmp_path: Path) -> None:
     log = Segments(tmp_path)
     for index in range(1, 60):
         log.append([entry(index, size=40_000)])
@@ -319,7 +319,7 @@ def test_a_log_without_its_snapshot_is_refused(tmp_path: Path) -> None:
         Segments(tmp_path)
 
 
-def test_a_snapshot_is_too_long_in_the_making_for_the_loop(tmp_path: Path) -> None:
+def test_snapshot_is_not_written_on_the_event_loop(tmp_path: Path) -> None:
     log = Segments(tmp_path)
     assert log.fits([entry(1)])
     assert not log.fits([entry(1), taken(1, keep_from=1)])

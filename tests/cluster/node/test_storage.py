@@ -1,4 +1,4 @@
-"""The storage: grouped, in order, honest under disk faults and real errors, whoever of loop and thread writes."""
+"""Storage writes on the event loop and on the writer thread: group commit, ordering, disk faults and I/O errors."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from cluster.node.storage import Storage
 
 
 class Disk:
-    """A storage and what it has said."""
+    """A storage instance that records its callbacks."""
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
@@ -30,7 +30,7 @@ class Disk:
         self.complaints: list[str] = []
         self.failures: list[str] = []
         self.said = asyncio.Event()
-        self.at_once = False  # whether the last write was done when it was asked for
+        self.at_once = False  # whether the last write completed synchronously
         self.storage = Storage(
             self.segments, self._to(self.durable), self._to(self.complaints), self._to(self.failures), LabClock()
         )
@@ -55,7 +55,7 @@ class Disk:
             self.storage.close()
 
     def recover(self) -> int:
-        """How many entries a restart would find."""
+        """Return the number of entries that a restart would recover."""
         log = Segments(self.directory)
         log.close()
         return len(log.recovered.entries)
@@ -75,7 +75,7 @@ async def disk(tmp_path: Path) -> AsyncIterator[Disk]:
     disk.close()
 
 
-async def test_writes_come_back_in_order_and_survive(disk: Disk) -> None:
+async def test_writes_complete_in_order_and_are_durable(disk: Disk) -> None:
     disk.write(*range(1, 101))
     assert disk.storage.busy_us(true_us()) >= 0
     await disk.until(lambda: disk.durable[-1:] == [100])
@@ -86,7 +86,7 @@ async def test_writes_come_back_in_order_and_survive(disk: Disk) -> None:
     assert disk.recover() == 100
 
 
-async def test_a_quick_disk_is_written_by_the_loop_itself(disk: Disk, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_fast_disk_is_written_on_the_event_loop(disk: Disk, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(storage_module, "QUICK_US", 60 * SECOND)
     disk.write(1, 2, 3)
     assert disk.at_once
@@ -95,7 +95,7 @@ async def test_a_quick_disk_is_written_by_the_loop_itself(disk: Disk, monkeypatc
     assert disk.recover() == 3
 
 
-async def test_after_a_slow_write_the_thread_takes_over(disk: Disk, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_thread_takes_over_after_a_slow_write(disk: Disk, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(storage_module, "QUICK_US", -1)
     disk.write(1)
     assert disk.at_once
@@ -104,7 +104,7 @@ async def test_after_a_slow_write_the_thread_takes_over(disk: Disk, monkeypatch:
     await disk.until(lambda: disk.durable == [1, 2])
 
 
-async def test_a_new_segment_is_made_by_the_thread(disk: Disk, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_new_segment_is_created_by_the_thread(disk: Disk, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(storage_module, "QUICK_US", 60 * SECOND)
     big = Entry(1, 1, bytes(200_000))
     for token in (1, 2):
@@ -114,14 +114,14 @@ async def test_a_new_segment_is_made_by_the_thread(disk: Disk, monkeypatch: pyte
     assert len(list(disk.directory.glob("wal-*.log"))) == 2
 
 
-async def test_who_has_better_things_to_do_is_told_later(disk: Disk) -> None:
+async def test_busy_caller_gets_an_asynchronous_completion(disk: Disk) -> None:
     disk.storage.submit(Persist(1, None, None, 1, (Entry(1, 1, b"x"),)), true_us())
     assert disk.storage.write(aside=True) == 0
     assert disk.durable == []
     await disk.until(lambda: disk.durable == [1])
 
 
-async def test_nothing_overtakes_what_the_thread_still_holds(disk: Disk) -> None:
+async def test_no_write_overtakes_those_queued_for_the_thread(disk: Disk) -> None:
     disk.storage.set_fault("hang", 0)
     disk.write(1)
     disk.storage.set_fault("ok", 0)
@@ -132,15 +132,15 @@ async def test_nothing_overtakes_what_the_thread_still_holds(disk: Disk) -> None
     assert disk.recover() == 2
 
 
-async def test_what_waits_is_written_together(disk: Disk) -> None:
-    """While the disk is slow fifty writes pile up; they need two group commits, not fifty."""
+async def test_queued_writes_are_group_committed(disk: Disk) -> None:
+    """Fifty writes that queue up behind a slow disk need only two group commits."""
     disk.storage.set_fault("slow", 50 * MS)
     disk.write(*range(1, 51))
     await disk.until(lambda: disk.durable[-1:] == [50])
     assert len(disk.durable) <= 3
 
 
-async def test_a_slow_disk_delays_completion(disk: Disk) -> None:
+async def test_slow_disk_delays_completion(disk: Disk) -> None:
     disk.storage.set_fault("slow", 60 * MS)
     began = true_us()
     disk.write(1)
@@ -148,10 +148,10 @@ async def test_a_slow_disk_delays_completion(disk: Disk) -> None:
     assert true_us() - began >= 60 * MS
 
 
-async def test_a_hanging_disk_completes_nothing_until_it_is_healed(disk: Disk) -> None:
+async def test_hung_disk_completes_nothing_until_healed(disk: Disk) -> None:
     disk.storage.set_fault("hang", 0)
     disk.write(1, 2)
-    # Another disk of the same kind, in the same time: had the first one written, it would have been done first.
+    # A second, healthy disk is the reference: the first would have completed earlier if it had written.
     other = Disk(disk.directory / "other")
     other.storage.set_fault("slow", 30 * MS)
     other.write(1)
@@ -163,7 +163,7 @@ async def test_a_hanging_disk_completes_nothing_until_it_is_healed(disk: Disk) -
     await disk.until(lambda: disk.durable[-1:] == [2])
 
 
-async def test_what_a_hanging_disk_holds_is_lost_with_the_process(disk: Disk) -> None:
+async def test_writes_queued_on_a_hung_disk_are_lost_on_exit(disk: Disk) -> None:
     disk.write(1)
     await disk.until(lambda: disk.durable == [1])
     disk.storage.set_fault("hang", 0)
@@ -172,7 +172,7 @@ async def test_what_a_hanging_disk_holds_is_lost_with_the_process(disk: Disk) ->
     assert disk.recover() == 1
 
 
-async def test_a_failing_disk_complains_acknowledges_nothing_and_recovers_when_healed(disk: Disk) -> None:
+async def test_failing_disk_warns_acks_nothing_and_recovers_when_healed(disk: Disk) -> None:
     disk.storage.set_fault("fail", 0)
     disk.write(1)
     await disk.until(lambda: len(disk.complaints) == 1)
@@ -183,15 +183,15 @@ async def test_a_failing_disk_complains_acknowledges_nothing_and_recovers_when_h
     await disk.until(lambda: disk.durable == [1])
 
 
-async def test_a_slow_disk_that_is_healed_finishes_at_once(disk: Disk) -> None:
+async def test_healed_slow_disk_completes_immediately(disk: Disk) -> None:
     disk.storage.set_fault("slow", 3_600 * SECOND)
     disk.write(1)
     disk.storage.set_fault("ok", 0)
     await disk.until(lambda: disk.durable == [1])
 
 
-async def test_a_real_error_is_final(disk: Disk) -> None:
-    """ENOSPC from the kernel: reported once, and nothing is durable after it, whatever comes."""
+async def test_io_error_is_fatal(disk: Disk) -> None:
+    """ENOSPC is reported once, and no later write becomes durable."""
     full = os.open("/dev/full", os.O_WRONLY)
     os.dup2(full, disk.segments._tail.fd)
     os.close(full)
@@ -202,7 +202,7 @@ async def test_a_real_error_is_final(disk: Disk) -> None:
     assert disk.durable == []
 
 
-async def test_the_mailbox_is_bounded(disk: Disk, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_write_queue_is_bounded(disk: Disk, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(storage_module, "WAITING_MAX", 3)
     disk.storage.set_fault("hang", 0)
     disk.write(1, 2, 3)

@@ -1,4 +1,4 @@
-"""The open end of a log: bytes behind bytes, whichever way they get to the device."""
+"""Appending to the last segment, with direct I/O and through the page cache."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def path(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.Mon
 
 
 @pytest.mark.parametrize("length", [1, 511, BLOCK - len(HEAD), BLOCK - len(HEAD) + 1, BLOCK, 3 * BLOCK + 7, 20 * BLOCK])
-def test_what_is_appended_lies_behind_what_was_there_and_zeros_follow(path: Path, length: int) -> None:
+def test_appends_are_contiguous_and_followed_by_zeros(path: Path, length: int) -> None:
     tail = Tail(path, 1, SIZE, len(HEAD))
     wanted = HEAD
     for number in range(3):
@@ -37,7 +37,7 @@ def test_what_is_appended_lies_behind_what_was_there_and_zeros_follow(path: Path
     tail.close()
 
 
-def test_a_tail_goes_on_where_another_ended(path: Path) -> None:
+def test_reopened_tail_continues_at_the_previous_end(path: Path) -> None:
     wanted = HEAD
     for number in range(5):
         tail = Tail(path, 1, SIZE, len(wanted))
@@ -48,7 +48,7 @@ def test_a_tail_goes_on_where_another_ended(path: Path) -> None:
     assert path.read_bytes() == wanted + bytes(SIZE - len(wanted))
 
 
-def test_the_last_byte_can_be_written(path: Path) -> None:
+def test_last_byte_can_be_written(path: Path) -> None:
     tail = Tail(path, 1, SIZE, len(HEAD))
     tail.append(b"x" * (SIZE - len(HEAD)))
     tail.close()
@@ -56,7 +56,7 @@ def test_the_last_byte_can_be_written(path: Path) -> None:
     Tail(path, 1, SIZE, SIZE).close()
 
 
-def test_a_segment_of_odd_size_is_written_through_the_cache(path: Path) -> None:
+def test_unaligned_segment_uses_the_page_cache(path: Path) -> None:
     path.write_bytes(HEAD + bytes(100))
     tail = Tail(path, 1, len(HEAD) + 100, len(HEAD))
     tail.append(b"odd")
@@ -64,7 +64,7 @@ def test_a_segment_of_odd_size_is_written_through_the_cache(path: Path) -> None:
     assert path.read_bytes() == HEAD + b"odd" + bytes(97)
 
 
-def test_a_device_that_is_full_says_so(path: Path) -> None:
+def test_full_device_raises_an_error(path: Path) -> None:
     tail = Tail(path, 1, SIZE, len(HEAD))
     full = os.open("/dev/full", os.O_WRONLY)
     os.dup2(full, tail.fd)
@@ -76,7 +76,7 @@ def test_a_device_that_is_full_says_so(path: Path) -> None:
 
 @pytest.mark.skipif(not hasattr(os, "O_DIRECT"), reason="everything goes through the page cache here")
 @pytest.mark.parametrize("number", [errno.EINVAL, errno.EOPNOTSUPP])
-def test_a_file_system_that_refuses_the_way_around_the_cache_is_written_through_it(
+def test_unsupported_direct_io_falls_back_to_the_page_cache(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, number: int
 ) -> None:
     tail = _opened_when_direct_writes_fail(tmp_path, monkeypatch, number)
@@ -87,9 +87,7 @@ def test_a_file_system_that_refuses_the_way_around_the_cache_is_written_through_
 
 @pytest.mark.skipif(not hasattr(os, "O_DIRECT"), reason="everything goes through the page cache here")
 @pytest.mark.parametrize("number", [errno.EIO, errno.ENOSPC, errno.EROFS])
-def test_other_errors_are_the_disks_own_and_are_told(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, number: int
-) -> None:
+def test_other_io_errors_are_raised(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, number: int) -> None:
     open_before = len(os.listdir("/proc/self/fd")) if os.path.isdir("/proc/self/fd") else 0
     with pytest.raises(OSError, match=os.strerror(number)):
         _opened_when_direct_writes_fail(tmp_path, monkeypatch, number)

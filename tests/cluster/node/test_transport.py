@@ -1,4 +1,4 @@
-"""A node's sockets: what honest peers say arrives, and whatever else comes is closed, counted and bounded."""
+"""A node's sockets: messages of authenticated peers arrive; other traffic is rejected, counted and bounded."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ from tests.macos.probes import reset_connection
 
 
 class Port:
-    """One node's transport, with an inbox that says when something came."""
+    """One node's transport, with an inbox that signals arrivals."""
 
     def __init__(self, node: str, members: dict[str, int], secret: bytes = SECRET, epoch: int = 1) -> None:
         self.node, self.port = node, members[node]
@@ -53,11 +53,11 @@ class Port:
         self.news.set()
 
     async def until(self, holds: Callable[[], bool]) -> None:
-        """Wait for news until `holds`; connections coming and going are looked for every few milliseconds."""
+        """Wait until `holds` is true. Connection changes are polled every few milliseconds."""
         async with asyncio.timeout(PATIENCE_S):
             while not holds():
                 self.news.clear()
-                with suppress(TimeoutError):  # news may have come in the very turn in which the time was up
+                with suppress(TimeoutError):  # a message may have arrived in the same loop iteration as the timeout
                     async with asyncio.timeout(0.005):
                         await self.news.wait()
                 self.heard += self.inbox.take()
@@ -106,7 +106,7 @@ async def ports() -> AsyncIterator[Ports]:
 
 
 async def knock(port: Port, *chunks: bytes) -> bytes:
-    """A stranger connects and sends these bytes; returns what it was sent until the node hung up."""
+    """Connect without authenticating, send the bytes, and return what the node sent before it disconnected."""
     reader, writer = await asyncio.open_connection("127.0.0.1", port.port)
     try:
         for chunk in chunks:
@@ -120,7 +120,7 @@ async def knock(port: Port, *chunks: bytes) -> bytes:
 
 
 async def until_hung_up(reader: asyncio.StreamReader) -> bool:
-    """Whether the node hung up, in whichever way; waits for it."""
+    """Wait for the node to close or reset the connection, and return whether it did."""
     try:
         async with asyncio.timeout(PATIENCE_S):
             await reader.read()
@@ -136,10 +136,10 @@ async def challenge(reader: asyncio.StreamReader) -> wire.Challenge:
     return message
 
 
-# ---- honest peers
+# ---- authenticated peers ---------------------------------------------------------------------------------------------
 
 
-async def test_raft_messages_arrive_from_whom_the_connection_proved(ports: Ports) -> None:
+async def test_raft_messages_carry_the_authenticated_sender(ports: Ports) -> None:
     one, two = await ports.start("n1"), await ports.start("n2")
     await one.linked("n2")
     one.transport.send_peer("n2", TimeoutNow(7), 0)
@@ -147,14 +147,14 @@ async def test_raft_messages_arrive_from_whom_the_connection_proved(ports: Ports
     await two.hears(FromPeer("n1", TimeoutNow(7)))
 
 
-async def test_gossip_arrives_on_the_same_port_number(ports: Ports) -> None:
+async def test_gossip_uses_the_same_port_number(ports: Ports) -> None:
     one, two = await ports.start("n1"), await ports.start("n2")
     message = Syn((Digest("n1", 1, 2, 3),))
     one.transport.send_gossip("n2", message, 0)
     await two.hears(FromGossip("n1", message))
 
 
-async def test_a_turns_messages_leave_in_one_piece_and_in_order(ports: Ports) -> None:
+async def test_messages_of_a_step_are_sent_together_in_order(ports: Ports) -> None:
     one, two = await ports.start("n1"), await ports.start("n2")
     await one.linked("n2")
     for term in range(300):
@@ -164,7 +164,7 @@ async def test_a_turns_messages_leave_in_one_piece_and_in_order(ports: Ports) ->
     assert two.heard == [FromPeer("n1", TimeoutNow(term)) for term in range(300)]
 
 
-async def test_the_largest_append_passes(ports: Ports) -> None:
+async def test_largest_append_is_delivered(ports: Ports) -> None:
     one, two = await ports.start("n1"), await ports.start("n2")
     await one.linked("n2")
     message = Append(1, 0, 0, (Entry(1, 1, bytes(FRAME_BYTES_MAX - 64)),), 0, 1)
@@ -173,7 +173,7 @@ async def test_the_largest_append_passes(ports: Ports) -> None:
     await two.hears(FromPeer("n1", message))
 
 
-async def test_one_encoding_serves_all_followers(ports: Ports, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_message_is_encoded_once_for_all_followers(ports: Ports, monkeypatch: pytest.MonkeyPatch) -> None:
     one = await ports.start("n1")
     encoded: list[object] = []
     encode = wire.PEER.encode
@@ -184,7 +184,7 @@ async def test_one_encoding_serves_all_followers(ports: Ports, monkeypatch: pyte
     assert len(encoded) == 1
 
 
-async def test_a_restarted_peer_is_found_again(ports: Ports) -> None:
+async def test_restarted_peer_is_reconnected(ports: Ports) -> None:
     one, two = await ports.start("n1"), await ports.start("n2")
     await one.linked("n2")
     await ports.stop(two)
@@ -196,8 +196,8 @@ async def test_a_restarted_peer_is_found_again(ports: Ports) -> None:
     await again.hears(FromPeer("n1", TimeoutNow(1)))
 
 
-async def test_a_peer_that_was_answered_before_the_dialling_began_is_dialled_too(ports: Ports) -> None:
-    """On a busy machine another node is quicker than this one's own start."""
+async def test_peer_that_connected_before_startup_is_also_dialled(ports: Ports) -> None:
+    """On a busy machine, a peer may connect before this node has finished starting."""
     one = Port("n1", ports.members)
     await one.transport.listen()
     ports.open.append(one)
@@ -207,7 +207,7 @@ async def test_a_peer_that_was_answered_before_the_dialling_began_is_dialled_too
     await one.linked("n2")
 
 
-async def test_the_first_messages_wait_for_a_peer_that_was_never_reached_and_the_others_are_dropped_and_counted(
+async def test_first_messages_to_an_unreached_peer_are_queued_and_the_rest_dropped(
     ports: Ports,
 ) -> None:
     one = await ports.start("n1")
@@ -220,7 +220,7 @@ async def test_the_first_messages_wait_for_a_peer_that_was_never_reached_and_the
     assert two.heard == [FromPeer("n1", TimeoutNow(term)) for term in range(lane.FIRST_MESSAGES_MAX)]
 
 
-async def test_nothing_waits_for_a_peer_that_was_lost(ports: Ports) -> None:
+async def test_nothing_is_queued_for_a_lost_peer(ports: Ports) -> None:
     one, two = await ports.start("n1"), await ports.start("n2")
     await one.linked("n2")
     await ports.stop(two)
@@ -229,7 +229,7 @@ async def test_nothing_waits_for_a_peer_that_was_lost(ports: Ports) -> None:
     assert one.transport.lost() == 1
 
 
-async def test_a_peer_that_does_not_read_costs_bounded_memory(ports: Ports, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_stalled_peer_costs_bounded_memory(ports: Ports, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(lane, "QUEUE_BYTES_MAX", 200_000)
     one, two = await ports.start("n1"), await ports.start("n2")
     await one.linked("n2")
@@ -248,7 +248,7 @@ async def test_a_peer_that_does_not_read_costs_bounded_memory(ports: Ports, monk
     await two.until(lambda: len(two.heard) == sent_in_full)
 
 
-async def test_a_cut_holds_at_the_receiver_too(ports: Ports) -> None:
+async def test_partition_is_also_enforced_by_the_receiver(ports: Ports) -> None:
     one, two = await ports.start("n1"), await ports.start("n2")
     await one.linked("n2")
     two.shim.apply(FaultPlan(1, (LinkFault("n1", "n2", cut=True),)), 0)
@@ -259,7 +259,7 @@ async def test_a_cut_holds_at_the_receiver_too(ports: Ports) -> None:
     assert two.heard == []
 
 
-# ---- whoever else comes
+# ---- invalid traffic -------------------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("garbage", [b"GET / HTTP/1.1\r\n\r\n", bytes(64), b"\xff" * 4, b"\x00\x00\x00\x01\xc1"])
@@ -270,7 +270,7 @@ async def test_garbage_closes_the_connection_and_is_counted(ports: Ports, garbag
     assert len(one.told) == 1
 
 
-async def test_a_flood_of_garbage_is_one_line(ports: Ports) -> None:
+async def test_garbage_flood_is_logged_once(ports: Ports) -> None:
     one = await ports.start("n1")
     for _ in range(20):
         await knock(one, b"\xff" * 16)
@@ -287,7 +287,7 @@ async def test_a_flood_of_garbage_is_one_line(ports: Ports) -> None:
         (SECRET, "admin", "n2", "type 'admin'"),
     ],
 )
-async def test_a_bad_proof_is_refused(ports: Ports, secret: bytes, kind: str, name: str, why: str) -> None:
+async def test_bad_proof_is_rejected(ports: Ports, secret: bytes, kind: str, name: str, why: str) -> None:
     one = await ports.start("n1")
     reader, writer = await asyncio.open_connection("127.0.0.1", one.port)
     proof = wire.prove(secret, (await challenge(reader)).nonce, kind, name, 1)
@@ -297,7 +297,7 @@ async def test_a_bad_proof_is_refused(ports: Ports, secret: bytes, kind: str, na
     writer.close()
 
 
-async def test_whoever_speaks_before_being_accepted_is_closed(ports: Ports) -> None:
+async def test_sending_before_the_handshake_closes_the_connection(ports: Ports) -> None:
     one = await ports.start("n1")
     reader, writer = await asyncio.open_connection("127.0.0.1", one.port)
     proof = wire.prove(SECRET, (await challenge(reader)).nonce, "peer", "n2", 1)
@@ -307,7 +307,7 @@ async def test_whoever_speaks_before_being_accepted_is_closed(ports: Ports) -> N
     writer.close()
 
 
-async def test_an_authentic_peer_that_sends_nonsense_is_closed(ports: Ports) -> None:
+async def test_malformed_message_from_a_peer_closes_the_connection(ports: Ports) -> None:
     one = await ports.start("n1")
     reader, writer = await asyncio.open_connection("127.0.0.1", one.port)
     writer.write(wire.HANDSHAKE.encode(wire.prove(SECRET, (await challenge(reader)).nonce, "peer", "n2", 1)))
@@ -318,7 +318,7 @@ async def test_an_authentic_peer_that_sends_nonsense_is_closed(ports: Ports) -> 
     writer.close()
 
 
-async def test_an_older_process_of_a_peer_is_refused(ports: Ports) -> None:
+async def test_older_incarnation_of_a_peer_is_rejected(ports: Ports) -> None:
     one = await ports.start("n1")
     newer = await ports.start("n2", epoch=5)
     await newer.linked("n1")
@@ -329,31 +329,29 @@ async def test_an_older_process_of_a_peer_is_refused(ports: Ports) -> None:
     writer.close()
 
 
-async def test_a_connection_that_never_proves_itself_is_closed_in_time(
-    ports: Ports, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_unauthenticated_connection_times_out(ports: Ports, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(listener, "HANDSHAKE_TIMEOUT_S", 0.05)
     one = await ports.start("n1")
     await knock(one, b"\x00\x00")
     assert one.complaints.counts["silent"] == 1
 
 
-async def test_strangers_at_the_door_are_bounded(ports: Ports, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_unauthenticated_connections_are_bounded(ports: Ports, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(listener, "UNPROVEN_MAX", 3)
     one = await ports.start("n1")
     crowd = [await asyncio.open_connection("127.0.0.1", one.port) for _ in range(5)]
     await one.counts("crowded", 2)
     assert one.transport._registry.unproven == 3
-    for reader, _ in crowd[:2]:  # the oldest are sent away
+    for reader, _ in crowd[:2]:  # the oldest are closed
         assert await until_hung_up(reader)
     two = await ports.start("n2")
-    await two.linked("n1")  # whoever proves itself comes through the crowd
+    await two.linked("n1")  # a peer that authenticates still gets through
     for _, writer in crowd:
         writer.close()
     await one.until(lambda: one.transport._registry.unproven == 0)
 
 
-async def test_a_peer_of_another_run_is_no_peer(ports: Ports) -> None:
+async def test_peer_of_another_run_is_rejected(ports: Ports) -> None:
     one = await ports.start("n1")
     await ports.start("n2", secret=b"another run")
     await one.counts("garbage")
@@ -370,7 +368,7 @@ async def test_bad_datagrams_are_counted(ports: Ports, datagram: bytes) -> None:
 
 
 @pytest.mark.parametrize(("sender", "target"), [("n1", "n3"), ("n9", "n1")])
-async def test_a_datagram_for_another_node_or_of_a_stranger_is_stray(ports: Ports, sender: str, target: str) -> None:
+async def test_misaddressed_or_foreign_datagram_is_counted_as_stray(ports: Ports, sender: str, target: str) -> None:
     one = await ports.start("n1")
     sealed = wire.seal(SECRET, wire.GossipDatagram(sender, target, 1, Syn(())))
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as stranger:
@@ -405,7 +403,7 @@ async def test_gossip_too_large_for_a_datagram_is_counted_not_sent(ports: Ports)
 
 
 @pytest.mark.parametrize("kind", [socket.SOCK_STREAM, socket.SOCK_DGRAM])
-async def test_a_taken_port_is_one_clear_line(ports: Ports, kind: int) -> None:
+async def test_port_in_use_is_a_one_line_error(ports: Ports, kind: int) -> None:
     with socket.socket(socket.AF_INET, kind) as squatter:
         squatter.bind(("127.0.0.1", ports.members["n1"]))
         if kind == socket.SOCK_STREAM:

@@ -1,4 +1,4 @@
-"""A node that is stopped at a message has read neither that nor what came behind it, and goes on where it stood."""
+"""Message breakpoints: a node stops before the matching message, and resumes from there."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ BEAT, ASKS = Append(1, 0, 0, (), 0, 1), RequestVote(2, 0, 0)
 
 
 class Bench:
-    """An inbox with traps, and what was reported as lost."""
+    """An inbox with breakpoints that records the messages reported as dropped."""
 
     def __init__(self, *texts: str) -> None:
         self.lost: list[tuple[Any, ...]] = []
@@ -30,7 +30,7 @@ class Bench:
         self.traps.patterns, self.traps.version = traps(texts), 3
 
     def taken(self) -> list[Any]:
-        """Until it is caught, or nothing is left."""
+        """Take inputs until a breakpoint is hit or the inbox is empty."""
         taken: list[Any] = []
         try:
             for input in self.traps.take():
@@ -49,7 +49,7 @@ def _filled(*texts: str) -> Bench:
     return bench
 
 
-def test_what_comes_before_it_is_taken_and_the_rest_waits_in_order() -> None:
+def test_earlier_messages_are_delivered_and_later_ones_wait_in_order() -> None:
     bench = _filled("RequestVote with term > 1")
     *before, caught = bench.taken()
     assert before == [Persisted(7), Order("rumour", "hello"), BEAT]
@@ -60,7 +60,7 @@ def test_what_comes_before_it_is_taken_and_the_rest_waits_in_order() -> None:
     assert bench.taken() == [ASKS, BEAT, BEAT], "it is not caught by the same message again"
 
 
-def test_what_it_stands_before_can_be_lost_and_nothing_else_is() -> None:
+def test_only_the_message_at_the_breakpoint_can_be_dropped() -> None:
     bench = _filled("RequestVote")
     bench.taken()
     bench.traps.go_on(lose=True)
@@ -82,7 +82,7 @@ def test_what_it_stands_before_can_be_lost_and_nothing_else_is() -> None:
         ("Gossip", False),
     ],
 )
-def test_only_what_was_asked_for_stops_it(text: str, stands: bool) -> None:
+def test_only_matching_messages_hit_the_breakpoint(text: str, stands: bool) -> None:
     bench = Bench(text)
     bench.inbox.peer("n2", [BEAT])
     assert (bench.taken() == [BEAT]) is not stands

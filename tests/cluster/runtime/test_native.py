@@ -1,4 +1,4 @@
-"""Compiled modules are used only if all of them match the sources and the Python; and which modules can be compiled."""
+"""Compiled modules are used only if all match their sources and Python version, and only eligible ones are listed."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from tests.architecture.source import Source, sources
 
 @pytest.fixture
 def made(tmp_path: Path) -> tuple[Path, Path]:
-    """(folder with what looks compiled, root of the sources that it was made of)."""
+    """Return a directory of fake compiled modules and the root of their sources."""
     root, folder = tmp_path / "root", tmp_path / "made"
     folder.mkdir()
     for module in native.MODULES:
@@ -31,26 +31,26 @@ def made(tmp_path: Path) -> tuple[Path, Path]:
     return folder, root
 
 
-def test_what_is_made_of_these_sources_is_used_whole(made: tuple[Path, Path]) -> None:
+def test_up_to_date_build_is_used(made: tuple[Path, Path]) -> None:
     folder, root = made
     state, files = native.look(folder, root)
     assert state == native.USED
     assert set(files) == {*native.MODULES, "group__mypyc"}
-    assert native.look(folder, native.ROOT) == (state, files)  # where the sources lie does not matter
+    assert native.look(folder, native.ROOT) == (state, files)  # the location of the sources does not matter
 
 
-def test_nothing_compiled_is_no_trouble(tmp_path: Path) -> None:
+def test_missing_build_is_not_an_error(tmp_path: Path) -> None:
     assert native.look(tmp_path, native.ROOT) == (native.NONE, {})
 
 
-def test_one_changed_source_puts_all_out_of_use(made: tuple[Path, Path]) -> None:
+def test_one_changed_source_disables_the_build(made: tuple[Path, Path]) -> None:
     folder, root = made
     source = root / native.source_of("cluster.core.raft.log")
     source.write_bytes(source.read_bytes() + b"\n")
     assert native.look(folder, root) == (native.STALE, {})
 
 
-def test_one_missing_source_or_file_puts_all_out_of_use(made: tuple[Path, Path]) -> None:
+def test_one_missing_source_or_module_disables_the_build(made: tuple[Path, Path]) -> None:
     folder, root = made
     (root / native.source_of("cluster.sim.world")).unlink()
     assert native.look(folder, root) == (native.STALE, {})
@@ -69,9 +69,7 @@ def test_one_missing_source_or_file_puts_all_out_of_use(made: tuple[Path, Path])
         lambda text: "\x00",
     ],
 )
-def test_a_manifest_for_another_python_or_other_modules_or_cut_in_the_middle_is_stale(
-    made: tuple[Path, Path], spoil: object
-) -> None:
+def test_mismatched_or_truncated_manifest_is_stale(made: tuple[Path, Path], spoil: object) -> None:
     folder, root = made
     assert callable(spoil)
     manifest = folder / native.MANIFEST
@@ -79,13 +77,13 @@ def test_a_manifest_for_another_python_or_other_modules_or_cut_in_the_middle_is_
     assert native.look(folder, root) == (native.STALE, {})
 
 
-def test_a_manifest_that_is_no_text_counts_as_none(made: tuple[Path, Path]) -> None:
+def test_binary_manifest_counts_as_missing(made: tuple[Path, Path]) -> None:
     folder, root = made
     (folder / native.MANIFEST).write_bytes(b"\x80\xff")
     assert native.look(folder, root) == (native.NONE, {})
 
 
-def test_the_switch_leaves_them_out_and_says_where_they_are(made: tuple[Path, Path]) -> None:
+def test_switch_disables_the_build_and_reports_its_location(made: tuple[Path, Path]) -> None:
     folder, _ = made
     code = "from cluster.runtime import native; print(native.STATE, native.place())"
 
@@ -121,7 +119,7 @@ def _interpreted() -> list[Source]:
     return [source for source in sources("cluster/", "tui/", "scenarios/") if source.path not in files]
 
 
-def test_every_module_in_the_list_is_there() -> None:
+def test_every_listed_module_exists() -> None:
     assert len(_compiled()) == len(native.MODULES) == len(set(native.MODULES))
 
 
@@ -133,7 +131,7 @@ def _unfit(source: Source) -> list[str]:
 
 
 def _crossing(source: Source, *, compiled: bool) -> list[str]:
-    """Classes with a base from the other side."""
+    """Return the classes that inherit across the boundary between compiled and interpreted modules."""
     origin = {
         alias.asname or alias.name: node.module or ""
         for node in source.nodes
@@ -146,18 +144,18 @@ def _crossing(source: Source, *, compiled: bool) -> list[str]:
     ]
 
 
-def test_compiled_modules_define_no_records_and_no_classes_with_settings() -> None:
+def test_compiled_modules_define_no_structs_or_classes_with_options() -> None:
     wrong = {source.path: found for source in _compiled() if (found := _unfit(source))}
     assert not wrong, "these belong in a module beside"
 
 
-def test_no_class_has_a_base_from_the_other_side() -> None:
+def test_no_inheritance_between_compiled_and_interpreted_modules() -> None:
     wrong = {source.path: found for source in _compiled() if (found := _crossing(source, compiled=True))}
     wrong |= {source.path: found for source in _interpreted() if (found := _crossing(source, compiled=False))}
     assert not wrong
 
 
-def test_these_rules_bite() -> None:
+def test_eligibility_rules_detect_violations() -> None:
     record = Source.of(
         "cluster/x.py", "class Held(msgspec.Struct):\n    token: int\nclass Role(Base, frozen=True): pass"
     )

@@ -1,4 +1,4 @@
-"""What is written to a pipe that somebody else has made non-blocking arrives whole, however slowly it is read."""
+"""Output to a pipe that another process made non-blocking arrives complete, however slowly it is read."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from cluster.runtime.standard_streams import LossyFile
 LINES = [f"line {number}\n" for number in range(50_000)]  # a pipe holds a tenth of them
 
 
-def test_a_slow_reader_of_a_pipe_that_does_not_block_hears_everything() -> None:
+def test_slow_reader_of_a_non_blocking_pipe_receives_everything() -> None:
     reading, writing = os.pipe()
     os.set_blocking(writing, False)
     raw = LossyFile(writing)

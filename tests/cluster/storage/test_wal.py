@@ -1,4 +1,4 @@
-"""The write-ahead log's bytes: whatever happens to them, a reader gets a prefix of what was written, or a refusal."""
+"""The write-ahead log format: after any damage, a reader gets a prefix of what was written or an error."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ HISTORY = [
 
 
 def segment(history: list[list[Persist]], zeros: int = 64) -> bytes:
-    """One segment; every inner list is one write, durable before the next."""
+    """Encode one segment. Each inner list is one write, which is durable before the next starts."""
     writer = WalWriter(SALT)
     data = wal.SegmentHeader(1, 1, SALT).encode()
     for batch in history:
@@ -49,7 +49,7 @@ def read(data: bytes) -> tuple[HardState, list[bytes]]:
 
 
 def snapshots() -> list[tuple[HardState, list[bytes]]]:
-    """What may be read back: the state after every single record, oldest first."""
+    """Return every valid result of reading: the state after each record, oldest first."""
     data = segment(HISTORY, zeros=0)
     writer = WalWriter(SALT)
     ends = [wal.SEGMENT_HEADER_BYTES]
@@ -66,11 +66,11 @@ def snapshots() -> list[tuple[HardState, list[bytes]]]:
     return [read(data[:end]) for end in ends]
 
 
-def test_what_was_written_is_read_back() -> None:
+def test_records_round_trip() -> None:
     assert read(segment(HISTORY)) == (HardState(3, None), [b"a", b"b", b"C", b"e" * 50])
 
 
-def test_a_cut_at_every_byte_leaves_a_prefix() -> None:
+def test_truncation_at_any_byte_leaves_a_prefix() -> None:
     whole, allowed = segment(HISTORY, zeros=0), snapshots()
     seen = []
     for cut in range(wal.SEGMENT_HEADER_BYTES, len(whole) + 1):
@@ -83,15 +83,15 @@ def test_a_cut_at_every_byte_leaves_a_prefix() -> None:
             read(whole[:cut])
 
 
-def test_a_cut_in_a_zeroed_segment_leaves_a_prefix() -> None:
-    """The same, as a pre-zeroed segment shows it: what was not written is zero, not missing."""
+def test_truncation_in_a_zeroed_segment_leaves_a_prefix() -> None:
+    """In a preallocated segment, unwritten bytes are zero instead of missing."""
     whole, allowed = segment(HISTORY, zeros=0), snapshots()
     for cut in range(wal.SEGMENT_HEADER_BYTES, len(whole) + 1):
         assert read(whole[:cut] + bytes(len(whole) - cut + 64)) in allowed
 
 
 @pytest.mark.parametrize("flip", [0x01, 0x80, 0xFF])
-def test_a_flip_of_any_byte_leaves_a_prefix_or_is_refused(flip: int) -> None:
+def test_flipped_byte_leaves_a_prefix_or_is_rejected(flip: int) -> None:
     whole, allowed = segment(HISTORY), snapshots()
     refused = 0
     for at in range(len(whole)):
@@ -104,7 +104,7 @@ def test_a_flip_of_any_byte_leaves_a_prefix_or_is_refused(flip: int) -> None:
     assert refused > len(whole) // 2, "most of this log was durable before its last write: damage there is refused"
 
 
-def test_damage_to_what_was_durable_is_refused_with_its_offset() -> None:
+def test_corrupted_durable_record_is_rejected_with_its_offset() -> None:
     data = bytearray(segment(HISTORY))
     data[wal.SEGMENT_HEADER_BYTES + wal.RECORD_HEADER_BYTES] ^= 1
     with pytest.raises(CorruptLog) as caught:
@@ -113,15 +113,15 @@ def test_damage_to_what_was_durable_is_refused_with_its_offset() -> None:
     assert "synced" in caught.value.reason
 
 
-def test_a_zeroed_hole_in_the_middle_is_refused() -> None:
+def test_zeroed_hole_in_the_middle_is_rejected() -> None:
     data = bytearray(segment(HISTORY))
     data[wal.SEGMENT_HEADER_BYTES : wal.SEGMENT_HEADER_BYTES + 40] = bytes(40)
     with pytest.raises(CorruptLog):
         read(bytes(data))
 
 
-def test_an_unfinished_write_whose_later_half_arrived_first_is_cut() -> None:
-    """Sectors of one write reach a disk in any order: its bad first record is no damage, though its second is whole."""
+def test_torn_write_with_reordered_sectors_is_truncated() -> None:
+    """Sectors of one write persist in any order, so a bad record before an intact one can be a torn write."""
     first, second = [persist(1, 1, b"a")], [persist(2, 2, b"b", hard=False), persist(3, 3, b"c", hard=False)]
     durable = len(segment([first], zeros=0))
     data = bytearray(segment([first, second]))
@@ -133,13 +133,13 @@ def test_zeros_are_a_clean_end() -> None:
     assert read(segment([], zeros=4_096)) == (HardState(), [])
 
 
-def test_a_client_cannot_store_bytes_that_pass_for_a_record() -> None:
+def test_client_data_cannot_forge_a_record() -> None:
     forged = WalWriter(salt=SALT + 1).records(persist(1, 1, b"forged"))
     data = segment([[persist(1, 1, b"x" + forged)]], zeros=0)
     assert read(data[:-1]) == (HardState(1, "n1"), [])
 
 
-def test_large_batches_are_spread_over_records() -> None:
+def test_large_batches_are_split_into_records() -> None:
     entries = tuple(Entry(1, 1, bytes([n]) * 300_000) for n in range(12))
     data = segment([[Persist(1, None, None, 1, entries)]])
     assert data.count(wal.MARKER) >= 4
@@ -154,12 +154,12 @@ def test_large_batches_are_spread_over_records() -> None:
         ([persist(1, 1, b"a", term=2), persist(2, 2, b"b", term=1)], "from 2 to 1"),
     ],
 )
-def test_records_that_contradict_each_other_are_refused(wrong: list[Persist], reason: str) -> None:
+def test_contradictory_records_are_rejected(wrong: list[Persist], reason: str) -> None:
     with pytest.raises(CorruptLog, match=reason):
         read(segment([wrong]))
 
 
-def test_segments_must_follow_each_other() -> None:
+def test_segments_must_be_consecutive() -> None:
     first = segment([[persist(1, 1, b"a")]])
     writer = WalWriter(SALT, 2, wal.Origin(1, 1, HardState(1, "n1")))
     second = wal.SegmentHeader(2, 3, SALT).encode() + writer.opening() + writer.records(persist(2, 2, b"b"))
@@ -174,7 +174,7 @@ def test_segments_must_follow_each_other() -> None:
         replay.segment(third, "3", last=True)
 
 
-def test_the_oldest_segment_says_what_came_before_it() -> None:
+def test_oldest_segment_records_the_preceding_state() -> None:
     data = wal.SegmentHeader(2, 3, SALT).encode() + WalWriter(SALT, 2).records(persist(2, 2, b"b"))
     with pytest.raises(CorruptLog, match="no origin record"):
         wal.Replay().segment(data, "2", last=True)
@@ -192,8 +192,8 @@ def image(index: int, term: int) -> Snapshot:
     return Snapshot(index, term, Membership(("n1",)), b"")
 
 
-def test_a_log_may_begin_with_a_later_segment() -> None:
-    """Those before it went when a snapshot stood for them."""
+def test_log_may_begin_with_a_later_segment() -> None:
+    """Earlier segments were removed once a snapshot covered them."""
     replay = wal.Replay()
     replay.segment(later_segment(persist(1, 9, b"i", b"j", hard=False), origin=ORIGIN), "5", last=True)
     assert (replay.first_index, replay.base_term, replay.last_index, replay.hard) == (9, 3, 10, HardState(4, "n2"))
@@ -203,7 +203,7 @@ def test_a_log_may_begin_with_a_later_segment() -> None:
     ("index", "term", "void"),
     [(8, 3, False), (10, 1, False), (8, 2, True), (10, 2, True), (11, 1, True)],
 )
-def test_a_log_counts_beside_a_snapshot_whose_last_entry_it_holds(index: int, term: int, void: bool) -> None:
+def test_log_is_kept_if_it_holds_the_snapshots_last_entry(index: int, term: int, void: bool) -> None:
     replay = wal.Replay()
     replay.segment(later_segment(persist(1, 9, b"i", b"j", hard=False), origin=ORIGIN), "5", last=True)
     assert replay.meet(image(index, term), "5") is void
@@ -212,7 +212,7 @@ def test_a_log_counts_beside_a_snapshot_whose_last_entry_it_holds(index: int, te
     )
 
 
-def test_a_gap_between_snapshot_and_log_is_refused() -> None:
+def test_gap_between_snapshot_and_log_is_rejected() -> None:
     for snapshot, reason in ((image(7, 3), "the snapshot ends at 7"), (None, "no snapshot")):
         replay = wal.Replay()
         replay.segment(later_segment(origin=ORIGIN), "5", last=True)
@@ -220,7 +220,7 @@ def test_a_gap_between_snapshot_and_log_is_refused() -> None:
             replay.meet(snapshot, "5")
 
 
-def test_a_cut_into_what_went_leaves_the_term_before_it_unknown_until_the_snapshot_tells() -> None:
+def test_truncation_into_compacted_entries_takes_the_term_from_the_snapshot() -> None:
     replay = wal.Replay()
     replay.segment(later_segment(persist(1, 6, b"f", b"g", term=4, cut=6), origin=ORIGIN), "5", last=True)
     assert (replay.first_index, replay.base_term, replay.last_index) == (6, None, 7)
@@ -228,7 +228,7 @@ def test_a_cut_into_what_went_leaves_the_term_before_it_unknown_until_the_snapsh
     assert (replay.first_index, replay.base_term, [entry.data for entry in replay.entries]) == (7, 4, [b"g"])
 
 
-def test_an_installed_snapshot_voids_the_log_before_it() -> None:
+def test_installed_snapshot_discards_the_earlier_log() -> None:
     snapshot = image(20, 3)
     install = Persist(2, HardState(3, None), None, 21, (), snapshot, installed=True, keep_from=21)
     replay = wal.Replay()
@@ -238,7 +238,7 @@ def test_an_installed_snapshot_voids_the_log_before_it() -> None:
     assert (replay.first_index, replay.base_term, [entry.data for entry in replay.entries]) == (21, 3, [b"u"])
 
 
-def test_an_origin_that_contradicts_the_log_before_it_is_refused() -> None:
+def test_origin_that_contradicts_the_earlier_log_is_rejected() -> None:
     replay = wal.Replay()
     replay.segment(segment([[persist(1, 1, b"a")]]), "1", last=False)
     writer = WalWriter(SALT, 2, wal.Origin(7, 1, HardState(1, "n1")))
@@ -246,13 +246,13 @@ def test_an_origin_that_contradicts_the_log_before_it_is_refused() -> None:
         replay.segment(wal.SegmentHeader(2, 3, SALT).encode() + writer.opening(), "2", last=True)
 
 
-def test_a_bad_end_of_a_segment_that_has_a_successor_is_refused() -> None:
+def test_bad_end_of_a_non_final_segment_is_rejected() -> None:
     data = segment([[persist(1, 1, b"a")]], zeros=0)
     with pytest.raises(CorruptLog, match="later segment"):
         wal.Replay().segment(data[:-1], "1", last=False)
 
 
-def test_a_log_remembers_what_was_known_to_be_committed() -> None:
+def test_commit_index_is_persisted() -> None:
     """The last record of each `Persist` carries the commit index, so a torn write loses only its own update."""
 
     def committed(history: list[list[Persist]], cut_bytes: int = 0) -> tuple[int, int]:
@@ -276,8 +276,8 @@ def test_a_log_remembers_what_was_known_to_be_committed() -> None:
     assert committed([[first], [install]]) == (20, 3)
 
 
-def test_earlier_programs_read_what_is_written_today() -> None:
-    """They skip two bytes of a header and three of a record, which were zero, and check all of them."""
+def test_earlier_releases_read_the_current_format() -> None:
+    """Earlier releases skip, but checksum, two header bytes and three record bytes that they wrote as zero."""
     made = wal.SegmentHeader(3, 9, SALT, 4 * wal.LENGTH_UNIT, followed=True)
     head = made.encode()
     assert wal.decode_header(head, "wal") == made
@@ -294,7 +294,7 @@ def test_earlier_programs_read_what_is_written_today() -> None:
     assert crc == zlib.crc32(record[wal.RECORD_HEADER_BYTES :], zlib.crc32(record[: wal.CRC_AT], SALT))
 
 
-def test_another_version_is_refused() -> None:
+def test_unknown_version_is_rejected() -> None:
     header = bytearray(wal.SegmentHeader(1, 1, SALT).encode())
     header[9] += 1
     with pytest.raises(CorruptLog):

@@ -1,4 +1,4 @@
-"""Seeds on the workers of a real scheduler: the same outcomes as here, whoever dies on the way."""
+"""A sweep on a real Dask scheduler gives the same results as a local one, even if a worker dies."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ class Farm:
         self.workers[name], _ = self._start((*_WORKER, *options, self.tcp), r"Registered to:\s+(tcp://\S+)")
 
     def _start(self, command: tuple[str, ...], sign: str) -> tuple[subprocess.Popen[str], str]:
-        """A process, and what it says when it is ready."""
+        """Start a process, and return it with the output that announces its readiness."""
         environ = {**os.environ, "PYTHONPATH": str(self._path), "DASK_CONFIG": str(self._folder)}
         process = subprocess.Popen(
             [self._python, "-P", "-m", *command],
@@ -68,7 +68,7 @@ class Farm:
 
 
 def _listen(process: subprocess.Popen[str], sign: re.Pattern[str], found: queue.Queue[str]) -> None:
-    """Read to the end: a full pipe would stop the process."""
+    """Drain the output, because a full pipe would block the process."""
     assert process.stdout is not None
     for line in process.stdout:
         if match := sign.search(line):
@@ -91,7 +91,7 @@ def farm(folder: Path, *workers: str) -> Iterator[Farm]:
 
 
 def killer_of_one_at_work(here: Farm, after_seeds: int) -> tuple[Callable[[Totals], None], list[int]]:
-    """A progress call that kills a worker, by SIGKILL, while it has chunks to play; and how many it had."""
+    """Return a progress callback that kills a busy worker, and a list that receives the worker's chunk count."""
     had: list[int] = []
 
     def progress(totals: Totals) -> None:
@@ -120,7 +120,7 @@ def test_remote_sweep_matches_local_sweep(tmp_path: Path) -> None:
 @pytest.mark.exhaustive
 @pytest.mark.processes
 @pytest.mark.timeout(120)
-def test_a_killed_worker_loses_no_seed(tmp_path: Path) -> None:
+def test_killed_worker_loses_no_seed(tmp_path: Path) -> None:
     with farm(tmp_path, "one", "two") as here:
         progress, had = killer_of_one_at_work(here, after_seeds=8)
         far = sweep(SMALL, 0, SEEDS - 1, machines(here.address), progress=progress)
@@ -134,7 +134,7 @@ def test_a_killed_worker_loses_no_seed(tmp_path: Path) -> None:
 
 @pytest.mark.processes
 @pytest.mark.timeout(120)
-def test_when_no_worker_is_left_the_sweep_says_so(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_sweep_reports_when_no_worker_is_left(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("cluster.sweep.dask_engine.LONELY_S", 0.2)
     with farm(tmp_path, "only") as here:
         progress, had = killer_of_one_at_work(here, after_seeds=8)
@@ -142,7 +142,7 @@ def test_when_no_worker_is_left_the_sweep_says_so(tmp_path: Path, monkeypatch: p
     assert had
     assert "no workers left" in totals.trouble
     assert totals.interrupted
-    assert 8 <= totals.seeds < SEEDS  # what was played before is not lost
+    assert 8 <= totals.seeds < SEEDS  # completed seeds are kept
 
 
 @pytest.mark.processes
@@ -172,18 +172,18 @@ def test_port_that_never_responds_is_reported_as_no_scheduler(monkeypatch: pytes
 @pytest.mark.parametrize(
     "address", ["dask://", "dask://127.0.0.1", "dask://:8786", "dask://127.0.0.1:port", "tcp://127.0.0.1:8786"]
 )
-def test_what_is_no_address_is_refused(address: str) -> None:
+def test_invalid_address_is_rejected(address: str) -> None:
     with pytest.raises(UsageError, match="HOST:PORT"):
         machines(address)
 
 
-def test_without_a_scheduler_the_reason_is_said(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_scheduler_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("cluster.sweep.dask_engine.PATIENCE_S", 0.2)
     with pytest.raises(EnvironmentFailed, match="cannot reach a scheduler"):
         sweep(SMALL, 0, 3, machines("dask://127.0.0.1:1"))
 
 
-def test_without_the_package_the_extra_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_package_error_names_the_extra(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "distributed", None)
     with pytest.raises(EnvironmentFailed, match="'sweep' extra"):
         sweep(SMALL, 0, 3, machines("dask://127.0.0.1:8786"))

@@ -29,12 +29,12 @@ def healed(number: int, at_us: int) -> e.FaultEnded:
     return e.FaultEnded(at_us, number, "healed", "")
 
 
-def test_the_first_leader_belongs_to_the_beginning_however_late_it_comes() -> None:
+def test_first_leader_belongs_to_the_first_chapter() -> None:
     late = outline(enumerate([opened(SECOND), *up(at_us=SECOND), role("n2", "leader", 1, 12 * SECOND)]))
     assert [(chapter.at_us, chapter.text) for chapter in late.chapters] == [(0, "3 nodes start; n2 wins term 1")]
 
 
-def test_a_cause_and_what_follows_are_one_chapter_and_its_end_is_another() -> None:
+def test_fault_and_effects_share_a_chapter_and_healing_starts_another() -> None:
     cut = fault(1, "cut n1 | n2,n3 for 5s", 5 * SECOND)
     story = (
         cut,
@@ -48,14 +48,14 @@ def test_a_cause_and_what_follows_are_one_chapter_and_its_end_is_another() -> No
     ]
 
 
-def test_a_deed_that_follows_another_closely_is_told_with_it_and_a_later_one_is_not() -> None:
+def test_only_closely_spaced_actions_share_a_chapter() -> None:
     first, soon, later = (
         fault(n, f"pause n{n}", at, targets=(f"n{n}",)) for n, at in ((1, 5 * SECOND), (2, 5_400_000), (3, 6_000_000))
     )
     assert texts(first, soon, later)[1:] == ["n1 is paused; n2 is paused", "n3 is paused"]
 
 
-def test_a_leader_that_is_lost_and_not_followed_begins_a_chapter_with_its_reason() -> None:
+def test_leader_loss_without_successor_starts_a_chapter_with_its_reason() -> None:
     gone = e.RoleTaken("n1", 9 * SECOND, "follower", 1, None, "no majority answered")
     found = of(gone, ops(11 * SECOND), role("n3", "leader", 2, 12 * SECOND))
     assert [(chapter.at_us, chapter.text) for chapter in found.chapters[1:]] == [
@@ -65,19 +65,19 @@ def test_a_leader_that_is_lost_and_not_followed_begins_a_chapter_with_its_reason
     assert [(led.at_us, led.term) for led in found.led] == [(0, 0), (SECOND, 1), (8 * SECOND, 0), (11 * SECOND, 2)]
 
 
-def test_a_leader_that_is_killed_for_good_is_missed_in_its_own_chapter() -> None:
+def test_killed_leader_without_successor_is_reported_in_the_same_chapter() -> None:
     assert texts(fault(1, "crash n1", 5 * SECOND), process("n1", "down", 5 * SECOND + 4 * MS))[1:] == [
         "n1 is killed; no leader"
     ]
 
 
-def test_one_lands_where_the_first_effect_can_be_seen() -> None:
+def test_chapter_position_is_at_the_first_visible_effect() -> None:
     kill = fault(1, "crash n1", 5 * SECOND)
     (_, chapter) = of(ops(4 * SECOND), kill, ops(5 * SECOND + MS), process("n1", "down", 5 * SECOND + 4 * MS)).chapters
     assert chapter.told == len(BEGUN) + 4
 
 
-def test_a_broken_law_always_begins_a_chapter() -> None:
+def test_invariant_violation_always_starts_a_chapter() -> None:
     found = of(
         fault(1, "disk n1 hang", 5 * SECOND),
         light("acked", "ok", 5 * SECOND + MS),
@@ -90,7 +90,7 @@ def test_a_broken_law_always_begins_a_chapter() -> None:
     ]
 
 
-def test_lights_that_only_say_again_what_they_said_are_not_read() -> None:
+def test_repeated_check_statuses_are_skipped() -> None:
     tells = ChapterEventFilter()
     said = [
         tells(light("acked", state, 1)) for state in ("ok", "ok", "unknown", "unknown", "violated", "violated", "ok")
@@ -98,7 +98,7 @@ def test_lights_that_only_say_again_what_they_said_are_not_read() -> None:
     assert said == [False, False, True, False, True, False, True]
 
 
-def test_the_end_of_the_lab_heals_nothing_and_loses_no_leader() -> None:
+def test_shutdown_is_not_reported_as_heal_or_leader_loss() -> None:
     end = 9 * SECOND
     found = of(
         fault(1, "cut n1 | n2,n3", 5 * SECOND),
@@ -110,37 +110,37 @@ def test_the_end_of_the_lab_heals_nothing_and_loses_no_leader() -> None:
     assert found.led[-1].term == 1
 
 
-def test_a_command_that_was_refused_is_no_chapter_and_an_expectation_that_was_missed_is() -> None:
+def test_failed_expectation_is_a_chapter_but_rejected_command_is_not() -> None:
     refused = e.CommandDone(5 * SECOND, "ada", 1, "crash n9", False, "there is no n9")
     missed = e.CommandDone(8 * SECOND, "ada", 2, "expect leader within 2s", False, "no leader", CommandOutcome.MISSED)
     assert texts(refused, missed)[1:] == ["missed: expect leader within 2s"]
 
 
-def test_many_things_at_once_are_counted() -> None:
+def test_many_simultaneous_events_are_summarized_by_count() -> None:
     faults = [fault(n, f"skew n1 +{n}s", 5 * SECOND + n * MS) for n in range(1, 10)]
     (_, chapter) = of(*faults).chapters
     assert chapter.said == (*(f"skew n1 +{n}s starts" for n in range(1, 7)), "and 3 more")
 
 
-def test_the_place_among_chapters_is_counted_in_events() -> None:
+def test_current_chapter_is_found_by_event_position() -> None:
     found = of(fault(1, "pause n1", 5 * SECOND), e.PlanChanged(5 * SECOND, FaultPlan(), (("n1", "n2", "n3"),)))
     begins = [chapter.told for chapter in found.chapters]
     assert [found.at(told) for told in (0, begins[0], begins[1] - 1, begins[1], 99)] == [0, 1, 1, 2, 2]
 
 
-def test_a_recording_in_which_nothing_happened_is_known_as_that() -> None:
+def test_uneventful_recording_is_recognized() -> None:
     end = e.LabClosed(9 * SECOND, True, "the last operator left")
     assert [of(*events).calm for events in ((), (end,), (fault(1, "pause n1", 5 * SECOND), end))] == [True, True, False]
 
 
-def test_a_leader_lost_without_a_cause_is_told_with_its_reason_also_when_another_follows_at_once() -> None:
+def test_spontaneous_leader_loss_has_its_reason_despite_a_quick_successor() -> None:
     gone = e.RoleTaken("n1", 9 * SECOND, "follower", 1, None, "n3 is in term 2")
     assert texts(gone, role("n3", "leader", 3, 9 * SECOND + 200 * MS))[1:] == [
         "n1 loses leadership (n3 is in term 2); n3 wins term 3 after 200 ms without a leader"
     ]
 
 
-def test_how_long_a_lab_stood_still_is_told_when_it_goes_on() -> None:
+def test_freeze_duration_is_reported_on_resume() -> None:
     stood = [e.FreezeChanged(5 * SECOND, True), e.FreezeChanged(19 * SECOND, False)]
     assert texts(*stood)[1:] == ["lab resumes after a freeze of 14.0 s"]
 

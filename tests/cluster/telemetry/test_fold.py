@@ -73,7 +73,7 @@ def folded(*events: e.Event) -> ClusterView:
     return fold_all(EMPTY, [opened(), *events])
 
 
-def test_a_fault_that_is_told_again_has_another_deadline_and_no_second_line() -> None:
+def test_repeated_fault_event_updates_the_deadline_without_a_log_line() -> None:
     began = e.FaultBegan(10, 4, "pause", "pause n1", "pause n1", ("n1",), 500, "you")
     view = folded(began, e.FaultBegan(10, 4, "pause", "pause n1", "pause n1", ("n1",), 900, "you"))
     assert view.faults[4].fault.until_us == 900
@@ -84,12 +84,12 @@ def test_every_event_has_exactly_one_rule() -> None:
     assert set(RULES) == set(get_args(e.Event))
 
 
-def test_a_new_leader_ends_the_old_reign() -> None:
+def test_new_leader_ends_the_previous_leader_term() -> None:
     view = folded(leads("n1", 1, 10), leads("n2", 2, 90))
     assert [(r.node, r.began_us, r.ended_us) for r in view.reigns] == [("n1", 10, 90), ("n2", 90, 0)]
 
 
-def test_a_new_leader_is_seen_as_one_before_its_next_state_and_an_old_word_changes_nothing() -> None:
+def test_new_leader_is_shown_immediately_and_stale_events_are_ignored() -> None:
     state = sample_raft_gossip.state("n1", 100, 3, term=1, role="follower")
     view = folded(process("n1", "up", 5), state, leads("n1", 2, 150))
     known = view.nodes["n1"].state
@@ -104,17 +104,17 @@ def test_a_new_leader_is_seen_as_one_before_its_next_state_and_an_old_word_chang
     assert (late.nodes["n1"].state.role, late.nodes["n1"].state.term) == ("follower", 4)
 
 
-def test_a_crash_ends_a_reign_but_a_pause_does_not() -> None:
+def test_crash_ends_a_leader_term_but_pause_does_not() -> None:
     assert folded(leads("n1", 1, 10), process("n1", "down", 50)).reigns[0].ended_us == 50
     assert folded(leads("n1", 1, 10), process("n1", "paused", 50)).reigns[0].ended_us == 0
 
 
-def test_stepping_down_ends_only_the_own_reign() -> None:
+def test_stepping_down_ends_only_the_nodes_own_term() -> None:
     resigned = e.RoleTaken("n3", 60, "follower", 1, None, "heard term 2")
     assert folded(leads("n1", 1, 10), resigned).reigns[0].ended_us == 0
 
 
-def test_long_times_are_told_in_seconds_whatever_a_node_counts_in() -> None:
+def test_long_durations_are_shown_in_seconds() -> None:
     resigned = e.RoleTaken("n1", 60, "follower", 1, None, "no majority answered for 10117 ms")
     view = folded(leads("n1", 1, 10), resigned)
     assert view.log[-1].text == "term 1: no majority answered for 10.1 s"
@@ -131,50 +131,50 @@ def test_long_times_are_told_in_seconds_whatever_a_node_counts_in() -> None:
         ([process("n2", "up", 5), process("n3", "up", 5), *cut(200_000)], "n2", "n3", "false", 0),
     ],
 )
-def test_a_suspicion_is_judged_by_the_truth_of_its_moment(
+def test_suspicion_is_classified_by_ground_truth_at_the_time(
     before: list[e.Event], observer: str, subject: str, truth: str, late_us: int
 ) -> None:
     seen = folded(*before, verdict(observer, subject, 400_000)).verdicts[-1]
     assert (seen.truth, seen.late_us) == (truth, late_us)
 
 
-def test_a_one_way_cut_of_all_a_node_says_makes_its_suspicion_true() -> None:
+def test_outbound_partition_makes_a_suspicion_true() -> None:
     plan = FaultPlan(1, (LinkFault("n1", "n2", cut=True, lease=1), LinkFault("n1", "n3", cut=True, lease=1)))
     began = e.FaultBegan(50, 1, "cut", "cut n1 > n2,n3", "", ("n1",), 0, "you")
     view = folded(process("n1", "up", 5), began, e.PlanChanged(50, plan, (NODES,)), verdict("n2", "n1", 90))
     assert (view.verdicts[-1].truth, view.verdicts[-1].late_us) == ("true", 40)
 
 
-def test_a_partial_cut_leaves_a_relay_and_so_a_false_suspicion() -> None:
+def test_partial_partition_with_a_relay_makes_a_suspicion_false() -> None:
     plan = FaultPlan(1, (LinkFault("n1", "n2", cut=True, lease=1),))
     view = folded(process("n1", "up", 5), e.PlanChanged(50, plan, (NODES,)), verdict("n2", "n1", 90))
     assert view.verdicts[-1].truth == "false"
 
 
-def test_a_fault_leaves_the_active_list_with_its_residue() -> None:
+def test_ended_fault_leaves_the_active_list_with_its_residue() -> None:
     view = folded(*cut(100), e.FaultEnded(900, 4, "healed", "nothing"))
     assert view.faults == {}
     assert [(p.fault.id, p.ended_us, p.residue) for p in view.past_faults] == [(4, 900, "nothing")]
 
 
-def test_a_restarted_process_forgets_its_last_words() -> None:
+def test_restart_clears_the_last_reported_state() -> None:
     view = folded(process("n1", "down", 5), process("n1", "starting", 9, epoch=2))
     assert (view.nodes["n1"].state, view.nodes["n1"].epoch) == (None, 2)
 
 
-def test_a_rumour_counts_every_node_once() -> None:
+def test_rumour_counts_each_node_once() -> None:
     heard = [e.RumourLearned(n, at, "rumour/1", "n1", 3, "n1", "hi") for n, at in (("n1", 1), ("n2", 5), ("n2", 9))]
     assert [x.node for x in folded(*heard).rumours[0].learned] == ["n1", "n2"]
 
 
-def test_a_light_that_turns_red_is_told_and_one_that_stays_green_is_not() -> None:
+def test_failing_check_is_logged_and_passing_check_is_not() -> None:
     green, red = (e.LightChanged(at, "linearizable", s, "why", 3) for at, s in ((1, "ok"), (2, "violated")))
     assert [line.text for line in folded(green, green, red).log if line.kind == "LIGHT"] == [
         "linearizability violated: why"
     ]
 
 
-def test_a_missed_expectation_is_no_refusal() -> None:
+def test_failed_expectation_is_not_a_rejection() -> None:
     missed = e.CommandDone(
         5, "ada", 1, "Expect leader within 2s", False, "after 2.0 s nobody leads", CommandOutcome.MISSED
     )
@@ -185,12 +185,12 @@ def test_a_missed_expectation_is_no_refusal() -> None:
     ]
 
 
-def test_rates_come_from_differences_of_totals() -> None:
+def test_rates_are_differences_of_totals() -> None:
     counted = [e.OpsCounted(at, ok, ok, 0, 0, 0, 0, 40) for at, ok in ((500_000, 10), (1_000_000, 40))]
     assert [round(sample.ops_per_s) for sample in folded(*counted).series] == [20, 60]
 
 
-def test_everything_is_bounded() -> None:
+def test_view_is_bounded() -> None:
     reigns = [leads("n1", term, term) for term in range(1, 1_500)]
     beats = [e.Heartbeat(at * 500_000, 0) for at in range(1, 1_000)]
     view = folded(*reigns, *beats)
@@ -198,7 +198,7 @@ def test_everything_is_bounded() -> None:
     assert view.log_total == 1_500
 
 
-def test_what_only_its_own_end_takes_away_is_bounded_too() -> None:
+def test_active_faults_checks_and_clients_are_bounded() -> None:
     """A damaged recording may have more faults, checks and clients than a real lab can."""
     flood: list[e.Event] = []
     for number in range(400):
@@ -212,7 +212,7 @@ def test_what_only_its_own_end_takes_away_is_bounded_too() -> None:
     assert view.seats[-1] == "s399"
 
 
-def test_what_explains_a_flood_outlives_it() -> None:
+def test_landmark_events_survive_a_log_flood() -> None:
     cut = e.FaultBegan(5, 1, "isolate", "isolate n1", "isolate n1", ("n1",), 0, "me")
     flood = [e.NodeComplaint("n1", at, f"garbage {at}") for at in range(6, 6 + 2 * LOG_LINES_MAX)]
     view = folded(cut, *flood)
@@ -222,7 +222,7 @@ def test_what_explains_a_flood_outlives_it() -> None:
     assert view.log[2].text == flood[-(LOG_LINES_MAX - 2)].what
 
 
-def test_landmarks_take_no_more_than_half_of_the_log_from_the_others() -> None:
+def test_landmarks_take_at_most_half_of_the_log() -> None:
     reigns = [leads("n1", term, term) for term in range(1, LOG_LINES_MAX)]
     flood = [e.NodeComplaint("n1", LOG_LINES_MAX + at, "garbage") for at in range(LOG_LINES_MAX)]
     kinds = [line.kind for line in folded(*reigns, *flood).log]
@@ -230,7 +230,7 @@ def test_landmarks_take_no_more_than_half_of_the_log_from_the_others() -> None:
     assert kinds.count("LEADER") >= LOG_LINES_MAX // 2 - 1
 
 
-def test_an_event_about_an_unknown_node_changes_no_node() -> None:
+def test_event_of_an_unknown_node_changes_no_node() -> None:
     assert set(folded(process("n9", "up", 5)).nodes) == set(NODES)
 
 
@@ -242,7 +242,7 @@ def told(term: int, index: int, membership: Membership, *, committed: bool = Tru
     return e.GroupChanged("n1", 5_000_000, index, term, membership, committed)
 
 
-def test_the_group_on_screen_is_the_one_that_the_newest_leader_tells_of() -> None:
+def test_membership_comes_from_the_newest_leader() -> None:
     view = fold(LAB, told(1, 0, GROUP))
     assert (view.lab and view.lab.voters, view.log_total) == (GROUP.voters, LAB.log_total)
     joint = Membership(("n1", "n2", "n4"), outgoing=GROUP.voters)
@@ -254,7 +254,7 @@ def test_the_group_on_screen_is_the_one_that_the_newest_leader_tells_of() -> Non
     assert fold(view, told(1, 0, GROUP)).lab == LAB.lab  # the lab was reset
 
 
-def test_a_node_enlisted_later_is_there_like_the_others() -> None:
+def test_added_node_appears_in_the_view() -> None:
     view = fold(LAB, e.NodeEnlisted(6_000_000, "n9"))
     assert view.lab is not None
     assert view.lab.nodes[-1] == "n9"

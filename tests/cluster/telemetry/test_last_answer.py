@@ -12,7 +12,7 @@ class Report(msgspec.Struct, frozen=True):
     figures: tuple[int, ...]
 
 
-def test_the_same_report_is_read_once() -> None:
+def test_same_report_is_processed_once() -> None:
     read: list[Report] = []
 
     @keeps_last_answer_per_node
@@ -25,10 +25,10 @@ def test_the_same_report_is_read_once() -> None:
     assert read == [one, other]
     assert highest(one, 9) == 9
     assert highest(Report("n1", (3, 4)), 9) == 9
-    assert len(read) == 4  # another question, and another report that is equal
+    assert len(read) == 4  # a different query, and an equal but distinct report
 
 
-def test_another_object_is_another_question() -> None:
+def test_different_object_is_recomputed() -> None:
     asked: list[list[int]] = []
 
     @keeps_last_answer

@@ -30,21 +30,21 @@ def _leads(view: ClusterView, seconds: float, last: int, commit: int) -> Cluster
     )
 
 
-def test_a_majority_that_runs_answers_and_stores_has_a_quorum() -> None:
+def test_healthy_majority_has_a_quorum() -> None:
     view = sample.healthy()
     assert quorums(view) == (Quorum(QUORUM, 5, "n3"),)
     assert quorums(_ended(view, "n1", "n2")) == (Quorum(QUORUM, 3, "n3"),)
     assert quorums(_disks(view, "slow", "n1", "n2", "n4")) == (Quorum(QUORUM, 5, "n3"),)
 
 
-def test_disks_that_hang_one_by_one_stop_the_writes_at_the_third() -> None:
+def test_third_hung_disk_stops_writes() -> None:
     view = sample.healthy()
     assert quorums(_disks(view, "hang", "n1", "n2")) == (Quorum(QUORUM, 3, "n3"),)
     assert quorums(_disks(view, "hang", "n1", "n2", "n4")) == (Quorum(NO_WRITES, 2, "n3", "3 disks hang"),)
     assert quorums(_disks(_ended(view, "n5"), "fail", "n1", "n2")) == (Quorum(NO_WRITES, 2, "n3", "2 disks fail"),)
 
 
-def test_without_a_leader_it_depends_on_whether_one_can_be_elected() -> None:
+def test_leaderless_status_depends_on_whether_an_election_can_succeed() -> None:
     view = sample.healthy()
     assert quorums(_ended(view, "n3")) == (Quorum(NO_LEADER, 4),)
     assert quorums(_ended(view, "n3", "n1", "n2")) == (Quorum(NO_QUORUM, 2),)
@@ -53,12 +53,12 @@ def test_without_a_leader_it_depends_on_whether_one_can_be_elected() -> None:
     )
 
 
-def test_each_side_of_a_cut_has_its_own_word_whoever_believes_that_it_leads() -> None:
+def test_each_partition_side_has_its_own_status() -> None:
     view = fold_all(sample.healthy(), sample.cut(sample.ZERO + 60 * SECOND, 1, ("n1", "n2", "n4"), ("n3", "n5")))
     assert [(quorum.word, quorum.count) for quorum in quorums(view)] == [(NO_LEADER, 3), (NO_QUORUM, 2)]
 
 
-def test_writes_that_wait_in_vain_are_told_although_everybody_seems_well() -> None:
+def test_stalled_writes_are_reported_although_nodes_look_healthy() -> None:
     view = _leads(sample.healthy(), 0.1, 1_300, 1_204)
     assert quorums(view)[0].word == QUORUM
     stuck = _leads(_leads(view, 0.9, 1_310, 1_204), 2, 1_320, 1_204)
@@ -68,13 +68,13 @@ def test_writes_that_wait_in_vain_are_told_although_everybody_seems_well() -> No
     assert quorums(idle)[0].word == QUORUM, "a write that came just now has not waited"
 
 
-def test_the_time_for_which_all_stood_still_is_no_waiting() -> None:
+def test_freeze_does_not_count_as_waiting() -> None:
     view = _leads(sample.healthy(), 0.1, 1_300, 1_204)
     stood = fold_all(view, [e.FreezeChanged(view.now_us, True), e.FreezeChanged(view.now_us + 60 * SECOND, False)])
     assert quorums(stood)[0].word == QUORUM
 
 
-def test_in_a_slow_lab_writes_wait_by_its_own_time() -> None:
+def test_write_wait_is_measured_in_lab_time() -> None:
     view = fold_all(sample.healthy(), [e.PlanChanged(sample.healthy().now_us, FaultPlan(2, pace=0.1), ())])
     waits = _leads(_leads(view, 0.1, 1_300, 1_204), 5, 1_310, 1_204)
     assert quorums(waits)[0].word == QUORUM

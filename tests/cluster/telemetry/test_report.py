@@ -20,7 +20,7 @@ def _reporter(*events: e.Event) -> Reporter:
     return reporter
 
 
-def test_what_was_not_measured_is_none_and_never_zero() -> None:
+def test_unmeasured_values_are_none() -> None:
     document = Reporter().document()
     for name in ("ready_ms", "leader_ms", "acked", "acked_lost", "linearizable", "unavailable_ms"):
         assert document[name] is None
@@ -29,7 +29,7 @@ def test_what_was_not_measured_is_none_and_never_zero() -> None:
     assert Reporter().unjudged == "no client operation succeeded"
 
 
-def test_the_document_holds_what_was_promised() -> None:
+def test_report_has_the_documented_fields() -> None:
     document = _reporter().document()
     assert {
         "nodes",
@@ -51,7 +51,7 @@ def test_the_document_holds_what_was_promised() -> None:
     assert json.loads(json.dumps(document)) == document
 
 
-def test_ready_is_the_last_nodes_first_time_and_the_leader_the_first() -> None:
+def test_ready_time_is_the_last_nodes_and_leader_time_the_first() -> None:
     reporter = _reporter(
         ready("n1", 100_000), ready("n2", 250_000), role("n1", "leader", 1, 300_000), ready("n1", 900_000, epoch=2)
     )
@@ -64,7 +64,7 @@ def test_ready_is_the_last_nodes_first_time_and_the_leader_the_first() -> None:
     assert document["leaders"] == [{"term": 1, "node": "n1", "at_ms": 300.0}, {"term": 2, "node": "n2", "at_ms": 950.0}]
 
 
-def test_a_seat_that_sat_down_late_knows_what_had_happened() -> None:
+def test_late_client_reports_earlier_events() -> None:
     """A lab may be running before its first client attaches."""
     before = fold_all(
         EMPTY, [opened(), *up(at_us=70_000), role("n2", "leader", 1, 90_000), fault(1, "pause n3", 95_000)]
@@ -78,13 +78,13 @@ def test_a_seat_that_sat_down_late_knows_what_had_happened() -> None:
     assert [(x["what"], x["ended_ms"]) for x in document["faults"]] == [("pause n3", 99.0)]
 
 
-def test_a_leader_that_died_or_resigned_is_none() -> None:
+def test_dead_or_resigned_leader_is_none() -> None:
     assert _reporter(*up(), role("n1", "leader", 1, 10)).has_leader
     assert not _reporter(*up(), role("n1", "leader", 1, 10), process("n1", "down", 20)).has_leader
     assert not _reporter(*up(), role("n1", "leader", 1, 10), role("n1", "follower", 2, 20)).has_leader
 
 
-def test_faults_have_their_beginning_and_their_end() -> None:
+def test_faults_have_start_and_end_times() -> None:
     document = _reporter(
         fault(1, "pause n1", 5_000), fault(2, "crash n2", 6_000), e.FaultEnded(8_000, 1, "healed", "")
     ).document()
@@ -108,14 +108,14 @@ def test_faults_have_their_beginning_and_their_end() -> None:
     ]
 
 
-def test_what_was_refused_is_told() -> None:
+def test_rejected_commands_are_reported() -> None:
     refused = e.CommandDone(5, "ada", 1, "crash n9", False, "there is no n9")
     assert _reporter(refused, e.CommandDone(6, "ada", 2, "heal", True, "")).document()["refused"] == [
         {"text": "crash n9", "answer": "there is no n9"}
     ]
 
 
-def test_what_was_expected_is_told_and_is_no_refusal() -> None:
+def test_expectations_are_reported_separately_from_rejections() -> None:
     reporter = _reporter(
         e.CommandDone(
             2_000_000, "ada", 1, "expect leader within 2s", True, "after 400 ms n2 leads", CommandOutcome.MET
@@ -145,7 +145,7 @@ def test_what_was_expected_is_told_and_is_no_refusal() -> None:
     assert reporter.violated
 
 
-def test_a_repetition_is_refused_only_where_it_never_came_about() -> None:
+def test_repeated_command_is_rejected_only_if_it_never_ran() -> None:
     def answered(number: int, ok: bool) -> e.CommandDone:
         return e.CommandDone(5, f"#{number}", 0, "pause leader", ok, "" if ok else "no leader is known now")
 
@@ -161,7 +161,7 @@ def test_a_repetition_is_refused_only_where_it_never_came_about() -> None:
 COUNTED = e.AckedCounted(900, 40, 0, ())
 
 
-def test_a_red_light_is_one_violation_however_often_it_is_told() -> None:
+def test_repeated_check_failure_is_one_violation() -> None:
     red = [light("linearizable", "violated", at, "a read went back", checked=at) for at in range(10, 60)]
     reporter = _reporter(light("linearizable", "ok", 5), *red)
     assert reporter.violated
@@ -173,7 +173,7 @@ def test_a_red_light_is_one_violation_however_often_it_is_told() -> None:
     assert reporter.document()["totals"]["violations"] == 1
 
 
-def test_other_evidence_is_another_violation_within_bounds() -> None:
+def test_new_evidence_is_another_violation_up_to_a_limit() -> None:
     missed = [light("expectations", "violated", at, f"miss {at}") for at in range(VIOLATIONS_REPORTED_MAX)]
     reds = [light("vote once", "violated", at, f"term {at}") for at in range(VIOLATIONS_REPORTED_MAX + 7)]
     document = _reporter(*missed, *reds).document()
@@ -181,12 +181,12 @@ def test_other_evidence_is_another_violation_within_bounds() -> None:
     assert (document["totals"]["violations"], document["truncated"]) == (VIOLATIONS_REPORTED_MAX + 7, {"violations": 7})
 
 
-def test_a_light_that_was_red_makes_a_bad_run_even_if_a_reset_made_it_green() -> None:
+def test_failed_check_fails_the_run_even_after_a_reset() -> None:
     reporter = _reporter(light("linearizable", "violated", 5, "x"), light("linearizable", "ok", 9), ops(10), COUNTED)
     assert reporter.violated
 
 
-def test_the_greatest_loss_counts() -> None:
+def test_largest_loss_is_reported() -> None:
     """Clients keep writing, so the next write to a slot may hide a loss."""
     reporter = _reporter(e.AckedCounted(5, 40, 3, ("slot/1",)), e.AckedCounted(9, 90, 0, ()))
     assert reporter.violated
@@ -208,13 +208,13 @@ def test_the_greatest_loss_counts() -> None:
         ([ops(5, ok=3), COUNTED, light("linearizable", "unknown", 6), light("linearizable", "ok", 7)], ""),
     ],
 )
-def test_a_run_that_was_not_judged_whole_says_why(events: list[e.Event], why: str) -> None:
+def test_incompletely_checked_run_gives_a_reason(events: list[e.Event], why: str) -> None:
     reporter = _reporter(*events)
     assert not reporter.violated
     assert reporter.unjudged == why
 
 
-# ---- ends that nobody ordered ---------------------------------------------------------------------------------------
+# ---- unexpected exits ------------------------------------------------------------------------------------------------
 
 
 def _exit(
@@ -223,9 +223,9 @@ def _exit(
     return e.UnexpectedExit(4_200_000, process, 100, how, signal, code, ("it hurts",), by_itself)
 
 
-def test_an_end_that_nobody_ordered_is_told_with_its_time_and_cause() -> None:
+def test_unexpected_exit_is_reported_with_time_and_cause() -> None:
     before = fold_all(EMPTY, [opened(), _exit("c1", "SIGTERM from outside", signal="SIGTERM", by_itself=False)])
-    reporter = Reporter(before)  # a seat that sat down late
+    reporter = Reporter(before)  # a client that attached late
     reporter.feed([_exit("n2", "exited with 4: it hurts", code=4)])
     client, node = reporter.document()["unexpected_exits"]
     assert (client["process"], client["signal"], client["exit_code"], client["by_itself"]) == (
@@ -251,28 +251,28 @@ def test_an_end_that_nobody_ordered_is_told_with_its_time_and_cause() -> None:
     [
         (_exit("n2", "exited with 1", code=1), True),
         (_exit("n2", "SIGSEGV", signal="SIGSEGV"), True),
-        (_exit("n2", "exited with 4", code=4), False),  # its disk has failed it
+        (_exit("n2", "exited with 4", code=4), False),  # caused by a disk failure
         (_exit("n2", "SIGKILL from outside", signal="SIGKILL", by_itself=False), False),
-        (_exit("c2", "exited with 1", code=1), False),  # nobody's law
+        (_exit("c2", "exited with 1", code=1), False),  # not a monitored invariant
     ],
 )
-def test_a_node_that_breaks_of_itself_is_a_violation(exit: e.UnexpectedExit, violated: bool) -> None:
+def test_spontaneous_node_failure_is_a_violation(exit: e.UnexpectedExit, violated: bool) -> None:
     assert _reporter(exit).violated == violated
 
 
-def test_the_history_is_linearizable_or_not_or_nobody_knows() -> None:
+def test_linearizability_is_true_false_or_unknown() -> None:
     for state_, answer in (("ok", True), ("violated", False), ("unknown", None)):
         assert _reporter(light("linearizable", state_, 5)).document()["linearizable"] is answer
 
 
-def test_invariants_are_the_lights_of_the_monitors() -> None:
+def test_invariants_come_from_monitor_statuses() -> None:
     lights = [("linearizable", "ok", 9), ("acked", "ok", 9), ("log-order", "ok", 5), ("vote-once", "unknown", 7)]
     document = _reporter(*(light(name, state_, 1, checked=checked) for name, state_, checked in lights)).document()
     assert document["invariants"]["checked"] == 12
     assert document["invariants"]["states"] == {"log-order": "ok", "vote-once": "unknown"}
 
 
-def test_suspicions_stand_beside_the_truth_within_bounds() -> None:
+def test_suspicions_are_bounded_and_include_ground_truth() -> None:
     suspected = e.Verdict("n1", 400_000, "n2", True, 81, "akka", 400_000)
     reporter = _reporter(
         *up(), process("n2", "paused", 100_000), suspected, e.Verdict("n1", 500_000, "n2", False, 2, "akka", 0)
@@ -291,16 +291,16 @@ def test_gossip_converges_when_the_last_node_has_learned() -> None:
     reporter = _reporter(*up(), learned("n1", 100_000), learned("n3", 250_000), state("n1", 300_000, gossip_rounds=7))
     assert reporter.document()["gossip"] == {"rounds": 7, "convergence_ms": None}
     reporter.feed([learned("n2", 180_000), learned("n1", 900_000, version=2)])
-    assert reporter.document()["gossip"]["convergence_ms"] == 150.0  # of the newest that all know
+    assert reporter.document()["gossip"]["convergence_ms"] == 150.0  # for the newest rumour that all nodes know
 
 
-def test_a_clean_exit_is_one_that_was_told() -> None:
+def test_clean_exit_requires_a_shutdown_event() -> None:
     assert not _reporter().document()["clean_exit"]
     assert _reporter(e.LabClosed(9, True, "the operator ended the lab")).document()["clean_exit"]
     assert not _reporter(e.LabClosed(9, False, "the zygote is gone")).document()["clean_exit"]
 
 
-def test_operations_and_outages_are_the_last_totals() -> None:
+def test_operations_and_outages_are_the_latest_totals() -> None:
     reporter = _reporter(ops(5, ok=3), ops(9, ok=8, invoked=10, unavailable_us=320_000, longest_gap_us=120_000))
     document = reporter.document()
     assert document["ops"] == {"invoked": 10, "ok": 8, "failed": 0, "unknown": 0}

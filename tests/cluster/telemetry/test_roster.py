@@ -23,7 +23,7 @@ def _view(*events: e.Event) -> ClusterView:
         ([], None),
         ([role("n1", "leader", 1, 10)], "n1"),
         ([role("n1", "leader", 1, 10), role("n2", "leader", 2, 20)], "n2"),
-        # The news of two nodes arrives in any order.
+        # Events from two nodes arrive in any order.
         ([role("n2", "leader", 2, 20), role("n1", "leader", 1, 10)], "n2"),
         ([role("n2", "leader", 2, 20), role("n1", "leader", 1, 10), role("n1", "follower", 2, 30)], "n2"),
         ([role("n1", "leader", 1, 10), role("n1", "follower", 2, 20)], None),
@@ -39,22 +39,22 @@ def _view(*events: e.Event) -> ClusterView:
             ],
             "n2",
         ),
-        # An announcement may be lost; a state says it, too.
+        # A role event may be lost; a state event also carries the role.
         ([state("n3", 10, role="leader", term=4)], "n3"),
         ([state("n3", 10, role="leader", term=4), role("n1", "leader", 5, 20)], "n1"),
         ([role("n1", "leader", 3, 5), state("n3", 10, role="leader", term=4)], "n3"),
-        # The last state of a leader is older than its news that it leads no more.
+        # The leader's last state is older than its step-down event.
         ([role("n1", "leader", 3, 5), state("n1", 8, role="leader", term=3), role("n1", "follower", 4, 9)], None),
         ([role("n1", "leader", 3, 5), role("n1", "follower", 3, 9), state("n1", 12, role="leader", term=3)], "n1"),
         ([state("n3", 10, role="leader", term=4), process("n3", "down", 20)], None),
         ([state("n3", 10, role="leader", term=4), process("n3", "down", 20), process("n3", "up", 30, epoch=2)], None),
     ],
 )
-def test_who_leads(events: list[e.Event], leader: NodeId | None) -> None:
+def test_leader_is_derived_from_events(events: list[e.Event], leader: NodeId | None) -> None:
     assert leader_of(_view(*events)) == leader
 
 
-def test_a_roster_is_the_truth_about_processes_faults_and_cuts() -> None:
+def test_roster_tracks_processes_faults_and_partitions() -> None:
     plan = FaultPlan(1, (LinkFault("n1", "n2", cut=True, lease=3), LinkFault("n2", "n1", loss=1.0, lease=4)))
     roster = roster_of(
         _view(
@@ -76,6 +76,6 @@ def test_a_roster_is_the_truth_about_processes_faults_and_cuts() -> None:
     assert roster.running == ("n1",)
 
 
-def test_before_a_lab_has_opened_there_is_nobody() -> None:
+def test_roster_is_empty_before_the_lab_opens() -> None:
     roster = roster_of(EMPTY)
     assert (roster.nodes, roster.voters, roster.leader) == ((), (), None)

@@ -16,7 +16,7 @@ def _series(*events: e.Event) -> tuple[Sample, ...]:
     return fold_all(EMPTY, [opened(), *up(), *events]).series
 
 
-def test_one_sample_per_half_second_and_none_before() -> None:
+def test_one_sample_per_half_second() -> None:
     assert _series(ops(HALF - 1)) == ()
     assert [sample.at_us for sample in _series(ops(HALF), ops(HALF + 1), ops(2 * HALF - 1), ops(2 * HALF + 7))] == [
         HALF,
@@ -24,12 +24,12 @@ def test_one_sample_per_half_second_and_none_before() -> None:
     ]
 
 
-def test_rates_are_per_second_of_the_time_that_passed() -> None:
+def test_rates_use_the_elapsed_time() -> None:
     first, second = _series(ops(HALF, ok=10), ops(3 * HALF, ok=40))
     assert (first.ops_per_s, second.ops_per_s) == (20.0, 30.0)
 
 
-def test_commits_are_the_furthest_and_gossip_the_sum() -> None:
+def test_commits_use_the_maximum_and_gossip_the_sum() -> None:
     (sample,) = _series(
         state("n1", 10, commit=5, gossip_rounds=3, dropped=(("n2", 4),)),
         state("n2", 20, commit=9, gossip_rounds=2),
@@ -38,7 +38,7 @@ def test_commits_are_the_furthest_and_gossip_the_sum() -> None:
     assert (sample.commit_per_s, sample.gossip_per_s, sample.dropped_per_s) == (18.0, 10.0, 8.0)
 
 
-def test_a_process_that_starts_from_zero_makes_no_negative_rate() -> None:
+def test_restart_causes_no_negative_rate() -> None:
     series = _series(
         state("n1", 10, commit=90, gossip_rounds=50),
         e.Heartbeat(HALF, 0),
@@ -51,12 +51,12 @@ def test_a_process_that_starts_from_zero_makes_no_negative_rate() -> None:
 
 
 @pytest.mark.parametrize(("process_state", "phi"), [("up", 45), ("down", 0), ("paused", 0)])
-def test_the_highest_suspicion_is_that_of_nodes_that_run(process_state: str, phi: int) -> None:
+def test_highest_suspicion_covers_only_running_nodes(process_state: str, phi: int) -> None:
     beliefs = (e.Belief("n2", 45, True, 1, 1, 1, -1), e.Belief("n3", -1, True, 1, 1, 1, -1))
     (sample,) = _series(state("n1", 10, beliefs=beliefs), process("n1", process_state, 20), e.Heartbeat(HALF, 0))
     assert sample.phi_max_tenths == phi
 
 
-def test_a_sample_knows_whether_somebody_led() -> None:
+def test_sample_records_whether_there_was_a_leader() -> None:
     before, after = _series(e.Heartbeat(HALF, 0), role("n1", "leader", 1, HALF + 5), e.Heartbeat(2 * HALF, 0))
     assert (before.has_leader, after.has_leader) == (False, True)

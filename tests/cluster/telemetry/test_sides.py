@@ -27,17 +27,17 @@ def _second_cut(*later: e.Event) -> ClusterView:
     return fold_all(EMPTY, [opened(), *up(), *first, _plan(40, CUT), *later])
 
 
-def test_a_cut_counts_only_what_it_took_itself() -> None:
+def test_partition_counts_only_its_own_drops() -> None:
     assert dropped_between_sides(_second_cut()) == {}
     assert dropped_between_sides(_second_cut(state("n1", 50, dropped=(("n2", 5), ("n3", 97))))) == {(0, 1): 7}
 
 
-def test_another_fault_under_the_same_cut_begins_no_new_count() -> None:
+def test_another_fault_does_not_reset_the_count() -> None:
     view = _second_cut(state("n1", 50, dropped=(("n3", 97),)), _plan(60, CUT[::-1], 2))
     assert dropped_between_sides(view) == {(1, 0): 7}
 
 
-def test_a_process_that_starts_anew_counts_from_zero() -> None:
+def test_restarted_process_counts_from_zero() -> None:
     again = (
         process("n1", "down", 50),
         process("n1", "up", 51, epoch=2),

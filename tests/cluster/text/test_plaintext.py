@@ -1,4 +1,4 @@
-"""However a text was saved, its characters are the same; or one line says what is wrong."""
+"""Text decodes identically from every supported encoding, or fails with a one-line error."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def test_every_unicode_encoding_is_read(encoding: str) -> None:
 
 
 @pytest.mark.parametrize("end", ["\r\n", "\r", "\r\r\n"])
-def test_every_line_end_is_one(end: str) -> None:
+def test_line_endings_are_normalized(end: str) -> None:
     assert text_of(TEXT.replace("\n", end).encode()) == TEXT
 
 
@@ -26,25 +26,25 @@ def test_short_texts(text: str) -> None:
     assert text_of(text.encode()) == text.removeprefix("\ufeff")
 
 
-def test_a_code_page_is_refused_with_line_and_byte() -> None:
+def test_code_page_is_rejected_with_line_and_byte() -> None:
     with pytest.raises(NotText, match="line 2: not UTF-8 text \\(byte 0xf6\\): save the file as UTF-8"):
         text_of("a\nGr\xf6\xdfe\n".encode("cp1252"))
 
 
-def test_a_reader_who_asks_for_it_gets_such_bytes_and_their_name() -> None:
+def test_lenient_mode_returns_legacy_bytes_and_the_encoding_name() -> None:
     text = text_of("Gr\xf6\xdfe\n".encode("cp1252"), strays=True)
     assert text.encode(errors="surrogateescape") == "Gr\xf6\xdfe\n".encode("cp1252")
     assert undecodable_byte_in(text) == "not UTF-8 text (byte 0xf6): save the file as UTF-8"
     assert undecodable_byte_in(TEXT) == ""
 
 
-def test_half_a_character_of_utf_16_names_its_line() -> None:
+def test_truncated_utf_16_character_is_reported_with_its_line() -> None:
     with pytest.raises(NotText, match="line 2: not UTF-16 text"):
         text_of("a\nb".encode("utf-16") + b"\x00")
 
 
 @pytest.mark.parametrize("wide", ["utf-16", "utf-16-le", "utf-16-be"])
-def test_parts_that_were_saved_in_different_ways_are_told_where_they_meet(wide: str) -> None:
+def test_mixed_encodings_are_reported_at_the_boundary(wide: str) -> None:
     """`cat` and PowerShell's `>>` produce such files, and a log parser would silently skip half of one."""
     more = "at 2 heal\nat 3 heal\nat 4 heal\nat 5 heal and so on\n"
     with pytest.raises(NotText, match="line 3: the encoding changes from UTF-8 to UTF-16"):
@@ -53,13 +53,13 @@ def test_parts_that_were_saved_in_different_ways_are_told_where_they_meet(wide: 
         text_of(TEXT.encode(wide) + more.encode())
 
 
-def test_chinese_and_single_zeros_are_no_patchwork() -> None:
+def test_chinese_text_and_single_nuls_are_not_mixed_encodings() -> None:
     chinese = "继敛纲方机徊秸弛" * 50
     assert text_of(chinese.encode("utf-16")) == chinese
     assert text_of(b"a\0\nb\0c\n") == "a\0\nb\0c\n"
 
 
 @pytest.mark.parametrize("start", [b"PK\x03\x04", b"BZh9", b"\xfd7zXZ\x00", b"\x28\xb5\x2f\xfd"])
-def test_other_archives_are_named(start: bytes) -> None:
+def test_other_archive_formats_are_identified(start: bytes) -> None:
     with pytest.raises(NotText, match="unpack it first"):
         text_of(start + b"\x00" * 20)

@@ -33,7 +33,7 @@ class Shop:
         self.port = self.server.sockets[0].getsockname()[1]
 
     async def requests(self, number: int) -> list[tuple[int, object]]:
-        """The next `number` requests as (token, operation)."""
+        """Return the next `number` requests as (token, operation)."""
         taken: list[tuple[int, object]] = []
         async with asyncio.timeout(10):
             while len(taken) < number:

@@ -14,7 +14,7 @@ def _promised(**slots: int) -> AcknowledgedWrites:
     return promises
 
 
-def test_the_newest_promise_of_a_slot_counts_and_all_are_totalled() -> None:
+def test_latest_ack_per_slot_is_kept_and_all_are_counted() -> None:
     promises = _promised(a=1, b=2)
     promises.acknowledge("a", 9)
     assert promises.total == 3
@@ -36,13 +36,13 @@ def test_the_newest_promise_of_a_slot_counts_and_all_are_totalled() -> None:
         ([("a", "5"), ("b", "7"), ("c", "1")], 0),
     ],
 )
-def test_what_is_missing_or_older_is_lost(items: list[tuple[str, str]], lost: int) -> None:
+def test_missing_or_older_value_is_lost(items: list[tuple[str, str]], lost: int) -> None:
     count = _promised(a=5, b=7).compare(items)
     assert (count.acked, count.lost) == (2, lost)
     assert len(count.examples) == lost
 
 
-def test_promises_made_while_one_looks_are_not_looked_for() -> None:
+def test_writes_acked_during_a_scan_are_not_checked() -> None:
     promises = _promised(a=5)
     before = promises.snapshot()
     promises.acknowledge("a", 6)
@@ -52,6 +52,6 @@ def test_promises_made_while_one_looks_are_not_looked_for() -> None:
 
 
 @pytest.mark.parametrize("number", [5, 4])
-def test_a_number_that_does_not_rise_is_a_defect_of_the_client(number: int) -> None:
+def test_non_increasing_number_is_a_client_bug(number: int) -> None:
     with pytest.raises(AssertionError, match="one writer"):
         _promised(a=5).acknowledge("a", number)

@@ -120,14 +120,21 @@ REFUSED = Reply("fail", error="not leader")
         (Get("k"), Reply("ok", value="v"), (), "ok", ("v",), ""),
         (Get("k"), Reply("ok", value=None), (), "ok", (None,), ""),
         (Get("k"), REFUSED, (), "fail", (), "not leader"),
-        (Get("k"), UNKNOWN, (), "fail", (), "timeout"),  # a read has no effect: nobody saw it, so it did not happen
+        (
+            Get("k"),
+            UNKNOWN,
+            (),
+            "fail",
+            (),
+            "timeout",
+        ),  # a read has no effect, so one without a response counts as failed
         (Cas("k", "a", "b"), Reply("ok", swapped=True), ("a", "b"), "ok", ("a", "b"), ""),
         (Cas("k", "a", "b"), Reply("ok", swapped=False), ("a", "b"), "fail", ("a", "b"), NOT_SWAPPED),
         (Cas("k", "a", "b"), UNKNOWN, ("a", "b"), "info", ("a", "b"), "timeout"),
         (Put("k", "v"), Reply("fail"), ("v",), "fail", ("v",), "fail"),
     ],
 )
-async def test_how_an_operation_stands_in_the_history(
+async def test_outcome_is_recorded_in_the_history(
     operation: Operation, reply: Reply, asked: tuple[str, ...], kind: str, value: tuple[str | None, ...], error: str
 ) -> None:
     invoked, ended = await Bench(reply).operate(operation)
@@ -138,7 +145,7 @@ async def test_how_an_operation_stands_in_the_history(
     assert invoked.at_us <= ended.at_us
 
 
-async def test_nothing_is_asked_before_its_invocation_has_left_the_process() -> None:
+async def test_invocation_is_flushed_before_the_request_is_sent() -> None:
     bench = Bench(Reply("ok"))
     bench.link.settling.clear()
     working = asyncio.create_task(bench.client._run_operation(ChosenOperation(Put("k", "v"))))
@@ -150,15 +157,24 @@ async def test_nothing_is_asked_before_its_invocation_has_left_the_process() -> 
     assert bench.route.asked == [Put("k", "v")]
 
 
-async def test_after_an_unknown_outcome_the_client_goes_on_as_another_process() -> None:
+async def test_unknown_outcome_changes_the_process_number() -> None:
     lines = await Bench(Reply("ok"), UNKNOWN, Reply("ok"), UNKNOWN).operate(
         Put("a", "1"), Put("b", "2"), Get("c"), Get("d")
     )
     first = lines[0].process
-    assert [line.process - first for line in lines] == [0, 0, 0, 0, 1, 1, 1, 1]  # a read without an answer is no doubt
+    assert [line.process - first for line in lines] == [
+        0,
+        0,
+        0,
+        0,
+        1,
+        1,
+        1,
+        1,
+    ]  # a read without a response is not indeterminate
 
 
-async def test_no_two_clients_and_no_two_lives_are_the_same_process() -> None:
+async def test_process_numbers_are_unique_across_clients_and_restarts() -> None:
     spec = WorkloadSpec("c1", {"n1": 1}, ("n1",), b"s", "/", 1, 0.0)
     clients = [
         Client(
@@ -170,14 +186,14 @@ async def test_no_two_clients_and_no_two_lives_are_the_same_process() -> None:
     assert len({client._process // 100_000 for client in clients}) == len(clients)
 
 
-async def test_only_answered_operations_have_a_latency() -> None:
+async def test_only_completed_operations_have_a_latency() -> None:
     bench = Bench(Reply("ok"), REFUSED, UNKNOWN)
     await bench.operate(Put("a", "1"), Put("b", "2"), Put("c", "3"))
     latencies = [message.latencies_us for message in bench.link.sent if isinstance(message, History)]
     assert [len(each) for each in latencies] == [0, 1, 0, 0, 0, 0]
 
 
-async def test_a_promise_is_what_was_acknowledged_and_nothing_else() -> None:
+async def test_only_acknowledged_writes_are_tracked() -> None:
     bench = Bench(Reply("ok"), REFUSED, UNKNOWN)
     for number in (1, 2, 3):
         await bench.client._run_operation(
@@ -186,10 +202,10 @@ async def test_a_promise_is_what_was_acknowledged_and_nothing_else() -> None:
     assert bench.client._acknowledged.total == 1
 
 
-# ---- orders -------------------------------------------------------------------------------------------------------
+# ---- supervisor commands ---------------------------------------------------------------------------------------------
 
 
-async def test_the_count_looks_for_every_promise_with_a_scan_of_the_own_slots() -> None:
+async def test_loss_check_scans_the_clients_own_slots() -> None:
     key = "slot"
     bench = Bench(Reply("ok", items=((key, "4"),)))
     bench.client._acknowledged.acknowledge(key, 5)
@@ -202,7 +218,7 @@ async def test_the_count_looks_for_every_promise_with_a_scan_of_the_own_slots() 
     assert scan.prefix == bench.client._chooser.slot_prefix
 
 
-async def test_a_cluster_that_cannot_be_read_is_said_to_be_that(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_loss_check_reports_an_unreadable_cluster(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(client_module, "_COUNT_PAUSE_S", 0.0)
     bench = Bench(UNKNOWN)
     bench.client._acknowledged.acknowledge("slot", 5)
@@ -210,7 +226,7 @@ async def test_a_cluster_that_cannot_be_read_is_said_to_be_that(monkeypatch: pyt
     assert len(bench.route.asked) == client_module._COUNT_TRIES
 
 
-async def test_the_count_tries_again_while_an_election_goes_on(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_loss_check_retries_during_an_election(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(client_module, "_COUNT_PAUSE_S", 0.0)
     bench = Bench(REFUSED, REFUSED, Reply("ok"))
     assert await bench.answered(CountAcked(9)) == Counted(9, 0, 0, (), complete=True)
@@ -237,16 +253,14 @@ async def test_the_count_tries_again_while_an_election_goes_on(monkeypatch: pyte
         (RunOnce(1, "get", "k", "", "linearizable", 1), UNKNOWN, "fail", "timeout (request sent to n2)"),
     ],
 )
-async def test_an_operators_own_operation(order: RunOnce, reply: Reply, outcome: str, text: str) -> None:
+async def test_operator_request_is_executed(order: RunOnce, reply: Reply, outcome: str, text: str) -> None:
     bench = Bench(reply)
     assert await bench.answered(order) == RanOnce(1, outcome, text, reply.value)
-    assert bench.link.lines == []  # it is no part of the history that is judged
+    assert bench.link.lines == []  # it is not part of the checked history
 
 
 @pytest.mark.parametrize("verb", ["put", "get"])
-async def test_an_operators_own_operation_is_asked_until_somebody_answers(
-    verb: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_operator_request_is_retried_until_it_completes(verb: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """Retries outlast dead nodes, an election and a lost response, and the write is still applied only once."""
     monkeypatch.setattr(kv_module, "_PAUSE_US", 0)
     bench = Bench(*[Reply("fail", error="no connection")] * 30, UNKNOWN, REFUSED, Reply("ok", value="v", revision=7))
@@ -257,14 +271,14 @@ async def test_an_operators_own_operation_is_asked_until_somebody_answers(
     assert asked == [InSession(7, 1, 1, Put("k", "v")) if verb == "put" else Get("k")] * 33
 
 
-async def test_a_key_that_is_too_long_is_never_sent() -> None:
+async def test_oversized_key_is_never_sent() -> None:
     bench = Bench(Reply("ok"))
     answer = await bench.answered(RunOnce(1, "put", "k" * (KEY_BYTES_MAX + 1), "v", ""))
     assert answer == RanOnce(1, "fail", f"key exceeds {KEY_BYTES_MAX} bytes")
     assert bench.route.asked == []
 
 
-async def test_the_pace_is_the_supervisors() -> None:
+async def test_supervisor_sets_the_rate() -> None:
     bench = Bench(Reply("ok"))
     bench.client.obey(SetRate(12.5))
     assert bench.client._pace.rate == 12.5

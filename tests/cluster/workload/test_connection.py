@@ -17,7 +17,7 @@ from tests.cluster.node.lab import soon
 from tests.cluster.workload.shop import SECRET, Shop
 
 
-async def test_pipelined_requests_get_their_own_answers(shop: Shop, client: Connection) -> None:
+async def test_pipelined_requests_get_their_own_responses(shop: Shop, client: Connection) -> None:
     asked = [asyncio.create_task(client.request(Put("k", str(n)), 10 * SECOND)) for n in range(20)]
     for token, operation in reversed(await shop.requests(20)):
         assert isinstance(operation, Put)
@@ -25,21 +25,21 @@ async def test_pipelined_requests_get_their_own_answers(shop: Shop, client: Conn
     assert [(await each).value for each in asked] == [str(n) for n in range(20)]
 
 
-async def test_nobody_there_is_a_failure(shop: Shop) -> None:
+async def test_refused_connection_is_a_failure(shop: Shop) -> None:
     shop.close()
     reply = await Connection("c1", shop.port, SECRET).request(Get("k"), SECOND)
     assert reply.outcome == "fail"
 
 
-async def test_a_refused_secret_is_a_failure(shop: Shop) -> None:
+async def test_rejected_secret_is_a_failure(shop: Shop) -> None:
     reply = await Connection("c1", shop.port, b"wrong").request(Get("k"), 10 * SECOND)
     assert reply.outcome == "fail"
 
 
-async def test_no_answer_in_time_is_unknown(shop: Shop, client: Connection) -> None:
+async def test_timeout_is_unknown(shop: Shop, client: Connection) -> None:
     reply = await client.request(Put("k", "v"), 50 * MS)
     assert (reply.outcome, reply.error) == ("unknown", "timeout")
-    # The late answer finds nobody, and the connection serves on.
+    # The late response is discarded, and the connection stays usable.
     (late,) = await shop.requests(1)
     asked = asyncio.create_task(client.request(Get("k"), 10 * SECOND))
     (fresh,) = await shop.requests(1)
@@ -48,7 +48,7 @@ async def test_no_answer_in_time_is_unknown(shop: Shop, client: Connection) -> N
     assert (await asked).value == "fresh"
 
 
-async def test_a_connection_lost_after_sending_is_unknown(shop: Shop, client: Connection) -> None:
+async def test_connection_lost_after_sending_is_unknown(shop: Shop, client: Connection) -> None:
     asked = asyncio.create_task(client.request(Put("k", "v"), 10 * SECOND))
     await shop.requests(1)
     shop.door.hang_up()
@@ -56,7 +56,7 @@ async def test_a_connection_lost_after_sending_is_unknown(shop: Shop, client: Co
     assert (reply.outcome, reply.error) == ("unknown", "connection lost")
 
 
-async def test_it_connects_again_after_a_loss(shop: Shop, client: Connection) -> None:
+async def test_reconnects_after_a_lost_connection(shop: Shop, client: Connection) -> None:
     for _ in range(2):
         asked = asyncio.create_task(client.request(Get("k"), 10 * SECOND))
         ((token, _),) = await shop.requests(1)
@@ -66,7 +66,7 @@ async def test_it_connects_again_after_a_loss(shop: Shop, client: Connection) ->
         await soon(lambda: not client.connected)
 
 
-async def test_a_node_that_never_greets_is_a_failure_in_time() -> None:
+async def test_handshake_timeout_is_a_failure() -> None:
     """The kernel accepts for a paused process, but no handshake follows. Nothing is sent, so failure is definite."""
     async with silent_server(lambda reader, writer: None) as port:
         client = Connection("c1", port, SECRET)
@@ -74,7 +74,7 @@ async def test_a_node_that_never_greets_is_a_failure_in_time() -> None:
         assert (reply.outcome, reply.error) == ("fail", "no connection in time")
 
 
-async def test_a_node_that_speaks_nonsense_is_a_failure() -> None:
+async def test_malformed_response_is_a_failure() -> None:
     async with silent_server(lambda reader, writer: writer.write(b"\xff" * 8)) as port:
         client = Connection("c1", port, SECRET)
         assert (await client.request(Put("k", "v"), 10 * SECOND)).outcome == "fail"
@@ -95,7 +95,7 @@ async def silent_server(greet: Callable[[asyncio.StreamReader, asyncio.StreamWri
     server.close()
 
 
-async def test_a_cancelled_request_leaves_nothing_behind(shop: Shop, client: Connection) -> None:
+async def test_cancelled_request_leaves_no_state(shop: Shop, client: Connection) -> None:
     asked = asyncio.create_task(client.request(Get("k"), 10 * SECOND))
     await shop.requests(1)
     asked.cancel()
@@ -108,7 +108,7 @@ async def test_a_cancelled_request_leaves_nothing_behind(shop: Shop, client: Con
 # ---- the node's side
 
 
-async def test_too_many_requests_in_flight_are_refused(
+async def test_too_many_requests_in_flight_are_rejected(
     shop: Shop, client: Connection, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(client_port, "INFLIGHT_MAX", 3)
@@ -123,14 +123,14 @@ async def test_too_many_requests_in_flight_are_refused(
     assert outcomes == ["fail", "fail", "ok", "ok", "ok"]
 
 
-async def test_an_answer_that_fits_no_frame_is_a_failure(shop: Shop, client: Connection) -> None:
+async def test_oversized_response_is_a_failure(shop: Shop, client: Connection) -> None:
     asked = asyncio.create_task(client.request(Get("k"), 10 * SECOND))
     ((token, _),) = await shop.requests(1)
     shop.answer(token, Reply("ok", items=(("k", "v" * 5_000_000),)))
     assert (await asked).outcome == "fail"
 
 
-async def test_answers_for_a_client_that_left_go_nowhere(shop: Shop, client: Connection) -> None:
+async def test_responses_to_a_disconnected_client_are_dropped(shop: Shop, client: Connection) -> None:
     asked = asyncio.create_task(client.request(Get("k"), 10 * SECOND))
     ((token, _),) = await shop.requests(1)
     client.close()
@@ -139,7 +139,7 @@ async def test_answers_for_a_client_that_left_go_nowhere(shop: Shop, client: Con
     shop.answer(token, Reply("ok"))
 
 
-async def test_a_client_that_sends_replies_is_closed(shop: Shop) -> None:
+async def test_client_that_sends_replies_is_disconnected(shop: Shop) -> None:
     reader, writer = await asyncio.open_connection("127.0.0.1", shop.port)
     header = await reader.readexactly(4)
     greeting = wire.HANDSHAKE.decode_body(await reader.readexactly(int.from_bytes(header, "big")))

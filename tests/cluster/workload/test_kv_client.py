@@ -66,46 +66,44 @@ def writing(route: Route, policy: ClientPolicy) -> asyncio.Task[tuple[Reply, str
 OPENED = Reply("ok", body=Opened(7))
 
 
-async def test_by_default_a_write_is_sent_once_and_bare(shop: Shop, route: Route) -> None:
+async def test_write_is_sent_once_without_a_session_by_default(shop: Shop, route: Route) -> None:
     asked = writing(route, ClientPolicy())
     assert await play(shop, asked, LOST) == [PUT]
     assert (await asked)[0].outcome == "unknown"
 
 
-async def test_a_lost_answer_is_asked_for_again_under_the_same_number(shop: Shop, route: Route) -> None:
+async def test_lost_response_is_retried_with_the_same_sequence_number(shop: Shop, route: Route) -> None:
     asked = writing(route, SAFE)
     heard = await play(shop, asked, OPENED, LOST, Reply("ok", revision=5))
     assert heard == [OpenSession(), InSession(7, 1, 1, PUT), InSession(7, 1, 1, PUT)]
     assert (await asked)[0] == Reply("ok", revision=5)
 
 
-async def test_after_an_unknown_outcome_a_refusal_says_nothing_about_the_first_attempt(
-    shop: Shop, route: Route
-) -> None:
+async def test_rejection_after_an_unknown_outcome_stays_unknown(shop: Shop, route: Route) -> None:
     asked = writing(route, SAFE)
     await play(shop, asked, OPENED, LOST, Reply("fail", error="overloaded"), Reply("fail", error="overloaded"))
     assert (await asked)[0].outcome == "unknown"
 
 
-async def test_after_an_unknown_outcome_the_stores_own_failure_is_certain(shop: Shop, route: Route) -> None:
+async def test_store_failure_after_an_unknown_outcome_is_definite(shop: Shop, route: Route) -> None:
     asked = writing(route, SAFE)
     await play(shop, asked, OPENED, LOST, Reply("fail", revision=5, error=NO_LEASE))
     assert (await asked)[0].outcome == "fail"
 
 
-async def test_refusals_alone_stay_certain_and_are_asked_again(shop: Shop, route: Route) -> None:
+async def test_rejections_are_retried_and_stay_definite(shop: Shop, route: Route) -> None:
     asked = writing(route, SAFE)
     await play(shop, asked, OPENED, *[Reply("fail", error="overloaded")] * 3)
     assert (await asked)[0] == Reply("fail", error="overloaded")
 
 
-async def test_what_the_store_refuses_is_not_asked_again(shop: Shop, route: Route) -> None:
+async def test_store_rejection_is_not_retried(shop: Shop, route: Route) -> None:
     asked = writing(route, SAFE)
     await play(shop, asked, OPENED, Reply("fail", revision=5, error=NO_LEASE))
     assert (await asked)[0].error == NO_LEASE
 
 
-async def test_a_session_that_had_expired_is_replaced_before_the_write_is_sent_again(shop: Shop, route: Route) -> None:
+async def test_expired_session_is_replaced_before_the_retry(shop: Shop, route: Route) -> None:
     asked = writing(route, SAFE)
     gone = Reply("unknown", error=NO_SESSION)
     heard = await play(shop, asked, OPENED, gone, Reply("ok", body=Opened(9)), Reply("ok", revision=5))
@@ -113,19 +111,19 @@ async def test_a_session_that_had_expired_is_replaced_before_the_write_is_sent_a
     assert (await asked)[0].outcome == "ok"
 
 
-async def test_a_session_that_expires_between_two_attempts_leaves_the_outcome_unknown(shop: Shop, route: Route) -> None:
+async def test_session_expiry_between_attempts_leaves_the_outcome_unknown(shop: Shop, route: Route) -> None:
     asked = writing(route, SAFE)
     await play(shop, asked, OPENED, LOST, Reply("unknown", error=NO_SESSION))
     assert (await asked)[0].outcome == "unknown"
 
 
-async def test_without_a_session_nothing_is_sent(shop: Shop, route: Route) -> None:
+async def test_nothing_is_sent_without_a_session(shop: Shop, route: Route) -> None:
     asked = writing(route, SAFE)
     assert await play(shop, asked, Reply("fail", error="not leader")) == [OpenSession()]
     assert (await asked)[0].outcome == "fail"
 
 
-async def test_the_mistake_sends_the_bare_write_again_and_believes_every_answer(shop: Shop, route: Route) -> None:
+async def test_injected_bug_retries_without_a_session_and_trusts_every_response(shop: Shop, route: Route) -> None:
     asked = writing(route, BLIND)
     assert await play(shop, asked, LOST, Reply("fail", error="overloaded")) == [PUT, PUT]
     assert (await asked)[0].outcome == "fail"
@@ -134,7 +132,7 @@ async def test_the_mistake_sends_the_bare_write_again_and_believes_every_answer(
 # ---- leases
 
 
-async def test_a_lease_is_kept_until_the_store_no_longer_knows_it(shop: Shop, route: Route) -> None:
+async def test_lease_is_renewed_until_the_store_forgets_it(shop: Shop, route: Route) -> None:
     client = KeyValueClient(route)
     granting = asyncio.create_task(client.grant(1_200 * MS))
     ((token, operation),) = await shop.requests(1)
@@ -151,7 +149,7 @@ async def test_a_lease_is_kept_until_the_store_no_longer_knows_it(shop: Shop, ro
         await keeping
 
 
-async def test_a_lease_that_nobody_renews_in_time_is_lost_to_its_holder_first(shop: Shop, route: Route) -> None:
+async def test_unrenewed_lease_expires_at_its_holder_first(shop: Shop, route: Route) -> None:
     client = KeyValueClient(route, timeout_us=50 * MS)
     granting = asyncio.create_task(client.grant(150 * MS))
     ((token, _),) = await shop.requests(1)
@@ -162,7 +160,7 @@ async def test_a_lease_that_nobody_renews_in_time_is_lost_to_its_holder_first(sh
     assert lease.left_us == 0
 
 
-async def test_a_lease_that_is_refused_is_said_to_be(shop: Shop, route: Route) -> None:
+async def test_rejected_lease_is_reported(shop: Shop, route: Route) -> None:
     granting = asyncio.create_task(KeyValueClient(route).grant(SECOND))
     ((token, _),) = await shop.requests(1)
     shop.answer(token, Reply("fail", error="not a voter"))
@@ -185,7 +183,7 @@ async def next_watch(shop: Shop) -> tuple[int, Watch]:
         assert isinstance(operation, (Acknowledge, Unwatch))
 
 
-async def test_a_watch_goes_on_where_it_was_lost_in_the_middle_of_a_revision(shop: Shop, route: Route) -> None:
+async def test_watch_resumes_in_the_middle_of_a_revision(shop: Shop, route: Route) -> None:
     watch = KeyValueClient(route).watch("a", "z")
     first = asyncio.ensure_future(anext(watch))  # type: ignore[arg-type]
     token, asked = await next_watch(shop)
@@ -203,7 +201,7 @@ async def test_a_watch_goes_on_where_it_was_lost_in_the_middle_of_a_revision(sho
     await watch.aclose()  # type: ignore[attr-defined]
 
 
-async def test_a_watch_that_saw_nothing_yet_misses_nothing_either(shop: Shop, route: Route) -> None:
+async def test_watch_without_events_resumes_without_a_gap(shop: Shop, route: Route) -> None:
     watch = KeyValueClient(route).watch("a", "z")
     first = asyncio.ensure_future(anext(watch))  # type: ignore[arg-type]
     token, _ = await next_watch(shop)
@@ -214,7 +212,7 @@ async def test_a_watch_that_saw_nothing_yet_misses_nothing_either(shop: Shop, ro
     first.cancel()
 
 
-async def test_a_definite_end_is_raised(shop: Shop, route: Route) -> None:
+async def test_definite_watch_termination_is_raised(shop: Shop, route: Route) -> None:
     watch = KeyValueClient(route).watch("a", "z", 1)
     first = asyncio.ensure_future(anext(watch))  # type: ignore[arg-type]
     token, _ = await next_watch(shop)

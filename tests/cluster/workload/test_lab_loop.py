@@ -26,13 +26,13 @@ async def nobody_answers() -> None:
         await asyncio.wait_for(asyncio.get_running_loop().create_future(), 0.05)
 
 
-def test_at_a_quarter_of_the_pace_patience_lasts_four_times_as_long() -> None:
+def test_timeout_lasts_four_times_as_long_at_quarter_speed() -> None:
     clock = LabClockSetter()
     clock.run(PARTS // 4, now_us())
     assert 200 * MS <= lived_us(clock, nobody_answers()) < 2 * SECOND
 
 
-def test_a_time_out_does_not_pass_while_the_lab_stands(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_timeout_does_not_expire_during_a_freeze(monkeypatch: pytest.MonkeyPatch) -> None:
     clock, stood_us = LabClockSetter(), 0
     monkeypatch.setattr(lab_loop, "now_us", lambda: now_us() + stood_us)
 

@@ -42,7 +42,7 @@ def _values(chosen: list[ChosenOperation]) -> list[str]:
     return [one.operation.value for one in chosen if isinstance(one.operation, Put | Cas)]
 
 
-def test_no_value_is_ever_written_twice_by_anybody() -> None:
+def test_written_values_are_globally_unique() -> None:
     hot = [
         one
         for client in ("c1", "c2")
@@ -53,17 +53,17 @@ def test_no_value_is_ever_written_twice_by_anybody() -> None:
     assert len(_values(hot)) == len(set(_values(hot)))
 
 
-def test_every_kind_of_operation_is_chosen_in_its_share() -> None:
+def test_operation_mix_matches_the_weights() -> None:
     chosen = _many(_chooser(), 10_000)
     shares = [
         sum(one.slot >= 0 for one in chosen) / len(chosen),
         sum(isinstance(one.operation, Cas) for one in chosen) / len(chosen),
         sum(isinstance(one.operation, Get) for one in chosen) / len(chosen),
     ]
-    assert shares == pytest.approx([0.20, 0.10, 0.45], abs=0.02)  # four sigma of ten thousand draws
+    assert shares == pytest.approx([0.20, 0.10, 0.45], abs=0.02)  # four sigma for ten thousand samples
 
 
-def test_a_swap_expects_what_was_read_last() -> None:
+def test_cas_expects_the_last_value_read() -> None:
     chooser = _chooser()
     seen: dict[str, str] = {}
     for number in range(2_000):
@@ -75,7 +75,7 @@ def test_a_swap_expects_what_was_read_last() -> None:
             assert operation.expect == seen[operation.key]
 
 
-def test_a_key_that_does_not_exist_cannot_be_expected() -> None:
+def test_cas_never_expects_an_absent_key() -> None:
     chooser = _chooser()
     for _ in range(500):
         operation = chooser.next(NOW, 10.0).operation
@@ -84,7 +84,7 @@ def test_a_key_that_does_not_exist_cannot_be_expected() -> None:
             chooser.saw(operation.key, None)
 
 
-def test_slots_have_one_writer_and_their_numbers_rise() -> None:
+def test_slots_have_one_writer_and_increasing_numbers() -> None:
     chooser = _chooser()
     written: dict[int, list[int]] = {}
     for one in _many(chooser, 60_000):
@@ -97,7 +97,7 @@ def test_slots_have_one_writer_and_their_numbers_rise() -> None:
     assert all(older < newer for numbers in written.values() for older, newer in pairwise(numbers))
 
 
-def test_nobody_shares_a_slot_with_another_client_an_earlier_life_or_another_lab() -> None:
+def test_slots_are_unique_across_clients_restarts_and_labs() -> None:
     prefixes = {
         _chooser(client, incarnation, secret).slot_prefix
         for client in ("c1", "c11")
@@ -109,14 +109,14 @@ def test_nobody_shares_a_slot_with_another_client_an_earlier_life_or_another_lab
     assert not any(one != other and one.startswith(other) for one in prefixes for other in prefixes)
 
 
-def test_the_memory_of_what_was_read_is_bounded() -> None:
+def test_read_cache_is_bounded() -> None:
     chooser = _chooser()
     for number in range(10_000):
         chooser.saw(f"k{number}", "v")
     assert len(chooser._last_read_values) == 4 * HOT_KEYS
 
 
-def test_clients_meet_on_the_same_few_keys() -> None:
+def test_clients_share_the_hot_keys() -> None:
     keys = [
         {one.operation.key for one in _many(_chooser(client, seed=seed)) if one.slot < 0}
         for client, seed in (("c1", 1), ("c2", 2))
@@ -131,13 +131,13 @@ def test_clients_meet_on_the_same_few_keys() -> None:
 @pytest.mark.parametrize(
     ("rate", "length_s"), [(0, 32), (10, 32), (40, 32), (63, 16), (100, 16), (500, 2), (1_000, 1), (100_000, 1)]
 )
-def test_an_era_lasts_until_its_keys_have_been_used_enough(rate: float, length_s: int) -> None:
+def test_era_lasts_until_its_keys_are_used_enough(rate: float, length_s: int) -> None:
     begins = {key_generation(second * SECOND, rate) for second in range(1_024)}
     assert begins == set(range(0, 1_024, length_s))
 
 
 @given(st.integers(0, 1 << 50), st.floats(0.1, 100_000))
-def test_an_era_has_begun_and_is_not_over(now: int, rate: float) -> None:
+def test_current_era_contains_the_current_time(now: int, rate: float) -> None:
     began = key_generation(now, rate)
     assert 0 <= now - began * SECOND < 32 * SECOND
     assert key_generation(began * SECOND, rate) == began

@@ -14,22 +14,22 @@ def _waits(pace: Pace, *times_s: float) -> list[float | None]:
     return [None if (wait := pace._seconds_until_turn(now)) is None else round(wait, 6) for now in times_s]
 
 
-def test_turns_come_at_the_interval_of_the_rate() -> None:
+def test_operations_are_spaced_by_the_rate() -> None:
     pace = Pace(10.0)
     pace._seconds_until_turn(100.0)  # in step from here on
     due = [100.0 + (pace._seconds_until_turn(100.0) or 0.0) for _ in range(5)]
     assert [round(after - before, 6) for before, after in pairwise(due)] == [0.1] * 4
 
 
-def test_an_operation_that_took_its_time_costs_no_turn() -> None:
+def test_slow_operation_does_not_lower_the_rate() -> None:
     pace = Pace(10.0)
     pace._due = 100.0
     assert _waits(pace, 100.05) == [0.05]
-    assert _waits(pace, 100.25) == [-0.05]  # one is late and goes at once
+    assert _waits(pace, 100.25) == [-0.05]  # one operation is late and starts immediately
     assert _waits(pace, 100.25) == [0.05]
 
 
-def test_after_a_stall_only_a_few_turns_are_made_up_for() -> None:
+def test_catch_up_after_a_stall_is_bounded() -> None:
     pace = Pace(10.0)
     pace._due = 100.0
     waits = [wait for wait in _waits(pace, *[160.0] * 10) if wait is not None]
@@ -37,11 +37,11 @@ def test_after_a_stall_only_a_few_turns_are_made_up_for() -> None:
     assert waits[CATCH_UP_TURNS + 1 :] == [round(0.1 * n, 6) for n in range(1, 10 - CATCH_UP_TURNS)]
 
 
-def test_at_rate_zero_no_turn_is_due() -> None:
+def test_nothing_is_due_at_rate_zero() -> None:
     assert _waits(Pace(0.0), 100.0, 200.0) == [None, None]
 
 
-async def test_whoever_waits_at_rate_zero_goes_when_there_is_another() -> None:
+async def test_waiter_at_rate_zero_wakes_on_a_new_rate() -> None:
     pace = Pace(0.0)
     waiting = asyncio.create_task(pace.turn())
     await asyncio.sleep(0)
@@ -51,7 +51,7 @@ async def test_whoever_waits_at_rate_zero_goes_when_there_is_another() -> None:
         await waiting
 
 
-async def test_a_slow_turn_is_shortened_by_a_higher_rate_and_stopped_by_zero() -> None:
+async def test_rate_change_shortens_or_suspends_a_wait() -> None:
     pace = Pace(0.000_1)
     pace._due = asyncio.get_running_loop().time()
     waiting = asyncio.create_task(pace.turn())  # in ten thousand seconds
@@ -65,7 +65,7 @@ async def test_a_slow_turn_is_shortened_by_a_higher_rate_and_stopped_by_zero() -
 
 
 @pytest.mark.parametrize("rate", [5.0, 0.0])
-def test_the_same_rate_again_changes_nothing(rate: float) -> None:
+def test_setting_the_same_rate_changes_nothing(rate: float) -> None:
     pace = Pace(rate)
     pace._due = 7.0
     pace.set(rate)

@@ -53,28 +53,28 @@ def _elsewhere(leader: str | None) -> Reply:
     return Reply("fail", error="not leader", leader=leader)
 
 
-async def test_whoever_answered_is_asked_again() -> None:
+async def test_responding_node_is_reused() -> None:
     town = Town("n2", n2=[OK, OK])
     assert await town.route.ask(Get("k"), SECOND) == (OK, "n2")
     await town.route.ask(Put("k", "v"), SECOND)
     assert town.asked == ["n2", "n2"]
 
 
-async def test_a_refusal_that_names_the_leader_is_followed() -> None:
+async def test_redirect_to_the_leader_is_followed() -> None:
     town = Town("n1", n1=[_elsewhere("n3")], n3=[OK, OK])
     assert await town.route.ask(Put("k", "v"), SECOND) == (OK, "n3")
     await town.route.ask(Get("k"), SECOND)
     assert town.asked == ["n1", "n3", "n3"]
 
 
-async def test_two_nodes_that_name_each_other_are_not_followed_for_ever() -> None:
+async def test_redirect_loop_is_bounded() -> None:
     town = Town("n1", n1=[_elsewhere("n2")] * 9, n2=[_elsewhere("n1")] * 9)
     reply, node = await town.route.ask(Put("k", "v"), SECOND)
     assert (reply.outcome, node) == ("fail", "n2")
     assert town.asked == ["n1", "n2", "n1", "n2"]
 
 
-async def test_an_unknown_outcome_is_never_asked_again_and_the_next_goes_elsewhere() -> None:
+async def test_unknown_outcome_is_not_retried_and_changes_the_node() -> None:
     """This holds even if the reply names a leader."""
     town = Town("n1", n1=[Reply("unknown", error="timeout", leader="n2")])
     reply, node = await town.route.ask(Put("k", "v"), SECOND)
@@ -84,7 +84,7 @@ async def test_an_unknown_outcome_is_never_asked_again_and_the_next_goes_elsewhe
 
 
 @pytest.mark.parametrize("leader", [None, "n1", "n9"])
-async def test_a_refusal_that_helps_nobody_ends_the_attempt(leader: str | None) -> None:
+async def test_rejection_without_a_usable_redirect_ends_the_attempt(leader: str | None) -> None:
     """The rejection names no leader, the node itself, or a non-voter."""
     town = Town("n1", n1=[_elsewhere(leader)])
     reply, node = await town.route.ask(Put("k", "v"), SECOND)
@@ -93,7 +93,7 @@ async def test_a_refusal_that_helps_nobody_ends_the_attempt(leader: str | None) 
     assert town.route.target in ("n2", "n3")
 
 
-async def test_a_single_voter_is_asked_again_for_want_of_another() -> None:
+async def test_single_voter_is_reused() -> None:
     route = Route("c1", {"n1": 1}, ("n1",), b"secret", random.Random(1))
     log: list[tuple[str, Operation, Micros]] = []
     route._connections = cast(dict[str, Connection], {"n1": PretendConnection("n1", [_elsewhere(None), OK], log)})
@@ -101,19 +101,19 @@ async def test_a_single_voter_is_asked_again_for_want_of_another() -> None:
     assert await route.ask(Get("k"), SECOND) == (OK, "n1")
 
 
-async def test_a_request_has_time_to_leave_at_all() -> None:
+async def test_request_gets_a_minimum_timeout() -> None:
     town = Town("n1", n1=[OK])
     await town.route.ask(Get("k"), 0)
     assert town.log[0][2] == 20_000
 
 
-def test_leaving_closes_every_connection() -> None:
+def test_close_closes_every_connection() -> None:
     town = Town()
     town.route.close()
     assert all(node.closed for node in town.nodes.values())
 
 
-async def test_a_node_that_came_later_is_followed_too() -> None:
+async def test_redirect_to_an_added_node_is_followed() -> None:
     town = Town(n1=[_elsewhere("n4")])
     town.route.meet({"n4": 4})
     town.nodes["n4"] = PretendConnection("n4", [OK], town.log)
@@ -122,7 +122,7 @@ async def test_a_node_that_came_later_is_followed_too() -> None:
     assert town.asked == ["n1", "n4"]
 
 
-async def test_those_that_do_not_answer_are_asked_last() -> None:
+async def test_unresponsive_nodes_are_tried_last() -> None:
     town = Town("n1", n1=[DEAD, OK], n2=[DEAD, OK], n3=[DEAD, OK])
     for _ in range(3):
         await town.route.ask(Get("k"), SECOND)
@@ -130,7 +130,7 @@ async def test_those_that_do_not_answer_are_asked_last() -> None:
     assert await town.route.ask(Get("k"), SECOND) == (OK, town.route.target)
 
 
-async def test_when_no_voter_answers_any_other_node_is_asked_who_leads() -> None:
+async def test_non_voters_are_asked_when_no_voter_responds() -> None:
     """All the voters that this client knows have been replaced."""
     town = Town("n1", n1=[DEAD] * 9, n2=[DEAD] * 9, n3=[DEAD] * 9)
     for node, replies in (("n4", [_elsewhere("n5")]), ("n5", [OK, OK])):
@@ -144,9 +144,9 @@ async def test_when_no_voter_answers_any_other_node_is_asked_who_leads() -> None
     assert await town.route.ask(Get("k"), SECOND) == (OK, "n5")
 
 
-async def test_who_votes_now_is_asked_first() -> None:
+async def test_current_voters_are_tried_first() -> None:
     town = Town("n1", n1=[DEAD])
-    town.route.meet({"n4": 4}, ("n4", "n9"))  # n9: nobody has said where it is
+    town.route.meet({"n4": 4}, ("n4", "n9"))  # n9 has no known address
     town.nodes["n4"] = PretendConnection("n4", [OK], town.log)
     town.route._connections = cast(dict[str, Connection], town.nodes)
     await town.route.ask(Get("k"), SECOND)

@@ -36,9 +36,7 @@ async def ended(stream: WatchStream) -> Reply:
     return stream.end
 
 
-async def test_batches_come_in_order_and_are_acknowledged_when_the_next_is_wanted(
-    shop: Shop, client: Connection
-) -> None:
+async def test_batches_arrive_in_order_and_are_acked_on_the_next_read(shop: Shop, client: Connection) -> None:
     stream, token = await watched(shop, client)
     shop.answer(token, batch("1", "2"), more=True)
     shop.answer(token, batch("3"), more=True)
@@ -50,7 +48,7 @@ async def test_batches_come_in_order_and_are_acknowledged_when_the_next_is_wante
     assert (about, type(operation)) == (token, Acknowledge)
 
 
-async def test_other_requests_go_on_beside_a_watch(shop: Shop, client: Connection) -> None:
+async def test_other_requests_proceed_during_a_watch(shop: Shop, client: Connection) -> None:
     stream, token = await watched(shop, client)
     asked = asyncio.create_task(client.request(Get("k"), 10 * SECOND))
     ((other, _),) = await shop.requests(1)
@@ -60,7 +58,7 @@ async def test_other_requests_go_on_beside_a_watch(shop: Shop, client: Connectio
     assert (await anext(stream)).body == batch("1").body
 
 
-async def test_the_nodes_reason_is_the_last_word(shop: Shop, client: Connection) -> None:
+async def test_watch_ends_with_the_nodes_reason(shop: Shop, client: Connection) -> None:
     stream, token = await watched(shop, client)
     shop.answer(token, Reply("fail", error=SLOW_WATCHER))
     assert (await ended(stream)).error == SLOW_WATCHER
@@ -69,7 +67,7 @@ async def test_the_nodes_reason_is_the_last_word(shop: Shop, client: Connection)
     assert len(shop.inbox) == 0
 
 
-async def test_closing_asks_once_and_waits_for_the_end(shop: Shop, client: Connection) -> None:
+async def test_close_sends_one_cancel_and_waits_for_the_end(shop: Shop, client: Connection) -> None:
     stream, token = await watched(shop, client)
     stream.close()
     stream.close()
@@ -79,7 +77,7 @@ async def test_closing_asks_once_and_waits_for_the_end(shop: Shop, client: Conne
     assert (await ended(stream)).outcome == "ok"
 
 
-async def test_a_lost_connection_ends_it_as_unknown_after_what_had_arrived(shop: Shop, client: Connection) -> None:
+async def test_lost_connection_ends_the_watch_as_unknown_after_buffered_batches(shop: Shop, client: Connection) -> None:
     stream, token = await watched(shop, client)
     shop.answer(token, batch("1"), more=True)
     assert (await anext(stream)).body == batch("1").body
@@ -87,20 +85,20 @@ async def test_a_lost_connection_ends_it_as_unknown_after_what_had_arrived(shop:
     assert (await ended(stream)).outcome == "unknown"
 
 
-async def test_without_a_connection_there_is_only_an_end(shop: Shop) -> None:
+async def test_watch_without_a_connection_ends_immediately(shop: Shop) -> None:
     shop.close()
     stream = await Connection("c1", shop.port, b"any").watch(Watch("k"), 50 * MS)
     assert (await ended(stream)).outcome == "unknown"
 
 
-async def test_the_node_forgets_the_watches_of_a_client_that_left(shop: Shop, client: Connection) -> None:
+async def test_node_drops_the_watches_of_a_disconnected_client(shop: Shop, client: Connection) -> None:
     _, token = await watched(shop, client)
     client.close()
     ((about, operation),) = await shop.requests(1)
     assert (about, type(operation)) == (token, Unwatch)
 
 
-async def test_a_watch_keeps_its_request_id_until_it_has_ended(shop: Shop, client: Connection) -> None:
+async def test_watch_keeps_its_request_id_until_it_ends(shop: Shop, client: Connection) -> None:
     _, token = await watched(shop, client)
     (session,) = {id(session): session for session, _ in shop.clients._open.values()}.values()
     (request_id,) = session.watches
@@ -114,7 +112,7 @@ async def test_a_watch_keeps_its_request_id_until_it_has_ended(shop: Shop, clien
     assert token in shop.clients._open
 
 
-async def test_orders_about_no_watch_are_ignored(shop: Shop, client: Connection) -> None:
+async def test_messages_for_an_unknown_watch_are_ignored(shop: Shop, client: Connection) -> None:
     stream, _ = await watched(shop, client)
     sent: list[Operation] = [Acknowledge(77), Unwatch(77)]
     assert client._node_connection is not None
@@ -124,9 +122,9 @@ async def test_orders_about_no_watch_are_ignored(shop: Shop, client: Connection)
     assert [type(operation) for _, operation in await shop.requests(1)] == [Unwatch]
 
 
-async def test_a_node_that_sends_more_than_was_acknowledged_is_refused() -> None:
+async def test_node_that_exceeds_the_window_is_rejected() -> None:
     stream = WatchStream(1, lambda operation: None)
-    for _ in range(CREDIT + 1):  # the first one is the notice that the watch stands
+    for _ in range(CREDIT + 1):  # the first one confirms that the watch is established
         stream.feed(batch("v"))
     with pytest.raises(ProtocolError):
         stream.feed(batch("v"))

@@ -92,7 +92,7 @@ REFUSED = {
 
 
 @pytest.mark.parametrize("text", READ)
-def test_read(text: str) -> None:
+def test_valid_input_is_parsed(text: str) -> None:
     value = only_value_in_text(text)
     assert value == READ[text]
     assert type(value) is type(READ[text])
@@ -112,7 +112,7 @@ def test_read(text: str) -> None:
         ("\u200bred", '"\\u200bred"'),
     ],
 )
-def test_texts_that_look_alike_are_written_differently(text: str, shown: str) -> None:
+def test_similar_values_serialize_differently(text: str, shown: str) -> None:
     assert edn_text(text) == shown
     assert only_value_in_text(shown) == text
 
@@ -130,7 +130,7 @@ RECORDS = [
 ]
 
 
-def test_items_of_a_sequence_are_as_they_are_alone_and_know_their_lines() -> None:
+def test_sequence_items_match_standalone_parsing_and_have_line_numbers() -> None:
     """The fast path for flat maps gives the same result as the tokenizer."""
     alone = [only_value_in_text(text) for text in RECORDS]
     for opening, closing in (("", ""), ("[", "]"), ("(", "\n)"), ("#h [\n\n", "]"), ("#_ 7 [", "] []")):
@@ -145,13 +145,13 @@ def test_items_of_a_sequence_are_as_they_are_alone_and_know_their_lines() -> Non
 
 
 @pytest.mark.parametrize("text", REFUSED, ids=range(len(REFUSED)))
-def test_refused_with_line_and_reason(text: str) -> None:
+def test_invalid_input_is_rejected_with_line_and_reason(text: str) -> None:
     with pytest.raises(EdnError) as refused:
         only_value_in_text(text)
     assert str(refused.value) == REFUSED[text]
 
 
-def test_every_value_comes_with_its_line() -> None:
+def test_values_have_line_numbers() -> None:
     text = '1 ; one\n{:a\n "x\ny"}\n\n [2]'
     assert [(edn_text(value), line) for value, line in values_in_text(text)] == [
         ("1", 1),
@@ -160,7 +160,7 @@ def test_every_value_comes_with_its_line() -> None:
     ]
 
 
-def test_values_of_different_types_are_written_differently() -> None:
+def test_different_types_serialize_differently() -> None:
     alike = [
         1,
         1.5,
@@ -178,13 +178,13 @@ def test_values_of_different_types_are_written_differently() -> None:
     assert len({edn_text(value) for value in alike}) == len(alike)
 
 
-def test_the_first_value_and_what_follows_it() -> None:
+def test_first_value_is_returned_with_the_remaining_text() -> None:
     assert first_value_and_rest(" [1 2]\tno leader {") == ((1, 2), "\tno leader {")
     with pytest.raises(EdnError, match="expected a value"):
         first_value_and_rest(" ; nothing")
 
 
-def test_numbers_are_written_alike_when_they_are_equal() -> None:
+def test_equal_numbers_serialize_identically() -> None:
     assert {
         edn_text(only_value_in_text(text)) for text in ("1000", "1000.0", "1e3", "1000N", "1000M", "+1000", "1000.00M")
     } == {"1000"}
@@ -211,7 +211,7 @@ def _nested(children: st.SearchStrategy[Any]) -> st.SearchStrategy[Any]:
 
 @settings(max_examples=scaled_examples(300), deadline=None)
 @given(st.recursive(_ATOMS, _nested, max_leaves=12))
-def test_what_is_written_is_read_back(value: Any) -> None:
+def test_serialization_round_trips(value: Any) -> None:
     again = only_value_in_text(edn_text(value))
     assert again == value
     assert edn_text(again) == edn_text(value)
@@ -222,7 +222,7 @@ _PIECES = [*"[]{}()\"\\:;#\n 1-aé,\x00'", "#{", "#_", "#a ", "nil", "##NaN", "\
 
 @settings(max_examples=scaled_examples(1_500), deadline=None)
 @given(st.lists(st.sampled_from(_PIECES), max_size=40).map("".join) | st.text(max_size=60))
-def test_any_text_is_read_or_refused(text: str) -> None:
+def test_arbitrary_text_is_parsed_or_rejected(text: str) -> None:
     values: list[tuple[Any, int]] = []
     try:
         values = list(values_in_text(text))
@@ -236,7 +236,7 @@ def test_any_text_is_read_or_refused(text: str) -> None:
         assert 1 <= line <= text.count("\n") + 1
 
 
-def test_a_long_text_of_brackets_or_quotes_is_refused_in_one_pass() -> None:
+def test_long_run_of_brackets_or_quotes_is_rejected_in_one_pass() -> None:
     for text in (
         "[" * 200_000,
         '"' + "\\\\" * 200_000,

@@ -57,7 +57,7 @@ def facts(entry: HistoryEntry) -> tuple[object, ...]:
 
 
 @pytest.mark.parametrize(("name", "text"), [("jsonl", JSONL), ("edn", EDN), ("jepsen-log", LOG)])
-def test_the_same_history_in_three_formats(name: str, text: str) -> None:
+def test_three_formats_parse_to_the_same_history(name: str, text: str) -> None:
     assert detected_format(text) == name
     passed = SkipReasons()
     assert [facts(entry) for entry in read(text, "", passed)] == [
@@ -77,7 +77,7 @@ def test_the_same_history_in_three_formats(name: str, text: str) -> None:
     assert passed == {"records of the nemesis": 1} | more[name]
 
 
-def test_lines_times_indices_and_nodes_are_kept() -> None:
+def test_lines_times_indices_and_nodes_are_preserved() -> None:
     for text, lines in ((JSONL, [1, 2, 5, 6, 7, 8, 9]), (EDN, [2, 3, 5, 6, 7, 8, 10])):
         entries = read(text)
         assert [entry.line for entry in entries] == lines
@@ -98,7 +98,7 @@ def test_lines_times_indices_and_nodes_are_kept() -> None:
         '{"type": ":invoke", "process": 0, "f": ":read"}\n{"type": "ok", "process": 0, "f": "read", "value": null}',
     ],
 )
-def test_records_in_any_arrangement(text: str) -> None:
+def test_records_parse_in_any_layout(text: str) -> None:
     assert [(entry.kind, entry.f) for entry in read(text)] == [("invoke", "read"), ("ok", "read")]
 
 
@@ -111,11 +111,11 @@ def test_records_in_any_arrangement(text: str) -> None:
         "4\t:invoke\t:cas\t[2 4]",
     ],
 )
-def test_lines_of_the_log_in_any_dress(line: str) -> None:
+def test_log_line_variants_are_parsed(line: str) -> None:
     assert [facts(entry) for entry in read(line)] == [("invoke", "4", "cas", (2, 4), "")]
 
 
-def test_an_error_in_a_column_of_its_own() -> None:
+def test_error_column_is_parsed() -> None:
     (entry,) = read("INFO  jepsen.util - 4\t:info\t:write\t3\t:timeout")
     assert facts(entry) == ("info", "4", "write", 3, "timeout")
 
@@ -167,14 +167,14 @@ MALFORMED = {
 
 
 @pytest.mark.parametrize("name", MALFORMED)
-def test_refused_with_line_and_reason(name: str) -> None:
+def test_malformed_input_is_rejected_with_line_and_reason(name: str) -> None:
     text, line, reason = MALFORMED[name]
     with pytest.raises(Malformed, match=reason.replace("(", r"\(")) as refused:
         read(text)
     assert refused.value.line == line
 
 
-def test_an_empty_text_is_an_empty_history() -> None:
+def test_empty_text_is_an_empty_history() -> None:
     assert read("") == read("\n \n") == []
 
 
@@ -195,7 +195,7 @@ _PIECES = [
 
 @settings(max_examples=scaled_examples(600), deadline=None)
 @given(st.lists(st.sampled_from(_PIECES), max_size=40).map("".join), st.sampled_from(["", *FORMATS]))
-def test_any_text_is_read_or_refused(text: str, name: str) -> None:
+def test_arbitrary_text_is_parsed_or_rejected(text: str, name: str) -> None:
     entries: list[HistoryEntry] = []
     try:
         entries = read(text, name)
@@ -207,7 +207,7 @@ def test_any_text_is_read_or_refused(text: str, name: str) -> None:
     assert all(entry.kind in KINDS for entry in entries)
 
 
-def test_our_own_records_are_read_as_they_were_meant() -> None:
+def test_faultline_records_round_trip() -> None:
     lines = [
         HistoryLine(7, "invoke", "write", "x", ("a",), 1, "n1"),
         HistoryLine(7, "info", "write", "x", ("a",), 2, "n1", "timeout"),

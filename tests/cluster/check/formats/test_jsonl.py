@@ -59,12 +59,12 @@ def nothing_alike(_text: str, _records: Records) -> Generator[HistoryEntry, None
     return 0, 1
 
 
-def test_a_field_that_is_there_twice_is_refused_also_where_another_record_lacks_it() -> None:
+def test_duplicate_field_is_rejected_even_if_another_record_lacks_it() -> None:
     lines = ['{"type":"invoke","process":0,"f":"read","value":1,"value":2}', '{"type":"ok","process":0,"f":"read"}']
     assert "duplicate field 'value'" in read("\n".join(lines))
 
 
-def test_both_ways_of_reading_agree(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_fast_path_matches_general_parser(monkeypatch: pytest.MonkeyPatch) -> None:
     dice = random.Random(15)
     lines = drawn(Load("", 200, 4, 2, REGISTER, unknown=0.1), 1).splitlines()
     texts = [changed(dice.choice(lines), dice) + dice.choice(ENDS) for _ in range(3_000)]

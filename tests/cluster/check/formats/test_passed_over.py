@@ -28,7 +28,7 @@ def told(text: str, name: str = "") -> tuple[list[tuple[str, str | None, object]
         SEEN.upper(),
     ],
 )
-def test_blanks_and_letter_case_hide_no_line(line: str) -> None:
+def test_whitespace_and_case_do_not_hide_a_line(line: str) -> None:
     found, passed = told(WRITTEN + line)
     assert (found[-1], passed) == (("ok", "1", 2), {})
 
@@ -46,7 +46,7 @@ def test_blanks_and_letter_case_hide_no_line(line: str) -> None:
         "1 :ok :read",
     ],
 )
-def test_a_list_of_operations_has_no_other_lines(line: str) -> None:
+def test_operation_list_rejects_other_lines(line: str) -> None:
     with pytest.raises(Malformed) as refused:
         read(WRITTEN + line + "\n") if line != "1 :ok :read" else _judged(WRITTEN + line)
     assert refused.value.line == 4
@@ -58,7 +58,7 @@ def _judged(text: str) -> None:
     operations_of_entries(read(text))
 
 
-def test_an_error_is_free_text_and_may_go_on() -> None:
+def test_error_text_may_span_lines() -> None:
     error = (
         "1\t:fail\t:read\tnil\tclj-http: status 500\t{:status 500}\n\n  at n2:\n  no leader\n2\t:invoke\t:read\tnil\n"
     )
@@ -70,7 +70,7 @@ def test_an_error_is_free_text_and_may_go_on() -> None:
         read(WRITTEN + error.replace("  no leader", "1;:ok;:read;2"))
 
 
-def test_comments_and_colours() -> None:
+def test_comments_and_colour_codes_are_skipped() -> None:
     listed = "# run 7\n\x1b[32m1\t:invoke\t:read\tnil\x1b[0m\n; half time\n1\t:ok\t:read\t2\n"
     lines = (
         '# run 7\n{"type":"invoke","process":1,"f":"read"}\n// half time\n'
@@ -86,7 +86,7 @@ def test_comments_and_colours() -> None:
     )
 
 
-def test_what_was_copied_with_its_colours() -> None:
+def test_colourized_input_is_parsed() -> None:
     """Colour codes as written by `jq -C` or a pager."""
     record = (
         '\x1b[1;39m{\x1b[0m\x1b[34;1m"type"\x1b[0m\x1b[1;39m:\x1b[0;32m"invoke"\x1b[1;39m,'
@@ -96,7 +96,7 @@ def test_what_was_copied_with_its_colours() -> None:
         assert told(text) == ([("invoke", "1", None)], {})
 
 
-def test_without_an_error_nothing_goes_on() -> None:
+def test_continuation_line_requires_an_error() -> None:
     failed = "1\t:fail\t:read\tnil\n"
     with pytest.raises(Malformed, match="not an operation") as refused:
         read(f"{WRITTEN}{failed}1;ok;read;2\n")
@@ -125,7 +125,7 @@ OLD = "INFO [2018-11-06 13:46:47,969] jepsen worker 1 - jepsen.util 1\t:ok\t:rea
 
 @pytest.mark.parametrize("logger", ["util", "print"])
 @pytest.mark.parametrize("between", ["", "[ 2327886777 ] "])
-def test_a_whole_log_is_read(logger: str, between: str) -> None:
+def test_full_log_is_parsed(logger: str, between: str) -> None:
     """Releases differ in the logger name, and one fork writes the time before the process."""
     text = LOG.replace("jepsen.LOGGER: ", f"jepsen.{logger}: {between}")
     found, passed = told(text)
@@ -134,7 +134,7 @@ def test_a_whole_log_is_read(logger: str, between: str) -> None:
     assert passed == {"lines without an operation": 8, "records of the nemesis": 1}
 
 
-def test_the_logger_of_2018_is_understood() -> None:
+def test_logger_format_of_2018_is_parsed() -> None:
     assert told(OLD) == ([("ok", "1", 1)], {})
 
 
@@ -149,7 +149,7 @@ def test_the_logger_of_2018_is_understood() -> None:
         ("2026 INFO [runner] jepsen.core: Running test:", "another test starts"),
     ],
 )
-def test_what_looks_like_an_operation_in_a_log_must_be_one(line: str, reason: str) -> None:
+def test_malformed_operation_in_a_log_is_rejected(line: str, reason: str) -> None:
     text = LOG.replace("LOGGER", "util")
     with pytest.raises(Malformed, match=reason) as refused:
         read(text + line)
@@ -172,7 +172,7 @@ RECORDS = '{"type":"invoke","process":0,"f":"read"}\n'
         ),
     ],
 )
-def test_markers_the_nemesis_and_strange_fields_are_counted(record: str, counted: dict[str, int]) -> None:
+def test_markers_nemesis_records_and_unknown_fields_are_counted(record: str, counted: dict[str, int]) -> None:
     assert told(RECORDS + record)[1] == counted
 
 
@@ -194,25 +194,25 @@ def test_markers_the_nemesis_and_strange_fields_are_counted(record: str, counted
         ('{"event":"Heartbeat","at_us":5,"cpu_us":7}', "--to history"),
     ],
 )
-def test_a_record_that_may_be_an_operation_is_not_passed_over(record: str, reason: str) -> None:
+def test_possible_operation_is_not_skipped(record: str, reason: str) -> None:
     with pytest.raises(Malformed, match=reason) as refused:
         read(RECORDS + record.replace("\\\\u", "\\u"))
     assert refused.value.line == 2
 
 
-def test_a_text_without_any_operation_is_no_history() -> None:
+def test_text_without_operations_is_rejected() -> None:
     with pytest.raises(Malformed, match="not a history"):
         read('{"version": 1, "seed": 7}')
     assert told('{"type":"info","process":"nemesis","f":"start"}') == ([], {"records of the nemesis": 1})
 
 
 @pytest.mark.parametrize(("process", "name"), [('"w1"', "w1"), (":w1", "w1"), ("3", "3"), ("3.0", "3")])
-def test_only_the_nemesis_is_no_client(process: str, name: str) -> None:
+def test_only_the_nemesis_is_excluded_from_clients(process: str, name: str) -> None:
     assert told(f"{{:type :invoke, :f :read, :process {process}}}") == ([("invoke", name, None)], {})
     assert told(f"{process.replace('3.0', '3')}\t:invoke\t:read\tnil") == ([("invoke", name, None)], {})
 
 
-def test_positions_are_lines_also_inside_an_array() -> None:
+def test_positions_inside_an_array_are_line_numbers() -> None:
     pretty = (
         '[\n {\n  "type": "invoke",\n  "process": 0,\n  "f": "read"\n },\n\n'
         ' {"type": "ok", "process": 0, "f": "read", "value": 1}\n]\n'
@@ -223,7 +223,7 @@ def test_positions_are_lines_also_inside_an_array() -> None:
     assert refused.value.line == 3, "after which the comma is missing"
 
 
-def test_a_reset_empties_the_store_in_our_own_histories_only() -> None:
+def test_reset_clears_the_store_only_in_faultline_histories() -> None:
     """Jepsen's nemesis uses `reset` for clocks, with the nodes as its value."""
     ours = '{"type":"info","process":"nemesis","f":"reset","value":null}'
     assert told(ours) == ([("info", None, None)], {})

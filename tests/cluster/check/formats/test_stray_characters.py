@@ -10,7 +10,7 @@ from cluster.check.judge import LINEARIZABLE, NOT_LINEARIZABLE, judge
 from cluster.check.operations import operations_of_entries
 from tests.marks import exhaustive_except
 
-# 1 is written, then 22, then a client with a name reads 1.
+# The history writes 1, then 22, and then a named client reads 1.
 RECORDS = [("0", "write", "1"), ("1", "write", "22"), ("w1", "read", "1")]
 KINDS = ("invoke", "ok")
 MAPS = "".join(
@@ -21,7 +21,7 @@ OBJECTS = "".join(
 )
 COLUMNS = "".join(f"{p}\t:{kind}\t:{f}\t{value}\n" for p, f, value in RECORDS for kind in KINDS)
 LOG = "".join(f"10:00 INFO [worker] jepsen.util: {line}\n" for line in COLUMNS.splitlines())
-# No ";", "#" or "/": who writes those before a line takes it away on purpose, which is counted.
+# Excludes ";", "#" and "/": they comment out a line on purpose, and such lines are counted.
 UNDECODABLE_BYTE = (
     "\u00a0",
     "\u200b",

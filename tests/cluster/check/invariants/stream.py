@@ -37,7 +37,7 @@ def state(
     disk_busy_us: int = 0,
     quorum_age_us: int = -1,
 ) -> NodeState:
-    """A node's report; `applied` follows `commit` unless given; `runs` are (first index, term)."""
+    """Build a node state event. `applied` defaults to `commit`; `runs` are (first index, term)."""
     return NodeState(
         node=node,
         at_us=at_us,
@@ -123,7 +123,7 @@ def correct() -> list[Event | HistoryLine]:
         opened(),
         *(ready(node, 1, 1, 0) for node in ("n1", "n2", "n3")),
         vote("n2", 10, "n1", 1, pre=True),
-        vote("n2", 12, "n3", 1, pre=True),  # a pre-vote binds nobody
+        vote("n2", 12, "n3", 1, pre=True),  # a pre-vote is not binding
         role("n1", 13, "candidate", 1),
         vote("n2", 14, "n1", 1),
         vote("n3", 15, "n1", 1),
@@ -137,7 +137,7 @@ def correct() -> list[Event | HistoryLine]:
         state("n3", 40, 1, 12, 16, vote="n1"),
         ProcessChanged(45, "n3", "down", 0, 1, "SIGKILL"),
         ready("n3", 50, 2, 1),
-        state("n3", 51, 1, 0, 16, vote="n1", applied=0, epoch=2),  # commit is not on disk
+        state("n3", 51, 1, 0, 16, vote="n1", applied=0, epoch=2),  # the commit index is not persisted
         vote("n3", 59, "n2", 2, pre=True),
         role("n2", 60, "candidate", 2),
         vote("n3", 61, "n2", 2),
@@ -146,7 +146,7 @@ def correct() -> list[Event | HistoryLine]:
         group("n2", 63, 0, 2, "n1 n2 n3"),
         commit("n2", 64, 18, 2),
         commit("n2", 64, 32, 2),
-        state("n1", 65, 1, 16, 20, role="leader", vote="n1"),  # it has not heard
+        state("n1", 65, 1, 16, 20, role="leader", vote="n1"),  # unaware of the new term
         role("n1", 70, "follower", 2),
         cut("n1", 71, 17, 20, 2),
         *(mark(node, 80, 32, 2, 0xDEF) for node in ("n1", "n2", "n3")),
@@ -158,5 +158,5 @@ def correct() -> list[Event | HistoryLine]:
         line(2, 92, "invoke", "read"),
         line(1, 93, "invoke", "write", "new"),
         line(1, 94, "ok", "write", "new"),
-        line(2, 95, "ok", "read", "old"),  # it had begun before
+        line(2, 95, "ok", "read", "old"),  # the read started earlier
     ]

@@ -31,7 +31,7 @@ def said(*events: Event) -> list[str]:
     return [violation.evidence for event in events for violation in monitors.feed(event)]
 
 
-def test_entries_that_a_majority_has_lost_are_named_when_all_have_spoken() -> None:
+def test_entries_lost_by_a_majority_are_reported_once_all_nodes_are_ready() -> None:
     starts = [ready("n1", (500, 3), (498, 3)), ready("n2", (200, 2), (199, 2)), ready("n3", (0, 0))]
     told = "entries 201 to 498 are committed according to n1, but missing from a majority of logs: "
     assert said(lab("n1", "n2", "n3"), *starts) == [told + "n2's log ends at 200, n3's log ends at 0"]
@@ -39,7 +39,7 @@ def test_entries_that_a_majority_has_lost_are_named_when_all_have_spoken() -> No
     assert said(*starts) == []  # no lab was opened: it was reset, and its disks are empty
 
 
-def test_what_all_logs_have_lost_is_known_by_the_lab_that_was_here_before() -> None:
+def test_entries_lost_by_all_logs_are_detected_from_the_previous_lab() -> None:
     opened = msgspec.structs.replace(lab("n1", "n2", "n3"), committed=90, committed_term=2)
     told = "entries 71 to 90 are committed according to the previous lab, but missing from a majority of logs: "
     cut = [ready(node, (70, 2), (69, 2)) for node in ("n1", "n2", "n3")]
@@ -48,7 +48,7 @@ def test_what_all_logs_have_lost_is_known_by_the_lab_that_was_here_before() -> N
     assert said(opened, ready("n1", (90, 2), (69, 2)), ready("n2", (95, 2)), cut[2]) == []
 
 
-def test_a_longer_log_of_an_older_term_has_lost_them_too() -> None:
+def test_longer_log_of_an_older_term_counts_as_lost() -> None:
     lost = said(lab("n1", "n2", "n3"), ready("n1", (50, 3), (50, 3)), ready("n2", (90, 2)), ready("n3", (70, 2)))
     assert lost == [
         "entry 50 is committed according to n1, "
@@ -60,16 +60,16 @@ def test_a_longer_log_of_an_older_term_has_lost_them_too() -> None:
     "starts",
     [
         [ready("n1", (500, 3), (498, 3)), ready("n2", (498, 3), (400, 3)), ready("n3", (0, 0))],  # a minority is empty
-        [ready("n1", (500, 3), (0, 0)), ready("n2", (3, 3)), ready("n3", (0, 0))],  # nobody knows of a commit
+        [ready("n1", (500, 3), (0, 0)), ready("n2", (3, 3)), ready("n3", (0, 0))],  # no node knows of a commit
         [ready("n1", (50, 3), (50, 3)), ready("n2", (45, 4), (40, 2)), ready("n3", (9, 1))],  # n2 may have what n1 has
     ],
     ids=["a minority", "unknown", "newer"],
 )
-def test_what_may_be_so_without_damage_is_no_violation(starts: list[Event]) -> None:
+def test_states_reachable_without_damage_are_not_violations(starts: list[Event]) -> None:
     assert said(lab("n1", "n2", "n3"), *starts) == []
 
 
-def test_the_newest_configuration_counts_and_not_a_stale_ones() -> None:
+def test_newest_configuration_is_used() -> None:
     """n1 and n2 were removed and their disks wiped, while n3 was down."""
     now = Membership(("n3", "n4", "n5"))
     starts = [ready("n1", (0, 0)), ready("n2", (0, 0)), ready("n3", (50, 1), (50, 1))]
@@ -78,7 +78,7 @@ def test_the_newest_configuration_counts_and_not_a_stale_ones() -> None:
     assert len(said(lab("n1", "n2", "n3", "n4", "n5"), *starts[:4], ready("n5", (0, 0)))) == 1
 
 
-def test_a_joint_configuration_needs_both_majorities_gone() -> None:
+def test_joint_configuration_needs_both_majorities_lost() -> None:
     joint = Membership(("n3", "n4", "n5"), outgoing=("n1", "n2", "n3"))
     nodes = ("n1", "n2", "n3", "n4", "n5")
     ends = dict.fromkeys(nodes, (50, 1)) | {"n1": (9, 1), "n2": (9, 1)}
@@ -98,7 +98,7 @@ def test_a_joint_configuration_needs_both_majorities_gone() -> None:
     )
 
 
-def test_a_node_that_cannot_start_is_not_waited_for() -> None:
+def test_node_that_cannot_start_is_not_awaited() -> None:
     down = ProcessChanged(9, "n3", "down", 0, 1, "exited with 4")
     known = ready("n1", (50, 1), (50, 1))
     assert said(lab("n1", "n2", "n3"), known, ready("n2", (9, 1)), down) == []
@@ -111,7 +111,7 @@ def test_a_node_that_cannot_start_is_not_waited_for() -> None:
 
 
 @pytest.mark.parametrize("seed", [*range(8), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(8, 300))])
-def test_after_an_honest_crash_of_all_at_once_nothing_is_missing(seed: int) -> None:
+def test_simultaneous_crash_loses_no_committed_entry(seed: int) -> None:
     """Simulated nodes under faults are killed in the middle of their writes, then start a new lab from their disks."""
     heard = list[Event | HistoryLine]()
     world = World(Setup(seed=seed), heard.append)
@@ -126,7 +126,7 @@ def test_after_an_honest_crash_of_all_at_once_nothing_is_missing(seed: int) -> N
     starts = [event for event in heard if isinstance(event, NodeReady)]
     assert len(starts) == 5
     assert said(lab(*world.hosts), *starts) == []
-    # And it would be said of the same disks, had all but one of them been emptied.
+    # Control case: the loss is reported if all but one of the same disks are wiped.
     knower = max(starts, key=lambda event: event.committed)
     emptied = [knower, *(ready(event.node, (0, 0)) for event in starts if event is not knower)]
     assert len(said(lab(*world.hosts), *emptied)) == (knower.committed > 0)

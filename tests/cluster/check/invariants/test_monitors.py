@@ -25,7 +25,7 @@ from tests.cluster.check.invariants.stream import (
     wiped,
 )
 
-# What is planted after the correct stream -> the monitor that must see it, and a word of its evidence.
+# Events appended to the correct stream -> the monitor that must trip, and a word of its evidence.
 PLANTED: dict[str, tuple[list[Event | HistoryLine], str, str]] = {
     "two leaders of one term": (
         [role("n3", 100, "leader", 2)],
@@ -321,7 +321,7 @@ def fed(events: list[Event | HistoryLine]) -> Monitors:
     return monitors
 
 
-def test_a_correct_stream_is_green_and_every_monitor_judged_something() -> None:
+def test_correct_stream_passes_and_exercises_every_monitor() -> None:
     monitors = Monitors()
     assert [monitors.feed(event) for event in correct()] == [[] for _ in correct()]
     for name, light in monitors.lights().items():
@@ -331,7 +331,7 @@ def test_a_correct_stream_is_green_and_every_monitor_judged_something() -> None:
 
 
 @pytest.mark.parametrize("fault", PLANTED)
-def test_a_planted_fault_turns_exactly_its_monitor_red(fault: str) -> None:
+def test_injected_violation_trips_only_its_monitor(fault: str) -> None:
     planted, name, words = PLANTED[fault]
     monitors = fed(correct())
     found = [violation for event in planted for violation in monitors.feed(event)]
@@ -346,16 +346,16 @@ def test_a_planted_fault_turns_exactly_its_monitor_red(fault: str) -> None:
 
 
 @pytest.mark.parametrize("case", HARMLESS)
-def test_what_a_correct_cluster_may_report_is_green(case: str) -> None:
+def test_valid_edge_cases_pass(case: str) -> None:
     lights = fed([*correct(), *HARMLESS[case]]).lights()
     assert [name for name, light in lights.items() if light.state != "ok"] == []
 
 
-def test_every_monitor_has_a_planted_fault() -> None:
+def test_every_monitor_has_an_injected_violation() -> None:
     assert {name for _, name, _ in PLANTED.values()} == {monitor.name for monitor in MONITORS}
 
 
-def test_lost_safety_events_are_unknown_not_green() -> None:
+def test_lost_safety_events_make_the_status_unknown() -> None:
     monitors = fed([*correct(), TelemetryLost("n3", 2_000_000, 5)])
     states = {name: light.state for name, light in monitors.lights().items()}
     sampled = {
@@ -372,14 +372,14 @@ def test_lost_safety_events_are_unknown_not_green() -> None:
     assert monitors.lights()["election safety"].state == "violated", "red outranks unknown"
 
 
-def test_a_read_that_is_told_of_late_is_judged_by_when_it_began() -> None:
+def test_late_reported_read_is_checked_by_its_start_time() -> None:
     monitors = fed(correct())
     acknowledged_us = max(event.at_us for event in correct() if isinstance(event, HistoryLine) and event.f == "write")
     late = [line(3, acknowledged_us - 1, "invoke", "read"), line(3, acknowledged_us + 1, "ok", "read", "old")]
     assert [monitors.feed(event) for event in late] == [[], []]
 
 
-def test_red_stays_red_with_the_first_evidence() -> None:
+def test_violation_persists_with_its_first_evidence() -> None:
     monitors = fed([*correct(), role("n3", 100, "leader", 2), role("n1", 101, "leader", 2)])
     for event in correct():
         monitors.feed(event)
@@ -388,7 +388,7 @@ def test_red_stays_red_with_the_first_evidence() -> None:
     assert monitors.lights()["election safety"].state == "violated"
 
 
-def test_records_are_bounded_and_what_was_forgotten_is_not_judged() -> None:
+def test_records_are_bounded_and_evicted_ones_are_not_checked() -> None:
     monitors = Monitors()
     for number in range(1, MARKS_MAX + 100):
         monitors.feed(mark("n1", number, number, 1, number))

@@ -1,4 +1,4 @@
-"""The verbs that only a run has: what they read, what they refuse in one line, and what they say will come of them."""
+"""Verbs specific to incident runs: parsing, one-line errors and consequences."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ RUN = of_run(("checkout", "payd", "w1"), {}, ("pay.before_charge@w1", "txn.all_v
         ),
     ],
 )
-def test_what_is_read_and_what_will_come_of_it(text: str, command: RunCommand, said: str) -> None:
+def test_command_is_parsed_with_its_consequence(text: str, command: RunCommand, said: str) -> None:
     assert parse(text, RUN) == command
     assert parse(command.canonical(), RUN) == command
     assert command.predicted_effect() == said
@@ -101,7 +101,7 @@ def test_what_is_read_and_what_will_come_of_it(text: str, command: RunCommand, s
         ("drop-respond checkout > payd", "unknown command 'drop-respond' (did you mean 'drop-response'?)"),
     ],
 )
-def test_what_is_wrong_is_one_line_with_its_column(text: str, reason: str) -> None:
+def test_error_is_one_line_with_a_column(text: str, reason: str) -> None:
     with pytest.raises(UsageError) as refused:
         parse(text, RUN)
     assert reason in str(refused.value)
@@ -109,13 +109,13 @@ def test_what_is_wrong_is_one_line_with_its_column(text: str, reason: str) -> No
 
 
 @pytest.mark.parametrize("verb", RUN_VERBS, ids=lambda verb: verb.verb)
-def test_a_lab_has_none_of_them_and_says_who_has(verb: Verb) -> None:
+def test_lab_rejects_incident_verbs_with_a_hint(verb: Verb) -> None:
     assert verb.help.endswith(".")
     assert parse(verb.example, RUN)
     with pytest.raises(UsageError, match=f"'{verb.verb}' .*only in an incident run"):
         parse(verb.example)
 
 
-def test_a_card_without_failpoints_says_so() -> None:
+def test_incident_without_failpoints_is_reported() -> None:
     with pytest.raises(UsageError, match=r"is not a failpoint of this incident \(it has none\)"):
         parse("arm a.b@w1 crash", of_run(("w1",), {}))

@@ -19,7 +19,7 @@ POLICY = DetectPolicy()
 def beating(
     policy: DetectPolicy = POLICY, subjects: tuple[str, ...] = ("n2",), beats: int = 40
 ) -> tuple[Detector, int]:
-    """A detector that has heard every subject every 100 ms; returns it and the time of the last beat."""
+    """Return a detector that received a heartbeat from every subject every 100 ms, and the last heartbeat's time."""
     detector = Detector(policy, subjects)
     now = 0
     for _ in range(beats):
@@ -31,7 +31,7 @@ def beating(
 
 
 def run_until(detector: Detector, now: int, until: int) -> list[tuple[int, DetectEvent]]:
-    """Wake only at deadlines, as a node does; (time, event)."""
+    """Advance from deadline to deadline, as a node does, and return (time, event) pairs."""
     told: list[tuple[int, DetectEvent]] = []
     while (due := max(now, detector.deadline())) <= until:
         told += [(due, event) for event in detector.check(due)]

@@ -1,4 +1,4 @@
-"""The arrival window against the statistics of the textbook."""
+"""The arrival window against textbook statistics."""
 
 from __future__ import annotations
 

@@ -30,7 +30,7 @@ def tell(node: Gossip, sender: str, *deltas: Delta, now: int = 0) -> list[str]:
 
 
 def exchange(one: Gossip, other: Gossip, now: int) -> list[Syn | Ack | Ack2]:
-    """One round begun by `one` and delivered whole; the messages that flew."""
+    """Run one complete round started by `one`, and return its messages."""
     flown: list[Syn | Ack | Ack2] = []
     sends = [(one, target, message) for target, message in one.step(Tick(), now).sends]
     while sends:

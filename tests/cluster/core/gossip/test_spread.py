@@ -72,7 +72,7 @@ def test_partition_stops_a_rumour_until_it_heals() -> None:
     world.run_ms(1_000)
     left, right = world.names[:5], world.names[5:]
     world.cut(left, right)
-    # Detectors on both sides have convicted the other: from now on it is tried seldom.
+    # Each side has convicted the other, and from now on contacts it only rarely.
     for name in world.names:
         world.nodes[name].set_unreachable(right if name in left else left)
     world.do("n1", SetKey("rumour/l", "from the left"))

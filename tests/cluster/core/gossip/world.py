@@ -1,4 +1,4 @@
-"""Gossip machines on a virtual network: one seed, integer time, messages that may be lost, doubled, late or cut."""
+"""Gossip machines on a seeded virtual network with message loss, duplication, delay and partitions."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class World:
         self.policy, self.dice, self.now = policy, random.Random(seed), 0
         self.members, self.seeds = members or {}, tuple(seeds)
         self.loss, self.duplicate, self.delay_us = loss, duplicate, delay_us
-        self.sides: list[set[NodeId]] = []  # a cut: messages pass only within a side
+        self.sides: list[set[NodeId]] = []  # a partition: messages pass only within a side
         self.evidence: dict[NodeId, list[NodeId]] = {name: [] for name in self.names}
         self.learned: dict[NodeId, list[RumourHeard]] = {name: [] for name in self.names}
         self.delivered: list[tuple[NodeId, NodeId, GossipMessage]] = []
@@ -45,7 +45,7 @@ class World:
         return Gossip(name, members, generation, self.policy, dice, self.seeds)
 
     def restart(self, name: NodeId, generation: int) -> None:
-        """A new process for this node: it knows nothing."""
+        """Restart the node with empty state."""
         self.nodes[name] = self._machine(name, generation)
 
     def cut(self, *sides: Iterable[NodeId]) -> None:
@@ -85,7 +85,7 @@ class World:
         return sum(key in machine.keys_of(origin) for machine in self.nodes.values())
 
     def rounds_until_all_know(self, origin: NodeId, key: str, limit: int) -> float:
-        """Rounds from now until every node knows `key`; the limit when that is not enough."""
+        """Return the number of rounds until every node knows `key`, at most `limit`."""
         began, step_ms = self.now, max(1, self.policy.interval_us // MS // 10)
         while self.knowing(origin, key) < len(self.names):
             if self.now - began >= limit * self.policy.interval_us:

@@ -1,4 +1,4 @@
-"""The same entries make the same store: byte for byte, in every process and under every hash seed."""
+"""The same entries produce a byte-identical store in every process and under every hash seed."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def run(seed: int, count: int) -> tuple[Store, list[object]]:
 
 
 def account() -> str:
-    """Everything that could differ: each reply, the digest and the image."""
+    """Summarize everything that could differ: each reply, the digest and the image."""
     store, replies = run(SEED, COUNT)
     told = hashlib.sha256(repr(replies).encode() + store.dump()).hexdigest()
     return f"{store.digest:08x} {store.revision} {told}"

@@ -1,4 +1,4 @@
-"""Leases: by the log's time only, never early, in a fixed order."""
+"""Leases expire by log time only, never early, and in a fixed order."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The store against a model that keeps every state there ever was and looks everything up."""
+"""The store against a naive model that keeps every revision."""
 
 from __future__ import annotations
 
@@ -259,7 +259,7 @@ class StoreMachine(RuleBasedStateMachine):
         self.apply(Stamped(at_us))
         self.model.advance(at_us)
 
-    # ---- the past
+    # ---- history -----------------------------------------------------------------------------------------------------
 
     @rule(revision=st.integers(0, 30))
     def compact(self, revision: int) -> None:
@@ -297,7 +297,7 @@ class StoreMachine(RuleBasedStateMachine):
         self.store = Store.load(data)
         assert self.store.dump() == data
 
-    # ---- always
+    # ---- invariants --------------------------------------------------------------------------------------------------
 
     @invariant()
     def the_present_is_the_same(self) -> None:

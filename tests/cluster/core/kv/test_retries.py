@@ -19,7 +19,7 @@ CLIENTS, STEPS = 4, 1_000
 
 
 class Client:
-    """Puts, swaps and gets on one key, one at a time, an attempt per turn."""
+    """Sends put, CAS and get requests for one key, one at a time, with one attempt per step."""
 
     def __init__(self, process: int, policy: ClientPolicy) -> None:
         self.process, self.retries = process, Retries(policy)
@@ -30,7 +30,7 @@ class Client:
 
 
 class World:
-    """A store behind a network that loses requests and, worse, answers."""
+    """A store behind a network that loses requests and responses."""
 
     def __init__(self, policy: ClientPolicy, seed: int, loss: float = 0.3) -> None:
         self.dice, self.loss, self.store = random.Random(seed), loss, Store()
@@ -87,7 +87,7 @@ class World:
         client.retries.settle(client.wish)
         if reply.outcome == "unknown":
             self.tell(client, "info", None)
-            client.process += CLIENTS  # that process has an operation open for ever
+            client.process += CLIENTS  # that process has an operation pending forever
         else:
             self.tell(client, "ok" if reply.outcome == "ok" and reply.swapped else "fail", None)
 
@@ -153,7 +153,7 @@ def test_rejected_or_expired_session_is_reopened() -> None:
     retries.opened(Reply("ok", body=Opened(12)))
     new = retries.begin(Put("b", "1"))
     retries.settle(old)
-    retries.expired(old)  # said late, of a session that is no longer ours
+    retries.expired(old)  # a late report about a previous session
     assert retries.ask(new) == InSession(12, 1, 1, Put("b", "1"))
     assert retries.ask(old) == InSession(9, 1, 1, Put("a", "1"))
     assert not Retries(ONCE).needs_session

@@ -1,4 +1,4 @@
-"""Ranges of keys, against the definition of a prefix and of an order."""
+"""Key ranges, checked against the definitions of prefix and ordering."""
 
 from __future__ import annotations
 

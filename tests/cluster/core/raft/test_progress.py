@@ -18,7 +18,7 @@ def test_a_probe_is_sent_once_and_an_answer_opens_the_pipeline() -> None:
     assert progress.may_send()
     progress.sent(12)
     assert not progress.may_send()
-    assert progress.next_index == 11  # a probe promises nothing
+    assert progress.next_index == 11  # a probe does not advance the match index
     assert progress.accepted(12)
     assert (progress.state, progress.match_index, progress.next_index) == (REPLICATE, 12, 13)
 
@@ -55,7 +55,7 @@ def test_probe_ignores_rejections_of_earlier_requests() -> None:
     assert progress.next_index == 11
     assert progress.refused(prev_index=10, seek_index=5, seq=1)
     assert progress.next_index == 5
-    # A hint beyond what was refused would go round in circles.
+    # A hint beyond the rejected index would cause a loop.
     assert progress.refused(prev_index=4, seek_index=9, seq=1)
     assert progress.next_index == 4
 

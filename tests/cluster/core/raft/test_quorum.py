@@ -1,4 +1,4 @@
-"""Counting, against the definitions spelled out: try every subset of voters."""
+"""Quorum arithmetic against a brute-force search over all subsets of voters."""
 
 from __future__ import annotations
 
@@ -18,14 +18,14 @@ HALVES = st.lists(HALF, min_size=1, max_size=2)
 
 
 def quorums(half: Sequence[str]) -> Iterator[frozenset[str]]:
-    """Every set of voters of `half` that is more than half of them."""
+    """Return every majority of `half`."""
     for size in range(len(half) + 1):
         if 2 * size > len(half):
             yield from (frozenset(chosen) for chosen in combinations(half, size))
 
 
 def decided(halves: Sequence[Sequence[str]], agree: set[str]) -> bool:
-    """By the definition: in every half that has voters, some quorum agrees."""
+    """Return whether a majority agrees in every non-empty half."""
     asked = [half for half in halves if half]
     return bool(asked) and all(any(quorum <= agree for quorum in quorums(half)) for half in asked)
 
@@ -67,7 +67,7 @@ def test_joint_quorum_overlaps_with_quorums_of_both_halves(
 @pytest.mark.parametrize(("count", "needed"), [(1, 1), (2, 2), (3, 2), (4, 3), (5, 3), (9, 5)])
 def test_majority(count: int, needed: int) -> None:
     assert majority(count) == needed
-    assert 2 * needed > count  # any two of them meet
+    assert 2 * needed > count  # any two of them overlap
 
 
 @pytest.mark.parametrize(

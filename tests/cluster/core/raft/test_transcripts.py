@@ -1,4 +1,4 @@
-"""Every transcript is a test; a student reads the transcript, not this file."""
+"""Runs each Raft transcript in `tests/transcripts` as a test."""
 
 from __future__ import annotations
 

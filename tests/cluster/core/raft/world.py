@@ -46,7 +46,7 @@ class Disk:
         self.auto = True
 
     def finish_one(self) -> int:
-        """The oldest waiting write becomes durable; returns its token."""
+        """Make the oldest pending write durable, and return its token."""
         write = self.waiting.popleft()
         if write.snapshot is not None:
             self._store(write.snapshot, write.installed)
@@ -195,7 +195,7 @@ class World:
             self.step(node, Persisted(disk.finish_one()))
 
     def compact(self, node: NodeId) -> Ready:
-        """The node makes a snapshot of all it has applied."""
+        """Snapshot everything that the node has applied."""
         member = self.members[node]
         index = self.raft(node).applied_index
         return self.step(node, Compact(index, member.state))
@@ -216,7 +216,7 @@ class World:
         return [link for link, queue in self.links.items() if queue]
 
     def deliver_one(self, link: Link, position: int = 0) -> None:
-        """One message of `link` arrives, the oldest unless `position` says otherwise."""
+        """Deliver one message of `link`: the oldest, or the one at `position`."""
         queue = self.links[link]
         message = queue[position]
         del queue[position]
@@ -224,7 +224,7 @@ class World:
             self.step(link[1], Received(link[0], message))
 
     def deliver(self, only: Link | None = None, limit: int = 100_000) -> None:
-        """Deliver what is under way, and what that causes, until the network (or one link) is quiet."""
+        """Deliver messages, including those sent in response, until the network (or one link) is idle."""
         for _ in range(limit):
             busy = [link for link in self.busy_links() if only is None or link == only]
             if not busy:

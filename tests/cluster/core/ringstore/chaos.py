@@ -43,9 +43,9 @@ class Outcome(msgspec.Struct):
     stale: int = 0
     backwards: int = 0
     apart: int = 0  # keys on which their replicas differ in the end
-    lost: int = 0  # keys of whose newest acknowledged cell, or a newer one, no replica knows
+    lost: int = 0  # keys whose newest acknowledged cell, or a newer one, is on no replica
     invented: int = 0  # cells on disks under a stamp that no client gave
-    idle: int = 0  # nodes that serve nobody in the end
+    idle: int = 0  # nodes that are not serving at the end
 
 
 class Client:
@@ -172,7 +172,7 @@ class Chaos:
                     process.pause()
                 case 8 | 9 | 10 | 11:
                     world.cut.add((process.name, other))
-                case 12:  # the power
+                case 12:  # a power failure
                     for each in world.processes.values():
                         each.kill()
                 case _:
@@ -186,7 +186,7 @@ class Chaos:
         self.latest_begun[key] = max(self.latest_begun.get(key, 0), made.began)
 
     def judge(self, key: str, cell: Cell | None, acked: Cell | None, seen: Cell | None, began: int) -> None:
-        """`began`: when the latest of the writes began that had been acknowledged before this read."""
+        """Check a read. `began` is the latest start time among the writes acknowledged before it."""
         self.outcome.reads += 1
         overtaken = cell is not None and 0 < self.made[cell.value or ""].acked < began
         self.outcome.stale += overtaken or older(cell, acked)

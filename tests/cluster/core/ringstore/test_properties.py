@@ -27,7 +27,7 @@ PIECE = 50
 
 
 def holds(seeds: range, policy: RingstorePolicy, how: dict[str, Any]) -> None:
-    """In so many seeds there are reads, writes and, where members are removed, some that came back."""
+    """Check every seed, and that the runs included reads, writes and, with removals, rejoins."""
     reads = acknowledged = came_back = 0
     for seed in seeds:
         chaos = Chaos(seed, policy, **how)
@@ -63,7 +63,7 @@ def test_a_thousand_seeds(policy: RingstorePolicy, how: dict[str, Any], first: i
 
 
 def removed_alive(chaos: Chaos) -> int:
-    """Members that were removed although their processes lived, if only in a pause."""
+    """Count the members that were removed while their process was running or paused."""
     running, count = set(), 0
     for _, node, event, fields in chaos.world.traces:
         if event in ("started", "killed"):

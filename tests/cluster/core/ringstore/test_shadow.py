@@ -15,13 +15,13 @@ KEYS = [f"k{i}" for i in range(30)]
 
 
 def racks() -> dict[str, Member]:
-    """Three in a row per rack; on the ring the racks take turns."""
+    """Assign three consecutive nodes to each rack. Racks alternate on the ring."""
     tokens = even_tokens([name for turn in range(3) for name in NAMES[turn::3]])
     return {name: Member(1, Standing.NORMAL, "dc1", f"r{i // 3 + 1}", tokens[name]) for i, name in enumerate(NAMES)}
 
 
 def stopped(*seeds: str, **policy) -> World:
-    """A group that has held data, and has no process any more."""
+    """Build a cluster that holds data and whose processes are all stopped."""
     store = RingstorePolicy(factors=(("dc1", 3),), repair_every_us=0, **policy)
     lab = World(1, Policy(ringstore=store), racks())
     lab.run_ms(1_000)
@@ -77,7 +77,7 @@ def test_waiting_nodes_start_when_the_seed_does() -> None:
     lab.run_ms(300)
     up = went_up(lab)
     assert up.keys() == {*NAMES}
-    assert up["n1"] == since  # the only seed needs nobody
+    assert up["n1"] == since  # the only seed starts alone
     assert serves(lab)
 
 

@@ -16,7 +16,7 @@ from tests.cluster.core.ringstore.world import World, members
 
 
 def group(*, removes: bool, seed: int = 1, **more) -> World:
-    """Six nodes, two copies; a silence of a second convicts."""
+    """Build six nodes with two replicas. One second of silence convicts a node."""
     store = RingstorePolicy(factors=(("", 2),), removal_on_suspicion=removes, repair_every_us=0, **more)
     lab = World(seed, Policy(ringstore=store, detect=DetectPolicy(decider="timeout", timeout_us=1_000_000)), members(6))
     lab.run_ms(3_000)
@@ -30,7 +30,7 @@ def standings(lab: World, seen_by: str) -> dict[str, tuple[int, Standing]]:
 
 
 def write_through(lab: World, node: str, count: int) -> dict[str, Reply | None]:
-    """One request every ten milliseconds to this node, for keys that are its own."""
+    """Send this node a request every ten milliseconds, for keys that it owns."""
     placement = lab.processes["n1"].node.store.placement
     keys = [key for key in (f"k{i}" for i in range(10_000)) if placement.of(key).natural[0] == node][:count]
     heard: dict[str, Reply | None] = {}
@@ -115,7 +115,7 @@ def test_minority_removes_nodes_only_with_the_injected_bug() -> None:
             for _, node, event, fields in lab.traces
             if node == "n1" and event in ("removing", "left")
         ]
-        # One at a time, and the first never ends: who gains by it is beyond the cut.
+        # Removals run one at a time, and the first never ends: the new owner is across the partition.
         assert changes == ([("removing", "n4")] if careless else []), careless
 
 
@@ -192,7 +192,9 @@ def test_after_mutual_removal_the_node_announced_last_rejoins_first() -> None:
     lab.processes["n1"].pause()
     while not lab.traced("removing"):
         lab.run_ms(1)
-    lab.cut = {pair for other in lab.processes for pair in ((other, "n2"), ("n2", other))}  # before it has told anybody
+    lab.cut = {
+        pair for other in lab.processes for pair in ((other, "n2"), ("n2", other))
+    }  # before it has announced the change
     lab.processes["n1"].resume()
     while len(lab.traced("removing")) < 2:
         lab.run_ms(1)

@@ -89,7 +89,7 @@ class Process:
         self.paused_at = self.world.now
 
     def resume(self) -> None:
-        """Connections first, then one datagram, the timers, and the other datagrams."""
+        """Resume the process: handle connections first, then one datagram, the timers, and the other datagrams."""
         assert self.paused_at is not None
         gap, self.paused_at, mail = self.world.now - self.paused_at, None, self.mail
         self.mail = []
@@ -103,7 +103,7 @@ class Process:
             self.take(input)
 
     def post(self, life: int, input: Any) -> None:
-        """Something arrives for the process of that life (0: whichever runs)."""
+        """Deliver an input to the given incarnation of the process (0: the running one)."""
         if self.node is None or (life and life != self.disk.lives):
             return
         if self.paused_at is not None:
@@ -167,7 +167,7 @@ class World:
         self._order = self._token = 0
         self._last: dict[tuple[NodeId, NodeId], int] = {}
         self._waiting: dict[int, Callable[[Reply | None], None]] = {}
-        self.seeds: tuple[NodeId, ...] | None = None  # whom a node must find when it starts again
+        self.seeds: tuple[NodeId, ...] | None = None  # the peers that a node must reach when it restarts
         self.processes = {name: Process(self, name) for name in self.ring}
         for process in self.processes.values():
             process.start()
@@ -203,7 +203,7 @@ class World:
     def ask(
         self, node: NodeId, request: Request, then: Callable[[Reply | None], None], patience_ms: int = 2_000
     ) -> None:
-        """`then(None)`: no answer in time, or the connection is lost."""
+        """Send a request. `then` receives None on a timeout or a lost connection."""
         self._token += 1
         self._waiting[self._token] = then
         self.at(
