@@ -106,7 +106,7 @@ def test_appendable_objects_match_brute_force(seed: int) -> None:
     assert places(judgement) == ([expected] if expected else [])
 
 
-@pytest.mark.parametrize("seeds", exhaustive_except([400, 2_000], [400]))
+@pytest.mark.parametrize("seeds", exhaustive_except([500, 2_000], [500]))
 def test_appendable_objects_match_brute_force_on_fixed_seeds(seeds: int) -> None:
     """The histories are fixed, because few of them expose a bug in a single pruning rule."""
     found = 0

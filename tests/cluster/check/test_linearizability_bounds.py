@@ -90,7 +90,7 @@ def test_unsettled_key_is_not_retired(open_end: str) -> None:
     assert checker.keys == 1
 
 
-def test_new_key_is_not_checked_once_retired_keys_are_evicted() -> None:
+def test_evicted_retired_key_is_unknown() -> None:
     checker = LiveChecker(Bounds(resting=1))
     for key in ("a", "b"):
         for line in history("1 invoke w v\n1 ok w v", key):

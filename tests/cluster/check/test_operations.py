@@ -186,7 +186,7 @@ def test_entries_are_released_while_operations_are_built() -> None:
     assert operations_of_entries(entries).count == 1
     kept = [entry(1, "invoke", "1", "write", 1)]
     operations_of_entries(kept)
-    assert len(kept) == 1, "somebody else's list is left as it is"
+    assert len(kept) == 1, "the caller's list is not modified"
 
 
 MALFORMED = {

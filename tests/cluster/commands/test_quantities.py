@@ -49,7 +49,7 @@ def test_numbers_round_trip(value: float) -> None:
         ("999999999999999999h", 999_999_999_999_999_999 * 3_600_000_000),
     ],
 )
-def test_duration_with_unit_words(text: str, us: int) -> None:
+def test_duration_units_are_parsed(text: str, us: int) -> None:
     assert q.read_duration(text) == us
 
 
@@ -185,7 +185,7 @@ def test_common_share_spellings(text: str, share: float) -> None:
         ("1..2..3", None),
     ],
 )
-def test_range_includes_both_ends(text: str, found: tuple[int, int] | None) -> None:
+def test_range_spellings(text: str, found: tuple[int, int] | None) -> None:
     assert q.read_range(text) == found
 
 

@@ -10,7 +10,7 @@ from cluster.commands.words import WORDS_MAX, LineEnds, Word, did_you_mean, miss
 from cluster.core.errors import UsageError
 
 
-def test_symbols_are_separate_tokens_unless_part_of_a_word() -> None:
+def test_symbols_are_separate_tokens_unless_disabled() -> None:
     assert split("a|b > c") == [Word("a", 1), Word("|", 2), Word("b", 3), Word(">", 5), Word("c", 7)]
     assert split("a|b > c", signs=False) == [Word("a|b", 1), Word(">", 5), Word("c", 7)]
 

@@ -83,7 +83,7 @@ def test_binary_manifest_counts_as_missing(made: tuple[Path, Path]) -> None:
     assert native.look(folder, root) == (native.NONE, {})
 
 
-def test_switch_disables_the_build_and_reports_its_location(made: tuple[Path, Path]) -> None:
+def test_environment_variable_disables_or_locates_the_build(made: tuple[Path, Path]) -> None:
     folder, _ = made
     code = "from cluster.runtime import native; print(native.STATE, native.place())"
 

@@ -90,7 +90,7 @@ def farm(folder: Path, *workers: str) -> Iterator[Farm]:
         yield it
 
 
-def killer_of_one_at_work(here: Farm, after_seeds: int) -> tuple[Callable[[Totals], None], list[int]]:
+def make_worker_killer(here: Farm, after_seeds: int) -> tuple[Callable[[Totals], None], list[int]]:
     """Return a progress callback that kills a busy worker, and a list that receives the worker's chunk count."""
     had: list[int] = []
 
@@ -122,7 +122,7 @@ def test_remote_sweep_matches_local_sweep(tmp_path: Path) -> None:
 @pytest.mark.timeout(120)
 def test_killed_worker_loses_no_seed(tmp_path: Path) -> None:
     with farm(tmp_path, "one", "two") as here:
-        progress, had = killer_of_one_at_work(here, after_seeds=8)
+        progress, had = make_worker_killer(here, after_seeds=8)
         far = sweep(SMALL, 0, SEEDS - 1, machines(here.address), progress=progress)
     assert had
     assert had[0] > 0
@@ -137,7 +137,7 @@ def test_killed_worker_loses_no_seed(tmp_path: Path) -> None:
 def test_sweep_reports_when_no_worker_is_left(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("cluster.sweep.dask_engine.LONELY_S", 0.2)
     with farm(tmp_path, "only") as here:
-        progress, had = killer_of_one_at_work(here, after_seeds=8)
+        progress, had = make_worker_killer(here, after_seeds=8)
         totals = sweep(SMALL, 0, SEEDS - 1, machines(here.address), progress=progress)
     assert had
     assert "no workers left" in totals.trouble

@@ -222,7 +222,7 @@ PLANTED: dict[str, tuple[list[Event | HistoryLine], str, str]] = {
 }
 
 HARMLESS: dict[str, list[Event | HistoryLine]] = {
-    "leave that is told long after its term began": [
+    "pre-vote reported long after its term began": [
         role("n3", 100, "candidate", 7),
         state("n1", 900, 2, 32, 33, runs=((1, 1), (17, 2))),
         vote("n2", 99, "n3", 7, pre=True),

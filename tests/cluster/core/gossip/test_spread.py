@@ -27,7 +27,7 @@ def test_fifty_nodes_know_within_the_expected_rounds(seeds: int) -> None:
     measured = [rounds(50, 3, seed) for seed in range(seeds)]
     assert median(measured) <= 1.5 * expected_rounds(50, 3)
     assert max(measured) <= 2 * expected_rounds(50, 3)
-    assert min(measured) >= 1, "nobody is told before anyone speaks"
+    assert min(measured) >= 1, "propagation takes at least one round"
 
 
 @pytest.mark.parametrize("seeds", exhaustive_except([1, 5], [1]))
@@ -55,7 +55,7 @@ def test_every_node_reports_a_rumour_once_with_its_sender() -> None:
         (heard,) = world.learned[name]
         assert (heard.key, heard.origin, heard.version, heard.text) == ("rumour/1", "n5", 1, "hello")
         assert (heard.teller == name) == (name == "n5")
-        assert name == "n5" or world.learned[heard.teller], "whoever told had learned it"
+        assert name == "n5" or world.learned[heard.teller], "each sender already knew the rumour"
 
 
 def test_other_keys_are_not_rumours() -> None:

@@ -232,7 +232,7 @@ class World:
             for link in busy:
                 if self.links[link]:
                     self.deliver_one(link)
-        raise AssertionError(f"the network did not come to rest within {limit} rounds")
+        raise AssertionError(f"the network did not become idle within {limit} rounds")
 
     def run(self, duration_us: Micros) -> None:
         """Run all live nodes on a network without delay, firing every timer and delivering every message."""

@@ -87,32 +87,32 @@ def but(policy: RingstorePolicy = POLICY, **changes: Any) -> RingstorePolicy:
 
 
 MISTAKES = {
-    "one replica is enough for both": Mistake(lambda c: c.outcome.stale, how={"levels": ("ONE", "ONE")}),
-    "acknowledged before the disk has it": Mistake(
-        lambda c: c.outcome.lost, but(ack_before_fsync=True), {"slow_disks": True}
-    ),
-    "stamped when a node gets round to it": Mistake(lambda c: c.outcome.stale, but(coordinator_stamps=True), first=19),
-    "stamped anew when it is sent again": Mistake(
-        lambda c: c.outcome.backwards, how={"restamp": True, "keys": 2}, first=9
-    ),
-    "repaired with new stamps": Mistake(lambda c: c.outcome.invented, but(repair_with_new_stamps=True)),
+    "consistency level ONE": Mistake(lambda c: c.outcome.stale, how={"levels": ("ONE", "ONE")}),
+    "ack before fsync": Mistake(lambda c: c.outcome.lost, but(ack_before_fsync=True), {"slow_disks": True}),
+    "coordinator timestamps": Mistake(lambda c: c.outcome.stale, but(coordinator_stamps=True), first=19),
+    "new timestamp on retry": Mistake(lambda c: c.outcome.backwards, how={"restamp": True, "keys": 2}, first=9),
+    "repair with new timestamps": Mistake(lambda c: c.outcome.invented, but(repair_with_new_stamps=True)),
     "no read repair": Mistake(lambda c: c.outcome.backwards, but(read_repair="off"), first=13),
     "neither hints nor anti-entropy": Mistake(lambda c: c.outcome.apart, but(hints="off", repair_every_us=0)),
     "removed on suspicion": Mistake(removed_alive, REMOVES, FIVE),
-    "removed at once": Mistake(lambda c: c.outcome.stale, REMOVES, FIVE, plant=mistakes.removes_at_once, first=12),
-    "serves before it is filled": Mistake(
+    "removal before streaming": Mistake(
+        lambda c: c.outcome.stale, REMOVES, FIVE, plant=mistakes.removes_at_once, first=12
+    ),
+    "serves before streaming ends": Mistake(
         lambda c: c.outcome.stale, REMOVES, FIVE, plant=mistakes.serves_before_it_is_filled, first=4
     ),
     "reads leave out pending replicas": Mistake(
         lambda c: c.outcome.backwards, REMOVES, CROWDED, plant=mistakes.answers_before_pending_replicas_know, first=9
     ),
-    "joins without being written to": Mistake(
+    "writes skip pending replicas": Mistake(
         lambda c: c.outcome.stale, REMOVES, CROWDED, plant=mistakes.writes_to_natural_replicas_only, first=9
     ),
 }
+# The default tier runs the bugs that a policy setting injects. The others are injected by test code.
+POLICY_BUGS = [name for name, bug in MISTAKES.items() if bug.plant is None and bug.policy is not POLICY]
 
 
-@pytest.mark.parametrize("name", MISTAKES)
+@pytest.mark.parametrize("name", exhaustive_except(MISTAKES, POLICY_BUGS))
 def test_each_injected_bug_is_detected(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     mistake = MISTAKES[name]
     if mistake.plant is not None:
@@ -122,4 +122,4 @@ def test_each_injected_bug_is_detected(name: str, monkeypatch: pytest.MonkeyPatc
         chaos.run()
         if mistake.shows(chaos):
             return
-    pytest.fail("no seed has shown it")
+    pytest.fail("no seed exposed the bug")

@@ -60,7 +60,7 @@ def test_values_of_a_repeated_get_are_bounded_and_say_so():
     )
 
 
-def test_tracker_matches_responses_by_seat_request_and_repetition():
+def test_tracker_matches_responses_by_client_request_and_repetition():
     def response(seat, request, outcome, fault=0):
         return CommandDone.from_result(1, seat, request, "", CommandResult(CommandOutcome(outcome), fault=fault))
 
