@@ -1,7 +1,8 @@
 """Generated scripts whose outcome is known from a table, independently of the evaluator.
 
-Each script makes n1 the leader of three nodes, puts the cluster into a steady condition, and then states one expectation. In a steady
-condition a statement is either always true or always false, so `within` and `for` have the same outcome for any window.
+Each script makes n1 the leader of three nodes, puts the cluster into a steady condition, and then states one
+expectation. In a steady condition a statement is either always true or always false, so `within` and `for` have the
+same outcome for any window.
 """
 
 from __future__ import annotations
@@ -74,7 +75,7 @@ class KnownScript(NamedTuple):
         return "-".join(self).replace(" ", "_")
 
     def check_entry(self, entry) -> None:
-        """Compare the report entry of the expectation with the table. Repetitions that are open at the end are cancelled."""
+        """Compare the expectation's report entry with the table. Repetitions still open at the end are cancelled."""
         outcome = "met" if self.is_met else "missed"
         assert (entry["outcome"], set(entry["counts"]) - {"cancelled"}) == (outcome, {outcome}), (self, entry)
 

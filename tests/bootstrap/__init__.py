@@ -1,1 +1,1 @@
-"""The start script and the builder of its environment, tried without a network."""
+"""Offline tests of the start script and the environment builder."""

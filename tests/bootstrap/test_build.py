@@ -19,16 +19,16 @@ from requirements.installers import Installer
 
 @pytest.fixture
 def checkout(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A checkout with requirements and a lock of its own, and nothing of the caller's settings."""
-    made = tmp_path / "checkout"
-    (made / "requirements").mkdir(parents=True)
+    """Create a checkout with its own requirements files, isolated from the caller's settings."""
+    root = tmp_path / "checkout"
+    (root / "requirements").mkdir(parents=True)
     for kind in ("runtime", "dev"):
-        (made / "requirements" / f"{kind}.txt").write_text(f"# {kind}\n")
-    monkeypatch.setattr(bootstrap, "CHECKOUT", made)
+        (root / "requirements" / f"{kind}.txt").write_text(f"# {kind}\n")
+    monkeypatch.setattr(bootstrap, "CHECKOUT", root)
     for name in ("FAULTLINE_PYTHON", "PIP_INDEX_URL", "PIP_CERT"):
         monkeypatch.delenv(name, raising=False)
     monkeypatch.setenv("NO_PROXY", "127.0.0.1")
-    return made
+    return root
 
 
 @pytest.fixture
@@ -36,8 +36,8 @@ def env(checkout: Path) -> Environment:
     return Environment("runtime", checkout / ".venv")
 
 
-def installs_with(monkeypatch: pytest.MonkeyPatch, code: str) -> None:
-    """Makes every installer a Python that runs `code`; the last argument is the file of requirements."""
+def fake_installer(monkeypatch: pytest.MonkeyPatch, code: str) -> None:
+    """Replace the installers with a Python that runs `code`. Its last argument is the requirements file."""
     fake = Installer("fake", (sys.executable, "-c", code), os.environ)
     monkeypatch.setattr(bootstrap, "installers", lambda _python, _folder: iter([fake]))
 
@@ -49,22 +49,20 @@ def run(env: Environment) -> int:
 # ------------------------------------------------------------------------------------------------------------ building
 
 
-def test_a_build_makes_an_environment_that_is_ready(env: Environment, monkeypatch: pytest.MonkeyPatch) -> None:
-    installs_with(monkeypatch, "")
+def test_build_creates_ready_environment(env: Environment, monkeypatch: pytest.MonkeyPatch) -> None:
+    fake_installer(monkeypatch, "")
     assert run(env) == 0
     assert bootstrap.is_ready(env, "")
     assert not env.unfinished.exists()
     assert not bootstrap.is_ready(Environment("dev", env.venv), "")
 
 
-def test_a_build_leaves_nothing_to_compile_for_the_first_start(
-    env: Environment, checkout: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_build_precompiles_bytecode(env: Environment, checkout: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for module in ("cluster/core.py", "tui/theirs.py"):
         (checkout / module).parent.mkdir()
         (checkout / module).write_text("")
     monkeypatch.setattr(bootstrap, "STARTED", ("used",))
-    installs_with(monkeypatch, f"open({str(checkout / 'used.py')!r}, 'w')")
+    fake_installer(monkeypatch, f"open({str(checkout / 'used.py')!r}, 'w')")
     monkeypatch.setenv("PYTHONDONTWRITEBYTECODE", "1")
     assert run(env) == 0
     assert {
@@ -76,21 +74,21 @@ def test_a_build_leaves_nothing_to_compile_for_the_first_start(
     }
 
 
-def test_the_tests_environment_serves_the_product_too(env: Environment, monkeypatch: pytest.MonkeyPatch) -> None:
-    installs_with(monkeypatch, "")
+def test_dev_environment_also_serves_as_runtime(env: Environment, monkeypatch: pytest.MonkeyPatch) -> None:
+    fake_installer(monkeypatch, "")
     assert run(Environment("dev", env.venv)) == 0
     assert bootstrap.is_ready(env, "")
 
 
-def test_a_ready_environment_is_left_alone(env: Environment, monkeypatch: pytest.MonkeyPatch) -> None:
-    installs_with(monkeypatch, "")
+def test_ready_environment_is_not_rebuilt(env: Environment, monkeypatch: pytest.MonkeyPatch) -> None:
+    fake_installer(monkeypatch, "")
     run(env)
-    installs_with(monkeypatch, "raise SystemExit(1)")
+    fake_installer(monkeypatch, "raise SystemExit(1)")
     assert run(env) == 0
 
 
-def test_a_killed_build_is_made_anew(env: Environment, monkeypatch: pytest.MonkeyPatch) -> None:
-    installs_with(monkeypatch, "")
+def test_interrupted_build_is_recreated(env: Environment, monkeypatch: pytest.MonkeyPatch) -> None:
+    fake_installer(monkeypatch, "")
     run(env)
     env.unfinished.touch()
     (env.venv / "half-a-package").touch()
@@ -101,7 +99,7 @@ def test_a_killed_build_is_made_anew(env: Environment, monkeypatch: pytest.Monke
 def test_changed_requirements_are_installed_into_the_same_environment(
     env: Environment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    installs_with(monkeypatch, "")
+    fake_installer(monkeypatch, "")
     run(env)
     (env.venv / "kept").touch()
     env.requirements.write_text("# another\n")
@@ -111,8 +109,8 @@ def test_changed_requirements_are_installed_into_the_same_environment(
     assert (env.venv / "kept").exists()
 
 
-def test_an_environment_of_another_interpreter_is_not_usable(env: Environment, monkeypatch: pytest.MonkeyPatch) -> None:
-    installs_with(monkeypatch, "")
+def test_environment_of_another_interpreter_is_not_usable(env: Environment, monkeypatch: pytest.MonkeyPatch) -> None:
+    fake_installer(monkeypatch, "")
     run(env)
     monkeypatch.setattr(sys, "executable", "/another/python3.13")
     assert bootstrap.is_usable(env, "")
@@ -122,21 +120,21 @@ def test_an_environment_of_another_interpreter_is_not_usable(env: Environment, m
 @pytest.mark.parametrize(
     ("reason", "is_repaired"), [("Connection refused", False), ("No space left on device", True), ("???", True)]
 )
-def test_a_failed_build_is_one_line_and_is_remade_if_anything_changed(
+def test_failed_build_prints_one_error_and_is_marked_unfinished_unless_offline(
     env: Environment,
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
     reason: str,
     is_repaired: bool,
 ) -> None:
-    installs_with(monkeypatch, f"raise SystemExit({reason!r})")
+    fake_installer(monkeypatch, f"raise SystemExit({reason!r})")
     assert run(env) == bootstrap.EXIT_ENVIRONMENT
     assert not bootstrap.is_ready(env, "")
     assert env.unfinished.exists() == is_repaired
-    assert len(capsys.readouterr().err.splitlines()) == 2  # what it began, and why it failed
+    assert len(capsys.readouterr().err.splitlines()) == 2  # the progress line and the error
 
 
-def test_the_second_installer_is_tried(env: Environment, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_falls_back_to_second_installer(env: Environment, monkeypatch: pytest.MonkeyPatch) -> None:
     two = [
         Installer(name, (sys.executable, "-c", code), os.environ)
         for name, code in (("one", "raise SystemExit(1)"), ("two", ""))
@@ -145,7 +143,7 @@ def test_the_second_installer_is_tried(env: Environment, monkeypatch: pytest.Mon
     assert run(env) == 0
 
 
-def test_a_folder_that_is_something_else_is_never_removed(env: Environment, capsys: pytest.CaptureFixture[str]) -> None:
+def test_directory_that_is_not_a_venv_is_never_removed(env: Environment, capsys: pytest.CaptureFixture[str]) -> None:
     env.venv.mkdir()
     (env.venv / "thesis.tex").touch()
     assert run(env) == bootstrap.EXIT_ENVIRONMENT
@@ -153,7 +151,7 @@ def test_a_folder_that_is_something_else_is_never_removed(env: Environment, caps
     assert (env.venv / "thesis.tex").exists()
 
 
-def test_a_place_that_cannot_be_written_is_named(checkout: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_unwritable_venv_path_is_reported(checkout: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (checkout / "file").touch()
     assert run(Environment("runtime", checkout / "file" / "venv")) == bootstrap.EXIT_ENVIRONMENT
     assert "set FAULTLINE_VENV" in capsys.readouterr().err
@@ -199,8 +197,8 @@ REQUIREMENTS = "# exported\n" + "".join(
     f"{name}==1.0 \\\n    --hash=sha256:{name}1 \\\n    --hash=sha256:{name}2\n    # via it\n"
     for name in ("client", "colours", "crypto", "native", "screen", "server")
 )
-# Installs what it is asked for into a file, all or nothing; there is no wheel of the package named first.
-PICKY = """
+# Appends the requested packages to a file, all or nothing. It has no wheel for the package in its first argument.
+PARTIAL_INSTALLER = """
 import pathlib, re, sys
 missing, place, asked = sys.argv[1], pathlib.Path(sys.argv[2]), pathlib.Path(sys.argv[-1]).read_text()
 if re.search(f"^{missing}==", asked, re.MULTILINE):
@@ -210,23 +208,25 @@ place.open("a").write(" ".join(re.findall("^([a-z]+)==", asked, re.MULTILINE)) +
 
 
 @pytest.fixture
-def picky(env: Environment, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Callable[[str], Path]:
-    """An installer without a wheel of the named package; what it installed stands in the file."""
+def without_wheel(env: Environment, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Callable[[str], Path]:
+    """Return a function that fakes an installer without a wheel for one package, and returns its install log."""
     env.requirements.write_text(REQUIREMENTS)
     (env.requirements.parents[1] / "uv.lock").write_text(LOCK)
 
     def install_without(missing: str) -> Path:
-        fake = Installer("fake", (sys.executable, "-c", PICKY, missing, str(tmp_path / "installed")), os.environ)
+        fake = Installer(
+            "fake", (sys.executable, "-c", PARTIAL_INSTALLER, missing, str(tmp_path / "installed")), os.environ
+        )
         monkeypatch.setattr(bootstrap, "installers", lambda _python, _folder: iter([fake]))
         return tmp_path / "installed"
 
     return install_without
 
 
-def test_what_only_incidents_need_is_left_out_and_named_once(
-    env: Environment, picky: Callable[[str], Path], capsys: pytest.CaptureFixture[str]
+def test_optional_package_without_wheel_is_skipped_and_reported_once(
+    env: Environment, without_wheel: Callable[[str], Path], capsys: pytest.CaptureFixture[str]
 ) -> None:
-    installed = picky("native")  # the server needs it, by way of another
+    installed = without_wheel("native")  # an indirect dependency of the server
     assert run(env) == 0
     assert installed.read_text() == "colours screen|client|"
     assert env.left_out.read_text() == "server\n"
@@ -236,10 +236,10 @@ def test_what_only_incidents_need_is_left_out_and_named_once(
     assert capsys.readouterr().err == ""
 
 
-def test_what_the_lab_needs_is_never_left_out(
-    env: Environment, picky: Callable[[str], Path], capsys: pytest.CaptureFixture[str]
+def test_required_package_without_wheel_fails_the_build(
+    env: Environment, without_wheel: Callable[[str], Path], capsys: pytest.CaptureFixture[str]
 ) -> None:
-    installed = picky("colours")
+    installed = without_wheel("colours")
     assert run(env) == bootstrap.EXIT_ENVIRONMENT
     assert (
         "colours has no wheel for this Python and platform; try FAULTLINE_PYTHON=python3.12" in capsys.readouterr().err
@@ -248,12 +248,12 @@ def test_what_the_lab_needs_is_never_left_out(
     assert not bootstrap.is_ready(env, "")
 
 
-def test_what_was_left_out_comes_with_the_first_requirements_that_have_it(
-    env: Environment, picky: Callable[[str], Path]
+def test_skipped_package_is_retried_when_requirements_change(
+    env: Environment, without_wheel: Callable[[str], Path]
 ) -> None:
-    picky("native")
+    without_wheel("native")
     assert run(env) == 0
-    picky("nothing")
+    without_wheel("nothing")
     env.requirements.write_text(REQUIREMENTS + "# newer\n")
     assert run(env) == 0
     assert not env.left_out.exists()
@@ -262,11 +262,11 @@ def test_what_was_left_out_comes_with_the_first_requirements_that_have_it(
 # ------------------------------------------------------------------------------------------------------------- the lock
 
 
-def test_a_second_start_waits_and_finds_the_work_done(env: Environment, monkeypatch: pytest.MonkeyPatch) -> None:
-    installs_with(monkeypatch, "")
+def test_concurrent_start_waits_and_reuses_the_build(env: Environment, monkeypatch: pytest.MonkeyPatch) -> None:
+    fake_installer(monkeypatch, "")
     run(env)
     env.requirements.write_text("# another\n")
-    installs_with(monkeypatch, "raise SystemExit(1)")
+    fake_installer(monkeypatch, "raise SystemExit(1)")
     waits = threading.Event()
     monkeypatch.setattr(bootstrap, "say", lambda line: waits.set() if "waiting for another process" in line else None)
     codes: list[int] = []
@@ -274,12 +274,12 @@ def test_a_second_start_waits_and_finds_the_work_done(env: Environment, monkeypa
         second = threading.Thread(target=lambda: codes.append(run(env)))
         second.start()
         assert waits.wait(10)
-        env.stamp("runtime").write_text("# another\n")  # what the first start does last
+        env.stamp("runtime").write_text("# another\n")  # the last step of the first build
     second.join(10)
     assert codes == [0]
 
 
-def test_an_installer_that_outlives_its_start_keeps_the_lock(env: Environment) -> None:
+def test_orphaned_installer_keeps_the_lock(env: Environment) -> None:
     reading, writing = os.pipe()
     with bootstrap.exclusive(env) as lock:
         orphan = subprocess.Popen(
@@ -294,8 +294,8 @@ def test_an_installer_that_outlives_its_start_keeps_the_lock(env: Environment) -
         fcntl.flock(another, fcntl.LOCK_EX | fcntl.LOCK_NB)
 
 
-def test_installers_get_the_lock(env: Environment, monkeypatch: pytest.MonkeyPatch) -> None:
-    installs_with(
+def test_installers_inherit_the_lock(env: Environment, monkeypatch: pytest.MonkeyPatch) -> None:
+    fake_installer(
         monkeypatch, "import os, sys; sys.exit(not any(os.path.exists(f'/dev/fd/{n}') for n in range(3, 64)))"
     )
     assert run(env) == 0

@@ -22,7 +22,7 @@ WHEEL_NAME = "pip-26.0-py3-none-any.whl"
 
 @pytest.fixture
 def checkout(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A checkout with a lock of its own, and nothing of the caller's settings."""
+    """Use an empty checkout, isolated from the caller's pip settings."""
     monkeypatch.setattr(installers, "CHECKOUT", tmp_path)
     for name in [name for name in os.environ if name.startswith("PIP_")]:
         monkeypatch.delenv(name)
@@ -30,7 +30,7 @@ def checkout(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path
 
 
-def test_settings_of_pip_serve_uv_and_misleading_ones_are_dropped() -> None:
+def test_pip_settings_are_translated_for_uv_and_harmful_ones_dropped() -> None:
     clean = installers.installer_environ(
         {"PIP_INDEX_URL": "https://mirror/simple", "PIP_CERT": "/ca", "PIP_USER": "1", "PYTHONPATH": "/x"}
     )
@@ -39,7 +39,7 @@ def test_settings_of_pip_serve_uv_and_misleading_ones_are_dropped() -> None:
     assert not {"PIP_USER", "PYTHONPATH"} & clean.keys()
 
 
-def test_settings_of_uv_are_kept() -> None:
+def test_uv_settings_take_precedence() -> None:
     assert installers.installer_environ({"PIP_INDEX_URL": "a", "UV_DEFAULT_INDEX": "b"})["UV_DEFAULT_INDEX"] == "b"
 
 
@@ -51,10 +51,10 @@ def test_every_installer_checks_hashes_and_builds_nothing(monkeypatch: pytest.Mo
 
 
 @pytest.mark.parametrize("where", ["file", "environment"])
-def test_only_the_way_to_the_packages_is_taken_from_pips_settings(
+def test_only_index_settings_are_taken_from_pip_config(
     checkout: Path, monkeypatch: pytest.MonkeyPatch, where: str
 ) -> None:
-    """With the pip that is here, whatever its age."""
+    """Use the installed pip, whatever its version."""
     settings = {
         "user": "true",
         "require-virtualenv": "true",
@@ -77,7 +77,7 @@ def test_only_the_way_to_the_packages_is_taken_from_pips_settings(
     pip = [sys.executable, "-m", "pip"]
     found = {**installers.installer_environ(os.environ), **installers.pip_settings(pip)}
     mine = {name: value for name, value in found.items() if name.startswith("PIP_")}
-    # What this machine's own files say besides is of the kept kind, too.
+    # This machine's own pip configuration may add further index settings.
     assert mine["PIP_CONFIG_FILE"] == os.devnull
     assert (mine["PIP_FIND_LINKS"], mine["PIP_INDEX_URL"]) == ("/one /two", "https://somebody:secret@mirror/simple")
     assert (
@@ -86,7 +86,7 @@ def test_only_the_way_to_the_packages_is_taken_from_pips_settings(
     )
 
 
-def test_settings_that_cannot_be_read_are_told_and_do_not_count(
+def test_unreadable_pip_config_is_reported_and_ignored(
     checkout: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     (checkout / "pip.conf").write_text("[global]\nuser\n")
@@ -103,7 +103,9 @@ def test_settings_that_cannot_be_read_are_told_and_do_not_count(
         ([], [sys.executable, "{venv}/wheel/pip", "--python", "{venv}/bin/python"]),
     ],
 )
-def test_pip_is_found_where_it_can_be(monkeypatch: pytest.MonkeyPatch, working: list[str], chosen: list[str]) -> None:
+def test_pip_command_falls_back_to_ensurepip_then_download(
+    monkeypatch: pytest.MonkeyPatch, working: list[str], chosen: list[str]
+) -> None:
     monkeypatch.setattr(
         installers, "runs", lambda command: any(words in " ".join(map(str, command)) for words in working)
     )
@@ -126,7 +128,7 @@ def test_pip_is_found_where_it_can_be(monkeypatch: pytest.MonkeyPatch, working: 
         ("", "no error message"),
     ],
 )
-def test_an_installers_output_becomes_one_line(output: str, words: str) -> None:
+def test_installer_output_is_summarized_in_one_line(output: str, words: str) -> None:
     line = installers.diagnose(output).meaning
     assert words in line
     assert "\n" not in line
@@ -149,7 +151,7 @@ class Registry(http.server.BaseHTTPRequestHandler):
         self.wfile.write(body or b"")
 
     def log_message(self, format: str, *args: object) -> None:
-        """Quiet."""
+        """Suppress the request log."""
 
 
 @pytest.fixture
@@ -169,25 +171,25 @@ def lock_pip(checkout: Path, url: str, body: bytes) -> None:
     )
 
 
-def test_pips_wheel_is_fetched_and_checked(checkout: Path, registry: str) -> None:
+def test_pip_wheel_is_downloaded_and_verified(checkout: Path, registry: str) -> None:
     lock_pip(checkout, f"{registry}/files/{WHEEL_NAME}", WHEEL)
     assert installers.fetch_pip(checkout).read_bytes() == WHEEL
 
 
-def test_a_wheel_that_was_not_locked_is_refused(checkout: Path, registry: str) -> None:
+def test_wheel_with_wrong_hash_is_rejected(checkout: Path, registry: str) -> None:
     lock_pip(checkout, f"{registry}/files/{WHEEL_NAME}", b"another wheel")
     with pytest.raises(Trouble, match="locked hash"):
         installers.fetch_pip(checkout)
     assert not (checkout / WHEEL_NAME).exists()
 
 
-def test_the_callers_index_is_asked_first(checkout: Path, registry: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_configured_index_is_tried_first(checkout: Path, registry: str, monkeypatch: pytest.MonkeyPatch) -> None:
     lock_pip(checkout, f"http://127.0.0.1:9/{WHEEL_NAME}", WHEEL)
     monkeypatch.setenv("PIP_INDEX_URL", f"{registry}/simple/")
     assert installers.fetch_pip(checkout).read_bytes() == WHEEL
 
 
-def test_an_unreachable_wheel_says_what_to_install(checkout: Path) -> None:
+def test_failed_pip_download_suggests_a_system_package(checkout: Path) -> None:
     lock_pip(checkout, f"http://127.0.0.1:9/{WHEEL_NAME}", WHEEL)
     with pytest.raises(Trouble, match=r"has no pip, and downloading it failed.*apt-get install python3-venv"):
         installers.fetch_pip(checkout)

@@ -25,7 +25,7 @@ def name_of(requirement: str) -> str:
 
 
 def exported(kind: str) -> dict[str, tuple[str, set[str]]]:
-    """Name → version and SHA-256s of an export."""
+    """Return the version and SHA-256 hashes of each package in an exported requirements file."""
     found: dict[str, tuple[str, set[str]]] = {}
     for block in (CHECKOUT / "requirements" / f"{kind}.txt").read_text().replace("\\\n", "").splitlines():
         if pin := PIN.match(block):
@@ -34,7 +34,7 @@ def exported(kind: str) -> dict[str, tuple[str, set[str]]]:
 
 
 @pytest.mark.parametrize("kind", ["runtime", "dev", "native"])
-def test_an_export_holds_what_is_locked(kind: str) -> None:
+def test_export_matches_locked_versions_and_hashes(kind: str) -> None:
     for name, (version, hashes) in exported(kind).items():
         locked = {wheel["hash"].removeprefix("sha256:") for wheel in LOCK[name]["wheels"]}
         assert version == LOCK[name]["version"]
@@ -42,11 +42,11 @@ def test_an_export_holds_what_is_locked(kind: str) -> None:
 
 
 @pytest.mark.parametrize("kind", ["runtime", "dev", "native"])
-def test_an_export_names_no_index(kind: str) -> None:
+def test_export_contains_no_index_url(kind: str) -> None:
     assert "://" not in (CHECKOUT / "requirements" / f"{kind}.txt").read_text()
 
 
-def test_the_lock_is_of_this_project() -> None:
+def test_lock_lists_the_declared_dependencies() -> None:
     metadata = LOCK["faultline"]["metadata"]
     wanted = set(PROJECT["project"]["dependencies"]).union(*PROJECT["project"]["optional-dependencies"].values())
     assert {entry["name"] for entry in metadata["requires-dist"]} == {name_of(one) for one in wanted}
@@ -55,14 +55,14 @@ def test_the_lock_is_of_this_project() -> None:
     }
 
 
-def test_the_exports_hold_what_the_project_needs() -> None:
+def test_exports_contain_all_declared_dependencies() -> None:
     extras = PROJECT["project"]["optional-dependencies"]
     runtime = {name_of(one) for one in (*PROJECT["project"]["dependencies"], *extras["fast"], *extras["incidents"])}
     assert runtime <= exported("runtime").keys()
     assert runtime | {name_of(one) for one in PROJECT["dependency-groups"]["dev"]} <= exported("dev").keys()
 
 
-def test_every_address_in_the_lock_is_one_registrys() -> None:
+def test_lock_refers_only_to_pypi() -> None:
     hosts = set(re.findall(r"https?://([^/\"]+)", (CHECKOUT / "uv.lock").read_text()))
     assert hosts == {"py" + "pi.org", "files.python" + "hosted.org"}
 

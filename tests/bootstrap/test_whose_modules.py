@@ -1,4 +1,4 @@
-"""Packages of others that are called as ours, or as what ours need: they are passed over, or named in one line."""
+"""Third-party packages that shadow faultline's packages or dependencies are ignored, or reported in one line."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ PACKAGES = ("cluster", "scenarios", "tui")
 
 
 def start(*folders: Path, ask: tuple[str, ...] = ("--version",)) -> subprocess.CompletedProcess[str]:
-    """The installed command, with these folders first on the path."""
+    """Run the installed entry point with these folders first on the module search path."""
     return subprocess.run(
         [sys.executable, "-P", "-c", "import faultline_start; faultline_start.main()", *ask],
         env={**os.environ, "PYTHONPATH": os.pathsep.join(map(str, folders))},
@@ -24,23 +24,23 @@ def start(*folders: Path, ask: tuple[str, ...] = ("--version",)) -> subprocess.C
     )
 
 
-def stranger(folder: Path, name: str, content: str = "") -> None:
+def write_package(folder: Path, name: str, content: str = "") -> None:
     (folder / name).mkdir(parents=True, exist_ok=True)
     (folder / name / "__init__.py").write_text(content)
 
 
-def test_others_packages_that_come_first_are_passed_over(tmp_path: Path) -> None:
+def test_shadowing_packages_earlier_on_the_path_are_ignored(tmp_path: Path) -> None:
     for name in PACKAGES:
-        stranger(tmp_path, name, "raise ValueError")
+        write_package(tmp_path, name, "raise ValueError")
     done = start(tmp_path, CHECKOUT)
     assert (done.returncode, done.stderr) == (0, "")
     assert done.stdout.startswith("faultline, version ")
-    players = start(tmp_path, CHECKOUT, ask=("sim", "--seeds", "0..1", "--jobs", "2"))
-    assert players.returncode == 0, players.stderr
+    sweep = start(tmp_path, CHECKOUT, ask=("sim", "--seeds", "0..1", "--jobs", "2"))
+    assert sweep.returncode == 0, sweep.stderr
 
 
-def test_a_package_that_was_replaced_is_named(tmp_path: Path) -> None:
-    """As two wheels in one environment: the later one has written over the files of the first."""
+def test_overwritten_package_is_reported(tmp_path: Path) -> None:
+    """Simulate two wheels in one environment, where the second has overwritten files of the first."""
     shutil.copy(CHECKOUT / "faultline_start.py", tmp_path)
     for package in PACKAGES:
         shutil.copytree(CHECKOUT / package, tmp_path / package, ignore=shutil.ignore_patterns("__pycache__"))
@@ -49,25 +49,25 @@ def test_a_package_that_was_replaced_is_named(tmp_path: Path) -> None:
     (tmp_path / "words-1.0.dist-info" / "METADATA").write_text("Name: words\nVersion: 1.0\n")
     (tmp_path / "words-1.0.dist-info" / "top_level.txt").write_text("\n".join(PACKAGES))
     for name, content in product(PACKAGES, ("import no_such_thing", "__version__ = '1.4.1'", "raise ValueError")):
-        stranger(tmp_path, name, content)
+        write_package(tmp_path, name, content)
         done = start(tmp_path)
         assert (done.returncode, done.stdout, done.stderr.count("\n")) == (4, "", 1)
-        told = (
+        message = (
             f"the project words has overwritten faultline's package {name!r} in {tmp_path}: "
             "install faultline in its own environment"
         )
-        assert done.stderr.startswith(f"faultline: {told}")
+        assert done.stderr.startswith(f"faultline: {message}")
         shutil.copy(CHECKOUT / name / "__init__.py", tmp_path / name)
 
 
-def test_what_the_caller_names_adds_and_replaces_nothing(tmp_path: Path) -> None:
+def test_faultline_pythonpath_adds_modules_but_shadows_none(tmp_path: Path) -> None:
     for name in (*PACKAGES, "click", "random"):
-        stranger(tmp_path, name, "raise ValueError")
-    stranger(tmp_path, "only_there", "print('found')")
-    asked = "import faultline_start\ntry: faultline_start.main()\nexcept SystemExit: import only_there"
+        write_package(tmp_path, name, "raise ValueError")
+    write_package(tmp_path, "only_there", "print('found')")
+    program = "import faultline_start\ntry: faultline_start.main()\nexcept SystemExit: import only_there"
     environ = {**os.environ, "PYTHONPATH": str(CHECKOUT), "FAULTLINE_PYTHONPATH": f":{tmp_path}"}
     done = subprocess.run(
-        [sys.executable, "-P", "-c", asked, "--version"], env=environ, capture_output=True, text=True, check=False
+        [sys.executable, "-P", "-c", program, "--version"], env=environ, capture_output=True, text=True, check=False
     )
     assert (done.returncode, done.stderr) == (0, "")
     assert done.stdout.endswith("found\n")

@@ -1,4 +1,4 @@
-"""Real labs and run directories for tests from end to end."""
+"""Fixtures for end-to-end tests: real labs, run directories and a small disk."""
 
 from __future__ import annotations
 
@@ -24,16 +24,18 @@ async def labs() -> AsyncIterator[Labs]:
 
 @pytest.fixture
 def runtime() -> Iterator[Path]:
-    """Where this test's run directories go: short, for the sake of Unix sockets."""
+    """Provide a parent for run directories, with a path short enough for Unix sockets."""
     path = Path(tempfile.mkdtemp(prefix="fl-", dir="/tmp"))
     yield path
     shutil.rmtree(path)
 
 
 def pytest_configure() -> None:
-    """Under nohup SIGHUP is ignored, in the background of a script SIGINT; whatever is started here would inherit that, and could not be
+    """Restore the default handlers of SIGHUP and SIGINT.
 
-    tried with a closed terminal or an interrupt."""
+    `nohup` ignores SIGHUP and a script's background job ignores SIGINT. Child processes would inherit that, which
+    breaks the tests that close a terminal or send an interrupt.
+    """
     for number, handler in ((signal.SIGHUP, signal.SIG_DFL), (signal.SIGINT, signal.default_int_handler)):
         if signal.getsignal(number) is signal.SIG_IGN:
             signal.signal(number, handler)

@@ -1,4 +1,4 @@
-"""The tool as a person starts it: a process of its own, all that hangs below it, and what is left when it is gone."""
+"""Helpers that run faultline as a subprocess, track its descendants and check for leftovers after it exits."""
 
 from __future__ import annotations
 
@@ -20,18 +20,18 @@ from cluster.telemetry.view import ClusterView
 from tests.cluster.supervisor.labs import DEADLINE_S, Listener, Watched, children_of, parent_of, state_of
 
 ROOT = Path(__file__).resolve().parents[2]
-BREAK = "at 0 cut leader | rest\nat 0 pause n2 60s\n"
+FAULT_SCRIPT = "at 0 cut leader | rest\nat 0 pause n2 60s\n"
 
 
 def environment(runtime: Path, **more: str) -> dict[str, str]:
-    """Run directories below `runtime`, so that tests see their own only."""
+    """Return an environment that puts run directories below `runtime`, so that a test sees only its own labs."""
     return {**os.environ, "PYTHONPATH": str(ROOT), "XDG_RUNTIME_DIR": str(runtime), **more}
 
 
 def faultline(
     runtime: Path, *arguments: str, stdin: bytes = b"", within_s: float = DEADLINE_S, **more: str
 ) -> subprocess.CompletedProcess[str]:
-    """One command line, run to its end."""
+    """Run a faultline command to completion and capture its output."""
     done = subprocess.run(
         [sys.executable, "-P", "-m", "tui", *arguments],
         input=stdin,
@@ -43,30 +43,30 @@ def faultline(
     return subprocess.CompletedProcess(arguments, done.returncode, done.stdout.decode(), done.stderr.decode())
 
 
-class Front:
-    """A headless run with a node paused and the network cut, and an observer's seat to see that it is so."""
+class HeadlessRun:
+    """A headless run with a paused node and a network partition, watched by an attached observer."""
 
     def __init__(self, runtime: Path, process: subprocess.Popen[bytes]) -> None:
         self.process = process
         self.pid = process.pid
         self._base = runtime / "faultline"
-        self.eye: Listener | None = None
+        self.observer: Listener | None = None
         self.supervisor = self.zygote = 0
 
-    async def broken(self) -> ClusterView:
-        """Until the lab stands, and its script has broken it."""
-        self.run_dir = await appeared(self._base)
-        self.eye = Listener(await LiveSession.attach(self.run_dir, "eye", observer=True))
-        view = await self.eye.until(lambda view: len(view.faults) == 2 and view.nodes["n2"].process == "paused")
-        self.zygote = parent_of(self.eye.node_pids[0])
+    async def wait_for_faults(self) -> ClusterView:
+        """Attach the observer, wait until the script's faults are active and record the process tree."""
+        self.run_dir = await wait_for_run_dir(self._base)
+        self.observer = Listener(await LiveSession.attach(self.run_dir, "eye", observer=True))
+        view = await self.observer.until(lambda view: len(view.faults) == 2 and view.nodes["n2"].process == "paused")
+        self.zygote = parent_of(self.observer.node_pids[0])
         self.supervisor = parent_of(self.zygote)
         assert parent_of(self.supervisor) == self.pid
         assert state_of(view.nodes["n2"].pid) == "T"
         self.family = Watched([self.pid, self.supervisor, self.zygote, *children_of(self.zygote)])
         return view
 
-    async def nothing_left(self, within_s: float = DEADLINE_S) -> float:
-        """No process, stopped or not; no socket, port or directory. Returns the seconds that the last process took."""
+    async def assert_no_leftovers(self, within_s: float = DEADLINE_S) -> float:
+        """Assert that no process, socket or run directory remains. Return the seconds until the last process exited."""
         began = time.monotonic()
         reaping = asyncio.get_running_loop().run_in_executor(None, self.process.wait)
         await self.family.all_gone(within_s)
@@ -78,8 +78,8 @@ class Front:
         return took_s
 
 
-async def appeared(base: Path) -> Path:
-    """The run directory of a lab that is being started, once seats can be taken."""
+async def wait_for_run_dir(base: Path) -> Path:
+    """Wait until a starting lab accepts clients, and return its run directory."""
     async with asyncio.timeout(DEADLINE_S):
         while True:
             found = [path for path in rundir.living(base) if _listens(path)]
@@ -89,7 +89,7 @@ async def appeared(base: Path) -> Path:
 
 
 def sockets_of(base: Path) -> list[str]:
-    """Unix sockets below a directory that some process still holds."""
+    """Return the Unix sockets below `base` that are still open in some process."""
     return [line for line in Path("/proc/net/unix").read_text().splitlines() if str(base) in line]
 
 
@@ -99,25 +99,12 @@ def _listens(run_dir: Path) -> bool:
 
 
 @asynccontextmanager
-async def broken_front(*arguments: str, nodes: int = 3) -> AsyncIterator[Front]:
-    """`faultline live --headless`, broken by its script; whatever is left of it at the end is killed."""
+async def faulty_headless_run(*arguments: str, nodes: int = 3) -> AsyncIterator[HeadlessRun]:
+    """Start `faultline live --headless` and wait for its scripted faults. Kill the process on exit."""
     runtime = Path(tempfile.mkdtemp(prefix="fl-", dir="/tmp"))
-    process = subprocess.Popen(  # noqa: ASYNC220 - starting takes a moment, and the deadlines here are seconds
-        [
-            sys.executable,
-            "-P",
-            "-m",
-            "tui",
-            "live",
-            "--headless",
-            "-n",
-            str(nodes),
-            "--for",
-            "60s",
-            "--script",
-            "-",
-            *arguments,
-        ],
+    options = ["--headless", "-n", str(nodes), "--for", "60s", "--script", "-", *arguments]
+    process = subprocess.Popen(  # noqa: ASYNC220 - blocks briefly, and the deadlines are seconds
+        [sys.executable, "-P", "-m", "tui", "live", *options],
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
@@ -125,16 +112,16 @@ async def broken_front(*arguments: str, nodes: int = 3) -> AsyncIterator[Front]:
         start_new_session=True,
     )
     assert process.stdin is not None
-    process.stdin.write(BREAK.encode())
+    process.stdin.write(FAULT_SCRIPT.encode())
     process.stdin.close()
     process.stdin = None  # or `communicate` would flush it
-    front = Front(runtime, process)
+    front = HeadlessRun(runtime, process)
     try:
-        await front.broken()
+        await front.wait_for_faults()
         yield front
     except BaseException as failed:
         process.terminate()
-        failed.add_note(f"the front said: {[told.decode() for told in process.communicate(timeout=DEADLINE_S)]}")
+        failed.add_note(f"faultline output: {[data.decode() for data in process.communicate(timeout=DEADLINE_S)]}")
         raise
     finally:
         process.kill()
@@ -142,6 +129,6 @@ async def broken_front(*arguments: str, nodes: int = 3) -> AsyncIterator[Front]:
         for pipe in (process.stdout, process.stderr):
             assert pipe is not None
             pipe.close()
-        if front.eye is not None:
-            await front.eye.session.close()
+        if front.observer is not None:
+            await front.observer.session.close()
         shutil.rmtree(runtime)

@@ -1,6 +1,6 @@
-"""The command line, where an incident takes no time: `python -P -m tests.e2e.hand_made_runs ARGUMENTS`.
+"""The faultline CLI with a stub incident runner that returns at once. Run this module with `python -P -m`.
 
-Its records are made by hand, and judged as real ones are: w1 charges every order a second time.
+The stub writes synthetic records, in which w1 charges every order a second time, and runs the real oracle on them.
 """
 
 from __future__ import annotations
@@ -16,13 +16,13 @@ from scenarios.verdict.judging import judge
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run
 from tui.cli import main
 
-TWICE = [charged(order, caller) for caller in ("w2", "w1") for order in ORDERS]
+DOUBLE_CHARGES = [charged(order, caller) for caller in ("w2", "w1") for order in ORDERS]
 
 
-def instead(incident: Incident, _asked: RunOptions, runs: Path) -> Outcome:
-    return judge(incident, stale_lock_run(Path(tempfile.mkdtemp(dir=runs)), TWICE), 1.0)
+def run_stub(incident: Incident, _options: RunOptions, runs: Path) -> Outcome:
+    return judge(incident, stale_lock_run(Path(tempfile.mkdtemp(dir=runs)), DOUBLE_CHARGES), 1.0)
 
 
 if __name__ == "__main__":
-    runner.run = instead  # type: ignore[assignment]
+    runner.run = run_stub  # type: ignore[assignment]
     main()

@@ -1,7 +1,7 @@
-"""Runs `live --headless` as the command line does, and holds it while all nodes are up and one of them leads.
+"""Runs `live --headless` and holds back its script once all nodes are up and a leader is elected.
 
-`python -m tests.e2e.held_run [ARGS]`: a line on standard output says that it is held, and a line on standard input lets it go on, to the
-report and the exit code. At a SIGUSR1 a node finds a law of its own broken.
+Usage: `python -m tests.e2e.held_run [ARGS]`. The process prints "held", then waits for a line on standard input before
+it continues to the report and exit code. SIGUSR1 makes a node raise an invariant violation.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ _open = LiveSession.open
 
 
 def fragile(spec: bytes) -> None:
-    """The entry of the nodes."""
+    """Run a node that raises an invariant violation on SIGUSR1."""
     signal.signal(signal.SIGUSR1, lambda *_: asyncio.get_running_loop().call_soon_threadsafe(_break))
     process.run(spec)
 

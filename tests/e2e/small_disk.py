@@ -1,4 +1,4 @@
-"""A file system that is soon full: mounted by the fixture `small_disk`."""
+"""The small file system that the `small_disk` fixture mounts."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from pathlib import Path
 
 
 class SmallDisk:
-    """A file system of its own, which is soon full and can be made larger."""
+    """A mounted tmpfs that tests can fill and resize."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -17,7 +17,7 @@ class SmallDisk:
         subprocess.run(["mount", "-o", f"remount,size={kib}k", str(self.path)], check=True)
 
     def fill(self) -> None:
-        """To the last byte."""
+        """Use up all free space."""
         with (self.path / "rest").open("wb", buffering=0) as rest, contextlib.suppress(OSError):
             while rest.write(bytes(4_096)):
                 pass

@@ -1,4 +1,4 @@
-"""A terminal in tmux: keys go in, and what a person would see comes out, waited for under a deadline."""
+"""A tmux terminal for tests: send keys and wait, with a deadline, for text on the screen."""
 
 from __future__ import annotations
 
@@ -16,56 +16,59 @@ from cluster.processes import rundir
 from tests.cluster.supervisor.labs import DEADLINE_S, parent_of
 from tests.e2e.fronts import ROOT
 
-_LOOK_AGAIN_S = 0.03
+_POLL_INTERVAL_S = 0.03
 
 
 class Terminal:
-    """One tmux server of its own, below `place`; `until` is the only way to wait."""
+    """A private tmux server with its socket in `place`."""
 
     def __init__(self, place: Path, columns: int, rows: int) -> None:
         self._tmux = ["tmux", "-S", str(place / "tmux"), "-f", "/dev/null"]
         self._place = place
-        # A shell around the tool, as at a prompt: it says how the tool ended, and how it left the terminal.
+        # Run faultline from a shell, which can report its exit code and the terminal settings afterwards.
         self._call("new-session", "-d", "-x", str(columns), "-y", str(rows), "sh")
         self._stty = place / "stty"
-        self.keys_typed("stty -g > " + shlex.quote(str(self._stty)))
+        self.type_line("stty -g > " + shlex.quote(str(self._stty)))
 
     def _call(self, *arguments: str) -> str:
         done = subprocess.run([*self._tmux, *arguments], capture_output=True, text=True, timeout=DEADLINE_S, check=True)
         return done.stdout
 
-    # ---- hands --------------------------------------------------------------------------------------------------
+    # ---- input --------------------------------------------------------------------------------------------------
 
     def start(self, *arguments: str, redirected: str = "", alone: bool = False, **environment: str) -> None:
-        """The tool, with its run directories below `place`; `redirected` as a shell says it. `alone`: in place of the shell."""
+        """Start faultline with its run directories below `place`.
+
+        `redirected` is a shell redirection. With `alone`, faultline replaces the shell.
+        """
         settings = {"PYTHONPATH": str(ROOT), "XDG_RUNTIME_DIR": str(self._place), **environment}
         words = ["env", "-u", "NO_COLOR", *(f"{name}={value}" for name, value in settings.items())]
         words += [sys.executable, "-P", "-m", "tui", *arguments]
-        self.keys_typed(f"clear; {'exec ' * alone}{shlex.join(words)} {redirected}; echo over $?")
+        self.type_line(f"clear; {'exec ' * alone}{shlex.join(words)} {redirected}; echo over $?")
 
-    def keys_typed(self, line: str) -> None:
+    def type_line(self, line: str) -> None:
         self._call("send-keys", "-l", line)
         self.press("Enter")
 
     def press(self, *keys: str) -> None:
-        """Keys by tmux's names."""
+        """Send keys, given by their tmux names."""
         self._call("send-keys", *keys)
 
     def resize(self, columns: int, rows: int) -> None:
         self._call("resize-window", "-x", str(columns), "-y", str(rows))
 
     def hang_up(self) -> None:
-        """Close the terminal under the tool."""
+        """Close the terminal while faultline is running."""
         self._call("kill-server")
 
-    # ---- eyes ---------------------------------------------------------------------------------------------------
+    # ---- output -------------------------------------------------------------------------------------------------
 
     @property
     def text(self) -> str:
         return self._call("capture-pane", "-p")
 
     def until(self, *seen: str, gone: str = "") -> str:
-        """Look until all these patterns are on the screen, and `gone` is not. Returns the screen."""
+        """Wait until the screen matches all patterns in `seen` and does not match `gone`. Return its text."""
         deadline_s = time.monotonic() + DEADLINE_S
         while True:
             text = self.text
@@ -73,42 +76,42 @@ class Terminal:
             if not missing and not (gone and re.search(gone, text)):
                 return text
             assert time.monotonic() < deadline_s, f"waited for {missing or f'the end of {gone}'} on\n{text}"
-            time.sleep(_LOOK_AGAIN_S)
+            time.sleep(_POLL_INTERVAL_S)
 
     def wait_for(self, happened: Callable[[], bool]) -> None:
-        """For what cannot be seen on the screen."""
+        """Wait for a condition that is not visible on the screen."""
         deadline_s = time.monotonic() + DEADLINE_S
         while not happened():
             assert time.monotonic() < deadline_s, self.text
-            time.sleep(_LOOK_AGAIN_S)
+            time.sleep(_POLL_INTERVAL_S)
 
-    def given_back(self) -> str:
-        """Wait for the tool's end; returns the screen. The alternate screen is left, and the line is as it was."""
+    def wait_for_exit(self) -> str:
+        """Wait for faultline to exit, assert that it restored the terminal modes, and return the screen text."""
         text = self.until(r"over \d+")
         modes = self._call(
             "display-message", "-p", "alternate #{alternate_on} cursor #{cursor_flag} mouse #{mouse_any_flag}"
         )
         assert modes.strip() == "alternate 0 cursor 1 mouse 0"
         after = self._place / "after"
-        self.keys_typed(f"stty -g > {after}.part && mv {after}.part {after}")
+        self.type_line(f"stty -g > {after}.part && mv {after}.part {after}")
         self.wait_for(after.exists)
         assert after.read_text() == self._stty.read_text()
         return text
 
-    # ---- what hangs below it ------------------------------------------------------------------------------------
+    # ---- processes ----------------------------------------------------------------------------------------------
 
     @property
     def shell(self) -> int:
-        """The pid of the shell that the tool is started from."""
+        """The pid of the shell that starts faultline."""
         return int(self._call("display-message", "-p", "#{pane_pid}"))
 
     def supervisor(self) -> int:
-        """The pid of the one lab's supervisor."""
+        """Return the supervisor pid of the only running lab."""
         (run_dir,) = rundir.living(self._place / "faultline")
         return int((run_dir / rundir.PID_NAME).read_text())
 
     def close(self) -> None:
-        """Whatever a failed test left running is killed with it."""
+        """Stop tmux and kill any lab that a failed test left running."""
         for run_dir in rundir.living(self._place / "faultline"):
             supervisor = int((run_dir / rundir.PID_NAME).read_text())
             for pid in (parent_of(supervisor), supervisor):

@@ -1,4 +1,4 @@
-"""Strangers at every port of a living lab: they are counted and sent away, and the lab goes on as if they were not there."""
+"""A running lab reports and drops invalid traffic on each of its ports, and keeps serving."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ pytestmark = pytest.mark.processes
 
 MB = 1024 * 1024
 GROWTH_BYTES_MAX = 32 * MB
-DICE = random.Random(20)
+RNG = random.Random(20)
 
 Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 Connect = Callable[[], Awaitable[Streams]]
 
-# What a stranger may say first. Each must lead to the end of the connection, the last ones by the clock.
+# First bytes from an invalid client. Each must close the connection; the incomplete ones by timeout.
 OPENINGS = {
-    "noise": DICE.randbytes(4_096),
+    "noise": RNG.randbytes(4_096),
     "http": b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n",
     "zeros": bytes(4_096),
     "huge length": b"\xff\xff\xff\xff" + b"x" * 1_000,
@@ -45,8 +45,8 @@ OPENINGS = {
 }
 
 
-def _doors(lab: Listener) -> dict[str, Connect]:
-    """A way in for each TCP port of each node and for the supervisor's socket."""
+def _connectors(lab: Listener) -> dict[str, Connect]:
+    """Return a connect function for each node's TCP port and, under "", for the supervisor's socket."""
     path = str(lab.session.run_dir / rundir.SOCKET_NAME)
     return {
         **{
@@ -66,8 +66,8 @@ def _ports(lab: Listener) -> dict[str, int]:
     }
 
 
-async def _sent_away(connect: Connect, opening: bytes) -> None:
-    """Until the other side hangs up, in whichever way."""
+async def _expect_disconnect(connect: Connect, opening: bytes) -> None:
+    """Connect, send `opening` and wait until the peer closes or resets the connection."""
     try:
         reader, writer = await connect()
     except ConnectionError:
@@ -85,18 +85,18 @@ async def _sent_away(connect: Connect, opening: bytes) -> None:
 
 
 def _memory(lab: Listener) -> dict[str, int]:
-    """The most that each process ever held, in bytes: what is given back afterwards counts as well."""
+    """Return the peak resident memory of each process in bytes, which includes memory that was freed since."""
     pids = {node.node: node.pid for node in lab.view.nodes.values()} | {"": lab.session.supervisor_pid}
     status = {name: Path(f"/proc/{pid}/status").read_text() for name, pid in pids.items()}
     return {name: 1024 * int(text.partition("VmHWM:")[2].split()[0]) for name, text in status.items()}
 
 
-def _complained(lab: Listener, about: set[str]) -> bool:
+def _has_warnings(lab: Listener, about: set[str]) -> bool:
     return {event.node for event in lab.all_of(NodeComplaint)} >= about
 
 
-async def _unmoved(lab: Listener, memory: dict[str, int], leader: str | None) -> None:
-    """The lab serves, has lost nobody, has kept its leader, and holds no more memory than it may."""
+async def _assert_unaffected(lab: Listener, memory: dict[str, int], leader: str | None) -> None:
+    """Assert that the lab accepts writes, has all its nodes and the same leader, and has bounded memory growth."""
     assert (await lab.order("put still here")).answer.startswith("written by")
     assert leader_of(lab.view) == leader
     assert not [event for event in lab.all_of(ProcessChanged) if event.state == "down"]
@@ -104,21 +104,25 @@ async def _unmoved(lab: Listener, memory: dict[str, int], leader: str | None) ->
     assert max(grown.values()) < GROWTH_BYTES_MAX, grown
 
 
-async def test_whatever_a_stranger_says_first_is_the_end_of_it(labs: Labs) -> None:
+async def test_invalid_handshake_closes_the_connection(labs: Labs) -> None:
     lab = await labs.open()
     leader, memory = leader_of(lab.view), _memory(lab)
-    doors = _doors(lab)
-    await asyncio.gather(*(_sent_away(connect, opening) for connect in doors.values() for opening in OPENINGS.values()))
-    await lab.until(lambda _: _complained(lab, set(doors)))
-    await _unmoved(lab, memory, leader)
+    connectors = _connectors(lab)
+    await asyncio.gather(
+        *(_expect_disconnect(connect, opening) for connect in connectors.values() for opening in OPENINGS.values())
+    )
+    await lab.until(lambda _: _has_warnings(lab, set(connectors)))
+    await _assert_unaffected(lab, memory, leader)
 
 
-async def test_a_crowd_that_waits_does_not_bar_the_way(labs: Labs) -> None:
-    """Twice as many slow connections as a node lets wait; a node that is restarted meanwhile finds its way through."""
+async def test_slow_connections_do_not_block_a_restarted_node(labs: Labs) -> None:
+    """A restarted node rejoins while there are twice as many slow connections as a node allows."""
     lab = await labs.open()
     leader = leader_of(lab.view)
-    doors = _doors(lab)
-    crowd = asyncio.gather(*(_sent_away(connect, b"\x00") for connect in doors.values() for _ in range(130)))
+    connectors = _connectors(lab)
+    slow_clients = asyncio.gather(
+        *(_expect_disconnect(connect, b"\x00") for connect in connectors.values() for _ in range(130))
+    )
     follower = next(node for node in lab.view.nodes if node != leader)
     await lab.order(f"crash {follower}")
     await lab.until(lambda view: view.nodes[follower].process == "down")
@@ -128,41 +132,43 @@ async def test_a_crowd_that_waits_does_not_bar_the_way(labs: Labs) -> None:
             (state := view.nodes[follower].state) and view.nodes[follower].epoch == 2 and state.leader == leader
         )
     )
-    await crowd
+    await slow_clients
     assert any("too many connections" in event.what for event in lab.all_of(NodeComplaint))
 
 
-async def test_promised_megabytes_are_not_waited_for(labs: Labs) -> None:
-    """Each stranger announces the largest frame and sends a part of it: together far more than may be kept."""
+async def test_partial_large_frames_are_not_buffered(labs: Labs) -> None:
+    """Each client announces the largest frame and sends part of it, in total far more than the memory limit."""
     lab = await labs.open()
     leader, memory = leader_of(lab.view), _memory(lab)
-    promise = (FRAME_BYTES_MAX - 1).to_bytes(4, "big") + bytes(MB)
-    await asyncio.gather(*(_sent_away(connect, promise) for connect in _doors(lab).values() for _ in range(100)))
-    await _unmoved(lab, memory, leader)
+    partial_frame = (FRAME_BYTES_MAX - 1).to_bytes(4, "big") + bytes(MB)
+    await asyncio.gather(
+        *(_expect_disconnect(connect, partial_frame) for connect in _connectors(lab).values() for _ in range(100))
+    )
+    await _assert_unaffected(lab, memory, leader)
 
 
-async def test_datagrams_of_strangers_are_counted_and_forgotten(labs: Labs) -> None:
+async def test_invalid_datagrams_are_reported_and_dropped(labs: Labs) -> None:
     lab = await labs.open()
     leader, memory = leader_of(lab.view), _memory(lab)
     kinds = [
         b"",
         b"x",
-        DICE.randbytes(16),
-        DICE.randbytes(1_400),
+        RNG.randbytes(16),
+        RNG.randbytes(1_400),
         bytes(60_000),
         bytes(16) + b"\x94\xa2n1\xa2n2\x01\xc0",
     ]
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as stranger:
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sender:
         for _ in range(40):
             for port in _ports(lab).values():
                 for datagram in kinds:
-                    stranger.sendto(datagram, ("127.0.0.1", port))
+                    sender.sendto(datagram, ("127.0.0.1", port))
             await asyncio.sleep(0)
-    await lab.until(lambda _: _complained(lab, set(lab.view.nodes)))
-    await _unmoved(lab, memory, leader)
+    await lab.until(lambda _: _has_warnings(lab, set(lab.view.nodes)))
+    await _assert_unaffected(lab, memory, leader)
 
 
-async def test_a_seat_that_breaks_the_rules_loses_its_seat_only(labs: Labs) -> None:
+async def test_protocol_violation_disconnects_only_that_client(labs: Labs) -> None:
     lab = await labs.open()
     leader, memory = leader_of(lab.view), _memory(lab)
     path = str(lab.session.run_dir / rundir.SOCKET_NAME)
@@ -174,41 +180,43 @@ async def test_a_seat_that_breaks_the_rules_loses_its_seat_only(labs: Labs) -> N
         b"\xff\xff\xff\xff",
         (FRAME_BYTES_MAX - 1).to_bytes(4, "big") + bytes(100_000),
     ):
-        await _sent_away(lambda: asyncio.open_unix_connection(path), greeting + nonsense)
+        await _expect_disconnect(lambda: asyncio.open_unix_connection(path), greeting + nonsense)
     await lab.until(lambda view: view.seats == ("tester",))
-    await _unmoved(lab, memory, leader)
+    await _assert_unaffected(lab, memory, leader)
 
 
-async def test_ten_thousand_commands_at_once_cost_the_seat_that_gives_them(labs: Labs) -> None:
+async def test_command_flood_disconnects_the_client(labs: Labs) -> None:
     lab = await labs.open()
     leader, memory = leader_of(lab.view), _memory(lab)
     path = str(lab.session.run_dir / rundir.SOCKET_NAME)
     flood = b"".join(wire.CONTROL.encode(Ask(number, "undo")) for number in range(10_000))
-    await _sent_away(lambda: asyncio.open_unix_connection(path), wire.CONTROL.encode(Hello("seat", "flood")) + flood)
+    await _expect_disconnect(
+        lambda: asyncio.open_unix_connection(path), wire.CONTROL.encode(Hello("seat", "flood")) + flood
+    )
     await lab.until(lambda _: any("pending commands from flood" in event.what for event in lab.all_of(NodeComplaint)))
     await lab.until(lambda view: view.seats == ("tester",))
-    await _unmoved(lab, memory, leader)
+    await _assert_unaffected(lab, memory, leader)
 
 
-async def test_seats_that_never_read_do_not_grow_the_supervisor(labs: Labs) -> None:
+async def test_clients_that_never_read_do_not_grow_supervisor_memory(labs: Labs) -> None:
     lab = await labs.open()
     leader, memory = leader_of(lab.view), _memory(lab)
     path = str(lab.session.run_dir / rundir.SOCKET_NAME)
-    deaf: list[socket.socket] = []
+    non_readers: list[socket.socket] = []
     for number in range(12):
-        seat = socket.socket(socket.AF_UNIX)
-        seat.connect(path)
-        seat.sendall(wire.CONTROL.encode(Hello("seat", f"deaf{number}", observer=True)))
-        deaf.append(seat)
+        client = socket.socket(socket.AF_UNIX)
+        client.connect(path)
+        client.sendall(wire.CONTROL.encode(Hello("seat", f"deaf{number}", observer=True)))
+        non_readers.append(client)
     await lab.until(lambda view: len(view.seats) == 13)
     for number in range(300):
         await lab.order(f"loss n1>n2 {1 + number % 90}% for 20ms")
-    await _unmoved(lab, memory, leader)
-    for seat in deaf:
-        seat.close()
+    await _assert_unaffected(lab, memory, leader)
+    for client in non_readers:
+        client.close()
 
 
-async def test_the_run_directory_is_for_its_owner_only(labs: Labs) -> None:
+async def test_run_directory_is_private(labs: Labs) -> None:
     lab = await labs.open(stand=False)
     assert _mode(lab.session.run_dir) == 0o700
 

@@ -1,4 +1,4 @@
-"""Whatever a person types or hands over: one clear line that says what and where, and the right exit code."""
+"""Invalid arguments, files and environments produce a one-line error and the right exit code."""
 
 from __future__ import annotations
 
@@ -28,17 +28,17 @@ VIOLATION, USAGE, UNKNOWN, ENVIRONMENT = 1, 2, 3, 4
 LIVE = ("live", "--headless", "-n", "1", "--for", "0.1s")
 
 
-def refused(done: subprocess.CompletedProcess[str], code: int, *said: str) -> None:
-    """One line on standard error, nothing on standard output, and this exit code."""
+def assert_rejected(done: subprocess.CompletedProcess[str], code: int, *expected: str) -> None:
+    """Assert the exit code, an empty standard output, and one line on standard error that contains `expected`."""
     assert done.returncode == code, done.stderr
     assert done.stdout == ""
     assert len(done.stderr.splitlines()) == 1, done.stderr
-    for words in said:
+    for words in expected:
         assert words in done.stderr
 
 
-def nothing_ran(runtime: Path) -> bool:
-    """No run directory is left."""
+def no_run_dir_left(runtime: Path) -> bool:
+    """Return whether no run directory is left."""
     return not list((runtime / "faultline").iterdir())
 
 
@@ -69,12 +69,12 @@ def nothing_ran(runtime: Path) -> bool:
     ],
     ids=lambda value: " ".join(value) if isinstance(value, list) else "",
 )
-def test_a_wrong_command_line_is_refused_in_one_line(runtime: Path, arguments: list[str], said: str) -> None:
-    refused(faultline(runtime, *arguments), USAGE, said)
+def test_invalid_arguments_are_rejected_in_one_line(runtime: Path, arguments: list[str], expected: str) -> None:
+    assert_rejected(faultline(runtime, *arguments), USAGE, expected)
 
 
 @pytest.mark.parametrize("descriptor", [1, 2])
-def test_closed_standard_descriptors_are_no_trouble(runtime: Path, descriptor: int) -> None:
+def test_closed_stdout_or_stderr_does_not_crash(runtime: Path, descriptor: int) -> None:
     done = subprocess.run(
         [sys.executable, "-P", "-m", "tui", "doctor"],
         capture_output=True,
@@ -86,7 +86,7 @@ def test_closed_standard_descriptors_are_no_trouble(runtime: Path, descriptor: i
     assert b"Traceback" not in done.stderr
 
 
-def test_an_output_that_takes_no_more_is_said_once(runtime: Path) -> None:
+def test_full_stdout_is_reported_once(runtime: Path) -> None:
     with Path("/dev/full").open("wb") as full:
         done = subprocess.run(
             [sys.executable, "-P", "-m", "tui", "doctor"],
@@ -105,7 +105,7 @@ def test_an_output_that_takes_no_more_is_said_once(runtime: Path) -> None:
 # ---- scripts --------------------------------------------------------------------------------------------------------
 
 
-def test_every_bad_line_of_a_script_is_told_with_its_place(runtime: Path) -> None:
+def test_every_script_error_is_reported_with_its_position(runtime: Path) -> None:
     script = runtime / "drill.txt"
     script.write_text("at 1 crash leadr\nat 2 pause n1 2s\nat 3 paus n1\nat x heal\n")
     done = faultline(runtime, *LIVE, "--script", str(script))
@@ -116,21 +116,21 @@ def test_every_bad_line_of_a_script_is_told_with_its_place(runtime: Path) -> Non
     assert "did you mean 'pause'?" in done.stderr
 
 
-def test_a_bad_byte_on_standard_input_is_told_with_its_line(runtime: Path) -> None:
+def test_invalid_utf8_on_stdin_is_reported_with_its_line(runtime: Path) -> None:
     done = faultline(runtime, *LIVE, "--script", "-", stdin=b"at 1 heal\n\xff\xfe\n")
-    refused(done, USAGE, "standard input:2: not UTF-8 text (byte 0xff)")
+    assert_rejected(done, USAGE, "standard input:2: not UTF-8 text (byte 0xff)")
 
 
 @pytest.mark.parametrize(
     ("name", "said"),
     [("/dev/zero", "not a regular file"), ("/tmp", "Is a directory"), ("/no", "No such file")],
 )
-def test_what_is_no_script_is_refused(runtime: Path, name: str, said: str) -> None:
-    refused(faultline(runtime, *LIVE, "--script", name), USAGE, name, said)
+def test_unreadable_script_is_rejected(runtime: Path, name: str, expected: str) -> None:
+    assert_rejected(faultline(runtime, *LIVE, "--script", name), USAGE, name, expected)
 
 
 @pytest.mark.processes
-def test_a_line_that_cannot_be_carried_out_is_in_the_report_and_the_run_goes_on(runtime: Path) -> None:
+def test_rejected_script_line_is_reported_and_the_run_continues(runtime: Path) -> None:
     done = faultline(runtime, *LIVE, "--script", "-", stdin=b"at 0 restart n1\nat 0 put a b\n")
     assert done.returncode == UNKNOWN
     assert "restart n1: n1 is not down" in done.stdout
@@ -139,7 +139,7 @@ def test_a_line_that_cannot_be_carried_out_is_in_the_report_and_the_run_goes_on(
 
 @pytest.mark.processes
 @pytest.mark.parametrize("at_s", ["0.6", "1"])
-def test_a_world_that_nobody_lets_go_is_judged_all_the_same(runtime: Path, at_s: str) -> None:
+def test_lab_frozen_at_the_end_is_still_checked(runtime: Path, at_s: str) -> None:
     done = faultline(
         runtime, "live", "--headless", "-n", "3", "--for", "1s", "--script", "-", stdin=f"at {at_s} freeze\n".encode()
     )
@@ -153,7 +153,7 @@ def test_a_world_that_nobody_lets_go_is_judged_all_the_same(runtime: Path, at_s:
 
 @pytest.fixture
 def recording(runtime: Path) -> Path:
-    """Four frames, each of one event."""
+    """Write a recording of four frames with one event each."""
     path = runtime / "whole.flt"
     journal = Journal(str(path), print)
     for event in (lab(3, 3), *(Heartbeat(ZERO + beat, 0) for beat in range(3))):
@@ -163,7 +163,7 @@ def recording(runtime: Path) -> Path:
     return path
 
 
-def test_a_recording_that_was_cut_is_good_up_to_there(runtime: Path, recording: Path) -> None:
+def test_truncated_recording_is_read_up_to_the_truncation(runtime: Path, recording: Path) -> None:
     recording.write_bytes(recording.read_bytes()[:-3])
     done = faultline(runtime, "export", str(recording))
     assert done.returncode == 0
@@ -171,7 +171,7 @@ def test_a_recording_that_was_cut_is_good_up_to_there(runtime: Path, recording: 
     assert f"{recording}: truncated within a frame at offset" in done.stderr
 
 
-def test_what_is_damaged_in_a_recording_is_left_out(runtime: Path, recording: Path) -> None:
+def test_damaged_recording_frames_are_skipped(runtime: Path, recording: Path) -> None:
     recording.write_bytes(recording.read_bytes() + b"\x00\x00\x00\x05hello" + b"\xffgarbage")
     done = faultline(runtime, "export", str(recording))
     assert done.returncode == 0
@@ -194,25 +194,25 @@ def test_what_is_damaged_in_a_recording_is_left_out(runtime: Path, recording: Pa
     ],
     ids=["empty", "program", "version", "head", "length"],
 )
-def test_what_is_no_recording_is_refused(runtime: Path, command: str, content: bytes, said: str) -> None:
+def test_invalid_recording_is_rejected(runtime: Path, command: str, content: bytes, expected: str) -> None:
     path = runtime / "x.flt"
     path.write_bytes(content)
-    refused(faultline(runtime, command, str(path)), USAGE, str(path), said)
+    assert_rejected(faultline(runtime, command, str(path)), USAGE, str(path), expected)
 
 
 @pytest.mark.parametrize(("command", "said"), [("export", "is a directory"), ("replay", "is not a run directory")])
-def test_a_directory_is_no_recording(runtime: Path, command: str, said: str) -> None:
-    """That of an incident's run can be replayed, but this is none."""
-    refused(faultline(runtime, command, str(runtime)), USAGE, str(runtime), said)
+def test_directory_is_rejected_as_recording(runtime: Path, command: str, expected: str) -> None:
+    """`replay` accepts the run directory of an incident, but no other directory."""
+    assert_rejected(faultline(runtime, command, str(runtime)), USAGE, str(runtime), expected)
 
 
 # ---- the machine ----------------------------------------------------------------------------------------------------
 
 
-def test_a_port_in_use_is_named(runtime: Path) -> None:
+def test_port_in_use_is_reported(runtime: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
-        refused(faultline(runtime, *LIVE, "--port", str(port)), ENVIRONMENT, f"port {port} is in use")
+        assert_rejected(faultline(runtime, *LIVE, "--port", str(port)), ENVIRONMENT, f"port {port} is in use")
 
 
 @pytest.mark.parametrize(
@@ -223,23 +223,23 @@ def test_a_port_in_use_is_named(runtime: Path) -> None:
         (["--record", "/dev/null/x"], "cannot write /dev/null/x: Not a directory"),
     ],
 )
-def test_a_place_that_cannot_be_written_is_named(runtime: Path, arguments: list[str], said: str) -> None:
-    refused(faultline(runtime, *LIVE, *arguments), ENVIRONMENT, said)
-    assert nothing_ran(runtime)
+def test_unwritable_path_is_reported(runtime: Path, arguments: list[str], expected: str) -> None:
+    assert_rejected(faultline(runtime, *LIVE, *arguments), ENVIRONMENT, expected)
+    assert no_run_dir_left(runtime)
 
 
 @pytest.mark.parametrize(
     "where", [{"XDG_RUNTIME_DIR": "/proc"}, {"XDG_RUNTIME_DIR": "", "TMPDIR": "/proc"}], ids=["xdg", "tmpdir"]
 )
-def test_a_place_that_is_not_ours_is_passed_over(runtime: Path, where: dict[str, str]) -> None:
-    """A lab of a tenth of a second may leave too little to judge; that it ran is what counts here."""
+def test_unusable_runtime_directory_is_skipped(runtime: Path, where: dict[str, str]) -> None:
+    """Ignore the exit code: a run of 0.1 s may have too few operations to check."""
     done = faultline(runtime, *LIVE, **where)
     assert re.search(r"leaders +n1", done.stdout), done.stderr
     assert re.search(r"exit +clean", done.stdout), done.stderr
 
 
 @pytest.mark.processes
-def test_a_recording_on_a_full_disk_ends_and_the_lab_goes_on(runtime: Path) -> None:
+def test_full_disk_stops_the_recording_but_not_the_lab(runtime: Path) -> None:
     done = faultline(runtime, "live", "--headless", "-n", "1", "--for", "1s", "--record", "/dev/full")
     assert (done.returncode, done.stderr) == (0, "faultline: recording /dev/full stopped: No space left on device\n")
     assert "recording /dev/full stopped: No space left on device" in done.stdout
@@ -247,25 +247,25 @@ def test_a_recording_on_a_full_disk_ends_and_the_lab_goes_on(runtime: Path) -> N
 
 
 @pytest.mark.processes
-def test_a_full_disk_is_named_by_the_node_that_met_it(runtime: Path, small_disk: SmallDisk) -> None:
+def test_node_reports_full_data_disk(runtime: Path, small_disk: SmallDisk) -> None:
     done = faultline(runtime, "live", "--headless", "-n", "3", "--for", "1s", "--data", str(small_disk.path / "data"))
     assert done.returncode == ENVIRONMENT
     assert re.fullmatch(rf"faultline: n\d exited: {small_disk.path}/data/n\d: No space left on device\n", done.stderr)
-    assert nothing_ran(runtime)
+    assert no_run_dir_left(runtime)
 
 
 @pytest.mark.processes
-async def test_what_a_running_lab_writes_is_refused_to_the_next(runtime: Path, labs: Labs) -> None:
+async def test_files_of_a_running_lab_cannot_be_reused(runtime: Path, labs: Labs) -> None:
     recording, data = runtime / "a.flt", runtime / "data"
     await labs.open(LabSpec(nodes=1, record=str(recording), data_dir=str(data)), stand=False)
     second = await asyncio.to_thread(faultline, runtime, *LIVE, "--record", str(recording))
-    refused(second, USAGE, f"{recording} is in use by a running lab")
+    assert_rejected(second, USAGE, f"{recording} is in use by a running lab")
     second = await asyncio.to_thread(faultline, runtime, *LIVE, "--data", str(data))
-    refused(second, ENVIRONMENT, f"{data} is in use by a running lab")
-    assert nothing_ran(runtime)
+    assert_rejected(second, ENVIRONMENT, f"{data} is in use by a running lab")
+    assert no_run_dir_left(runtime)
 
 
-def test_what_a_sweep_found_is_told_although_its_repro_cannot_be_written(runtime: Path, small_disk: SmallDisk) -> None:
+def test_sweep_reports_violation_when_repro_cannot_be_written(runtime: Path, small_disk: SmallDisk) -> None:
     repro = small_disk.path / "repro-apply_before_commit-0.json"
     repro.write_text("of before")
     small_disk.fill()
@@ -281,15 +281,15 @@ def test_what_a_sweep_found_is_told_although_its_repro_cannot_be_written(runtime
 
 
 @pytest.mark.parametrize("arguments", [["live"], []], ids=["live", "default"])
-def test_the_dashboard_without_a_terminal_says_what_works_instead(runtime: Path, arguments: list[str]) -> None:
-    refused(faultline(runtime, *arguments), ENVIRONMENT, "the dashboard needs a terminal")
+def test_dashboard_without_terminal_is_rejected(runtime: Path, arguments: list[str]) -> None:
+    assert_rejected(faultline(runtime, *arguments), ENVIRONMENT, "the dashboard needs a terminal")
 
 
-# ---- an output that lacks our signs ---------------------------------------------------------------------------------
+# ---- output encodings -----------------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("encoding", ["ascii", "latin-1"])
-def test_what_an_encoding_lacks_is_escaped_and_nothing_is_lost(runtime: Path, encoding: str) -> None:
+def test_json_escapes_characters_missing_from_the_output_encoding(runtime: Path, encoding: str) -> None:
     plain, poor = (
         subprocess.run(
             [sys.executable, "-P", "-m", "tui", "incidents", "--json"],
@@ -304,9 +304,9 @@ def test_what_an_encoding_lacks_is_escaped_and_nothing_is_lost(runtime: Path, en
     assert json.loads(plain.stdout) == json.loads(poor.stdout.decode(encoding))
 
 
-def test_a_name_that_is_no_text_is_told_in_one_line(runtime: Path) -> None:
+def test_non_utf8_path_is_rejected_in_json_and_escaped_in_text(runtime: Path) -> None:
     made = stale_lock_run(runtime / "even", [charged(order, "w2") for order in ORDERS])
     seal(made, judge(load("stale-lock-holder"), made, 1.0))
     odd = str(made.rename(runtime / "odd\udcff"))
-    refused(faultline(runtime, "verify", odd, "--json"), USAGE, "odd\\udcff' is not valid UTF-8")
+    assert_rejected(faultline(runtime, "verify", odd, "--json"), USAGE, "odd\\udcff' is not valid UTF-8")
     assert faultline(runtime, "verify", odd).stdout.splitlines()[-1].endswith("odd\\udcff")

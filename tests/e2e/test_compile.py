@@ -1,4 +1,4 @@
-"""`faultline compile`, for real: a C compiler makes the hot path, and what runs then plays what the sources play."""
+"""`faultline compile` with a real C compiler: the compiled modules behave exactly like their sources."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ import pytest
 
 from cluster.runtime import native
 
-EACH_THIRD = True  # of the slow tests: what is compiled must not drift away from what is tried every day
+EACH_THIRD = True  # run with every `--third`, so that compiled and interpreted code cannot drift apart
 pytestmark = [
     pytest.mark.slow,
     pytest.mark.processes,
@@ -28,7 +28,7 @@ pytestmark = [
 
 @pytest.fixture(scope="module")
 def place(shared_path: Path) -> Path:
-    """Compiled here, once for these tests, whichever worker has them."""
+    """Compile once for all pytest workers, and return the output directory."""
     place = shared_path / "native" / "made"
     with (shared_path / "native.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
@@ -42,7 +42,7 @@ def _compiled(place: Path) -> Path:
     assert report["modules"] == len(native.MODULES)
     assert report["path"] == str(place)
     left = {path.name for path in place.parent.iterdir()}
-    assert left == {"made", "tools", "tools.lock"}  # and nothing of the work
+    assert left == {"made", "tools", "tools.lock"}  # no temporary build files
     return place
 
 
@@ -67,15 +67,15 @@ def test_sweeps_are_the_same_compiled_or_not(place: Path, tmp_path: Path) -> Non
     assert compiled["violations"] == []
 
 
-def test_mistakes_are_found_the_same_compiled_or_not(place: Path, tmp_path: Path) -> None:
-    for mistake in ("ack_before_fsync", "credit_acks_to_wrong_follower"):
-        asked = ("--break", mistake, "--seeds", "0..19", "--stop", "1")
-        compiled, sources = sim(place, tmp_path, *asked), sim("0", tmp_path, *asked)
+def test_injected_bugs_are_found_the_same_compiled_or_not(place: Path, tmp_path: Path) -> None:
+    for bug in ("ack_before_fsync", "credit_acks_to_wrong_follower"):
+        options = ("--break", bug, "--seeds", "0..19", "--stop", "1")
+        compiled, sources = sim(place, tmp_path, *options), sim("0", tmp_path, *options)
         assert compiled == sources
         assert compiled["violations"]
 
 
-def test_a_cluster_of_processes_runs_compiled(place: Path, tmp_path: Path) -> None:
+def test_live_cluster_runs_compiled(place: Path, tmp_path: Path) -> None:
     done = faultline(place, "live", "--headless", "--for", "4s", "--json", cwd=tmp_path)
     assert done.returncode == 0, done.stderr
     report = json.loads(done.stdout)
@@ -84,26 +84,17 @@ def test_a_cluster_of_processes_runs_compiled(place: Path, tmp_path: Path) -> No
     assert set(report["invariants"]["states"].values()) == {"ok"}
 
 
-def test_the_machines_tests_hold_for_what_is_compiled(place: Path) -> None:
-    """All but those that take the inside of a module apart, and those that plant a mistake: they are about what the others find."""
+def test_core_and_checker_tests_pass_compiled(place: Path) -> None:
+    """Tests that patch module internals skip themselves. Injected-bug tests are excluded: they test the other tests."""
     environ = {**os.environ, native.SWITCH: str(place), "PYTHONPATH": str(native.ROOT)}
-    command = [
-        sys.executable,
-        "-P",
-        "-m",
-        "pytest",
-        "-q",
-        "-p",
-        "no:cacheprovider",
-        "tests/cluster/core",
-        "tests/cluster/check",
-    ]
-    command += ["-k", "not each_mistake"]
+    command = [sys.executable, "-P", "-m", "pytest", "-q", "-p", "no:cacheprovider"]
+    command += ["tests/cluster/core", "tests/cluster/check"]
+    command += ["-k", "not each_injected_bug"]
     done = subprocess.run(command, env=environ, cwd=native.ROOT, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout[-4_000:]
 
 
-def test_a_changed_source_is_used_again_and_doctor_says_so(place: Path, tmp_path: Path) -> None:
+def test_changed_source_disables_compiled_modules(place: Path, tmp_path: Path) -> None:
     copy = tmp_path / "made"
     shutil.copytree(place, copy)
     manifest = copy / native.MANIFEST
@@ -114,7 +105,7 @@ def test_a_changed_source_is_used_again_and_doctor_says_so(place: Path, tmp_path
     assert findings["hot path"]["state"] == "ok"
 
 
-def test_taking_it_away_leaves_the_sources(place: Path, tmp_path: Path) -> None:
+def test_remove_deletes_the_compiled_modules(place: Path, tmp_path: Path) -> None:
     copy = tmp_path / "made"
     shutil.copytree(place, copy)
     assert faultline(copy, "compile", "--remove").returncode == 0

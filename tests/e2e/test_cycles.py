@@ -1,4 +1,4 @@
-"""Two hundred labs one after the other: the machine is as it was before the first one."""
+"""Starting and stopping 200 labs in sequence leaks no process, descriptor, thread, socket or directory."""
 
 from __future__ import annotations
 
@@ -33,20 +33,21 @@ def _open_files() -> int:
 
 
 @pytest.mark.timeout(1_800)
-async def test_two_hundred_labs_leave_nothing(labs: Labs, capsys: pytest.CaptureFixture[str]) -> None:
-    await _cycle(labs)  # executor threads and caches of this process come with the first
+async def test_repeated_labs_leak_nothing(labs: Labs, capsys: pytest.CaptureFixture[str]) -> None:
+    await _cycle(labs)  # the first cycle creates executor threads and caches
     before, threads = _open_files(), len(os.listdir("/proc/self/task"))
     began = time.monotonic()
     for _ in range(CYCLES):
         await _cycle(labs)
     took_s = time.monotonic() - began
     assert _open_files() == before
-    # asyncio's executor keeps what it started, up to a bound of its own.
+    # asyncio's executor keeps its threads, up to its own limit.
     assert len(os.listdir("/proc/self/task")) <= threads + 32
     assert children_of(os.getpid()) == []
     assert labs.run_dirs == []
     assert sockets_of(labs.base) == []
     with capsys.disabled():
         print(  # noqa: T201
-            f"\n{CYCLES} labs of 3 nodes, from nothing to a leader and back: {took_s:.0f} s, {1e3 * took_s / CYCLES:.0f} ms each"
+            f"\n{CYCLES} labs of 3 nodes, from start to leader election to shutdown: "
+            f"{took_s:.0f} s, {1e3 * took_s / CYCLES:.0f} ms each"
         )

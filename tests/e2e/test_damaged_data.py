@@ -1,4 +1,4 @@
-"""Data that was damaged between two starts: the nodes refuse it, or the run says what is gone; nothing of it passes for whole."""
+"""Data damaged between two runs never goes unnoticed: the nodes reject it, or the run reports what was lost."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ pytestmark = [pytest.mark.processes]
 
 @pytest.fixture
 def data(tmp_path: Path) -> Path:
-    """What three nodes left that were killed."""
+    """Write the data directories of three nodes that were killed."""
     for node in disks.NODES:
         disks.write(tmp_path / node)
     return tmp_path
@@ -35,28 +35,28 @@ def logs(data: Path) -> list[Path]:
 
 
 @pytest.mark.slow
-def test_cut_logs_are_refused_by_their_nodes(data: Path, runtime: Path) -> None:
+def test_truncated_logs_are_rejected(data: Path, runtime: Path) -> None:
     for path in logs(data)[:2]:
         path.write_bytes(path.read_bytes()[:9_000])
-    code, report, told = live(runtime, data)
+    code, report, errors = live(runtime, data)
     assert (code, report["ops"]["ok"]) == (4, 0)
-    assert "corrupt record at offset 9000: the file has 9000 bytes, expected 262144; use --damaged" in told
+    assert "corrupt record at offset 9000: the file has 9000 bytes, expected 262144; use --damaged" in errors
 
 
 @pytest.mark.slow
-def test_what_can_be_read_is_gone_on_with_when_that_is_asked_for(data: Path, runtime: Path) -> None:
+def test_damaged_option_starts_from_the_readable_prefix(data: Path, runtime: Path) -> None:
     path = logs(data)[0]
     path.write_bytes(path.read_bytes()[:90_000])
-    code, report, told = live(runtime, data, "--damaged")
+    code, report, errors = live(runtime, data, "--damaged")
     assert (code, report["invariants"]["violations"]) == (0, [])
-    assert f"n1: log damaged; discarded everything from: {path}: corrupt record at offset 90000" in told
-    assert "n1: any entries after 29 are lost" in told
-    assert f"n1: the damaged files were saved in {data / 'n1.damaged-1'}" in told
+    assert f"n1: log damaged; discarded everything from: {path}: corrupt record at offset 90000" in errors
+    assert "n1: any entries after 29 are lost" in errors
+    assert f"n1: the damaged files were saved in {data / 'n1.damaged-1'}" in errors
     assert (data / "n1.damaged-1" / path.name).stat().st_size == 90_000
 
 
-def test_what_a_majority_has_lost_is_a_violation(data: Path, runtime: Path) -> None:
-    """Two of three logs end early, at their full length: no node can see that alone."""
+def test_entries_lost_by_a_majority_are_a_violation(data: Path, runtime: Path) -> None:
+    """Two of three logs lose their last records but keep their file size, which no node can detect by itself."""
     for path in logs(data)[:2]:
         zero_from(path, records_of(path)[42])  # the forty-first entry: each term has a record of its own
     code, report, _ = live(runtime, data)
@@ -64,15 +64,16 @@ def test_what_a_majority_has_lost_is_a_violation(data: Path, runtime: Path) -> N
     (violation,) = report["invariants"]["violations"]
     assert (violation["light"], violation["evidence"]) == (
         "committed entries stay",
-        "entries 41 to 59 are committed according to n3, but missing from a majority of logs: n1's log ends at 40, n2's log ends at 40",
+        "entries 41 to 59 are committed according to n3, but missing from a majority of logs: "
+        "n1's log ends at 40, n2's log ends at 40",
     )
 
 
 @pytest.mark.slow
-def test_the_last_write_of_a_quiet_cluster_is_missed_too(data: Path, runtime: Path) -> None:
-    """No later write could say that it was committed: nodes that end on purpose do."""
-    code, report, told = live(runtime, data, "--rate", "0", "--script", "-", stdin=b"at 0.3 put colour blue")
-    assert (report["refused"], report["invariants"]["violations"]) == ([], []), told
+def test_loss_of_the_last_write_of_an_idle_cluster_is_detected(data: Path, runtime: Path) -> None:
+    """No later write records that the entry was committed, so nodes record that at a clean shutdown."""
+    code, report, errors = live(runtime, data, "--rate", "0", "--script", "-", stdin=b"at 0.3 put colour blue")
+    assert (report["refused"], report["invariants"]["violations"]) == ([], []), errors
     for path in logs(data)[:2]:
         written = path.read_bytes()
         zero_from(path, [at for at in records_of(path) if written[at + 4] == wal.Kind.ENTRIES][-1])
@@ -80,8 +81,8 @@ def test_the_last_write_of_a_quiet_cluster_is_missed_too(data: Path, runtime: Pa
     assert (code, len(report["invariants"]["violations"])) == (1, 1)
 
 
-def test_what_all_nodes_have_lost_is_a_violation_once(data: Path, runtime: Path) -> None:
-    """Nobody but the lab that wrote it knows of it."""
+def test_entries_lost_by_all_nodes_are_reported_once(data: Path, runtime: Path) -> None:
+    """Only the previous lab's own record shows that the entries were committed."""
     assert live(runtime, data)[0] == 0
     for path in logs(data):
         path.unlink()
@@ -92,10 +93,10 @@ def test_what_all_nodes_have_lost_is_a_violation_once(data: Path, runtime: Path)
     assert live(runtime, data)[0] == 0
 
 
-def test_a_node_without_its_log_is_named(data: Path, runtime: Path) -> None:
-    """What was committed is still with the others."""
+def test_node_without_its_log_gets_a_warning(data: Path, runtime: Path) -> None:
+    """The other two nodes still have all committed entries."""
     logs(data)[0].unlink()
-    code, report, told = live(runtime, data)
+    code, report, errors = live(runtime, data)
     assert (code, report["invariants"]["violations"]) == (0, [])
-    assert told == f"faultline: n1 has no log in {data}/n1: it starts empty, with no record of its earlier votes\n"
+    assert errors == f"faultline: n1 has no log in {data}/n1: it starts empty, with no record of its earlier votes\n"
     assert live(runtime, data)[2] == ""

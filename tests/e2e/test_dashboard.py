@@ -1,4 +1,4 @@
-"""The dashboard in a real terminal: each key has an effect that can be read, and the terminal is given back."""
+"""The dashboard in a real terminal: keys have visible effects, and the terminal is restored on exit."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ from tests.e2e.terminal import Terminal
 pytestmark = [
     pytest.mark.processes,
     pytest.mark.terminal,
-    pytest.mark.skipif(shutil.which("tmux") is None, reason="tmux is not here: apt-get install tmux"),
+    pytest.mark.skipif(shutil.which("tmux") is None, reason="tmux is not installed: apt-get install tmux"),
 ]
 
 OpenTerminal = Callable[[int, int], Terminal]
-STANDING = (r"5/5 QUORUM \[[●★]+\]", r"n\d +★ ?(L|leader)", r"Healthy: n\d is the leader in term \d+")
+HEALTHY = (r"5/5 QUORUM \[[●★]+\]", r"n\d +★ ?(L|leader)", r"Healthy: n\d is the leader in term \d+")
 
 
 @pytest.fixture
@@ -41,41 +41,41 @@ def terminal(runtime: Path) -> Iterator[OpenTerminal]:
 
 
 @pytest.mark.parametrize(("columns", "rows"), [(80, 24), (120, 36), (200, 50)], ids=lambda value: str(value))
-def test_each_key_has_an_effect_that_can_be_read(terminal: OpenTerminal, columns: int, rows: int) -> None:
+def test_keys_have_visible_effects(terminal: OpenTerminal, columns: int, rows: int) -> None:
     t = terminal(columns, rows)
     t.start("live", "--seed", "3")
-    t.until(*STANDING, "no faults")
+    t.until(*HEALTHY, "no faults")
     t.press("p")
     t.until(r"partition n\d,n\d \| rest +enter apply", r"3 of 5 voters: quorum", r"2 of 5 voters: no quorum")
     t.press("Enter")
     t.until(r"partition n\d,n\d \| rest +\(u to undo\)")  # for a few seconds only
     t.until(r"A 3/5 QUORUM \[[★●]{3}\] ╳╳ B 2/5 NO QUORUM \[[●▲◆]{2}\]", r"1 fault\b", r"Network partition\.")
     t.press("H")
-    t.until(*STANDING, "no faults", r"last heal")
+    t.until(*HEALTHY, "no faults", r"last heal")
     t.press("g", "8")
     t.until(r"n\d +‖ ?(Z|paused)", r"1 fault\b", r"paused, which peers|is paused\. Without", r"pause n\d 8s")
     t.press("u")
-    t.until(*STANDING, "no faults", r"last undo", gone=r"‖ ?(Z|paused)")
+    t.until(*HEALTHY, "no faults", r"last undo", gone=r"‖ ?(Z|paused)")
     t.press("?")
     t.until("HELP: KEYS", r"▸p +Partition", r"tab legend")
     t.press("Tab")
     t.until("HELP: LEGEND", r"SIGSTOP", r"esc close")
     t.press("Escape")
-    t.until(*STANDING, gone="HELP:")
+    t.until(*HEALTHY, gone="HELP:")
     t.press(":")
     t.press(*"isolat")
     t.until(r":isolat", r"isolate")
     t.press(*"e", "Space", *"n2", "Enter")
     t.until(r"last isolate n2", r"1 fault\b", r"B 1/5 NO QUORUM")
     t.press("q", "q")
-    assert "over 0" in t.given_back()
+    assert "over 0" in t.wait_for_exit()
 
 
 def test_timeline_tab_shows_an_election_live_and_in_the_replay(terminal: OpenTerminal, runtime: Path) -> None:
     recording = str(runtime / "traced.flt")
     t = terminal(120, 36)
     t.start("live", "--record", recording)
-    t.until(*STANDING)
+    t.until(*HEALTHY)
     t.press("4")
     t.until("TIMELINE lab running", r"n\d ★ term \d", r"for [\d,]{3,} messages")
     t.press("p", "Enter")
@@ -83,7 +83,7 @@ def test_timeline_tab_shows_an_election_live_and_in_the_replay(terminal: OpenTer
     t.press("1")
     t.until(r"LIVE t\+", r"1 fault\b")
     t.press("q", "q")
-    assert "over 0" in t.given_back()
+    assert "over 0" in t.wait_for_exit()
     t = terminal(120, 36)
     t.start("replay", recording)
     t.until("REPLAY")
@@ -93,39 +93,39 @@ def test_timeline_tab_shows_an_election_live_and_in_the_replay(terminal: OpenTer
     t.until("REPLAY")
 
 
-def test_a_terminal_may_shrink_and_grow_while_all_goes_on(terminal: OpenTerminal) -> None:
+def test_layout_follows_terminal_resizes(terminal: OpenTerminal) -> None:
     t = terminal(120, 36)
-    t.start("live", COLUMNS="80", LINES="24")  # as an exported shell variable would say for ever
-    t.until(*STANDING, "TOPOLOGY")
+    t.start("live", COLUMNS="80", LINES="24")  # stale values, as exported by a shell
+    t.until(*HEALTHY, "TOPOLOGY")
     t.resize(50, 12)
     t.until("terminal too small: 50x12", "minimum size: 60x18", "still running; q to quit")
     t.resize(80, 24)
-    t.until(*STANDING, gone="TOPOLOGY")
+    t.until(*HEALTHY, gone="TOPOLOGY")
     t.resize(120, 36)
-    t.until(*STANDING, "TOPOLOGY")
+    t.until(*HEALTHY, "TOPOLOGY")
     t.press("q", "q")
-    assert "over 0" in t.given_back()
+    assert "over 0" in t.wait_for_exit()
 
 
-def test_a_terminal_too_small_from_the_start_says_so_and_can_be_left(terminal: OpenTerminal) -> None:
+def test_too_small_terminal_shows_a_notice_and_can_quit(terminal: OpenTerminal) -> None:
     t = terminal(40, 10)
     t.start("live", "-n", "1")
     t.until("terminal too small: 40x10")
     t.press("q", "q")
-    assert "over 0" in t.given_back()
+    assert "over 0" in t.wait_for_exit()
 
 
-def test_a_killed_supervisor_is_one_line_and_a_clean_terminal(terminal: OpenTerminal) -> None:
+def test_killed_supervisor_is_reported_once_and_terminal_is_restored(terminal: OpenTerminal) -> None:
     t = terminal(80, 24)
     t.start("live")
-    t.until(*STANDING)
+    t.until(*HEALTHY)
     supervisor = t.supervisor()
     (zygote,) = children_of(supervisor)
     family = Watched([supervisor, zygote, *children_of(zygote)])
     os.kill(supervisor, signal.SIGKILL)
     t.until("STOPPED", "the supervisor terminated")
     t.press("q")
-    left = t.given_back()
+    left = t.wait_for_exit()
     assert left.count("the supervisor terminated") == 1
     assert "Traceback" not in left
     assert "over 4" in left
@@ -133,20 +133,20 @@ def test_a_killed_supervisor_is_one_line_and_a_clean_terminal(terminal: OpenTerm
 
 
 @pytest.mark.parametrize("signum", [signal.SIGTERM, signal.SIGINT, signal.SIGHUP])
-def test_a_signal_to_the_dashboard_gives_the_terminal_back(terminal: OpenTerminal, signum: signal.Signals) -> None:
+def test_signal_restores_the_terminal(terminal: OpenTerminal, signum: signal.Signals) -> None:
     t = terminal(80, 24)
     t.start("live", "-n", "3")
     t.until(r"3/3 QUORUM \[[●★]+\]", "Healthy: ")
     os.kill(parent_of(t.supervisor()), signum)
-    assert "over 130" in t.given_back()
+    assert "over 130" in t.wait_for_exit()
 
 
 @pytest.mark.parametrize("how", ["", "SIGHUP ignored", "without a shell"])
-def test_a_closed_terminal_ends_the_lab(terminal: OpenTerminal, how: str) -> None:
+def test_closed_terminal_stops_the_lab(terminal: OpenTerminal, how: str) -> None:
     t = terminal(80, 24)
-    if how == "SIGHUP ignored":  # as under nohup: then only the terminal itself tells
-        t.keys_typed("trap '' HUP")
-    t.start("live", "-n", "3", alone=how == "without a shell")  # whom the terminal belongs to is sent SIGCONT, too
+    if how == "SIGHUP ignored":  # as under nohup: only the terminal itself shows the hangup
+        t.type_line("trap '' HUP")
+    t.start("live", "-n", "3", alone=how == "without a shell")  # the session leader also receives SIGCONT
     t.until(r"3/3 QUORUM \[[●★]+\]")
     supervisor = t.supervisor()
     (zygote,) = children_of(supervisor)
@@ -156,93 +156,91 @@ def test_a_closed_terminal_ends_the_lab(terminal: OpenTerminal, how: str) -> Non
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="threads are counted in /proc")
-def test_who_is_told_to_go_on_without_having_been_stopped_reads_the_terminal_once(terminal: OpenTerminal) -> None:
-    """The kernel tells so whoever loses its terminal; a second reader would outlive the dashboard."""
+def test_spurious_sigcont_leaves_one_input_thread(terminal: OpenTerminal) -> None:
+    """The kernel sends SIGCONT to a process that loses its terminal. A second reader would outlive the dashboard."""
     t = terminal(80, 24)
     t.start("live", "-n", "1")
     t.until("Healthy: ")
-    front = parent_of(t.supervisor())
-    threads = os.listdir(f"/proc/{front}/task")
-    os.kill(front, signal.SIGCONT)
-    t.wait_for(
-        lambda: os.listdir(f"/proc/{front}/task") != threads
-    )  # what is typed before another reads is thrown away
+    ui_pid = parent_of(t.supervisor())
+    threads = os.listdir(f"/proc/{ui_pid}/task")
+    os.kill(ui_pid, signal.SIGCONT)
+    # Keys typed before the new reader thread starts are discarded.
+    t.wait_for(lambda: os.listdir(f"/proc/{ui_pid}/task") != threads)
     t.press("?")
     t.until("HELP: KEYS")
-    assert len(os.listdir(f"/proc/{front}/task")) == len(threads)
+    assert len(os.listdir(f"/proc/{ui_pid}/task")) == len(threads)
     t.press("Escape")
     t.until("Healthy: ", gone="HELP:")
     t.press("q", "q")
-    assert "over 0" in t.given_back()
+    assert "over 0" in t.wait_for_exit()
 
 
-def test_an_observer_sees_what_the_operator_does_and_asks_nothing(terminal: OpenTerminal, runtime: Path) -> None:
+def test_observer_sees_faults_but_cannot_send_commands(terminal: OpenTerminal, runtime: Path) -> None:
     operator, observer = terminal(80, 24), terminal(120, 36)
     operator.start("live", "-n", "3")
     operator.until(r"3/3 QUORUM \[[●★]+\]", "Healthy: ")
-    (lab,) = (
-        socket.parent.name for socket in runtime.rglob("control.sock")
-    )  # by its name: others may run on this machine
+    # Attach by name, because other labs may be running on this machine.
+    (lab,) = (socket.parent.name for socket in runtime.rglob("control.sock"))
     observer.start("attach", lab, "--observe", XDG_RUNTIME_DIR=str(runtime))
     observer.until(r"3/3 QUORUM \[[●★]+\]", "OBSERVE")
     operator.press(":", *"crash", "Space", *"n2", "Enter")
     observer.until(r"n2 +✖ ?(X|down)", "1 fault")
     observer.press("H")
     observer.press("u")
-    operator.press(":", *"put", "Space", "a", "Space", "b", "Enter")  # what comes after the observer's keys
+    operator.press(":", *"put", "Space", "a", "Space", "b", "Enter")  # ordered after the observer's keys
     operator.until("last put a b", r"n2 +✖ ?(X|down)")
     observer.press("q")
-    assert "over 0" in observer.given_back()
-    operator.until(r"n2 +✖ ?(X|down)")  # the lab is the operator's
+    assert "over 0" in observer.wait_for_exit()
+    operator.until(r"n2 +✖ ?(X|down)")  # the lab keeps running without the observer
     operator.press("q", "q")
-    assert "over 0" in operator.given_back()
+    assert "over 0" in operator.wait_for_exit()
 
 
-def test_errors_may_go_elsewhere(terminal: OpenTerminal, runtime: Path) -> None:
+def test_stderr_can_be_redirected(terminal: OpenTerminal, runtime: Path) -> None:
     t = terminal(80, 24)
     t.start("live", "-n", "3", redirected=f"2>{runtime}/errors")
     t.until(r"3/3 QUORUM \[[●★]+\]", "Healthy: ")
     t.press("q", "q")
-    assert "over 0" in t.given_back()
+    assert "over 0" in t.wait_for_exit()
     assert (runtime / "errors").read_text().startswith("faultline: ran ")
 
 
 @pytest.mark.parametrize("name", ["dumb", "unknown"])
-def test_a_terminal_that_cannot_be_drawn_on_gets_sentences(terminal: OpenTerminal, name: str) -> None:
+def test_dumb_terminal_falls_back_to_line_mode(terminal: OpenTerminal, name: str) -> None:
     t = terminal(120, 24)
     t.start("live", "-n", "3", TERM=name)
     t.until(r"Healthy: n\d is the leader in term \d")
-    t.keys_typed("crash leader")
+    t.type_line("crash leader")
     t.until(r"Fault 1: crash n\d\.", r"n\d is down\. 2 of 3 voters are running")
     t.press("C-d")
     t.until(r"The lab will stop: 3 nodes")
     t.press("C-d")
-    assert "over 0" in t.given_back()
+    assert "over 0" in t.wait_for_exit()
 
 
-def test_whoever_listens_goes_to_the_shell_and_hears_what_is_true_by_then(terminal: OpenTerminal) -> None:
+def test_line_mode_catches_up_after_suspend_and_resume(terminal: OpenTerminal) -> None:
     t = terminal(120, 24)
-    t.keys_typed("set -m")
+    t.type_line("set -m")
     t.start("live", "-n", "3", "--lines")
     t.until(r"Healthy: n\d is the leader in term \d")
-    t.keys_typed("pause leader for 1s")
+    t.type_line("pause leader for 1s")
     t.until(r"Fault 1: pause n\d for 1 second")
     t.press("C-z")
     t.until("Stopped")
-    t.keys_typed("clear; sleep 2; fg")
+    t.type_line("clear; sleep 2; fg")
     t.until(r"Fault 1 ended: expired\.", r"Healthy: n\d is the leader in term \d")
     t.press("C-d", "C-d")
     t.until(r"The lab ran 0 minutes \d+ seconds")
 
 
-def test_a_recording_wants_a_terminal_that_can_be_drawn_on(terminal: OpenTerminal) -> None:
+def test_demo_rejects_dumb_terminal(terminal: OpenTerminal) -> None:
     t = terminal(120, 24)
     t.start("demo", TERM="dumb")
     t.until(r"does not support TERM=dumb")
-    assert "over 4" in t.given_back()
+    assert "over 4" in t.wait_for_exit()
 
 
-def test_a_lab_is_left_alone_and_found_again(terminal: OpenTerminal, runtime: Path) -> None:
+def test_kept_lab_can_be_reattached(terminal: OpenTerminal, runtime: Path) -> None:
     t = terminal(80, 24)
     t.start("live", "-n", "3")
     t.until(r"3/3 QUORUM \[[●★]+\]", "Healthy: ")
@@ -251,28 +249,28 @@ def test_a_lab_is_left_alone_and_found_again(terminal: OpenTerminal, runtime: Pa
     t.press("q")
     t.until(r"The lab will stop: 3 nodes, uptime 0:\d\d, 1 fault, not recorded\.", "k +Keep running", "esc +Cancel")
     t.press("k")
-    found = re.search(r"to reattach: \S*faultline attach (\S+)", t.given_back())
+    found = re.search(r"to reattach: \S*faultline attach (\S+)", t.wait_for_exit())
     assert found is not None
     t.start("attach", found[1], XDG_RUNTIME_DIR=str(runtime))
     t.until("1 fault", "isolate n2")
     t.press("q")
-    t.given_back()
+    t.wait_for_exit()
     t.start("attach", "--end", found[1], XDG_RUNTIME_DIR=str(runtime))
     t.until(r"lab \S+ stopped")
 
 
-def test_to_the_shell_and_back_to_the_lab_as_it_is_by_then(terminal: OpenTerminal) -> None:
+def test_dashboard_catches_up_after_suspend_and_resume(terminal: OpenTerminal) -> None:
     t = terminal(80, 24)
-    t.keys_typed("set -m")
+    t.type_line("set -m")
     t.start("live", "-n", "3")
     t.until(r"3/3 QUORUM \[[●★]+\]", "Healthy: ")
     t.press(":", *"isolate", "Space", *"n2", "Space", *"for", "Space", *"1s", "Enter")
     t.until("1 fault")
     t.press("C-z")
     t.until("Stopped")
-    t.keys_typed("sleep 2; echo by  then")
+    t.type_line("sleep 2; echo by  then")
     t.until(r"by then")
-    t.keys_typed("fg")
+    t.type_line("fg")
     t.until(r"3/3 QUORUM \[[●★]+\]", "no faults", "HEAL +isolate n2")
     t.press("q", "q")
-    t.given_back()
+    t.wait_for_exit()

@@ -1,4 +1,4 @@
-"""The debugger in a real terminal: an election, a lost vote, and a failure that opens at the broken law."""
+"""The debugger in a real terminal: an election, a dropped vote, and a repro that opens at the violation."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ pytestmark = [
     pytest.mark.slow,
     pytest.mark.terminal,
     pytest.mark.timeout(120),
-    pytest.mark.skipif(shutil.which("tmux") is None, reason="tmux is not here: apt-get install tmux"),
+    pytest.mark.skipif(shutil.which("tmux") is None, reason="tmux is not installed: apt-get install tmux"),
 ]
 
 
 @pytest.mark.parametrize(("columns", "rows"), [(80, 24), (120, 36), (200, 50)], ids=lambda value: str(value))
-def test_an_election_is_there_at_once_and_a_vote_can_be_lost(runtime: Path, columns: int, rows: int) -> None:
+def test_debugger_opens_at_an_election_and_can_drop_a_vote(runtime: Path, columns: int, rows: int) -> None:
     t = Terminal(runtime, columns, rows)
     try:
         t.start("debug", "4", "--calm", XDG_STATE_HOME=str(runtime / "state"))
@@ -33,12 +33,12 @@ def test_an_election_is_there_at_once_and_a_vote_can_be_lost(runtime: Path, colu
         t.press("v")
         t.until(r"a  original run", r"b  drop m")
         t.press("q")
-        assert "over 0" in t.given_back()
+        assert "over 0" in t.wait_for_exit()
     finally:
         t.close()
 
 
-def test_a_failure_opens_at_the_broken_law(runtime: Path) -> None:
+def test_repro_opens_at_the_violation(runtime: Path) -> None:
     file = runtime / "repro.json"
     file.write_bytes(written(repro_of(run(Setup(seed=0, mistakes=("apply_before_commit",), steps=2_000)))))
     t = Terminal(runtime, 120, 36)
@@ -46,6 +46,6 @@ def test_a_failure_opens_at_the_broken_law(runtime: Path) -> None:
         t.start("debug", str(file), XDG_STATE_HOME=str(runtime / "state"))
         t.until(r"why violation", r"✖ ")
         t.press("q")
-        assert "over 1" in t.given_back()
+        assert "over 1" in t.wait_for_exit()
     finally:
         t.close()

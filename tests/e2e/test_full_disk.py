@@ -1,4 +1,4 @@
-"""Disks that fill up under a lab: whoever meets it says so, nothing false is told, and with room again all that was promised is there."""
+"""Nodes report a full disk, and no acknowledged write is missing once space is available again."""
 
 from __future__ import annotations
 
@@ -14,16 +14,16 @@ from tests.e2e.small_disk import SmallDisk
 
 pytestmark = pytest.mark.processes
 
-# Three first segments find room, and not all of the second ones.
+# Each size fits the first segment of all three nodes, but not every second segment.
 SIZES_KIB = range(900, 6_900, 300)
 
 
 def down(view: ClusterView) -> dict[NodeId, str]:
-    """Who has ended -> its last words."""
+    """Return the last warning of each node that is down."""
     return {node.node: node.last_complaint for node in view.nodes.values() if node.process == "down"}
 
 
-async def fills_up(labs: Labs, disk: SmallDisk, kib: int, snapshot_every: int) -> None:
+async def fill_disk_and_recover(labs: Labs, disk: SmallDisk, kib: int, snapshot_every: int) -> None:
     disk.resize(kib)
     spec = LabSpec(nodes=3, seed=kib, data_dir=str(disk.path / "data"), workload_rate=4_000)
     policy = policy_of(spec)
@@ -32,9 +32,8 @@ async def fills_up(labs: Labs, disk: SmallDisk, kib: int, snapshot_every: int) -
     await lab.until(lambda view: len(down(view)) > 1 and all(down(view).values()), 60)
     assert down(lab.view) == {node: f"{disk.path}/data/{node}: No space left on device" for node in down(lab.view)}
     disk.resize(200_000)
-    await lab.ask(
-        "crash all"
-    )  # the last one may have met the full disk, too, and not yet have told; refused when it has
+    # The last node may also have exited without having been reported yet, so this command may be rejected.
+    await lab.ask("crash all")
     await lab.order("restart all")
     await lab.until(standing)
     await lab.order("workload off")
@@ -46,19 +45,19 @@ async def fills_up(labs: Labs, disk: SmallDisk, kib: int, snapshot_every: int) -
     assert {light.light: light.state for light in view.lights.values() if light.state == "violated"} == {}
 
 
-async def test_nodes_without_room_name_the_disk_and_are_back_with_it(small_disk: SmallDisk, labs: Labs) -> None:
-    await fills_up(labs, small_disk, 1_200, snapshot_every=10_000)
+async def test_nodes_report_full_disk_and_recover_when_space_returns(small_disk: SmallDisk, labs: Labs) -> None:
+    await fill_disk_and_recover(labs, small_disk, 1_200, snapshot_every=10_000)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("kib", SIZES_KIB)
-async def test_disks_of_every_size(small_disk: SmallDisk, labs: Labs, kib: int) -> None:
-    """Snapshots find no room in some, segments in others."""
-    await fills_up(labs, small_disk, kib, snapshot_every=300)
+async def test_nodes_recover_from_full_disks_of_many_sizes(small_disk: SmallDisk, labs: Labs, kib: int) -> None:
+    """Depending on the size, either a snapshot or a segment hits the full disk."""
+    await fill_disk_and_recover(labs, small_disk, kib, snapshot_every=300)
 
 
-async def test_a_lab_whose_own_directory_has_no_room_goes_on(small_disk: SmallDisk, labs: Labs) -> None:
-    """Its processes write their last words there, and the history of its clients."""
+async def test_lab_survives_full_run_directory(small_disk: SmallDisk, labs: Labs) -> None:
+    """The run directory holds the error output of the processes and the client history."""
     small_disk.resize(4_000)
     labs.base, base = small_disk.path, labs.base
     lab = await labs.open()

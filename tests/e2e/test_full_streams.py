@@ -1,4 +1,4 @@
-"""Standard output or standard error on a full disk: the verdict is told all the same, by every command there is."""
+"""Every command still reports its result when standard output or standard error is on a full disk."""
 
 from __future__ import annotations
 
@@ -18,52 +18,57 @@ from scenarios.catalog import load
 from scenarios.verdict.judging import judge, seal
 from tests.cluster.telemetry.happened import opened
 from tests.e2e.fronts import environment
-from tests.e2e.hand_made_runs import TWICE
+from tests.e2e.hand_made_runs import DOUBLE_CHARGES
 from tests.scenarios.run_dirs import stale_lock_run
 from tui.cli import Commands
 
 pytestmark = [
     pytest.mark.processes,
-    pytest.mark.skipif(not Path("/dev/full").exists(), reason="a disk that is always full is Linux's"),
+    pytest.mark.skipif(not Path("/dev/full").exists(), reason="needs /dev/full"),
 ]
 VIOLATION, USAGE, ENVIRONMENT = 1, 2, 4
 INCIDENT = "stale-lock-holder --seed 7 --runs {here}"
 
 
-class Trial(NamedTuple):
-    """A command line, its exit code, and whether it has something for standard output. {here} is a directory with files of all kinds."""
+class Case(NamedTuple):
+    """A command line and its expected result.
+
+    Attributes:
+        line: The arguments. `{here}` stands for a directory of sample files.
+        has_output: Whether the command writes to standard output.
+    """
 
     line: str
     code: int = 0
-    speaks: bool = True
+    has_output: bool = True
 
 
-# Every command. One that would take long, or a terminal, is refused here.
-TRIALS = {
-    "live": Trial("--headless -n 1 --for 1s --script {here}/drill.txt", VIOLATION),
-    "attach": Trial("nowhere", USAGE, speaks=False),
-    "incidents": Trial("--runs {here}"),
-    "show": Trial("stale-lock-holder"),
-    "run": Trial(INCIDENT, VIOLATION),
-    "pair": Trial(INCIDENT, VIOLATION),
-    "matrix": Trial(INCIDENT),
-    "meta": Trial(INCIDENT, VIOLATION),
-    "verify": Trial("{here}/run", VIOLATION),
-    "replay": Trial("{here}/no.flt", USAGE, speaks=False),
-    "export": Trial("{here}/whole.flt"),
-    "recover": Trial("{here}/n3 --to {here}/new"),
-    "sim": Trial("--seeds 0 --break apply_before_commit --out {here}", VIOLATION),
-    "debug": Trial("1 --steps 200 --do why --do step"),
-    "check": Trial("{here}/history.jsonl", VIOLATION),
-    "compile": Trial("--no-such", USAGE, speaks=False),
-    "doctor": Trial("--no-such", USAGE, speaks=False),  # what it finds hangs upon the machine
-    "bench": Trial("no-such", USAGE, speaks=False),
-    "screenshots": Trial("--no-such", USAGE, speaks=False),
-    "completion": Trial("bash"),
-    "demo": Trial("--list"),
-    "drill": Trial("no-such", USAGE, speaks=False),
-    "drills": Trial(""),
-    "config": Trial(""),
+# One case per command. Commands that are slow or need a terminal get a usage error.
+CASES = {
+    "live": Case("--headless -n 1 --for 1s --script {here}/drill.txt", VIOLATION),
+    "attach": Case("nowhere", USAGE, has_output=False),
+    "incidents": Case("--runs {here}"),
+    "show": Case("stale-lock-holder"),
+    "run": Case(INCIDENT, VIOLATION),
+    "pair": Case(INCIDENT, VIOLATION),
+    "matrix": Case(INCIDENT),
+    "meta": Case(INCIDENT, VIOLATION),
+    "verify": Case("{here}/run", VIOLATION),
+    "replay": Case("{here}/no.flt", USAGE, has_output=False),
+    "export": Case("{here}/whole.flt"),
+    "recover": Case("{here}/n3 --to {here}/new"),
+    "sim": Case("--seeds 0 --break apply_before_commit --out {here}", VIOLATION),
+    "debug": Case("1 --steps 200 --do why --do step"),
+    "check": Case("{here}/history.jsonl", VIOLATION),
+    "compile": Case("--no-such", USAGE, has_output=False),
+    "doctor": Case("--no-such", USAGE, has_output=False),  # its findings depend on the machine
+    "bench": Case("no-such", USAGE, has_output=False),
+    "screenshots": Case("--no-such", USAGE, has_output=False),
+    "completion": Case("bash"),
+    "demo": Case("--list"),
+    "drill": Case("no-such", USAGE, has_output=False),
+    "drills": Case(""),
+    "config": Case(""),
 }
 
 
@@ -71,10 +76,12 @@ TRIALS = {
 def here(runtime: Path) -> Path:
     (runtime / "drill.txt").write_text("at 0 expect n1 down within 100ms\n")
     (runtime / "history.jsonl").write_text(
-        '{"type": "invoke", "process": 1, "f": "write", "value": 1}\n{"type": "ok", "process": 1, "f": "write", "value": 1}\n'
-        '{"type": "invoke", "process": 1, "f": "read"}\n{"type": "ok", "process": 1, "f": "read", "value": 2}\n'
+        '{"type": "invoke", "process": 1, "f": "write", "value": 1}\n'
+        '{"type": "ok", "process": 1, "f": "write", "value": 1}\n'
+        '{"type": "invoke", "process": 1, "f": "read"}\n'
+        '{"type": "ok", "process": 1, "f": "read", "value": 2}\n'
     )
-    made = stale_lock_run(runtime / "run", TWICE)
+    made = stale_lock_run(runtime / "run", DOUBLE_CHARGES)
     seal(made, judge(load("stale-lock-holder"), made, 1.0))
     journal = Journal(str(runtime / "whole.flt"), print)
     journal.write(opened())
@@ -87,10 +94,10 @@ def here(runtime: Path) -> Path:
     return runtime
 
 
-def ended(here: Path, name: str, *, full: str) -> tuple[int, str]:
-    """Exit code, and what came of the stream that is not full."""
+def run_with_full_stream(here: Path, name: str, *, full: str) -> tuple[int, str]:
+    """Run a command with one stream on /dev/full. Return the exit code and the text of the other stream."""
     other = {"stdout": "stderr", "stderr": "stdout"}[full]
-    line = [name, *TRIALS[name].line.format(here=here).split()]
+    line = [name, *CASES[name].line.format(here=here).split()]
     with Path("/dev/full").open("wb") as disk:
         done = subprocess.run(
             [sys.executable, "-P", "-m", "tests.e2e.hand_made_runs", *line],
@@ -102,21 +109,21 @@ def ended(here: Path, name: str, *, full: str) -> tuple[int, str]:
 
 
 @pytest.mark.parametrize("name", Commands.HELP)
-def test_a_full_standard_error_changes_no_exit_code(here: Path, name: str) -> None:
-    code, said = ended(here, name, full="stderr")
-    assert (code, bool(said)) == (TRIALS[name].code, TRIALS[name].speaks)
+def test_full_stderr_does_not_change_the_exit_code(here: Path, name: str) -> None:
+    code, output = run_with_full_stream(here, name, full="stderr")
+    assert (code, bool(output)) == (CASES[name].code, CASES[name].has_output)
 
 
 @pytest.mark.parametrize("name", Commands.HELP)
-def test_a_full_standard_output_is_told_with_the_verdict(here: Path, name: str) -> None:
-    trial = TRIALS[name]
-    code, said = ended(here, name, full="stdout")
-    last = said.splitlines()[-1]
-    assert "Traceback" not in said
-    if trial.speaks:
+def test_full_stdout_is_reported_with_the_original_exit_code(here: Path, name: str) -> None:
+    case = CASES[name]
+    code, output = run_with_full_stream(here, name, full="stdout")
+    last = output.splitlines()[-1]
+    assert "Traceback" not in output
+    if case.has_output:
         assert (code, last) == (
             ENVIRONMENT,
-            f"faultline: standard output: No space left on device (the exit code would have been {trial.code})",
+            f"faultline: standard output: No space left on device (the exit code would have been {case.code})",
         )
     else:
-        assert (code, last.startswith("faultline: ")) == (trial.code, True)
+        assert (code, last.startswith("faultline: ")) == (case.code, True)

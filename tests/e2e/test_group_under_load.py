@@ -1,4 +1,4 @@
-"""Changes of the group, snapshots and transfers while clients write, with SIGKILL and SIGSTOP in between: nothing acknowledged is lost."""
+"""No acknowledged write is lost across membership changes, snapshots, leader transfers, crashes and pauses."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from tests.e2e import fronts
 
 pytestmark = [pytest.mark.processes, pytest.mark.timeout(120)]
 
-# A snapshot every two hundred entries; the nodes take it up when they start again.
+# Take a snapshot every 200 entries. The setting applies after a restart.
 OPENING = (
     "at 0 set snapshot_every 200",
     "at 0 set snapshot_trailing 50",
@@ -23,7 +23,7 @@ OPENING = (
     "at 2.2 crash n4,n5",
     "at 2.9 restart all",
 )
-ACTS = (
+ACTIONS = (
     "add n6",
     "remove n2",
     "replace n3 n7",
@@ -37,47 +37,31 @@ ACTS = (
     "crash leader",
     "cut leader | rest for 1s",
 )
-APART_S = 1.6
+INTERVAL_S = 1.6
 
 
 def script(seed: int) -> tuple[str, float]:
-    """All acts in an order of the seed's, each crash restarted; and how long the run is."""
-    acts = list(ACTS)
-    random.Random(seed).shuffle(acts)
+    """Return a script of all actions in seeded order, with a restart after each crash, and its duration in seconds."""
+    actions = list(ACTIONS)
+    random.Random(seed).shuffle(actions)
     lines = list(OPENING)
     at_s = 4.0
-    for act in acts:
-        lines.append(f"at {at_s:.1f} {act}")
-        if act.startswith("crash"):
+    for action in actions:
+        lines.append(f"at {at_s:.1f} {action}")
+        if action.startswith("crash"):
             lines.append(f"at {at_s + APART_S / 2:.1f} restart all")
-        at_s += APART_S
+        at_s += INTERVAL_S
     return "\n".join(lines), at_s + 2
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(10))
-def test_nothing_acknowledged_is_lost_and_every_history_is_linearizable(runtime: Path, seed: int) -> None:
+def test_no_acked_write_is_lost_and_history_is_linearizable(runtime: Path, seed: int) -> None:
     lines, for_s = script(seed)
-    done = fronts.faultline(
-        runtime,
-        "live",
-        "--headless",
-        "-n",
-        "5",
-        "--rate",
-        "300",
-        "--seed",
-        str(seed + 1),
-        "--for",
-        f"{for_s:g}s",
-        "--json",
-        "--script",
-        "-",
-        stdin=lines.encode(),
-        within_s=90.0,
-    )
+    options = ("-n", "5", "--rate", "300", "--seed", str(seed + 1), "--for", f"{for_s:g}s", "--json", "--script", "-")
+    done = fronts.faultline(runtime, "live", "--headless", *options, stdin=lines.encode(), within_s=90.0)
     report = json.loads(done.stdout)
-    assert report["acked"] > 500, "it was under load"
+    assert report["acked"] > 500, "the cluster was under load"
     assert len(report["leaders"]) > 3, "leaders changed"
     assert (report["acked_lost"], report["linearizable"], report["invariants"]["violations"]) == (0, True, [])
     assert report["clean_exit"]

@@ -1,4 +1,4 @@
-"""Incidents in a real terminal: watched, touched while they go on, looked into, left; from a lab, and without one."""
+"""The incident screens in a real terminal: watching, changing, inspecting and quitting runs, with or without a lab."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ pytestmark = [
     pytest.mark.processes,
     pytest.mark.terminal,
     pytest.mark.timeout(180),
-    pytest.mark.skipif(shutil.which("tmux") is None, reason="tmux is not here: apt-get install tmux"),
+    pytest.mark.skipif(shutil.which("tmux") is None, reason="tmux is not installed: apt-get install tmux"),
 ]
 
 OpenTerminal = Callable[[int, int], Terminal]
@@ -38,7 +38,7 @@ def terminal(runtime: Path) -> Iterator[OpenTerminal]:
 
 
 @pytest.mark.parametrize(("columns", "rows"), [(80, 24), (120, 36), (200, 50)], ids=lambda value: str(value))
-def test_a_run_is_watched_to_its_verdict_and_its_exit_code(
+def test_watched_run_shows_verdict_and_sets_exit_code(
     terminal: OpenTerminal, runtime: Path, columns: int, rows: int
 ) -> None:
     t = terminal(columns, rows)
@@ -50,12 +50,12 @@ def test_a_run_is_watched_to_its_verdict_and_its_exit_code(
     t.press("Escape")
     t.until("FAIL", gone="RAW RECORDS")
     t.press("q")
-    screen = t.given_back()
+    screen = t.wait_for_exit()
     assert "over 1" in screen
     assert "stale-lock-holder · broken · FAIL · 10 violations" in screen
 
 
-def test_a_toggle_flipped_while_w1_stands_still_cures(terminal: OpenTerminal, runtime: Path) -> None:
+def test_enabling_fencing_during_the_pause_fixes_the_run(terminal: OpenTerminal, runtime: Path) -> None:
     t = terminal(120, 36)
     t.start(*WATCH, XDG_STATE_HOME=str(runtime / "state"))
     t.until(r"‖Z")
@@ -65,12 +65,12 @@ def test_a_toggle_flipped_while_w1_stands_still_cures(terminal: OpenTerminal, ru
         r"PASS +0 violations", r"rejected as stale 10 ✓", r"PASS with 0 violations after manual actions: set fencing=on"
     )
     t.press("q")
-    assert "over 0" in t.given_back()
+    assert "over 0" in t.wait_for_exit()
     (run_dir,) = (runtime / "state" / "faultline" / "runs").iterdir()
     assert run_dir.name.endswith("-broken-changed")
 
 
-def test_both_sides_run_beside_each_other_and_the_list_tells_of_them(terminal: OpenTerminal, runtime: Path) -> None:
+def test_broken_and_fixed_run_side_by_side_and_appear_in_the_list(terminal: OpenTerminal, runtime: Path) -> None:
     t = terminal(120, 36)
     t.start("run", "stale-lock-holder", "--watch", "--without", "faults", XDG_STATE_HOME=str(runtime / "state"))
     t.until(r"VACUOUS", r"is inconclusive")
@@ -82,23 +82,23 @@ def test_both_sides_run_beside_each_other_and_the_list_tells_of_them(terminal: O
     t.press("1")
     t.until(r"no lab is running")
     t.press("q")
-    t.given_back()
+    t.wait_for_exit()
 
 
-def test_leaving_in_the_middle_leaves_nothing(terminal: OpenTerminal, runtime: Path) -> None:
+def test_quitting_mid_run_leaves_no_processes(terminal: OpenTerminal, runtime: Path) -> None:
     t = terminal(80, 24)
     t.start(*WATCH, XDG_STATE_HOME=str(runtime / "state"))
     t.until(r"‖Z")
-    forked = [pid for pid in _below(t) if _is_of_a_run(pid)]
+    forked = [pid for pid in _descendants(t) if _belongs_to_run(pid)]
     (runner,) = [pid for pid in forked if parent_of(pid) not in forked]
     assert len(forked) > 5
     with closing(Watched([runner, *forked])) as family:
         t.press("q", "q")
-        assert "Traceback" not in t.given_back()
+        assert "Traceback" not in t.wait_for_exit()
         assert family.still_there() == []
 
 
-def test_a_finished_run_is_opened_again(terminal: OpenTerminal, runtime: Path) -> None:
+def test_finished_run_can_be_replayed(terminal: OpenTerminal, runtime: Path) -> None:
     t = terminal(120, 36)
     t.start("run", "stale-lock-holder", "--variant", "canonical", "--runs", str(runtime / "runs"))
     t.until(r"fixed · PASS", r"over 0")
@@ -106,10 +106,10 @@ def test_a_finished_run_is_opened_again(terminal: OpenTerminal, runtime: Path) -
     t.start("replay", str(run_dir))
     t.until(r"FIXED \[○+\]", r"PASS +0 violations", r"rejected as stale 10 ✓", r"not run yet")
     t.press("q")
-    assert "over 0" in t.given_back()
+    assert "over 0" in t.wait_for_exit()
 
 
-def test_from_a_lab_with_five_and_back(terminal: OpenTerminal, runtime: Path) -> None:
+def test_incidents_tab_opens_from_a_live_lab(terminal: OpenTerminal, runtime: Path) -> None:
     t = terminal(120, 36)
     t.start("live", "-n", "3", XDG_STATE_HOME=str(runtime / "state"))
     t.until(r"Healthy: n\d is the leader")
@@ -120,23 +120,23 @@ def test_from_a_lab_with_five_and_back(terminal: OpenTerminal, runtime: Path) ->
     t.press("5", "v")
     t.until(r"\d\d [a-z0-9-]+ │", r"BROKEN \[")
     t.press("q", "q")
-    screen = t.given_back()
+    screen = t.wait_for_exit()
     assert "over 0" in screen
     assert "Traceback" not in screen
 
 
-def test_without_colour_and_in_ascii(terminal: OpenTerminal, runtime: Path) -> None:
+def test_ascii_option_draws_only_ascii(terminal: OpenTerminal, runtime: Path) -> None:
     t = terminal(120, 36)
     t.start(*WATCH, "--ascii", XDG_STATE_HOME=str(runtime / "state"))
     text = t.until(r"=Z", r"pause w1 +%")
     assert text.isascii()
     t.until(r"FAIL +10 violations", r"2 x")
     t.press("q")
-    t.given_back()
+    t.wait_for_exit()
 
 
-def _below(t: Terminal) -> list[int]:
-    """Everything that runs below the terminal's shell."""
+def _descendants(t: Terminal) -> list[int]:
+    """Return the pids of the terminal's shell and all its descendants."""
     found, pending = list[int](), [t.shell]
     while pending:
         pid = pending.pop()
@@ -145,8 +145,8 @@ def _below(t: Terminal) -> list[int]:
     return found
 
 
-def _is_of_a_run(pid: int) -> bool:
-    """The runner, or what was forked from it and has its command line still."""
+def _belongs_to_run(pid: int) -> bool:
+    """Return whether the process is the incident runner, or a fork that still has the runner's command line."""
     try:
         words = Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")
     except OSError:

@@ -34,16 +34,16 @@ def _interrupted(runtime: Path, folder: Path, *arguments: str) -> tuple[int, dic
     ) as sweep:
         assert sweep.stderr is not None
         assert "seeds," in sweep.stderr.readline()  # the first line of progress
-        players = psutil.Process(sweep.pid).children(recursive=True)
+        workers = psutil.Process(sweep.pid).children(recursive=True)
         os.killpg(sweep.pid, signal.SIGINT)
         out, err = sweep.communicate(timeout=WITHIN_S)
-    _, alive = psutil.wait_procs(players, timeout=WITHIN_S)
+    _, alive = psutil.wait_procs(workers, timeout=WITHIN_S)
     assert not alive
     return sweep.returncode, json.loads(out), err
 
 
 @pytest.mark.parametrize("jobs", ["1", "2"])
-def test_what_was_played_until_then_is_told(runtime: Path, tmp_path: Path, jobs: str) -> None:
+def test_interrupted_sweep_reports_completed_seeds(runtime: Path, tmp_path: Path, jobs: str) -> None:
     code, report, err = _interrupted(runtime, tmp_path, "--jobs", jobs)
     assert code == INTERRUPTED
     assert report["interrupted"] is True
@@ -54,7 +54,7 @@ def test_what_was_played_until_then_is_told(runtime: Path, tmp_path: Path, jobs:
     assert "Traceback" not in err
 
 
-def test_failures_found_until_then_are_written(runtime: Path, tmp_path: Path) -> None:
+def test_interrupted_sweep_writes_repro_files(runtime: Path, tmp_path: Path) -> None:
     code, report, _ = _interrupted(runtime, tmp_path, "--break", "credit_acks_to_wrong_follower")
     assert code == INTERRUPTED
     assert report["verdict"] == "violated"
@@ -65,7 +65,7 @@ def test_failures_found_until_then_are_written(runtime: Path, tmp_path: Path) ->
 
 
 @pytest.mark.parametrize("ending", ENDINGS)
-def test_no_player_outlives_its_sweep(runtime: Path, tmp_path: Path, ending: str) -> None:
+def test_no_worker_outlives_the_sweep(runtime: Path, tmp_path: Path, ending: str) -> None:
     command = [sys.executable, "-P", "-m", "tui", "sim", "--jobs", "2", "--seeds", "0..9999999"]
     with subprocess.Popen(
         command,
@@ -78,21 +78,21 @@ def test_no_player_outlives_its_sweep(runtime: Path, tmp_path: Path, ending: str
     ) as sweep:
         assert sweep.stderr is not None
         assert "seeds," in sweep.stderr.readline()
-        players = psutil.Process(sweep.pid).children(recursive=True)
-        assert len(players) >= 2
+        workers = psutil.Process(sweep.pid).children(recursive=True)
+        assert len(workers) >= 2
         first, *more = ENDINGS[ending]
         sweep.send_signal(first)
         for another in more:
             # From here on nothing is left to do but to be rid of the players.
             assert any(line.startswith("faultline: interrupted") for line in sweep.stderr)
             sweep.send_signal(another)
-        _, alive = psutil.wait_procs(players, timeout=WITHIN_S)
-        for player in alive:
-            player.kill()
+        _, alive = psutil.wait_procs(workers, timeout=WITHIN_S)
+        for worker in alive:
+            worker.kill()
         assert not alive
 
 
-def test_a_player_that_was_killed_is_no_violation(runtime: Path, tmp_path: Path) -> None:
+def test_killed_worker_is_an_environment_error(runtime: Path, tmp_path: Path) -> None:
     command = [sys.executable, "-P", "-m", "tui", "sim", "--json", "--jobs", "2", "--seeds", "0..9999999"]
     pipe = subprocess.PIPE
     with subprocess.Popen(
@@ -100,8 +100,8 @@ def test_a_player_that_was_killed_is_no_violation(runtime: Path, tmp_path: Path)
     ) as sweep:
         assert sweep.stderr is not None
         assert "seeds," in sweep.stderr.readline()
-        players = [one for one in psutil.Process(sweep.pid).children() if "--multiprocessing-fork" in one.cmdline()]
-        players[0].kill()
+        workers = [one for one in psutil.Process(sweep.pid).children() if "--multiprocessing-fork" in one.cmdline()]
+        workers[0].kill()
         out, err = sweep.communicate(timeout=WITHIN_S)
     report = json.loads(out)
     assert sweep.returncode == ENVIRONMENT
@@ -111,5 +111,5 @@ def test_a_player_that_was_killed_is_no_violation(runtime: Path, tmp_path: Path)
         "faultline: a worker process was killed by an external signal: interrupted after"
     )
     assert "Traceback" not in err
-    _, alive = psutil.wait_procs(players, timeout=WITHIN_S)
+    _, alive = psutil.wait_procs(workers, timeout=WITHIN_S)
     assert not alive

@@ -1,4 +1,4 @@
-"""A headless run that keeps its lab: judged like any other, and the lab is there for the next seat."""
+"""A headless run with `--keep` is checked as usual and leaves its lab running for the next client."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from tests.e2e.fronts import faultline
 pytestmark = [pytest.mark.processes]
 
 
-def test_a_kept_lab_goes_on_after_a_headless_run_and_is_ended_by_name(runtime: Path) -> None:
+def test_kept_lab_outlives_headless_run_and_is_stopped_by_name(runtime: Path) -> None:
     done = faultline(runtime, "live", "--headless", "-n", "3", "--for", "1s", "--json", "--keep")
     assert done.returncode == 0, done.stderr
     lab = json.loads(done.stdout)["kept"]
@@ -22,7 +22,7 @@ def test_a_kept_lab_goes_on_after_a_headless_run_and_is_ended_by_name(runtime: P
     assert faultline(runtime, "attach", "--end", lab).returncode == 2
 
 
-def test_a_script_may_keep_its_lab(runtime: Path) -> None:
+def test_script_can_keep_the_lab(runtime: Path) -> None:
     script = runtime / "keep.txt"
     script.write_text("at 0.2 keep\n")
     done = faultline(runtime, "live", "--headless", "-n", "3", "--for", "1s", "--json", "--script", str(script))

@@ -1,4 +1,4 @@
-"""Whoever loses the terminal in the middle of a drill goes on with it in another one."""
+"""A drill whose terminal was closed can be resumed in another terminal."""
 
 from __future__ import annotations
 
@@ -16,27 +16,27 @@ pytestmark = [
     pytest.mark.terminal,
     pytest.mark.slow,
     pytest.mark.timeout(300),
-    pytest.mark.skipif(shutil.which("tmux") is None, reason="tmux is not here: apt-get install tmux"),
+    pytest.mark.skipif(shutil.which("tmux") is None, reason="tmux is not installed: apt-get install tmux"),
 ]
 
 
-def below(pid: int) -> list[int]:
-    return [found for child in children_of(pid) for found in (child, *below(child))]
+def descendants(pid: int) -> list[int]:
+    return [found for child in children_of(pid) for found in (child, *descendants(child))]
 
 
 @pytest.mark.parametrize("how", ["desk", "lines", "SIGHUP ignored"])
-def test_a_drill_goes_on_in_another_terminal(how: str, runtime: Path) -> None:
+def test_drill_resumes_in_another_terminal(how: str, runtime: Path) -> None:
     state = {"XDG_STATE_HOME": str(runtime / "state")}
     places = [runtime / "lost", runtime / "next"]
     for place in places:
         place.mkdir()
     with closing(Terminal(places[0], 120, 36)) as lost:
-        if how == "SIGHUP ignored":  # as under nohup: then only the terminal itself tells
-            lost.keys_typed("trap '' HUP")
+        if how == "SIGHUP ignored":  # as under nohup: only the terminal itself shows the hangup
+            lost.type_line("trap '' HUP")
         lines = ["--lines"] * (how != "desk")
         lost.start("drill", "stale-lock-holder", "--seed", "7", "--scale", "0.3", *lines, **state)
         lost.until("batch 1: clean" if lines else r"batch 2\b", *([] if lines else ["✓"]))
-        with closing(Watched(below(lost.shell))) as family:
+        with closing(Watched(descendants(lost.shell))) as family:
             lost.hang_up()
             assert family.still_there() == []
     with closing(Terminal(places[1], 120, 36)) as found:

@@ -1,6 +1,6 @@
 """The built wheel works with every direct dependency at its declared lower bound. These tests need a package index.
 
-Each bound is installed as an exact pin, so a bound that names no release, or conflicts with another dependency, fails too.
+Each bound is installed as an exact pin, so a bound that names no release or conflicts with another also fails.
 """
 
 from __future__ import annotations
@@ -160,12 +160,12 @@ def test_dashboard_draws_and_applies_a_fault(extras, request, runtime):
         "3",
     ]
     with closing(Terminal(runtime, 120, 36)) as terminal:
-        terminal.keys_typed(f"cd {runtime}; clear; {shlex.join(command)}; echo over $?")
+        terminal.type_line(f"cd {runtime}; clear; {shlex.join(command)}; echo over $?")
         terminal.until(r"5/5 QUORUM", r"n\d +★ ?(L|leader)")
-        terminal.keys_typed(":crash n2")
+        terminal.type_line(":crash n2")
         terminal.until(r"4/5 QUORUM")
         terminal.press("q", "q")
-        assert "over 0" in terminal.given_back()
+        assert "over 0" in terminal.wait_for_exit()
 
 
 @pytest.mark.parametrize(

@@ -1,6 +1,6 @@
-"""Mistakes made on purpose turn the lights red from one end to the other: real processes, real clients, the exit code of the run.
+"""Injected bugs are detected end to end: with real processes and clients, in the report and in the exit code.
 
-Law: each script is also run without the mistake, and then everything is green: the red is the mistake's, not the script's.
+Each script also runs without the bug and must then pass, which shows that the bug causes the violation.
 """
 
 from __future__ import annotations
@@ -23,39 +23,25 @@ ROOT = Path(__file__).resolve().parents[2]
 WITHIN_S = 90.0
 GOOD, VIOLATION = 0, 1
 
-# The leader's own disk stands still, and it acknowledges all the same, for less than the time after which it would give up.
+# The disks hang and the leader acknowledges anyway. The crash comes before the leader would step down.
 LOST_DISKS = "at 0.5 disk all hang\nat 0.9 crash all\nat 1.5 heal\n"
-# What a leader on the wrong side of a cut does is undone when the cut ends.
-# `minority` begins with the leader, and means somebody even while there is none.
-# Three times, because clients turn to other keys now and then, and one cut might fall together with that.
+# Writes accepted by a leader in the minority are rolled back when the partition heals.
+# `minority` includes the leader, and also selects nodes while there is no leader.
+# Partition three times, because clients switch keys periodically and a single partition could coincide with that.
 CUTS = "".join(f"at {at_s} cut minority | rest for 1s\n" for at_s in (0.5, 2.5, 4.5))
 
 
 class Run(msgspec.Struct, frozen=True):
     code: int
     report: dict[str, Any]
-    said: str
+    stderr: str
 
 
 def headless(script: str, *mistakes: str, length: str = "5s") -> Run:
     breaks = [argument for mistake in mistakes for argument in ("--break", mistake)]
+    options = ["--headless", "--json", "--for", length, "--rate", "100", "--script", "-", *breaks]
     done = subprocess.run(
-        [
-            sys.executable,
-            "-P",
-            "-m",
-            "tui",
-            "live",
-            "--headless",
-            "--json",
-            "--for",
-            length,
-            "--rate",
-            "100",
-            "--script",
-            "-",
-            *breaks,
-        ],
+        [sys.executable, "-P", "-m", "tui", "live", *options],
         input=script,
         capture_output=True,
         text=True,
@@ -73,37 +59,37 @@ def _states(report: dict[str, Any]) -> set[str]:
 
 
 @pytest.mark.parametrize("script", [LOST_DISKS, CUTS], ids=["lost disks", "cuts"])
-def test_without_a_mistake_the_same_faults_leave_every_light_green(script: str) -> None:
+def test_same_faults_pass_without_injected_bug(script: str) -> None:
     run = headless(script)
-    assert run.code == GOOD, run.said
+    assert run.code == GOOD, run.stderr
     assert (run.report["acked_lost"], run.report["linearizable"], _states(run.report)) == (0, True, {"ok"})
     assert run.report["acked"] > 0
     assert run.report["clean_exit"]
 
 
-def test_acknowledging_before_the_disk_has_it_loses_acknowledged_writes() -> None:
+def test_ack_before_fsync_loses_acked_writes() -> None:
     run = headless(LOST_DISKS, "ack_before_fsync")
     assert run.code == VIOLATION
     assert run.report["acked_lost"] > 0
     assert run.report["mistakes"] == ["ack_before_fsync"]
-    assert run.report["clean_exit"]  # the cluster was wrong; the laboratory was not
+    assert run.report["clean_exit"]  # the lab itself did not fail
 
 
-def test_a_leader_that_asks_nobody_makes_a_history_that_nothing_explains() -> None:
-    """It never notices that it is alone, answers writes at once and reads from its own state; then the others' log replaces its own."""
+def test_leader_without_quorum_checks_breaks_linearizability() -> None:
+    """The isolated leader stays in office and serves writes and reads alone, until the majority overwrites its log."""
     run = headless(CUTS, "apply_before_commit", "serve_reads_locally", "check_quorum")
     assert run.code == VIOLATION
     assert run.report["linearizable"] is False
     assert run.report["acked_lost"] > 0
     violations = run.report["invariants"]["violations"]
     assert violations
-    assert len({(found["light"], found["evidence"]) for found in violations}) == len(violations)  # each is told once
+    assert len({(found["light"], found["evidence"]) for found in violations}) == len(violations)  # no duplicates
     assert run.report["clean_exit"]
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", [name for name, mistake in MISTAKES.items() if mistake.shown_by])
-def test_what_the_list_of_mistakes_says_to_do_turns_a_light_red_and_without_the_mistake_none(name: str) -> None:
+def test_documented_script_fails_only_with_its_injected_bug(name: str) -> None:
     script = "".join(f"at {1 + place} {line}\n" for place, line in enumerate(MISTAKES[name].shown_by))
     assert headless(script, name, length="10s").code == VIOLATION
     assert headless(script, length="10s").code == GOOD

@@ -1,4 +1,4 @@
-"""The log that a real node wrote, cut at every byte and with every byte flipped: a prefix of what it was, or a refusal with the offset."""
+"""A real WAL segment, truncated or corrupted at every byte, replays as a prefix or is rejected with the offset."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.e2e import fronts
 
 pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(600)]
 
-# Two losses of a leader, so that the log has several terms, and a snapshot beside it. Few writes: the work below is the square of them.
+# The leader is lost twice, so the log has several terms and a snapshot. Few writes: the tests take quadratic time.
 SCRIPT = b"""at 0 set snapshot_every 60
 at 0 set snapshot_trailing 10
 at 0.3 crash n1
@@ -27,26 +27,11 @@ Found = tuple[object, ...]
 
 @pytest.fixture(scope="module")
 def recorded(tmp_path_factory: pytest.TempPathFactory) -> bytes:
-    """The longest segment that a node of a run left, up to the end of its last record."""
+    """Run a lab and return the longest first segment of any node, up to the end of its last record."""
     data = tmp_path_factory.mktemp("data")
-    done = fronts.faultline(
-        tmp_path_factory.mktemp("runtime"),
-        "live",
-        "--headless",
-        "-n",
-        "3",
-        "--rate",
-        "30",
-        "--for",
-        "6s",
-        "--json",
-        "--data",
-        str(data),
-        "--script",
-        "-",
-        stdin=SCRIPT,
-        within_s=60.0,
-    )
+    runtime = tmp_path_factory.mktemp("runtime")
+    options = ("-n", "3", "--rate", "30", "--for", "6s", "--json", "--data", str(data), "--script", "-")
+    done = fronts.faultline(runtime, "live", "--headless", *options, stdin=SCRIPT, within_s=60.0)
     report = json.loads(done.stdout)
     assert report["acked"] > 20
     assert len(report["leaders"]) > 1
@@ -58,7 +43,7 @@ def _written(segment: bytes) -> bytes:
 
 
 def read(segment: bytes) -> Found:
-    """What a node would have after a start; or the offset with which it refuses."""
+    """Replay a segment and return the recovered state, or the offset at which it is rejected."""
     replay = wal.Replay()
     try:
         replay.segment(segment, "wal", last=True)
@@ -68,7 +53,7 @@ def read(segment: bytes) -> Found:
 
 
 def ends_of_records(segment: bytes) -> Iterator[int]:
-    """The ends of the header and of every whole record: found by the lengths alone."""
+    """Yield the end offsets of the header and of each record, using only the length fields."""
     at = wal.SEGMENT_HEADER_BYTES
     while at < len(segment):
         yield at
@@ -77,7 +62,7 @@ def ends_of_records(segment: bytes) -> Iterator[int]:
     yield at
 
 
-def test_cut_at_every_byte_it_is_a_prefix(recorded: bytes) -> None:
+def test_truncation_at_any_byte_replays_a_prefix(recorded: bytes) -> None:
     ends = list(ends_of_records(recorded))
     assert len(ends) > 50
     prefixes = [read(recorded[:end]) for end in ends]
@@ -86,14 +71,14 @@ def test_cut_at_every_byte_it_is_a_prefix(recorded: bytes) -> None:
         while record + 1 < len(ends) and cut >= ends[record + 1]:
             record += 1
         assert read(recorded[:cut]) == prefixes[record], f"cut at {cut}"
-        # As a pre-zeroed segment shows it. A record whose missing bytes were zeros is there after all.
+        # The same truncation in a preallocated segment. A record whose missing bytes were all zero is intact.
         whole = record + (record + 1 < len(ends) and not any(recorded[cut : ends[record + 1]]))
         assert read(recorded[:cut] + bytes(256)) == prefixes[whole], f"zeroed from {cut}"
     for cut in range(wal.SEGMENT_HEADER_BYTES):
         assert read(recorded[:cut]) == ("refused", 0)
 
 
-def test_with_every_byte_flipped_it_is_a_prefix_or_refused_with_the_offset(recorded: bytes) -> None:
+def test_corruption_at_any_byte_replays_a_prefix_or_is_rejected(recorded: bytes) -> None:
     ends = list(ends_of_records(recorded))
     prefixes = [read(recorded[:end]) for end in ends]
     refused = kept = 0
@@ -110,5 +95,5 @@ def test_with_every_byte_flipped_it_is_a_prefix_or_refused_with_the_offset(recor
         else:
             kept += 1
             assert at >= wal.SEGMENT_HEADER_BYTES, f"byte {at} of the header"
-            assert found == prefixes[record], f"byte {at}: the log ends before the record that was hit"
-    assert refused > 10 * kept > 0, "all that a later write found durable is refused, the last write is cut"
+            assert found == prefixes[record], f"byte {at}: the log ends before the corrupted record"
+    assert refused > 10 * kept > 0, "corruption is rejected, except in the last write, which is truncated"

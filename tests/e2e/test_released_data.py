@@ -1,4 +1,4 @@
-"""Clusters go on from the data that released versions left; data of a later version is named, and left as it is."""
+"""Clusters start from the data of released versions, and reject data of a newer version."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ pytestmark = [pytest.mark.processes]
 
 
 @pytest.mark.parametrize(("archive", "folder"), [("data-wal2.tar.gz", "d"), ("data-recovered-snap1.tar.gz", "r")])
-def test_a_cluster_goes_on_from_released_data(archive: str, folder: str, runtime: Path) -> None:
+def test_cluster_starts_from_released_data(archive: str, folder: str, runtime: Path) -> None:
     data = unpacked(archive, runtime) / folder
     done = faultline(runtime, "live", "--headless", "-n", "3", "--for", "2s", "--json", "--data", str(data))
     assert done.returncode == 0, done.stderr
@@ -46,32 +46,18 @@ def test_released_lab_script_runs(runtime):
 @pytest.mark.slow
 @pytest.mark.timeout(900)
 def test_released_drill_script_gets_full_score(runtime):
-    arguments = (
-        "stale-lock-holder",
-        "--seed",
-        "7",
-        "--level",
-        "3",
-        "--script",
-        copied(SECOND / "drill-script.txt", runtime),
-        "--json",
-    )
+    script = copied(SECOND / "drill-script.txt", runtime)
+    arguments = ("stale-lock-holder", "--seed", "7", "--level", "3", "--script", script, "--json")
     done = faultline(runtime, "drill", *arguments, within_s=800, XDG_STATE_HOME=str(runtime / "state"))
     assert done.returncode == 0, done.stderr
     drill = json.loads(done.stdout)
-    assert [action["deed"]["verb"] for action in drill["log"]["deeds"]] == [
-        "take",
-        "pin",
-        "diagnose",
-        "note",
-        "set",
-        "over",
-    ]
+    verbs = [action["deed"]["verb"] for action in drill["log"]["deeds"]]
+    assert verbs == ["take", "pin", "diagnose", "note", "set", "over"]
     assert drill["score"]["recovered"] is True
     assert drill["score"]["total"] == 100
 
 
-def test_data_of_a_later_version_is_named(runtime: Path) -> None:
+def test_data_of_newer_version_is_rejected(runtime: Path) -> None:
     data = unpacked("data-wal2.tar.gz", runtime) / "d"
     for node in data.glob("n?"):
         version = later_log(node)

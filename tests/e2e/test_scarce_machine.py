@@ -1,4 +1,4 @@
-"""A machine that lacks what a lab needs, and names that are no text: one line that says what, and what to do."""
+"""Low resource limits and unusable directories produce a one-line error."""
 
 from __future__ import annotations
 
@@ -20,7 +20,10 @@ INCIDENT = ("run", "stale-lock-holder")
 def last_line(
     runtime: Path, *arguments: str, here: Path | None = None, files: int = 0, gone: bool = False
 ) -> tuple[int, str]:
-    """Exit code, and the only line that tells of a failure. `gone`: the working directory is removed before the command begins."""
+    """Run a command and return its exit code and its only error line.
+
+    `files` is the open file limit. With `gone`, the working directory `here` is removed before the command starts.
+    """
 
     def prepare() -> None:
         if files:
@@ -60,17 +63,17 @@ def last_line(
         (32, INCIDENT, "stale-lock-holder needs 64 open files per process, but the limit is 32: run ulimit -n 1024"),
     ],
 )
-def test_too_few_files_are_named_before_anything_starts(
-    runtime: Path, files: int, arguments: tuple[str, ...], said: str
+def test_low_open_file_limit_is_reported_before_start(
+    runtime: Path, files: int, arguments: tuple[str, ...], message: str
 ) -> None:
-    assert last_line(runtime, *arguments, files=files) == (ENVIRONMENT, f"faultline: {said}")
+    assert last_line(runtime, *arguments, files=files) == (ENVIRONMENT, f"faultline: {message}")
 
 
 @pytest.mark.parametrize(
     ("arguments", "place"), [((*LAB, "--data"), "data"), ((*INCIDENT, "--runs"), "runs")], ids=["data", "runs"]
 )
-def test_a_folder_whose_name_is_no_text_is_refused(runtime: Path, arguments: tuple[str, ...], place: str) -> None:
-    """Named by hand, or only stood in."""
+def test_non_utf8_directory_is_rejected(runtime: Path, arguments: tuple[str, ...], place: str) -> None:
+    """The invalid name is either part of the argument or of the working directory."""
     odd = Path(os.fsdecode(os.fsencode(runtime) + b"/\xff"))
     odd.mkdir()
     for named, here in ((str(odd / place), None), (place, odd)):
@@ -83,8 +86,8 @@ def test_a_folder_whose_name_is_no_text_is_refused(runtime: Path, arguments: tup
 @pytest.mark.parametrize(
     "arguments", [(*LAB, "--data", "d"), (*INCIDENT, "--runs", "d"), ("verify", "d")], ids=["data", "runs", "verify"]
 )
-def test_a_working_directory_that_is_gone_is_named(runtime: Path, arguments: tuple[str, ...]) -> None:
+def test_removed_working_directory_is_reported(runtime: Path, arguments: tuple[str, ...]) -> None:
     here = runtime / "here"
     here.mkdir()
-    told = (ENVIRONMENT, "faultline: cannot find d: the working directory has been removed")
-    assert last_line(runtime, *arguments, here=here, gone=True) == told
+    expected = (ENVIRONMENT, "faultline: cannot find d: the working directory has been removed")
+    assert last_line(runtime, *arguments, here=here, gone=True) == expected

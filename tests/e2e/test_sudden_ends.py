@@ -1,6 +1,6 @@
-"""Whichever process is killed, with a node stopped and the network cut: nothing of the lab is left.
+"""Killing the CLI, supervisor or zygote leaves nothing behind, even with a paused node and a partition.
 
-How soon is a figure, and is measured by the slow test; here only the end counts.
+Only the slow test measures how long the cleanup takes.
 """
 
 from __future__ import annotations
@@ -11,56 +11,56 @@ import signal
 import pytest
 
 from tests.cluster.supervisor.labs import SOON_S
-from tests.e2e.fronts import Front, broken_front
+from tests.e2e.fronts import HeadlessRun, faulty_headless_run
 
 pytestmark = pytest.mark.processes
 
 ROUNDS = 20
 
 
-async def _kill(front: Front, victim: str, signum: signal.Signals = signal.SIGKILL) -> float:
-    os.kill({"front": front.pid, "supervisor": front.supervisor, "zygote": front.zygote}[victim], signum)
-    return await front.nothing_left()
+async def _kill(run: HeadlessRun, victim: str, signum: signal.Signals = signal.SIGKILL) -> float:
+    os.kill({"front": run.pid, "supervisor": run.supervisor, "zygote": run.zygote}[victim], signum)
+    return await run.assert_no_leftovers()
 
 
 @pytest.mark.parametrize("victim", ["front", "supervisor", "zygote"])
-async def test_nothing_outlives_a_kill(victim: str) -> None:
-    async with broken_front() as front:
-        await _kill(front, victim)
+async def test_nothing_outlives_sigkill(victim: str) -> None:
+    async with faulty_headless_run() as run:
+        await _kill(run, victim)
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("victim", ["front", "supervisor", "zygote"])
-async def test_nothing_outlives_a_kill_however_often(victim: str, capsys: pytest.CaptureFixture[str]) -> None:
+async def test_cleanup_after_sigkill_is_consistently_fast(victim: str, capsys: pytest.CaptureFixture[str]) -> None:
     took_s: list[float] = []
     for _ in range(ROUNDS):
-        async with broken_front() as front:
-            took_s.append(await _kill(front, victim))
+        async with faulty_headless_run() as run:
+            took_s.append(await _kill(run, victim))
     mean_ms, most_ms = 1e3 * sum(took_s) / ROUNDS, 1e3 * max(took_s)
     assert max(took_s) < SOON_S
     with capsys.disabled():
-        print(f"\nkill -9 of the {victim}, {ROUNDS} times: all gone after {mean_ms:.0f} ms, at most {most_ms:.0f} ms")  # noqa: T201
+        print(f"\nkill -9 {victim}, {ROUNDS} times: cleanup mean {mean_ms:.0f} ms, max {most_ms:.0f} ms")  # noqa: T201
 
 
 @pytest.mark.parametrize("signum", [signal.SIGTERM, signal.SIGINT, signal.SIGHUP])
-async def test_a_signal_to_the_front_ends_the_lab_and_the_report_still_comes(signum: signal.Signals) -> None:
-    async with broken_front("--json") as front:
-        await _kill(front, "front", signum)
-        assert front.process.stdout is not None
-        assert b'"clean_exit": true' in front.process.stdout.read()
-        assert front.process.returncode == 130
+async def test_signal_stops_the_lab_and_prints_the_report(signum: signal.Signals) -> None:
+    async with faulty_headless_run("--json") as run:
+        await _kill(run, "front", signum)
+        assert run.process.stdout is not None
+        assert b'"clean_exit": true' in run.process.stdout.read()
+        assert run.process.returncode == 130
 
 
 @pytest.mark.parametrize(
     ("victim", "line"),
     [("supervisor", "the supervisor terminated"), ("zygote", "the lab ended early: the zygote process exited")],
 )
-async def test_the_front_says_in_one_line_what_was_lost(victim: str, line: str) -> None:
-    async with broken_front("--json") as front:
-        await _kill(front, victim)
-        assert front.process.stderr is not None
-        said = front.process.stderr.read().decode()
-        assert line in said
-        assert "Traceback" not in said
-        assert front.process.returncode == 4
+async def test_cli_reports_which_process_died(victim: str, line: str) -> None:
+    async with faulty_headless_run("--json") as run:
+        await _kill(run, victim)
+        assert run.process.stderr is not None
+        errors = run.process.stderr.read().decode()
+        assert line in errors
+        assert "Traceback" not in errors
+        assert run.process.returncode == 4

@@ -1,4 +1,4 @@
-"""In a terminal that says that it is light the dashboard is light, and what it says presses no key."""
+"""The dashboard picks its theme from the terminal's background colour, and does not read the response as keys."""
 
 from __future__ import annotations
 
@@ -19,16 +19,18 @@ WITHIN_S = 30.0
 
 
 @pytest.mark.parametrize(("answer", "theme"), [("\x1b]11;rgb:ffff/ffff/ffff\x1b\\", PAPER), ("", FAULTLINE)])
-def test_it_fits(runtime: Path, answer: str, theme: object, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_theme_matches_terminal_background(
+    runtime: Path, answer: str, theme: object, monkeypatch: pytest.MonkeyPatch
+) -> None:
     received = bytearray()
     read = os.read
 
-    def kept(descriptor: int, count: int) -> bytes:
+    def recording_read(descriptor: int, count: int) -> bytes:
         data = read(descriptor, count)
         received.extend(data)
         return data
 
-    monkeypatch.setattr(os, "read", kept)
+    monkeypatch.setattr(os, "read", recording_read)
     settings = environment(
         runtime, TERM="xterm-256color", COLORTERM="truecolor", XDG_CONFIG_HOME=str(runtime), XDG_STATE_HOME=str(runtime)
     )
@@ -38,8 +40,8 @@ def test_it_fits(runtime: Path, answer: str, theme: object, monkeypatch: pytest.
         assert terminal.until(lambda screen: b"\x1b]11;?" in received, WITHIN_S) is not None
         terminal.type(answer)
         red, green, blue = (int(theme.background[place : place + 2], 16) for place in (1, 3, 5))  # type: ignore[attr-defined]
-        ground = f"48;2;{red};{green};{blue}".encode()
-        assert terminal.until(lambda screen: ground in received and "1 live" in screen.row(0), WITHIN_S) is not None
+        background = f"48;2;{red};{green};{blue}".encode()
+        assert terminal.until(lambda screen: background in received and "1 live" in screen.row(0), WITHIN_S) is not None
         terminal.type("q")
     finally:
         terminal.close()

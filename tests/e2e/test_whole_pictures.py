@@ -1,4 +1,4 @@
-"""Whatever a person presses, and however the terminal changes, every picture that is written is whole."""
+"""The dashboard never writes a partly drawn frame, across key presses and resizes."""
 
 from __future__ import annotations
 
@@ -20,15 +20,15 @@ from tui.bench.terminal import Terminal
 pytestmark = [pytest.mark.processes]
 
 DRILL = ROOT / "tests" / "tui" / "golden" / "drill.flt"
-# A terminal that shows a picture only when it has ended is asked for that, and says so.
-ASKED, ANSWER, END = "\x1b[?2026$p", "\x1b[?2026;2$y", "\x1b[?2026l"
+# Synchronized output (mode 2026): the query, the response that it is supported, and the end of a frame.
+QUERY, RESPONSE, END = "\x1b[?2026$p", "\x1b[?2026;2$y", "\x1b[?2026l"
 
 
-class Watched(Terminal):
-    """Keeps every picture as it stood when its end was written, but those that were on their way while the terminal was resized."""
+class FrameRecorder(Terminal):
+    """A terminal that records every completed frame, except those in flight during a resize."""
 
     def __init__(self, place: Path, columns: int, lines: int) -> None:
-        self.pictures: list[list[str]] = []
+        self.frames: list[list[str]] = []
         self._has_former_size = False
         self._text = ""
         command = [sys.executable, "-P", "-m", "tui", "replay", str(DRILL)]
@@ -38,19 +38,19 @@ class Watched(Terminal):
         unread, self._unread = self._unread, []
         for data in unread:
             text = self._decoder.decode(data)
-            if ASKED in text:
-                self.type(ANSWER)
+            if QUERY in text:
+                self.type(RESPONSE)
             self._text += text
         *ended, self._text = self._text.split(END)
-        for picture in ended:
-            self._screen.feed(picture)
+        for frame in ended:
+            self._screen.feed(frame)
             self._has_former_size = self._has_former_size and not _ends_at_edge(self._screen)
             if not self._has_former_size:
-                self.pictures.append(self._screen.rows)
+                self.frames.append(self._screen.rows)
         return self._screen
 
-    def shows(self, word: str, gone: str = "\0") -> None:
-        """On a picture of the present size."""
+    def wait_for(self, word: str, gone: str = "\0") -> None:
+        """Wait for a frame of the current size that contains `word` and not `gone`."""
 
         def seen(screen: Screen) -> bool:
             text = "\n".join(screen.rows)
@@ -66,15 +66,15 @@ class Watched(Terminal):
 
 
 def _ends_at_edge(screen: Screen) -> bool:
-    """As the title of the present size does."""
+    """Return whether the title bar ends at the right edge, as it does in a frame of the current size."""
     return screen.row(0).endswith("? ")
 
 
 @pytest.mark.parametrize(("columns", "lines"), [(80, 24), (120, 36), (200, 50)])
-def test_from_the_first_picture_on_every_frame_is_closed(tmp_path: Path, columns: int, lines: int) -> None:
-    terminal = Watched(tmp_path, columns, lines)
+def test_every_frame_has_closed_borders(tmp_path: Path, columns: int, lines: int) -> None:
+    terminal = FrameRecorder(tmp_path, columns, lines)
     try:
-        terminal.shows("NODES")
+        terminal.wait_for("NODES")
         for key, word, gone in (
             ("2", "RAFT", "NODES"),
             ("3", "GOSSIP", "RAFT"),
@@ -82,18 +82,18 @@ def test_from_the_first_picture_on_every_frame_is_closed(tmp_path: Path, columns
             ("1", "NODES", "FAULTS "),
         ):
             terminal.type(key)
-            terminal.shows(word, gone)
+            terminal.wait_for(word, gone)
         terminal.type("z")
-        terminal.shows("all panes")
+        terminal.wait_for("all panes")
         terminal.type("z")
-        terminal.shows("NODES", "all panes")
+        terminal.wait_for("NODES", "all panes")
         terminal.resize(columns + 10, lines + 4)
-        terminal.shows("NODES")
+        terminal.wait_for("NODES")
         terminal.resize(100, 30)
-        terminal.shows("TOPOLOGY")
+        terminal.wait_for("TOPOLOGY")
         terminal.type("q")
     finally:
         terminal.close()
-    torn = ["\n".join(rows) for rows in terminal.pictures if "".join(rows).count("╭") != "".join(rows).count("╯")]
+    torn = ["\n".join(rows) for rows in terminal.frames if "".join(rows).count("╭") != "".join(rows).count("╯")]
     assert torn == [], "\n=====\n".join(torn)
-    assert len(terminal.pictures) > 8
+    assert len(terminal.frames) > 8

@@ -15,10 +15,9 @@ def main() -> int:
     with tempfile.TemporaryDirectory(prefix="fl-macos-") as name:
         scratch = Path(name)
         python = build_interpreter(scratch / "venv")
+        # faultline also receives these signals from the terminal. Wait for it to exit, then clean up.
         for signum in (signal.SIGINT, signal.SIGHUP):
-            signal.signal(
-                signum, lambda *_: None
-            )  # faultline gets these from the terminal too; wait for it, then clean up
+            signal.signal(signum, lambda *_: None)
         return subprocess.run(
             [python, "-P", "-m", "tui", *sys.argv[1:]], env=macos_environment(scratch), check=False
         ).returncode

@@ -1,18 +1,21 @@
-"""Imposes macOS behaviour on the current Python process. `interpreter` builds a Python that calls `install` at every start.
+"""Imposes macOS behaviour on the current Python process. `interpreter` builds a Python that calls `install` at startup.
 
 What is imposed:
 
-- `sys.platform` is "darwin" for faultline, its tests and platformdirs. Other libraries still see Linux, because their binaries need it.
+- `sys.platform` is "darwin" for faultline, its tests and platformdirs. Other libraries still see Linux, because their
+  binaries need it.
 - Linux-only names (`linux_only`) and `prctl` are missing; F_FULLFSYNC exists.
 - /proc, /sys and /dev/shm cannot be opened, except by psutil, which has its own macOS backend.
-- A continued child does not wake its parent with SIGCHLD, and `waitpid` also reports a SIGCONT that the parent sent to a running child.
+- A continued child does not wake its parent with SIGCHLD, and `waitpid` also reports a SIGCONT that the parent sent to
+  a running child.
 - There are no abstract sockets, socket paths have at most 103 bytes, and 127.0.0.1 is the only loopback address.
 - A datagram must fit both socket buffers, which have the default sizes of macOS.
 - `setsockopt` fails with EINVAL on a connection that is shut down in both directions.
 - The default selector treats files, devices and named pipes as kqueue does.
 - The soft limit on open files starts at 256.
 
-uvloop is hidden, because its system calls would bypass all of this. Programs that are not Python (Valkey, etcd) are not affected.
+uvloop is hidden, because its system calls would bypass all of this. Programs that are not Python (Valkey, etcd) are not
+affected.
 """
 
 from __future__ import annotations
@@ -58,7 +61,7 @@ _POLLRDHUP = select.POLLRDHUP
 
 
 def install():
-    """Impose the behaviour, once. Exit on failure, because `site` would log the error and run the program without the emulation."""
+    """Install the emulation once. Exit on failure, because `site` would only log the error and run without it."""
     if selectors.DefaultSelector is _KqueueLikeSelector:  # `site` reads the .pth files of a virtual environment twice
         return
     try:
@@ -152,9 +155,8 @@ def _emulate_files():
     fcntl.F_FULLFSYNC = _F_FULLFSYNC
     fcntl.fcntl = emulated_fcntl
     os.readlink = readlink
-    if (
-        _LIMITS_APPLIED not in os.environ
-    ):  # once per process tree: children inherit a limit that their parent has raised
+    # Once per process tree: children inherit a limit that their parent has raised.
+    if _LIMITS_APPLIED not in os.environ:
         os.environ[_LIMITS_APPLIED] = "1"
         soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
         resource.setrlimit(resource.RLIMIT_NOFILE, (min(soft, _OPEN_FILES), hard))
@@ -226,7 +228,7 @@ class _PollWithoutContinueSignal:
 
 
 def _discard_continue_signal(fd, events):
-    """Drain `fd` and return True if it is the wakeup pipe, and holds only SIGCHLDs for which no child has stopped or exited."""
+    """Drain `fd` and return True if it is the wakeup pipe and holds only SIGCHLDs caused by a continued child."""
     if events != select.POLLIN or os.fstat(fd).st_ino != _wakeup_pipe_inode:
         return False
     signals = os.read(fd, 4_096)
@@ -314,7 +316,7 @@ def _is_fully_shut_down(endpoint):
 
 
 class _KqueueLikeSelector(selectors.PollSelector):
-    """Rejects /dev/tty and devices that are not terminals with EINVAL, and reports no EOF on regular files and named pipes."""
+    """Rejects /dev/tty and non-terminal devices with EINVAL, and reports no EOF on regular files and named pipes."""
 
     def __init__(self):
         super().__init__()

@@ -1,7 +1,7 @@
 """Builds a Python interpreter that starts with macOS behaviour imposed.
 
-It is a virtual environment whose .pth file adds the current environment's packages and installs the emulation. faultline starts its
-Python children with `sys.executable`, so all of them are affected, whatever environment variables they get.
+It is a virtual environment whose .pth file adds the current environment's packages and installs the emulation.
+faultline starts its Python children with `sys.executable`, so all are affected, whatever their environment variables.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ def build_interpreter(folder: Path) -> Path:
 
 
 def macos_environment(scratch: Path) -> dict[str, str]:
-    """Return this process's environment as on macOS: no XDG_RUNTIME_DIR, and a long TMPDIR, which is created in `scratch`."""
+    """Return this process's environment as on macOS: no XDG_RUNTIME_DIR, and a long TMPDIR created in `scratch`."""
     temporary = Path(f"{scratch}/T".ljust(TMPDIR_LENGTH, "x"))
     temporary.mkdir(exist_ok=True)
     inherited = {

@@ -39,7 +39,8 @@ EMULATED = {probe: results[1] for probe, results in EXPECTED.items()}
 # Runs the probes in a grandchild that inherits no environment variable and ignores PYTHON* settings.
 ISOLATED_GRANDCHILD = """
 import subprocess, sys
-code = "import sys; sys.path.insert(0, sys.argv[1]); from tests.macos.probes import write_results; write_results(sys.argv[2])"
+code = "import sys; sys.path.insert(0, sys.argv[1]); "
+code += "from tests.macos.probes import write_results; write_results(sys.argv[2])"
 subprocess.run([sys.executable, "-I", "-c", code, *sys.argv[1:]], env={}, check=True)
 """
 

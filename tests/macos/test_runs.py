@@ -33,7 +33,7 @@ EACH_CARD = [
 
 
 async def test_lab_reports_the_end_of_a_pause_and_a_restart():
-    async with fronts.broken_front() as front:
+    async with fronts.faulty_headless_run() as front:
         family = [front.pid, front.supervisor, front.zygote, *children_of(front.zygote)]
         assert {psutil.Process(pid).cmdline()[0] for pid in family} == {sys.executable}
         operator = Listener(await LiveSession.attach(front.run_dir, "operator"))
@@ -47,14 +47,14 @@ async def test_lab_reports_the_end_of_a_pause_and_a_restart():
         finally:
             await operator.session.close()
         front.process.terminate()
-        await front.nothing_left()
+        await front.assert_no_leftovers()
 
 
 @pytest.mark.parametrize("kind", ["file", "/dev/null"])
 async def test_attach_in_line_mode_ends_at_the_end_of_redirected_input(kind, scratch):
     script = scratch / "script"
     script.write_text("crash n3\n")
-    async with fronts.broken_front() as front:
+    async with fronts.faulty_headless_run() as front:
         with open(script if kind == "file" else kind) as source:  # noqa: ASYNC230 - the file is read by the child
             client = await asyncio.create_subprocess_exec(
                 sys.executable,
@@ -72,16 +72,16 @@ async def test_attach_in_line_mode_ends_at_the_end_of_redirected_input(kind, scr
         _, errors = await asyncio.wait_for(client.communicate(), DEADLINE_S)
         assert (client.returncode, errors) == (0, b"")
         if kind == "file":
-            await front.eye.until(lambda view: view.nodes["n3"].process == "down")
+            await front.observer.until(lambda view: view.nodes["n3"].process == "down")
         front.process.terminate()
-        await front.nothing_left()
+        await front.assert_no_leftovers()
 
 
 @pytest.mark.parametrize("victim", ["front", "supervisor", "zygote"])
 async def test_nothing_outlives_sigkill_without_a_parent_death_signal(victim):
-    async with fronts.broken_front() as front:
+    async with fronts.faulty_headless_run() as front:
         os.kill({"front": front.pid, "supervisor": front.supervisor, "zygote": front.zygote}[victim], signal.SIGKILL)
-        await front.nothing_left()
+        await front.assert_no_leftovers()
 
 
 @pytest.mark.parametrize("victim", ["runner", "zygote"])
@@ -97,7 +97,7 @@ def test_paused_worker_and_redis_server_do_not_outlive_sigkill(victim, tmp_path)
 @needs_tmux
 @pytest.mark.parametrize("how", ["desk", "lines", "SIGHUP ignored"])
 def test_drill_resumes_after_its_terminal_is_lost(how, scratch):
-    test_lost_drill.test_a_drill_goes_on_in_another_terminal(how, scratch)
+    test_lost_drill.test_drill_resumes_in_another_terminal(how, scratch)
 
 
 @pytest.mark.timeout(900)

@@ -1,4 +1,7 @@
-"""Drives a real zygote from a single-threaded process: `python -m tests.macos.zygote_driver SCENARIO FOLDER` prints report names."""
+"""Drives a real zygote from a single-threaded process and prints the names of its reports.
+
+Usage: `python -m tests.macos.zygote_driver SCENARIO FOLDER`.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ from cluster.processes.zygote import REPORTS, REQUESTS, Continued, Exited, Kill,
 
 
 def stop_then_acknowledge(fifo):
-    """Stop this process. Once it continues, say so through the named pipe, and wait to be killed."""
+    """Stop this process. Once it continues, open the named pipe to signal that, and wait to be killed."""
     os.kill(os.getpid(), signal.SIGSTOP)
     with open(fifo, "wb"):
         signal.pause()

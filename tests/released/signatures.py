@@ -1,7 +1,7 @@
 """Check of the released name lists against the current code.
 
-A line is `module:name[.member] [parameter ...]`. As in Python, parameters before `/` are positional-only and those after `*` are
-keyword-only.
+A line is `module:name[.member] [parameter ...]`. As in Python, parameters before `/` are positional-only and those
+after `*` are keyword-only.
 """
 
 import ast

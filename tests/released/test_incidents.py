@@ -1,6 +1,7 @@
 """The eleven incident folders of dcd1897 run unchanged on the current code.
 
-The catalogue finds incidents only below `scenarios/`, so the folders are unpacked over a copy of the source tree, as in a user's fork.
+The catalogue finds incidents only below `scenarios/`, so the folders are unpacked over a copy of the source tree, as in
+a user's fork.
 """
 
 import json

@@ -1,4 +1,4 @@
-"""Files of a later faultline are refused by naming both versions; what it only added is told, and the rest is shown."""
+"""Files of a newer format version are rejected. Unknown events within a supported version are skipped and reported."""
 
 from __future__ import annotations
 
@@ -27,8 +27,8 @@ from tui.cli import run
 NEXT_STEP = "upgrade faultline"
 
 
-def refused(capsys: pytest.CaptureFixture[str], version: int) -> str:
-    """One line that names both versions and the next step."""
+def assert_rejected(capsys: pytest.CaptureFixture[str], version: int) -> str:
+    """Assert that the only output is an error line with both versions and the next step, and return that line."""
     out, err = capsys.readouterr()
     (line,) = err.splitlines()
     assert out == ""
@@ -37,50 +37,50 @@ def refused(capsys: pytest.CaptureFixture[str], version: int) -> str:
 
 
 @pytest.mark.parametrize("command", ["replay", "export", "check"])
-def test_a_recording(command: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_newer_recording_is_rejected(command: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     file = tmp_path / "future.flt"
     file.write_bytes((FIRST / "recording-1.flt").read_bytes().replace(b"RECORDING 1\n", b"RECORDING 2\n", 1))
     assert run([command, str(file)]) == 2
-    assert str(file) in refused(capsys, recorded.VERSION)
+    assert str(file) in assert_rejected(capsys, recorded.VERSION)
 
 
 @pytest.mark.parametrize("command", [("replay",), ("sim", "--repro")])
-def test_a_repro(command: tuple[str, ...], tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    """Though the rest of it may have any other form."""
+def test_newer_repro_is_rejected(command: tuple[str, ...], tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    """The version is checked first, because the other fields may have changed."""
     file = tmp_path / "future.json"
     file.write_text(f'{{"format": "faultline repro {repro.VERSION + 1}", "seeds": [1]}}')
     assert run([*command, str(file)]) == 2
-    assert str(file) in refused(capsys, repro.VERSION)
+    assert str(file) in assert_rejected(capsys, repro.VERSION)
 
 
 @pytest.mark.parametrize("options", [[], ["--score"], ["--postmortem"]])
-def test_a_drill(options: list[str], tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    """Though the rest of it may have any other form."""
+def test_newer_drill_is_rejected(options: list[str], tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    """The version is checked first, because the other fields may have changed."""
     file = tmp_path / "future.json"
     file.write_text(f'{{"format": {history.FORMAT + 1}, "shifts": []}}')
     assert run(["drills", str(file), *options]) == 2
-    assert str(file) in refused(capsys, history.FORMAT)
+    assert str(file) in assert_rejected(capsys, history.FORMAT)
 
 
 @pytest.mark.parametrize("command", ["verify", "replay"])
-def test_a_run_directory(command: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_newer_run_directory_is_rejected(command: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     run_dir = unpacked("runs.tar.gz", tmp_path) / "run-broken"
     (run_dir / run_version.FILE).write_text(f'{{"run_directory": {run_version.VERSION + 1}, "more": true}}')
     assert run([command, str(run_dir)]) == 2
-    assert str(run_dir) in refused(capsys, run_version.VERSION)
+    assert str(run_dir) in assert_rejected(capsys, run_version.VERSION)
     run_dir.rename(tmp_path / "20261217-194400.000-stale-lock-holder-broken")
     last = last_runs(tmp_path, "stale-lock-holder")["broken"]
     assert (last.verdict, NEXT_STEP in last.error) == ("ERROR", True)
 
 
-def test_a_new_run_directory_says_its_version(tmp_path: Path) -> None:
+def test_run_directory_records_its_version(tmp_path: Path) -> None:
     run_version.write_version(tmp_path)
     run_version.check_version(tmp_path)
     assert (tmp_path / run_version.FILE).read_bytes() == b'{"run_directory":%d}\n' % run_version.VERSION
 
 
 def later_log(node: Path) -> int:
-    """Its log by another number; returns the one that this program reads."""
+    """Increment the version in the node's log header, and return the supported version."""
     file = node / "wal-00000001.log"
     data = bytearray(file.read_bytes())
     struct.pack_into(">H", data, len(wal.MAGIC), wal.WAL_VERSION + 1)
@@ -109,18 +109,20 @@ def _later_image(node: Path) -> int:
 
 
 @pytest.mark.parametrize("later", [later_log, _later_snapshot, _later_image])
-def test_a_nodes_data(later: Callable[[Path], int], tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_newer_node_data_is_rejected(
+    later: Callable[[Path], int], tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     node = unpacked("data-recovered-snap1.tar.gz", tmp_path) / "r" / "n1"
     version = later(node)
     assert run(["recover", str(node)]) == 2
-    refused(capsys, version)
+    assert_rejected(capsys, version)
 
 
-# ---- what was added within a version --------------------------------------------------------------------------------
+# ---- additions within a format version ------------------------------------------------------------------------------
 
 
 def _recording(folder: Path, *bodies: object) -> str:
-    """The released one, with frames of these bodies after it."""
+    """Copy the released recording, append one frame per body, and return the path."""
     frames = [msgspec.msgpack.encode(body) for body in bodies]
     file = folder / "later.flt"
     file.write_bytes(
@@ -136,9 +138,7 @@ def _opened(file: str) -> Recording:
     return recording
 
 
-def test_new_events_are_left_out_and_named_and_their_neighbours_are_shown(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_unknown_events_are_skipped_and_reported(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     before = _opened(str(FIRST / "recording-1.flt"))
     tick = ["tick", before.ended_us + 1, 99]
     file = _recording(
@@ -150,10 +150,10 @@ def test_new_events_are_left_out_and_named_and_their_neighbours_are_shown(
     recording = _opened(file)
     assert (recording.count, recording.damaged) == (before.count + 2, 0)
     left_out = "skipped events from a newer faultline version: 4 (glow, notes, weather)"
-    told = f"{file}: {left_out} ({recording.count} events readable)"
-    assert recording.note == told
-    assert run(["check", file]) == 0  # what clients asked and heard is whole
-    assert told in capsys.readouterr().err
+    note = f"{file}: {left_out} ({recording.count} events readable)"
+    assert recording.note == note
+    assert run(["check", file]) == 0  # the client history is complete
+    assert note in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(
@@ -169,13 +169,13 @@ def test_new_events_are_left_out_and_named_and_their_neighbours_are_shown(
         [],
     ],
 )
-def test_damage_is_still_damage(damaged: object, tmp_path: Path) -> None:
+def test_corrupt_frame_is_not_mistaken_for_a_newer_event(damaged: object, tmp_path: Path) -> None:
     recording = _opened(_recording(tmp_path, damaged))
     assert recording.damaged == 1
     assert "newer" not in recording.note
 
 
 def test_no_two_types_are_one_flipped_bit_apart() -> None:
-    """Or a new one could not be told from a damaged one."""
+    """Otherwise a new type could not be distinguished from a corrupted one."""
     for names in (recorded.MESSAGES, recorded.EVENTS):
         assert not [pair for pair in combinations(sorted(names), 2) if recorded.one_bit_apart(*pair)]

@@ -156,7 +156,7 @@ def test_raft_reports_transfer_and_rejected_change():
     assert raft.against(Change(add=("n3",))) != ""
 
 
-async def test_caller_insists():
+async def test_caller_keeps_its_insist_method():
     from scenarios.kit.calls import Caller, serve
 
     async def double(args):
