@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import http.server
 import os
+import socket
 import sys
 import threading
 from collections.abc import Iterator
@@ -164,6 +165,14 @@ def registry() -> Iterator[str]:
         thread.join(10)
 
 
+@pytest.fixture
+def unreachable() -> Iterator[str]:
+    """Provide the URL of a port that is bound but not listening."""
+    with socket.socket() as reserved:
+        reserved.bind(("127.0.0.1", 0))
+        yield f"http://127.0.0.1:{reserved.getsockname()[1]}"
+
+
 def lock_pip(checkout: Path, url: str, body: bytes) -> None:
     sha256 = hashlib.sha256(body).hexdigest()
     (checkout / "uv.lock").write_text(
@@ -183,13 +192,15 @@ def test_wheel_with_wrong_hash_is_rejected(checkout: Path, registry: str) -> Non
     assert not (checkout / WHEEL_NAME).exists()
 
 
-def test_configured_index_is_tried_first(checkout: Path, registry: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    lock_pip(checkout, f"http://127.0.0.1:9/{WHEEL_NAME}", WHEEL)
+def test_configured_index_is_tried_first(
+    checkout: Path, registry: str, unreachable: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    lock_pip(checkout, f"{unreachable}/{WHEEL_NAME}", WHEEL)
     monkeypatch.setenv("PIP_INDEX_URL", f"{registry}/simple/")
     assert installers.fetch_pip(checkout).read_bytes() == WHEEL
 
 
-def test_failed_pip_download_suggests_a_system_package(checkout: Path) -> None:
-    lock_pip(checkout, f"http://127.0.0.1:9/{WHEEL_NAME}", WHEEL)
+def test_failed_pip_download_suggests_a_system_package(checkout: Path, unreachable: str) -> None:
+    lock_pip(checkout, f"{unreachable}/{WHEEL_NAME}", WHEEL)
     with pytest.raises(Trouble, match=r"has no pip, and downloading it failed.*apt-get install python3-venv"):
         installers.fetch_pip(checkout)

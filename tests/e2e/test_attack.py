@@ -136,6 +136,7 @@ async def test_slow_connections_do_not_block_a_restarted_node(labs: Labs) -> Non
     assert any("too many connections" in event.what for event in lab.all_of(NodeComplaint))
 
 
+@pytest.mark.exhaustive
 async def test_partial_large_frames_are_not_buffered(labs: Labs) -> None:
     """Each client announces the largest frame and sends part of it, in total far more than the memory limit."""
     lab = await labs.open()
@@ -147,6 +148,7 @@ async def test_partial_large_frames_are_not_buffered(labs: Labs) -> None:
     await _assert_unaffected(lab, memory, leader)
 
 
+@pytest.mark.exhaustive
 async def test_invalid_datagrams_are_reported_and_dropped(labs: Labs) -> None:
     lab = await labs.open()
     leader, memory = leader_of(lab.view), _memory(lab)
@@ -198,6 +200,7 @@ async def test_command_flood_disconnects_the_client(labs: Labs) -> None:
     await _assert_unaffected(lab, memory, leader)
 
 
+@pytest.mark.exhaustive
 async def test_clients_that_never_read_do_not_grow_supervisor_memory(labs: Labs) -> None:
     lab = await labs.open()
     leader, memory = leader_of(lab.view), _memory(lab)

@@ -9,6 +9,7 @@ import re
 import socket
 import subprocess
 import sys
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -21,11 +22,15 @@ from scenarios.verdict.judging import judge, seal
 from tests.cluster.supervisor.labs import Labs
 from tests.e2e.fronts import environment, faultline
 from tests.e2e.small_disk import SmallDisk
+from tests.marks import exhaustive_except
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run
 from tests.tui.sample_raft_gossip import ZERO, lab
+from tui.cli import run
 
 VIOLATION, USAGE, UNKNOWN, ENVIRONMENT = 1, 2, 3, 4
 LIVE = ("live", "--headless", "-n", "1", "--for", "0.1s")
+
+Cli = Callable[..., subprocess.CompletedProcess[str]]
 
 
 def assert_rejected(done: subprocess.CompletedProcess[str], code: int, *expected: str) -> None:
@@ -40,6 +45,19 @@ def assert_rejected(done: subprocess.CompletedProcess[str], code: int, *expected
 def no_run_dir_left(runtime: Path) -> bool:
     """Return whether no run directory is left."""
     return not list((runtime / "faultline").iterdir())
+
+
+@pytest.fixture(params=exhaustive_except(["in-process", "subprocess"], ["in-process"]))
+def cli(request: pytest.FixtureRequest, runtime: Path, capsys: pytest.CaptureFixture[str]) -> Cli:
+    """Return a function that runs a command which starts no lab. The default tier avoids the cost of a subprocess."""
+
+    def run_command(*arguments: str) -> subprocess.CompletedProcess[str]:
+        if request.param == "subprocess":
+            return faultline(runtime, *arguments)
+        code = run(list(arguments))
+        return subprocess.CompletedProcess(arguments, code, *capsys.readouterr())
+
+    return run_command
 
 
 # ---- the command line -----------------------------------------------------------------------------------------------
@@ -69,8 +87,8 @@ def no_run_dir_left(runtime: Path) -> bool:
     ],
     ids=lambda value: " ".join(value) if isinstance(value, list) else "",
 )
-def test_invalid_arguments_are_rejected_in_one_line(runtime: Path, arguments: list[str], expected: str) -> None:
-    assert_rejected(faultline(runtime, *arguments), USAGE, expected)
+def test_invalid_arguments_are_rejected_in_one_line(cli: Cli, arguments: list[str], expected: str) -> None:
+    assert_rejected(cli(*arguments), USAGE, expected)
 
 
 @pytest.mark.parametrize("descriptor", [1, 2])
@@ -105,10 +123,10 @@ def test_full_stdout_is_reported_once(runtime: Path) -> None:
 # ---- scripts --------------------------------------------------------------------------------------------------------
 
 
-def test_every_script_error_is_reported_with_its_position(runtime: Path) -> None:
+def test_every_script_error_is_reported_with_its_position(cli: Cli, runtime: Path) -> None:
     script = runtime / "drill.txt"
     script.write_text("at 1 crash leadr\nat 2 pause n1 2s\nat 3 paus n1\nat x heal\n")
-    done = faultline(runtime, *LIVE, "--script", str(script))
+    done = cli(*LIVE, "--script", str(script))
     assert done.returncode == USAGE
     places = [line.split(": ")[1] for line in done.stderr.splitlines()]
     assert places == [f"{script}:1:12", f"{script}:3:6", f"{script}:4:4"]
@@ -125,8 +143,8 @@ def test_invalid_utf8_on_stdin_is_reported_with_its_line(runtime: Path) -> None:
     ("name", "said"),
     [("/dev/zero", "not a regular file"), ("/tmp", "Is a directory"), ("/no", "No such file")],
 )
-def test_unreadable_script_is_rejected(runtime: Path, name: str, expected: str) -> None:
-    assert_rejected(faultline(runtime, *LIVE, "--script", name), USAGE, name, expected)
+def test_unreadable_script_is_rejected(cli: Cli, name: str, expected: str) -> None:
+    assert_rejected(cli(*LIVE, "--script", name), USAGE, name, expected)
 
 
 @pytest.mark.processes
@@ -138,7 +156,7 @@ def test_rejected_script_line_is_reported_and_the_run_continues(runtime: Path) -
 
 
 @pytest.mark.processes
-@pytest.mark.parametrize("at_s", ["0.6", "1"])
+@pytest.mark.parametrize("at_s", exhaustive_except(["0.6", "1"], ["1"]))
 def test_lab_frozen_at_the_end_is_still_checked(runtime: Path, at_s: str) -> None:
     done = faultline(
         runtime, "live", "--headless", "-n", "3", "--for", "1s", "--script", "-", stdin=f"at {at_s} freeze\n".encode()
@@ -163,17 +181,17 @@ def recording(runtime: Path) -> Path:
     return path
 
 
-def test_truncated_recording_is_read_up_to_the_truncation(runtime: Path, recording: Path) -> None:
+def test_truncated_recording_is_read_up_to_the_truncation(cli: Cli, recording: Path) -> None:
     recording.write_bytes(recording.read_bytes()[:-3])
-    done = faultline(runtime, "export", str(recording))
+    done = cli("export", str(recording))
     assert done.returncode == 0
     assert len(done.stdout.splitlines()) == 3
     assert f"{recording}: truncated within a frame at offset" in done.stderr
 
 
-def test_damaged_recording_frames_are_skipped(runtime: Path, recording: Path) -> None:
+def test_damaged_recording_frames_are_skipped(cli: Cli, recording: Path) -> None:
     recording.write_bytes(recording.read_bytes() + b"\x00\x00\x00\x05hello" + b"\xffgarbage")
-    done = faultline(runtime, "export", str(recording))
+    done = cli("export", str(recording))
     assert done.returncode == 0
     assert len(done.stdout.splitlines()) == 4
     end = recording.stat().st_size - 8
@@ -194,16 +212,16 @@ def test_damaged_recording_frames_are_skipped(runtime: Path, recording: Path) ->
     ],
     ids=["empty", "program", "version", "head", "length"],
 )
-def test_invalid_recording_is_rejected(runtime: Path, command: str, content: bytes, expected: str) -> None:
+def test_invalid_recording_is_rejected(cli: Cli, runtime: Path, command: str, content: bytes, expected: str) -> None:
     path = runtime / "x.flt"
     path.write_bytes(content)
-    assert_rejected(faultline(runtime, command, str(path)), USAGE, str(path), expected)
+    assert_rejected(cli(command, str(path)), USAGE, str(path), expected)
 
 
 @pytest.mark.parametrize(("command", "said"), [("export", "is a directory"), ("replay", "is not a run directory")])
-def test_directory_is_rejected_as_recording(runtime: Path, command: str, expected: str) -> None:
+def test_directory_is_rejected_as_recording(cli: Cli, runtime: Path, command: str, expected: str) -> None:
     """`replay` accepts the run directory of an incident, but no other directory."""
-    assert_rejected(faultline(runtime, command, str(runtime)), USAGE, str(runtime), expected)
+    assert_rejected(cli(command, str(runtime)), USAGE, str(runtime), expected)
 
 
 # ---- the machine ----------------------------------------------------------------------------------------------------
@@ -219,7 +237,7 @@ def test_port_in_use_is_reported(runtime: Path) -> None:
     ("arguments", "said"),
     [
         (["--data", "/proc/x"], "cannot use /proc/x for data"),
-        (["--record", "/proc/x"], "cannot write /proc/x"),
+        pytest.param(["--record", "/proc/x"], "cannot write /proc/x", marks=pytest.mark.exhaustive),
         (["--record", "/dev/null/x"], "cannot write /dev/null/x: Not a directory"),
     ],
 )
@@ -229,7 +247,12 @@ def test_unwritable_path_is_reported(runtime: Path, arguments: list[str], expect
 
 
 @pytest.mark.parametrize(
-    "where", [{"XDG_RUNTIME_DIR": "/proc"}, {"XDG_RUNTIME_DIR": "", "TMPDIR": "/proc"}], ids=["xdg", "tmpdir"]
+    "where",
+    [
+        pytest.param({"XDG_RUNTIME_DIR": "/proc"}, marks=pytest.mark.exhaustive),
+        {"XDG_RUNTIME_DIR": "", "TMPDIR": "/proc"},
+    ],
+    ids=["xdg", "tmpdir"],
 )
 def test_unusable_runtime_directory_is_skipped(runtime: Path, where: dict[str, str]) -> None:
     """Ignore the exit code: a run of 0.1 s may have too few operations to check."""
@@ -280,7 +303,9 @@ def test_sweep_reports_violation_when_repro_cannot_be_written(runtime: Path, sma
     assert {path.name for path in small_disk.path.iterdir()} == {"rest", repro.name}
 
 
-@pytest.mark.parametrize("arguments", [["live"], []], ids=["live", "default"])
+@pytest.mark.parametrize(
+    "arguments", [pytest.param(["live"], marks=pytest.mark.exhaustive), []], ids=["live", "default"]
+)
 def test_dashboard_without_terminal_is_rejected(runtime: Path, arguments: list[str]) -> None:
     assert_rejected(faultline(runtime, *arguments), ENVIRONMENT, "the dashboard needs a terminal")
 
@@ -288,7 +313,7 @@ def test_dashboard_without_terminal_is_rejected(runtime: Path, arguments: list[s
 # ---- output encodings -----------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("encoding", ["ascii", "latin-1"])
+@pytest.mark.parametrize("encoding", exhaustive_except(["ascii", "latin-1"], ["ascii"]))
 def test_json_escapes_characters_missing_from_the_output_encoding(runtime: Path, encoding: str) -> None:
     plain, poor = (
         subprocess.run(

@@ -60,6 +60,7 @@ def test_current_modules_do_not_load_the_table(runtime, search_path, tmp_path):
     assert read_imports(tmp_path) & LAZY_MODULES == set()
 
 
+@pytest.mark.exhaustive
 def test_headless_lab_does_not_load_the_table(runtime, search_path, tmp_path):
     done = faultline(runtime, "live", "--headless", "-n", "3", "--for", "1s", PYTHONPATH=search_path)
     assert done.returncode == 0, done.stderr

@@ -81,6 +81,7 @@ def test_loss_of_the_last_write_of_an_idle_cluster_is_detected(data: Path, runti
     assert (code, len(report["invariants"]["violations"])) == (1, 1)
 
 
+@pytest.mark.exhaustive
 def test_entries_lost_by_all_nodes_are_reported_once(data: Path, runtime: Path) -> None:
     """Only the previous lab's own record shows that the entries were committed."""
     assert live(runtime, data)[0] == 0

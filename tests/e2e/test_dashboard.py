@@ -14,6 +14,7 @@ import pytest
 
 from tests.cluster.supervisor.labs import Watched, children_of, parent_of
 from tests.e2e.terminal import Terminal
+from tests.marks import exhaustive_except
 
 pytestmark = [
     pytest.mark.processes,
@@ -40,7 +41,15 @@ def terminal(runtime: Path) -> Iterator[OpenTerminal]:
         each.close()
 
 
-@pytest.mark.parametrize(("columns", "rows"), [(80, 24), (120, 36), (200, 50)], ids=lambda value: str(value))
+@pytest.mark.parametrize(
+    ("columns", "rows"),
+    [
+        (80, 24),
+        pytest.param(120, 36, marks=pytest.mark.exhaustive),
+        pytest.param(200, 50, marks=pytest.mark.exhaustive),
+    ],
+    ids=lambda value: str(value),
+)
 def test_keys_have_visible_effects(terminal: OpenTerminal, columns: int, rows: int) -> None:
     t = terminal(columns, rows)
     t.start("live", "--seed", "3")
@@ -132,7 +141,7 @@ def test_killed_supervisor_is_reported_once_and_terminal_is_restored(terminal: O
     assert family.still_there() == []
 
 
-@pytest.mark.parametrize("signum", [signal.SIGTERM, signal.SIGINT, signal.SIGHUP])
+@pytest.mark.parametrize("signum", exhaustive_except([signal.SIGTERM, signal.SIGINT, signal.SIGHUP], [signal.SIGTERM]))
 def test_signal_restores_the_terminal(terminal: OpenTerminal, signum: signal.Signals) -> None:
     t = terminal(80, 24)
     t.start("live", "-n", "3")
@@ -205,7 +214,7 @@ def test_stderr_can_be_redirected(terminal: OpenTerminal, runtime: Path) -> None
     assert (runtime / "errors").read_text().startswith("faultline: ran ")
 
 
-@pytest.mark.parametrize("name", ["dumb", "unknown"])
+@pytest.mark.parametrize("name", exhaustive_except(["dumb", "unknown"], ["dumb"]))
 def test_dumb_terminal_falls_back_to_line_mode(terminal: OpenTerminal, name: str) -> None:
     t = terminal(120, 24)
     t.start("live", "-n", "3", TERM=name)

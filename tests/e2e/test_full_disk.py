@@ -45,6 +45,7 @@ async def fill_disk_and_recover(labs: Labs, disk: SmallDisk, kib: int, snapshot_
     assert {light.light: light.state for light in view.lights.values() if light.state == "violated"} == {}
 
 
+@pytest.mark.exhaustive
 async def test_nodes_report_full_disk_and_recover_when_space_returns(small_disk: SmallDisk, labs: Labs) -> None:
     await fill_disk_and_recover(labs, small_disk, 1_200, snapshot_every=10_000)
 

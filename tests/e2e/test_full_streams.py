@@ -19,6 +19,7 @@ from scenarios.verdict.judging import judge, seal
 from tests.cluster.telemetry.happened import opened
 from tests.e2e.fronts import environment
 from tests.e2e.hand_made_runs import DOUBLE_CHARGES
+from tests.marks import exhaustive_except
 from tests.scenarios.run_dirs import stale_lock_run
 from tui.cli import Commands
 
@@ -108,13 +109,17 @@ def run_with_full_stream(here: Path, name: str, *, full: str) -> tuple[int, str]
     return done.returncode, getattr(done, other).decode()
 
 
-@pytest.mark.parametrize("name", Commands.HELP)
+def test_every_command_has_a_case() -> None:
+    assert CASES.keys() == set(Commands.HELP)
+
+
+@pytest.mark.parametrize("name", exhaustive_except(Commands.HELP, ["check", "drill"]))
 def test_full_stderr_does_not_change_the_exit_code(here: Path, name: str) -> None:
     code, output = run_with_full_stream(here, name, full="stderr")
     assert (code, bool(output)) == (CASES[name].code, CASES[name].has_output)
 
 
-@pytest.mark.parametrize("name", Commands.HELP)
+@pytest.mark.parametrize("name", exhaustive_except(Commands.HELP, ["run", "drill"]))
 def test_full_stdout_is_reported_with_the_original_exit_code(here: Path, name: str) -> None:
     case = CASES[name]
     code, output = run_with_full_stream(here, name, full="stdout")

@@ -49,7 +49,7 @@ def script(seed: int) -> tuple[str, float]:
     for action in actions:
         lines.append(f"at {at_s:.1f} {action}")
         if action.startswith("crash"):
-            lines.append(f"at {at_s + APART_S / 2:.1f} restart all")
+            lines.append(f"at {at_s + INTERVAL_S / 2:.1f} restart all")
         at_s += INTERVAL_S
     return "\n".join(lines), at_s + 2
 

@@ -1,9 +1,10 @@
-"""A sweep that is ended: after Ctrl-C what was played until then is told, failures are written; no player is ever left."""
+"""An interrupted sweep reports its completed seeds, writes its repro files and leaves no worker process."""
 
 from __future__ import annotations
 
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -13,6 +14,7 @@ import psutil
 import pytest
 
 from tests.e2e.fronts import environment
+from tests.marks import exhaustive_except
 
 pytestmark = [pytest.mark.processes]
 
@@ -23,17 +25,35 @@ ENDINGS = {
     "killed": (signal.SIGKILL,),
     "interrupted twice": (signal.SIGINT, signal.SIGINT),
 }
+# The tests act after the first progress line, so print one every half second instead of every ten seconds.
+WITH_FAST_PROGRESS = """
+from unittest.mock import patch
+from tui.cli import main
+with patch("tui.cli.sim._PROGRESS_EVERY_S", 0.1):
+    main()
+"""
+ENDLESS_SWEEP = [sys.executable, "-P", "-c", WITH_FAST_PROGRESS, "sim", "--seeds", "0..9999999"]
 
 
-def _interrupted(runtime: Path, folder: Path, *arguments: str) -> tuple[int, dict[str, object], str]:
-    """A sweep that has found something, interrupted as a terminal does it: with all of its processes."""
-    command = [sys.executable, "-P", "-m", "tui", "sim", "--json", "--stop", "0", "--seeds", "0..9999999", *arguments]
+def _wait_for_progress(sweep: subprocess.Popen[str], failing: int = 0) -> None:
+    """Read standard error up to a progress line with a completed seed and at least `failing` failing seeds."""
+    assert sweep.stderr is not None
+    for line in sweep.stderr:
+        progress = re.match(r"[1-9]\d*/\d+ seeds, .* (\d+) failing", line)
+        if progress and int(progress[1]) >= failing:
+            return
+        assert "Traceback" not in line, sweep.stderr.read()
+    pytest.fail("the sweep ended without a progress line")
+
+
+def _interrupted(runtime: Path, folder: Path, *arguments: str, failing: int = 0) -> tuple[int, dict[str, object], str]:
+    """Start a sweep, wait for progress, then send SIGINT to its process group as a terminal does on Ctrl-C."""
+    command = [*ENDLESS_SWEEP, "--json", "--stop", "0", *arguments]
     pipe = subprocess.PIPE
     with subprocess.Popen(
         command, cwd=folder, env=environment(runtime), stdout=pipe, stderr=pipe, text=True, start_new_session=True
     ) as sweep:
-        assert sweep.stderr is not None
-        assert "seeds," in sweep.stderr.readline()  # the first line of progress
+        _wait_for_progress(sweep, failing)
         workers = psutil.Process(sweep.pid).children(recursive=True)
         os.killpg(sweep.pid, signal.SIGINT)
         out, err = sweep.communicate(timeout=WITHIN_S)
@@ -42,7 +62,7 @@ def _interrupted(runtime: Path, folder: Path, *arguments: str) -> tuple[int, dic
     return sweep.returncode, json.loads(out), err
 
 
-@pytest.mark.parametrize("jobs", ["1", "2"])
+@pytest.mark.parametrize("jobs", exhaustive_except(["1", "2"], ["2"]))
 def test_interrupted_sweep_reports_completed_seeds(runtime: Path, tmp_path: Path, jobs: str) -> None:
     code, report, err = _interrupted(runtime, tmp_path, "--jobs", jobs)
     assert code == INTERRUPTED
@@ -55,7 +75,7 @@ def test_interrupted_sweep_reports_completed_seeds(runtime: Path, tmp_path: Path
 
 
 def test_interrupted_sweep_writes_repro_files(runtime: Path, tmp_path: Path) -> None:
-    code, report, _ = _interrupted(runtime, tmp_path, "--break", "credit_acks_to_wrong_follower")
+    code, report, _ = _interrupted(runtime, tmp_path, "--break", "credit_acks_to_wrong_follower", failing=2)
     assert code == INTERRUPTED
     assert report["verdict"] == "violated"
     found = report["violations"]
@@ -64,9 +84,9 @@ def test_interrupted_sweep_writes_repro_files(runtime: Path, tmp_path: Path) -> 
     assert all((tmp_path / violation["repro"]).is_file() for violation in found)
 
 
-@pytest.mark.parametrize("ending", ENDINGS)
+@pytest.mark.parametrize("ending", exhaustive_except(ENDINGS, ["killed"]))
 def test_no_worker_outlives_the_sweep(runtime: Path, tmp_path: Path, ending: str) -> None:
-    command = [sys.executable, "-P", "-m", "tui", "sim", "--jobs", "2", "--seeds", "0..9999999"]
+    command = [*ENDLESS_SWEEP, "--jobs", "2"]
     with subprocess.Popen(
         command,
         cwd=tmp_path,
@@ -77,13 +97,13 @@ def test_no_worker_outlives_the_sweep(runtime: Path, tmp_path: Path, ending: str
         start_new_session=True,
     ) as sweep:
         assert sweep.stderr is not None
-        assert "seeds," in sweep.stderr.readline()
+        _wait_for_progress(sweep)
         workers = psutil.Process(sweep.pid).children(recursive=True)
         assert len(workers) >= 2
         first, *more = ENDINGS[ending]
         sweep.send_signal(first)
         for another in more:
-            # From here on nothing is left to do but to be rid of the players.
+            # After this line, the sweep only has to stop its workers.
             assert any(line.startswith("faultline: interrupted") for line in sweep.stderr)
             sweep.send_signal(another)
         _, alive = psutil.wait_procs(workers, timeout=WITHIN_S)
@@ -93,13 +113,13 @@ def test_no_worker_outlives_the_sweep(runtime: Path, tmp_path: Path, ending: str
 
 
 def test_killed_worker_is_an_environment_error(runtime: Path, tmp_path: Path) -> None:
-    command = [sys.executable, "-P", "-m", "tui", "sim", "--json", "--jobs", "2", "--seeds", "0..9999999"]
+    command = [*ENDLESS_SWEEP, "--json", "--jobs", "2"]
     pipe = subprocess.PIPE
     with subprocess.Popen(
         command, cwd=tmp_path, env=environment(runtime), stdout=pipe, stderr=pipe, text=True
     ) as sweep:
         assert sweep.stderr is not None
-        assert "seeds," in sweep.stderr.readline()
+        _wait_for_progress(sweep)
         workers = [one for one in psutil.Process(sweep.pid).children() if "--multiprocessing-fork" in one.cmdline()]
         workers[0].kill()
         out, err = sweep.communicate(timeout=WITHIN_S)

@@ -1,4 +1,4 @@
-"""Scripts with known outcomes in a live lab. `tests/tui/cli/test_sim_scripts.py` runs the same ones in the simulator."""
+"""Scripts with known outcomes in a live lab. `tests/tui/cli/test_sim_scripts.py` runs them in the simulator."""
 
 from __future__ import annotations
 
@@ -11,11 +11,13 @@ from tests.e2e.fronts import faultline
 from tests.known_scripts import EXPECT_AT_S, NODES, sample
 
 SAMPLE = sample(30)
-IN_DEFAULT_SUITE = (*SAMPLE[:3], "needless", "put is a write")
+IN_DEFAULT_SUITE = (SAMPLE[2], "put is a write")
+IN_EXHAUSTIVE_SUITE = (*SAMPLE[:2], "needless")
 
 
 def with_marks(cases):
-    return [pytest.param(case, marks=() if case in IN_DEFAULT_SUITE else pytest.mark.slow) for case in cases]
+    marks = dict.fromkeys(IN_DEFAULT_SUITE, ()) | dict.fromkeys(IN_EXHAUSTIVE_SUITE, pytest.mark.exhaustive)
+    return [pytest.param(case, marks=marks.get(case, pytest.mark.slow)) for case in cases]
 
 
 def run_live(runtime, script, length_s):

@@ -25,6 +25,7 @@ def test_piped_script_is_run_and_checked(runtime: Path) -> None:
     assert "acked: " in done.stdout
 
 
+@pytest.mark.exhaustive
 def test_failed_expectation_exits_with_1(runtime: Path) -> None:
     done = faultline(runtime, "live", "--lines", "-n", "3", stdin=b"at 0 expect no leader within 200ms\n")
     assert done.returncode == 1

@@ -59,6 +59,7 @@ def _states(report: dict[str, Any]) -> set[str]:
 
 
 @pytest.mark.parametrize("script", [LOST_DISKS, CUTS], ids=["lost disks", "cuts"])
+@pytest.mark.exhaustive
 def test_same_faults_pass_without_injected_bug(script: str) -> None:
     run = headless(script)
     assert run.code == GOOD, run.stderr
@@ -75,6 +76,7 @@ def test_ack_before_fsync_loses_acked_writes() -> None:
     assert run.report["clean_exit"]  # the lab itself did not fail
 
 
+@pytest.mark.exhaustive
 def test_leader_without_quorum_checks_breaks_linearizability() -> None:
     """The isolated leader stays in office and serves writes and reads alone, until the majority overwrites its log."""
     run = headless(CUTS, "apply_before_commit", "serve_reads_locally", "check_quorum")

@@ -16,6 +16,7 @@ pytestmark = [pytest.mark.processes]
 
 
 @pytest.mark.parametrize(("archive", "folder"), [("data-wal2.tar.gz", "d"), ("data-recovered-snap1.tar.gz", "r")])
+@pytest.mark.exhaustive
 def test_cluster_starts_from_released_data(archive: str, folder: str, runtime: Path) -> None:
     data = unpacked(archive, runtime) / folder
     done = faultline(runtime, "live", "--headless", "-n", "3", "--for", "2s", "--json", "--data", str(data))
@@ -25,7 +26,10 @@ def test_cluster_starts_from_released_data(archive: str, folder: str, runtime: P
     assert report["ops"]["ok"] > 0
 
 
-@pytest.mark.parametrize(("archive", "folder"), [("data-wal2.tar.gz", "d"), ("data-recovered-snap1.tar.gz", "r")])
+@pytest.mark.parametrize(
+    ("archive", "folder"),
+    [("data-wal2.tar.gz", "d"), pytest.param("data-recovered-snap1.tar.gz", "r", marks=pytest.mark.exhaustive)],
+)
 def test_value_stored_by_release_is_read(archive, folder, runtime):
     data = unpacked(archive, runtime, SECOND) / folder
     done = faultline(runtime, "live", "--lines", "--data", str(data), "--for", "1s", stdin=b"at 0.2 get colour\n")

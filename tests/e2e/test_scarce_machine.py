@@ -15,6 +15,7 @@ from tests.e2e.fronts import environment
 USAGE, ENVIRONMENT = 2, 4
 LAB = ("live", "--headless", "-n", "3", "--for", "0.1s")
 INCIDENT = ("run", "stale-lock-holder")
+TOO_MANY_FILES = "too many open files: raise the limit with ulimit -n 1024"
 
 
 def last_line(
@@ -48,12 +49,15 @@ def last_line(
 @pytest.mark.parametrize(
     ("files", "arguments", "said"),
     [
-        *((files, LAB, "too many open files: raise the limit with ulimit -n 1024") for files in (6, 7, 9)),
+        pytest.param(6, LAB, TOO_MANY_FILES, marks=pytest.mark.exhaustive),
+        pytest.param(7, LAB, TOO_MANY_FILES, marks=pytest.mark.exhaustive),
+        (9, LAB, TOO_MANY_FILES),
         (24, LAB, "a lab of 3 nodes needs 30 open files per process, but the limit is 24: run ulimit -n 1024"),
-        (
+        pytest.param(
             64,
             (*LAB, "-n", "60"),
             "a lab of 60 nodes needs 84 open files per process, but the limit is 64: run ulimit -n 1024",
+            marks=pytest.mark.exhaustive,
         ),
         (
             32,
@@ -70,7 +74,9 @@ def test_low_open_file_limit_is_reported_before_start(
 
 
 @pytest.mark.parametrize(
-    ("arguments", "place"), [((*LAB, "--data"), "data"), ((*INCIDENT, "--runs"), "runs")], ids=["data", "runs"]
+    ("arguments", "place"),
+    [pytest.param((*LAB, "--data"), "data", marks=pytest.mark.exhaustive), ((*INCIDENT, "--runs"), "runs")],
+    ids=["data", "runs"],
 )
 def test_non_utf8_directory_is_rejected(runtime: Path, arguments: tuple[str, ...], place: str) -> None:
     """The invalid name is either part of the argument or of the working directory."""
@@ -84,7 +90,13 @@ def test_non_utf8_directory_is_rejected(runtime: Path, arguments: tuple[str, ...
 
 
 @pytest.mark.parametrize(
-    "arguments", [(*LAB, "--data", "d"), (*INCIDENT, "--runs", "d"), ("verify", "d")], ids=["data", "runs", "verify"]
+    "arguments",
+    [
+        pytest.param((*LAB, "--data", "d"), marks=pytest.mark.exhaustive),
+        pytest.param((*INCIDENT, "--runs", "d"), marks=pytest.mark.exhaustive),
+        ("verify", "d"),
+    ],
+    ids=["data", "runs", "verify"],
 )
 def test_removed_working_directory_is_reported(runtime: Path, arguments: tuple[str, ...]) -> None:
     here = runtime / "here"

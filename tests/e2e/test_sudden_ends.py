@@ -12,6 +12,7 @@ import pytest
 
 from tests.cluster.supervisor.labs import SOON_S
 from tests.e2e.fronts import HeadlessRun, faulty_headless_run
+from tests.marks import exhaustive_except
 
 pytestmark = pytest.mark.processes
 
@@ -23,7 +24,7 @@ async def _kill(run: HeadlessRun, victim: str, signum: signal.Signals = signal.S
     return await run.assert_no_leftovers()
 
 
-@pytest.mark.parametrize("victim", ["front", "supervisor", "zygote"])
+@pytest.mark.parametrize("victim", exhaustive_except(["front", "supervisor", "zygote"], ["front"]))
 async def test_nothing_outlives_sigkill(victim: str) -> None:
     async with faulty_headless_run() as run:
         await _kill(run, victim)
@@ -43,7 +44,7 @@ async def test_cleanup_after_sigkill_is_consistently_fast(victim: str, capsys: p
         print(f"\nkill -9 {victim}, {ROUNDS} times: cleanup mean {mean_ms:.0f} ms, max {most_ms:.0f} ms")  # noqa: T201
 
 
-@pytest.mark.parametrize("signum", [signal.SIGTERM, signal.SIGINT, signal.SIGHUP])
+@pytest.mark.parametrize("signum", exhaustive_except([signal.SIGTERM, signal.SIGINT, signal.SIGHUP], [signal.SIGINT]))
 async def test_signal_stops_the_lab_and_prints_the_report(signum: signal.Signals) -> None:
     async with faulty_headless_run("--json") as run:
         await _kill(run, "front", signum)

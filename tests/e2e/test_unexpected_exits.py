@@ -38,7 +38,7 @@ class HeldRun:
 
     async def finish(self) -> tuple[int, Any, str]:
         """Let the run finish. Return its exit code, the report's only unexpected exit, and standard error."""
-        output, errors = await asyncio.to_thread(self._process.communicate, "go on\n")
+        output, errors = await asyncio.to_thread(self._process.communicate, "continue\n")
         (entry,) = json.loads(output)["unexpected_exits"]
         return self._process.returncode, entry, errors
 

@@ -70,7 +70,14 @@ def _ends_at_edge(screen: Screen) -> bool:
     return screen.row(0).endswith("? ")
 
 
-@pytest.mark.parametrize(("columns", "lines"), [(80, 24), (120, 36), (200, 50)])
+@pytest.mark.parametrize(
+    ("columns", "lines"),
+    [
+        (80, 24),
+        pytest.param(120, 36, marks=pytest.mark.exhaustive),
+        pytest.param(200, 50, marks=pytest.mark.exhaustive),
+    ],
+)
 def test_every_frame_has_closed_borders(tmp_path: Path, columns: int, lines: int) -> None:
     terminal = FrameRecorder(tmp_path, columns, lines)
     try:

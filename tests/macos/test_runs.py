@@ -17,6 +17,7 @@ from cluster.session.live import LiveSession
 from scenarios.catalog import cards
 from tests.cluster.supervisor.labs import DEADLINE_S, Listener, children_of
 from tests.e2e import fronts, test_lost_drill
+from tests.marks import exhaustive_except
 from tests.scenarios.faultline_runs import faultline
 from tests.scenarios.real_runs import SEED, RealRuns
 from tests.scenarios.test_attacks import standing
@@ -50,7 +51,7 @@ async def test_lab_reports_the_end_of_a_pause_and_a_restart():
         await front.assert_no_leftovers()
 
 
-@pytest.mark.parametrize("kind", ["file", "/dev/null"])
+@pytest.mark.parametrize("kind", exhaustive_except(["file", "/dev/null"], ["file"]))
 async def test_attach_in_line_mode_ends_at_the_end_of_redirected_input(kind, scratch):
     script = scratch / "script"
     script.write_text("crash n3\n")
@@ -77,14 +78,14 @@ async def test_attach_in_line_mode_ends_at_the_end_of_redirected_input(kind, scr
         await front.assert_no_leftovers()
 
 
-@pytest.mark.parametrize("victim", ["front", "supervisor", "zygote"])
+@pytest.mark.parametrize("victim", exhaustive_except(["front", "supervisor", "zygote"], ["front"]))
 async def test_nothing_outlives_sigkill_without_a_parent_death_signal(victim):
     async with fronts.faulty_headless_run() as front:
         os.kill({"front": front.pid, "supervisor": front.supervisor, "zygote": front.zygote}[victim], signal.SIGKILL)
         await front.assert_no_leftovers()
 
 
-@pytest.mark.parametrize("victim", ["runner", "zygote"])
+@pytest.mark.parametrize("victim", exhaustive_except(["runner", "zygote"], ["runner"]))
 def test_paused_worker_and_redis_server_do_not_outlive_sigkill(victim, tmp_path):
     with standing(tmp_path) as run, closing(run._family) as family:
         assert run.server() in run.below
