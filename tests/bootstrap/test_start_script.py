@@ -85,8 +85,8 @@ def write_program(path: Path, text: str) -> None:
 
 @pytest.fixture
 def sandbox() -> Iterator[Sandbox]:
-    with tempfile.TemporaryDirectory() as folder:
-        root = Path(folder).resolve()
+    with tempfile.TemporaryDirectory() as temporary:
+        root = Path(temporary).resolve()
         root.chmod(0o755)  # one test runs as another user
         sandbox = Sandbox(root / "checkout", root / "programs", root / "else where")
         for folder in (sandbox.checkout / "requirements", sandbox.programs, sandbox.elsewhere):

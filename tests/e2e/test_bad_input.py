@@ -64,7 +64,7 @@ def cli(request: pytest.FixtureRequest, runtime: Path, capsys: pytest.CaptureFix
 
 
 @pytest.mark.parametrize(
-    ("arguments", "said"),
+    ("arguments", "expected"),
     [
         (["lvie"], "unknown command 'lvie' (did you mean 'live'?)"),
         (["live", "--nods", "3"], "No such option '--nods'. (Did you mean"),
@@ -140,7 +140,7 @@ def test_invalid_utf8_on_stdin_is_reported_with_its_line(runtime: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("name", "said"),
+    ("name", "expected"),
     [("/dev/zero", "not a regular file"), ("/tmp", "Is a directory"), ("/no", "No such file")],
 )
 def test_unreadable_script_is_rejected(cli: Cli, name: str, expected: str) -> None:
@@ -202,7 +202,7 @@ def test_damaged_recording_frames_are_skipped(cli: Cli, recording: Path) -> None
 
 @pytest.mark.parametrize("command", ["export", "replay"])
 @pytest.mark.parametrize(
-    ("content", "said"),
+    ("content", "expected"),
     [
         (b"", "is not a recording"),
         (b"\x7fELF", "is not a recording"),
@@ -218,7 +218,7 @@ def test_invalid_recording_is_rejected(cli: Cli, runtime: Path, command: str, co
     assert_rejected(cli(command, str(path)), USAGE, str(path), expected)
 
 
-@pytest.mark.parametrize(("command", "said"), [("export", "is a directory"), ("replay", "is not a run directory")])
+@pytest.mark.parametrize(("command", "expected"), [("export", "is a directory"), ("replay", "is not a run directory")])
 def test_directory_is_rejected_as_recording(cli: Cli, runtime: Path, command: str, expected: str) -> None:
     """`replay` accepts the run directory of an incident, but no other directory."""
     assert_rejected(cli(command, str(runtime)), USAGE, str(runtime), expected)
@@ -234,7 +234,7 @@ def test_port_in_use_is_reported(runtime: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("arguments", "said"),
+    ("arguments", "expected"),
     [
         (["--data", "/proc/x"], "cannot use /proc/x for data"),
         pytest.param(["--record", "/proc/x"], "cannot write /proc/x", marks=pytest.mark.exhaustive),

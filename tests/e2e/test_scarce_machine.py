@@ -47,7 +47,7 @@ def last_line(
 
 
 @pytest.mark.parametrize(
-    ("files", "arguments", "said"),
+    ("files", "arguments", "message"),
     [
         pytest.param(6, LAB, TOO_MANY_FILES, marks=pytest.mark.exhaustive),
         pytest.param(7, LAB, TOO_MANY_FILES, marks=pytest.mark.exhaustive),
