@@ -32,7 +32,7 @@ from tui.cli import main
 with patch("tui.cli.sim._PROGRESS_EVERY_S", 0.1):
     main()
 """
-ENDLESS_SWEEP = [sys.executable, "-P", "-c", WITH_FAST_PROGRESS, "sim", "--seeds", "0..9999999"]
+ENDLESS_SWEEP = [sys.executable, "-P", "-c", WITH_FAST_PROGRESS, "sim", "--steps", "2000", "--seeds", "0..9999999"]
 
 
 def _wait_for_progress(sweep: subprocess.Popen[str], failing: int = 0) -> None:
@@ -75,7 +75,7 @@ def test_interrupted_sweep_reports_completed_seeds(runtime: Path, tmp_path: Path
 
 
 def test_interrupted_sweep_writes_repro_files(runtime: Path, tmp_path: Path) -> None:
-    code, report, _ = _interrupted(runtime, tmp_path, "--break", "credit_acks_to_wrong_follower", failing=2)
+    code, report, _ = _interrupted(runtime, tmp_path, "--break", "apply_before_commit", failing=2)
     assert code == INTERRUPTED
     assert report["verdict"] == "violated"
     found = report["violations"]

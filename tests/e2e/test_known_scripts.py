@@ -11,8 +11,8 @@ from tests.e2e.fronts import faultline
 from tests.known_scripts import EXPECT_AT_S, NODES, sample
 
 SAMPLE = sample(30)
-IN_DEFAULT_SUITE = (SAMPLE[2], "put is a write")
-IN_EXHAUSTIVE_SUITE = (*SAMPLE[:2], "needless")
+IN_DEFAULT_SUITE = ("put is a write",)
+IN_EXHAUSTIVE_SUITE = (*SAMPLE[:3], "needless")
 
 
 def with_marks(cases):

@@ -28,7 +28,9 @@ needs_tmux = pytest.mark.skipif(shutil.which("tmux") is None, reason="tmux is no
 # This incident pauses a process and needs to see the pause end. The other pairs are slow tests.
 PAUSING_INCIDENT = "stale-lock-holder"
 EACH_CARD = [
-    pytest.param(card, id=card.slug, marks=() if card.slug == PAUSING_INCIDENT else pytest.mark.slow)
+    pytest.param(
+        card, id=card.slug, marks=pytest.mark.exhaustive if card.slug == PAUSING_INCIDENT else pytest.mark.slow
+    )
     for card in cards()
 ]
 
@@ -51,7 +53,8 @@ async def test_lab_reports_the_end_of_a_pause_and_a_restart():
         await front.assert_no_leftovers()
 
 
-@pytest.mark.parametrize("kind", exhaustive_except(["file", "/dev/null"], ["file"]))
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("kind", ["file", "/dev/null"])
 async def test_attach_in_line_mode_ends_at_the_end_of_redirected_input(kind, scratch):
     script = scratch / "script"
     script.write_text("crash n3\n")
