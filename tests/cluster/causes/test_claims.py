@@ -74,23 +74,26 @@ def sample():
     return check_runs(SAMPLE, 200)
 
 
+@pytest.fixture(scope="module")
+def small_sample():
+    return check_runs(WITH_BUGS[:1], 20)
+
+
 def test_every_claim_type_has_a_verifier():
     assert set(VERIFIERS) == set(CLAIM_TYPES)
 
 
-def test_claim_type_without_a_verifier_is_rejected(sample, monkeypatch):
-    claim, facts = sample.examples[claims.Handled][0]
+def test_claim_type_without_a_verifier_is_rejected(small_sample, monkeypatch):
+    claim, facts = small_sample.examples[claims.Handled][0]
     monkeypatch.delitem(VERIFIERS, claims.Handled)
     with pytest.raises(FalseClaim, match="no verifier"):
         verify(claim, facts)
 
 
-def test_sample_contains_every_claim_type_and_hard_situation(sample):
+def test_sample_has_every_kind_of_claim_and_question_and_survives_json(sample):
+    """The only default-tier test that uses `sample`, because each xdist worker that needs it would build it again."""
     assert set(sample.claims) == {kind.__name__ for kind in CLAIM_TYPES}
     assert set(sample.situations) == HARD_SITUATIONS
-
-
-def test_sample_contains_every_question_form(sample):
     assert set(sample.answers) == {
         "here",
         "step",
@@ -102,9 +105,6 @@ def test_sample_contains_every_question_form(sample):
         BECOMES,
         *DEEDS,
     }
-
-
-def test_claims_survive_json(sample):
     reasons = reasons_of(claim for examples in sample.examples.values() for claim, _ in examples)
     assert msgspec.json.decode(msgspec.json.encode(reasons), type=tuple[Reason, ...]) == reasons
 
@@ -162,6 +162,13 @@ def is_caught(claim, facts):
 QUOTED = {(claims.FaultStopped, "reason"), (claims.ProcessStateChanged, "reason")}
 
 
+def test_false_claim_is_caught(small_sample):
+    claim, facts = small_sample.examples[claims.Handled][0]
+    assert not is_caught(claim, facts)
+    assert any(is_caught(false, facts) for false in altered(claim))
+
+
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("kind", CLAIM_TYPES, ids=lambda kind: kind.__name__)
 def test_false_value_in_each_field_is_caught(sample, kind):
     """An altered claim can be true by chance, so each field must be caught in at least one example."""
@@ -175,6 +182,7 @@ def test_false_value_in_each_field_is_caught(sample, kind):
     assert unchecked == []
 
 
+@pytest.mark.exhaustive
 def test_every_false_quorum_count_is_caught(sample):
     planted = []
     for claim, facts in [*sample.examples[claims.EntryCommitted], *sample.examples[claims.EntryNotCommitted]]:
@@ -187,6 +195,7 @@ def test_every_false_quorum_count_is_caught(sample):
     assert all(planted)
 
 
+@pytest.mark.exhaustive
 def test_counting_in_the_newest_configuration_is_caught(monkeypatch):
     def newest_configuration(story, turn):
         return entries.current_configuration(story, turn.node, story.steps)

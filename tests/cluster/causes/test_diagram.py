@@ -24,6 +24,7 @@ from cluster.sim.setup import Setup
 from cluster.telemetry.events import ProcessChanged
 from cluster.telemetry.turns import APPEND, GOSSIP, PRE_VOTE, PRE_VOTE_RESPONSE, REQUEST_VOTE, VOTE_RESPONSE, Happening
 from tests.cluster.causes.runs import CUT, leaders, played
+from tests.marks import exhaustive_except
 
 RUNS = [CUT, *(Setup(seed=seed, steps=3_000) for seed in range(8))]
 
@@ -33,7 +34,7 @@ def fine(rows: tuple[DiagramRow, ...]) -> list[DiagramRow]:
     return [one for row in rows for one in (row.inside or (row,))]
 
 
-@pytest.fixture(scope="module", params=RUNS, ids=lambda setup: f"seed {setup.seed}")
+@pytest.fixture(scope="module", params=exhaustive_except(RUNS, RUNS[:2]), ids=lambda setup: f"seed {setup.seed}")
 def story(request: pytest.FixtureRequest) -> Story:
     return played(request.param)[0]
 

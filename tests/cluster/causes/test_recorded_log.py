@@ -12,12 +12,20 @@ from tests.cluster.causes.runs import CUT
 CRASHES = Setup(seed=0, steps=4_000, faults=("crash", "cut"))
 
 
-@pytest.mark.parametrize("setup", [CUT, CRASHES])
-def test_at_every_step_it_is_the_log_of_the_machine(setup: Setup) -> None:
+@pytest.mark.parametrize(
+    ("setup", "stride"),
+    [
+        (CUT, 1_084),
+        (CRASHES, 1_084),
+        pytest.param(CUT, 271, marks=pytest.mark.exhaustive),
+        pytest.param(CRASHES, 271, marks=pytest.mark.exhaustive),
+    ],
+)
+def test_at_every_step_it_is_the_log_of_the_machine(setup: Setup, stride: int) -> None:
     debugger = Debugger(setup, lambda name, data: None)
     debugger.run.finish()
     told = set[str]()
-    for step in range(150, debugger.run.played, 271):
+    for step in range(150, debugger.run.played, stride):
         debugger.answer(f"to {step}")
         for node in debugger.run.nodes:
             log = list(debugger.answer(f"show {node} log").text[1:])

@@ -23,12 +23,13 @@ from cluster.telemetry.turns import (
     VOTE_RESPONSE,
 )
 from tests.cluster.causes.runs import CUT, leaders, played
+from tests.marks import exhaustive_except
 
 SEEDS = range(10)
 PAUSED = msgspec.structs.replace(CUT, steps=6_000, schedule=(*CUT.schedule, "at 1.6 pause n2 for 300ms"))
 
 
-@pytest.fixture(scope="module", params=SEEDS)
+@pytest.fixture(scope="module", params=exhaustive_except(SEEDS, (0, 7)))
 def run(request: pytest.FixtureRequest) -> tuple[Story, SteppedRun]:
     return played(Setup(seed=request.param, steps=4_000))
 

@@ -250,12 +250,22 @@ def test_a_line_step_goes_to_the_next_event_that_tells_one_and_back(tape: Playba
     assert tape.step_line(-1).log_total == 1
 
 
+@pytest.mark.parametrize("place", [1, 200, 400])
+def test_line_step_back_crosses_checkpoints(tmp_path: Path, place: int) -> None:
+    _check_line_step_back(tmp_path, place)
+
+
+@pytest.mark.exhaustive
 @given(place=st.integers(1, 400))
-def test_back_over_many_events_finds_the_line_before(tmp_path_factory: pytest.TempPathFactory, place: int) -> None:
-    """However far from a view that was kept."""
+def test_line_step_back_works_from_any_position(tmp_path_factory: pytest.TempPathFactory, place: int) -> None:
+    _check_line_step_back(tmp_path_factory.mktemp("tape"), place)
+
+
+def _check_line_step_back(folder: Path, place: int) -> None:
+    """Step back to the previous log lines from `place` silent events after the last one."""
     beats: list[Event] = [Heartbeat(1_200_000 + number, number) for number in range(1_400)]
     events = [*EVENTS[:2], *beats[:1_000], process("n2", "up", 1_300_000), *beats[1_000:]]
-    tape = Playback.open(_file(tmp_path_factory.mktemp("tape"), *_frames([events])))
+    tape = Playback.open(_file(folder, *_frames([events])))
     tape.step(1_002 + place)
     assert tape.step_line(-1).log[-1].node == "n2"
     assert tape.told == "event 1003 of 1403: process changed, n2"

@@ -18,6 +18,7 @@ from cluster.sim.run import run
 from cluster.sim.setup import Setup
 from cluster.telemetry.turns import DISK, REQUEST
 from tests.cluster.causes.runs import CUT, leaders, played
+from tests.marks import exhaustive_except
 from tui.cli.output_files import put_in_place
 
 FAILING = Setup(seed=3, steps=3_000, faults=("crash", "cut"), mistakes=("credit_acks_to_wrong_follower",))
@@ -200,7 +201,11 @@ def test_a_late_message_is_taken_later() -> None:
 
 @pytest.mark.parametrize(
     "line",
-    ["crash leader for 300ms", "cut n1 | rest for 1s", "pause n2 for 200ms", "transfer followers.1", "put colour blue"],
+    [
+        "crash leader for 300ms",
+        "put colour blue",
+        *exhaustive_except(["cut n1 | rest for 1s", "pause n2 for 200ms", "transfer followers.1"], ()),
+    ],
 )
 def test_what_was_tried_is_saved_and_played_alike(line: str) -> None:
     files = Files()

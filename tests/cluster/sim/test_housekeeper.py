@@ -12,6 +12,7 @@ from cluster.sim.housekeeper import GENERATIONS_KEPT, HOUSEKEEPING_INTERVAL_US
 from cluster.sim.setup import Setup
 from cluster.sim.world import World
 from cluster.telemetry.control import SLOT_PREFIX
+from tests.marks import exhaustive_except
 
 LONG = Setup(seed=1, faults=(), steps=1_000_000, calm=True, clients=2, think_us=200_000)
 
@@ -39,11 +40,12 @@ def test_before_its_first_round_nothing_is() -> None:
         assert host.replica.store.history.compacted == 0
 
 
+@pytest.mark.parametrize("interval_s", exhaustive_except((2, 10), (2,)))
 def test_keys_left_behind_a_round_ago_are_removed_and_nothing_that_is_still_judged(
-    monkeypatch: pytest.MonkeyPatch,
+    interval_s: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for module in (housekeeper, world_module):
-        monkeypatch.setattr(module, "HOUSEKEEPING_INTERVAL_US", 10 * SECOND)
+        monkeypatch.setattr(module, "HOUSEKEEPING_INTERVAL_US", interval_s * SECOND)
     busy = Setup(seed=1, faults=(), steps=1_000_000, calm=True, clients=6, think_us=5_000)
     world = World(busy)
     world.begin()

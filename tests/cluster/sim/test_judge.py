@@ -66,6 +66,7 @@ def test_a_key_that_was_left_behind_is_not_taken_for_a_new_one() -> None:
         use(told, "0/k0")
 
 
+@pytest.mark.exhaustive
 def test_a_long_run_under_faults_holds_the_newest_keys_alone() -> None:
     world = World(Setup(seed=0, faults=("crash", "cut"), clients=6, think_us=2_000))
     world.begin()

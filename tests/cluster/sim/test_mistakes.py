@@ -11,6 +11,7 @@ from cluster.sim.repro import read, replay, repro_of, written
 from cluster.sim.run import run
 from cluster.sim.setup import Setup
 from cluster.sweep.seeds import sweep
+from tests.marks import exhaustive_except
 
 # A setup that finds each bug quickly. If a change to the core alters the runs, the following seeds are tried, and the
 # seed here should be updated.
@@ -49,6 +50,8 @@ BREAKS: dict[str, set[str]] = {
     "retry_without_session": {"linearizable", "reads are fresh"},
 }
 TRIES = 120
+# The bugs that are cheapest to find. `test_repro_corpus` replays a saved repro of every bug in the default tier.
+QUICK_BUGS = ("pre_vote", "apply_before_commit", "forget_vote_on_restart", "overlapping_changes")
 
 
 def test_there_is_a_hunt_for_every_mistake() -> None:
@@ -56,7 +59,7 @@ def test_there_is_a_hunt_for_every_mistake() -> None:
 
 
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("mistake", HUNTS)
+@pytest.mark.parametrize("mistake", exhaustive_except(HUNTS, QUICK_BUGS))
 def test_a_mistake_is_found_shrunk_and_found_again(mistake: str) -> None:
     hunt = msgspec.structs.replace(HUNTS[mistake], mistakes=(mistake,))
     (failure,) = sweep(hunt, hunt.seed, hunt.seed + TRIES, stop_after=1, shrink_runs=12).failures
@@ -71,14 +74,15 @@ def test_a_mistake_is_found_shrunk_and_found_again(mistake: str) -> None:
     assert outcome.violation == smallest.violation
 
 
-@pytest.mark.parametrize("mistake", HUNTS)
+@pytest.mark.parametrize("mistake", exhaustive_except(HUNTS, ("lease_outlives_election", "overlapping_changes")))
 def test_without_the_mistake_the_same_seed_is_good(mistake: str) -> None:
     assert run(HUNTS[mistake]).violation is None
 
 
-def test_a_lease_is_over_before_a_successor_writes() -> None:
+@pytest.mark.parametrize("last_seed", exhaustive_except((1, 60), (1,)))
+def test_a_lease_is_over_before_a_successor_writes(last_seed: int) -> None:
     hunt = HUNTS["lease_outlives_election"]
-    assert sweep(hunt, 0, 60).verdict == "good"
+    assert sweep(hunt, 0, last_seed).verdict == "good"
 
 
 @pytest.mark.slow

@@ -13,6 +13,7 @@ from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.events import Event, LabClosed, LabOpened
 from cluster.telemetry.fold import fold
 from cluster.telemetry.view import EMPTY, ClusterView
+from tests.marks import exhaustive_except
 
 STORY = (
     "at 0.9 crash leader for 300ms",
@@ -22,6 +23,7 @@ STORY = (
 )
 QUIET = Setup(seed=4, schedule=STORY, steps=6_000, calm=True, clients=3, think_us=10_000)
 FAILING = msgspec.structs.replace(QUIET, mistakes=("apply_before_commit",))
+RANDOM_SETUPS = [Setup(seed=seed, steps=4_000) for seed in range(6)]
 
 
 def heard(setup: Setup) -> list[Event | HistoryLine]:
@@ -38,7 +40,7 @@ def view_after(told: list[Event | HistoryLine]) -> ClusterView:
     return view
 
 
-@pytest.mark.parametrize("setup", [QUIET, FAILING, *(Setup(seed=seed, steps=4_000) for seed in range(6))])
+@pytest.mark.parametrize("setup", [QUIET, FAILING, *exhaustive_except(RANDOM_SETUPS, RANDOM_SETUPS[:1])])
 def test_looking_on_changes_nothing(setup: Setup) -> None:
     assert run(setup, [].append) == run(setup)
 

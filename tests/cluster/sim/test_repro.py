@@ -16,6 +16,7 @@ from cluster.sim.repro import read, replay, repro_of, written
 from cluster.sim.run import Outcome, run
 from cluster.sim.setup import Setup, check_setup
 from cluster.sweep.seeds import CHUNK, Chunk, document, play, processes, sweep
+from tests.marks import exhaustive_except
 from tui.cli import run as faultline
 from tui.cli.replay import opened
 
@@ -102,7 +103,7 @@ def test_a_fault_that_means_nothing_when_its_time_comes_does_not_spoil_a_repro()
     assert replay(repro_of(failing))[1]
 
 
-@pytest.mark.parametrize("change", ["add n9", "add n9 learner", "replace n2 n9"])
+@pytest.mark.parametrize("change", exhaustive_except(["add n9", "add n9 learner", "replace n2 n9"], ["add n9"]))
 def test_a_node_that_is_not_there_does_not_join(change: str) -> None:
     crash = "at 1 crash n1 for 50ms"
     changed, plain = (

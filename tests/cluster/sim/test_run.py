@@ -18,6 +18,7 @@ from cluster.sim.host import NO_FAILURE
 from cluster.sim.run import run
 from cluster.sim.setup import FAULTS, Setup
 from tests.architecture.source import CHECKOUT
+from tests.marks import exhaustive_except
 
 PEACEFUL = Setup(seed=1, faults=(), steps=3_000, calm=True, clients=3, think_us=5_000)
 STORMY = Setup(seed=3, steps=6_000)
@@ -42,8 +43,9 @@ def test_another_seed_is_another_run() -> None:
     assert run(PEACEFUL).trace_hash != run(msgspec.structs.replace(PEACEFUL, seed=2)).trace_hash
 
 
-def test_faults_that_are_asked_for_happen() -> None:
-    outcomes = [run(Setup(seed=seed, steps=12_000)).exercised for seed in range(12)]
+@pytest.mark.parametrize("seeds", exhaustive_except((1, 12), (1,)))
+def test_faults_that_are_asked_for_happen(seeds: int) -> None:
+    outcomes = [run(Setup(seed=seed, steps=12_000)).exercised for seed in range(seeds)]
     for field in (
         "crashes",
         "cuts",
@@ -58,10 +60,11 @@ def test_faults_that_are_asked_for_happen() -> None:
         assert sum(getattr(done, field) for done in outcomes) > 0, field
 
 
-def test_each_kind_of_fault_alone_breaks_nothing() -> None:
+@pytest.mark.parametrize("seeds", exhaustive_except((1, 4), (1,)))
+def test_each_kind_of_fault_alone_breaks_nothing(seeds: int) -> None:
     for kind in FAULTS:
-        outcomes = [run(Setup(seed=seed, steps=4_000, faults=(kind,))) for seed in range(4)]
-        assert [outcome.violation for outcome in outcomes] == [None] * 4, kind
+        outcomes = [run(Setup(seed=seed, steps=4_000, faults=(kind,))) for seed in range(seeds)]
+        assert [outcome.violation for outcome in outcomes] == [None] * seeds, kind
         if kind == "group":
             assert any(outcome.exercised.config_changes > outcome.exercised.leader_changes for outcome in outcomes)
         else:

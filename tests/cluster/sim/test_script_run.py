@@ -15,6 +15,7 @@ from cluster.sim.run import Outcome, run
 from cluster.sim.script_run import checked_script_lines
 from cluster.sim.setup import Setup
 from cluster.sweep.seeds import processes, sweep
+from tests.marks import exhaustive_except
 from tui.cli import run as faultline
 
 _ALL_UP = "expect n1,n2,n3,n4,n5 up within 1s: after 1.0 s n1,n3,n4,n5 are up, n2 is paused"
@@ -135,11 +136,12 @@ def test_a_failing_seed_keeps_the_script_in_its_repro() -> None:
     assert replay(repro)[1]
 
 
-def test_a_sweep_plays_it_on_several_processes_alike() -> None:
+@pytest.mark.parametrize("last_seed", exhaustive_except((2, 5), (2,)))
+def test_a_sweep_plays_it_on_several_processes_alike(last_seed: int) -> None:
     setup = msgspec.structs.replace(
         CALM, script=checked_script_lines("at 1 crash leader for 1s\nat 2 heal #9", "drill", CALM.members)
     )
-    alone, together = sweep(setup, 0, 5), sweep(setup, 0, 5, processes(2))
+    alone, together = sweep(setup, 0, last_seed), sweep(setup, 0, last_seed, processes(2))
     assert alone.trace_hash == together.trace_hash
     assert (
         alone.refused

@@ -10,6 +10,7 @@ from cluster.sim.run import Outcome, outcome_of, run
 from cluster.sim.setup import Setup
 from cluster.sim.stepped_run import SteppedRun
 from cluster.sim.turn_recorder import TurnRecorder
+from tests.marks import exhaustive_except
 
 SCRIPTED = Setup(seed=5, faults=(), steps=1, script=("at 1 crash leader for 300ms", "at 2 put colour blue"))
 TOUCHED = Setup(seed=6, steps=1_500, overrides=("before 700 crash n2 for 300ms", "before 1501 pause n3 for 100ms"))
@@ -25,7 +26,7 @@ def in_pieces(setup: Setup, piece: int, turn_recorder: TurnRecorder | None = Non
 
 @pytest.mark.parametrize(
     "setup",
-    SETUPS,
+    exhaustive_except(SETUPS, (SETUPS[0], SCRIPTED, TOUCHED)),
     ids=lambda setup: f"{setup.seed}{' with a script' * bool(setup.script)}{' by hand' * bool(setup.overrides)}",
 )
 def test_pieces_make_no_difference(setup: Setup) -> None:
@@ -35,7 +36,7 @@ def test_pieces_make_no_difference(setup: Setup) -> None:
     assert in_pieces(setup, 1_000, TurnRecorder([].append)) == whole
 
 
-@pytest.mark.parametrize("mistake", mistakes())
+@pytest.mark.parametrize("mistake", exhaustive_except(mistakes(), ("pre_vote", "apply_before_commit", "check_quorum")))
 def test_a_broken_law_ends_it_at_the_same_step(mistake: str) -> None:
     setup = Setup(seed=3, steps=3_000, mistakes=(mistake,))
     assert in_pieces(setup, 13, TurnRecorder([].append)) == run(setup)

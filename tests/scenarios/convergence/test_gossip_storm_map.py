@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 from scenarios.convergence.gossip_storm.member import Member, Saved
 from scenarios.convergence.gossip_storm.node import node_names
 from scenarios.convergence.gossip_storm.slotmap import SLOTS_EACH, Claim, SlotCache, SlotMap
+from tests.marks import exhaustive_except
 from tests.scenarios.convergence.members import BROKEN, CANONICAL, Members
 
 RANGES = 3
@@ -86,9 +87,10 @@ def rounds(seed: int, **changed: str) -> int:
     return members.rounds_until_all_know(limit=400)
 
 
-def test_payload_matters_more_than_fanout() -> None:
+@pytest.mark.parametrize("seeds", exhaustive_except((1, 3), (1,)))
+def test_payload_matters_more_than_fanout(seeds: int) -> None:
     few, six, all_of_them, lacking = (
-        median(rounds(seed, **changed) for seed in range(3))
+        median(rounds(seed, **changed) for seed in range(seeds))
         for changed in ({}, {"fanout": "6"}, {"payload": "50"}, {"payload": "delta"})
     )
     assert few > 100
