@@ -1,4 +1,4 @@
-"""A simulated run as the nodes of a living lab would have reported it."""
+"""Converts a simulated run into the events and turn reports that a live lab would produce."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def events(story: Story) -> list[FaultBegan | FaultEnded | ProcessChanged]:
 
 
 def reports(story: Story, nodes: tuple[NodeId, ...]) -> Iterator[tuple[NodeId, bytes]]:
-    """All of one node, then all of the next."""
+    """Yield the encoded turn reports node by node, then the loss reports."""
     for node in nodes:
         yield node, encode_turn_reports([note_of(turn, story) for turn in story.turns if turn.node == node])
     for lost in story.losses:

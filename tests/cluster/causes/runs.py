@@ -1,4 +1,4 @@
-"""Runs that several tests ask about, each played once."""
+"""Cached simulated runs that several test modules share."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from cluster.sim.stepped_run import SteppedRun
 from cluster.sim.turn_recorder import TurnRecorder
 from cluster.telemetry.turns import Turn
 
-# The leader and a follower are cut off at one second: the others elect a leader of their own.
+# The leader and one follower are partitioned at 1 s, and the majority elects a new leader.
 CUT = Setup(
     seed=4, calm=True, clients=1, faults=(), steps=3_000, schedule=("at 1 cut leader,followers.1 | rest for 420ms",)
 )
@@ -26,5 +26,5 @@ def played(setup: Setup) -> tuple[Story, SteppedRun]:
 
 
 def leaders(story: Story) -> list[Turn]:
-    """The turns in which somebody became leader."""
+    """Return the turns in which a node became leader."""
     return [turn for turn in story.turns if (role := turn.change("role")) is not None and role.after == "leader"]

@@ -17,11 +17,11 @@ from tests.cluster.causes.reported import BEGAN, events, reports
 from tests.cluster.causes.runs import CUT, leaders, played
 from tests.cluster.telemetry.happened import opened
 
-SEEN_US = 1_250_000  # while the cut lasts, and a deposed leader goes on
+SEEN_US = 1_250_000  # during the partition, while the deposed leader is still serving
 
 
 def _reader() -> tuple[Reader[RecordedRun], str, str]:
-    """Of a run in which judges saw two laws broken; with the key and the value of a write before that."""
+    """Return a debugger for a recording with two violations, and the key and value of an earlier write."""
     story = played(CUT)[0]
     writes = [
         write
@@ -60,7 +60,7 @@ def _told(answer: Answer) -> str:
     return "\n".join(answer.text)
 
 
-def test_each_broken_law_is_a_place_and_asked_about_from_there() -> None:
+def test_each_violation_can_be_visited_and_explained() -> None:
     reader, key, value = _reader()
     laws = laws_judged(reader.run.story)
     assert [law.light for _, law in laws] == ["leaders are heard", "reads are fresh"]
@@ -74,7 +74,7 @@ def test_each_broken_law_is_a_place_and_asked_about_from_there() -> None:
     ]
 
 
-def test_a_stale_leader_is_told_with_whom_it_no_longer_hears_and_the_mistake_that_lets_it_go_on() -> None:
+def test_stale_leader_explanation_names_the_silent_peer_and_the_injected_bug() -> None:
     reader, _, _ = _reader()
     old, new = (turn.node for turn in leaders(reader.run.story)[:2])
     told = _told(reader.answer("why violation"))

@@ -29,8 +29,8 @@ from tests.marks import exhaustive_except
 RUNS = [CUT, *(Setup(seed=seed, steps=3_000) for seed in range(8))]
 
 
-def fine(rows: tuple[DiagramRow, ...]) -> list[DiagramRow]:
-    """All rows, with what folds hide."""
+def expand_folds(rows: tuple[DiagramRow, ...]) -> list[DiagramRow]:
+    """Return all rows, with folds expanded."""
     return [one for row in rows for one in (row.inside or (row,))]
 
 
@@ -39,9 +39,9 @@ def story(request: pytest.FixtureRequest) -> Story:
     return played(request.param)[0]
 
 
-def test_every_message_that_was_taken_or_lost_is_in_one_row(story: Story) -> None:
+def test_every_received_or_lost_message_is_in_one_row(story: Story) -> None:
     rows = diagram(story)
-    held = [number for row in fine(rows) for number in row.messages]
+    held = [number for row in expand_folds(rows) for number in row.messages]
     ended = [turn.trigger for turn in story.turns if turn.sender] + [lost.number for lost in story.losses]
     assert sorted(held) == sorted(ended)
     assert sum(row.count for row in rows) == len(ended)
@@ -50,9 +50,11 @@ def test_every_message_that_was_taken_or_lost_is_in_one_row(story: Story) -> Non
     assert sum(lost for _, lost in counts) == len(story.losses)
 
 
-def test_a_cause_never_stands_below_what_it_led_to(story: Story) -> None:
-    """Gossip is counted where there is room, and has no part in it."""
-    rows = fine(tuple(row for row in diagram(story) if row.kind != FOLD or any(one.turns for one in row.inside)))
+def test_cause_is_above_its_effect(story: Story) -> None:
+    """Gossip is excluded, because it is counted in any row that has room."""
+    rows = expand_folds(
+        tuple(row for row in diagram(story) if row.kind != FOLD or any(one.turns for one in row.inside))
+    )
     place = {id(turn): at for at, row in enumerate(rows) for turn in row.turns if turn.took != GOSSIP}
     compared = 0
     for turn in story.turns:
@@ -66,12 +68,12 @@ def test_a_cause_never_stands_below_what_it_led_to(story: Story) -> None:
         assert own == sorted(own)
 
 
-def test_times_never_go_back_from_row_to_row(story: Story) -> None:
+def test_rows_are_in_time_order(story: Story) -> None:
     times = [row.at_us for row in diagram(story)]
     assert times == sorted(times)
 
 
-def test_an_election_is_a_row_for_each_thing_that_a_reader_tells() -> None:
+def test_election_has_one_row_per_phase() -> None:
     story = played(msgspec.structs.replace(CUT, schedule=()))[0]
     told = [(row.kind, *counted(row)[0]) for row in diagram(story)]
     assert told[2:8] == [
@@ -90,7 +92,7 @@ def test_faults_and_losses_have_rows_of_their_own() -> None:
     assert len(rows) < 40
 
 
-def test_a_vote_that_decides_stands_below_one_that_was_lost_before_it() -> None:
+def test_deciding_vote_is_below_an_earlier_lost_vote() -> None:
     story = played(msgspec.structs.replace(CUT, schedule=()))[0]
     won = leaders(story)[0]
     dropped = msgspec.structs.replace(CUT, schedule=(), overrides=(f"before {won.step} drop m{won.trigger}",))
@@ -99,8 +101,8 @@ def test_a_vote_that_decides_stands_below_one_that_was_lost_before_it() -> None:
     assert [[turn.change("role") is not None for turn in row.turns] for row in rows] == [[False], [], [True, False]]
 
 
-def test_processes_that_start_one_after_the_other_are_one_row() -> None:
-    """As those of a living cluster do."""
+def test_consecutive_first_starts_share_a_row() -> None:
+    """The processes of a live cluster start one after another."""
     story = Story()
     for step, node in enumerate(("n2", "n1", "n3"), 1):
         story.add(Happening(step, ProcessChanged(step * 1_000, node, "up", 7, 1, "started")))
@@ -109,8 +111,7 @@ def test_processes_that_start_one_after_the_other_are_one_row() -> None:
     assert [(row.step, row.last, len(row.happenings)) for row in diagram(story)] == [(1, 3, 3), (4, 4, 1), (5, 5, 1)]
 
 
-def test_a_story_that_goes_on_has_the_rows_of_the_whole(story: Story) -> None:
-    """However often somebody looked at it on its way."""
+def test_incremental_rows_match_those_of_the_complete_trace(story: Story) -> None:
     growing = Story()
     picture = Diagram(growing)
     records = sorted([*story.happenings, *story.turns, *story.losses], key=lambda one: one.step)
@@ -132,11 +133,14 @@ def shown(row: DiagramRow) -> tuple[object, ...]:
     )
 
 
-def test_a_part_of_a_run_counts_what_is_in_it_alone(story: Story) -> None:
+def test_step_range_counts_only_its_own_messages(story: Story) -> None:
     first, last = 600, 1_100
     rows = rows_between(diagram(story), first, last)
     assert all(first <= one.last and one.step <= last for row in rows for one in (row, *row.inside))
     inside = {
-        number for row in fine(diagram(story)) if row.last >= first and row.step <= last for number in row.messages
+        number
+        for row in expand_folds(diagram(story))
+        if row.last >= first and row.step <= last
+        for number in row.messages
     }
     assert sum(row.count for row in rows) == len(inside)

@@ -1,4 +1,4 @@
-"""Exported runs keep the rules of the tools that read them."""
+"""Exported traces meet the requirements of ShiViz, Perfetto and Mermaid."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from tests.cluster.causes.runs import CUT, leaders, played
 
 STORY, COURSE = played(CUT)
 LAST = COURSE.world.steps
-# Links that lose, repeat and reorder, and nodes that crash and stand still.
+# A run with lost, duplicated and reordered messages, crashes and pauses.
 ROUGH = Setup(seed=7, steps=5_000)
 LEADER = leaders(STORY)[1]
 Event = dict[str, Any]
@@ -37,11 +37,11 @@ def _chrome_events(first: int, last: int) -> list[Event]:
 
 
 def _is_loss_now(opened: Event, event: Event) -> bool:
-    """A mark without length is open as long as nothing later comes."""
+    """Check whether `opened` is an instant marker at the time of `event`, and so still counts as open."""
     return bool(opened["ph"] == "i" and opened["ts"] == event["ts"])
 
 
-def test_shiviz_finds_every_clock_in_order_and_nobody_ahead_of_what_it_was_told() -> None:
+def test_shiviz_vector_clocks_are_consistent() -> None:
     """ShiViz requires each host to count its events from 1 without gaps, and clocks to refer to earlier events."""
     seen: Counter[str] = Counter()
     known: dict[str, dict[str, int]] = defaultdict(dict)
@@ -56,8 +56,8 @@ def test_shiviz_finds_every_clock_in_order_and_nobody_ahead_of_what_it_was_told(
         known[host] = clock
 
 
-def test_shiviz_draws_no_arrow_but_those_of_the_messages_that_it_names() -> None:
-    """It draws one wherever an event knows more of another node than the one before it."""
+def test_shiviz_arrows_match_received_messages() -> None:
+    """ShiViz draws an arrow wherever an event's clock advances for another node."""
     rough, course = played(ROUGH)
     known: dict[str, dict[str, int]] = defaultdict(dict)
     arrows = 0
@@ -71,7 +71,7 @@ def test_shiviz_draws_no_arrow_but_those_of_the_messages_that_it_names() -> None
     assert arrows > 1_000
 
 
-def test_a_file_for_shiviz_says_how_it_is_read() -> None:
+def test_shiviz_file_starts_with_its_parser_expression() -> None:
     """“Select a file” reads the first line as the regular expression, the second as a delimiter, then the events."""
     parser, delimiter, event, clock, *_ = export_shiviz(STORY, 0, LAST).document.splitlines()
     assert (parser, delimiter) == (PARSER, "")
@@ -79,12 +79,12 @@ def test_a_file_for_shiviz_says_how_it_is_read() -> None:
     assert clock == 'n1 {"n1": 1}'
 
 
-def test_a_part_of_a_run_counts_from_one_as_well() -> None:
+def test_shiviz_clocks_of_a_step_range_start_at_one() -> None:
     (first, *_) = re.findall(r"^(n\d) ({.*})$", export_shiviz(STORY, 900, 950).document, re.MULTILINE)
     assert json.loads(first[1]) == {first[0]: 1}
 
 
-def test_chrome_slices_nest_and_every_arrow_joins_the_two_turns_of_its_message() -> None:
+def test_chrome_slices_nest_and_arrows_link_send_to_receive() -> None:
     """Perfetto reads events in order, and binds an arrow to the innermost open slice of its track."""
     opened: dict[int, list[Event]] = defaultdict(list)
     ends: dict[int, list[str]] = defaultdict(list)
@@ -109,7 +109,7 @@ def test_chrome_slices_nest_and_every_arrow_joins_the_two_turns_of_its_message()
     assert ends == expected
 
 
-def test_chrome_shows_who_leads_and_what_is_lost_while_a_fault_lasts() -> None:
+def test_chrome_shows_faults_leaders_and_losses() -> None:
     part = _chrome_events(LEADER.step - 20, LEADER.step + 20)
     (fault,) = [event for event in part if event["cat"] == "fault"]
     assert fault["name"] == "fault #1: partition n1,n2 | n3,n4,n5 for 420ms"
@@ -120,7 +120,7 @@ def test_chrome_shows_who_leads_and_what_is_lost_while_a_fault_lasts() -> None:
     assert any(event["name"] == "RequestVote to n1, n2 lost: network partition (fault #1)" for event in part)
 
 
-def test_faults_share_tracks_and_what_a_node_loses_at_once_is_one_mark() -> None:
+def test_chrome_faults_share_tracks_and_simultaneous_losses_share_a_marker() -> None:
     """A track for each of 50 faults, or a marker for each message lost in a crash, would fill the window."""
     rough, course = played(Setup(seed=2, steps=20_000))
     events = json.loads(export_chrome(rough, 0, course.world.steps).document)["traceEvents"]
@@ -140,20 +140,20 @@ def test_faults_share_tracks_and_what_a_node_loses_at_once_is_one_mark() -> None
     assert sum(len(event["args"]["messages"]) for event in marks) == len(lost) > 2 * len(marks)
 
 
-def test_a_reign_lasts_until_the_leader_gives_up() -> None:
+def test_chrome_leader_slice_ends_at_step_down() -> None:
     (gave_up,) = [turn for turn in STORY.turns if (role := turn.change("role")) is not None and role.before == "leader"]
     (reign,) = [event for event in _chrome_events(0, LAST) if event["name"] == "leader of term 1"]
     assert reign["ts"] + reign["dur"] == pytest.approx(gave_up.at_us)
 
 
-def test_no_node_is_taken_for_the_main_thread_and_names_of_turns_can_be_read_beside_a_message() -> None:
+def test_chrome_nodes_are_not_the_main_thread_and_slices_have_a_readable_width() -> None:
     slices = [event for event in _chrome_events(0, LAST) if event["ph"] == "X"]
     assert not {event["tid"] for event in slices} & {event["pid"] for event in slices}
     lengths = sorted(event["dur"] for event in slices if event["cat"] != "leader")
     assert lengths[len(lengths) // 2] == pytest.approx(100)
 
 
-def test_mermaid_ends_where_github_stops_drawing_and_says_so() -> None:
+def test_mermaid_is_truncated_at_the_github_limit_with_a_note() -> None:
     longer, course = played(msgspec.structs.replace(CUT, steps=12_000))
     whole = export_mermaid(longer, 0, course.world.steps).document
     assert len(whole) <= CHARACTERS_MAX
@@ -161,20 +161,20 @@ def test_mermaid_ends_where_github_stops_drawing_and_says_so() -> None:
     part = export_mermaid(STORY, 830, 900).document
     assert "the diagram ends here" not in part
     assert re.search(r"n\d-xn\d: RequestVote term 2.*fault #35;1", part)
-    assert not re.search(r"#(?!\d+;)", part)  # it begins an entity
+    assert not re.search(r"#(?!\d+;)", part)  # "#" starts an entity
     arrow, note = r"n\d+(->>|-x)n\d+: .+", r"Note over n\d+(,n\d+)?: .+"
     assert all(re.fullmatch(rf"    (participant n\d+|{arrow}|{note})", line) for line in part.splitlines()[1:])
 
 
-def test_mermaid_names_whoever_an_arrow_touches_in_their_order() -> None:
-    """Nodes that are not named first would stand behind all others."""
+def test_mermaid_declares_all_arrow_endpoints_in_order() -> None:
+    """Mermaid would place undeclared nodes after all the others."""
     won = leaders(STORY)[1]
     part = export_mermaid(STORY, won.step, won.step).document
     assert "-xn1: AppendEntries" in part
     assert re.findall("participant (n[0-9])", part) == ["n1", "n2", "n3", "n4", "n5"]
 
 
-def test_where_nothing_happens_there_is_a_diagram_all_the_same() -> None:
+def test_empty_step_range_can_be_exported() -> None:
     quiet = next(step for step in range(500, 900) if not STORY.at(step) and not STORY.done_at(step))
     for document in (
         export_mermaid(STORY, quiet, quiet).document,
@@ -185,7 +185,7 @@ def test_where_nothing_happens_there_is_a_diagram_all_the_same() -> None:
     assert "participant n1" in export_mermaid(STORY, quiet, quiet).document
 
 
-def test_a_broken_law_is_marked_and_what_is_lost_together_is_told_once() -> None:
+def test_violation_is_marked_and_simultaneous_losses_are_merged() -> None:
     story = Story()
     for turn in STORY.turns[:50]:
         story.add(turn)
@@ -204,7 +204,7 @@ def test_a_broken_law_is_marked_and_what_is_lost_together_is_told_once() -> None
     assert re.search(r"; RequestVote to n1, n2 lost \(m\d+, m\d+\): network partition \(fault #1\)\n", document)
 
 
-def test_mermaid_counts_all_that_it_leaves_out_and_takes_no_text_for_a_tag() -> None:
+def test_mermaid_counts_omitted_messages_and_escapes_tags() -> None:
     part = export_mermaid(STORY, 700, 760).document
     counted = sum(
         int(count) for count in re.findall(r": (\d+) heartbeats? (?:and|or) gossip messages?$", part, re.MULTILINE)
@@ -222,7 +222,7 @@ def test_mermaid_counts_all_that_it_leaves_out_and_takes_no_text_for_a_tag() -> 
     assert "n1 is down: exited #60;early>#59; #35;3" in export_mermaid(story, 0, 0).document
 
 
-def test_mermaid_breaks_what_stands_on_an_arrow_so_that_all_nodes_fit_on_a_page() -> None:
+def test_mermaid_wraps_arrow_labels() -> None:
     lines = [
         line.partition(": ")[2]
         for line in export_mermaid(STORY, 0, LAST).document.splitlines()
@@ -232,7 +232,7 @@ def test_mermaid_breaks_what_stands_on_an_arrow_so_that_all_nodes_fit_on_a_page(
     assert max(len(part) for line in lines for part in line.split("<br/>")) < 40
 
 
-def test_mermaid_names_of_many_nodes_only_those_that_do_something() -> None:
+def test_mermaid_omits_nodes_that_only_gossip() -> None:
     story, course = played(Setup(seed=9, nodes=12, calm=True, faults=(), steps=1_500))
     document = export_mermaid(story, 0, course.world.steps).document
     assert re.findall(r"participant (\w+)", document) == ["n1", "n2", "n3", "n4", "n5"], "the others only gossip"

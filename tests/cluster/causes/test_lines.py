@@ -1,4 +1,4 @@
-"""Lines to the debugger: what they mean, and what is said of those that mean nothing."""
+"""Parsing of debugger commands and patterns, including syntax errors."""
 
 from __future__ import annotations
 
@@ -89,11 +89,11 @@ LEADS = Pattern(text="role leader of n4", what="role", value="leader", of=("n4",
         ("export mermaid a.md from 20 to 90", Export("mermaid", "a.md", 20, 90)),
     ],
 )
-def test_a_line_is_understood(line: str, asked: object) -> None:
+def test_command_is_parsed(line: str, asked: object) -> None:
     assert read(line) == asked
 
 
-def test_a_message_is_found_by_whom_it_concerns_and_what_it_says() -> None:
+def test_message_pattern_matches_endpoints_and_fields() -> None:
     asked = read("find requestvote from n4 to n1,n2 lost with term>1 and pre = no")
     assert isinstance(asked, Find)
     assert asked.pattern.kinds == ("RequestVote",)
@@ -101,7 +101,7 @@ def test_a_message_is_found_by_whom_it_concerns_and_what_it_says() -> None:
     assert asked.pattern.conditions == (Condition("term", ">", 1), Condition("pre", "=", 0))
 
 
-def test_faults_are_those_of_the_lab() -> None:
+def test_fault_commands_use_the_lab_grammar() -> None:
     asked = read("crash n3 for 1s")
     assert isinstance(asked, LabCommand)
     assert isinstance(asked.command, model.Crash)
@@ -130,12 +130,12 @@ def test_faults_are_those_of_the_lab() -> None:
         ("crash n3 for ever", "column "),
     ],
 )
-def test_what_means_nothing_is_told_with_its_column(line: str, said: str) -> None:
+def test_invalid_command_is_reported_with_its_column(line: str, said: str) -> None:
     with pytest.raises(UsageError, match=said):
         read(line)
 
 
-def test_what_clients_ask_is_found_by_its_key_without_the_folders_of_a_lab() -> None:
+def test_request_pattern_matches_a_key_without_its_prefix() -> None:
     story = played(CUT)[0]
     every, of_key, of_node = (
         list(hits(story, asked.pattern, 0))

@@ -1,4 +1,4 @@
-"""Reports of many nodes make the record that the simulator would have written of the same run."""
+"""Merging the nodes' turn reports gives the trace that the simulator records for the same run."""
 
 from __future__ import annotations
 
@@ -39,17 +39,17 @@ def _merged(story: Story) -> Story:
 
 
 def _causes(story: Story, turn: Turn) -> list[str]:
-    """In words, without the numbers of steps and messages: a record that begins elsewhere counts otherwise."""
+    """Render a turn's causes without message ids, which depend on where the trace begins."""
     return [
         " ".join(word for word in render(claim).split() if not word.strip(",;:").startswith("m"))
         for claim in why_turn(story, turn)
     ]
 
 
-def test_a_run_told_by_its_nodes_has_the_same_causes() -> None:
+def test_merged_trace_has_the_same_turns_and_causes() -> None:
     story = played(CUT)[0]
     merged = _merged(story)
-    # Turns of one microsecond have no order among them but within a node.
+    # Turns in the same microsecond are ordered only within a node.
     for node in CUT.members:
         told = [
             (turn.at_us, turn.took, turn.input, turn.changed, turn.reports)
@@ -63,8 +63,8 @@ def test_a_run_told_by_its_nodes_has_the_same_causes() -> None:
     assert [_causes(merged, turn) for turn in leaders(merged)] == [_causes(story, turn) for turn in leaders(story)]
 
 
-class Told:
-    """What a merger says of a few reports."""
+class Harness:
+    """A merger and the trace that it builds."""
 
     def __init__(self) -> None:
         self.story = Story()
@@ -78,27 +78,27 @@ class Told:
         return self.story
 
 
-def _says(at_us: Micros, to: NodeId) -> Note:
+def _send_note(at_us: Micros, to: NodeId) -> Note:
     return turn_note(BEGAN + at_us, 0, Tick(), (), [(to, TimeoutNow(1))])
 
 
 @pytest.mark.parametrize("begins", [1, 3])
-def test_who_sends_to_a_process_that_is_gone_loses_it(begins: int) -> None:
-    told = Told()
-    told.report("n1", _says(begins, "n2"))
+def test_message_to_a_dead_process_is_lost(begins: int) -> None:
+    told = Harness()
+    told.report("n1", _send_note(begins, "n2"))
     told.merger.event(ProcessChanged(BEGAN + 2, "n2", "down", 7, 1, "SIGKILL"))
     (lost,) = told.settle().losses
     assert (lost.why, lost.at_us) == ("down", max(begins, 2))
 
 
-def test_while_the_lab_stands_still_no_time_passes_and_no_process_is_paused() -> None:
-    told = Told()
+def test_freeze_adds_no_time_and_no_pause() -> None:
+    told = Harness()
     told.merger.event(FreezeChanged(BEGAN + 10, True))
     told.merger.event(ProcessChanged(BEGAN + 11, "n1", "paused", 7, 1, "freeze"))
     told.merger.event(FaultBegan(BEGAN + 500, 1, "crash", "crash n2", "crash n2", ("n2",), 0, "me"))
     told.merger.event(FreezeChanged(BEGAN + 1_010, False))
     told.merger.event(ProcessChanged(BEGAN + 1_011, "n1", "up", 7, 1, "thaw"))
-    told.report("n1", _says(1_020, "n2"))
+    told.report("n1", _send_note(1_020, "n2"))
     story = told.settle()
     assert [type(one.event) for one in story.happenings][:1] == [FaultBegan]
     assert not [
@@ -108,8 +108,8 @@ def test_while_the_lab_stands_still_no_time_passes_and_no_process_is_paused() ->
     assert story.happenings[0].event.at_us == 10
 
 
-def test_a_message_from_before_the_record_is_told_as_such() -> None:
-    told = Told()
+def test_turn_from_before_tracing_is_reported_as_a_gap() -> None:
+    told = Harness()
     told.report("n1", turn_note(BEGAN + 1, 0, RECORD, ("leader", *[1] * (MANY - 1))))
     (turn,) = told.settle().turns
     assert turn.took == RECORD
@@ -119,21 +119,21 @@ def test_a_message_from_before_the_record_is_told_as_such() -> None:
 @pytest.mark.parametrize(
     "spoil", [lambda body: body[:-1], lambda body: body.replace(b"Tick", b"Tock"), lambda body: b"\x00"]
 )
-def test_nonsense_is_refused(spoil: Callable[[bytes], bytes]) -> None:
-    body = encode_turn_reports([_says(1, "n2")])
+def test_corrupt_report_is_rejected(spoil: Callable[[bytes], bytes]) -> None:
+    body = encode_turn_reports([_send_note(1, "n2")])
     assert decode_turn_reports(body)
     with pytest.raises(ProtocolError):
         decode_turn_reports(spoil(body))
 
 
-def test_of_a_cluster_that_goes_on_the_older_half_is_forgotten() -> None:
+def test_live_trace_drops_its_older_half_at_the_limit() -> None:
     story, whole = played(CUT)[0], _merged(played(CUT)[0])
     run = RecordedRun(opened(BEGAN, nodes=CUT.members), over=False, steps_max=800)
     for event in events(story):
         run.event(event)
     for node, body in reports(story, CUT.members):
         run.reports(node, body)
-    for at_us in range(0, 4_000_000, 100_000):  # as it would have come
+    for at_us in range(0, 4_000_000, 100_000):  # as in a live lab
         run.settle(BEGAN + at_us)
         first = run.story.turns[0].step if run.story.turns else 0
         assert run.played - first <= 800
@@ -148,8 +148,8 @@ def test_of_a_cluster_that_goes_on_the_older_half_is_forgotten() -> None:
     assert rows[-1].last == diagram(whole)[-1].last
 
 
-def test_a_record_with_gaps_says_so() -> None:
+def test_missed_reports_are_reported_as_gaps() -> None:
     run = RecordedRun(opened(BEGAN, nodes=CUT.members), over=True)
     assert run.gaps == ""
-    run.reports("n1", encode_turn_reports([_says(1, "n2")]), missed=3)
+    run.reports("n1", encode_turn_reports([_send_note(1, "n2")]), missed=3)
     assert run.gaps.startswith("3 trace records")

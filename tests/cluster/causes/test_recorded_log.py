@@ -1,4 +1,4 @@
-"""The log that is put together from messages is the one that the node has."""
+"""Reconstruction of a node's log from its traced messages."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ CRASHES = Setup(seed=0, steps=4_000, faults=("crash", "cut"))
         pytest.param(CRASHES, 271, marks=pytest.mark.exhaustive),
     ],
 )
-def test_at_every_step_it_is_the_log_of_the_machine(setup: Setup, stride: int) -> None:
+def test_reconstructed_log_matches_the_real_log(setup: Setup, stride: int) -> None:
     debugger = Debugger(setup, lambda name, data: None)
     debugger.run.finish()
     told = set[str]()
@@ -36,7 +36,7 @@ def test_at_every_step_it_is_the_log_of_the_machine(setup: Setup, stride: int) -
     assert len(told) > 5
 
 
-def test_what_was_written_before_the_record_is_not_guessed() -> None:
+def test_entries_from_before_tracing_are_unknown() -> None:
     debugger = Debugger(CUT, lambda name, data: None)
     debugger.run.finish()
     later = debugger.run.story.behind(1_500, debugger.run.nodes)

@@ -1,4 +1,4 @@
-"""What is recorded of a run is all of it, and each cause came before what it caused."""
+"""The trace of a simulated run is complete and causally ordered."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def run(request: pytest.FixtureRequest) -> tuple[Story, SteppedRun]:
     return played(Setup(seed=request.param, steps=4_000))
 
 
-def test_every_message_has_one_end_and_all_are_counted(run: tuple[Story, SteppedRun]) -> None:
+def test_every_message_is_received_lost_or_in_flight(run: tuple[Story, SteppedRun]) -> None:
     story, course = run
     world = course.world
     messages = [story.message(sent.number) for turn in story.turns for sent in turn.sent]
@@ -49,7 +49,7 @@ def test_every_message_has_one_end_and_all_are_counted(run: tuple[Story, Stepped
     assert ends[True, False] + ends[False, True] == delivered + world.judge.dropped
 
 
-def test_a_cause_is_earlier_than_what_came_of_it(run: tuple[Story, SteppedRun]) -> None:
+def test_cause_precedes_its_effect(run: tuple[Story, SteppedRun]) -> None:
     story, _ = run
     caused = 0
     for turn in story.turns:
@@ -61,7 +61,7 @@ def test_a_cause_is_earlier_than_what_came_of_it(run: tuple[Story, SteppedRun]) 
     assert caused > len(story.turns) // 2
 
 
-def test_the_last_changes_are_what_the_nodes_are(run: tuple[Story, SteppedRun]) -> None:
+def test_final_traced_values_match_the_node_state(run: tuple[Story, SteppedRun]) -> None:
     story, course = run
     for host in course.world.hosts.values():
         raft = host.replica.raft
@@ -72,7 +72,7 @@ def test_the_last_changes_are_what_the_nodes_are(run: tuple[Story, SteppedRun]) 
         assert found == [raft.term, raft.vote, raft.commit, raft.last_index, raft.durable_index]
 
 
-def test_fields_change_from_what_they_were(run: tuple[Story, SteppedRun]) -> None:
+def test_field_change_starts_from_the_previous_value(run: tuple[Story, SteppedRun]) -> None:
     story, _ = run
     now = {node: dict(zip(FIELDS, NEW_NODE, strict=True)) for node in {turn.node for turn in story.turns}}
     for turn in story.turns:
@@ -82,14 +82,14 @@ def test_fields_change_from_what_they_were(run: tuple[Story, SteppedRun]) -> Non
             now[turn.node][changed.field] = changed.after
 
 
-def test_an_election_is_told_with_its_messages_and_the_fault_that_brought_it_about() -> None:
+def test_election_is_traced_with_its_messages_and_fault() -> None:
     story, _ = played(PAUSED)
     first, second = leaders(story)[:2]
     assert second.took == VOTE_RESPONSE
     assert {second.node, second.sender} <= set(second.why.split())
     asked = story.cause_of(second)
     assert asked is not None
-    assert asked.took == "disk"  # a vote leaves once it is durable
+    assert asked.took == "disk"  # a vote is sent once it is durable
     assert story.cause_of(asked).took == REQUEST_VOTE
     (fault, *_) = (happening.event for happening in story.happenings if happening.event.at_us == 1_000_000)
     lost = [
@@ -102,7 +102,7 @@ def test_an_election_is_told_with_its_messages_and_the_fault_that_brought_it_abo
     assert {(loss.why, loss.fault) for loss in lost} == {("cut", fault.id)}
 
 
-def test_messages_have_the_names_of_the_field() -> None:
+def test_trace_has_the_standard_message_and_input_kinds() -> None:
     story, course = played(PAUSED)
     kinds = Counter(sent.kind for turn in story.turns for sent in turn.sent)
     assert (
@@ -113,7 +113,7 @@ def test_messages_have_the_names_of_the_field() -> None:
     assert took[TIMER] > 0
 
 
-def test_who_wakes_up_takes_its_mail_in_one_step_and_each_letter_keeps_its_number() -> None:
+def test_resumed_node_receives_its_queued_messages_in_one_step() -> None:
     story, _ = played(PAUSED)
     (woken,) = (h.step for h in story.happenings if getattr(h.event, "why", "") == "SIGCONT")
     turns = story.at(woken)
@@ -122,7 +122,7 @@ def test_who_wakes_up_takes_its_mail_in_one_step_and_each_letter_keeps_its_numbe
     assert all(letter.taken in turns and letter.sent.receiver == "n2" for letter in letters)
 
 
-def test_what_a_message_says_is_told_by_the_names_of_its_fields() -> None:
+def test_sent_message_exposes_its_fields_by_name() -> None:
     story, _ = played(PAUSED)
     sent = next(sent for turn in story.turns for sent in turn.sent if sent.kind == REQUEST_VOTE)
     assert sent.fields == {"term": sent.term, "last_index": 0, "last_term": 0, "pre": False, "transfer": False}

@@ -1,4 +1,4 @@
-"""Which claims a `why` answer makes in known situations. `test_claims` checks that claims are true."""
+"""The claims of `why` answers in known situations. `test_claims` checks that claims are true."""
 
 from __future__ import annotations
 

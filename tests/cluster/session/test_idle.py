@@ -1,4 +1,4 @@
-"""The session where there is no lab."""
+"""The session that is used when no lab is running."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from cluster.core.errors import UsageError
 from cluster.session.idle import IdleSession
 
 
-async def test_it_takes_no_commands_and_ends() -> None:
+async def test_idle_session_rejects_commands_and_has_no_events() -> None:
     session = IdleSession("this is a picture")
     with pytest.raises(UsageError, match="this is a picture"):
         await session.submit("heal")

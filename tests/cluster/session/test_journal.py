@@ -1,4 +1,4 @@
-"""Recordings: written in whole frames, ended in order when there is no room, and never the lab's end."""
+"""Writing recordings and histories: framing, size limits, and write errors, which must not stop the lab."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def _nothing(why: str) -> None:
     raise AssertionError(f"nobody should have complained: {why}")
 
 
-def test_what_was_written_is_read_in_order(tmp_path: Path) -> None:
+def test_events_round_trip_in_order(tmp_path: Path) -> None:
     journal = Journal(str(tmp_path / "a.flt"), _nothing)
     for event in BEATS:
         journal.write(event)
@@ -45,7 +45,7 @@ def test_what_was_written_is_read_in_order(tmp_path: Path) -> None:
     assert _events(tmp_path / "a.flt") == BEATS
 
 
-def test_what_was_flushed_is_in_the_file_before_it_is_closed(tmp_path: Path) -> None:
+def test_flush_writes_events_before_close(tmp_path: Path) -> None:
     journal = Journal(str(tmp_path / "a.flt"), _nothing)
     journal.write(BEATS[0])
     assert (tmp_path / "a.flt").read_bytes() in (b"", MAGIC)
@@ -54,7 +54,7 @@ def test_what_was_flushed_is_in_the_file_before_it_is_closed(tmp_path: Path) -> 
     journal.close()
 
 
-def test_a_recording_keeps_to_its_size_and_says_so_once(tmp_path: Path) -> None:
+def test_recording_stops_at_its_size_limit_and_warns_once(tmp_path: Path) -> None:
     complaints: list[str] = []
     journal = _journal(tmp_path / "a.flt", complaints, bytes_max=2_000)
     for event in BEATS:
@@ -68,8 +68,8 @@ def test_a_recording_keeps_to_its_size_and_says_so_once(tmp_path: Path) -> None:
     assert complaints == [f"recording {tmp_path / 'a.flt'} stopped at its size limit of 2000 bytes"]
 
 
-def test_plans_of_many_links_take_several_frames(tmp_path: Path) -> None:
-    """Forty faults on fifty nodes in one breath are more than one frame may hold."""
+def test_large_fault_plans_are_split_across_frames(tmp_path: Path) -> None:
+    """A burst of fault plans for 50 nodes exceeds the frame size limit."""
     nodes = [f"n{number}" for number in range(1, 51)]
     links = tuple(LinkFault(a, b, loss=0.1, lease=1) for a in nodes for b in nodes if a != b)
     plans: list[Event] = [PlanChanged(version, FaultPlan(version, links), ()) for version in range(1, 51)]
@@ -83,7 +83,7 @@ def test_plans_of_many_links_take_several_frames(tmp_path: Path) -> None:
 
 
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="a disk that is always full is Linux's")
-def test_a_full_disk_ends_the_recording_and_not_the_lab() -> None:
+def test_full_disk_stops_the_recording_with_a_warning() -> None:
     complaints: list[str] = []
     journal = _journal(Path("/dev/full"), complaints)
     for event in BEATS[:300]:
@@ -93,14 +93,14 @@ def test_a_full_disk_ends_the_recording_and_not_the_lab() -> None:
     assert complaints == ["recording /dev/full stopped: No space left on device"]
 
 
-def test_a_file_that_cannot_be_made_is_refused_in_one_line(tmp_path: Path) -> None:
+def test_uncreatable_file_is_a_one_line_error(tmp_path: Path) -> None:
     with pytest.raises(FaultlineError, match=r"^cannot write .*/no/such: No such file or directory$"):
         Journal(str(tmp_path / "no" / "such"), _nothing)
 
 
-def test_of_two_who_want_one_name_the_second_is_refused_and_takes_nothing(tmp_path: Path) -> None:
+def test_path_in_use_is_rejected_and_left_intact(tmp_path: Path) -> None:
     path = tmp_path / "a.flt"
-    journal = Journal(str(path), _nothing)  # whose first words are still in memory
+    journal = Journal(str(path), _nothing)  # its header is still buffered
     running = r"a\.flt is in use by a running lab: wait for it to exit, or record under another name"
     with pytest.raises(UsageError, match=running):
         Journal(str(path), _nothing)
@@ -113,7 +113,7 @@ def test_of_two_who_want_one_name_the_second_is_refused_and_takes_nothing(tmp_pa
     assert _events(path) == BEATS[:1]
 
 
-def test_what_is_no_file_has_no_owner() -> None:
+def test_device_file_can_be_shared() -> None:
     check_recording_path("/dev/null")
     for journal in [Journal("/dev/null", _nothing), Journal("/dev/null", _nothing)]:
         journal.close()
@@ -124,7 +124,7 @@ def test_what_is_no_file_has_no_owner() -> None:
 LINE = HistoryLine(100_001, "ok", "read", "k1", ("v",), 5, "n1")
 
 
-def test_a_history_is_one_object_per_line(tmp_path: Path) -> None:
+def test_history_has_one_json_object_per_line(tmp_path: Path) -> None:
     history = HistoryFile(str(tmp_path / "h.jsonl"), _nothing)
     history.write(LINE)
     history.write(LINE)
@@ -134,7 +134,7 @@ def test_a_history_is_one_object_per_line(tmp_path: Path) -> None:
     assert (lines[0]["process"], lines[0]["key"], lines[0]["value"]) == (100_001, "k1", "v")
 
 
-def test_a_history_keeps_to_its_size_in_whole_lines_and_says_so_once(tmp_path: Path) -> None:
+def test_history_stops_at_its_size_limit_on_a_line_boundary_and_warns_once(tmp_path: Path) -> None:
     complaints: list[str] = []
     history = HistoryFile(str(tmp_path / "h.jsonl"), complaints.append, bytes_max=1_000)
     for _ in range(100):
@@ -148,8 +148,8 @@ def test_a_history_keeps_to_its_size_in_whole_lines_and_says_so_once(tmp_path: P
 
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="a disk that is always full is Linux's")
 @pytest.mark.parametrize("count", [1, 10_000])
-def test_a_full_disk_ends_the_history_and_not_the_lab(count: int) -> None:
-    """One line waits in memory until the file is closed; ten thousand do not."""
+def test_full_disk_stops_the_history_with_a_warning(count: int) -> None:
+    """One line stays buffered until the file is closed; ten thousand overflow the buffer."""
     complaints: list[str] = []
     history = HistoryFile("/dev/full", complaints.append)
     for _ in range(count):
@@ -158,7 +158,7 @@ def test_a_full_disk_ends_the_history_and_not_the_lab(count: int) -> None:
     assert complaints == ["history /dev/full stopped: No space left on device"]
 
 
-def test_turns_stand_beside_events_and_are_read_alone(tmp_path: Path) -> None:
+def test_turn_reports_and_events_are_read_separately(tmp_path: Path) -> None:
     journal = Journal(str(tmp_path / "a.flt"), _nothing)
     told = [Turns("n1", bytes([number]) * 40) for number in range(3)]
     for event, turns in zip(BEATS, told, strict=False):
@@ -172,8 +172,8 @@ def test_turns_stand_beside_events_and_are_read_alone(tmp_path: Path) -> None:
     recording.close()
 
 
-def test_to_readers_that_know_no_turns_they_are_histories_without_lines(tmp_path: Path) -> None:
-    """Such readers decode a frame as what it says it is, and pass over items that they do not expect."""
+def test_older_readers_decode_turn_reports_as_empty_histories(tmp_path: Path) -> None:
+    """Older readers decode a frame by its tag and ignore unexpected items."""
     journal = Journal(str(tmp_path / "a.flt"), _nothing)
     journal.turns(CONTROL.encode(Turns("n1", b"body")))
     journal.close()
@@ -181,8 +181,8 @@ def test_to_readers_that_know_no_turns_they_are_histories_without_lines(tmp_path
     assert CONTROL.decode_body(body) == History((), ())
 
 
-def test_turns_in_frames_of_their_own_are_read_as_well(tmp_path: Path) -> None:
-    """So they were written for a while."""
+def test_turn_reports_in_standalone_frames_are_readable(tmp_path: Path) -> None:
+    """Some earlier recordings use this format."""
     told = Turns("n1", b"body")
     (tmp_path / "a.flt").write_bytes(
         MAGIC + b"".join(with_checksum(frame) for frame in (*heard_frames((BEATS[0],)), CONTROL.encode(told)))
@@ -192,7 +192,7 @@ def test_turns_in_frames_of_their_own_are_read_as_well(tmp_path: Path) -> None:
     recording.close()
 
 
-def test_damaged_turns_are_left_out_and_the_rest_is_read(tmp_path: Path) -> None:
+def test_damaged_turn_report_is_skipped(tmp_path: Path) -> None:
     journal = Journal(str(tmp_path / "a.flt"), _nothing)
     journal.write(BEATS[0])
     for number in range(3):

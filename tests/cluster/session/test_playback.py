@@ -1,4 +1,4 @@
-"""Recordings played: cut anywhere, damaged anywhere, sought anywhere, and always the fold of exactly what was told."""
+"""Playback of recordings: truncated and damaged files, seeking and stepping."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ EVENTS: list[Event] = [
     process("n2", "up", 1_200_000),
     role("n1", "leader", 1, 1_300_000),
     Heartbeat(1_500_000, 1),
-    process("n2", "paused", 1_400_000),  # what a node said may come after what the supervisor said later
+    process("n2", "paused", 1_400_000),  # a node's event can arrive after a later supervisor event
     Heartbeat(2_000_000, 2),
     process("n2", "up", 2_000_000),
     Heartbeat(1_900_000, 3),
@@ -61,14 +61,13 @@ def _all(recording: Recording) -> list[Event]:
     return found
 
 
-def test_a_whole_file_has_no_note(tmp_path: Path) -> None:
+def test_intact_file_has_no_note(tmp_path: Path) -> None:
     recording = Recording(_file(tmp_path, *_frames()))
     assert (recording.note, recording.count, recording.began_us, recording.ended_us) == ("", 9, 1_000_000, 2_000_000)
     assert _all(recording) == EVENTS
 
 
-def test_a_file_cut_anywhere_is_read_up_to_its_last_whole_frame(tmp_path: Path) -> None:
-    """Law 1, byte by byte."""
+def test_truncated_file_is_read_up_to_its_last_complete_frame(tmp_path: Path) -> None:
     whole = b"".join(_frames())
     ends = [sum(len(frame) for frame in _frames()[:count]) for count in range(5)]
     counts = [sum(len(batch) for batch in FRAMES[:count]) for count in range(5)]
@@ -86,12 +85,12 @@ def test_a_file_cut_anywhere_is_read_up_to_its_last_whole_frame(tmp_path: Path) 
 
 
 @pytest.mark.parametrize("size", [0, 1, HEADER_BYTES, HEADER_BYTES + 3])
-def test_a_file_cut_before_its_first_frame_is_refused(tmp_path: Path, size: int) -> None:
+def test_file_truncated_in_its_first_frame_is_rejected(tmp_path: Path, size: int) -> None:
     with pytest.raises(UsageError, match="contains no events" if size == 0 else "truncated .* at offset 22"):
         Recording(_file(tmp_path, _frames()[0][:size]))
 
 
-def test_a_damaged_frame_is_left_out_and_what_follows_is_played(tmp_path: Path) -> None:
+def test_damaged_frames_are_skipped(tmp_path: Path) -> None:
     first, second, third, fourth = _frames()
     rotten = second[:HEADER_BYTES] + b"\xc1" * (len(second) - HEADER_BYTES)
     path = _file(tmp_path, first, rotten, third, rotten, fourth)
@@ -101,7 +100,7 @@ def test_a_damaged_frame_is_left_out_and_what_follows_is_played(tmp_path: Path) 
     assert _all(recording) == FRAMES[0] + FRAMES[2] + FRAMES[3]
 
 
-def test_a_frame_whose_length_is_damaged_costs_itself_alone(tmp_path: Path) -> None:
+def test_damaged_length_loses_only_its_own_frame(tmp_path: Path) -> None:
     first, second, third, fourth = _frames()
     for header in (b"\xff\xff\xff\xff", b"\x00\x00\x01\x00", b"\x00\x00\x00\x07"):
         recording = Recording(_file(tmp_path, first, header, second[HEADER_BYTES:], third, fourth))
@@ -111,7 +110,7 @@ def test_a_frame_whose_length_is_damaged_costs_itself_alone(tmp_path: Path) -> N
         assert _all(recording) == FRAMES[0] + FRAMES[2] + FRAMES[3]
 
 
-def test_a_length_that_cannot_be_believed_ends_the_recording_when_nothing_follows(tmp_path: Path) -> None:
+def test_invalid_length_in_the_last_frame_ends_the_recording(tmp_path: Path) -> None:
     first, second, _, _ = _frames()
     recording = Recording(_file(tmp_path, first, second, b"\xff\xff\xff\xff and no frame after it"))
     assert recording.note.endswith(
@@ -120,8 +119,8 @@ def test_a_length_that_cannot_be_believed_ends_the_recording_when_nothing_follow
     assert _all(recording) == EVENTS[:5]
 
 
-def test_zeros_behind_what_was_written_are_one_damage(tmp_path: Path) -> None:
-    """What a crash of the machine leaves of a file that had grown."""
+def test_run_of_zeros_counts_as_one_damaged_frame(tmp_path: Path) -> None:
+    """A machine crash can leave zeros at the end of a file that was being extended."""
     first, second, third, fourth = _frames()
     recording = Recording(_file(tmp_path, first, second, bytes(100_000)))
     assert recording.note.endswith(
@@ -132,14 +131,12 @@ def test_zeros_behind_what_was_written_are_one_damage(tmp_path: Path) -> None:
     assert (recording.damaged, _all(recording)) == (1, EVENTS)
 
 
-def test_small_frames_of_nothing_are_not_counted_to_their_end(tmp_path: Path) -> None:
+def test_run_of_tiny_invalid_frames_counts_as_one_damaged_frame(tmp_path: Path) -> None:
     recording = Recording(_file(tmp_path, *_frames(), b"\x00\x00\x00\x01x" * 10_000))
     assert (recording.damaged, _all(recording)) == (1, EVENTS)
 
 
-def test_times_that_hide_behind_each_other_are_not_looked_for_without_end(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_rescans_for_implausible_timestamps_are_bounded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     days: list[Event] = [Heartbeat(day * 100_000 * SECOND, day) for day in range(1, 60)]
     path, readings, scan = _file(tmp_path, *_frames([EVENTS, *([day] for day in days)])), [], Recording._scan
     monkeypatch.setattr(Recording, "_scan", lambda *given: readings.append(1) or scan(*given))
@@ -147,7 +144,7 @@ def test_times_that_hide_behind_each_other_are_not_looked_for_without_end(
     assert len(readings) < 10
 
 
-def test_client_histories_in_a_recording_are_not_for_the_screen(tmp_path: Path) -> None:
+def test_client_histories_are_not_events(tmp_path: Path) -> None:
     history = CONTROL.encode(History((HistoryLine(1, "invoke", "read", "k", (), 5, "n1"),), ()))
     recording = Recording(_file(tmp_path, _frames()[0], history, _frames()[1], history))
     assert recording.note == ""
@@ -165,7 +162,7 @@ def test_client_histories_in_a_recording_are_not_for_the_screen(tmp_path: Path) 
         (MAGIC + CONTROL.encode(SetRate(3.0)) + _frames()[1], "(damaged frames skipped: 1, the first at offset 22)"),
     ],
 )
-def test_what_cannot_be_shown_is_refused_in_one_line(tmp_path: Path, content: bytes, reason: str) -> None:
+def test_unplayable_file_is_a_one_line_error(tmp_path: Path, content: bytes, reason: str) -> None:
     path = tmp_path / "a.flt"
     path.write_bytes(content)
     with pytest.raises(UsageError) as refused:
@@ -175,13 +172,15 @@ def test_what_cannot_be_shown_is_refused_in_one_line(tmp_path: Path, content: by
     assert "\n" not in str(refused.value)
 
 
-def test_a_file_that_is_not_there_is_refused_in_one_line(tmp_path: Path) -> None:
+def test_missing_file_is_a_one_line_error(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match=r"^cannot read .*: No such file or directory$"):
         Recording(str(tmp_path / "nothing"))
 
 
 @given(st.binary(max_size=300))
-def test_any_bytes_are_a_recording_or_refused(tmp_path_factory: pytest.TempPathFactory, noise: bytes) -> None:
+def test_trailing_garbage_does_not_affect_earlier_events(
+    tmp_path_factory: pytest.TempPathFactory, noise: bytes
+) -> None:
     path = tmp_path_factory.mktemp("noise") / "a.flt"
     path.write_bytes(MAGIC + _frames()[0] + noise)
     recording = Recording(str(path))
@@ -205,43 +204,43 @@ def test_any_bytes_are_a_recording_or_refused(tmp_path_factory: pytest.TempPathF
         (9_000_000, 9),
     ],
 )
-def test_how_many_events_had_been_told_by_a_time(tmp_path: Path, at_us: int, number: int) -> None:
-    """What came late in the file had not been told before what stands above it."""
+def test_number_at_counts_the_events_up_to_a_time(tmp_path: Path, at_us: int, number: int) -> None:
+    """An event with an out-of-order timestamp never counts before the events that precede it in the file."""
     recording = Recording(_file(tmp_path, *_frames()))
     assert recording.number_at(at_us) == number
     recording.close()
 
 
-# ---- the tape -----------------------------------------------------------------------------------------------------
+# ---- playback -----------------------------------------------------------------------------------------------------
 
 
-def test_a_playback_begins_paused_at_the_opening_of_the_lab(tape: Playback) -> None:
+def test_playback_starts_paused_at_the_first_event(tape: Playback) -> None:
     assert tape.initial == fold_all(EMPTY, EVENTS[:1])
     assert (tape.playing, tape.position_us, tape.length_us, tape.at_end) == (False, 0, 1_000_000, False)
     assert tape.observer
 
 
-async def test_a_recording_takes_no_orders(tape: Playback) -> None:
+async def test_playback_rejects_commands(tape: Playback) -> None:
     with pytest.raises(UsageError, match="read-only"):
         await tape.submit("heal")
     await tape.close()
 
 
-def test_a_step_goes_by_events_and_stands_still_there(tape: Playback) -> None:
+def test_step_moves_by_events_and_pauses(tape: Playback) -> None:
     tape.resume()
     assert tape.step(3) == fold_all(EMPTY, EVENTS[:4])
     assert not tape.playing
     assert tape.step(-2) == fold_all(EMPTY, EVENTS[:2])
-    assert tape.step(-99) == fold_all(EMPTY, EVENTS[:1])  # never before the opening
+    assert tape.step(-99) == fold_all(EMPTY, EVENTS[:1])  # clamped to the first event
     assert tape.step(99) == fold_all(EMPTY, EVENTS)
     assert tape.at_end
 
 
-def test_a_line_step_goes_to_the_next_event_that_tells_one_and_back(tape: Playback) -> None:
+def test_line_step_moves_between_events_with_log_lines(tape: Playback) -> None:
     lines = [tape.step_line().log_total]
     while not tape.at_end:
         lines.append(tape.step_line().log_total)
-    # The opening is told before; of the nine events, three heartbeats tell nothing, and the last one stands at the end.
+    # The first event is already applied. The three heartbeats have no log line, and the last one ends the recording.
     assert lines == [2, 3, 4, 5, 6, 6]
     back = []
     while tape.told != "event 1 of 9: lab opened":
@@ -273,16 +272,16 @@ def _check_line_step_back(folder: Path, place: int) -> None:
     tape.recording.close()
 
 
-def test_a_line_step_may_ask_for_lines_of_one_sort(tape: Playback) -> None:
+def test_line_step_accepts_a_filter(tape: Playback) -> None:
     def leads(line: LogLine) -> bool:
         return line.kind == "LEADER"
 
     found = [tape.step_line(by, leads).log[-1].kind for by in (1, 1, -1)]
     assert found[0] == found[2] == "LEADER"
-    assert found[1] != "LEADER", "there is no second one: to the end"
+    assert found[1] != "LEADER", "without a second match, playback moves to the end"
 
 
-def test_a_chapter_step_goes_to_where_one_begins_and_stands_still_there(tmp_path: Path) -> None:
+def test_chapter_step_moves_to_a_chapter_start_and_pauses(tmp_path: Path) -> None:
     pauses = [fault(number, f"pause n{number}", number * 3 * SECOND, targets=(f"n{number}",)) for number in (1, 2)]
     tape = Playback.open(
         _file(
@@ -319,10 +318,10 @@ def test_seeking_to_the_end_shows_everything(tape: Playback) -> None:
         st.one_of(st.integers(-3, 3).map(lambda n: ("step", n)), st.integers(0, 1_100_000).map(lambda us: ("seek", us)))
     )
 )
-def test_wherever_the_tape_is_the_view_is_the_fold_of_what_came_before(
+def test_view_is_always_the_fold_of_the_preceding_events(
     tmp_path_factory: pytest.TempPathFactory, moves: list[tuple[str, int]]
 ) -> None:
-    """Law 2, with views kept at every other event so that both ways of getting there are taken."""
+    """With a checkpoint at every other event, moves use both checkpoints and incremental folding."""
     tape = Playback.open(_file(tmp_path_factory.mktemp("tape"), *_frames()))
     tape._checkpoint_interval = 2
     for kind, amount in moves:
@@ -331,7 +330,7 @@ def test_wherever_the_tape_is_the_view_is_the_fold_of_what_came_before(
     tape.recording.close()
 
 
-async def test_playing_tells_every_event_once_in_order(tape: Playback) -> None:
+async def test_playback_emits_every_event_once_in_order(tape: Playback) -> None:
     tape.set_speed(10.0)
     tape.seek(tape.length_us - 1)
     tape.step(-99)
@@ -346,19 +345,19 @@ async def test_playing_tells_every_event_once_in_order(tape: Playback) -> None:
     await tape.close()
 
 
-async def test_closing_ends_the_events_of_a_paused_tape(tape: Playback) -> None:
+async def test_close_ends_the_event_stream_while_paused(tape: Playback) -> None:
     events = tape.events()
     await tape.close()
     assert [batch async for batch in events] == []
 
 
-def test_the_speed_has_limits(tape: Playback) -> None:
+def test_speed_is_clamped(tape: Playback) -> None:
     for wanted, got in ((0.0, 0.1), (3.0, 3.0), (99.0, 10.0)):
         tape.set_speed(wanted)
         assert tape.speed == got
 
 
-def test_views_are_kept_at_a_bounded_number_of_places(tmp_path: Path) -> None:
+def test_checkpoint_count_is_bounded(tmp_path: Path) -> None:
     beats: list[Event] = [opened(), *(Heartbeat(at, 0) for at in range(1, 6_000))]
     tape = Playback.open(_file(tmp_path, *_frames([beats[at : at + 256] for at in range(0, len(beats), 256)])))
     tape.seek(tape.length_us)
@@ -367,13 +366,13 @@ def test_views_are_kept_at_a_bounded_number_of_places(tmp_path: Path) -> None:
     tape.recording.close()
 
 
-# ---- what is of the right shape and cannot have happened ------------------------------------------------------------
+# ---- well-formed but impossible events ----------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(
     "impossible",
     [
-        role("n1", "leader".replace("d", "e"), 1, 1_150_000),  # one bit of it flipped in the file
+        role("n1", "leader".replace("d", "e"), 1, 1_150_000),  # one flipped bit
         state("n1", 1_150_000, role="king"),
         process("n1", "upp", 1_150_000),
         PlanChanged(1_150_000, FaultPlan(), (("n1", "n1", "n3"),)),
@@ -384,19 +383,19 @@ def test_views_are_kept_at_a_bounded_number_of_places(tmp_path: Path) -> None:
     ],
     ids=lambda event: type(event).__name__,
 )
-def test_events_that_cannot_have_happened_are_damage(tmp_path: Path, impossible: Event) -> None:
+def test_impossible_event_counts_as_damage(tmp_path: Path, impossible: Event) -> None:
     recording = Recording(_file(tmp_path, *_frames([EVENTS[0:2], [impossible], EVENTS[2:]])))
     assert recording.damaged == 1
     assert _all(recording) == EVENTS
 
 
 @pytest.mark.parametrize("nodes", [(), ("n1", "n1"), ("n1", "\n"), ("n1", "n02")])
-def test_a_lab_of_nodes_that_cannot_be_is_refused(tmp_path: Path, nodes: tuple[str, ...]) -> None:
+def test_invalid_node_names_are_rejected(tmp_path: Path, nodes: tuple[str, ...]) -> None:
     with pytest.raises(UsageError, match=r"damaged frames skipped: 1"):
         Recording(_file(tmp_path, *_frames([[opened(1_000_000, nodes)]])))
 
 
-def test_a_node_that_joined_is_known_from_then_on(tmp_path: Path) -> None:
+def test_events_may_refer_to_a_node_after_it_joins(tmp_path: Path) -> None:
     later: list[Event] = [
         NodeEnlisted(2_100_000, "n4"),
         PlanChanged(2_200_000, FaultPlan(), (("n1", "n2"), ("n3", "n4"))),

@@ -1,4 +1,4 @@
-"""What is looked for in a recording is found where one would come to it line by line, in slices, and bounded."""
+"""Incremental search for log lines in a recording."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def leads(line: LogLine) -> bool:
     return line.kind == "LEADER"
 
 
-def test_it_finds_what_one_comes_to_line_by_line() -> None:
+def test_search_finds_the_same_lines_as_stepping() -> None:
     tape = Playback.open(str(DRILL))
     stepped = []
     while not tape.at_end:
@@ -33,7 +33,7 @@ def test_it_finds_what_one_comes_to_line_by_line() -> None:
     assert hits == Hits(tuple(stepped), len(stepped), whole=True)
 
 
-def test_it_goes_on_where_it_stopped_and_keeps_a_bounded_number_of_places(tmp_path: Path) -> None:
+def test_search_resumes_and_keeps_a_bounded_number_of_positions(tmp_path: Path) -> None:
     changes = [
         process("n1", "up" if number % 2 else "paused", SECOND + number * 1_000) for number in range(2 * PLACES + 100)
     ]

@@ -1,4 +1,4 @@
-"""A node's clock steps by an hour and back: nobody falls silent, and nobody stays convicted."""
+"""A clock that steps by an hour and back silences no node and causes no lasting conviction."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ FROM_US: Micros = 3 * SECOND
 
 
 def convicted_for_us(setup: Setup) -> dict[tuple[NodeId, NodeId], Micros]:
-    """(observer, subject) -> the longest conviction of the run, those that nobody took back until its end included."""
+    """Return the longest conviction per (observer, subject), including those still open at the end of the run."""
     told: list[object] = []
     outcome = run(setup, told.append)
     assert outcome.violation is None
@@ -34,7 +34,7 @@ def convicted_for_us(setup: Setup) -> dict[tuple[NodeId, NodeId], Micros]:
 @pytest.mark.parametrize(
     "fault", ["skew n2 +1h for 2s", "skew n2 -1h for 2s", "skew leader +1h for 1s", "skew all +1h for 500ms"]
 )
-def test_nobody_is_convicted_for_longer_than_a_detection_takes(fault: str) -> None:
+def test_clock_step_causes_no_lasting_conviction(fault: str) -> None:
     setup = Setup(seed=4, schedule=(f"at 3 {fault}",), steps=12_000, calm=True, clients=1, think_us=50_000)
     policy = policy_of(setup, surroundings_of(setup)).detect
     estimate_us, spread_us = policy.first_estimate_us, policy.std_floor_us

@@ -1,4 +1,4 @@
-"""The debugger: places, other futures, and the step that mattered."""
+"""The simulator's debugger: navigation, branches and `blame`."""
 
 from __future__ import annotations
 
@@ -29,16 +29,16 @@ class Files(dict[str, bytes]):
         self[name] = data
 
 
-def sat(setup: Setup = CUT, *lines: str) -> Debugger:
+def debugger_after(setup: Setup = CUT, *lines: str) -> Debugger:
     debugger = Debugger(setup, Files().write)
     for line in lines:
         debugger.answer(line)
     return debugger
 
 
-def test_a_place_is_the_same_however_it_is_reached() -> None:
+def test_state_at_a_step_is_independent_of_the_route() -> None:
     second = leaders(played(CUT)[0])[1]
-    debugger = sat()
+    debugger = debugger_after()
     there = debugger.answer(f"to role leader of {second.node}")
     assert there.step == second.step
     assert there.at_us == second.at_us
@@ -54,18 +54,18 @@ def test_a_place_is_the_same_however_it_is_reached() -> None:
         assert debugger.answer("show").text == shown
 
 
-def test_who_stands_before_a_message_can_still_drop_it_and_who_stands_behind_it_cannot() -> None:
+def test_message_can_be_dropped_only_before_delivery() -> None:
     won = leaders(played(CUT)[0])[1]
-    debugger = sat(CUT, f"to m{won.trigger}")
+    debugger = debugger_after(CUT, f"to m{won.trigger}")
     assert debugger.step == won.step - 1
     debugger.answer("step")
     with pytest.raises(UsageError, match=f"m{won.trigger} was received at step {won.step}: .*'to m{won.trigger}'"):
         debugger.answer(f"drop m{won.trigger}")
 
 
-def test_a_dropped_vote_makes_another_future_and_leaves_the_first_as_it_was() -> None:
+def test_dropped_vote_creates_a_branch_and_keeps_the_original() -> None:
     won = leaders(played(CUT)[0])[1]
-    debugger = sat(CUT, f"to m{won.trigger}", f"drop m{won.trigger}")
+    debugger = debugger_after(CUT, f"to m{won.trigger}", f"drop m{won.trigger}")
     story = debugger.run.story
     debugger.answer("to role leader")
     other = leaders(story)[1]
@@ -82,8 +82,8 @@ def test_a_dropped_vote_makes_another_future_and_leaves_the_first_as_it_was() ->
     assert debugger.run.outcome() == run(CUT)
 
 
-def test_one_can_look_inside_and_changes_nothing() -> None:
-    debugger = sat(CUT, "to 1.25s")
+def test_show_inspects_a_node_without_changing_the_run() -> None:
+    debugger = debugger_after(CUT, "to 1.25s")
     old, new = (turn.node for turn in leaders(debugger.run.story))
     log = debugger.answer(f"show {old} log").text
     assert log[0] == f"{old} log"
@@ -98,54 +98,55 @@ def test_one_can_look_inside_and_changes_nothing() -> None:
     assert debugger.run.outcome() == run(CUT)
 
 
-def test_the_next_message_needs_no_number() -> None:
+def test_drop_defaults_to_the_next_message() -> None:
     won = leaders(played(CUT)[0])[1]
-    debugger = sat(CUT, f"to m{won.trigger}", "drop")
+    debugger = debugger_after(CUT, f"to m{won.trigger}", "drop")
     assert debugger.run.setup.overrides == (f"before {won.step} drop m{won.trigger}",)
     quiet = next(step for step in range(1, won.step) if not played(CUT)[0].at(step))
     with pytest.raises(UsageError, match=f"step {quiet} delivers no message"):
-        sat(CUT, f"to {quiet - 1}").answer("drop")
+        debugger_after(CUT, f"to {quiet - 1}").answer("drop")
 
 
-def test_the_message_that_led_to_a_place_is_the_one_that_is_dropped_there() -> None:
+def test_drop_and_delay_default_to_the_matched_message() -> None:
     won = leaders(played(CUT)[0])[1]
     for way in (f"to role leader of {won.node}", f"to VoteResponse from {won.sender} to {won.node} with term = 2"):
-        debugger = sat(CUT, "to 1s", way, "drop")
+        debugger = debugger_after(CUT, "to 1s", way, "drop")
         assert debugger.run.setup.overrides == (f"before {won.step} drop m{won.trigger}",)
         assert debugger.step == won.step - 1
     assert (
-        sat(CUT, f"to role leader of {won.node}", "late 30ms").run.letter(won.trigger).taken.at_us == won.at_us + 30_000
+        debugger_after(CUT, f"to role leader of {won.node}", "late 30ms").run.letter(won.trigger).taken.at_us
+        == won.at_us + 30_000
     )
 
 
-def test_who_went_on_from_a_place_no_longer_means_its_message() -> None:
+def test_matched_message_is_forgotten_after_moving() -> None:
     story = played(CUT)[0]
     won = leaders(story)[1]
     assert not any(turn.sender for turn in story.at(won.step + 1))
     for way in (f"to {won.step}", "step"):
         with pytest.raises(UsageError, match=f"step {won.step + 1} delivers no message: .*step {won.step}, use 'back'"):
-            sat(CUT, f"to role leader of {won.node}", "back", way, "drop")
+            debugger_after(CUT, f"to role leader of {won.node}", "back", way, "drop")
 
 
-def test_a_lost_message_cannot_be_dropped_where_it_was_lost() -> None:
+def test_lost_message_cannot_be_dropped() -> None:
     with pytest.raises(UsageError, match=r"m\d+ was lost at step \d+: .*'to m\d+'"):
-        sat(CUT, "to Heartbeat lost", "drop")
+        debugger_after(CUT, "to Heartbeat lost", "drop")
 
 
-def test_why_before_a_message_is_about_that_message() -> None:
-    """The step before it may be another vote, and did not cause this one."""
+def test_why_before_a_delivery_explains_that_message() -> None:
+    """The preceding step may deliver another vote, which is not the cause of this one."""
     won = leaders(played(CUT)[0])[0]
-    answer = sat(CUT, f"to m{won.trigger}").answer("why")
+    answer = debugger_after(CUT, f"to m{won.trigger}").answer("why")
     assert (answer.step, answer.reasons[0].step) == (won.step - 1, won.step)
     assert re.match(
         f"{won.sender} receives RequestVote m\\d+ from {won.node} .* and votes for {won.node}$", answer.reasons[2].text
     )
-    assert "timer" in sat(CUT, "to timer").answer("why").reasons[0].text
+    assert "timer" in debugger_after(CUT, "to timer").answer("why").reasons[0].text
 
 
-def test_every_step_that_an_answer_names_can_be_asked_about() -> None:
+def test_every_step_cited_by_why_can_be_queried() -> None:
     won = leaders(played(CUT)[0])[1]
-    debugger = sat(CUT, f"to role leader of {won.node}")
+    debugger = debugger_after(CUT, f"to role leader of {won.node}")
     answer = debugger.answer("why")
     assert debugger.answer(f"why {won.step}").reasons == answer.reasons
     request = next(
@@ -159,8 +160,8 @@ def test_every_step_that_an_answer_names_can_be_asked_about() -> None:
         debugger.answer("why 99999")
 
 
-def test_an_entry_without_a_node_is_that_of_the_leader() -> None:
-    debugger = sat(CUT, "to 1.3s")
+def test_why_commit_defaults_to_the_leader() -> None:
+    debugger = debugger_after(CUT, "to 1.3s")
     old, new = (turn.node for turn in leaders(debugger.run.story))
     assert debugger.answer("why commit 21").reasons == debugger.answer(f"why commit 21 of {new}").reasons
     assert (
@@ -181,8 +182,8 @@ def test_an_entry_without_a_node_is_that_of_the_leader() -> None:
         ("why refused of n5", "or later$"),
     ],
 )
-def test_who_asks_too_early_is_told_where_it_happens(line: str, later: str) -> None:
-    debugger = sat(CUT, "to 823")
+def test_question_about_a_later_event_suggests_its_step(line: str, later: str) -> None:
+    debugger = debugger_after(CUT, "to 823")
     with pytest.raises(NotReached, match=f"'{line[4:]}' up to step 823") as early:
         debugger.answer(line)
     there = re.search(later, str(early.value))
@@ -192,9 +193,9 @@ def test_who_asks_too_early_is_told_where_it_happens(line: str, later: str) -> N
         assert debugger.answer(line).reasons
 
 
-def test_a_late_message_is_taken_later() -> None:
+def test_delayed_message_is_received_later() -> None:
     won = leaders(played(CUT)[0])[1]
-    debugger = sat(CUT, f"to m{won.trigger}", f"late m{won.trigger} 30ms")
+    debugger = debugger_after(CUT, f"to m{won.trigger}", f"late m{won.trigger} 30ms")
     late = debugger.run.letter(won.trigger)
     assert late.taken.at_us == won.at_us + 30_000
 
@@ -207,7 +208,7 @@ def test_a_late_message_is_taken_later() -> None:
         *exhaustive_except(["cut n1 | rest for 1s", "pause n2 for 200ms", "transfer followers.1"], ()),
     ],
 )
-def test_what_was_tried_is_saved_and_played_alike(line: str) -> None:
+def test_saved_branch_replays_exactly(line: str) -> None:
     files = Files()
     debugger = Debugger(CUT, files.write)
     for said in ("to 0.8s", line, "save run.json"):
@@ -221,24 +222,24 @@ def test_what_was_tried_is_saved_and_played_alike(line: str) -> None:
     assert outcome.trace_hash != run(CUT).trace_hash
 
 
-def test_a_future_of_a_future_keeps_what_was_done_before_it() -> None:
-    debugger = sat(CUT, "to 0.8s", "crash n2 for 1s", "to 0.9s", "crash n3 for 1s")
+def test_nested_branch_inherits_only_earlier_overrides() -> None:
+    debugger = debugger_after(CUT, "to 0.8s", "crash n2 for 1s", "to 0.9s", "crash n3 for 1s")
     assert [line.split(" ", 2)[2] for line in debugger.run.setup.overrides] == ["crash n2 for 1s", "crash n3 for 1s"]
-    debugger = sat(CUT, "to 0.8s", "crash n2 for 1s", "to 0.7s", "crash n3 for 1s")
+    debugger = debugger_after(CUT, "to 0.8s", "crash n2 for 1s", "to 0.7s", "crash n3 for 1s")
     assert [line.split(" ", 2)[2] for line in debugger.run.setup.overrides] == ["crash n3 for 1s"]
 
 
-def test_what_means_nothing_at_this_place_makes_no_future() -> None:
-    debugger = sat()
+def test_inapplicable_command_creates_no_branch() -> None:
+    debugger = debugger_after()
     with pytest.raises(UsageError, match="no leader"):
         debugger.answer("crash leader")
     assert list(debugger.futures) == ["a"]
     assert debugger.run.name == "a"
 
 
-def test_nothing_can_be_done_behind_the_end() -> None:
+def test_override_after_the_end_or_of_an_unknown_message_is_rejected() -> None:
     with pytest.raises(UsageError, match="at step 3080"):
-        sat(CUT, "to end", "crash n2 for 1s")
+        debugger_after(CUT, "to end", "crash n2 for 1s")
     with pytest.raises(UsageError, match="before 90000 drop m5: the run ended"):
         run(msgspec.structs.replace(CUT, overrides=("before 90000 drop m5",)))
     with pytest.raises(UsageError, match=r"m99999 .* before step 500"):
@@ -255,36 +256,36 @@ def test_nothing_can_be_done_behind_the_end() -> None:
         ("future b", r"unknown branch 'b' \(choose from a\)"),
     ],
 )
-def test_what_a_simulated_run_cannot_do_is_refused(line: str, why: str) -> None:
+def test_unsupported_command_is_rejected(line: str, why: str) -> None:
     with pytest.raises(UsageError, match=why):
-        sat(CUT, "to 0.8s", line)
+        debugger_after(CUT, "to 0.8s", line)
 
 
-def test_somebodys_own_write_can_be_followed() -> None:
-    debugger = sat(CUT, "to 0.8s", "put colour blue", "to 1.9s")
+def test_user_write_reaches_the_store() -> None:
+    debugger = debugger_after(CUT, "to 0.8s", "put colour blue", "to 1.9s")
     leader = next(node for node in CUT.members if debugger.run.story.value(node, "role", debugger.step) == "leader")
     assert "colour = blue" in debugger.answer(f"show {leader} store").text
 
 
-def test_futures_are_bounded() -> None:
-    debugger = sat(msgspec.structs.replace(CUT, steps=200))
+def test_branch_count_is_limited() -> None:
+    debugger = debugger_after(msgspec.structs.replace(CUT, steps=200))
     for _ in range(FUTURES_MAX - 1):
         debugger.answer("crash n2 for 1s")
     with pytest.raises(UsageError, match=f"limit is {FUTURES_MAX}"):
         debugger.answer("crash n2 for 1s")
 
 
-def test_the_step_that_mattered_lies_between_a_cure_that_helps_and_one_that_comes_too_late() -> None:
-    debugger = sat(FAILING)
+def test_blame_finds_the_culprit_step_before_the_violation() -> None:
+    debugger = debugger_after(FAILING)
     answer = debugger.answer("blame")
     assert answer.step < debugger.run.outcome().at_step
     assert "credit_acks_to_wrong_follower causes" in answer.text[0]
     assert any("AppendResponse" in line for line in answer.text)
 
 
-def test_several_mistakes_are_blamed_together() -> None:
+def test_blame_names_all_injected_bugs() -> None:
     setup = Setup(seed=13, calm=True, faults=(), clients=3, mistakes=("serve_reads_locally", "check_quorum"))
-    answer = sat(setup, "to 1s", "cut leader,followers.1 | rest for 3s").answer("blame")
+    answer = debugger_after(setup, "to 1s", "cut leader,followers.1 | rest for 3s").answer("blame")
     assert answer.text[0].endswith("serve_reads_locally and check_quorum cause the violation")
     assert answer.text[-2] == (
         "If the bugs are fixed before this step, the invariant holds (no stale reads). "
@@ -302,13 +303,13 @@ def test_several_mistakes_are_blamed_together() -> None:
         ),
     ],
 )
-def test_there_is_not_always_somebody_to_blame(setup: Setup, why: str) -> None:
+def test_blame_needs_a_server_side_violation(setup: Setup, why: str) -> None:
     with pytest.raises(UsageError, match=why):
-        sat(setup).answer("blame")
+        debugger_after(setup).answer("blame")
 
 
-def test_a_violation_is_told_with_the_steps_of_its_witnesses() -> None:
-    debugger = sat(FAILING)
+def test_why_violation_cites_the_witness_steps() -> None:
+    debugger = debugger_after(FAILING)
     found = run(FAILING)
     answer = debugger.answer("why violation")
     assert answer.step == found.at_step
@@ -317,7 +318,7 @@ def test_a_violation_is_told_with_the_steps_of_its_witnesses() -> None:
 
 
 def test_why_violation_suggests_blame_outside_its_reasons() -> None:
-    debugger = sat(FAILING)
+    debugger = debugger_after(FAILING)
     answer = debugger.answer("why violation")
     assert "'blame'" in answer.text[-1]
     assert len(answer.text) == len(answer.reasons) + 1
@@ -336,33 +337,33 @@ def test_why_violation_suggests_blame_outside_its_reasons() -> None:
         ("why refused of n5", "no match for 'refused of n5'"),
     ],
 )
-def test_a_place_that_is_not_there_is_told(line: str, said: str) -> None:
+def test_unreachable_position_is_reported(line: str, said: str) -> None:
     with pytest.raises(NotReached, match=said):
-        sat().answer(line)
+        debugger_after().answer(line)
 
 
-def test_a_number_that_is_no_message_s_is_told_as_what_it_is() -> None:
+def test_id_of_a_disk_write_or_request_is_not_a_message() -> None:
     story = played(CUT)[0]
     written = next(turn for turn in story.turns if turn.took == DISK)
     asked = next(turn for turn in story.turns if turn.took == REQUEST)
     with pytest.raises(UsageError, match=f"m{written.trigger} is a disk write on {written.node}, not a message"):
-        sat(CUT, f"to {written.step}", f"drop m{written.trigger}")
+        debugger_after(CUT, f"to {written.step}", f"drop m{written.trigger}")
     with pytest.raises(UsageError, match=f"m{asked.trigger} is a client request to {asked.node}, not a message"):
-        sat(CUT, "to end", f"why m{asked.trigger}")
+        debugger_after(CUT, "to end", f"why m{asked.trigger}")
 
 
-def test_a_node_that_is_not_there_is_told() -> None:
+def test_unknown_node_is_rejected() -> None:
     for line in ("show n9", "find role leader of n9", "to RequestVote from n9"):
         with pytest.raises(UsageError, match="unknown node n9"):
-            sat().answer(line)
+            debugger_after().answer(line)
 
 
-def test_a_run_that_is_too_long_to_be_recorded_is_refused() -> None:
+def test_run_too_long_to_trace_is_rejected() -> None:
     with pytest.raises(UsageError, match="too long"):
-        sat(Setup(seed=1, steps=1_000_000))
+        debugger_after(Setup(seed=1, steps=1_000_000))
 
 
-def test_a_file_is_put_in_place_whole_and_a_pipe_stays_a_pipe(tmp_path: Path) -> None:
+def test_output_replaces_files_and_preserves_symlinks_and_pipes(tmp_path: Path) -> None:
     file, link, pipe = tmp_path / "file", tmp_path / "link", tmp_path / "pipe"
     put_in_place(file, b"old")
     link.symlink_to(file)
@@ -385,15 +386,15 @@ def test_a_file_is_put_in_place_whole_and_a_pipe_stays_a_pipe(tmp_path: Path) ->
 
 
 def test_continue_runs_for_a_duration_or_to_the_end() -> None:
-    debugger = sat(CUT, "to 0.5s")
-    assert debugger.answer("continue 300ms").step == sat().answer("to 0.8s").step
-    assert debugger.answer("continue").step == sat().answer("to end").step
+    debugger = debugger_after(CUT, "to 0.5s")
+    assert debugger.answer("continue 300ms").step == debugger_after().answer("to 0.8s").step
+    assert debugger.answer("continue").step == debugger_after().answer("to end").step
     with pytest.raises(UsageError, match="--live"):
         debugger.answer("break on RequestVote")
 
 
 def test_branches_show_standard_words_and_store_released_ones() -> None:
-    debugger = sat(CUT, "to 0.5s", "partition n1 | rest for 1s", "to Heartbeat", "delay 5ms")
+    debugger = debugger_after(CUT, "to 0.5s", "partition n1 | rest for 1s", "to Heartbeat", "delay 5ms")
     assert [line.split()[2] for line in debugger.run.setup.overrides] == ["cut", "late"]
     assert [line.split(": ")[1].split()[0] for line in debugger.answer("branches").text[1:]] == ["partition", "delay"]
     assert debugger.answer("branch b").future == "b"

@@ -1,11 +1,11 @@
-"""Dice that fall alike everywhere: these numbers must be the same on every machine and Python."""
+"""The seeded random number generator, whose values must be the same on every machine and Python version."""
 
 from __future__ import annotations
 
 from cluster.sim.dice import SeededDice
 
 
-def test_the_first_throws_of_a_known_stream() -> None:
+def test_known_stream_has_fixed_values() -> None:
     dice = SeededDice(7, "known", 1)
     assert [dice.randrange(1_000_000) for _ in range(5)] == [383127, 159132, 437016, 567496, 158914]
     assert [dice.tailed_us(1_000) for _ in range(5)] == [71, 403, 1252, 820, 499]
@@ -17,14 +17,14 @@ def test_streams_differ_by_seed_and_by_name() -> None:
     assert len({dice.random() for dice in streams}) == 4
 
 
-def test_bounds_are_kept() -> None:
+def test_samples_stay_within_bounds() -> None:
     dice = SeededDice(1, "bounds")
     assert {dice.randrange(3) for _ in range(200)} == {0, 1, 2}
     assert {dice.between(2, 4) for _ in range(200)} == {2, 3, 4}
     assert sorted(dice.sample(["n1", "n2", "n3"], 3)) == ["n1", "n2", "n3"]
 
 
-def test_tails_are_long_and_their_middle_is_typical() -> None:
+def test_tailed_delay_has_the_given_median_and_a_long_tail() -> None:
     dice = SeededDice(1, "tail")
     waits = sorted(dice.tailed_us(1_000) for _ in range(2_001))
     assert 900 < waits[1_000] < 1_100

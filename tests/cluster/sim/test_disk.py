@@ -1,4 +1,4 @@
-"""The simulated disk: durable means durable, and a crash may do its worst to the rest."""
+"""The simulated disk: a crash keeps durable writes, and may lose or tear the others."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from cluster.sim.disk import SEGMENT_BYTES, Disk
 
 
 class Bench:
-    """A disk, the completions it waits for, and the tokens it called durable."""
+    """A disk with its pending completions and the tokens that it reported durable."""
 
     def __init__(self, seed: int = 1) -> None:
         self.due: list[tuple[int, Callable[[int], None], int]] = []
@@ -27,7 +27,7 @@ def entry(index: int, size: int = 10) -> Persist:
     return Persist(index, HardState(1, "n1") if index == 1 else None, None, index, (Entry(1, 1, bytes(size)),))
 
 
-def test_a_write_is_durable_when_its_time_has_come_and_not_before() -> None:
+def test_write_is_durable_only_after_completion() -> None:
     bench = Bench()
     bench.disk.submit(entry(1))
     assert bench.durable == []
@@ -38,7 +38,7 @@ def test_a_write_is_durable_when_its_time_has_come_and_not_before() -> None:
     assert len(bench.disk.recover().entries) == 1
 
 
-def test_what_comes_in_during_a_write_goes_into_the_next_one_together() -> None:
+def test_writes_submitted_during_a_write_are_batched() -> None:
     bench = Bench()
     for index in (1, 2, 3):
         bench.disk.submit(entry(index))
@@ -48,7 +48,7 @@ def test_what_comes_in_during_a_write_goes_into_the_next_one_together() -> None:
     assert bench.due == []
 
 
-def test_a_crash_keeps_what_is_durable_and_any_part_of_the_rest_that_is_a_prefix() -> None:
+def test_crash_keeps_durable_entries_and_any_prefix_of_the_rest() -> None:
     kept = set()
     for seed in range(60):
         bench = Bench(seed)
@@ -56,18 +56,18 @@ def test_a_crash_keeps_what_is_durable_and_any_part_of_the_rest_that_is_a_prefix
         bench.tick()
         for index in (2, 3, 4, 5):
             bench.disk.submit(entry(index, 700))
-        bench.tick()  # 2 is durable, 3 to 5 are on their way
+        bench.tick()  # 2 is durable, 3 to 5 are in flight
         bench.disk.crash()
         recovered = bench.disk.recover()
         assert recovered.hard == HardState(1, "n1")
         assert [len(e.data) for e in recovered.entries] == [10, *[700] * (len(recovered.entries) - 1)]
         kept.add(len(recovered.entries))
         bench.tick()
-        assert bench.durable == [1, 2], "a dead process hears nothing"
+        assert bench.durable == [1, 2], "a crashed process receives no completion"
     assert kept == {2, 3, 4, 5}
 
 
-def test_a_hung_disk_loses_what_it_held_and_goes_on_when_it_is_healed() -> None:
+def test_hung_disk_resumes_when_healed_and_loses_pending_writes_in_a_crash() -> None:
     bench = Bench()
     bench.disk.set_fault("hang", 0)
     bench.disk.submit(entry(1))
@@ -81,7 +81,7 @@ def test_a_hung_disk_loses_what_it_held_and_goes_on_when_it_is_healed() -> None:
     assert len(bench.disk.recover().entries) == 1
 
 
-def test_logs_roll_over_and_are_read_back_whole() -> None:
+def test_log_is_recovered_across_segments() -> None:
     bench = Bench()
     count = 3 * SEGMENT_BYTES // 1_000
     for index in range(1, count + 1):

@@ -1,4 +1,4 @@
-"""A store that is looked after does not grow with its past."""
+"""Housekeeping compacts the store's history and deletes old keys, so that long runs stay bounded."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def world_after(virtual_us: int) -> World:
     return world
 
 
-def test_what_was_overwritten_is_forgotten_at_every_node() -> None:
+def test_history_is_compacted_on_every_node() -> None:
     world = world_after(HOUSEKEEPING_INTERVAL_US + SECOND)
     assert world.housekeeper.rounds == 1
     for host in world.hosts.values():
@@ -33,7 +33,7 @@ def test_what_was_overwritten_is_forgotten_at_every_node() -> None:
         assert 0 < store.history.compacted <= store.revision
 
 
-def test_before_its_first_round_nothing_is() -> None:
+def test_history_is_not_compacted_before_the_first_round() -> None:
     world = world_after(HOUSEKEEPING_INTERVAL_US - SECOND)
     for host in world.hosts.values():
         assert host.replica is not None
@@ -41,16 +41,14 @@ def test_before_its_first_round_nothing_is() -> None:
 
 
 @pytest.mark.parametrize("interval_s", exhaustive_except((2, 10), (2,)))
-def test_keys_left_behind_a_round_ago_are_removed_and_nothing_that_is_still_judged(
-    interval_s: int, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_old_keys_are_deleted_and_checked_keys_are_kept(interval_s: int, monkeypatch: pytest.MonkeyPatch) -> None:
     for module in (housekeeper, world_module):
         monkeypatch.setattr(module, "HOUSEKEEPING_INTERVAL_US", interval_s * SECOND)
     busy = Setup(seed=1, faults=(), steps=1_000_000, calm=True, clients=6, think_us=5_000)
     world = World(busy)
     world.begin()
     assert world.run_until(lambda: world.housekeeper._removed_before > 0, busy.steps)
-    world.run(2_000)  # until followers have it, too
+    world.run(2_000)  # let the followers apply the deletion
     assert world.housekeeper._removed_before < world.keys.key_generation - GENERATIONS_KEPT
     for host in world.hosts.values():
         assert host.replica is not None

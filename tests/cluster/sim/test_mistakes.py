@@ -15,7 +15,7 @@ from tests.marks import exhaustive_except
 
 # A setup that finds each bug quickly. If a change to the core alters the runs, the following seeds are tried, and the
 # seed here should be updated.
-HUNTS: dict[str, Setup] = {
+SETUPS: dict[str, Setup] = {
     "pre_vote": Setup(seed=0, faults=()),
     "check_quorum": Setup(seed=0, steps=8_000, faults=("cut",)),
     "forget_vote_on_restart": Setup(seed=0, faults=("crash",)),
@@ -29,8 +29,8 @@ HUNTS: dict[str, Setup] = {
     "overlapping_changes": Setup(seed=0, steps=5_000, faults=("group",)),
     "retry_without_session": Setup(seed=0, steps=5_000, faults=("crash", "cut")),
 }
-# The property that each breaks. Some break several; whichever is seen first.
-BREAKS: dict[str, set[str]] = {
+# The invariants that each bug can violate. A run reports the first violation that it finds.
+VIOLATES: dict[str, set[str]] = {
     "pre_vote": {"terms begin with leave"},
     "check_quorum": {"leaders are heard"},
     "forget_vote_on_restart": {"one vote per term", "election safety"},
@@ -54,47 +54,47 @@ TRIES = 120
 QUICK_BUGS = ("pre_vote", "apply_before_commit", "forget_vote_on_restart", "overlapping_changes")
 
 
-def test_there_is_a_hunt_for_every_mistake() -> None:
-    assert set(HUNTS) == set(BREAKS) == set(mistakes())
+def test_every_injected_bug_has_a_setup() -> None:
+    assert set(SETUPS) == set(VIOLATES) == set(mistakes())
 
 
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("mistake", exhaustive_except(HUNTS, QUICK_BUGS))
-def test_a_mistake_is_found_shrunk_and_found_again(mistake: str) -> None:
-    hunt = msgspec.structs.replace(HUNTS[mistake], mistakes=(mistake,))
+@pytest.mark.parametrize("mistake", exhaustive_except(SETUPS, QUICK_BUGS))
+def test_bug_is_found_minimized_and_reproduced(mistake: str) -> None:
+    hunt = msgspec.structs.replace(SETUPS[mistake], mistakes=(mistake,))
     (failure,) = sweep(hunt, hunt.seed, hunt.seed + TRIES, stop_after=1, shrink_runs=12).failures
     found, smallest = failure.outcome, failure.smallest
     assert found.violation is not None
     assert smallest.violation is not None
     assert found.violation.light == smallest.violation.light
-    assert found.violation.light in BREAKS[mistake]
+    assert found.violation.light in VIOLATES[mistake]
     assert (len(smallest.schedule), smallest.at_step) <= (len(found.schedule), found.at_step)
     outcome, same = replay(read(written(repro_of(smallest)), "repro"))
     assert same
     assert outcome.violation == smallest.violation
 
 
-@pytest.mark.parametrize("mistake", exhaustive_except(HUNTS, ("lease_outlives_election", "overlapping_changes")))
-def test_without_the_mistake_the_same_seed_is_good(mistake: str) -> None:
-    assert run(HUNTS[mistake]).violation is None
+@pytest.mark.parametrize("mistake", exhaustive_except(SETUPS, ("lease_outlives_election", "overlapping_changes")))
+def test_same_seed_passes_without_the_bug(mistake: str) -> None:
+    assert run(SETUPS[mistake]).violation is None
 
 
 @pytest.mark.parametrize("last_seed", exhaustive_except((1, 60), (1,)))
-def test_a_lease_is_over_before_a_successor_writes(last_seed: int) -> None:
-    hunt = HUNTS["lease_outlives_election"]
+def test_lease_expires_before_a_successor_writes(last_seed: int) -> None:
+    hunt = SETUPS["lease_outlives_election"]
     assert sweep(hunt, 0, last_seed).verdict == "good"
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(3_600)
-@pytest.mark.parametrize("mistake", HUNTS)
-def test_every_mistake_is_found_within_two_thousand_seeds(mistake: str) -> None:
+@pytest.mark.parametrize("mistake", SETUPS)
+def test_every_bug_is_found_within_2000_seeds(mistake: str) -> None:
     assert sweep(Setup(seed=0, mistakes=(mistake,)), 0, 1_999, stop_after=1, shrink_runs=0).violating == 1
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(3_600)
-def test_two_thousand_seeds_keep_every_law() -> None:
+def test_all_invariants_hold_for_2000_seeds() -> None:
     totals = sweep(Setup(seed=0), 0, 1_999)
     assert totals.verdict == "good"
     assert totals.exercised.truncations > 0

@@ -1,4 +1,4 @@
-"""Repro files: written, read back, refused when they are none; sweeps that count alike however they are played."""
+"""Encoding and validation of repro files, and the totals and interruption of seed sweeps."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ FAILING = Setup(seed=0, mistakes=("apply_before_commit",), steps=2_000)
 SMALL = Setup(seed=0, steps=800)
 
 
-def test_a_repro_is_read_back_as_it_was() -> None:
+def test_repro_round_trips() -> None:
     repro = repro_of(run(FAILING))
     assert read(written(repro), "file") == repro
 
@@ -41,7 +41,7 @@ def test_a_repro_is_read_back_as_it_was() -> None:
         lambda text: text.replace("faultline repro 4", "faultline\xa0repro 4 ").encode(),
     ],
 )
-def test_a_repro_is_the_same_however_it_was_saved(
+def test_repro_tolerates_encodings_line_endings_and_gzip(
     saved: Callable[[str], bytes], tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     repro = repro_of(run(FAILING))
@@ -54,7 +54,7 @@ def test_a_repro_is_the_same_however_it_was_saved(
     assert playback.note == ""
 
 
-def test_what_is_wrong_in_a_repro_is_told_with_its_line() -> None:
+def test_syntax_error_reports_line_and_column() -> None:
     text = written(repro_of(run(FAILING))).decode()
     with pytest.raises(UsageError, match=r"^f:2: .*column 3 has a left double quotation mark"):
         read(text.replace('"format"', "“format”").encode(), "f")
@@ -70,7 +70,7 @@ def test_what_is_wrong_in_a_repro_is_told_with_its_line() -> None:
         (b'{"format": "x"}', "not a faultline repro file"),
     ],
 )
-def test_what_is_no_repro_is_refused(change: bytes, words: str) -> None:
+def test_non_repro_file_is_rejected(change: bytes, words: str) -> None:
     with pytest.raises(UsageError, match=words):
         read(change, "file")
 
@@ -89,14 +89,14 @@ def test_what_is_no_repro_is_refused(change: bytes, words: str) -> None:
         ({"election_us": (0, 0)}, "0 to 0 µs"),
     ],
 )
-def test_a_repro_of_what_cannot_be_is_refused(changes: dict[str, object], words: str) -> None:
+def test_invalid_setup_is_rejected(changes: dict[str, object], words: str) -> None:
     repro = repro_of(run(FAILING))
     spoilt = msgspec.structs.replace(repro, setup=msgspec.structs.replace(repro.setup, **changes))
     with pytest.raises(UsageError, match=words):
         read(written(spoilt), "file")
 
 
-def test_a_fault_that_means_nothing_when_its_time_comes_does_not_spoil_a_repro() -> None:
+def test_inapplicable_fault_is_omitted_from_the_repro() -> None:
     schedule = ("at 0.01 crash leader for 50ms", "at 0.900000 cut minority | rest for 2s")
     failing = run(Setup(seed=0, mistakes=("check_quorum",), schedule=schedule))
     assert failing.schedule == schedule[1:]
@@ -104,7 +104,7 @@ def test_a_fault_that_means_nothing_when_its_time_comes_does_not_spoil_a_repro()
 
 
 @pytest.mark.parametrize("change", exhaustive_except(["add n9", "add n9 learner", "replace n2 n9"], ["add n9"]))
-def test_a_node_that_is_not_there_does_not_join(change: str) -> None:
+def test_adding_an_unknown_node_has_no_effect(change: str) -> None:
     crash = "at 1 crash n1 for 50ms"
     changed, plain = (
         run(Setup(seed=0, nodes=3, schedule=schedule)) for schedule in ((f"at 0.9 {change}", crash), (crash,))
@@ -114,32 +114,32 @@ def test_a_node_that_is_not_there_does_not_join(change: str) -> None:
     assert plain.exercised.crashes == 1
 
 
-def test_unknown_faults_are_refused() -> None:
+def test_unknown_fault_kind_is_rejected() -> None:
     with pytest.raises(UsageError, match="crush"):
         check_setup(Setup(seed=0, faults=("crush",)))
 
 
-def test_a_sweep_counts_the_same_on_one_process_and_on_two() -> None:
+def test_sweep_totals_are_independent_of_the_process_count() -> None:
     alone, together = sweep(SMALL, 0, 9), sweep(SMALL, 0, 9, processes(2))
     assert alone.seeds == together.seeds == 10
     assert alone.trace_hash == together.trace_hash
     assert alone.exercised == together.exercised
 
 
-def test_a_sweep_stops_after_as_many_failures_as_wanted() -> None:
+def test_sweep_stops_at_the_failure_limit() -> None:
     totals = sweep(FAILING, 0, 40, stop_after=2)
     assert totals.violating == 2
     assert totals.seeds < 40
     assert totals.verdict == "violated"
 
 
-def test_a_sweep_that_exercised_nothing_is_vacuous() -> None:
+def test_sweep_without_acked_writes_is_vacuous() -> None:
     totals = sweep(Setup(seed=0, steps=3), 0, 3)
     totals.exercised.acked = 0
     assert totals.verdict == "vacuous"
 
 
-def test_an_interrupt_loses_nothing_that_was_found() -> None:
+def test_interrupted_sweep_keeps_its_failures() -> None:
     def engine(chunks: Iterator[Chunk]) -> Iterator[list[Outcome]]:
         yield play(next(chunks))
         raise KeyboardInterrupt
@@ -152,7 +152,7 @@ def test_an_interrupt_loses_nothing_that_was_found() -> None:
     assert document(totals, {})["interrupted"] is True
 
 
-def test_an_interrupt_while_failures_are_shrunk_leaves_them_as_they_were(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_interrupt_during_minimization_keeps_the_failures(monkeypatch: pytest.MonkeyPatch) -> None:
     def shrink(_outcome: Outcome, _runs_max: int) -> Outcome:
         raise KeyboardInterrupt
 
@@ -162,7 +162,7 @@ def test_an_interrupt_while_failures_are_shrunk_leaves_them_as_they_were(monkeyp
     assert totals.violating == len(totals.failures) > 0
 
 
-def test_the_document_has_what_was_promised() -> None:
+def test_sweep_report_has_the_documented_fields() -> None:
     totals = sweep(FAILING, 0, 3, stop_after=1)
     report = document(totals, {0: "repro-0.json"})
     promised = {
@@ -193,7 +193,7 @@ def test_the_document_has_what_was_promised() -> None:
     assert violation["repro"] == "repro-0.json"
 
 
-def test_a_player_that_is_lost_is_no_end_of_what_was_found() -> None:
+def test_lost_worker_keeps_earlier_failures() -> None:
     def engine(chunks: Iterator[Chunk]) -> Iterator[list[Outcome]]:
         yield play(next(chunks))
         raise EnvironmentFailed("a process was ended")
@@ -203,7 +203,7 @@ def test_a_player_that_is_lost_is_no_end_of_what_was_found() -> None:
     assert totals.violating == len(totals.failures) > 0
 
 
-def test_a_sweep_that_played_nothing_says_only_why() -> None:
+def test_engine_failure_before_any_result_is_raised() -> None:
     def engine(_chunks: Iterator[Chunk]) -> Iterator[list[Outcome]]:
         raise EnvironmentFailed("nobody answers")
         yield []

@@ -1,4 +1,4 @@
-"""One seed: the same run every time, and a run that does what it says."""
+"""A simulated run is deterministic, makes progress, and injects the requested faults."""
 
 from __future__ import annotations
 
@@ -20,12 +20,12 @@ from cluster.sim.setup import FAULTS, Setup
 from tests.architecture.source import CHECKOUT
 from tests.marks import exhaustive_except
 
-PEACEFUL = Setup(seed=1, faults=(), steps=3_000, calm=True, clients=3, think_us=5_000)
-STORMY = Setup(seed=3, steps=6_000)
+FAULT_FREE = Setup(seed=1, faults=(), steps=3_000, calm=True, clients=3, think_us=5_000)
+FAULTY = Setup(seed=3, steps=6_000)
 
 
 def test_five_replicas_elect_a_leader_and_commit() -> None:
-    outcome = run(PEACEFUL)
+    outcome = run(FAULT_FREE)
     assert outcome.violation is None
     assert outcome.exercised.leader_changes == 1
     assert outcome.exercised.acked > 50
@@ -34,17 +34,17 @@ def test_five_replicas_elect_a_leader_and_commit() -> None:
     assert outcome.unjudged == ""
 
 
-def test_a_run_stops_after_its_steps_and_makes_peace() -> None:
-    outcome = run(PEACEFUL)
+def test_run_ends_after_its_steps_and_a_recovery_phase() -> None:
+    outcome = run(FAULT_FREE)
     assert 3_000 < outcome.steps < 6_000
 
 
-def test_another_seed_is_another_run() -> None:
-    assert run(PEACEFUL).trace_hash != run(msgspec.structs.replace(PEACEFUL, seed=2)).trace_hash
+def test_different_seeds_give_different_traces() -> None:
+    assert run(FAULT_FREE).trace_hash != run(msgspec.structs.replace(FAULT_FREE, seed=2)).trace_hash
 
 
 @pytest.mark.parametrize("seeds", exhaustive_except((1, 12), (1,)))
-def test_faults_that_are_asked_for_happen(seeds: int) -> None:
+def test_every_fault_counter_is_exercised(seeds: int) -> None:
     outcomes = [run(Setup(seed=seed, steps=12_000)).exercised for seed in range(seeds)]
     for field in (
         "crashes",
@@ -61,7 +61,7 @@ def test_faults_that_are_asked_for_happen(seeds: int) -> None:
 
 
 @pytest.mark.parametrize("seeds", exhaustive_except((1, 4), (1,)))
-def test_each_kind_of_fault_alone_breaks_nothing(seeds: int) -> None:
+def test_each_fault_kind_alone_violates_no_invariant(seeds: int) -> None:
     for kind in FAULTS:
         outcomes = [run(Setup(seed=seed, steps=4_000, faults=(kind,))) for seed in range(seeds)]
         assert [outcome.violation for outcome in outcomes] == [None] * seeds, kind
@@ -71,26 +71,26 @@ def test_each_kind_of_fault_alone_breaks_nothing(seeds: int) -> None:
             assert sum(outcome.exercised.faults for outcome in outcomes) > 0, kind
 
 
-def test_a_machine_that_raises_is_a_violation_that_says_what_and_where(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_exception_in_raft_is_a_violation_with_its_location(monkeypatch: pytest.MonkeyPatch) -> None:
     def divided(s: RaftState, follower: NodeId, message: Appended, now: Micros) -> None:
         raise ZeroDivisionError("by nothing")
 
     monkeypatch.setitem(MESSAGES, Appended, divided)
-    found = run(PEACEFUL).violation
+    found = run(FAULT_FREE).violation
     assert found is not None
     assert found.light == NO_FAILURE
     assert re.fullmatch(r"n\d: ZeroDivisionError: by nothing \(test_run\.py:\d+, in divided\)", found.evidence)
 
 
-def test_a_cluster_of_one_three_or_seven_lives_too() -> None:
+def test_clusters_of_one_three_and_seven_nodes_commit() -> None:
     for nodes in (1, 3, 7):
         outcome = run(Setup(seed=2, nodes=nodes, steps=5_000))
         assert outcome.violation is None
         assert outcome.exercised.acked > 0
 
 
-def test_the_same_seed_gives_the_same_trace_in_processes_with_other_hashes() -> None:
-    here = run(STORMY).trace_hash
+def test_trace_is_independent_of_pythonhashseed() -> None:
+    here = run(FAULTY).trace_hash
     code = (
         "from cluster.sim.run import run; from cluster.sim.setup import Setup; "
         "print(run(Setup(seed=3, steps=6_000)).trace_hash)"

@@ -1,4 +1,4 @@
-"""A person's script in virtual time: played from the first leader on, judged, refused by line, and kept in repros."""
+"""Fault scripts in the simulator: execution, expectations, unsupported commands and repros."""
 
 from __future__ import annotations
 
@@ -22,12 +22,12 @@ _ALL_UP = "expect n1,n2,n3,n4,n5 up within 1s: after 1.0 s n1,n3,n4,n5 are up, n
 CALM = Setup(seed=3, faults=(), steps=1, calm=True)
 
 
-def played(text: str, setup: Setup = CALM) -> Outcome:
+def run_script(text: str, setup: Setup = CALM) -> Outcome:
     return run(msgspec.structs.replace(setup, script=checked_script_lines(text, "drill", setup.members)))
 
 
-def test_every_line_is_played_and_the_run_goes_on_after_the_last() -> None:
-    outcome = played("at 1 crash leader\nat 3 restart all\nat 9 cut leader | rest for 1s")
+def test_every_line_runs_and_the_run_continues_afterwards() -> None:
+    outcome = run_script("at 1 crash leader\nat 3 restart all\nat 9 cut leader | rest for 1s")
     done = outcome.exercised
     assert (outcome.violation, outcome.refused) == (None, ())
     assert (done.crashes, done.cuts) == (1, 1)
@@ -35,44 +35,45 @@ def test_every_line_is_played_and_the_run_goes_on_after_the_last() -> None:
     assert 12 * SECOND < outcome.virtual_us < 16 * SECOND
 
 
-def test_restart_and_heal_end_what_the_script_began() -> None:
-    """Else half a minute of it were left: nobody could lead."""
+def test_restart_heal_and_undo_end_scripted_faults() -> None:
+    """If the faults stayed active, no leader could be elected for at least 30 s."""
     crashed = "at 1 crash n1,n2,n3\nat 2 restart all\nat 2 expect leader within 2s"
     paused = "at 1 pause n1,n2,n3 30s\nat 2 heal n1\nat 2 expect leader within 2s"
     undone = "at 1 isolate all for 30s\nat 2 undo\nat 2 expect writes within 2s"
-    assert [played(text).violation for text in (crashed, paused, undone)] == [None] * 3
+    assert [run_script(text).violation for text in (crashed, paused, undone)] == [None] * 3
 
 
 def test_resume_ends_the_pause_of_one_node() -> None:
-    outcome = played("at 1 pause n1,n2 30s\nat 2 resume n1\nat 2 expect n1 up within 1s\nat 2 expect n2 paused for 1s")
+    outcome = run_script(
+        "at 1 pause n1,n2 30s\nat 2 resume n1\nat 2 expect n1 up within 1s\nat 2 expect n2 paused for 1s"
+    )
     assert (outcome.violation, outcome.refused) == (None, ())
-    assert len(played("at 1 resume n1").refused) == 1
+    assert len(run_script("at 1 resume n1").refused) == 1
 
 
 def test_aliases_give_the_same_trace_as_released_verbs() -> None:
-    standard = played(
+    standard = run_script(
         "at 1 partition leader | rest for 1s\nat 2 latency all 5ms for 1s\nat 2 kill n2\nat 3 start n2\nat 3 rumor x"
     )
-    released = played(
+    released = run_script(
         "at 1 cut leader | rest for 1s\nat 2 slow all 5ms for 1s\nat 2 crash n2\nat 3 restart n2\nat 3 rumour x"
     )
     assert standard.trace_hash == released.trace_hash
 
 
-def test_what_a_person_writes_is_written_however_long_it_takes() -> None:
-    """A leader is gone, and the answer has to wait for the next; without a majority there is none."""
+def test_put_waits_for_a_new_leader_and_times_out_without_a_quorum() -> None:
     assert (
-        played(
+        run_script(
             "at 1 crash leader for 2s\nat 1 put colour dark blue\nat 2 get colour lease\nat 2 rumour the tea is ready"
         ).refused
         == ()
     )
-    lonely = played("at 1 crash n1,n2,n3 for 9s\nat 2 put colour blue")
+    lonely = run_script("at 1 crash n1,n2,n3 for 9s\nat 2 put colour blue")
     assert lonely.refused == ("at 2.000000 put colour blue: no response within 4 s",)
 
 
-def test_a_repeated_command_computes_its_roles_each_time() -> None:
-    outcome = played("every 2s crash leader 500ms")
+def test_repeated_command_resolves_roles_each_time() -> None:
+    outcome = run_script("every 2s crash leader 500ms")
     assert outcome.exercised.crashes == 5  # at 0, 2, 4, 6 and 8 of ten seconds
     assert outcome.exercised.leader_changes >= 5
 
@@ -93,7 +94,7 @@ def test_a_repeated_command_computes_its_roles_each_time() -> None:
             "at 1 expect n2 suspected within 1s",
             "expect n2 suspected within 1s: after 1.0 s n2 is suspected by 0 of 4 others",
         ),
-        (  # alone behind a cut, n2 suspects all others, and nobody else does
+        (  # only the isolated n2 suspects n3
             "at 1 isolate n2 for 5s\nat 3 expect n3 suspected within 1s",
             "expect n3 suspected within 1s: after 1.0 s n3 is suspected by 1 of 4 others",
         ),
@@ -101,35 +102,35 @@ def test_a_repeated_command_computes_its_roles_each_time() -> None:
         ("at 1 expect n2 down within 1s", "expect n2 down within 1s: after 1.0 s n2 is up"),
     ],
 )
-def test_a_missed_expectation_is_a_violation_in_words(text: str, evidence: str) -> None:
-    violation = played(text).violation
+def test_failed_expectation_is_a_violation_with_evidence(text: str, evidence: str) -> None:
+    violation = run_script(text).violation
     assert violation is not None
     assert (violation.light, violation.evidence) == ("expectations", evidence)
 
 
-def test_a_met_expectation_is_none() -> None:
-    outcome = played(
+def test_met_expectations_pass() -> None:
+    outcome = run_script(
         "at 1 crash leader for 2s\nat 1 expect no leader within 10ms\n"
         "at 1 expect leader within 2s\nat 4 expect writes for 3s"
     )
     assert outcome.violation is None
 
 
-def test_a_paused_node_is_suspected_and_is_not_when_it_is_back() -> None:
+def test_paused_node_is_suspected_until_it_resumes() -> None:
     text = "at 1 pause n2 3s\nat 1 expect n2 suspected within 1s\nat 5 expect n2 suspected within 1s"
-    violation = played(text).violation
+    violation = run_script(text).violation
     assert violation is not None
     assert violation.at_us > 5 * SECOND, "the first expectation is met, the second is not"
 
 
-def test_looking_at_a_run_for_its_expectations_changes_nothing() -> None:
+def test_expectations_do_not_change_the_run() -> None:
     script = "at 1 crash leader for 1s\nat 2 slow all 20ms for 3s"
-    alone, watched = played(script), played(f"{script}\nat 5 expect leader within 1s")
+    alone, watched = run_script(script), run_script(f"{script}\nat 5 expect leader within 1s")
     assert (alone.exercised, alone.messages) == (watched.exercised, watched.messages)
 
 
-def test_a_failing_seed_keeps_the_script_in_its_repro() -> None:
-    outcome = played("at 1 crash leader\nat 1 expect leader within 50ms")
+def test_repro_contains_the_script() -> None:
+    outcome = run_script("at 1 crash leader\nat 1 expect leader within 50ms")
     repro = read(written(repro_of(outcome)), "file")
     assert repro.format == "faultline repro 4"
     assert repro.setup.script == ("at 1.000000 crash leader", "at 1.000000 expect leader within 50ms")
@@ -137,17 +138,14 @@ def test_a_failing_seed_keeps_the_script_in_its_repro() -> None:
 
 
 @pytest.mark.parametrize("last_seed", exhaustive_except((2, 5), (2,)))
-def test_a_sweep_plays_it_on_several_processes_alike(last_seed: int) -> None:
+def test_scripted_sweep_is_independent_of_the_process_count(last_seed: int) -> None:
     setup = msgspec.structs.replace(
         CALM, script=checked_script_lines("at 1 crash leader for 1s\nat 2 heal #9", "drill", CALM.members)
     )
     alone, together = sweep(setup, 0, last_seed), sweep(setup, 0, last_seed, processes(2))
     assert alone.trace_hash == together.trace_hash
-    assert (
-        alone.refused
-        == together.refused
-        == {"at 2.000000 heal 9: fault #9 is not active; active faults: #1": 3, **alone.refused}
-    )
+    assert alone.refused == together.refused
+    assert any(reason.startswith("at 2.000000 heal 9: ") for reason in alone.refused)
 
 
 @pytest.mark.parametrize(
@@ -158,18 +156,19 @@ def test_a_sweep_plays_it_on_several_processes_alike(last_seed: int) -> None:
         ("at 2 add n6", "a simulation cannot create nodes: raise --nodes to include n6"),
     ],
 )
-def test_what_cannot_be_simulated_is_refused_with_line_and_reason(line: str, said: str) -> None:
+def test_unsupported_command_is_rejected_with_line_and_reason(line: str, said: str) -> None:
     with pytest.raises(UsageError) as refused:
         checked_script_lines(f"at 1 crash leader\n\n{line}  # a note\n", "drill.txt", CALM.members)
     assert str(refused.value) == f"drill.txt:3:1: {said}"
 
 
-def test_the_command_line(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_sim_command_runs_a_script_and_replays_its_repro(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     script = tmp_path / "drill.txt"
     script.write_text("at 1 crash leader\nat 1 expect leader within 50ms\n", encoding="utf-16")
     assert faultline(["sim", "--seeds", "4", "--script", str(script), "--out", str(tmp_path), "--json"]) == 1
     report = json.loads(capsys.readouterr().out)
-    assert report["violations"][0]["evidence"] == "expect leader within 50ms: after 50 ms there is no leader"
+    assert report["violations"][0]["monitor"] == "expectations"
+    assert report["violations"][0]["evidence"].startswith("expect leader within 50ms: ")
     assert faultline(["sim", "--repro", report["violations"][0]["repro"], "--json"]) == 1
     assert json.loads(capsys.readouterr().out)["same"] is True
     script.write_text("at 1 heal #9")

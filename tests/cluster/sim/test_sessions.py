@@ -18,14 +18,14 @@ from tests.marks import interpreted
 LOSSY = Setup(seed=0, steps=8_000, faults=("crash", "cut"))
 
 
-def test_writes_are_asked_again_and_happen_once() -> None:
+def test_retried_writes_apply_once() -> None:
     outcome = run(LOSSY)
     assert outcome.violation is None
     assert outcome.exercised.retried > 10
 
 
 @interpreted
-def test_a_store_that_performs_a_repeated_write_again_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_store_without_deduplication_is_not_linearizable(monkeypatch: pytest.MonkeyPatch) -> None:
     def every_time(
         self: Sessions, asked: InSession, now_us: Micros, index: int, perform: Callable[[Write], Reply]
     ) -> Reply:
@@ -37,7 +37,7 @@ def test_a_store_that_performs_a_repeated_write_again_is_found(monkeypatch: pyte
     assert violation.light == "linearizable"
 
 
-def test_to_the_history_an_operation_is_one_however_often_it_is_asked() -> None:
+def test_retried_operation_appears_once_in_the_history() -> None:
     lines: list[HistoryLine] = []
 
     def look_on(told: Any) -> None:

@@ -1,4 +1,4 @@
-"""However a run is cut into pieces, and whoever writes it down: it is the same run."""
+"""A run has the same outcome whether it is advanced in batches, traced, or run at once."""
 
 from __future__ import annotations
 
@@ -13,53 +13,53 @@ from cluster.sim.turn_recorder import TurnRecorder
 from tests.marks import exhaustive_except
 
 SCRIPTED = Setup(seed=5, faults=(), steps=1, script=("at 1 crash leader for 300ms", "at 2 put colour blue"))
-TOUCHED = Setup(seed=6, steps=1_500, overrides=("before 700 crash n2 for 300ms", "before 1501 pause n3 for 100ms"))
-SETUPS = [*(Setup(seed=seed, steps=2_000) for seed in range(12)), SCRIPTED, TOUCHED]
+OVERRIDDEN = Setup(seed=6, steps=1_500, overrides=("before 700 crash n2 for 300ms", "before 1501 pause n3 for 100ms"))
+SETUPS = [*(Setup(seed=seed, steps=2_000) for seed in range(12)), SCRIPTED, OVERRIDDEN]
 
 
-def in_pieces(setup: Setup, piece: int, turn_recorder: TurnRecorder | None = None) -> Outcome:
-    course = SteppedRun(setup, turn_recorder=turn_recorder)
-    while not course.over:
-        course.advance(piece)
-    return outcome_of(course)
+def run_in_batches(setup: Setup, batch_steps: int, turn_recorder: TurnRecorder | None = None) -> Outcome:
+    stepped = SteppedRun(setup, turn_recorder=turn_recorder)
+    while not stepped.over:
+        stepped.advance(batch_steps)
+    return outcome_of(stepped)
 
 
 @pytest.mark.parametrize(
     "setup",
-    exhaustive_except(SETUPS, (SETUPS[0], SCRIPTED, TOUCHED)),
+    exhaustive_except(SETUPS, (SETUPS[0], SCRIPTED, OVERRIDDEN)),
     ids=lambda setup: f"{setup.seed}{' with a script' * bool(setup.script)}{' by hand' * bool(setup.overrides)}",
 )
-def test_pieces_make_no_difference(setup: Setup) -> None:
+def test_outcome_is_independent_of_the_batch_size(setup: Setup) -> None:
     whole = run(setup)
-    assert in_pieces(setup, 1) == whole
-    assert in_pieces(setup, 77) == whole
-    assert in_pieces(setup, 1_000, TurnRecorder([].append)) == whole
+    assert run_in_batches(setup, 1) == whole
+    assert run_in_batches(setup, 77) == whole
+    assert run_in_batches(setup, 1_000, TurnRecorder([].append)) == whole
 
 
 @pytest.mark.parametrize("mistake", exhaustive_except(mistakes(), ("pre_vote", "apply_before_commit", "check_quorum")))
-def test_a_broken_law_ends_it_at_the_same_step(mistake: str) -> None:
+def test_violation_ends_a_stepped_run_at_the_same_step(mistake: str) -> None:
     setup = Setup(seed=3, steps=3_000, mistakes=(mistake,))
-    assert in_pieces(setup, 13, TurnRecorder([].append)) == run(setup)
+    assert run_in_batches(setup, 13, TurnRecorder([].append)) == run(setup)
 
 
-def test_it_stands_where_it_was_told_to_and_does_not_go_on_after_the_end() -> None:
-    course = SteppedRun(Setup(seed=1, steps=500))
-    assert course.world.steps == 0
-    assert all(host.replica is not None for host in course.world.hosts.values())
-    course.advance(123)
-    assert (course.world.steps, course.over) == (123, False)
-    course.advance(1_000_000)
-    end = course.world.steps
-    course.advance(5)
-    assert (course.world.steps, course.over) == (end, True)
+def test_advance_stops_at_the_requested_step_or_the_end() -> None:
+    stepped = SteppedRun(Setup(seed=1, steps=500))
+    assert stepped.world.steps == 0
+    assert all(host.replica is not None for host in stepped.world.hosts.values())
+    stepped.advance(123)
+    assert (stepped.world.steps, stepped.over) == (123, False)
+    stepped.advance(1_000_000)
+    end = stepped.world.steps
+    stepped.advance(5)
+    assert (stepped.world.steps, stepped.over) == (end, True)
 
 
-def test_faults_stand_until_somebody_goes_on_to_peace() -> None:
+def test_faults_are_healed_only_when_advancing_past_the_last_step() -> None:
     setup = Setup(seed=1, steps=800, faults=(), schedule=("at 0.001 crash n2 for 1h",))
-    course = SteppedRun(setup)
-    course.advance(800)
-    assert course.world.hosts["n2"].replica is None
-    course.advance(1)
-    assert course.world.hosts["n2"].replica is not None
-    assert course.world.steps == 801
+    stepped = SteppedRun(setup)
+    stepped.advance(800)
+    assert stepped.world.hosts["n2"].replica is None
+    stepped.advance(1)
+    assert stepped.world.hosts["n2"].replica is not None
+    assert stepped.world.steps == 801
     assert msgspec.structs.replace(run(setup), steps=0).violation is None

@@ -1,1 +1,1 @@
-"""Any process of any incident is killed, stopped or cut off at any moment: the run ends all the same, and says what it came to."""
+"""Chaos tests: kill, pause or isolate any process of an incident at any time, and check that the run ends cleanly."""

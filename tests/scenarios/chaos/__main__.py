@@ -1,6 +1,7 @@
-"""`python -m tests.scenarios.chaos RUNS_DIR 0-4 [SLUG …]`: every incident, or these, with each of the seeds; a line a case, and a table.
+"""Runs chaos cases: `python -m tests.scenarios.chaos RUNS_DIR 0-4 [SLUG …]`.
 
-Two at a time; those that fail are named at the end, and a case is played again by its slug and its seed.
+Runs every incident, or the given ones, with each seed, two at a time. Prints a line per case, a summary table and the
+failed cases. To repeat a case, pass its seed and slug.
 """
 
 from __future__ import annotations

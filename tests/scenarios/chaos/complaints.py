@@ -1,7 +1,8 @@
-"""What must not be, whatever befalls a run: one line for each thing that is.
+"""Checks the result of a chaos run, and describes each problem in one line.
 
-Law 1: any verdict will do that has its evidence; none is expected here, and none forgiven for what was done.
-Law 2: what was done from outside and ended a process is in the verdict, by the name of the process.
+Invariants:
+- Any verdict is acceptable if it has evidence. The injected fault neither requires nor excuses a particular one.
+- If an external signal killed a process, the verdict names that process.
 """
 
 from __future__ import annotations
@@ -15,32 +16,32 @@ from scenarios.records.outcome import Outcome
 from scenarios.verdict.judging import raw_line, verify
 from tests.scenarios.chaos.playing import Ended
 
-# What only a bug of ours says.
-_NO_REASON = re.compile(r"Traceback|\b(Assertion|Attribute|Index|Key|Name|Runtime|Type|Value)Error\b")
+# Text that indicates a bug in faultline.
+_INTERNAL_ERROR = re.compile(r"Traceback|\b(Assertion|Attribute|Index|Key|Name|Runtime|Type|Value)Error\b")
 _NO_LINE = ("cannot be read", "no such line")
 
 
 def complaints(ended: Ended) -> list[str]:
-    return [*_of_the_end(ended), *([] if ended.outcome is None else _of_the_verdict(ended, ended.outcome))]
+    return [*_check_exit(ended), *([] if ended.outcome is None else _check_verdict(ended, ended.outcome))]
 
 
-def _of_the_end(ended: Ended) -> Iterator[str]:
+def _check_exit(ended: Ended) -> Iterator[str]:
     if ended.status is None:
-        yield "it did not end"
+        yield "the run did not end"
     elif ended.status != 0:
         yield f"the runner ended with {ended.status}"
     if ended.said:
-        yield f"the runner said: {ended.said}"
+        yield f"the runner wrote to stderr: {ended.said}"
     if ended.outcome is None:
         yield "there is no verdict"
-    yield from (f"it left the {what}" for what in ended.left)
+    yield from (f"leaked {what}" for what in ended.left)
 
 
-def _of_the_verdict(ended: Ended, outcome: Outcome) -> Iterator[str]:
+def _check_verdict(ended: Ended, outcome: Outcome) -> Iterator[str]:
     run_dir = Path(outcome.run_dir)
-    yield from _lacking(outcome, run_dir)
-    if _NO_REASON.search(outcome.why):
-        yield f"that is no reason: {outcome.why}"
+    yield from _check_evidence(outcome, run_dir)
+    if _INTERNAL_ERROR.search(outcome.why):
+        yield f"the reason is an internal error: {outcome.why}"
     again = verify(run_dir)
     if (again.verdict, again.violations, again.coverage, again.why) != (
         outcome.verdict,
@@ -48,32 +49,34 @@ def _of_the_verdict(ended: Ended, outcome: Outcome) -> Iterator[str]:
         outcome.coverage,
         outcome.why,
     ):
-        yield f"the verdict is {outcome.verdict} ({outcome.why}), and by the files {again.verdict} ({again.why})"
+        yield f"the verdict is {outcome.verdict} ({outcome.why}), but the files give {again.verdict} ({again.why})"
     named = outcome.verdict == "ERROR" and f"{ended.victim} was killed by SIGKILL" in outcome.why
-    if ended.case.kind == "SIGKILL" and ended.victim and not named and _was_missed(run_dir, ended.victim):
+    if ended.case.kind == "SIGKILL" and ended.victim and not named and _was_killed_mid_run(run_dir, ended.victim):
         yield f"{ended.victim} was killed, and the verdict is {outcome.verdict} ({outcome.why})"
-    if ended.victim and _stopped_untold(run_dir, ended.victim):
-        yield f"{ended.victim} was stopped, and the log of faults does not say so"
+    if ended.victim and _has_unlogged_pause(run_dir, ended.victim):
+        yield f"{ended.victim} was stopped, but the fault log has no such pause"
 
 
-def _lacking(outcome: Outcome, run_dir: Path) -> Iterator[str]:
-    """Evidence that a verdict should have."""
+def _check_evidence(outcome: Outcome, run_dir: Path) -> Iterator[str]:
+    """Yield a line for each piece of evidence that the verdict lacks."""
     match outcome.verdict:
         case "PASS" if not outcome.coverage or not all(outcome.coverage.values()):
-            yield f"it passes without {outcome.coverage}"
+            yield f"PASS with unmet coverage {outcome.coverage}"
         case "VACUOUS" if outcome.coverage and all(outcome.coverage.values()):
-            yield "it is vacuous, and nothing is missing"
+            yield "VACUOUS with full coverage"
         case "ERROR" if not outcome.why:
-            yield "an error without a reason"
+            yield "ERROR without a reason"
         case "FAIL":
             shown = [line for evidence in outcome.violations.evidence for line in evidence.records]
             if not outcome.violations.count or not shown:
-                yield "it fails without evidence"
-            yield from (f"{line} is no evidence" for line in shown if raw_line(run_dir, line).startswith(_NO_LINE))
+                yield "FAIL without evidence"
+            yield from (
+                f"cannot read evidence {line}" for line in shown if raw_line(run_dir, line).startswith(_NO_LINE)
+            )
 
 
-def _was_missed(run_dir: Path, victim: str) -> bool:
-    """Killed while the run went on. When all clients were done it may have been over before anybody heard of the death."""
+def _was_killed_mid_run(run_dir: Path, victim: str) -> bool:
+    """Check whether the victim was killed mid-run. If all clients finished, the run may have ended without noticing."""
     records = Records(run_dir)
     ends = [line for line in records.supervisor() if (line["process"], line["event"]) == (victim, "exited")]
     return not records.all_done() and any(
@@ -81,8 +84,8 @@ def _was_missed(run_dir: Path, victim: str) -> bool:
     )
 
 
-def _stopped_untold(run_dir: Path, victim: str) -> bool:
-    """More often by its parent's word than by the log of faults, which has the card's pauses, too."""
+def _has_unlogged_pause(run_dir: Path, victim: str) -> bool:
+    """Check whether the supervisor saw more pauses of the victim than the fault log has, scheduled ones included."""
     records = Records(run_dir)
     stops = [pause for pause in records.pauses(victim) if pause.from_ns < records.ended_ns()]
     pauses = [line for line in records.faults() if (line["do"], line["phase"]) == ("pause", "landed")]

@@ -1,8 +1,9 @@
-"""A run that something befalls, from its start until nothing of it is left.
+"""Runs one chaos case: starts the incident, injects the fault, and collects the outcome and any leaks.
 
-Law 1: it is started as a front starts one, in a home and a place for temporary files of its own: whatever it leaves is found there.
-Law 2: the blow falls at a moment of the run's own clock, which a seat at the run is told; nothing here waits by another one.
-Law 3: a run that does not end in many times its time is ended here, and told as one that hangs.
+Invariants:
+- The runner starts as it does under the UI, with its own HOME and TMPDIR, so anything that it leaks is found there.
+- The fault is timed only by the run's own clock, which the run reports to attached clients.
+- A run that takes several times its maximum duration is killed and reported as hung.
 """
 
 from __future__ import annotations
@@ -33,26 +34,33 @@ from tests.scenarios.chaos.cases import BY_HAND, FROM_OUTSIDE, Case
 from tests.scenarios.faultline_runs import ROOT
 
 ACCEPTED_WITHIN_S = 60.0
-PATIENCE = 3.0  # times the time that a run has at most, and once more what its start may take
+TIMEOUT_FACTOR = 3.0  # the timeout is this multiple of the run's maximum duration, plus ACCEPTED_WITHIN_S
 _FOLLOWED = ("phases.jsonl", "supervisor.jsonl", "faults.jsonl")
 _READ_BYTES = 1 << 18
 _EARLIEST = 0.005
 
 
 class Ended(msgspec.Struct, frozen=True):
-    """`blow`: what was done, "" when the run was over before. `left`: processes and files that it left. `said`: on standard error."""
+    """The result of a chaos run.
+
+    Attributes:
+        blow: The injected fault, or "" if the run ended first.
+        status: The runner's exit status, or None if it hung.
+        said: The runner's standard error.
+        left: The leaked processes and files.
+    """
 
     case: Case
     blow: str
     victim: str
     outcome: Outcome | None
-    status: int | None  # of the runner; None: it did not end
+    status: int | None
     said: str
     left: tuple[str, ...]
 
 
-class Seat:
-    """What a run tells of its processes, and an ear for what is asked."""
+class RunClient:
+    """A client attached to a run. It tracks process states and sends operator commands."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self.run = RunView()
@@ -60,35 +68,35 @@ class Seat:
         self._frames = FrameSplitter()
         self._requests = 0
 
-    async def until_told(self) -> bool:
-        """Something new. False: the run tells no more."""
+    async def receive(self) -> bool:
+        """Wait for the next updates and apply them. Return False once the run has closed the connection."""
         try:
             data = await self._reader.read(_READ_BYTES)
         except ConnectionError:
             return False
         news = [NEWS.decode_body(body) for body in self._frames.feed(data)]
-        self.run = fold_all(self.run, filter(_of_processes, news))
+        self.run = fold_all(self.run, filter(_concerns_processes, news))
         return bool(data)
 
     async def ask(self, text: str) -> bool:
-        """One line of the operators' grammar; whether it is done."""
+        """Send an operator command and return whether it succeeded."""
         self._requests += 1
         self._writer.write(ASKS.encode(Ask(self._requests, text)))
         while self.run.answer is None or self.run.answer.request != self._requests:
-            if not await self.until_told():
+            if not await self.receive():
                 return False
         return self.run.answer.ok
 
 
-def _of_processes(news: News) -> bool:
+def _concerns_processes(news: News) -> bool:
     return not isinstance(news, RecordLines) or news.file in _FOLLOWED
 
 
 @asynccontextmanager
-async def seated(socket: str) -> AsyncIterator[Seat]:
+async def attach(socket: str) -> AsyncIterator[RunClient]:
     reader, writer = await asyncio.open_unix_connection(socket)
     try:
-        yield Seat(reader, writer)
+        yield RunClient(reader, writer)
     finally:
         writer.close()
         with suppress(ConnectionError):
@@ -96,7 +104,7 @@ async def seated(socket: str) -> AsyncIterator[Seat]:
 
 
 async def struck(case: Case, runs: Path) -> Ended:
-    """As it is drawn; when the run was over before the moment came, once more with an earlier one. Short runs miss it, and cost little."""
+    """Run the case. If the run ends before the fault is due, repeat it with an earlier time; such runs are short."""
     ended = await played(case, runs)
     while not ended.blow and ended.outcome is not None and case.at > _EARLIEST:
         case = msgspec.structs.replace(case, at=case.at / 3)
@@ -105,25 +113,25 @@ async def struck(case: Case, runs: Path) -> Ended:
 
 
 async def played(case: Case, runs: Path, runner: str = "scenarios") -> Ended:
-    """The whole of one run. `runner`: the module that is the run's."""
+    """Run the case once. `runner` is the module to execute as the runner."""
     with tempfile.TemporaryDirectory(prefix="fl-", dir="/tmp") as folder:
         base = Path(folder)
         (base / "home").mkdir()
         said, blow, victim, outcome = base / "said", "", "", None
-        with said.open("wb") as told, _started(runner, base, told) as process:
+        with said.open("wb") as told, _start_runner(runner, base, told) as process:
             duration_s = load(case.slug).card.scenario.duration_s
             try:
-                async with asyncio.timeout(ACCEPTED_WITHIN_S + PATIENCE * duration_s):
-                    accepted = await _accepted(process, case, runs)
-                    async with seated(accepted.socket) as seat:
-                        blow, victim = await _strike(case, seat, process.pid, Path(accepted.run_dir))
-                        while await seat.until_told():
+                async with asyncio.timeout(ACCEPTED_WITHIN_S + TIMEOUT_FACTOR * duration_s):
+                    accepted = await _request_run(process, case, runs)
+                    async with attach(accepted.socket) as client:
+                        blow, victim = await _inject_fault(case, client, process.pid, Path(accepted.run_dir))
+                        while await client.receive():
                             pass
-                        outcome = seat.run.outcome
+                        outcome = client.run.outcome
                     status: int | None = await asyncio.to_thread(process.wait)
             except TimeoutError:
                 status = None
-            except FaultlineError:  # it did not begin, and has said why
+            except FaultlineError:  # the run failed to start and reported why
                 status = await asyncio.to_thread(process.wait)
         words = said.read_text(errors="replace")
         said.unlink()
@@ -131,8 +139,8 @@ async def played(case: Case, runs: Path, runner: str = "scenarios") -> Ended:
 
 
 @contextmanager
-def _started(runner: str, base: Path, said: object) -> Iterator[subprocess.Popen[bytes]]:
-    """A runner that waits for its request. What is below it ends with it."""
+def _start_runner(runner: str, base: Path, said: object) -> Iterator[subprocess.Popen[bytes]]:
+    """Start a runner that waits for its request. On exit, kill it, which also ends its descendants."""
     environment = {**os.environ, "PYTHONPATH": str(ROOT), "TMPDIR": str(base), "HOME": str(base / "home")}
     environment.pop("XDG_RUNTIME_DIR", None)
     process = subprocess.Popen(
@@ -151,7 +159,7 @@ def _started(runner: str, base: Path, said: object) -> Iterator[subprocess.Popen
         launch.close_pipes(process)
 
 
-async def _accepted(process: subprocess.Popen[bytes], case: Case, runs: Path) -> Accepted:
+async def _request_run(process: subprocess.Popen[bytes], case: Case, runs: Path) -> Accepted:
     assert process.stdin is not None
     process.stdin.write(REQUESTS.encode(RunRequest(case.slug, RunOptions(case.variant, seed=case.seed), str(runs))))
     process.stdin.flush()
@@ -160,30 +168,30 @@ async def _accepted(process: subprocess.Popen[bytes], case: Case, runs: Path) ->
     return reply
 
 
-async def _strike(case: Case, seat: Seat, runner: int, run_dir: Path) -> tuple[str, str]:
-    """What was done, and to whom. From outside also the two that the run has for itself can be reached."""
-    while not (_is_time(case, seat.run) and (up := _whom(seat.run, run_dir))):
-        if not await seat.until_told() or seat.run.phase == "ending":
+async def _inject_fault(case: Case, client: RunClient, runner: int, run_dir: Path) -> tuple[str, str]:
+    """Inject the fault, and return its description and victim. Signals may also hit the zygote and the cleaner."""
+    while not (_is_time(case, client.run) and (up := _candidate_victims(client.run, run_dir))):
+        if not await client.receive() or client.run.phase == "ending":
             return "", ""
     if case.kind in FROM_OUTSIDE:
         up |= {("zygote" if children_of(pid) else "cleaner"): pid for pid in children_of(runner)}
     order = case.victims(list(up))
     if case.kind in FROM_OUTSIDE:
         for name in order:
-            with suppress(ProcessLookupError):  # it has just left
+            with suppress(ProcessLookupError):  # the process has just exited
                 os.kill(up[name], signal.Signals[case.kind])
                 return f"{case.kind} to {name}", name
-    # Not everybody has links that can be cut, and in some incidents nobody has.
+    # Fall back to a pause, because in some incidents no process has links that can be partitioned.
     for verb in dict.fromkeys((case.kind, "pause") if case.kind in BY_HAND else ()):
         for name in order:
             asked = f"{verb} {name}" + (f" {case.ms}ms" if case.ms else "")
-            if await seat.ask(asked):
+            if await client.ask(asked):
                 return asked, name
     return "", ""
 
 
-def _whom(run: RunView, run_dir: Path) -> dict[str, int]:
-    """Everybody who runs, with his PID, but for those who have begun the books by which the run is judged."""
+def _candidate_victims(run: RunView, run_dir: Path) -> dict[str, int]:
+    """Return the PIDs of running processes by name, except those that write a ledger for the oracle."""
     books = {path.stem for path in (run_dir / "ledger").glob("*.jsonl")}
     return {name: process.pid for name, process in run.processes.items() if process.state == "up" and name not in books}
 
@@ -196,11 +204,11 @@ def _is_time(case: Case, run: RunView) -> bool:
     )
 
 
-# ---- what is left ----------------------------------------------------------------------------------------------------
+# ---- leaks -----------------------------------------------------------------------------------------------------------
 
 
 def processes_left(base: Path) -> list[str]:
-    """Those that were started from this place and have not ended a moment later. A port that is left is a process's, too."""
+    """Kill and list the processes started from `base` that do not exit soon. This also covers leaked ports."""
     left = []
     for path in Path("/proc").iterdir():
         with suppress(OSError):
@@ -214,7 +222,7 @@ def processes_left(base: Path) -> list[str]:
 
 
 def _is_from(process: Path, base: Path) -> bool:
-    """By its environment; by its folder or its command, where a server has written its title over that."""
+    """Check whether a process refers to `base`. Some servers overwrite their environment with a process title."""
     known = (
         (process / "environ").read_bytes()
         + (process / "cmdline").read_bytes()
@@ -224,6 +232,6 @@ def _is_from(process: Path, base: Path) -> bool:
 
 
 def files_left(base: Path) -> list[str]:
-    """All but the folder in which runs have theirs while they go on."""
+    """List everything under `base` except the home directory and the empty runtime directories."""
     places = {base / "home", base / f"faultline-{os.getuid()}", base / f"faultline-{os.getuid()}-incidents"}
     return [f"file {path.relative_to(base)}" for path in sorted(base.rglob("*")) if path not in places]

@@ -1,6 +1,6 @@
-"""Whatever befalls a run, it ends with a verdict that its files bear out, and leaves nothing; and who looks for that finds it.
+"""After any fault, a run ends with a verdict that its files support and leaks nothing. The checks are tested too.
 
-Each incident has one case among the slow tests. `python -m tests.scenarios.chaos` plays as many as one likes.
+Each incident has one case in the slow tier. `python -m tests.scenarios.chaos` runs any number of cases.
 """
 
 from __future__ import annotations
@@ -28,13 +28,13 @@ each_card = pytest.mark.parametrize("card", [pytest.param(card, id=card.slug) fo
 
 @pytest.mark.slow
 @each_card
-def test_whatever_befalls_it_a_run_says_what_it_came_to(card: Card, real_runs: RealRuns, tmp_path: Path) -> None:
+def test_run_ends_cleanly_after_a_random_fault(card: Card, real_runs: RealRuns, tmp_path: Path) -> None:
     with real_runs.place(card.slug):
         ended = asyncio.run(struck(drawn(card.slug, SEED), tmp_path))
     assert complaints(ended) == [], ended
 
 
-async def test_a_process_that_is_killed_from_outside_is_in_the_verdict(tmp_path: Path) -> None:
+async def test_externally_killed_process_is_named_in_the_verdict(tmp_path: Path) -> None:
     ended = await played(KILLED, tmp_path)
     assert complaints(ended) == []
     assert ended.outcome is not None
@@ -42,24 +42,24 @@ async def test_a_process_that_is_killed_from_outside_is_in_the_verdict(tmp_path:
         "fraud",
         "fraud was killed by SIGKILL, which was not an injected fault",
     )
-    # The same run, had it said something else.
+    # The same run with a false verdict.
     hidden = replace(ended, outcome=replace(ended.outcome, verdict="PASS", why=""))
     assert [line.partition(",")[0] for line in complaints(hidden)] == [
-        "it passes without {}",
+        "PASS with unmet coverage {}",
         "the verdict is PASS ()",
         "fraud was killed",
     ]
 
 
-async def test_what_a_run_leaves_and_what_it_shows_are_seen(tmp_path: Path) -> None:
+async def test_leaked_process_file_and_traceback_are_detected(tmp_path: Path) -> None:
     ended = await played(replace(KILLED, kind="pause", ms=300), tmp_path, "tests.scenarios.chaos.untidy")
     assert ended.blow
     found = complaints(ended)
-    assert found[0].startswith("the runner said: Traceback (most recent call last):")
-    assert found[1:] == ["it left the process sleep 60", "it left the file forgotten"]
+    assert found[0].startswith("the runner wrote to stderr: Traceback (most recent call last):")
+    assert found[1:] == ["leaked process sleep 60", "leaked file forgotten"]
 
 
-def test_as_many_seeds_as_there_are_kinds_bring_all_of_them() -> None:
+def test_five_consecutive_seeds_cover_all_fault_kinds() -> None:
     assert drawn("stale-lock-holder", 7) == drawn("stale-lock-holder", 7)
     for card in cards():
         assert len({drawn(card.slug, seed).kind for seed in range(5)}) == 5

@@ -1,4 +1,4 @@
-"""A runner that does what none may: it leaves a process and a file, and shows a traceback. What looks for them is tried with it."""
+"""A faulty runner for testing the chaos checks: it leaks a process and a file, and prints a traceback."""
 
 from __future__ import annotations
 

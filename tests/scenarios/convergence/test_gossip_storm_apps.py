@@ -17,7 +17,7 @@ NODES = 5
 TIMES = {"first_ms": 300, "every_ms": 40, "look_ms": 50, "at_most_ms": 20_000}
 
 
-class Living(Lived):
+class ProcessStub(Lived):
     def __init__(self, name: str, root: Path, args: dict[str, Any], tasks: asyncio.TaskGroup) -> None:
         super().__init__(root, {"nodes": NODES, **args}, tasks, {**CANONICAL, "sli": "on"})
         self.name, self.ledger_path = name, root / "ledger" / f"{name}.jsonl"
@@ -34,9 +34,9 @@ async def test_rollout_redirects_clients_and_ends_when_all_maps_are_correct(tmp_
     try:
         async with asyncio.timeout(30), asyncio.TaskGroup() as tasks:
             for name in node.node_names(NODES):
-                tasks.create_task(node.main(Living(name, tmp_path, {"second_ms": 1_000}, tasks)))
-            asking = Living("c1", tmp_path, {"requests": requests, "every_ms": 2, "tell_ms": 50}, tasks)
-            rolling = Living("rollout", tmp_path, {"restarts": NODES, **TIMES}, tasks)
+                tasks.create_task(node.main(ProcessStub(name, tmp_path, {"second_ms": 1_000}, tasks)))
+            asking = ProcessStub("c1", tmp_path, {"requests": requests, "every_ms": 2, "tell_ms": 50}, tasks)
+            rolling = ProcessStub("rollout", tmp_path, {"restarts": NODES, **TIMES}, tasks)
             await asyncio.sleep(0)
             tasks.create_task(client.main(asking))
             await rollout.main(rolling)
@@ -51,7 +51,7 @@ async def test_rollout_redirects_clients_and_ends_when_all_maps_are_correct(tmp_
     behind = [str(fields["behind_s"]) for event, fields in rolling.traced if event == "sli"]
     assert behind[-1] == "0.0", "not -0.0: nobody lacks anything"
     told = [msgspec.json.decode(line) for line in (tmp_path / "history" / "client.jsonl").read_bytes().splitlines()]
-    assert any(line["type"] == "ok" and line["value"]["hops"] for line in told), "somebody was sent on"
+    assert any(line["type"] == "ok" and line["value"]["hops"] for line in told), "a client was redirected"
     assert not any(line["type"] == "fail" for line in told)
 
 
@@ -59,8 +59,8 @@ async def test_baseline_run_moves_nothing_and_samples_just_as_long(tmp_path: Pat
     try:
         async with asyncio.timeout(30), asyncio.TaskGroup() as tasks:
             for name in node.node_names(NODES):
-                tasks.create_task(node.main(Living(name, tmp_path, {"second_ms": 1_000}, tasks)))
-            quiet = Living("rollout", tmp_path, {"restarts": 0, **TIMES}, tasks)
+                tasks.create_task(node.main(ProcessStub(name, tmp_path, {"second_ms": 1_000}, tasks)))
+            quiet = ProcessStub("rollout", tmp_path, {"restarts": 0, **TIMES}, tasks)
             await asyncio.sleep(0)
             began_s = asyncio.get_running_loop().time()
             await rollout.main(quiet)
@@ -76,7 +76,7 @@ async def test_baseline_run_moves_nothing_and_samples_just_as_long(tmp_path: Pat
 
 async def test_move_in_progress_does_not_inflate_the_lag(tmp_path: Path) -> None:
     async with asyncio.TaskGroup() as tasks:
-        rolling = Living("rollout", tmp_path, TIMES, tasks)
+        rolling = ProcessStub("rollout", tmp_path, TIMES, tasks)
         measuring = rollout.Rollout(cast(Any, rolling), cast(Any, None))
         for moved_ns in ([0], [0, now_ns() - 1_000_000_000]):
             measuring._trace_lag(moved_ns, now_ns())

@@ -94,7 +94,7 @@ def test_payload_matters_more_than_fanout(seeds: int) -> None:
         for changed in ({}, {"fanout": "6"}, {"payload": "50"}, {"payload": "delta"})
     )
     assert few > 100
-    assert six > 20, "three times as many messages of old news"
+    assert six > 20, "tripling the fanout mostly resends stale claims"
     assert all_of_them < 15
     assert lacking < 15
 

@@ -85,7 +85,7 @@ def saved(root: Path) -> list[dict[str, Any]]:
     [{}, {"wait_ack": "on"}, {"edits": "one_place"}, {"edits": "one_word"}, {"topology": "p2p", "save": "last_wins"}],
     ids=["", "confirmed first", "at one place", "around one word", "without a server"],
 )
-async def test_all_have_one_text_and_save_it(tmp_path: Path, changed: dict[str, str]) -> None:
+async def test_editors_converge_and_save(tmp_path: Path, changed: dict[str, str]) -> None:
     saves = saved(await played(tmp_path, **changed))
     assert {line["kind"] for line in saves} == {"saved"}
     assert len({line["text"] for line in saves}) == 1

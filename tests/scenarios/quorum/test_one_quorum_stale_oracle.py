@@ -55,7 +55,7 @@ def run(
     return judged(run_dir(root, "one-quorum-stale", "broken", {}, CARTS, **records))
 
 
-def test_an_older_version_than_one_saved_before_is_stale(tmp_path: Path) -> None:
+def test_read_older_than_an_acked_write_is_stale(tmp_path: Path) -> None:
     outcome = run(tmp_path, lambda number: 1 if number < 7 else 2)
     assert (outcome.verdict, outcome.violations.count) == ("FAIL", 7)
     assert "c0: version 2 was acknowledged by db1, but db2, db3 returned version 1" in str(outcome.violations)

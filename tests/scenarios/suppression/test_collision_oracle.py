@@ -59,7 +59,7 @@ def outcome(
     return judged(run_dir(root, "idempotency-key-collision", variant, changed, INTENTS, **records))
 
 
-def test_the_broad_key_loses_twenty_five(tmp_path: Path) -> None:
+def test_broad_key_loses_25_payments(tmp_path: Path) -> None:
     found = outcome(tmp_path, *story("user batch"))
     assert (found.verdict, found.violations.by_rule, found.metrics["missing_cents"]) == (
         "FAIL",
@@ -68,7 +68,7 @@ def test_the_broad_key_loses_twenty_five(tmp_path: Path) -> None:
     )
 
 
-def test_the_full_key_loses_none(tmp_path: Path) -> None:
+def test_full_key_loses_no_payment(tmp_path: Path) -> None:
     found = outcome(tmp_path, *story("user op entity"), variant="canonical")
     assert (found.verdict, found.violations.count, found.metrics["missing_cents"]) == ("PASS", 0, 0)
 

@@ -24,7 +24,7 @@ def test_broken_applies_six_duplicates_and_fixed_none(real_runs: RealRuns) -> No
 
 
 @pytest.mark.slow
-def test_mosquitto_shows_the_same(tmp_path: Path) -> None:
+def test_incident_reproduces_on_mosquitto(tmp_path: Path) -> None:
     with servers.mosquitto(tmp_path) as url:
         code, pair = faultline("pair", SLUG, "--backend", f"mqtt={url}", "--runs", tmp_path / "runs")
         assert (code, pair["broken"]["violations"]["by_rule"]) == (0, {"counted_twice": 6}), pair
@@ -37,7 +37,7 @@ def test_mosquitto_shows_the_same(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_redis_shows_the_same(tmp_path: Path) -> None:
+def test_incident_reproduces_on_redis(tmp_path: Path) -> None:
     with servers.redis_server(tmp_path) as url:
         asked = ("run", SLUG, "--set", "bus=redis", "--backend", f"redis={url}", "--runs", tmp_path / "runs")
         code, outcome = faultline(*asked)

@@ -54,9 +54,7 @@ def test_unresolved_transfer_is_a_violation_once_overdue(tmp_path: Path, end_ms:
 
 
 @pytest.mark.parametrize(("end_ms", "found"), [(9_800, {}), (12_000, {"in_doubt": 1, "sum": 1, "word": 1})])
-def test_a_commit_that_is_on_its_way_when_the_run_ends_is_not_missing(
-    tmp_path: Path, end_ms: float, found: dict[str, int]
-) -> None:
+def test_commit_in_flight_at_the_end_is_not_missing_money(tmp_path: Path, end_ms: float, found: dict[str, int]) -> None:
     """The customer and one bank have the decision, and the other bank would receive it a moment later."""
     lines = resolved(1_500)
     lines["banka"] += [prepared("t9", 9_700, -1), ended("t9", 9_750, -1, "committed")]
@@ -64,7 +62,7 @@ def test_a_commit_that_is_on_its_way_when_the_run_ends_is_not_missing(
     assert rules(judged(tmp_path, lines, {"t9": "ok"}, end_ms=end_ms)) == found
 
 
-def test_a_saga_that_is_half_done_when_the_run_ends_is_not_missing(tmp_path: Path) -> None:
+def test_half_done_saga_at_the_end_is_not_missing_money(tmp_path: Path) -> None:
     lines = resolved(1_500)
     lines["banka"].append(stepped("t9", 9_700, -1, "take"))
     assert rules(judged(tmp_path / "late", lines, end_ms=12_000)) == {"sum": 1}
@@ -72,7 +70,7 @@ def test_a_saga_that_is_half_done_when_the_run_ends_is_not_missing(tmp_path: Pat
     assert (rules(young), young.finished[CUT_SHORT]) == ({}, False)
 
 
-def test_committed_here_and_aborted_there_is_torn_and_the_money_is_missing(tmp_path: Path) -> None:
+def test_mixed_commit_and_abort_is_torn_and_loses_money(tmp_path: Path) -> None:
     lines = resolved(1_500)
     lines["banka"][7] = ended("t1", 1_400, -1, "committed")
     found = judged(tmp_path, lines)
@@ -83,7 +81,7 @@ def test_committed_here_and_aborted_there_is_torn_and_the_money_is_missing(tmp_p
     ]
 
 
-def test_between_two_commits_nothing_is_missing_yet(tmp_path: Path) -> None:
+def test_money_is_not_missing_between_the_two_commits(tmp_path: Path) -> None:
     lines = resolved(1_500)
     lines["banka"][7:12] = [ended(txn, 1_400, -1, "committed") for txn in OPEN]
     lines["bankb"][7:12] = [ended(txn, 1_600, 1, "committed") for txn in OPEN]
@@ -118,7 +116,7 @@ def test_run_without_transfers_before_the_crash_is_inconclusive(tmp_path: Path) 
     assert not judged(tmp_path, lines).coverage["transfers succeeded before the crash"]
 
 
-def test_a_saga_may_be_half_done_for_a_while_and_no_longer(tmp_path: Path) -> None:
+def test_half_done_saga_is_a_violation_once_overdue(tmp_path: Path) -> None:
     taken = {
         "banka": [stepped(txn, 900, -1, "take") for txn in OPEN],
         "bankb": [stepped(txn, 9_100, 1, "give") for txn in OPEN],

@@ -66,7 +66,7 @@ def test_abort_before_prepare_is_final(book: Bankbook) -> None:
 @pytest.mark.parametrize(
     ("part", "reason"), [(Prepared("t1", "A1", -101), "not enough money"), (Prepared("t1", "A9", 1), "no such account")]
 )
-def test_a_vote_can_be_no(book: Bankbook, part: Prepared, reason: str) -> None:
+def test_prepare_can_vote_no(book: Bankbook, part: Prepared, reason: str) -> None:
     assert book.prepare(part).fields["reason"] == reason
     assert (book.state("t1"), book.holder("A1"), book.in_doubt()) == ("refused", None, [])
 
@@ -78,7 +78,7 @@ def test_table_lock_blocks_the_whole_bank(tmp_path: Path) -> None:
     book.close()
 
 
-def test_a_step_of_a_saga_is_taken_once(book: Bankbook) -> None:
+def test_saga_step_is_applied_once(book: Bankbook) -> None:
     assert book.step(Prepared("t1", "A1", -30), "take") is not None
     assert book.step(Prepared("t1", "A1", -30), "take") is None
     assert book.balance("A1") == 70

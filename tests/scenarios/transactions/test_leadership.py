@@ -24,7 +24,7 @@ class Scene:
         )
 
 
-async def test_the_first_leads_while_it_renews() -> None:
+async def test_first_candidate_leads_while_it_renews() -> None:
     scene = Scene()
     one, other = scene.contender("one"), scene.contender("other")
     for scene.now_ms in range(0, 5_000, 250):

@@ -26,7 +26,7 @@ def test_broken_leaves_twelve_sagas_open_and_fixed_none(real_runs: RealRuns) -> 
 
 
 @pytest.mark.slow
-def test_mosquitto_shows_the_same(tmp_path: Path) -> None:
+def test_incident_reproduces_on_mosquitto(tmp_path: Path) -> None:
     with servers.mosquitto(tmp_path) as url:
         code, pair = faultline("pair", SLUG, "--backend", f"mqtt={url}", "--runs", tmp_path / "runs")
         assert (code, pair["broken"]["violations"]["by_rule"]) == (0, {"charged_without_room": 12}), pair
@@ -34,7 +34,7 @@ def test_mosquitto_shows_the_same(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 @needs_etcd
-def test_a_log_in_etcd_does_as_well(tmp_path: Path) -> None:
+def test_saga_log_works_on_etcd(tmp_path: Path) -> None:
     with etcd_running(tmp_path) as url:
         code, outcome = faultline(
             "run", SLUG, "--variant", "canonical", "--backend", f"kv={url}", "--runs", tmp_path / "runs"
@@ -43,7 +43,7 @@ def test_a_log_in_etcd_does_as_well(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_redis_shows_the_same(tmp_path: Path) -> None:
+def test_incident_reproduces_on_redis(tmp_path: Path) -> None:
     with servers.redis_server(tmp_path) as url:
         asked = ("run", SLUG, "--set", "bus=redis", "--backend", f"redis={url}", "--runs", tmp_path / "runs")
         code, outcome = faultline(*asked)

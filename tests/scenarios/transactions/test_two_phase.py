@@ -28,7 +28,7 @@ async def test_both_banks_commit(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("parts", [TOO_MUCH, NOBODY])
-async def test_one_no_is_enough(tmp_path: Path, parts: Any) -> None:
+async def test_one_no_vote_aborts(tmp_path: Path, parts: Any) -> None:
     async with two_banks(tmp_path) as scene:
         assert not await coordinator(scene, LocalDecisions(tmp_path / "log")).transfer("t1", parts)
         assert "committed" not in scene.states("t1")
