@@ -205,6 +205,7 @@ def test_counting_in_the_newest_configuration_is_caught(monkeypatch):
         check_runs(SAMPLE, 200)
 
 
+@pytest.mark.exhaustive
 def test_reporting_a_rejected_append_as_accepted_is_caught(monkeypatch):
     def accepted(story, turn, index, term):
         return claims.EntryReplicated(turn.step, turn.node, index, term, turn.trigger, None, turn.step)

@@ -76,12 +76,12 @@ def test_reworded_evidence_is_the_same_run(capsys):
 
 @pytest.fixture(params=["short runs", pytest.param("full runs", marks=pytest.mark.exhaustive)])
 def search_length(request, monkeypatch):
-    """Run the search with its real step limit, or with a lower one that is enough for `FAILING`."""
+    """Run the search with its real step limit, or with a lower one to save time."""
     if request.param == "short runs":
         monkeypatch.setattr("cluster.sim.repro_search.SEARCH_STEPS_MAX", 5_000)
 
 
-@pytest.mark.usefixtures("search_length")
+@pytest.mark.exhaustive
 def test_diverged_repro_is_found_again_with_another_seed_and_saved(capsys):
     file = save_older_repro(schedule=["at 900 isolate leader for 5s"])
     before = Path(file).read_bytes()
@@ -108,6 +108,8 @@ def test_violation_that_is_not_found_again_is_unknown_and_keeps_its_evidence(cap
 def test_override_that_no_longer_applies_starts_the_search(capsys):
     code, report = sim(capsys, save_older_repro(overrides=["before 5 drop m999999"]))
     assert (code, report["same"], report["search"]["violation"]["monitor"]) == (1, False, MONITOR)
+    code, again = sim(capsys, report["search"]["repro"])
+    assert (code, again["same"], again["monitor"]) == (1, True, MONITOR)
 
 
 def test_edited_setup_runs_as_edited_without_a_search(capsys):

@@ -26,7 +26,7 @@ def run_in_batches(setup: Setup, batch_steps: int, turn_recorder: TurnRecorder |
 
 @pytest.mark.parametrize(
     "setup",
-    exhaustive_except(SETUPS, (SETUPS[0], SCRIPTED, OVERRIDDEN)),
+    exhaustive_except(SETUPS, (SETUPS[0], OVERRIDDEN)),
     ids=lambda setup: f"{setup.seed}{' with a script' * bool(setup.script)}{' by hand' * bool(setup.overrides)}",
 )
 def test_outcome_is_independent_of_the_batch_size(setup: Setup) -> None:
@@ -34,6 +34,10 @@ def test_outcome_is_independent_of_the_batch_size(setup: Setup) -> None:
     assert run_in_batches(setup, 1) == whole
     assert run_in_batches(setup, 77) == whole
     assert run_in_batches(setup, 1_000, TurnRecorder([].append)) == whole
+
+
+def test_scripted_run_is_the_same_in_traced_batches() -> None:
+    assert run_in_batches(SCRIPTED, 77, TurnRecorder([].append)) == run(SCRIPTED)
 
 
 @pytest.mark.parametrize("mistake", exhaustive_except(mistakes(), ("pre_vote", "apply_before_commit", "check_quorum")))

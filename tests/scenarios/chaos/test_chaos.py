@@ -51,6 +51,7 @@ async def test_externally_killed_process_is_named_in_the_verdict(tmp_path: Path)
     ]
 
 
+@pytest.mark.exhaustive
 async def test_leaked_process_file_and_traceback_are_detected(tmp_path: Path) -> None:
     ended = await played(replace(KILLED, kind="pause", ms=300), tmp_path, "tests.scenarios.chaos.untidy")
     assert ended.blow
