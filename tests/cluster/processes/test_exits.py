@@ -1,4 +1,4 @@
-"""How an end is told: by whose doing, and with what the process said last in this life."""
+"""Descriptions of process exits: the cause, and the last log lines of the process."""
 
 from __future__ import annotations
 
@@ -35,13 +35,13 @@ GROUP = """\
         (0, ("all is well",), "exited with 0, probably after a SIGTERM from outside", False),
     ],
 )
-def test_an_end_says_who_brought_it_about(status: int, words: tuple[str, ...], how: str, by_itself: bool) -> None:
+def test_exit_description_names_the_cause(status: int, words: tuple[str, ...], how: str, by_itself: bool) -> None:
     told = exit_of(status, words)
     assert (told.how, told.by_itself, told.last_words) == (how, by_itself, words)
     assert (told.code is None) == bool(told.signal) == (status < 0)
 
 
-def test_last_words_are_those_of_this_life_within_bounds(tmp_path: Path) -> None:
+def test_last_log_lines_are_from_this_process_and_bounded(tmp_path: Path) -> None:
     log = tmp_path / "n1.log"
     assert (size_of(log), last_words(log)) == (0, ())
     log.write_text("of the last life\n")
@@ -52,13 +52,13 @@ def test_last_words_are_those_of_this_life_within_bounds(tmp_path: Path) -> None
     words = last_words(log, began)
     assert len(words) == LINES_MAX
     assert words[-2:] == ("line 4999", "x" * LINE_CHARS_MAX)
-    log.write_text("began anew\n")  # it had grown too long
-    assert last_words(log, 10_000) == ("began anew",)
+    log.write_text("new log\n")  # the log was rotated
+    assert last_words(log, 10_000) == ("new log",)
 
 
-def test_the_kernels_own_kill_is_told_from_anybodys(tmp_path: Path) -> None:
+def test_oom_kill_is_distinguished_from_other_kills(tmp_path: Path) -> None:
     counters = tmp_path / "vmstat"
-    assert not OutOfMemoryKills(counters).ran_out()  # a system without them
+    assert not OutOfMemoryKills(counters).ran_out()  # a system without the counters
     counters.write_text("oom_kill 3\noom_kill_other 9\n")
     memory = OutOfMemoryKills(counters)
     assert not memory.ran_out()
@@ -70,7 +70,7 @@ def test_the_kernels_own_kill_is_told_from_anybodys(tmp_path: Path) -> None:
     assert exit_of(-signal.SIGTERM, out_of_memory=True).how == "SIGTERM from outside"
 
 
-async def test_only_an_end_that_nobody_ordered_is_missed(tmp_path: Path) -> None:
+async def test_only_unexpected_exits_are_reported(tmp_path: Path) -> None:
     async with pretended(tmp_path) as lab:
         lab.lab.members.start_clients("started")
         lab.order("crash n1,n2")

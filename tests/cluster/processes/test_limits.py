@@ -1,4 +1,4 @@
-"""Limits of the system: raised where they may be, named with their cure where not."""
+"""Resource limits are raised where possible, and otherwise reported with a remedy."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ Limits = dict[int, tuple[int, int]]  # (soft, hard)
 
 @pytest.fixture
 def limits(monkeypatch: pytest.MonkeyPatch) -> Limits:
-    """Those of a user who is not root."""
+    """Fake the resource limits of a non-root user."""
     held: Limits = {FILES: (256, resource.RLIM_INFINITY), PROCESSES: (4_096, 8_192)}
     monkeypatch.setattr(resource, "getrlimit", held.__getitem__)
     monkeypatch.setattr(resource, "setrlimit", held.__setitem__)
@@ -26,12 +26,12 @@ def limits(monkeypatch: pytest.MonkeyPatch) -> Limits:
     return held
 
 
-def test_a_limit_that_may_be_raised_is_raised(limits: Limits) -> None:
+def test_soft_limit_is_raised(limits: Limits) -> None:
     check_limits("a lab", files=500, processes=5_000)
     assert limits == {FILES: (1_024, resource.RLIM_INFINITY), PROCESSES: (5_000, 8_192)}
 
 
-def test_a_limit_that_is_high_enough_stays_as_it_is(limits: Limits) -> None:
+def test_sufficient_limit_is_unchanged(limits: Limits) -> None:
     limits[FILES] = before = (4_096, 4_096)
     check_limits("a lab", files=500, processes=10)
     assert limits == {FILES: before, PROCESSES: (4_096, 8_192)}
@@ -44,14 +44,14 @@ def test_a_limit_that_is_high_enough_stays_as_it_is(limits: Limits) -> None:
         (PROCESSES, "a lab needs 60 processes and threads, but the limit is 49: run ulimit -u 120"),
     ],
 )
-def test_what_is_too_low_for_good_is_named_with_its_cure(limits: Limits, limit: int, said: str) -> None:
+def test_low_hard_limit_is_reported_with_a_remedy(limits: Limits, limit: int, said: str) -> None:
     limits[limit] = (20, 49)
     with pytest.raises(EnvironmentFailed) as refused:
         check_limits("a lab", files=50, processes=60)
     assert str(refused.value) == said
 
 
-def test_root_may_start_as_many_processes_as_it_likes(limits: Limits, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_root_ignores_the_process_limit(limits: Limits, monkeypatch: pytest.MonkeyPatch) -> None:
     limits[PROCESSES] = (1, 1)
     monkeypatch.setattr(os, "getuid", lambda: 0)
     check_limits("a lab", files=50, processes=60)
@@ -73,7 +73,7 @@ def system(number: int) -> Callable[[], BaseException]:
         (lambda: BlockingIOError(errno.EAGAIN, "write could not complete without blocking", 0), ""),
     ],
 )
-def test_what_the_system_refuses_is_told_with_its_limit(error: Callable[[], BaseException], cure: str) -> None:
+def test_os_error_is_reported_with_its_limit(error: Callable[[], BaseException], cure: str) -> None:
     told = refusal(error())
     assert bool(told) == bool(cure)
     assert cure in told

@@ -1,4 +1,4 @@
-"""Ports: free for both protocols, out of the system's own range, and never two labs' at once."""
+"""Port allocation: ports are free for TCP and UDP, outside the ephemeral range, and never shared between labs."""
 
 from __future__ import annotations
 
@@ -13,18 +13,18 @@ from cluster.processes import ports
 from cluster.runtime import platform
 
 
-def test_a_block_is_one_labs_own_until_it_is_given_back() -> None:
+def test_allocations_do_not_overlap() -> None:
     one = ports.allocate(5)
     other = ports.allocate(5)
     assert len(set(one.ports)) == len(set(other.ports)) == 5
     assert not set(one.ports) & set(other.ports)
     assert not set(platform.ephemeral_ports()) & {*one.ports, *other.ports}
     one.close()
-    one.close()  # twice is once
+    one.close()  # closing is idempotent
     other.close()
 
 
-def test_a_block_is_held_by_its_first_port_which_no_node_gets() -> None:
+def test_block_is_locked_by_its_first_port_which_no_node_gets() -> None:
     allocated = ports.allocate(3)
     guard = (allocated.ports[0] - ports._LOWEST) // ports._PORTS_PER_BLOCK * ports._PORTS_PER_BLOCK + ports._LOWEST
     assert guard not in allocated.ports
@@ -32,20 +32,20 @@ def test_a_block_is_held_by_its_first_port_which_no_node_gets() -> None:
     allocated.close()
 
 
-def test_a_lab_of_the_greatest_size_finds_its_ports() -> None:
+def test_largest_lab_gets_its_ports() -> None:
     allocated = ports.allocate(100)
     assert len(set(allocated.ports)) == 100
     allocated.close()
 
 
 @pytest.mark.parametrize("kind", [socket.SOCK_STREAM, socket.SOCK_DGRAM])
-def test_a_port_is_free_only_for_both_protocols(kind: int) -> None:
-    """One of a block of our own: a port of the system's range may be somebody else's as soon as it is given back."""
+def test_port_is_free_only_if_free_for_tcp_and_udp(kind: int) -> None:
+    """Uses an allocated port, because another process could take an ephemeral one as soon as it is released."""
     allocated = ports.allocate(1)
     try:
         (port,) = allocated.ports
         with socket.socket(socket.AF_INET, kind) as held:
-            if kind == socket.SOCK_STREAM:  # as a node does it: connections of the lab that had it before may linger
+            if kind == socket.SOCK_STREAM:  # like a node, because connections of an earlier lab may linger
                 held.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             held.bind(("127.0.0.1", port))
             if kind == socket.SOCK_STREAM:
@@ -56,7 +56,7 @@ def test_a_port_is_free_only_for_both_protocols(kind: int) -> None:
         allocated.close()
 
 
-def test_a_port_that_somebody_holds_is_passed_over(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_busy_port_is_skipped(monkeypatch: pytest.MonkeyPatch) -> None:
     empty = ports.allocate(3)
     first = empty.ports[0]
     empty.close()
@@ -66,13 +66,13 @@ def test_a_port_that_somebody_holds_is_passed_over(monkeypatch: pytest.MonkeyPat
     allocated.close()
 
 
-def test_a_machine_without_free_ports(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_no_free_ports_is_an_error(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ports, "free", lambda port: False)
     with pytest.raises(EnvironmentFailed, match="3 free ports between 15000 and"):
         ports.allocate(3)
 
 
-def test_wished_ports_are_given_or_refused_by_name(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_requested_ports_are_used_or_the_busy_one_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ports, "free", lambda port: port != 20_002)
     assert ports.allocate(2, 20_000).ports == (20_000, 20_001)
     with pytest.raises(FaultlineError, match="port 20002 is in use"):
@@ -80,7 +80,7 @@ def test_wished_ports_are_given_or_refused_by_name(monkeypatch: pytest.MonkeyPat
 
 
 @pytest.mark.parametrize("first", [1, 1_023, 65_535])
-def test_wished_ports_outside_the_range(first: int) -> None:
+def test_requested_ports_out_of_range_are_rejected(first: int) -> None:
     with pytest.raises(FaultlineError, match="are not all between 1024 and 65535"):
         ports.allocate(3, first)
 
@@ -90,7 +90,7 @@ DEFAULT_RANGE = (32_768, 60_999) if platform.IS_LINUX else (49_152, 65_535)
 
 @pytest.fixture
 def ephemeral(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """The file that says which ports the system gives away."""
+    """Replace the file that holds the system's ephemeral port range."""
     file = tmp_path / "range"
     monkeypatch.setattr(platform, "_EPHEMERAL_PORTS_FILE", file)
     return file
@@ -111,15 +111,15 @@ def test_the_systems_own_ports(ephemeral: Path, content: str | None, known: tupl
     assert platform.ephemeral_ports() == range(known[0], known[1] + 1)
 
 
-def test_room_above_the_systems_own_ports_is_used(ephemeral: Path) -> None:
+def test_ports_above_the_ephemeral_range_are_used(ephemeral: Path) -> None:
     ephemeral.write_text("10000 50000")
     allocated = ports.allocate(3)
     assert min(allocated.ports) > 50_000
     allocated.close()
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="elsewhere a bound port cannot be listened on by somebody else")
-def test_where_all_ports_are_the_systems_own_the_block_is_held_for_its_nodes(ephemeral: Path) -> None:
+@pytest.mark.skipif(sys.platform != "linux", reason="on other systems, another socket cannot listen on a bound port")
+def test_ports_are_reserved_when_all_are_ephemeral(ephemeral: Path) -> None:
     ephemeral.write_text("1024 65535")
     several = [ports.allocate(20) for _ in range(3)]
     assert len({port for allocated in several for port in allocated.ports}) == 60

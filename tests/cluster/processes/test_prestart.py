@@ -1,4 +1,4 @@
-"""A process that is started before it is asked: taken by whoever wants one, and ended when nobody did."""
+"""A prestarted process is handed out once, and exits with its parent if it is never used."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from cluster.processes import prestart
 ROOT = Path(__file__).resolve().parents[3]
 
 
-def test_the_one_that_waits_is_taken_once() -> None:
+def test_prestarted_process_is_taken_once() -> None:
     prestart.start("cluster.supervisor")
     first, second = prestart.take("cluster.supervisor"), prestart.take("cluster.supervisor")
     assert first.pid != second.pid
@@ -21,8 +21,8 @@ def test_the_one_that_waits_is_taken_once() -> None:
         assert b"no lab spec" in out
 
 
-def test_one_that_nobody_took_ends_with_its_parent() -> None:
-    """As after a command line that is refused."""
+def test_unused_process_exits_with_its_parent() -> None:
+    """This happens when the command line is rejected."""
     code = "from cluster.processes import prestart as p; p.start('x'); print(p._waiting['x'].pid)"
     done = subprocess.run(
         [sys.executable, "-P", "-c", code], env={**os.environ, "PYTHONPATH": str(ROOT)}, capture_output=True, check=True

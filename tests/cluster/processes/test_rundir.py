@@ -1,4 +1,4 @@
-"""Run directories: private, locked while their lab lives, swept when it does not."""
+"""Run directories are private, locked while their lab runs, and removed when stale."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from cluster.processes import rundir
 
 @pytest.fixture
 def base() -> Iterator[Path]:
-    """Short, as a Unix socket's path must be."""
+    """Provide a directory whose path is short enough for a Unix socket."""
     path = Path(os.path.realpath("/tmp")) / f"fl-{os.getpid()}-rundir"
     path.mkdir(mode=0o700)
     yield path
@@ -29,7 +29,7 @@ def _age(path: Path, seconds: float) -> None:
     os.utime(path, (then, then))
 
 
-def test_a_run_directory_is_private_and_its_lock_says_who_lives(base: Path) -> None:
+def test_run_directory_is_private_and_locked_while_in_use(base: Path) -> None:
     run = rundir.make(base)
     assert stat.S_IMODE(run.path.stat().st_mode) == 0o700
     assert {path.name for path in run.path.iterdir()} == {"nodes", "log", "pid"}
@@ -41,7 +41,7 @@ def test_a_run_directory_is_private_and_its_lock_says_who_lives(base: Path) -> N
     assert not rundir.alive(run.path)
 
 
-def test_two_labs_that_draw_one_name_have_two_directories(base: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_name_collision_picks_another_name(base: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     drawn = iter(["aaaa", "aaaa", "bbbb"])
     monkeypatch.setattr("cluster.processes.rundir.secrets.token_hex", lambda _: next(drawn))
     monkeypatch.setattr("cluster.processes.rundir.time.strftime", lambda _: "120000")
@@ -52,7 +52,7 @@ def test_two_labs_that_draw_one_name_have_two_directories(base: Path, monkeypatc
         run.close()
 
 
-def test_the_dead_are_swept_and_the_living_are_not(base: Path) -> None:
+def test_sweep_removes_only_stale_directories(base: Path) -> None:
     living = rundir.make(base)
     dead = base / "101010-dead"
     dead.mkdir()
@@ -64,7 +64,7 @@ def test_the_dead_are_swept_and_the_living_are_not(base: Path) -> None:
     living.close()
 
 
-def test_what_is_being_made_is_left_alone_until_it_is_old(base: Path) -> None:
+def test_sweep_keeps_an_incomplete_directory_until_it_is_old(base: Path) -> None:
     half = base / "101010-half"
     half.mkdir()
     assert rundir.sweep(base) == []
@@ -72,7 +72,7 @@ def test_what_is_being_made_is_left_alone_until_it_is_old(base: Path) -> None:
     assert rundir.sweep(base) == [half]
 
 
-def test_a_link_is_never_followed(base: Path, tmp_path: Path) -> None:
+def test_sweep_does_not_follow_symlinks(base: Path, tmp_path: Path) -> None:
     (tmp_path / "precious").mkdir()
     (tmp_path / "precious" / "pid").write_text("1\n")
     (base / "101010-link").symlink_to(tmp_path / "precious")
@@ -80,7 +80,7 @@ def test_a_link_is_never_followed(base: Path, tmp_path: Path) -> None:
     assert (tmp_path / "precious" / "pid").exists()
 
 
-def test_the_only_lab_needs_no_name(base: Path) -> None:
+def test_only_running_lab_is_found_without_a_name(base: Path) -> None:
     with pytest.raises(UsageError, match=r"no lab is running.*--keep"):
         rundir.find(base)
     one = rundir.make(base)
@@ -102,26 +102,26 @@ def test_the_only_lab_needs_no_name(base: Path) -> None:
     other.close()
 
 
-def test_a_lab_that_ends_while_others_are_listed_is_no_error(base: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_lab_stopping_during_listing_is_not_an_error(base: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     run = rundir.make(base)
     monkeypatch.setattr(rundir, "alive", lambda path: shutil.rmtree(path) or True)
     assert rundir.living(base) == [run.path]
     run.close()
 
 
-def test_a_directory_that_is_not_there_holds_no_labs(base: Path) -> None:
+def test_missing_base_directory_has_no_labs(base: Path) -> None:
     assert rundir.living(base / "nothing") == rundir.sweep(base / "nothing") == []
 
 
 @pytest.fixture
 def elsewhere(base: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """What is taken when the runtime directory is of no use."""
+    """Provide the fallback base directory, used when the runtime directory is unusable."""
     (base / "tmp").mkdir()
     monkeypatch.setenv("TMPDIR", str(base / "tmp"))
     return base / "tmp" / f"faultline-{os.getuid()}"
 
 
-def test_the_base_is_made_private(base: Path, elsewhere: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_base_directory_is_private(base: Path, elsewhere: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_RUNTIME_DIR", str(base))
     made = rundir.base_dir()
     assert made == base / "faultline"
@@ -131,7 +131,7 @@ def test_the_base_is_made_private(base: Path, elsewhere: Path, monkeypatch: pyte
     assert stat.S_IMODE(elsewhere.stat().st_mode) == 0o700
 
 
-def test_a_base_that_is_a_link_is_not_used(
+def test_symlinked_base_directory_is_not_used(
     base: Path, elsewhere: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_RUNTIME_DIR", str(base))
@@ -140,22 +140,18 @@ def test_a_base_that_is_a_link_is_not_used(
 
 
 @pytest.mark.parametrize("runtime", ["/proc", "/nowhere", "relative", "", f"/tmp/{'x' * 90}"])
-def test_a_runtime_directory_of_no_use_stops_nobody(
-    elsewhere: Path, monkeypatch: pytest.MonkeyPatch, runtime: str
-) -> None:
+def test_unusable_runtime_directory_falls_back(elsewhere: Path, monkeypatch: pytest.MonkeyPatch, runtime: str) -> None:
     monkeypatch.setenv("XDG_RUNTIME_DIR", runtime)
     assert rundir.base_dir() == elsewhere
 
 
 @pytest.mark.parametrize("of", ["", "incidents", "runs"])
-def test_somebody_elses_folder_where_ours_should_be_is_passed_over(
-    elsewhere: Path, monkeypatch: pytest.MonkeyPatch, of: str
-) -> None:
-    """In /tmp anybody may make it, and only they can remove it."""
+def test_foreign_fallback_directory_is_skipped(elsewhere: Path, monkeypatch: pytest.MonkeyPatch, of: str) -> None:
+    """Any user can create the directory in /tmp, and only that user can remove it."""
     monkeypatch.delenv("XDG_RUNTIME_DIR", raising=False)
     ours = elsewhere.with_name(f"{elsewhere.name}-{of}") if of else elsewhere
     assert rundir.base_dir(of=of) == ours
-    ours.chmod(0o755)  # as little ours as another user's
+    ours.chmod(0o755)  # treated like another user's directory
     assert rundir.base_dir(of=of) == Path("/tmp", ours.name)
 
 
@@ -170,7 +166,7 @@ def test_another_users_runtime_directory_is_left_alone(
     assert list((base / "theirs").iterdir()) == []
 
 
-def test_where_nothing_can_be_used_each_place_and_the_cure_are_named(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_no_usable_location_lists_each_with_a_remedy(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(rundir, "_places", lambda: [Path("/proc/faultline"), Path(f"/tmp/{'x' * 90}")])
     with pytest.raises(
         EnvironmentFailed, match=r"cannot create /proc/faultline.*too long.*set XDG_RUNTIME_DIR to a short path"
@@ -178,7 +174,7 @@ def test_where_nothing_can_be_used_each_place_and_the_cure_are_named(monkeypatch
         rundir.base_dir()
 
 
-def test_a_lab_is_found_that_was_started_with_other_settings(
+def test_lab_started_with_another_runtime_directory_is_found(
     base: Path, elsewhere: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_RUNTIME_DIR", "/nowhere")
@@ -190,7 +186,7 @@ def test_a_lab_is_found_that_was_started_with_other_settings(
     run.close()
 
 
-def test_a_base_that_is_too_long_for_a_socket_or_cannot_be_made(base: Path) -> None:
+def test_too_long_or_uncreatable_base_is_an_error(base: Path) -> None:
     with pytest.raises(EnvironmentFailed, match="too long for a Unix socket"):
         rundir.base_dir(str(base / ("x" * 100)))
     (base / "file").write_text("")
@@ -198,7 +194,7 @@ def test_a_base_that_is_too_long_for_a_socket_or_cannot_be_made(base: Path) -> N
         rundir.base_dir(str(base / "file"))
 
 
-def test_a_base_in_which_nothing_can_be_made(base: Path) -> None:
+def test_failure_to_create_a_run_directory_is_reported(base: Path) -> None:
     with pytest.raises(EnvironmentFailed, match=r"^cannot create a run directory in"):
         rundir.make(base / "nothing")
 

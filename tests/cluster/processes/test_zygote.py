@@ -1,4 +1,4 @@
-"""The zygote itself: what befalls one of its children befalls no other."""
+"""The zygote isolates its children from each other's failures, and they do not outlive it."""
 
 from __future__ import annotations
 
@@ -31,13 +31,13 @@ channel.sendall(REQUESTS.encode(Kill("other", signal.SIGTERM)))
 print(end_of("other"))
 """
 
-# The children are told to stand still before they had any time to run, and then their parent is killed.
+# The children are stopped before they get to run, and then their parent is killed.
 _STOPPED_AT_BIRTH = """
 import os, select, signal, sys
 from cluster.net.framing import FrameSplitter
 from cluster.processes.zygote import REPORTS, REQUESTS, Kill, Spawn, Started, Stopped, fork_zygote
 
-os.sched_setaffinity(0, [min(os.sched_getaffinity(0))])  # on one processor the parent goes on first
+os.sched_setaffinity(0, [min(os.sched_getaffinity(0))])  # on one CPU, the parent runs first
 zygote, channel = fork_zygote((), "/dev/null")
 frames, heard = FrameSplitter(), []
 for name in "abcdefgh":
@@ -56,7 +56,7 @@ for child in children:
 
 @pytest.mark.processes
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux ends a process with its parent")
-def test_children_that_are_stopped_at_birth_end_with_their_parent() -> None:
+def test_children_stopped_right_after_fork_exit_with_their_parent() -> None:
     done = subprocess.run(
         [sys.executable, "-P", "-c", _STOPPED_AT_BIRTH], env={"PYTHONPATH": str(ROOT)}, capture_output=True, check=False
     )
@@ -66,7 +66,7 @@ def test_children_that_are_stopped_at_birth_end_with_their_parent() -> None:
 @pytest.mark.processes
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="a disk that is always full is Linux's")
 @pytest.mark.parametrize("log", ["/dev/full", "/dev/null/no-room"])
-def test_last_words_that_find_no_room_end_nobody_else(log: str) -> None:
+def test_unwritable_log_of_one_child_does_not_affect_another(log: str) -> None:
     done = subprocess.run(
         [sys.executable, "-P", "-c", _TWO_CHILDREN, log],
         env={"PYTHONPATH": str(ROOT)},

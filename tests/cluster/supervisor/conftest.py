@@ -1,4 +1,4 @@
-"""Real labs for tests."""
+"""The `labs` fixture, which starts live labs and stops them after the test."""
 
 from __future__ import annotations
 

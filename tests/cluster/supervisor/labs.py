@@ -1,4 +1,4 @@
-"""A real lab for a test: a seat that remembers what it heard, and processes that can be waited for."""
+"""Helpers for tests of live labs: a client that records events, a lab factory, and process inspection."""
 
 from __future__ import annotations
 
@@ -22,14 +22,14 @@ from cluster.telemetry.fold import fold
 from cluster.telemetry.roster import leader_of
 from cluster.telemetry.view import ClusterView
 
-DEADLINE_S = 60.0  # for what never comes: a lab may be ten times as late beside others
-SOON_S = 1.0  # what "within a second" promises
+DEADLINE_S = 60.0  # generous: on a loaded machine a lab can be ten times slower
+SOON_S = 1.0  # the limit within which the processes of a stopped lab must exit
 
 E = TypeVar("E")
 
 
 class Listener:
-    """A session whose events are folded and kept."""
+    """A lab client that records every event in `heard` and folds it into `view`."""
 
     def __init__(self, session: LiveSession) -> None:
         self.session = session
@@ -66,12 +66,12 @@ class Listener:
         return self.view
 
     async def over(self) -> None:
-        """Until the events end."""
+        """Wait until the event stream ends."""
         async with asyncio.timeout(DEADLINE_S):
             await self._task
 
     async def ask(self, text: str) -> CommandDone:
-        """Submit and wait for the answer."""
+        """Submit a command and return its result."""
         request = await self.session.submit(text)
         mine = (self.session.name, request)
 
@@ -85,13 +85,13 @@ class Listener:
         return done
 
     async def order(self, text: str) -> CommandDone:
-        """`ask`, and it must be carried out."""
+        """Submit a command, assert that it succeeded, and return its result."""
         done = await self.ask(text)
         assert done.ok, done.answer
         return done
 
     async def fault(self, text: str) -> FaultBegan:
-        """Begin a fault; returns how it was told. The answer names it: another seat's may have come in between."""
+        """Inject a fault and return its event, found by id because another client may inject one concurrently."""
         number = (await self.order(text)).answer.split()[0]
         return next(begun for begun in self.all_of(FaultBegan) if f"#{begun.id}" == number)
 
@@ -104,12 +104,12 @@ class Listener:
 
 
 def standing(view: ClusterView) -> bool:
-    """All nodes up and a leader known."""
+    """Return whether all nodes are up and there is a leader."""
     return leader_of(view) is not None and all(node.process == "up" for node in view.nodes.values())
 
 
 class Labs:
-    """Opens labs under a short directory of their own, and ends whatever is left of them."""
+    """Starts labs in a temporary directory with a short path, and stops them on `close`."""
 
     def __init__(self) -> None:
         self.base = Path(tempfile.mkdtemp(prefix="fl-", dir="/tmp"))
@@ -129,7 +129,7 @@ class Labs:
         return another
 
     def forget(self, listener: Listener) -> None:
-        """It has ended, and nothing of it is kept."""
+        """Drop the reference to a lab that has already stopped."""
         self._open.remove(listener)
 
     async def close(self) -> None:
@@ -143,7 +143,7 @@ class Labs:
 
 
 class Watched:
-    """Processes that were alive when the watch began: `all_gone` waits for the kernel to say that each has ended."""
+    """Watches a set of running processes for their exit, using pidfds."""
 
     def __init__(self, pids: list[int]) -> None:
         self._handles = {pid: os.pidfd_open(pid) for pid in pids}
@@ -153,7 +153,7 @@ class Watched:
         assert not left, f"{left} outlived their lab"
 
     def still_there(self, within_s: float = DEADLINE_S) -> list[int]:
-        """The pids of those that have not ended after so long."""
+        """Wait up to `within_s` for the processes to exit, and return the pids of those that did not."""
         poller = select.poll()
         left = {handle: pid for pid, handle in self._handles.items()}
         for handle in left:
@@ -176,12 +176,12 @@ def parent_of(pid: int) -> int:
 
 
 def state_of(pid: int) -> str:
-    """`T` is stopped, `Z` dead and not reaped."""
+    """Return the kernel's process state: `T` is stopped, `Z` is a zombie."""
     return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0]
 
 
 def zygote_of(runner: int) -> int:
-    """Of its two children the one that has some; the other waits to remove what a killed runner leaves."""
+    """Return the runner's child that has children. Its other child cleans up after a killed runner."""
     return next(pid for pid in children_of(runner) if children_of(pid))
 
 

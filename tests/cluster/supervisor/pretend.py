@@ -1,6 +1,6 @@
-"""A lab whose processes are only pretended: everything of the supervisor but the zygote, the sockets and the waiting.
+"""A real supervisor with fake processes: no zygote, no sockets and no waiting.
 
-The kernel's answers wait until `kernel()` is called, so that a test says when a signal has taken effect.
+Signals and forks take effect only when the test calls `kernel()`.
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ class PretendChildren(Children):
                 pass
 
     def dies(self, name: str, status: int) -> None:
-        """Also by itself."""
+        """Make a process exit with `status`, whether or not it was signalled."""
         del self._alive[name]
         self._answers.append(Exited(name, 1, status, 0))
 
@@ -77,12 +77,12 @@ class PretendChildren(Children):
 
     @property
     def stopped(self) -> set[str]:
-        """Nodes and clients that were told to stop, and not to go on."""
+        """The nodes and clients that received SIGSTOP and no SIGCONT since."""
         return {name.partition(".")[0] for name, stopped in self._alive.items() if stopped}
 
 
 class PretendLab:
-    """A lab of `nodes` nodes, all up, with `n1` as leader; `ask` gives an order as a seat."""
+    """A lab of `nodes` fake nodes, all up, with `n1` as the leader."""
 
     def __init__(self, path: Path, nodes: int, tasks: asyncio.TaskGroup) -> None:
         spec = LabSpec(nodes=nodes, seed=1, clients=1, workload_rate=0)
@@ -114,7 +114,7 @@ class PretendLab:
         self.leads("n1", 1)
 
     def kernel(self) -> None:
-        """Every signal and fork takes effect, and nodes that run say that they serve."""
+        """Apply all pending signals and forks, and report started or resumed nodes as ready."""
         while answers := self.children.answers():
             for answer in answers:
                 self.lab.fleet.handle_report(answer)
@@ -128,12 +128,12 @@ class PretendLab:
         self.event_hub.tell(RoleTaken(node, now_us(), "leader", term, node, "votes"))
 
     def dies(self, node: str, status: int) -> None:
-        """A process that nobody asked to end."""
+        """Make a node exit unexpectedly."""
         self.children.dies(f"{node}.{self.lab.fleet.epoch(node)}", status)
         self.kernel()
 
     def ask(self, text: str, seat: str = "ada") -> CommandDone:
-        """An order, and its one answer."""
+        """Execute a command and return its result, asserting that there is exactly one."""
         self._requests += 1
         self.executor.execute(seat, self._requests, text, seat in self.observers)
         done = [event for event in self.told if isinstance(event, CommandDone) and event.request == self._requests]
@@ -142,7 +142,7 @@ class PretendLab:
         return done[0]
 
     def order(self, text: str, seat: str = "ada") -> str:
-        """`ask`, carried out, and the kernel has done its part."""
+        """Execute a command, assert that it succeeded, and apply the resulting signals and forks."""
         done = self.ask(text, seat)
         assert done.ok, done.answer
         self.kernel()
@@ -157,7 +157,7 @@ class PretendLab:
         return [event for event in self.told if isinstance(event, kind)]
 
     def states(self, node: str) -> list[str]:
-        """What became of the process, in order."""
+        """Return the states that the node's process went through, in order."""
         return [event.state for event in self.told if isinstance(event, ProcessChanged) and event.node == node]
 
     def process(self, node: str) -> str:

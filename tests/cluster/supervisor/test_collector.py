@@ -1,4 +1,4 @@
-"""Who may speak at the control socket, and what of it is believed."""
+"""The collector: handshakes on the control socket, validation of node events, and breakpoint reports."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def greeted(lab: PretendLab, hello: Hello) -> object:
     return lab.collector._greet(cast(ControlConnection, PretendParty()), hello)
 
 
-async def test_nobody_takes_the_place_of_a_process_that_is_there(tmp_path: Path) -> None:
+async def test_second_connection_for_a_connected_process_is_rejected(tmp_path: Path) -> None:
     async with pretended(tmp_path) as lab:
         node, client = greeted(lab, Hello("node", "n1", 1)), greeted(lab, Hello("client", "c1"))
         for impostor in (Hello("node", "n1", 1), Hello("client", "c1")):
@@ -47,7 +47,7 @@ def impossible(at_us: int) -> dict[str, NodeEvent]:
     }
 
 
-async def test_what_cannot_be_is_left_out_and_told_of(tmp_path: Path) -> None:
+async def test_invalid_node_events_are_dropped_and_reported(tmp_path: Path) -> None:
     async with pretended(tmp_path) as lab:
         node = greeted(lab, Hello("node", "n1", 1))
         assert isinstance(node, NodeConnection)
@@ -60,7 +60,7 @@ async def test_what_cannot_be_is_left_out_and_told_of(tmp_path: Path) -> None:
         assert lab.collector.rejections == len(impossible(0))
 
 
-async def test_who_was_stopped_before_it_could_say_that_it_was_caught_goes_on_only_after_it_has_said_so(
+async def test_node_stopped_before_reporting_its_breakpoint_continues_only_after_the_report(
     tmp_path: Path,
 ) -> None:
     async with pretended(tmp_path) as lab:
@@ -84,7 +84,7 @@ async def test_who_was_stopped_before_it_could_say_that_it_was_caught_goes_on_on
         assert let_go() == ["n1", "n2"]
 
 
-async def test_who_is_caught_at_what_nobody_waits_for_any_more_goes_on_at_once(tmp_path: Path) -> None:
+async def test_node_at_a_removed_breakpoint_continues_immediately(tmp_path: Path) -> None:
     async with pretended(tmp_path) as lab:
         collector, party = lab.collector, PretendParty()
         node = collector._greet(cast(ControlConnection, party), Hello("node", "n1", 1))

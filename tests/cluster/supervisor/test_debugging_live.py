@@ -1,4 +1,4 @@
-"""The debugger of a real cluster: it stands where it was asked to, and nobody notices that it stood."""
+"""The live debugger freezes a real cluster at breakpoints, without the nodes noticing."""
 
 from __future__ import annotations
 
@@ -22,16 +22,17 @@ from cluster.telemetry.events import ClockGap, Event, RoleTaken
 from cluster.telemetry.roster import leader_of
 from tests.cluster.node.lab import soon
 from tests.cluster.supervisor.labs import Labs, Watched, children_of, state_of
+from tests.marks import exhaustive_except
 from tui.live_debug_run import GONE, STANDS, LiveDebugRun
 
 pytestmark = pytest.mark.processes
 
-# A second of silence is noticed by every part of it, and less than that is a busy machine.
+# Every component notices one second of silence. Shorter delays can come from a busy machine.
 STEADY = Policy(raft=PROFILES["lan"].raft, detect=PROFILES["wan"].detect, freeze_gap_us=SECOND)
 
 
-class Remembers(LiveDebugger):
-    """All that it has heard."""
+class RecordingDebugger(LiveDebugger):
+    """A live debugger that records every event."""
 
     def _hear(self, event: Event) -> None:
         super()._hear(event)
@@ -44,14 +45,14 @@ class Remembers(LiveDebugger):
 
 
 @pytest.fixture
-async def debugger(labs: Labs) -> AsyncIterator[Remembers]:
+async def debugger(labs: Labs) -> AsyncIterator[RecordingDebugger]:
     spec = LabSpec(nodes=3, seed=5, turns=True, policy=STEADY, run_base=str(labs.base))
-    async with debugging(spec, lambda name, data: None, 10 * SECOND, Remembers) as debugger:
-        assert isinstance(debugger, Remembers)
+    async with debugging(spec, lambda name, data: None, 10 * SECOND, RecordingDebugger) as debugger:
+        assert isinstance(debugger, RecordingDebugger)
         yield debugger
 
 
-async def test_a_node_stands_before_it_reads_a_request_for_its_vote(debugger: Remembers) -> None:
+async def test_breakpoint_stops_a_node_before_it_reads_the_message(debugger: RecordingDebugger) -> None:
     old = leader_of(debugger.view)
     await debugger.ask("break on RequestVote with term > 1")
     await debugger.ask("crash leader")
@@ -70,10 +71,10 @@ async def test_a_node_stands_before_it_reads_a_request_for_its_vote(debugger: Re
     assert (await debugger.ask(f"show {caught} term")).text == (f"{caught}  term 2",)
 
 
-async def test_what_it_stands_before_can_be_lost(debugger: Remembers) -> None:
+async def test_held_message_can_be_dropped(debugger: RecordingDebugger) -> None:
     await debugger.ask("to AppendEntries")
     assert "still in flight" in (await debugger.ask("why")).text[0]
-    await debugger.ask("slow followers 5ms")  # it stands there still, whatever else is done
+    await debugger.ask("slow followers 5ms")  # other commands do not release the breakpoint
     await debugger.ask("undo")
     said = (await debugger.ask("drop")).text[0]
     number, held = int(said.split()[0][1:]), debugger.held
@@ -84,11 +85,11 @@ async def test_what_it_stands_before_can_be_lost(debugger: Remembers) -> None:
     assert letter.lost.why == "dropped"
     others = [debugger.run.letter(other) for other in held if other != number]
     assert all(other is not None and other.taken is not None for other in others), (
-        "whoever else was caught has read its own"
+        "the other held messages were delivered"
     )
 
 
-async def test_standing_and_going_on_is_no_fault(debugger: Remembers) -> None:
+async def test_stopping_and_continuing_cause_no_election_or_clock_gap(debugger: RecordingDebugger) -> None:
     since = len(debugger.events)
     for line in (
         "to Heartbeat",
@@ -102,12 +103,12 @@ async def test_standing_and_going_on_is_no_fault(debugger: Remembers) -> None:
         await debugger.ask(line)
     assert not [event for event in debugger.events[since:] if isinstance(event, ClockGap)]
     elected = [event for event in debugger.events[since:] if isinstance(event, RoleTaken) and event.role != "follower"]
-    assert elected == [], "nobody has stood for election"
+    assert elected == [], "no node started an election"
     await debugger.heal()
     assert debugger.run.violation is None
 
 
-async def test_what_it_cannot_do_is_one_sentence(debugger: Remembers) -> None:
+async def test_unsupported_commands_raise_usage_errors(debugger: RecordingDebugger) -> None:
     for line, said in (
         ("back", "cannot go back"),
         ("late m1 5ms", "not delay it"),
@@ -123,9 +124,9 @@ async def test_what_it_cannot_do_is_one_sentence(debugger: Remembers) -> None:
             await debugger.ask(line)
 
 
-@pytest.mark.parametrize("killed", ["front", "supervisor", "zygote"])
-async def test_nothing_that_stands_outlives_whoever_is_killed(killed: str, labs: Labs) -> None:
-    """While `debug --live` waits for the next line everything of the lab is stopped: signals alone would not end it."""
+@pytest.mark.parametrize("killed", exhaustive_except(["front", "supervisor", "zygote"], ["front"]))
+async def test_frozen_processes_exit_when_a_parent_is_killed(killed: str, labs: Labs) -> None:
+    """While `debug --live` waits for input, all nodes are stopped and cannot handle a termination signal."""
     command = [sys.executable, "-m", "tui", "debug", "--live", "-n", "3", "--do", "-"]
     front = subprocess.Popen(  # noqa: ASYNC220 - starting takes a moment, and the deadlines here are seconds
         command, stdin=subprocess.PIPE, stderr=subprocess.PIPE, env={**os.environ, "XDG_RUNTIME_DIR": str(labs.base)}
@@ -133,8 +134,8 @@ async def test_nothing_that_stands_outlives_whoever_is_killed(killed: str, labs:
     try:
         family: list[int] = []
 
-        def stands() -> bool:
-            """Front, supervisor, zygote, and the nodes and clients, all of which are stopped."""
+        def all_stopped() -> bool:
+            """Collect the UI process and its descendants. Return whether all nodes and clients are stopped."""
             family[:] = [front.pid]
             while len(family) < 3:
                 below = [pid for pid in children_of(family[-1]) if children_of(pid)] or children_of(family[-1])
@@ -144,17 +145,17 @@ async def test_nothing_that_stands_outlives_whoever_is_killed(killed: str, labs:
             family.extend(children_of(family[2]))
             return len(family) >= 3 + 3 and {state_of(pid) for pid in family[3:]} == {"T"}
 
-        await soon(stands)
+        await soon(all_stopped)
         watched = Watched(family[1:])
         os.kill(family[["front", "supervisor", "zygote"].index(killed)], signal.SIGKILL)
         await watched.all_gone()
-        _, said = await asyncio.to_thread(front.communicate)  # whoever would have typed the next line leaves
+        _, said = await asyncio.to_thread(front.communicate)  # closes stdin, which ends the UI process
         assert front.returncode == (-signal.SIGKILL if killed == "front" else 4), said
     finally:
         front.kill()
 
 
-async def test_on_the_screen_the_message_that_nobody_has_read_is_the_last_row(debugger: Remembers) -> None:
+async def test_screen_shows_held_messages_in_the_last_rows(debugger: RecordingDebugger) -> None:
     run = LiveDebugRun(debugger)
     went = await run.ask("to AppendEntries", 0)
     held = [row.messages[0] for row in run.view.future.rows if row.kind == HELD]
@@ -162,12 +163,12 @@ async def test_on_the_screen_the_message_that_nobody_has_read_is_the_last_row(de
     assert held, "several may have been caught at once"
     assert tuple(held) == debugger.held
     assert (went.message, run.view.future.rows[-1].messages) == (held[0], (held[-1],))
-    assert run.view.answer == (), "the picture says it"
+    assert run.view.answer == (), "the diagram already shows it"
     await run.ask("why leader", debugger.run.played)
     assert run.view.reasons
     going = asyncio.create_task(run.ask("go", 0))
     await soon(lambda: debugger.view.frozen is False)
-    assert run.end(), "esc and space make it stand again"
+    assert run.end(), "Esc and Space freeze the cluster again"
     went = await going
     assert went is not None
     assert went.newest
@@ -175,7 +176,7 @@ async def test_on_the_screen_the_message_that_nobody_has_read_is_the_last_row(de
     assert went.step == run.view.future.steps
 
 
-async def test_the_screen_says_that_its_cluster_is_gone(debugger: Remembers) -> None:
+async def test_screen_reports_a_lost_cluster(debugger: RecordingDebugger) -> None:
     run = LiveDebugRun(debugger)
     playing = asyncio.create_task(run.play())
     await soon(lambda: run.view.source.startswith(STANDS))

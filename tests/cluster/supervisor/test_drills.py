@@ -1,4 +1,4 @@
-"""What a lab repeats, and what it judges of an operator's expectations."""
+"""The `every` and `expect` commands."""
 
 from __future__ import annotations
 
@@ -34,12 +34,12 @@ def _answers(lab: PretendLab, seat: str) -> list[CommandDone]:
 # ---- every ----------------------------------------------------------------------------------------------------------
 
 
-async def test_what_repeats_is_given_at_once_and_again_until_it_is_healed(lab: PretendLab) -> None:
+async def test_every_runs_immediately_and_repeats_until_healed(lab: PretendLab) -> None:
     assert lab.order("every 100ms skew any +5ms for 1s") == "#1 every 100ms skew any +5ms for 1s"
     await _until(lab, lambda view: len(view.faults) >= 4)
     skews = [began for began in lab.all_of(FaultBegan) if began.kind == "skew"]
     assert {began.by for began in skews} == {"#1"}
-    assert len({began.targets for began in skews}) > 1, "`any` is drawn anew each time"
+    assert len({began.targets for began in skews}) > 1, "`any` is resolved again each time"
     assert skews[2].at_us - skews[0].at_us >= 150_000, "twice 100 ms, however late a busy machine gave the first"
     lab.order("heal")
     count = len(lab.all_of(FaultBegan))
@@ -47,7 +47,7 @@ async def test_what_repeats_is_given_at_once_and_again_until_it_is_healed(lab: P
     assert len(lab.all_of(FaultBegan)) == count
 
 
-async def test_it_ends_by_itself_after_its_time_and_undo_ends_the_repetition_not_its_last_fault(
+async def test_every_expires_and_undo_ends_the_repetition(
     lab: PretendLab,
 ) -> None:
     lab.order("every 100ms for 250ms loss all 5%")
@@ -59,7 +59,7 @@ async def test_it_ends_by_itself_after_its_time_and_undo_ends_the_repetition_not
     assert lab.order("undo").startswith("ended #5 every 3600s dup all 5%")
 
 
-async def test_it_rests_while_the_world_is_frozen(lab: PretendLab) -> None:
+async def test_every_is_suspended_during_a_freeze(lab: PretendLab) -> None:
     lab.order("freeze")
     lab.order("every 100ms loss all 5%")
     assert not await lab.event_hub.until(lambda view: len(view.faults) > 1, 300_000)
@@ -67,7 +67,7 @@ async def test_it_rests_while_the_world_is_frozen(lab: PretendLab) -> None:
     await _until(lab, lambda view: len(view.faults) > 1)
 
 
-async def test_a_node_that_never_was_there_is_refused_at_once_and_a_role_that_is_missing_now_is_not(
+async def test_every_rejects_an_unknown_node_but_not_a_vacant_role(
     lab: PretendLab,
 ) -> None:
     assert "unknown node n9" in lab.refused("every 1s pause n9")
@@ -81,24 +81,24 @@ async def test_a_node_that_never_was_there_is_refused_at_once_and_a_role_that_is
 # ---- expect ---------------------------------------------------------------------------------------------------------
 
 
-async def _judged(lab: PretendLab, text: str, meanwhile: Callable[[], object] = lambda: None) -> CommandDone:
+async def _expect(lab: PretendLab, text: str, meanwhile: Callable[[], object] = lambda: None) -> CommandDone:
     lab.executor.execute("bob", 9_998, text)
     meanwhile()
     await _until(lab, lambda view: view.last_command == text)
     return _answers(lab, "bob")[-1]
 
 
-async def test_a_leader_that_was_just_crashed_is_none(lab: PretendLab) -> None:
-    lab.ask("crash n1")  # the kernel has not said so yet
-    done = await _judged(lab, "expect leader within 2s", lambda: (lab.kernel(), lab.leads("n2", 2)))
+async def test_crashed_leader_does_not_satisfy_expect_leader(lab: PretendLab) -> None:
+    lab.ask("crash n1")  # the exit is not reported yet
+    done = await _expect(lab, "expect leader within 2s", lambda: (lab.kernel(), lab.leads("n2", 2)))
     assert done.ok
     assert done.answer.endswith("ms n2 is the leader")
     assert not lab.all_of(LightChanged)
 
 
-async def test_a_leader_without_a_majority_is_none_and_what_is_missed_is_a_red_light(lab: PretendLab) -> None:
+async def test_minority_leader_violates_expect_leader(lab: PretendLab) -> None:
     lab.order("cut n1,n2 | rest")
-    done = await _judged(lab, "expect leader within 100ms")
+    done = await _expect(lab, "expect leader within 100ms")
     assert not done.ok
     assert _rounded(done.answer) == "after 100 ms there is no leader (n1 claims leadership but cannot commit)"
     [light] = lab.all_of(LightChanged)
@@ -122,46 +122,46 @@ async def test_a_leader_without_a_majority_is_none_and_what_is_missed_is_a_red_l
         ("undo", "expect no writes for 100ms", True, "after 100 ms no write was acknowledged"),
     ],
 )
-async def test_what_is_expected_is_judged_by_what_there_is(
+async def test_expectation_is_checked_against_the_cluster_state(
     lab: PretendLab, before: str, text: str, ok: bool, answer: str
 ) -> None:
     lab.ask(before)
     lab.kernel()
-    done = await _judged(lab, text)
+    done = await _expect(lab, text)
     assert done.ok == ok
     assert _rounded(done.answer) == answer
 
 
 def _rounded(answer: str) -> str:
-    """A busy machine is late by some milliseconds; what was seen must be right to the letter."""
+    """Round the elapsed time in a result, because a busy machine adds a few milliseconds."""
     after, ms, what = answer.split(" ", 2)[0], int(answer.split()[1]), answer.split(" ", 2)[2]
     return f"{after} {0 if ms < 100 else 100} {what}"
 
 
-async def test_only_a_write_that_was_acknowledged_since_then_counts(lab: PretendLab) -> None:
+async def test_expect_writes_counts_only_newly_acknowledged_writes(lab: PretendLab) -> None:
     def acknowledged(f: str) -> None:
         at_us = now_us()
         lab.lab.checkers.history(History((HistoryLine(1, "ok", f, "k", ("1",), at_us, "n1"),), ()), at_us)
 
     acknowledged("write")
-    assert not (await _judged(lab, "expect writes within 100ms", lambda: acknowledged("read"))).ok
+    assert not (await _expect(lab, "expect writes within 100ms", lambda: acknowledged("read"))).ok
     lab.executor.execute("eve", 9_999, "expect writes within 5s")
     acknowledged("write")
-    lab.ask("undo")  # whatever is told: in a lab something is, four times a second
+    lab.ask("undo")  # any event triggers the check; a real lab emits four per second
     await _until(lab, lambda view: view.last_command == "expect writes within 5s")
     assert _answers(lab, "eve")[-1].ok
 
 
 async def test_role_that_matches_no_node_is_a_violation(lab: PretendLab) -> None:
     lab.order("crash all")
-    assert (await _judged(lab, "expect leader up for 1s")).outcome is CommandOutcome.MISSED
+    assert (await _expect(lab, "expect leader up for 1s")).outcome is CommandOutcome.MISSED
     assert lab.event_hub.view.lights["expectations"].state == "violated"
 
 
 async def test_heal_cancels_only_repeated_expectations(lab: PretendLab) -> None:
     lab.order("every 1h expect n2 up for 1h")
     lab.executor.execute("bob", 9_998, "expect n2 up for 1h")
-    await _judged(lab, "expect n1 up within 1s")  # the repetition starts meanwhile
+    await _expect(lab, "expect n1 up within 1s")  # the repetition starts meanwhile
     lab.order("heal")
     await _until(lab, lambda view: bool(_answers(lab, "#1")))
     assert [done.outcome for done in _answers(lab, "#1")] == [CommandOutcome.CANCELLED]

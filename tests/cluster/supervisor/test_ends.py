@@ -1,4 +1,4 @@
-"""Nothing of a lab outlives it, whichever of its processes dies first: with a node paused and the network cut."""
+"""No process outlives its lab, whichever dies first, even with a paused node and a partition."""
 
 from __future__ import annotations
 
@@ -25,19 +25,19 @@ pytestmark = pytest.mark.processes
 ROOT = Path(__file__).resolve().parents[3]
 
 
-async def _broken(labs: Labs) -> tuple[Listener, Watched]:
-    """A lab with a paused node and a cut, and a watch on all its processes."""
+async def _open_faulty_lab(labs: Labs) -> tuple[Listener, Watched]:
+    """Start a lab with a paused node and a partition, and watch all its processes."""
     lab = await labs.open()
     await lab.order("cut leader | rest")
     paused = await lab.fault("pause n2 60s")
     view = await lab.until(lambda view: view.nodes["n2"].process == "paused")
     assert paused.targets == ("n2",)
     assert state_of(view.nodes["n2"].pid) == "T"
-    return lab, Watched(_family(lab))
+    return lab, Watched(_lab_pids(lab))
 
 
-def _family(lab: Listener) -> list[int]:
-    """Supervisor, zygote, nodes and clients."""
+def _lab_pids(lab: Listener) -> list[int]:
+    """Return the pids of the supervisor, zygote, nodes and clients."""
     supervisor = lab.session.supervisor_pid
     assert supervisor is not None
     zygote = parent_of(lab.node_pids[0])
@@ -45,8 +45,8 @@ def _family(lab: Listener) -> list[int]:
     return [supervisor, zygote, *children_of(zygote)]
 
 
-async def test_leaving_the_last_seat_ends_everything(labs: Labs) -> None:
-    lab, family = await _broken(labs)
+async def test_last_client_detaching_stops_the_lab(labs: Labs) -> None:
+    lab, family = await _open_faulty_lab(labs)
     run_dir = lab.session.run_dir
     await lab.session.close()
     await family.all_gone()
@@ -59,9 +59,9 @@ async def test_leaving_the_last_seat_ends_everything(labs: Labs) -> None:
     assert not run_dir.exists()
 
 
-@pytest.mark.parametrize("signum", [signal.SIGTERM, signal.SIGINT])
-async def test_a_signal_to_the_supervisor_is_a_clean_end(labs: Labs, signum: signal.Signals) -> None:
-    lab, family = await _broken(labs)
+@pytest.mark.parametrize("signum", [signal.SIGTERM, pytest.param(signal.SIGINT, marks=pytest.mark.exhaustive)])
+async def test_signal_to_the_supervisor_shuts_down_cleanly(labs: Labs, signum: signal.Signals) -> None:
+    lab, family = await _open_faulty_lab(labs)
     os.kill(_pid(lab), signum)
     await lab.over()
     await family.all_gone()
@@ -70,18 +70,18 @@ async def test_a_signal_to_the_supervisor_is_a_clean_end(labs: Labs, signum: sig
     assert labs.run_dirs == []
 
 
-async def test_the_supervisor_is_killed(labs: Labs) -> None:
-    lab, family = await _broken(labs)
+async def test_killed_supervisor_leaves_nothing_behind(labs: Labs) -> None:
+    lab, family = await _open_faulty_lab(labs)
     os.kill(_pid(lab), signal.SIGKILL)
     await family.all_gone()
     await lab.over()
     assert lab.lost is not None
     assert not lab.view.clean
-    assert labs.run_dirs == []  # this seat survived, and removed it
+    assert labs.run_dirs == []  # removed by the surviving client
 
 
-async def test_the_zygote_is_killed(labs: Labs) -> None:
-    lab, family = await _broken(labs)
+async def test_killed_zygote_leaves_nothing_behind(labs: Labs) -> None:
+    lab, family = await _open_faulty_lab(labs)
     os.kill(parent_of(lab.node_pids[0]), signal.SIGKILL)
     await family.all_gone()
     await lab.over()
@@ -90,20 +90,20 @@ async def test_the_zygote_is_killed(labs: Labs) -> None:
     assert labs.run_dirs == []
 
 
-async def test_a_stopped_zygote_is_killed_with_all_it_holds(labs: Labs) -> None:
-    lab, family = await _broken(labs)
+async def test_stopped_zygote_is_killed_with_its_children(labs: Labs) -> None:
+    lab, family = await _open_faulty_lab(labs)
     os.kill(parent_of(lab.node_pids[0]), signal.SIGSTOP)
     await lab.session.close()
     await family.all_gone()
-    assert lab.session.exit_code == 1  # not clean, and it says so
+    assert lab.session.exit_code == 1  # unclean shutdown
     assert labs.run_dirs == []
 
 
-async def test_a_stopped_supervisor_is_killed_by_the_seat_that_leaves(
+async def test_stopped_supervisor_is_killed_by_the_detaching_client(
     labs: Labs, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("cluster.session.live._END_WITHIN_S", 0.5)
-    lab, family = await _broken(labs)
+    lab, family = await _open_faulty_lab(labs)
     os.kill(_pid(lab), signal.SIGSTOP)
     await lab.session.close()
     await family.all_gone()
@@ -141,7 +141,7 @@ async def _front(labs: Labs, keep: str = "") -> tuple[subprocess.Popen[bytes], d
     return front, json.loads(line)
 
 
-async def test_the_front_is_killed(labs: Labs) -> None:
+async def test_killed_ui_process_leaves_nothing_behind(labs: Labs) -> None:
     front, pids = await _front(labs)
     zygote = parent_of(pids["node"])
     family = Watched([pids["supervisor"], zygote, *children_of(zygote)])
@@ -151,13 +151,13 @@ async def test_the_front_is_killed(labs: Labs) -> None:
     assert labs.run_dirs == []
 
 
-async def test_a_kept_lab_outlives_its_front_until_somebody_ends_it(labs: Labs) -> None:
+async def test_kept_lab_outlives_its_ui_process_until_stopped(labs: Labs) -> None:
     front, pids = await _front(labs, "keep")
     front.kill()
     front.communicate()
     run_dir = rundir.find(labs.base)
     seat = Listener(await LiveSession.attach(run_dir, "second"))
-    assert seat.view.nodes["n2"].process == "paused"  # all that is known comes with the welcome
+    assert seat.view.nodes["n2"].process == "paused"  # the welcome message carries the full state
     assert len(seat.view.faults) == 2
     zygote = parent_of(pids["node"])
     family = Watched([pids["supervisor"], zygote, *children_of(zygote)])
@@ -166,8 +166,8 @@ async def test_a_kept_lab_outlives_its_front_until_somebody_ends_it(labs: Labs) 
     assert labs.run_dirs == []
 
 
-async def test_a_front_that_dies_before_it_sat_down_leaves_nothing(labs: Labs) -> None:
-    """Only the pipe ties them then."""
+async def test_ui_process_dying_before_it_attaches_leaves_nothing_behind(labs: Labs) -> None:
+    """Until the UI process attaches, the supervisor notices its death only through the stdin pipe."""
     front = subprocess.Popen(  # noqa: ASYNC220 - starting takes a moment, and the deadlines here are seconds
         [sys.executable, "-m", "cluster.supervisor"],
         stdin=subprocess.PIPE,
@@ -191,7 +191,7 @@ async def test_a_front_that_dies_before_it_sat_down_leaves_nothing(labs: Labs) -
     assert labs.run_dirs == []
 
 
-async def test_what_a_dead_supervisor_left_is_swept_by_the_next(labs: Labs) -> None:
+async def test_stale_run_directory_is_removed_by_the_next_lab(labs: Labs) -> None:
     stale = labs.base / "120000-dead"
     stale.mkdir(mode=0o700)
     (stale / rundir.PID_NAME).write_text("1\n")
@@ -199,7 +199,7 @@ async def test_what_a_dead_supervisor_left_is_swept_by_the_next(labs: Labs) -> N
     assert labs.run_dirs == [lab.session.run_dir]
 
 
-async def test_a_lab_that_cannot_be_says_why_in_one_line(labs: Labs) -> None:
+async def test_invalid_spec_raises_a_usage_error(labs: Labs) -> None:
     with pytest.raises(UsageError, match="1 to 100 nodes"):
         await labs.open(LabSpec(nodes=101))
     assert labs.run_dirs == []
@@ -210,11 +210,9 @@ def _pid(lab: Listener) -> int:
     return lab.session.supervisor_pid
 
 
-async def test_a_lab_that_does_not_answer_is_told_with_the_way_to_end_it(
-    labs: Labs, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_unresponsive_lab_is_reported_with_a_kill_command(labs: Labs, monkeypatch: pytest.MonkeyPatch) -> None:
     lab = await labs.open()
-    family, supervisor = Watched(_family(lab)), _pid(lab)
+    family, supervisor = Watched(_lab_pids(lab)), _pid(lab)
     os.kill(supervisor, signal.SIGSTOP)
     monkeypatch.setattr("cluster.session.live._WELCOME_WITHIN_S", 0.1)
     with pytest.raises(EnvironmentFailed, match=rf"handshake timed out.* kill -9 {supervisor}$"):

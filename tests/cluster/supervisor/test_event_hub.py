@@ -11,7 +11,7 @@ from cluster.telemetry.events import Event, Heartbeat
 from tests.cluster.telemetry.happened import opened, process
 
 
-def test_what_a_listener_tells_comes_after_what_it_heard_for_everyone() -> None:
+def test_event_emitted_by_a_listener_is_delivered_after_the_pending_ones() -> None:
     event_hub = EventHub()
     first: list[int] = []
     second: list[int] = []
@@ -28,7 +28,7 @@ def test_what_a_listener_tells_comes_after_what_it_heard_for_everyone() -> None:
     assert event_hub.view.now_us == 12
 
 
-def test_the_view_is_folded_before_anybody_is_told() -> None:
+def test_view_is_updated_before_listeners_run() -> None:
     event_hub = EventHub()
     seen: list[str] = []
     event_hub.tell(opened())
@@ -37,7 +37,7 @@ def test_the_view_is_folded_before_anybody_is_told() -> None:
     assert seen == ["up", "down"]
 
 
-def test_a_listener_that_fails_does_not_silence_the_chronicle() -> None:
+def test_failing_listener_does_not_block_later_events() -> None:
     event_hub = EventHub()
 
     def failing(event: Event) -> None:
@@ -53,7 +53,7 @@ def test_a_listener_that_fails_does_not_silence_the_chronicle() -> None:
     assert told == [2, 3]
 
 
-async def test_waiting_ends_when_it_holds() -> None:
+async def test_until_returns_when_the_condition_holds() -> None:
     event_hub = EventHub()
     event_hub.tell(opened())
     assert await event_hub.until(lambda view: view.lab is not None, 1)  # at once
@@ -65,7 +65,7 @@ async def test_waiting_ends_when_it_holds() -> None:
     assert await waiting
 
 
-async def test_waiting_ends_when_it_does_not_hold_in_time_and_is_forgotten() -> None:
+async def test_until_times_out_and_removes_its_condition() -> None:
     event_hub = EventHub()
     assert not await event_hub.until(lambda view: view.lab is not None, 1)
     assert event_hub._waiting_conditions == []

@@ -1,4 +1,4 @@
-"""Faults on real processes: what the kernel and the nodes say, overlaps included."""
+"""Faults injected into real processes, including overlapping faults and external signals."""
 
 from __future__ import annotations
 
@@ -31,7 +31,8 @@ def _process(view: ClusterView, node: str) -> str:
     return view.nodes[node].process
 
 
-async def test_two_pauses_of_one_node_end_with_the_last(labs: Labs) -> None:
+@pytest.mark.exhaustive
+async def test_overlapping_pauses_end_with_the_longest(labs: Labs) -> None:
     lab = await labs.open()
     short = await lab.fault("pause n1 300ms")
     long = await lab.fault("pause n1,n2 900ms")
@@ -44,7 +45,7 @@ async def test_two_pauses_of_one_node_end_with_the_last(labs: Labs) -> None:
     assert [ended.why for ended in lab.all_of(FaultEnded)] == ["expired", "expired"]
 
 
-async def test_a_crash_ends_the_pause_of_that_node_and_undo_restarts_it_from_disk(labs: Labs) -> None:
+async def test_crash_ends_the_pause_and_undo_restarts_the_node(labs: Labs) -> None:
     lab = await labs.open()
     pause = await lab.fault("pause n1,n2 60s")
     await lab.until(lambda view: _process(view, "n1") == "paused")
@@ -61,20 +62,21 @@ async def test_a_crash_ends_the_pause_of_that_node_and_undo_restarts_it_from_dis
     assert _process(view, "n2") == "paused"
 
 
-async def test_a_node_killed_from_outside_is_reported_and_the_lab_goes_on(labs: Labs) -> None:
+async def test_externally_killed_node_is_reported_and_can_be_restarted(labs: Labs) -> None:
     lab = await labs.open()
     victim = leader_of(lab.view)
     assert victim is not None
     os.kill(lab.view.nodes[victim].pid, signal.SIGKILL)
     view = await lab.until(lambda view: _process(view, victim) == "down")
     assert view.nodes[victim].why == "SIGKILL from outside"
-    assert not view.faults  # nobody here broke it
+    assert not view.faults  # an external kill is not an injected fault
     await lab.until(lambda view: leader_of(view) not in (None, victim))
     await lab.order(f"restart {victim}")
     await lab.until(standing)
 
 
-async def test_a_node_stopped_from_outside_is_reported_and_does_not_outlive_the_lab(labs: Labs) -> None:
+@pytest.mark.exhaustive
+async def test_externally_stopped_node_is_reported_and_shutdown_is_clean(labs: Labs) -> None:
     lab = await labs.open()
     os.kill(lab.view.nodes["n1"].pid, signal.SIGSTOP)
     view = await lab.until(lambda view: _process(view, "n1") == "paused")
@@ -84,7 +86,7 @@ async def test_a_node_stopped_from_outside_is_reported_and_does_not_outlive_the_
     assert lab.view.clean
 
 
-async def test_a_pause_holds_against_a_continue_from_outside(labs: Labs) -> None:
+async def test_pause_is_reapplied_after_an_external_sigcont(labs: Labs) -> None:
     lab = await labs.open()
     await lab.fault("pause n1 60s")
     view = await lab.until(lambda view: _process(view, "n1") == "paused")
@@ -98,22 +100,22 @@ async def test_a_pause_holds_against_a_continue_from_outside(labs: Labs) -> None
     assert state_of(view.nodes["n1"].pid) == "T"
 
 
-async def test_a_client_killed_from_outside_is_told(labs: Labs) -> None:
+async def test_externally_killed_client_is_reported(labs: Labs) -> None:
     lab = await labs.open()
-    await lab.until(
-        lambda _: any(counted.invoked for counted in lab.all_of(OpsCounted))
-    )  # clients start after those who vote
+    # Clients start after the voters.
+    await lab.until(lambda _: any(counted.invoked for counted in lab.all_of(OpsCounted)))
     zygote = parent_of(lab.node_pids[0])
     client = next(pid for pid in children_of(zygote) if pid not in lab.node_pids)
     os.kill(client, signal.SIGKILL)
     await lab.until(lambda _: any("workload client c" in told.what for told in lab.all_of(NodeComplaint)))
-    await lab.order("put a b")  # the others are asked
+    await lab.order("put a b")  # served by another client
     await lab.order("heal")
     view = await lab.until(lambda view: view.lights["acked"].state == "unknown")
     assert view.closed == ""
 
 
-async def test_a_node_restarted_under_a_cut_is_cut(labs: Labs) -> None:
+@pytest.mark.exhaustive
+async def test_node_restarted_during_a_partition_stays_isolated(labs: Labs) -> None:
     lab = await labs.open()
     await lab.order("crash n3")
     await lab.until(lambda view: _process(view, "n3") == "down")
@@ -121,7 +123,7 @@ async def test_a_node_restarted_under_a_cut_is_cut(labs: Labs) -> None:
     assert lab.view.sides == (("n1", "n2"), ("n3",))
     await lab.order("restart n3")
     await lab.until(lambda view: _process(view, "n3") == "up")
-    # It has to ask the others who leads, and nobody hears it.
+    # The node asks its peers for the leader, and its messages are dropped.
     view = await lab.until(lambda view: (state := view.nodes["n3"].state) and dict(state.dropped).get("n1", 0) > 0)
     assert [known.fault.kind for known in view.faults.values()] == ["isolate"]
     await lab.order("heal")
@@ -129,7 +131,7 @@ async def test_a_node_restarted_under_a_cut_is_cut(labs: Labs) -> None:
     assert view.sides == (("n1", "n2", "n3"),)
 
 
-async def test_a_deposed_leader_loses_nothing_that_was_acknowledged(labs: Labs) -> None:
+async def test_deposed_leader_loses_no_acknowledged_write(labs: Labs) -> None:
     lab = await labs.open(LabSpec(nodes=5, seed=3, workload_rate=100))
     await lab.until(lambda view: view.ops and view.ops.ok > 20)
     cut = await lab.fault("cut leader | rest")
@@ -144,30 +146,31 @@ async def test_a_deposed_leader_loses_nothing_that_was_acknowledged(labs: Labs) 
     assert lab.view.lights["acked"].state == "ok"
     assert lab.view.lights["linearizable"].state == "ok"
     assert lab.view.lights["linearizable"].checked > 20
-    if (
-        len([event for event in lab.all_of(RoleTaken) if event.role == "leader"]) == 2
-    ):  # a busy machine may have deposed others
+    elections = [event for event in lab.all_of(RoleTaken) if event.role == "leader"]
+    if len(elections) == 2:  # on a busy machine, other leaders may have been deposed too
         assert all(cut_entries.node == old for cut_entries in lab.all_of(LogTruncated))
 
 
-async def test_freeze_stops_the_world_and_the_clocks_of_its_faults(labs: Labs) -> None:
+@pytest.mark.exhaustive
+async def test_freeze_stops_all_processes_and_fault_timers(labs: Labs) -> None:
     lab = await labs.open()
     pause = await lab.fault("pause n1 1s")
     await lab.until(lambda view: _process(view, "n1") == "paused")
     await lab.order("freeze")
-    await lab.until(lambda view: view.stood_us > 1_200_000)  # the supervisor's heart goes on
+    await lab.until(lambda view: view.stood_us > 1_200_000)  # the supervisor keeps running
     assert {state_of(pid) for pid in lab.node_pids} == {"T"}
     assert [node for node in lab.view.nodes if _process(lab.view, node) == "paused"] == ["n1"]
     assert pause.id in lab.view.faults
     assert (await lab.ask("freeze")).ok is False
     await lab.order("thaw")
     assert lab.view.faults[pause.id].fault.until_us > pause.until_us + 1_000_000
-    assert _process(lab.view, "n1") == "paused"  # the world goes on, the pause does, too
+    assert _process(lab.view, "n1") == "paused"  # the pause outlasts the freeze
     await lab.until(lambda view: all(node.process == "up" for node in view.nodes.values()))
     assert not lab.view.frozen
 
 
-async def test_wipe_wants_a_node_that_is_down_and_leaves_an_empty_disk(labs: Labs) -> None:
+@pytest.mark.exhaustive
+async def test_wipe_requires_a_down_node_and_empties_its_disk(labs: Labs) -> None:
     lab = await labs.open()
     refused = await lab.ask("wipe n2")
     assert not refused.ok
@@ -183,6 +186,7 @@ async def test_wipe_wants_a_node_that_is_down_and_leaves_an_empty_disk(labs: Lab
     await lab.until(standing)
 
 
+@pytest.mark.exhaustive
 async def test_reset_gives_a_clean_cluster_in_under_three_seconds(labs: Labs) -> None:
     lab = await labs.open(LabSpec(nodes=5, seed=5))
     await lab.order("put colour blue")
@@ -199,7 +203,8 @@ async def test_reset_gives_a_clean_cluster_in_under_three_seconds(labs: Labs) ->
     assert {light.state for light in view.lights.values()} == {"ok"}
 
 
-async def test_clients_serve_operators_and_the_workload_can_be_paced(labs: Labs) -> None:
+@pytest.mark.exhaustive
+async def test_put_get_and_workload_rate_commands(labs: Labs) -> None:
     lab = await labs.open()
     assert (await lab.order("put a key with spaces")).answer.startswith("written by")
     assert (await lab.order("get a")).answer.startswith("a = key with spaces")
@@ -209,7 +214,7 @@ async def test_clients_serve_operators_and_the_workload_can_be_paced(labs: Labs)
     await lab.until(lambda view: view.ops and view.ops.rate == 200 and view.ops.ok > 100)
 
 
-async def test_leadership_can_be_handed_over(labs: Labs) -> None:
+async def test_transfer_moves_leadership(labs: Labs) -> None:
     lab = await labs.open()
     target = next(node for node in lab.view.nodes if node != leader_of(lab.view))
     await lab.order(f"transfer {target}")
@@ -217,7 +222,7 @@ async def test_leadership_can_be_handed_over(labs: Labs) -> None:
     assert (await lab.ask(f"transfer {target}")).answer == f"{target} is already the leader"
 
 
-async def test_a_rumour_reaches_every_node(labs: Labs) -> None:
+async def test_rumour_reaches_every_node(labs: Labs) -> None:
     lab = await labs.open()
     await lab.order("rumour the tea is ready")
     await lab.until(
@@ -225,7 +230,7 @@ async def test_a_rumour_reaches_every_node(labs: Labs) -> None:
     )
 
 
-async def test_an_observer_hears_everything_and_commands_nothing(labs: Labs) -> None:
+async def test_observer_receives_events_but_cannot_run_commands(labs: Labs) -> None:
     lab = await labs.open()
     observer = await labs.attach(lab, "guest", observer=True)
     await lab.until(lambda view: set(view.seats) == {"tester", "guest"})
@@ -234,12 +239,13 @@ async def test_an_observer_hears_everything_and_commands_nothing(labs: Labs) -> 
     from cluster.net.wire import CONTROL
     from cluster.telemetry.control import Ask
 
-    observer.session._line.send(CONTROL, Ask(1, "heal"))  # past its own refusal, as a dishonest client would
+    observer.session._line.send(CONTROL, Ask(1, "heal"))  # bypasses the client-side check
     await lab.until(lambda view: view.last_answer == "observers cannot run commands")
     assert lab.view.faults
 
 
-async def test_undo_is_of_ones_own_faults_and_the_lab_lives_while_an_operator_stays(labs: Labs) -> None:
+@pytest.mark.exhaustive
+async def test_undo_is_per_operator_and_the_lab_runs_while_one_is_attached(labs: Labs) -> None:
     lab = await labs.open()
     second = await labs.attach(lab, "second")
     mine = await lab.fault("loss n1>n2 10%")
@@ -254,7 +260,7 @@ async def test_undo_is_of_ones_own_faults_and_the_lab_lives_while_an_operator_st
     assert second.view.closed == ""
 
 
-async def test_every_link_fault_is_in_the_plan_and_leaves_it(labs: Labs) -> None:
+async def test_link_and_node_faults_are_in_the_plan_until_healed(labs: Labs) -> None:
     lab = await labs.open()
     for line in (
         "slow n1>n2 20ms ±5ms",
@@ -276,7 +282,8 @@ async def test_every_link_fault_is_in_the_plan_and_leaves_it(labs: Labs) -> None
     await lab.until(lambda view: (state := view.nodes["n2"].state) and state.skew_us == 0)
 
 
-async def test_a_clock_that_goes_ahead_by_an_hour_and_back_silences_nobody(labs: Labs) -> None:
+@pytest.mark.exhaustive
+async def test_gossip_survives_a_clock_jump_of_an_hour_and_back(labs: Labs) -> None:
     lab = await labs.open()
 
     def rounds(view: ClusterView) -> int:
@@ -288,15 +295,16 @@ async def test_a_clock_that_goes_ahead_by_an_hour_and_back_silences_nobody(labs:
 
     await lab.fault("skew n2 +1h")
     await lab.until(lambda _: any(verdict.node == "n2" and verdict.convicted for verdict in lab.all_of(Verdict)))
-    await lab.until(trusted)  # the hour counts as silence once, and every node that speaks again is cleared
+    await lab.until(trusted)  # the jump counts as silence once; the next heartbeat clears each node
     await lab.order("heal")
-    # A tenth of a second each: with timers that are set for an hour ahead there would be none.
+    # A round takes 100 ms. If the timers were still set an hour ahead, there would be no more rounds.
     before = rounds(lab.view)
     await lab.until(lambda view: rounds(view) >= before + 30)
     await lab.until(trusted)
 
 
-async def test_what_cannot_be_done_is_refused_in_words(labs: Labs) -> None:
+@pytest.mark.exhaustive
+async def test_invalid_commands_are_rejected_with_a_reason(labs: Labs) -> None:
     lab = await labs.open()
     for line, reason in {
         "restart n1": "n1 is not down",

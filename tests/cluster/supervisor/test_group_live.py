@@ -1,4 +1,4 @@
-"""The Raft group changes while it serves: real processes join, learn, vote and leave."""
+"""Raft membership changes on real processes under load."""
 
 from __future__ import annotations
 
@@ -16,35 +16,35 @@ from tests.cluster.supervisor.labs import Labs, Listener
 pytestmark = pytest.mark.processes
 
 
-def _group(view: ClusterView, *voters: str) -> bool:
-    """These vote, and that is committed."""
+def _has_voters(view: ClusterView, *voters: str) -> bool:
+    """Return whether the committed configuration has exactly these voters."""
     group = view.group
     return (
         group is not None and group.committed and group.membership.settled and set(group.membership.voters) == {*voters}
     )
 
 
-async def serving(labs: Labs, spec: LabSpec) -> Listener:
-    """A lab whose leader has committed something: before that it refuses to change the group."""
+async def open_serving_lab(labs: Labs, spec: LabSpec) -> Listener:
+    """Start a lab and wait for the first commit, before which the leader rejects membership changes."""
     lab = await labs.open(spec)
     await lab.until(lambda view: view.ops is not None and view.ops.ok > 0)
     return lab
 
 
-async def test_a_new_process_joins_and_the_leader_leaves(labs: Labs) -> None:
-    lab = await serving(labs, LabSpec(nodes=3, clients=2))
+async def test_node_is_added_and_the_leader_is_removed(labs: Labs) -> None:
+    lab = await open_serving_lab(labs, LabSpec(nodes=3, clients=2))
     answer = await lab.order("add n4")
     assert answer.outcome == "done"
-    view = await lab.until(lambda view: _group(view, "n1", "n2", "n3", "n4"))
+    view = await lab.until(lambda view: _has_voters(view, "n1", "n2", "n3", "n4"))
     assert view.lab is not None
     assert (view.lab.nodes, view.lab.quorum) == (("n1", "n2", "n3", "n4"), 3)
     old = leader_of(view)
     assert old is not None
     await lab.order("remove leader")
     rest = {"n1", "n2", "n3", "n4"} - {old}
-    view = await lab.until(lambda view: _group(view, *rest) and leader_of(view) in rest)
+    view = await lab.until(lambda view: _has_voters(view, *rest) and leader_of(view) in rest)
     view = await lab.until(lambda view: view.nodes[old].state is not None and view.nodes[old].state.role == "observer")
-    # The clients find whoever leads now, and nothing is lost.
+    # The clients find the new leader, and no write is lost.
     before = view.ops.ok if view.ops else 0
     await lab.until(lambda view: view.ops is not None and view.ops.ok > before + 10)
     await lab.order("heal")
@@ -52,14 +52,15 @@ async def test_a_new_process_joins_and_the_leader_leaves(labs: Labs) -> None:
     assert [counted.lost for counted in lab.all_of(AckedCounted)] == [0]
 
 
-async def test_a_crashed_voter_is_replaced_in_one_change(labs: Labs) -> None:
-    lab = await serving(labs, LabSpec(nodes=4, voters=3, clients=2))
+@pytest.mark.exhaustive
+async def test_crashed_voter_is_replaced_in_one_change(labs: Labs) -> None:
+    lab = await open_serving_lab(labs, LabSpec(nodes=4, voters=3, clients=2))
     await lab.fault("crash n3")
     await lab.until(lambda view: view.nodes["n3"].process == "down" and leader_of(view) not in (None, "n3"))
     await lab.until(lambda view: view.group is not None and view.group.committed and view.group.node == leader_of(view))
     await lab.order("replace n3 n4")
-    await lab.until(lambda view: _group(view, "n1", "n2", "n4"))
-    # Back again, it is told, or asks and is refused; it has no vote.
+    await lab.until(lambda view: _has_voters(view, "n1", "n2", "n4"))
+    # After its restart, n3 is no longer a voter.
     await lab.order("undo")
     await lab.until(lambda view: view.nodes["n3"].process == "up")
     await lab.order("add n5 learner")
@@ -68,12 +69,12 @@ async def test_a_crashed_voter_is_replaced_in_one_change(labs: Labs) -> None:
     assert {view.lab and view.lab.quorum, len(view.nodes)} == {2, 5}
 
 
-async def test_clients_follow_a_group_whose_first_voters_are_all_gone(labs: Labs) -> None:
-    lab = await serving(labs, LabSpec(nodes=2, voters=1, clients=2))
+async def test_clients_find_the_leader_after_all_initial_voters_are_gone(labs: Labs) -> None:
+    lab = await open_serving_lab(labs, LabSpec(nodes=2, voters=1, clients=2))
     await lab.order("replace n1 n2")
-    await lab.until(lambda view: _group(view, "n2") and leader_of(view) == "n2")
+    await lab.until(lambda view: _has_voters(view, "n2") and leader_of(view) == "n2")
     await lab.order("crash n1")
-    # The one who leads is not heard for a while: then nobody of the first voters can say who it is.
+    # While the leader is paused, no initial voter is left to redirect the clients.
     await lab.order("pause n2 1200ms")
     await lab.until(lambda view: view.nodes["n2"].process == "paused")
     assert (await lab.order("put colour blue")).answer.startswith("written by n2")
@@ -81,37 +82,40 @@ async def test_clients_follow_a_group_whose_first_voters_are_all_gone(labs: Labs
     await lab.until(lambda view: view.ops is not None and view.ops.ok > before + 10)
 
 
-async def test_two_nodes_that_are_added_at_once_both_join(labs: Labs) -> None:
-    lab = await serving(labs, LabSpec(nodes=3, clients=1))
+@pytest.mark.exhaustive
+async def test_two_nodes_added_concurrently_both_join(labs: Labs) -> None:
+    lab = await open_serving_lab(labs, LabSpec(nodes=3, clients=1))
     answers = await asyncio.gather(lab.order("add n4"), lab.order("add n5"))
     assert [answer.outcome for answer in answers] == ["done", "done"]
-    await lab.until(lambda view: _group(view, "n1", "n2", "n3", "n4", "n5"))
+    await lab.until(lambda view: _has_voters(view, "n1", "n2", "n3", "n4", "n5"))
 
 
-async def test_a_change_waits_for_the_next_leader(labs: Labs) -> None:
-    lab = await serving(labs, LabSpec(nodes=4, voters=3, clients=1))
+@pytest.mark.exhaustive
+async def test_change_waits_for_the_next_leader(labs: Labs) -> None:
+    lab = await open_serving_lab(labs, LabSpec(nodes=4, voters=3, clients=1))
     old = leader_of(lab.view)
     await lab.order("crash leader")
     await lab.order(f"replace {old} n4")
-    await lab.until(lambda view: _group(view, *{"n1", "n2", "n3", "n4"} - {old}))
+    await lab.until(lambda view: _has_voters(view, *{"n1", "n2", "n3", "n4"} - {old}))
 
 
-async def test_the_next_lab_goes_on_with_the_group_in_its_data(labs: Labs, tmp_path: Path) -> None:
+@pytest.mark.exhaustive
+async def test_membership_survives_a_lab_restart(labs: Labs, tmp_path: Path) -> None:
     spec = LabSpec(nodes=1, clients=1, data_dir=str(tmp_path))
-    lab = await serving(labs, spec)
+    lab = await open_serving_lab(labs, spec)
     await lab.order("replace n1 n2")
-    await lab.until(lambda view: _group(view, "n2") and leader_of(view) == "n2")
+    await lab.until(lambda view: _has_voters(view, "n2") and leader_of(view) == "n2")
     await lab.order("put colour blue")
     await lab.session.close(end=True)
     await lab.over()
-    again = await serving(labs, spec)
+    again = await open_serving_lab(labs, spec)
     assert again.view.lab is not None
     assert (again.view.lab.nodes, leader_of(again.view)) == (("n1", "n2"), "n2")
     assert (await again.order("get colour")).answer.startswith("colour = blue (n2")
 
 
-async def test_what_cannot_be_is_refused(labs: Labs) -> None:
-    lab = await serving(labs, LabSpec(nodes=3, clients=1))
+async def test_invalid_membership_changes_are_rejected(labs: Labs) -> None:
+    lab = await open_serving_lab(labs, LabSpec(nodes=3, clients=1))
     for text, why in (
         ("replace n1,n2 n4", "one voter at a time"),
         ("remove n9", "unknown node n9"),

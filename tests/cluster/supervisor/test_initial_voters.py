@@ -1,4 +1,4 @@
-"""Data that an older release left: its logs tell who founded the group, whatever happened to that since."""
+"""Inferring the initial voters from the logs in a data directory of an older release."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ THREE = NODES[:3]
 
 
 def disk(directory: Path, term: int, *changes: Membership, snapshot: Snapshot | None = None) -> None:
-    """A node's directory, whose log has these configurations behind an entry without one."""
+    """Write a node directory whose log has one ordinary entry followed by these configurations."""
     directory.mkdir()
     log = Segments(directory)
     entries = (
@@ -48,9 +48,9 @@ def disk(directory: Path, term: int, *changes: Membership, snapshot: Snapshot | 
     log.close()
 
 
-def test_who_has_heard_of_a_term_has_a_voice(tmp_path: Path) -> None:
+def test_nodes_with_a_term_imply_the_voters(tmp_path: Path) -> None:
     for node in NODES:
-        disk(tmp_path / node, 2 if node in ("n1", "n3") else 0)  # n2 was dead all the time
+        disk(tmp_path / node, 2 if node in ("n1", "n3") else 0)  # n2 was down the whole time
     assert initial_voters_of(tmp_path, NODES) == THREE
 
 
@@ -65,27 +65,27 @@ def test_who_has_heard_of_a_term_has_a_voice(tmp_path: Path) -> None:
     ],
     ids=str,
 )
-def test_the_first_change_tells_who_was_there_before_it(tmp_path: Path, first: Membership) -> None:
+def test_first_membership_change_reveals_the_initial_voters(tmp_path: Path, first: Membership) -> None:
     disk(tmp_path / "n1", 1, first, Membership(NODES))
-    disk(tmp_path / "n2", 1)  # it has not heard of the change
+    disk(tmp_path / "n2", 1)  # n2 has not received the change
     disk(tmp_path / "n5", 1, first, Membership(NODES))
     assert initial_voters_of(tmp_path, NODES) == THREE
 
 
-def test_a_snapshot_stands_before_every_log(tmp_path: Path) -> None:
+def test_snapshot_membership_takes_precedence(tmp_path: Path) -> None:
     disk(tmp_path / "n1", 3, snapshot=Snapshot(9, 3, Membership(("n1", "n2")), b""))
     disk(tmp_path / "n2", 3, snapshot=Snapshot(12, 3, Membership(THREE), b""))
     assert initial_voters_of(tmp_path, NODES) == THREE
 
 
-def test_a_damaged_log_says_nothing(tmp_path: Path) -> None:
+def test_damaged_log_is_ignored(tmp_path: Path) -> None:
     disk(tmp_path / "n1", 1)
     disk(tmp_path / "n5", 1)
     (tmp_path / "n5" / "wal-00000001.log").write_bytes(b"garbage")
     assert initial_voters_of(tmp_path, NODES) == ("n1",)
 
 
-def test_a_log_that_was_cut_tells_what_it_still_has(tmp_path: Path) -> None:
+def test_truncated_log_is_still_used(tmp_path: Path) -> None:
     for node in THREE:
         disk(tmp_path / node, 1)
     path = tmp_path / "n3" / "wal-00000001.log"
@@ -94,7 +94,7 @@ def test_a_log_that_was_cut_tells_what_it_still_has(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("archive", "folder"), [("data-wal2.tar.gz", "d"), ("data-recovered-snap1.tar.gz", "r")])
-def test_released_data_refuses_other_voters_and_names_its_own(archive: str, folder: str, tmp_path: Path) -> None:
+def test_released_data_rejects_other_voters_and_names_its_own(archive: str, folder: str, tmp_path: Path) -> None:
     data = str(unpacked(archive, tmp_path) / folder)
     assert settled(LabSpec(nodes=0, data_dir=data)).founders == THREE
     with pytest.raises(UsageError, match="-n 3 --voters 3,"):

@@ -1,4 +1,4 @@
-"""The live lights: what turns them, what keeps them red, and what cannot be judged."""
+"""The live checkers: when a check is ok, violated or unknown, and the operation counters."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from cluster.telemetry.control import NOT_SWAPPED, Counted, History, HistoryLine
 from cluster.telemetry.events import AckedCounted, Event, LightChanged, TelemetryLost, VoteGiven
 from tests.cluster.telemetry.happened import role
 
-LATER = 10_000_000  # long after everything has been held back
+LATER = 10_000_000  # well past the reordering delay
 
 
 class Bench:
-    """Judges, and what they published."""
+    """The checkers under test, and the events that they published."""
 
     def __init__(self) -> None:
         self.published: list[Event] = []
@@ -48,7 +48,7 @@ READ_A = (_line(2, "invoke", "read", None, 30), _line(2, "ok", "read", "a", 40))
 READ_NOTHING = (_line(2, "invoke", "read", None, 30), _line(2, "ok", "read", None, 40))
 
 
-def test_a_good_history_is_green_and_counted() -> None:
+def test_valid_history_is_ok_and_counted() -> None:
     bench = Bench()
     bench.tell(*WRITE, *READ_A)
     bench.judges.pulse(LATER)
@@ -58,7 +58,7 @@ def test_a_good_history_is_green_and_counted() -> None:
     assert bench.recorded == [*WRITE, *READ_A]
 
 
-def test_a_stale_read_turns_the_light_red_with_evidence_and_it_stays_red() -> None:
+def test_stale_read_is_a_permanent_violation_with_evidence() -> None:
     bench = Bench()
     bench.tell(*WRITE, *READ_NOTHING)
     bench.judges.pulse(LATER)
@@ -70,8 +70,8 @@ def test_a_stale_read_turns_the_light_red_with_evidence_and_it_stays_red() -> No
     assert bench.light("linearizable")[0] == "violated"
 
 
-def test_lines_are_judged_in_the_order_of_their_clock_and_not_of_their_sockets() -> None:
-    """Law 2: the reader's socket was read first."""
+def test_history_is_checked_in_timestamp_order_not_arrival_order() -> None:
+    """The reader's socket is read before the writer's."""
     bench = Bench()
     bench.tell(*READ_A)
     bench.tell(*WRITE)
@@ -79,7 +79,7 @@ def test_lines_are_judged_in_the_order_of_their_clock_and_not_of_their_sockets()
     assert bench.light("linearizable")[0] == "ok"
 
 
-def test_nothing_is_judged_before_its_causes_may_have_arrived() -> None:
+def test_operation_is_not_checked_before_earlier_ones_can_arrive() -> None:
     bench = Bench()
     bench.tell(*READ_A, now=1_000)
     bench.judges.pulse(1_000 + 99_999)
@@ -91,8 +91,8 @@ def test_nothing_is_judged_before_its_causes_may_have_arrived() -> None:
     assert bench.light("linearizable")[2] > 0
 
 
-def test_on_a_busy_machine_nothing_is_judged_before_all_sockets_were_read() -> None:
-    """One turn of the loop took ten seconds, and the writer's socket was not yet readable when it began."""
+def test_nothing_is_checked_until_all_sockets_were_read() -> None:
+    """One event loop iteration took ten seconds, and the writer's socket was not readable when it began."""
     bench = Bench()
     bench.tell(*READ_A, now=1_000)
     bench.judges.pulse(LATER, read_us=900)
@@ -102,8 +102,8 @@ def test_on_a_busy_machine_nothing_is_judged_before_all_sockets_were_read() -> N
     assert (state, checked > 0) == ("ok", True)
 
 
-async def test_what_was_in_a_socket_has_been_read_when_that_is_said() -> None:
-    """The transport's own reading, in place of a client's link."""
+async def test_socket_is_drained_before_it_is_reported_as_read() -> None:
+    """Uses a real asyncio transport in place of a client connection."""
     heard: list[bytes] = []
 
     class Link(asyncio.Protocol):
@@ -120,8 +120,8 @@ async def test_what_was_in_a_socket_has_been_read_when_that_is_said() -> None:
         await asyncio.sleep(0)
 
 
-def test_more_than_can_be_held_is_unknown_and_never_a_false_alarm(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The write is dropped, the read that saw it is not: that proves nothing against the cluster."""
+def test_buffer_overflow_gives_unknown_not_a_violation(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The write is dropped and the read that saw it is kept, which is no evidence of a violation."""
     monkeypatch.setattr(judges_module, "_LINES_MAX", 2)
     bench = Bench()
     bench.tell(*READ_A, *WRITE)
@@ -135,7 +135,7 @@ def test_more_than_can_be_held_is_unknown_and_never_a_false_alarm(monkeypatch: p
     assert bench.light("linearizable")[0] == "unknown"  # for the life of this cluster
 
 
-def test_a_violation_found_before_the_flood_stands(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_violation_found_before_an_overflow_is_kept(monkeypatch: pytest.MonkeyPatch) -> None:
     bench = Bench()
     bench.tell(*WRITE, *READ_NOTHING)
     bench.judges.pulse(LATER)
@@ -145,7 +145,7 @@ def test_a_violation_found_before_the_flood_stands(monkeypatch: pytest.MonkeyPat
     assert bench.light("linearizable")[0] == "violated"
 
 
-def test_slots_are_judged_by_the_count_and_not_as_registers() -> None:
+def test_slots_are_counted_not_checked_as_registers() -> None:
     bench = Bench()
     bench.tell(_line(1, "invoke", "write", "1", 10, "slot/x/0"), _line(1, "ok", "write", "1", 20, "slot/x/0"))
     bench.judges.pulse(LATER)
@@ -159,7 +159,7 @@ def _counted(acked: int, lost: int = 0, *, complete: bool = True) -> Counted:
     return Counted(1, acked, lost, ("slot/x/0: 4 was acknowledged, found nothing",) if lost else (), complete)
 
 
-def test_the_count_of_all_clients_together() -> None:
+def test_acked_counts_of_all_clients_are_summed() -> None:
     bench = Bench()
     bench.judges.pulse(0)
     assert bench.light("acked") == ("ok", "not verified yet", 0)
@@ -168,7 +168,7 @@ def test_the_count_of_all_clients_together() -> None:
     assert bench.all_of(AckedCounted) == [AckedCounted(5, 42, 0, ())]
 
 
-def test_a_lost_write_turns_the_light_red_for_the_life_of_the_cluster() -> None:
+def test_lost_write_is_a_permanent_violation() -> None:
     bench = Bench()
     bench.judges.counted([_counted(40), _counted(2, lost=1)], 5)
     state, evidence, _ = bench.light("acked")
@@ -180,7 +180,7 @@ def test_a_lost_write_turns_the_light_red_for_the_life_of_the_cluster() -> None:
 
 
 @pytest.mark.parametrize("counts", [[], [_counted(40), _counted(2, complete=False)]])
-def test_a_cluster_that_could_not_be_read_is_unknown_until_it_can(counts: list[Counted]) -> None:
+def test_acked_check_is_unknown_while_the_cluster_is_unreadable(counts: list[Counted]) -> None:
     bench = Bench()
     bench.judges.counted(counts, 5)
     assert bench.light("acked")[:2] == ("unknown", "the cluster could not be read after the heal")
@@ -189,7 +189,7 @@ def test_a_cluster_that_could_not_be_read_is_unknown_until_it_can(counts: list[C
     assert bench.light("acked")[:2] == ("ok", "all 42 present")
 
 
-def test_loss_seen_by_one_client_counts_even_if_another_could_not_look() -> None:
+def test_loss_seen_by_one_client_counts_despite_an_incomplete_count() -> None:
     bench = Bench()
     bench.judges.counted([_counted(40, lost=3), _counted(2, complete=False)], 5)
     assert bench.light("acked")[0] == "violated"
@@ -198,7 +198,7 @@ def test_loss_seen_by_one_client_counts_even_if_another_could_not_look() -> None
 # ---- invariants ---------------------------------------------------------------------------------------------------
 
 
-def test_two_votes_in_one_term_are_shown_at_once() -> None:
+def test_double_vote_is_reported_immediately() -> None:
     bench = Bench()
     for candidate, at_us in (("n2", 5), ("n3", 6)):
         bench.judges.event(VoteGiven("n1", at_us, candidate, 4, False, True, ""))
@@ -207,14 +207,14 @@ def test_two_votes_in_one_term_are_shown_at_once() -> None:
     assert "n1" in red[0].evidence
 
 
-def test_two_leaders_of_one_term_are_shown_at_once() -> None:
+def test_two_leaders_in_one_term_are_reported_immediately() -> None:
     bench = Bench()
     bench.judges.event(role("n1", "leader", 3, 5))
     bench.judges.event(role("n2", "leader", 3, 9))
     assert [event.state for event in bench.all_of(LightChanged) if "3" in event.evidence] == ["violated"]
 
 
-def test_lost_evidence_is_unknown() -> None:
+def test_lost_events_make_the_check_unknown() -> None:
     bench = Bench()
     bench.judges.event(TelemetryLost("n1", 5, 3))
     bench.judges.pulse(6)
@@ -223,7 +223,7 @@ def test_lost_evidence_is_unknown() -> None:
     assert states["linearizable"] == "ok"  # clients lost nothing
 
 
-def test_after_a_reset_nothing_of_the_old_cluster_is_held_against_the_new_one() -> None:
+def test_reset_discards_the_history_of_the_old_cluster() -> None:
     bench = Bench()
     bench.tell(*WRITE)
     bench.judges.counted([_counted(40, lost=3)], 5)
@@ -237,7 +237,7 @@ def test_after_a_reset_nothing_of_the_old_cluster_is_held_against_the_new_one() 
     assert bench.light("acked")[:2] == ("ok", "not verified yet")
 
 
-def test_a_light_is_told_again_only_when_something_changed() -> None:
+def test_check_status_is_published_only_on_change() -> None:
     bench = Bench()
     bench.judges.pulse(1)
     told = len(bench.published)
@@ -248,7 +248,7 @@ def test_a_light_is_told_again_only_when_something_changed() -> None:
 # ---- counters -----------------------------------------------------------------------------------------------------
 
 
-def test_operations_are_counted_by_how_they_ended() -> None:
+def test_operations_are_counted_by_outcome() -> None:
     bench = Bench()
     bench.judges.rate = 40
     swap = HistoryLine(4, "fail", "cas", "k", ("a", "b"), 70, "n1", NOT_SWAPPED)
@@ -257,7 +257,7 @@ def test_operations_are_counted_by_how_they_ended() -> None:
     assert (counted.invoked, counted.ok, counted.failed, counted.unknown, counted.rate) == (2, 3, 1, 1, 40)
 
 
-def test_latencies_are_of_the_last_interval() -> None:
+def test_latencies_cover_the_last_interval() -> None:
     bench = Bench()
     bench.judges.history(History((), tuple(range(1, 101))), 0)
     counted = bench.judges.ops(1)
@@ -289,14 +289,14 @@ def _eras(bench: Bench, count: int) -> int:
     return most
 
 
-def test_keys_left_behind_are_forgotten_also_with_unknown_outcomes() -> None:
-    """Law 4: over many eras no more keys are held than those of the last two."""
+def test_old_keys_are_forgotten_even_with_unknown_outcomes() -> None:
+    """Memory is bounded: only the keys of the last two generations are kept."""
     bench = Bench()
     assert _eras(bench, 300) <= 2
     assert bench.light("linearizable")[0] == "ok"
 
 
-def test_a_key_left_behind_is_judged_to_its_end_and_its_violation_stays() -> None:
+def test_old_key_is_fully_checked_and_its_violation_is_kept() -> None:
     bench = Bench()
     key = "run/0/k0"
     bench.tell(
@@ -311,7 +311,7 @@ def test_a_key_left_behind_is_judged_to_its_end_and_its_violation_stays() -> Non
     assert bench.light("linearizable")[0] == "violated"
 
 
-def test_an_operation_on_a_forgotten_key_is_unknown_and_no_violation() -> None:
+def test_operation_on_a_forgotten_key_is_unknown() -> None:
     bench = Bench()
     _eras(bench, 3)
     late = 400_000_000

@@ -45,7 +45,7 @@ async def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[
 
 
 def group(lab: PretendLab, membership: Membership, index: int, *, term: int = 1, committed: bool = True) -> Obeyed:
-    """A leader tells of its group."""
+    """Emit a membership event from the leader."""
     lab.event_hub.tell(GroupChanged("n1", now_us(), index, term, membership, committed))
     return DONE
 
@@ -59,7 +59,7 @@ async def outcome(lead: LeaderRequests, text: str) -> str:
     return (await lead.execute(parse(text))).outcome
 
 
-async def test_temporary_refusal_is_retried_and_a_permanent_one_rejects(lab: PretendLab) -> None:
+async def test_temporary_rejection_is_retried_and_a_permanent_one_is_not(lab: PretendLab) -> None:
     lead, nodes = over(lab, None, Obeyed(1, "a change is under way", True), lambda: group(lab, FOUR, 2))
     assert await outcome(lead, "add n4") == "done"
     assert nodes.asked == [("n1", "add", "n4")] * 3
@@ -73,7 +73,7 @@ async def test_change_that_already_holds_is_needless_and_not_sent(lab: PretendLa
     assert not nodes.asked
 
 
-async def test_a_change_that_is_lost_with_its_leader_is_asked_of_the_next(lab: PretendLab) -> None:
+async def test_change_lost_with_its_leader_is_sent_to_the_next(lab: PretendLab) -> None:
     def forgotten() -> Obeyed:
         group(lab, FOUR, 2, committed=False)
         asyncio.get_running_loop().call_soon(lambda: (lab.leads("n2", 2), group(lab, THREE, 1, term=2)))
@@ -84,7 +84,7 @@ async def test_a_change_that_is_lost_with_its_leader_is_asked_of_the_next(lab: P
     assert [node for node, _, _ in nodes.asked] == ["n1", "n2"]
 
 
-async def test_a_change_that_the_next_leader_knows_is_not_asked_for_again(lab: PretendLab) -> None:
+async def test_change_known_to_the_next_leader_is_not_resent(lab: PretendLab) -> None:
     def unanswered() -> None:
         group(lab, FOUR, 2, committed=False)
         lab.leads("n2", 2)
@@ -95,7 +95,7 @@ async def test_a_change_that_the_next_leader_knows_is_not_asked_for_again(lab: P
     assert len(nodes.asked) == 1
 
 
-async def test_changes_are_made_in_the_order_in_which_they_were_asked_for(lab: PretendLab) -> None:
+async def test_changes_are_applied_in_request_order(lab: PretendLab) -> None:
     five = Membership(("n1", "n2", "n3", "n4", "n5"))
     lead, nodes = over(
         lab, Obeyed(1, "a change is under way", True), lambda: group(lab, FOUR, 2), lambda: group(lab, five, 3)
@@ -137,6 +137,6 @@ async def test_transfer_is_done_when_its_target_leads(lab: PretendLab) -> None:
         ("replace n3 n4", Membership(("n1", "n2", "n3"), (), ("n4",), ("n1", "n2", "n4")), FOUR),
     ],
 )
-def test_when_a_change_is_done(text: str, done: Membership, not_done: Membership) -> None:
+def test_change_completion_condition(text: str, done: Membership, not_done: Membership) -> None:
     assert is_change_applied(parse(text), done)
     assert not is_change_applied(parse(text), not_done)

@@ -1,4 +1,4 @@
-"""What the nodes of a living lab report of their turns tells why they did what they did."""
+"""The steps that the nodes of a live lab report are enough to explain an election."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ pytestmark = pytest.mark.processes
 
 
 def _all_follow(view: ClusterView) -> bool:
-    """Whoever has never heard of a leader does not miss it."""
+    """Return whether all nodes know the leader. A node that never knew it would not notice its crash."""
     leader = leader_of(view)
     return leader is not None and all(
         node.state is not None and node.state.leader == leader for node in view.nodes.values()
     )
 
 
-async def test_an_election_after_a_crash_has_its_votes_and_its_crash_for_causes(labs: Labs) -> None:
+async def test_election_is_traced_back_to_the_leader_crash(labs: Labs) -> None:
     lab = await labs.open(LabSpec(nodes=3, seed=7, turns=True), stand=False)
     heard: list[Turns] = []
     lab.session.hear_turns(heard.append)
@@ -36,7 +36,7 @@ async def test_an_election_after_a_crash_has_its_votes_and_its_crash_for_causes(
     view = await lab.until(lambda view: leader_of(view) not in (None, old))
     new = leader_of(view)
     await lab.order("messages off")
-    await lab.order("put colour blue")  # each node has heard of it by then
+    await lab.order("put colour blue")  # by then, every node has received the previous command
     count = len(heard)
     assert view.lab is not None
 
@@ -50,7 +50,7 @@ async def test_an_election_after_a_crash_has_its_votes_and_its_crash_for_causes(
     won = next(turn for turn in reversed(leaders(story)) if turn.node == new)
     told = "\n".join(map(render, why_turn(story, won)))
     assert f"{new}'s election timer expires" in told
-    # On a busy machine an election or two may come to nothing first: the crash is what led to the first of them.
+    # On a busy machine, an election or two may fail first. The crash caused the first of them.
     crashed_us = view.nodes[old].since_us - view.lab.at_us
     later = (turn for turn in story.turns if turn.at_us >= crashed_us)
     stood = next(turn for turn in later if (role := turn.change("role")) is not None and role.after == "precandidate")
@@ -60,4 +60,4 @@ async def test_an_election_after_a_crash_has_its_votes_and_its_crash_for_causes(
     ]
 
     await lab.order("put colour red")
-    assert len(heard) == count, "nobody reports any more"
+    assert len(heard) == count, "the nodes have stopped reporting steps"

@@ -1,4 +1,4 @@
-"""What each order does to a lab, and how it is answered: once, whatever happens."""
+"""The effect of each command on a lab. Every command gets exactly one result."""
 
 from __future__ import annotations
 
@@ -26,21 +26,21 @@ async def lab(tmp_path: Path) -> AsyncIterator[PretendLab]:
         yield lab
 
 
-# ---- who asks, and what is answered -------------------------------------------------------------------------------
+# ---- targets and rejections ------------------------------------------------------------------------------------------
 
 
-async def test_roles_are_computed_at_the_moment_the_order_fires(lab: PretendLab) -> None:
+async def test_roles_are_resolved_when_the_command_runs(lab: PretendLab) -> None:
     assert lab.order("isolate leader") == "#1 isolate n1"
     lab.leads("n4", 2)
     assert lab.order("pause leader,leader+1 3s") == "#2 pause n4,n5 for 3s"
-    # Whoever is stopped leads no more, and follows nobody.
+    # A paused node counts as neither leader nor follower.
     assert lab.refused("crash leader") == "there is no leader: name a node, or wait for an election"
     assert lab.order("crash followers.1") == "#3 crash n1"
     began = lab.all_of(FaultBegan)[0]
     assert (began.text, began.asked, began.targets, began.by) == ("isolate n1", "isolate leader", ("n1",), "ada")
 
 
-async def test_an_observer_and_a_line_without_sense_are_refused_and_change_nothing(lab: PretendLab) -> None:
+async def test_observer_and_invalid_commands_are_rejected_without_effect(lab: PretendLab) -> None:
     lab.observers.add("eve")
     assert lab.refused("pause n1", "eve") == "observers cannot run commands"
     assert lab.refused("paws n1").startswith("column 1: unknown command 'paws'")
@@ -49,7 +49,7 @@ async def test_an_observer_and_a_line_without_sense_are_refused_and_change_nothi
     assert lab.children.sent == []
 
 
-async def test_a_lab_that_ends_obeys_nobody(lab: PretendLab) -> None:
+async def test_commands_are_rejected_during_shutdown(lab: PretendLab) -> None:
     lab.lab.begin_shutdown()
     assert lab.refused("pause n1") == "the lab is shutting down"
 
@@ -57,21 +57,21 @@ async def test_a_lab_that_ends_obeys_nobody(lab: PretendLab) -> None:
 # ---- pauses and crashes -------------------------------------------------------------------------------------------
 
 
-async def test_a_paused_node_is_paused_when_the_kernel_says_so(lab: PretendLab) -> None:
+async def test_node_is_shown_paused_only_after_the_kernel_reports_it(lab: PretendLab) -> None:
     lab.ask("pause n2")
     assert lab.children.sent == [("n2.1", "SIGSTOP")]
-    assert lab.process("n2") == "up"  # nobody has said so yet
+    assert lab.process("n2") == "up"  # the stop is not reported yet
     lab.kernel()
     assert lab.process("n2") == "paused"
     lab.order("heal")
     assert lab.process("n2") == "up"
 
 
-async def test_a_crash_ends_the_pause_and_the_next_process_is_never_stopped(lab: PretendLab) -> None:
+async def test_crash_ends_the_pause_and_the_restarted_node_is_not_paused(lab: PretendLab) -> None:
     lab.order("pause n2,n3")
     lab.order("crash n2")
     ended, began = lab.all_of(FaultEnded), lab.all_of(FaultBegan)
-    assert ended == []  # the pause goes on for n3
+    assert ended == []  # n3 is still paused
     assert [(fault.id, fault.text) for fault in began] == [(1, "pause n2,n3"), (1, "pause n3"), (2, "crash n2")]
     assert lab.children.sent == [("n2.1", "SIGSTOP"), ("n3.1", "SIGSTOP"), ("n2.1", "SIGKILL")]
     answer = lab.order("undo")
@@ -81,15 +81,15 @@ async def test_a_crash_ends_the_pause_and_the_next_process_is_never_stopped(lab:
     assert lab.process("n3") == "paused"
 
 
-async def test_what_has_no_process_cannot_be_hit(lab: PretendLab) -> None:
+async def test_down_node_cannot_be_paused_or_crashed(lab: PretendLab) -> None:
     lab.order("crash n2")
     assert lab.refused("pause n2") == "n2 is already down"
     assert lab.refused("crash n2") == "n2 is already down"
-    assert lab.order("crash n2,n3") == "#2 crash n3"  # those that are there
+    assert lab.order("crash n2,n3") == "#2 crash n3"  # only the running nodes
     assert lab.refused("crash n2,n3") == "n2, n3 are already down"
 
 
-async def test_a_node_stays_down_until_the_last_crash_of_it_ends(lab: PretendLab) -> None:
+async def test_node_stays_down_until_its_last_crash_ends(lab: PretendLab) -> None:
     lab.order("crash n2,n3")
     lab.order("restart n3")
     lab.order("crash n3")
@@ -99,7 +99,7 @@ async def test_a_node_stays_down_until_the_last_crash_of_it_ends(lab: PretendLab
     assert lab.process("n3") == "up"
 
 
-async def test_an_order_that_is_refused_for_its_number_changes_nothing(lab: PretendLab) -> None:
+async def test_command_rejected_at_the_fault_limit_changes_nothing(lab: PretendLab) -> None:
     lab.order("pause n2")
     for _ in range(LEASES_MAX - 1):
         lab.order("pause n3 1h")
@@ -109,7 +109,7 @@ async def test_an_order_that_is_refused_for_its_number_changes_nothing(lab: Pret
     assert lab.all_of(FaultEnded) == []
 
 
-async def test_restart_is_for_those_that_are_down(lab: PretendLab) -> None:
+async def test_restart_applies_only_to_down_nodes(lab: PretendLab) -> None:
     assert lab.refused("restart n1,n2") == "n1, n2 are not down: use crash first, or resume for a paused node"
     lab.order("crash n1")
     assert lab.order("restart all") == "restarting n1 from disk"
@@ -141,7 +141,7 @@ async def test_standard_verb_is_shown_but_the_released_verb_is_stored(lab: Prete
     assert [(fault.kind, fault.text) for fault in lab.all_of(FaultBegan)] == [("cut", "cut n1 | n2")]
 
 
-async def test_whoever_wants_all_to_be_well_is_content_when_they_are(lab: PretendLab) -> None:
+async def test_restart_all_and_heal_succeed_on_a_healthy_cluster(lab: PretendLab) -> None:
     for text in ("restart all", "restart followers,minority", "heal all", "heal"):
         assert lab.ask(text).outcome is CommandOutcome.NEEDLESS
     assert lab.refused("restart leader").startswith("n1 is not down")
@@ -150,7 +150,7 @@ async def test_whoever_wants_all_to_be_well_is_content_when_they_are(lab: Preten
     assert lab.order("restart all") == "restarting n3 from disk"
 
 
-async def test_a_process_that_ended_by_itself_stays_down_until_somebody_starts_it(lab: PretendLab) -> None:
+async def test_exited_node_stays_down_until_restarted(lab: PretendLab) -> None:
     lab.dies("n3", 4)
     assert lab.process("n3") == "down"
     assert lab.event_hub.view.nodes["n3"].why == "exited with 4"
@@ -161,7 +161,7 @@ async def test_a_process_that_ended_by_itself_stays_down_until_somebody_starts_i
     assert lab.process("n3") == "up"
 
 
-async def test_what_starts_in_a_frozen_world_stands_still_with_it(lab: PretendLab) -> None:
+async def test_node_started_during_a_freeze_is_frozen(lab: PretendLab) -> None:
     lab.order("crash n2")
     lab.dies("n3", 1)
     lab.order("freeze")
@@ -172,10 +172,10 @@ async def test_what_starts_in_a_frozen_world_stands_still_with_it(lab: PretendLa
     assert {lab.process(node) for node in lab.lab.members.nodes} == {"up"}
 
 
-# ---- the world ----------------------------------------------------------------------------------------------------
+# ---- commands for the whole lab --------------------------------------------------------------------------------------
 
 
-async def test_freeze_holds_everything_and_thaw_lets_go_what_no_pause_holds(lab: PretendLab) -> None:
+async def test_freeze_stops_everything_and_thaw_keeps_pauses(lab: PretendLab) -> None:
     lab.order("pause n4")
     assert lab.order("freeze") == "lab frozen; use resume to continue"
     assert lab.children.stopped == {*lab.lab.members.nodes, "c1"}
@@ -191,16 +191,16 @@ async def test_freeze_holds_everything_and_thaw_lets_go_what_no_pause_holds(lab:
     assert [event.frozen for event in lab.all_of(FreezeChanged)] == [True, False]
 
 
-async def test_undo_is_of_ones_own_faults_only(lab: PretendLab) -> None:
+async def test_undo_ends_only_the_operators_own_faults(lab: PretendLab) -> None:
     lab.order("pause n1", "ada")
     lab.order("pause n2", "bob")
     assert lab.order("undo", "ada") == "ended #1 pause n1"
     assert lab.refused("undo", "ada") == "nothing to undo: you have no active faults"
     assert (lab.process("n1"), lab.process("n2")) == ("up", "paused")
-    assert lab.order("heal", "ada") == "ended #2 pause n2"  # healing is everybody's
+    assert lab.order("heal", "ada") == "ended #2 pause n2"  # heal ends every operator's faults
 
 
-async def test_heal_of_whom_nothing_touches(lab: PretendLab) -> None:
+async def test_heal_without_a_matching_fault(lab: PretendLab) -> None:
     assert lab.order("heal") == "no active faults"
     lab.order("loss n1>n2 20%")
     assert lab.refused("heal n3") == "no fault affects n3"
@@ -208,14 +208,14 @@ async def test_heal_of_whom_nothing_touches(lab: PretendLab) -> None:
     assert lab.order("heal n2") == "ended #1 loss n1 > n2 20%"
 
 
-async def test_many_ended_faults_are_named_in_one_line(lab: PretendLab) -> None:
+async def test_heal_summarizes_many_faults_in_one_line(lab: PretendLab) -> None:
     for node in lab.lab.members.nodes:
         lab.order(f"skew {node} +1s")
     assert lab.order("heal").endswith("#4 skew n4 +1s and 1 more")
     assert lab.all_of(PlanChanged)[-1].plan.nodes == ()
 
 
-async def test_wipe_wants_a_node_without_a_process(lab: PretendLab, tmp_path: Path) -> None:
+async def test_wipe_requires_a_down_node(lab: PretendLab, tmp_path: Path) -> None:
     disk = tmp_path / "nodes" / "n2"
     (disk / "0001.wal").write_bytes(b"x")
     assert lab.refused("wipe n2") == "n2 is still running: use crash before wipe"
@@ -227,15 +227,15 @@ async def test_wipe_wants_a_node_without_a_process(lab: PretendLab, tmp_path: Pa
     assert lab.order("undo") == f"ended #1 crash n2 ({MEMORY_LOST})"  # the wipe itself is over
 
 
-async def test_transfer_goes_to_one_other_voter(lab: PretendLab) -> None:
+async def test_transfer_takes_one_other_voter(lab: PretendLab) -> None:
     assert lab.ask("transfer n1").outcome is CommandOutcome.NEEDLESS
     assert lab.refused("transfer followers") == "transfer takes one node, got 4"
     lab.order("freeze")
     assert lab.refused("transfer n2") == "the lab is frozen: run resume first"
 
 
-async def test_a_node_that_is_added_is_there_for_the_next_line(lab: PretendLab) -> None:
-    """Whoever leads may still have to be found, and asked."""
+async def test_added_node_is_available_to_the_next_command(lab: PretendLab) -> None:
+    """The membership change itself may still be waiting for a leader."""
     lab.executor.execute("ada", 900, "add n6")
     lab.kernel()
     assert lab.order("crash n6") == "#1 crash n6"
@@ -243,7 +243,7 @@ async def test_a_node_that_is_added_is_there_for_the_next_line(lab: PretendLab) 
     assert "n7" not in lab.lab.members.nodes
 
 
-async def test_without_anybody_who_listens(lab: PretendLab, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_rumour_put_and_get_fail_without_a_recipient(lab: PretendLab, monkeypatch: pytest.MonkeyPatch) -> None:
     assert lab.refused("rumour tea") == "no node is running to receive the rumor"
     monkeypatch.setattr(orders, "_OPERATION_WITHIN_S", 0.0)
     for request, text in enumerate(("put a b", "get a"), 900):
@@ -251,7 +251,7 @@ async def test_without_anybody_who_listens(lab: PretendLab, monkeypatch: pytest.
         assert await _answered(lab, request) == (False, "no workload client is connected")
 
 
-async def test_who_asks_before_the_clients_have_come_is_answered_by_the_first(lab: PretendLab) -> None:
+async def test_early_put_is_served_by_the_first_client_to_connect(lab: PretendLab) -> None:
     lab.executor.execute("ada", 900, "put a b")
     party = PretendParty()
     client = lab.collector._greet(cast(ControlConnection, party), Hello("client", "c1"))
@@ -268,20 +268,20 @@ async def _answered(lab: PretendLab, request: int) -> tuple[bool, str]:
 
 
 async def _some_turns() -> None:
-    """Of the loop, for what goes on by itself."""
+    """Let background tasks run for a few event loop iterations."""
     for _ in range(10):
         await asyncio.sleep(0)
 
 
-async def test_the_workload_is_paced(lab: PretendLab) -> None:
+async def test_workload_command_sets_the_rate(lab: PretendLab) -> None:
     assert lab.order("workload on") == "workload: 40 operations per second"
     assert lab.order("workload 7") == "workload: 7 operations per second"
     assert lab.lab.clients.rate_each == 7
     assert lab.order("workload off") == "workload off"
-    assert lab.order("workload on") == "workload: 7 operations per second"  # as it was
+    assert lab.order("workload on") == "workload: 7 operations per second"  # the previous rate
 
 
-async def test_a_field_of_the_policy_is_set_for_those_that_start_later(lab: PretendLab) -> None:
+async def test_set_changes_the_policy_for_nodes_started_later(lab: PretendLab) -> None:
     assert (
         lab.order("set ack_before_fsync on") == "ack_before_fsync set to on; applies to each node when it next starts"
     )
@@ -290,7 +290,7 @@ async def test_a_field_of_the_policy_is_set_for_those_that_start_later(lab: Pret
     assert lab.lab.members.policy.raft.election_min_us == 150_000
 
 
-async def test_a_reset_refuses_what_comes_meanwhile_and_gives_a_clean_cluster(lab: PretendLab, tmp_path: Path) -> None:
+async def test_reset_rejects_concurrent_commands_and_gives_a_clean_cluster(lab: PretendLab, tmp_path: Path) -> None:
     (tmp_path / "nodes" / "n3" / "0001.wal").write_bytes(b"x")
     lab.order("crash n1")
     lab.order("freeze")
@@ -300,7 +300,7 @@ async def test_a_reset_refuses_what_comes_meanwhile_and_gives_a_clean_cluster(la
     assert await lab.event_hub.until(lambda view: not view.faults, 5_000_000)
     lab.kernel()  # all are killed
     assert await lab.event_hub.until(lambda view: len(lab.all_of(PlanChanged)) > plans, 5_000_000)
-    lab.kernel()  # all are started anew
+    lab.kernel()  # all are restarted
     lab.leads("n5", 1)
     assert await lab.event_hub.until(lambda view: view.last_command == "reset", 5_000_000)
     done = [event for event in lab.all_of(CommandDone) if event.request == 900]
@@ -311,7 +311,7 @@ async def test_a_reset_refuses_what_comes_meanwhile_and_gives_a_clean_cluster(la
     assert lab.order("pause n2") == "#2 pause n2"
 
 
-async def test_an_expired_fault_is_told_as_such(lab: PretendLab) -> None:
+async def test_expired_fault_is_reported_as_expired(lab: PretendLab) -> None:
     lab.order("pause n1 1ms")
     assert await lab.event_hub.until(lambda view: not view.faults, 5_000_000)
     lab.kernel()
@@ -320,7 +320,7 @@ async def test_an_expired_fault_is_told_as_such(lab: PretendLab) -> None:
     assert lab.event_hub.view.now_us <= now_us()
 
 
-async def test_everything_stands_once_when_the_next_leader_is_announced(lab: PretendLab) -> None:
+async def test_to_role_leader_freezes_once_at_the_next_election(lab: PretendLab) -> None:
     lab.order("to role leader")
     assert (lab.event_hub.view.until, lab.children.stopped) == ("role leader", set())
     lab.leads("n2", 2)
@@ -333,7 +333,7 @@ async def test_everything_stands_once_when_the_next_leader_is_announced(lab: Pre
     assert lab.children.stopped == set(), "once"
 
 
-async def test_whoever_stands_may_run_to_the_next_leader_and_take_it_back(lab: PretendLab) -> None:
+async def test_to_role_leader_resumes_a_frozen_lab_and_thaw_cancels_it(lab: PretendLab) -> None:
     lab.order("freeze")
     lab.order("to role leader")
     assert lab.children.stopped == set()
@@ -342,8 +342,8 @@ async def test_whoever_stands_may_run_to_the_next_leader_and_take_it_back(lab: P
     assert not lab.event_hub.view.frozen
 
 
-async def test_pace_goes_by_steps_however_quickly_they_are_asked_for(lab: PretendLab) -> None:
-    for _ in range(3):  # before anybody has seen the first
+async def test_rapid_pace_commands_each_move_one_step(lab: PretendLab) -> None:
+    for _ in range(3):  # without waiting for the previous result
         lab.executor.execute("ada", 0, "pace slower")
     assert lab.event_hub.view.plan.pace == 0.1
     assert lab.refused("pace slower") == "already at the slowest pace"

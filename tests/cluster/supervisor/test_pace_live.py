@@ -19,8 +19,8 @@ def states(view: ClusterView) -> dict[NodeId, NodeState]:
     return {node: seen.state for node, seen in view.nodes.items() if seen.state is not None}
 
 
-async def beats(lab: Listener, for_us: Micros) -> float:
-    """Messages in a second of the lab's time: heartbeats, gossip, and the answers.
+async def message_rate(lab: Listener, for_us: Micros) -> float:
+    """Return the messages sent per second of lab time: heartbeats, gossip and their responses.
 
     Measured between two states of each node, because at a slow pace a state arrives sooner in lab time.
     """
@@ -33,18 +33,18 @@ async def beats(lab: Listener, for_us: Micros) -> float:
     )
 
 
-async def after_a_cut(lab: Listener) -> tuple[Micros, Micros]:
+async def measure_failover(lab: Listener) -> tuple[Micros, Micros]:
     """Return the failover time, and the silence before a conviction, both in lab time."""
     since = len(lab.heard)
     old = leader_of(lab.view)
     cut = await lab.fault("cut leader,followers.1 | rest")
 
     def happened() -> tuple[RoleTaken, Verdict] | None:
-        news = lab.heard[since:]
+        events = lab.heard[since:]
         leaders = [
-            event for event in news if isinstance(event, RoleTaken) and event.role == "leader" and event.node != old
+            event for event in events if isinstance(event, RoleTaken) and event.role == "leader" and event.node != old
         ]
-        verdicts = [event for event in news if isinstance(event, Verdict) and event.convicted]
+        verdicts = [event for event in events if isinstance(event, Verdict) and event.convicted]
         return (leaders[0], verdicts[0]) if leaders and verdicts else None
 
     await lab.until(lambda _: happened())
@@ -54,32 +54,33 @@ async def after_a_cut(lab: Listener) -> tuple[Micros, Micros]:
     return lab_us(lab.view, elected.at_us) - lab_us(lab.view, cut.at_us), verdict.silence_us
 
 
-async def healed(lab: Listener) -> None:
+async def heal(lab: Listener) -> None:
     await lab.order("heal")
     await lab.until(standing)
     await lab.until(lambda view: view.acked is not None)
 
 
-async def test_a_slow_cluster_is_the_same_cluster(labs: Labs) -> None:
+@pytest.mark.exhaustive
+async def test_slowed_cluster_behaves_the_same_in_lab_time(labs: Labs) -> None:
     lab = await labs.open(LabSpec(nodes=5, seed=17, workload_rate=0))
-    usual = await beats(lab, 3 * SECOND)
+    usual = await message_rate(lab, 3 * SECOND)
     before = len(lab.heard)
     await lab.order("pace 1/10")
-    assert await beats(lab, SECOND) == pytest.approx(usual, rel=0.1)
+    assert await message_rate(lab, SECOND) == pytest.approx(usual, rel=0.1)
     assert not [event for event in lab.heard[before:] if isinstance(event, RoleTaken | ClockGap | Verdict)], (
         "a change of pace is no fault"
     )
-    elected_us, silence_us = await after_a_cut(lab)
+    elected_us, silence_us = await measure_failover(lab)
     # One timeout of 150 to 300 ms from the last heartbeat, up to 50 ms before the partition; two after a split vote.
     assert 100 * MS <= elected_us <= 630 * MS
     before = len(lab.heard)
     await lab.order("pace 1")
-    await healed(lab)
+    await heal(lab)
     assert not [event for event in lab.heard[before:] if isinstance(event, ClockGap)]
-    # At this pace a busy machine is ten times as late, by the lab's time; it is never early.
+    # At full speed, scheduling delays weigh ten times more in lab time. They only add, so take the minimum.
     silences_us = []
     for _ in range(3):
-        silences_us.append((await after_a_cut(lab))[1])
-        await healed(lab)
+        silences_us.append((await measure_failover(lab))[1])
+        await heal(lab)
     assert silence_us == pytest.approx(min(silences_us), rel=0.1)
     assert {light.state for light in lab.view.lights.values()} == {"ok"}

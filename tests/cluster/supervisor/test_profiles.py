@@ -1,4 +1,4 @@
-"""Profiles keep the laws of timing, every mistake can be made, and a lab that cannot be is refused in words."""
+"""Timing constraints of the profiles, injected bugs, and validation of lab specs."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from cluster.telemetry.control import LabSpec
 
 @pytest.mark.parametrize("profile", PROFILES)
 @pytest.mark.parametrize("nodes", [1, 5, 20, 21, 50, 100])
-def test_a_heartbeat_is_a_third_of_the_smallest_election_timeout_or_less(profile: str, nodes: int) -> None:
+def test_heartbeat_is_at_most_a_third_of_the_election_timeout(profile: str, nodes: int) -> None:
     raft = policy_of(LabSpec(profile=profile, nodes=nodes)).raft
     assert raft.heartbeat_us * 3 <= raft.election_min_us < raft.election_max_us
     assert raft.storage_stall_us > raft.election_max_us
@@ -33,7 +33,7 @@ def test_a_heartbeat_is_a_third_of_the_smallest_election_timeout_or_less(profile
 
 
 @pytest.mark.parametrize("profile", PROFILES)
-def test_many_nodes_speak_less_often_and_are_suspected_later(profile: str) -> None:
+def test_large_clusters_use_longer_intervals_and_timeouts(profile: str) -> None:
     few, many = policy_of(LabSpec(profile=profile, nodes=20)), policy_of(LabSpec(profile=profile, nodes=21))
     assert (few.gossip, few.detect) == (PROFILES[profile].gossip, PROFILES[profile].detect)
     assert many.gossip.interval_us == max(few.gossip.interval_us, 250_000)
@@ -44,25 +44,25 @@ def test_many_nodes_speak_less_often_and_are_suspected_later(profile: str) -> No
 
 
 @pytest.mark.parametrize("profile", PROFILES)
-def test_in_a_new_lab_one_voter_stands_at_once_and_the_others_a_heartbeat_apart(profile: str) -> None:
+def test_first_election_timeouts_are_staggered_by_one_heartbeat(profile: str) -> None:
     policy = policy_of(LabSpec(profile=profile))
     waits = [with_quick_first_election(policy, place).raft.first_election_us for place in range(3)]
     assert 0 < waits[0] < policy.raft.heartbeat_us / 10
     assert [later - earlier for earlier, later in pairwise(waits)] == [policy.raft.heartbeat_us] * 2
 
 
-def test_zero_is_a_seed_and_none_is_drawn() -> None:
+def test_seed_zero_is_kept_and_a_missing_seed_is_random() -> None:
     check_spec(LabSpec(seed=0))
     assert seeded(LabSpec(seed=0)).seed == 0
     assert 1 <= (seeded(LabSpec()).seed or 0) <= 0xFFFF
 
 
-def test_no_profile_makes_a_mistake() -> None:
+def test_no_profile_has_an_injected_bug() -> None:
     assert all(mistakes_in(policy) == () for policy in PROFILES.values())
 
 
-def _yes_or_no(policy: Policy) -> dict[tuple[str, str], bool]:
-    """Every boolean field of every part: two parts may have one of the same name."""
+def _boolean_fields(policy: Policy) -> dict[tuple[str, str], bool]:
+    """Return every boolean policy field by section and name, because two sections may share a name."""
     parts = {name: getattr(policy, name) for name in policy.__struct_fields__}
     return {
         (name, field): getattr(part, field)
@@ -74,20 +74,22 @@ def _yes_or_no(policy: Policy) -> dict[tuple[str, str], bool]:
 
 
 @pytest.mark.parametrize("mistake", mistakes())
-def test_every_mistake_can_be_made_and_is_named(mistake: str) -> None:
+def test_each_injected_bug_changes_exactly_its_field(mistake: str) -> None:
     policy = policy_of(LabSpec(mistakes=(mistake,)))
     assert mistakes_in(policy) == (mistake,)
-    changed = {where[1] for where, value in _yes_or_no(policy).items() if value != _yes_or_no(Policy())[where]}
+    changed = {
+        where[1] for where, value in _boolean_fields(policy).items() if value != _boolean_fields(Policy())[where]
+    }
     assert changed == {mistake}
 
 
-def test_every_yes_or_no_of_raft_is_a_mistake_one_way() -> None:
+def test_every_boolean_raft_field_is_an_injectable_bug() -> None:
     booleans = {field for field in RaftPolicy.__struct_fields__ if isinstance(getattr(RaftPolicy(), field), bool)}
     assert booleans <= set(mistakes())
     assert set(mistakes_in(policy_of(LabSpec(mistakes=tuple(mistakes()))))) == set(mistakes())
 
 
-def test_a_policy_given_whole_is_taken_as_it_is() -> None:
+def test_explicit_policy_is_used_unchanged() -> None:
     own = Policy(raft=RaftPolicy(heartbeat_us=7_000))
     assert policy_of(LabSpec(policy=own, nodes=50)) == own
 
@@ -95,7 +97,7 @@ def test_a_policy_given_whole_is_taken_as_it_is() -> None:
 @pytest.mark.parametrize(
     ("nodes", "voters", "named"), [(1, 0, 1), (4, 0, 4), (5, 0, 5), (50, 0, 5), (50, 7, 7), (3, 3, 3)]
 )
-def test_who_votes(nodes: int, voters: int, named: int) -> None:
+def test_voters_are_the_first_nodes(nodes: int, voters: int, named: int) -> None:
     spec = LabSpec(nodes=nodes, voters=voters)
     assert len(nodes_of(spec)) == nodes
     assert voters_of(spec) == tuple(f"n{number}" for number in range(1, named + 1))
@@ -116,7 +118,7 @@ def test_who_votes(nodes: int, voters: int, named: int) -> None:
         ({"mistakes": ("heartbeat_us",)}, "unknown bug 'heartbeat_us'"),
     ],
 )
-def test_a_lab_that_cannot_be_is_refused_in_one_line(change: dict[str, object], reason: str) -> None:
+def test_invalid_spec_is_rejected_with_a_reason(change: dict[str, object], reason: str) -> None:
     check_spec(LabSpec())
     with pytest.raises(UsageError) as refused:
         check_spec(msgspec.structs.replace(LabSpec(), **change))

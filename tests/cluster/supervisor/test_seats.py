@@ -1,4 +1,4 @@
-"""Seats: a slow one loses states and no fact, a lost one is noticed, and the last operator's leaving is the end."""
+"""Attached clients: event coalescing for slow readers, limits, disconnection, and shutdown after the last operator."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ from tests.cluster.telemetry.happened import opened, ops, process, state
 
 
 class PretendParty:
-    """A connection that remembers what was sent."""
+    """A fake connection that records what was sent."""
 
     def __init__(self) -> None:
         self.busy = False
@@ -60,7 +60,7 @@ class PretendParty:
 
 
 class Room:
-    """Seats over pretended connections."""
+    """A client registry with fake connections."""
 
     def __init__(self, *, ends: bool = True) -> None:
         self.event_hub = EventHub()
@@ -74,36 +74,36 @@ class Room:
             lambda _: None,
         )
 
-    def sit(self, name: str = "", *, observer: bool = False) -> tuple[Seat, PretendParty]:
+    def attach(self, name: str = "", *, observer: bool = False) -> tuple[Seat, PretendParty]:
         party = PretendParty()
         seat = self.seats.greet(cast(ControlConnection, party), Hello("seat", name, observer=observer))
         assert isinstance(seat, Seat)
         return seat, party
 
 
-# ---- what waits for a slow seat -----------------------------------------------------------------------------------
+# ---- pending events --------------------------------------------------------------------------------------------------
 
 
-def _fact(number: int) -> CommandDone:
+def _event(number: int) -> CommandDone:
     return CommandDone(number, "ada", number, "heal", True, "")
 
 
-def test_facts_and_states_keep_their_order() -> None:
+def test_events_keep_their_order() -> None:
     pending = PendingEvents()
-    events: list[Event] = [_fact(1), state("n1", 2), state("n1", 3), _fact(4), ops(5)]
+    events: list[Event] = [_event(1), state("n1", 2), state("n1", 3), _event(4), ops(5)]
     assert all(pending.add(event, coalesce=False) for event in events)
     assert pending.take(2) == tuple(events[:2])
     assert pending.take(9) == tuple(events[2:])
     assert len(pending) == 0
 
 
-def test_of_what_is_periodic_a_slow_seat_keeps_the_newest() -> None:
+def test_periodic_events_are_coalesced_to_the_newest() -> None:
     pending = PendingEvents()
     events: list[Event] = [
         state("n1", 1),
         state("n2", 2),
         Heartbeat(3, 0),
-        _fact(4),
+        _event(4),
         state("n1", 5),
         ops(6),
         Heartbeat(7, 0),
@@ -114,7 +114,7 @@ def test_of_what_is_periodic_a_slow_seat_keeps_the_newest() -> None:
     assert pending.take(99) == (events[1], events[3], events[4], events[6], events[7])
 
 
-def test_what_was_sent_is_not_taken_back_by_what_is_newer() -> None:
+def test_sent_event_is_not_coalesced() -> None:
     pending = PendingEvents()
     pending.add(state("n1", 1), coalesce=True)
     assert pending.take(1) == (state("n1", 1),)
@@ -122,30 +122,30 @@ def test_what_was_sent_is_not_taken_back_by_what_is_newer() -> None:
     assert pending.take(9) == (state("n1", 2),)
 
 
-def test_too_many_facts_are_refused_and_states_are_not() -> None:
+def test_bound_applies_only_to_non_periodic_events() -> None:
     pending = PendingEvents(bound=3)
-    assert [pending.add(_fact(number), coalesce=True) for number in range(5)] == [True, True, True, False, False]
+    assert [pending.add(_event(number), coalesce=True) for number in range(5)] == [True, True, True, False, False]
     assert pending.add(state("n1", 9), coalesce=True)
     assert len(pending.take(99)) == 4
 
 
 @given(st.lists(st.integers(0, 5), max_size=300))
-def test_memory_is_bounded_whatever_comes(kinds: list[int]) -> None:
+def test_pending_events_are_bounded_for_any_input(kinds: list[int]) -> None:
     pending = PendingEvents(bound=10)
     for at, kind in enumerate(kinds):
-        event = (_fact(at), state("n1", at), state("n2", at), Heartbeat(at, 0), ops(at), _fact(at))[kind]
+        event = (_event(at), state("n1", at), state("n2", at), Heartbeat(at, 0), ops(at), _event(at))[kind]
         pending.add(event, coalesce=True)
     assert len(pending) <= 10 + 4
     told = [event.at_us for event in pending.take(999)]
     assert told == sorted(told)
 
 
-# ---- sitting down -------------------------------------------------------------------------------------------------
+# ---- attaching -------------------------------------------------------------------------------------------------------
 
 
-async def test_a_seat_is_told_all_that_is_known_and_then_everything_that_happens() -> None:
+async def test_client_receives_the_current_view_and_then_events() -> None:
     room = Room()
-    seat, party = room.sit("ada")
+    seat, party = room.attach("ada")
     welcome = party.sent[0]
     assert isinstance(welcome, Welcome)
     assert (welcome.seat, welcome.view.lab) == ("ada", opened())
@@ -155,44 +155,44 @@ async def test_a_seat_is_told_all_that_is_known_and_then_everything_that_happens
     assert room.seats.has_had_operator
 
 
-async def test_there_is_a_seat_however_much_was_refused() -> None:
-    """All that is known goes out in one frame."""
+async def test_client_can_attach_after_many_long_rejected_commands() -> None:
+    """The whole view must fit in one frame."""
     room = Room()
     line = "é" * LINE_CHARS_MAX
     room.event_hub.tell(
         *(CommandDone(number, "ada", number, line, False, f"what is {line}?") for number in range(1_000))
     )
-    _, party = room.sit("bob")
+    _, party = room.attach("bob")
     assert isinstance(party.sent[0], Welcome)
 
 
 async def test_names_are_unique_and_bounded() -> None:
     room = Room()
-    names = [room.sit(name)[0].name for name in ("ada", "ada", "ada", "", "x" * 99, "\x1b\n")]
+    names = [room.attach(name)[0].name for name in ("ada", "ada", "ada", "", "x" * 99, "\x1b\n")]
     assert names == ["ada", "ada2", "ada3", "seat", "x" * 40, "seat2"]
 
 
-async def test_seats_are_bounded() -> None:
+async def test_client_count_is_bounded() -> None:
     room = Room()
     for _ in range(SEATS_MAX):
-        room.sit("ada")
+        room.attach("ada")
     with pytest.raises(ProtocolError, match=f"maximum {SEATS_MAX}"):
-        room.sit("ada")
+        room.attach("ada")
 
 
-async def test_an_order_is_carried_on_with_its_seat_and_number() -> None:
+async def test_command_is_forwarded_with_its_client_and_request_id() -> None:
     room = Room()
-    seat, _ = room.sit("ada")
+    seat, _ = room.attach("ada")
     seat.received(Ask(7, "heal"))
     assert room.asked == [("ada", 7, "heal", False)]
     with pytest.raises(ProtocolError, match="unexpected Batch"):
         seat.received(Batch(()))
 
 
-async def test_many_orders_at_once_leave_the_others_their_turns(monkeypatch: pytest.MonkeyPatch) -> None:
-    """In order, and a goodbye among them is heard in its place. Each order takes a thousandth of a second."""
+async def test_command_burst_yields_to_the_event_loop(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Commands take 1 ms each and run in order. The goodbye is handled after the commands that precede it."""
     room = Room()
-    seat, _ = room.sit("ada")
+    seat, _ = room.attach("ada")
     monkeypatch.setattr(asyncio.get_running_loop(), "time", lambda: len(room.asked) / 1_000)
     for number in range(30):
         seat.received(Ask(number, "heal"))
@@ -206,9 +206,9 @@ async def test_many_orders_at_once_leave_the_others_their_turns(monkeypatch: pyt
     assert turns > 3
 
 
-async def test_more_orders_at_once_than_any_hand_gives_are_the_end_of_a_seat() -> None:
+async def test_too_many_pending_commands_disconnect_the_client() -> None:
     room = Room()
-    seat, _ = room.sit("ada")
+    seat, _ = room.attach("ada")
     for number in range(2_001):
         seat.received(Ask(number, "heal"))
     with pytest.raises(ProtocolError, match="more than 2000 pending commands from ada"):
@@ -218,7 +218,7 @@ async def test_more_orders_at_once_than_any_hand_gives_are_the_end_of_a_seat() -
     assert len(room.asked) == 1
 
 
-async def test_plans_of_many_links_that_nobody_reads_are_few() -> None:
+async def test_few_large_fault_plans_are_queued() -> None:
     """Each takes as much memory as a hundred other events."""
     pending = PendingEvents(bound=1_000)
     plan = PlanChanged(1, FaultPlan(1, (LinkFault("n1", "n2"),) * 2_450), ())
@@ -230,7 +230,7 @@ async def test_plans_of_many_links_that_nobody_reads_are_few() -> None:
 
 async def test_observer_commands_are_marked_even_after_its_goodbye() -> None:
     room = Room()
-    eve, _ = room.sit("eve", observer=True)
+    eve, _ = room.attach("eve", observer=True)
     eve.received(Ask(1, "heal"))
     eve.received(Goodbye())
     eve.received(Ask(2, "heal"))
@@ -242,25 +242,25 @@ async def test_observer_commands_are_marked_even_after_its_goodbye() -> None:
 # ---- reading slowly -----------------------------------------------------------------------------------------------
 
 
-async def test_a_seat_that_does_not_read_is_sent_nothing_until_it_does() -> None:
+async def test_busy_client_is_sent_nothing_until_writable() -> None:
     room = Room()
-    seat, party = room.sit("ada")
+    seat, party = room.attach("ada")
     seat.flush()
     party.busy = True
     told = len(party.heard)
     for at in range(1_000):
         room.event_hub.tell(state("n1", at), Heartbeat(at, 0))
-    room.event_hub.tell(_fact(1_000))
+    room.event_hub.tell(_event(1_000))
     seat.flush()
     assert len(party.heard) == told
     party.busy = False
     seat.writable()
-    assert party.heard[told:] == [state("n1", 999), Heartbeat(999, 0), _fact(1_000)]
+    assert party.heard[told:] == [state("n1", 999), Heartbeat(999, 0), _event(1_000)]
 
 
-async def test_turns_come_together_before_what_was_told_after_them_and_missed_ones_are_counted() -> None:
+async def test_steps_are_sent_before_later_events_and_missed_ones_are_counted() -> None:
     room = Room()
-    seat, party = room.sit("ada")
+    seat, party = room.attach("ada")
     seat.received(HearTurns())
     seat.flush()
     told = len(party.sent)
@@ -270,9 +270,9 @@ async def test_turns_come_together_before_what_was_told_after_them_and_missed_on
 
     pass_on(b"a")
     pass_on(b"b")
-    room.event_hub.tell(_fact(1))
+    room.event_hub.tell(_event(1))
     seat.flush()
-    assert party.sent[told:] == [Turns("n1", b"a"), Turns("n1", b"b"), Heard((_fact(1),))]
+    assert party.sent[told:] == [Turns("n1", b"a"), Turns("n1", b"b"), Heard((_event(1),))]
     party.busy = True
     pass_on(b"c")
     party.busy = False
@@ -281,19 +281,19 @@ async def test_turns_come_together_before_what_was_told_after_them_and_missed_on
     assert party.sent[-1] == Turns("n1", b"d", missed=1)
 
 
-async def test_a_seat_that_is_too_slow_for_facts_is_sent_away() -> None:
+async def test_client_that_overflows_its_queue_is_disconnected() -> None:
     room = Room()
-    seat, party = room.sit("ada")
+    seat, party = room.attach("ada")
     seat._pending = PendingEvents(bound=5)
     party.busy = True
-    room.event_hub.tell(*map(_fact, range(6)))
+    room.event_hub.tell(*map(_event, range(6)))
     assert party.aborted
 
 
-async def test_plans_of_many_links_reach_a_seat_in_several_frames() -> None:
-    """A script that breaks fifty nodes forty times in one breath."""
+async def test_large_fault_plans_are_split_across_frames() -> None:
+    """A script injects faults into 50 nodes 40 times in a row."""
     room = Room()
-    seat, party = room.sit("ada")
+    seat, party = room.attach("ada")
     nodes = [f"n{number}" for number in range(1, 51)]
     links = tuple(LinkFault(a, b, loss=0.1, lease=1) for a in nodes for b in nodes if a != b)
     plans = [PlanChanged(version, FaultPlan(version, links), ()) for version in range(1, 51)]
@@ -303,57 +303,57 @@ async def test_plans_of_many_links_reach_a_seat_in_several_frames() -> None:
     assert [event for event in party.heard if isinstance(event, PlanChanged)] == plans
 
 
-# ---- leaving ------------------------------------------------------------------------------------------------------
+# ---- detaching -------------------------------------------------------------------------------------------------------
 
 
-async def test_the_last_operator_ends_the_lab_and_still_hears_the_end() -> None:
+async def test_last_operator_stops_the_lab_and_stays_connected() -> None:
     room = Room()
-    (ada, at_ada), (bob, at_bob) = room.sit("ada"), room.sit("bob")
-    room.sit("eve", observer=True)
+    (ada, at_ada), (bob, at_bob) = room.attach("ada"), room.attach("bob")
+    room.attach("eve", observer=True)
     ada.received(Goodbye())
     assert room.deserted == []
     assert at_ada.closed
     bob.received(Goodbye())
     assert room.deserted == [False]
-    assert not at_bob.closed  # it waits to hear how the lab ended
-    bob.received(Goodbye())  # said twice, counted once
+    assert not at_bob.closed  # it waits for the lab's final event
+    bob.received(Goodbye())  # a repeated goodbye is ignored
     assert room.deserted == [False]
 
 
-async def test_an_observer_ends_nothing_by_leaving() -> None:
+async def test_observer_cannot_stop_the_lab() -> None:
     room = Room()
-    room.sit("ada")
-    eve, at_eve = room.sit("eve", observer=True)
+    room.attach("ada")
+    eve, at_eve = room.attach("eve", observer=True)
     eve.received(Goodbye(end=True))
     assert room.deserted == []
     assert at_eve.closed
 
 
-async def test_an_operator_may_end_the_lab_for_everyone() -> None:
+async def test_operator_can_stop_the_lab_for_everyone() -> None:
     room = Room()
-    ada, _ = room.sit("ada")
-    room.sit("bob")
+    ada, _ = room.attach("ada")
+    room.attach("bob")
     ada.received(Goodbye(end=True))
     assert room.deserted == [True]
 
 
-async def test_a_broken_connection_is_a_leaving_told_once() -> None:
+async def test_broken_connection_detaches_the_client_once() -> None:
     room = Room(ends=False)
-    ada, _ = room.sit("ada")
-    room.sit("bob")
+    ada, _ = room.attach("ada")
+    room.attach("bob")
     ada.ended()
     ada.ended()
     assert room.event_hub.view.seats == ("bob",)
     assert room.deserted == []
-    again, _ = room.sit("ada")
+    again, _ = room.attach("ada")
     assert again.name == "ada"
 
 
-async def test_at_the_end_everyone_is_sent_what_is_left_and_hung_up_on() -> None:
+async def test_close_flushes_and_disconnects_every_client() -> None:
     room = Room()
-    ada, at_ada = room.sit("ada")
+    ada, at_ada = room.attach("ada")
     at_ada.busy = True
-    room.event_hub.tell(_fact(5))
+    room.event_hub.tell(_event(5))
 
     def hang_up() -> None:
         at_ada.closed = True
@@ -362,16 +362,16 @@ async def test_at_the_end_everyone_is_sent_what_is_left_and_hung_up_on() -> None
     at_ada.close = hang_up  # type: ignore[method-assign]
     await room.seats.close(1.0)
     assert at_ada.closed
-    assert _fact(5) in at_ada.heard
+    assert _event(5) in at_ada.heard
 
 
-async def test_who_rests_keeps_the_seat_and_is_welcomed_to_what_is_known_by_then() -> None:
+async def test_paused_client_stays_attached_and_gets_a_fresh_view() -> None:
     room = Room()
-    ada, at_ada = room.sit("ada")
+    ada, at_ada = room.attach("ada")
     ada.received(PauseEvents(True))
     await asyncio.sleep(0)
     before = len(at_ada.sent)
-    for number in range(30_000):  # more facts than a seat may have waiting
+    for number in range(30_000):  # more events than a client's queue holds
         room.event_hub.tell(CommandDone(number, "bob", number, "heal", True, ""))
     assert (room.event_hub.view.seats, at_ada.aborted, len(at_ada.sent)) == (("ada",), False, before)
     ada.received(PauseEvents(False))
@@ -379,15 +379,15 @@ async def test_who_rests_keeps_the_seat_and_is_welcomed_to_what_is_known_by_then
     (welcome,) = at_ada.sent[before:]
     assert isinstance(welcome, Welcome)
     assert welcome.view == room.event_hub.view
-    room.event_hub.tell(_fact(30_000))
+    room.event_hub.tell(_event(30_000))
     ada.flush()
-    assert at_ada.heard[-1] == _fact(30_000)
+    assert at_ada.heard[-1] == _event(30_000)
     assert room.deserted == []
 
 
-async def test_who_rests_still_hears_the_end() -> None:
+async def test_paused_client_still_receives_lab_closed() -> None:
     room = Room()
-    ada, at_ada = room.sit("ada")
+    ada, at_ada = room.attach("ada")
     ada.received(PauseEvents(True))
     await asyncio.sleep(0)
     room.event_hub.tell(LabClosed(1, True, "over"))

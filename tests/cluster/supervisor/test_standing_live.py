@@ -1,4 +1,4 @@
-"""Standing still costs a real cluster nothing: no election, no gap, no suspicion, and no client gives up."""
+"""Freezing a live cluster causes no election, clock gap, suspicion or client timeout."""
 
 from __future__ import annotations
 
@@ -15,18 +15,18 @@ from tui.select.drawing.signs import states_of
 
 pytestmark = pytest.mark.processes
 
-# A second of silence is noticed by every part of it, and less than that is a busy machine.
+# Every component notices one second of silence. Shorter delays can come from a busy machine.
 STEADY = Policy(raft=PROFILES["lan"].raft, detect=PROFILES["wan"].detect, freeze_gap_us=SECOND)
 
 
 @pytest.mark.parametrize("cut", ["", "cut followers.1,followers.2 | rest"], ids=["under load", "under a cut"])
-async def test_going_on_is_no_fault(labs: Labs, cut: str) -> None:
+@pytest.mark.exhaustive
+async def test_freeze_and_thaw_do_not_disturb_the_cluster(labs: Labs, cut: str) -> None:
     lab = await labs.open(LabSpec(nodes=5, seed=11, workload_rate=200, policy=STEADY))
     if cut:
         await lab.order(cut)
-        await lab.until(
-            lambda view: sum(verdict.convicted for verdict in view.verdicts) >= 12
-        )  # each of both sides, of the other
+        # Each node convicts every node on the other side of the partition.
+        await lab.until(lambda view: sum(verdict.convicted for verdict in view.verdicts) >= 12)
     await lab.until(lambda view: view.ops and view.ops.ok > 100)
     before = len(lab.heard)
     await lab.order("freeze")
@@ -43,7 +43,8 @@ async def test_going_on_is_no_fault(labs: Labs, cut: str) -> None:
     assert {light.state for light in after.lights.values()} == {"ok"}
 
 
-async def test_two_leaders_stand_for_as_long_as_one_likes(labs: Labs) -> None:
+@pytest.mark.exhaustive
+async def test_freeze_on_election_shows_the_stale_and_the_new_leader(labs: Labs) -> None:
     lab = await labs.open(LabSpec(nodes=5, seed=13, policy=STEADY))
     old = leader_of(lab.view)
     await lab.order("to role leader")
@@ -54,7 +55,7 @@ async def test_two_leaders_stand_for_as_long_as_one_likes(labs: Labs) -> None:
     assert new is not None
     leader = view.nodes[new].state
     assert leader is not None
-    assert len(leader.progress) == 4, "it has told what it knows of the others, though it has led for a moment only"
+    assert len(leader.progress) == 4, "the new leader reported its followers' progress before the freeze"
     assert {node: state for node, state in states_of(view).items() if state in ("leader", "stale")} == {
         new: "leader",
         old: "stale",
@@ -68,7 +69,7 @@ async def test_two_leaders_stand_for_as_long_as_one_likes(labs: Labs) -> None:
     assert not [event for event in lab.heard if isinstance(event, ClockGap)]
 
 
-async def test_a_pause_that_outlasts_it_is_still_noticed(labs: Labs) -> None:
+async def test_clock_gap_of_a_pause_excludes_the_frozen_time(labs: Labs) -> None:
     lab = await labs.open(LabSpec(nodes=3, seed=12, policy=STEADY))
     await lab.order("pause n1 2s")
     await lab.order("freeze")
@@ -77,4 +78,4 @@ async def test_a_pause_that_outlasts_it_is_still_noticed(labs: Labs) -> None:
     await lab.until(lambda view: view.nodes["n1"].process == "up" and lab.all_of(ClockGap))
     (gap,) = lab.all_of(ClockGap)
     assert gap.node == "n1"
-    assert 1.5 * SECOND < gap.gap_us < 3 * SECOND, "the two seconds of the pause, and not what all have stood"
+    assert 1.5 * SECOND < gap.gap_us < 3 * SECOND, "the 2 s pause, without the frozen time"

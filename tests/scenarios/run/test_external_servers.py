@@ -1,4 +1,4 @@
-"""A fault of somebody else's servers is refused in one line; one of the way to them is not."""
+"""Faults inside external servers are rejected. Faults on the links to them are allowed."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def card_with(fault: Fault) -> Card:
         Fault(do="slow", target="kv.leader > kv.followers", at_ms=1, delay_ms=1),
     ],
 )
-def test_a_fault_within_somebody_elses_servers_is_refused(fault: Fault) -> None:
+def test_fault_inside_external_servers_is_rejected(fault: Fault) -> None:
     with pytest.raises(UsageError) as caught:
         check_external_servers(card_with(fault), RAFT, URLS)
     said = f"--backend kv: fault[1] of stale-lock-holder ({fault.do}) requires servers that the run starts"
@@ -48,14 +48,14 @@ def test_a_fault_within_somebody_elses_servers_is_refused(fault: Fault) -> None:
 
 
 @pytest.mark.parametrize("given", ["etcd://127.0.0.1:2379", "etcd"])
-def test_a_run_by_hand_wants_servers_that_can_stand_still(given: str) -> None:
+def test_manual_run_requires_servers_that_can_be_frozen(given: str) -> None:
     with pytest.raises(UsageError, match="--backend kv: a manual run"):
         check_they_can_stand(STALE, RAFT, {"kv": (given,)})
     check_they_can_stand(STALE, STALE.toggles("broken"), {"kv": (given,)})  # which does not use them
     check_they_can_stand(STALE, STALE.toggles("broken"), {"redis": ("redis-server",)})
 
 
-def test_links_of_a_program_that_stands_in_lose_no_single_messages() -> None:
+def test_message_loss_is_rejected_for_a_substitute_program() -> None:
     lossy = card_with(Fault(do="loss", target="kv1 | kv2 kv3", at_ms=1, percent=3))
     with pytest.raises(UsageError, match=r"\(loss\) requires the built-in Raft cluster$"):
         check_external_servers(lossy, RAFT, {"kv": ("etcd",)})
@@ -63,8 +63,8 @@ def test_links_of_a_program_that_stands_in_lose_no_single_messages() -> None:
         check_external_servers(lossy, RAFT, URLS)
 
 
-def test_what_only_our_own_group_can_do_is_asked_of_no_other() -> None:
-    """A read under a leader's lease, and a policy: etcd has neither."""
+def test_features_of_the_built_in_raft_are_rejected_for_etcd() -> None:
+    """etcd supports neither leader lease reads nor policy settings."""
     card = load("stale-config-read").card
     serializable = card.toggles("broken")
     check_external_servers(card, serializable, {"kv": ("etcd",)})
@@ -87,13 +87,13 @@ def test_what_only_our_own_group_can_do_is_asked_of_no_other() -> None:
         Fault(do="kill", target="w2", at_ms=1),
     ],
 )
-def test_the_way_to_them_may_be_broken_and_so_may_what_is_ours(fault: Fault) -> None:
+def test_faults_on_links_and_own_processes_are_allowed(fault: Fault) -> None:
     check_external_servers(card_with(fault), RAFT, URLS)
 
 
 @pytest.fixture
 def asked(monkeypatch: pytest.MonkeyPatch) -> dict[str, ProbeRequest]:
-    """What servers were asked; of an etcd, all say that a lease lives for two seconds at least."""
+    """Record the probe requests. Every etcd reports a minimum lease of 2 s."""
     heard: dict[str, ProbeRequest] = {}
 
     def answer(questions: dict[str, ProbeRequest]) -> dict[str, ProbeResult]:
@@ -118,20 +118,20 @@ def asked(monkeypatch: pytest.MonkeyPatch) -> dict[str, ProbeRequest]:
         ("2000", 4.0, 4.0),
     ],
 )
-def test_a_run_is_as_slow_as_the_leases_of_an_etcd(
+def test_time_scale_is_raised_to_the_minimum_etcd_lease(
     ttl_ms: str, scale: float, possible: float, asked: dict[str, ProbeRequest]
 ) -> None:
     assert probe_external_servers(STALE, URLS, [{**RAFT, "ttl_ms": ttl_ms}], scale) == pytest.approx(possible)
     assert asked == {"kv": ProbeRequest("etcd", URLS["kv"], 1)}
 
 
-def test_an_etcd_of_the_run_s_own_counts_whole_seconds_as_well(asked: dict[str, ProbeRequest]) -> None:
+def test_time_scale_is_also_raised_for_a_local_etcd(asked: dict[str, ProbeRequest]) -> None:
     assert probe_external_servers(STALE, {"kv": ("etcd",)}, [RAFT], 0.5) == 1.0
     assert probe_external_servers(STALE, {}, [RAFT], 0.5) == 0.5
     assert asked == {}
 
 
-def test_all_runs_have_the_scale_of_the_slowest_and_what_none_uses_is_not_asked(asked: dict[str, ProbeRequest]) -> None:
+def test_all_runs_use_the_largest_scale_and_unused_backends_are_not_probed(asked: dict[str, ProbeRequest]) -> None:
     urls = {**URLS, "redlock": ("redis://h:1",) * 5}
     assert probe_external_servers(STALE, urls, map(STALE.toggles, ("broken", "canonical")), 1.0) == 2.0
     assert [*asked] == ["kv"]
@@ -139,7 +139,7 @@ def test_all_runs_have_the_scale_of_the_slowest_and_what_none_uses_is_not_asked(
     assert asked["redlock"].enough == 3
 
 
-def test_a_server_that_cannot_be_used_is_told_with_its_reason(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_failed_probe_is_reported_with_its_reason(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
         "scenarios.run.external_servers.ask", lambda questions: {"kv": ProbeResult("h:1: connection refused")}
     )

@@ -1,4 +1,4 @@
-"""A run that stands still and is forgotten goes on unharmed."""
+"""A frozen manual run resumes without a fault if the operator never answers."""
 
 from __future__ import annotations
 
@@ -18,38 +18,36 @@ from scenarios.run.standstill import Standstill, StandstillOptions
 from tests.scenarios.faults.test_timeline import Kernel, timeline_of
 
 
-class Stopped:
-    """Processes of which the kernel says at once that they stand."""
+class FakeProcesses:
+    """Fake processes that freeze immediately."""
 
     def __init__(self) -> None:
-        self.told: list[str] = []
+        self.calls: list[str] = []
 
     def use_clock(self, clock: object) -> None:
-        """They have none."""
+        pass
 
     def freeze(self, names: Iterable[str]) -> None:
-        self.told += [f"stop {name}" for name in names]
+        self.calls += [f"stop {name}" for name in names]
 
     async def wait_until_frozen(self) -> None:
-        """They do."""
+        pass
 
     def resume(self, held: Container[str]) -> None:
-        self.told.append("go on")
+        self.calls.append("resume")
 
 
 async def _nothing() -> None:
-    """Servers that keep no time."""
+    """Do nothing: the fake servers have no clocks to freeze."""
 
 
-async def test_a_question_that_nobody_answers_is_answered_with_nothing(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_unanswered_prompt_times_out_and_injects_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(standstill, "ANSWER_WITHIN_S", 0.0)
     monkeypatch.setattr(run_clock._ProcessClock, "clock", None)
     lab_clock.make(str(tmp_path / "clock"))
     timeline = timeline_of(Kernel(), tmp_path, Fault(on="trace:filled@w1", do="pause", target="w2", ms=5))
     timeline.processes.started("w1", 1)
-    processes, told, over = Stopped(), [], asyncio.Event()
+    processes, told, over = FakeProcesses(), [], asyncio.Event()
 
     def tell(phase: str, **more: Any) -> None:
         told.append((phase, more.get("answer")))
@@ -64,5 +62,5 @@ async def test_a_question_that_nobody_answers_is_answered_with_nothing(
         assert stands.asks
         await over.wait()
     assert told == [("stands", None), ("goes on", "nothing")]
-    assert processes.told == ["stop w1", "go on"]
+    assert processes.calls == ["stop w1", "resume"]
     assert timeline.coming == set()

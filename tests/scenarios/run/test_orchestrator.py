@@ -1,4 +1,4 @@
-"""A process that a fault kills comes back as a new one, with what the old one had on disk; the run goes on."""
+"""A process killed by a fault restarts with its data on disk, and the run continues."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.scenarios.faultline_runs import ROOT
 
 @pytest.mark.processes
 @pytest.mark.timeout(120)
-def test_a_killed_worker_comes_back_and_finishes(tmp_path: Path) -> None:
+def test_killed_worker_restarts_and_finishes(tmp_path: Path) -> None:
     done = subprocess.run(
         [sys.executable, "-P", "-m", "tests.scenarios.killed_worker", str(tmp_path)],
         cwd=ROOT,
@@ -34,7 +34,7 @@ def test_a_killed_worker_comes_back_and_finishes(tmp_path: Path) -> None:
     assert lives[1]["status"] == -signal.SIGKILL
     assert lives[0]["pid"] != lives[2]["pid"]
     assert [(line["do"], line["phase"]) for line in records.faults()] == [("kill", "landed"), ("kill", "ended")]
-    # The locks of the dead expired, and every order was charged once, by somebody.
+    # The killed worker's locks expired, and every order was charged exactly once.
     charged = [line["order"] for line in records.ledger("payd") if line["kind"] == "charged"]
     assert sorted(charged) == sorted(order["id"] for order in records.truth()["workload"])
     assert {line["process"] for line in records.trace("w1", "lock.acquired")} == {"w1"}

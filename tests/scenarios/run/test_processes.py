@@ -1,4 +1,4 @@
-"""Who stands still with a run, and goes on with it, when it was about to stop itself in that very moment."""
+"""Races between freezing a run and a process that stops itself at a failpoint."""
 
 from __future__ import annotations
 
@@ -20,10 +20,10 @@ from scenarios.run.processes import Processes
 
 
 class Kernel:
-    """Of one process, which runs, and stops itself as soon as it may when it has come to its line."""
+    """A fake kernel with one process, which stops itself once it has reached its failpoint and is running."""
 
     def __init__(self) -> None:
-        self.runs, self.is_at_its_line = True, False
+        self.runs, self.at_failpoint = True, False
         self.names: frozenset[str] = frozenset()
 
     async def connect(self, hear, _lost) -> None:
@@ -36,11 +36,11 @@ class Kernel:
         elif signum == signal.SIGCONT and not self.runs:
             self.runs = True
             self._hear(Continued(name, 1))
-            self.come_to_its_line(name)
+            self.reach_failpoint(name)
 
-    def come_to_its_line(self, name: str) -> None:
-        if self.runs and self.is_at_its_line:
-            self.is_at_its_line = False
+    def reach_failpoint(self, name: str) -> None:
+        if self.runs and self.at_failpoint:
+            self.at_failpoint = False
             self.signal(name, signal.SIGSTOP)
 
     async def shut_down(self, **_deadlines: float) -> ShutdownResult:
@@ -48,7 +48,7 @@ class Kernel:
 
 
 class Run:
-    """One process "w1" in a run whose time can stand, and what the run heard of it."""
+    """A freezable run with one process, `w1`, and the reports that the run received."""
 
     def __init__(self, place: Path, kernel: Kernel) -> None:
         self.kernel, self.heard = kernel, list[Report]()
@@ -73,22 +73,22 @@ async def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
     run.log.close()
 
 
-async def test_who_is_about_to_stop_itself_is_not_stopped_before(run: Run) -> None:
-    run.kernel.is_at_its_line = True
+async def test_process_about_to_stop_itself_is_not_stopped_early(run: Run) -> None:
+    run.kernel.at_failpoint = True
     run.processes.expect_self_stop("w1")
     run.processes.freeze(("w1",))
     assert run.kernel.runs
-    run.processes.signal("w1", signal.SIGSTOP)  # the fault that somebody chose for it
+    run.processes.signal("w1", signal.SIGSTOP)  # the fault that the operator chose
     assert run.kernel.runs
-    run.kernel.come_to_its_line("w1")
+    run.kernel.reach_failpoint("w1")
     await run.processes.wait_until_frozen()
     run.processes.resume(())
     await run.settle()
     assert (run.kernel.runs, run.heard) == (True, [])
 
 
-async def test_who_was_stopped_with_the_run_just_before_its_line_goes_on_past_it(run: Run) -> None:
-    run.kernel.is_at_its_line = True
+async def test_process_frozen_just_before_its_failpoint_resumes_past_it(run: Run) -> None:
+    run.kernel.at_failpoint = True
     run.processes.freeze(("w1",))
     assert not run.kernel.runs
     run.processes.expect_self_stop("w1")
@@ -96,12 +96,12 @@ async def test_who_was_stopped_with_the_run_just_before_its_line_goes_on_past_it
     run.processes.resume(())
     await run.settle()
     assert (run.kernel.runs, run.heard) == (True, [])
-    run.kernel.signal("w1", signal.SIGSTOP)  # by somebody outside
+    run.kernel.signal("w1", signal.SIGSTOP)  # an external signal
     await run.settle()
     assert [type(report) for report in run.heard] == [Stopped]
 
 
-async def test_who_has_spoken_since_is_past_its_line(run: Run) -> None:
+async def test_process_that_sent_a_message_is_past_its_failpoint(run: Run) -> None:
     run.processes.freeze(("w1",))
     run.processes.expect_self_stop("w1")
     run.processes.resume(())

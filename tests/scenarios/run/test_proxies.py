@@ -28,10 +28,10 @@ def proxies(stack: ExitStack, urls: dict[str, tuple[str, ...]] = URLS) -> Proxie
     return prepare(LINKS, PARAMS, GROUPS, urls, Path("/work-dir"), stack)
 
 
-def test_a_call_goes_to_the_proxys_socket_and_bytes_to_its_port() -> None:
+def test_rpc_links_use_a_socket_and_byte_streams_use_a_port() -> None:
     with ExitStack() as stack:
         found = proxies(stack)
-        assert found.names == ("x1", "x2", "x3", "x4")  # nobody needs mqtt in this run
+        assert found.names == ("x1", "x2", "x3", "x4")  # this run does not use mqtt
         assert found.routes("w1") == {"payd": "/work-dir/x1.sock"}
         assert found.routes("w2") == {}
         assert found.args("x1") == {
@@ -54,7 +54,7 @@ def test_a_call_goes_to_the_proxys_socket_and_bytes_to_its_port() -> None:
         }
 
 
-def test_only_the_address_changes_and_only_for_who_is_behind_the_link() -> None:
+def test_only_the_address_changes_and_only_for_the_links_source() -> None:
     with ExitStack() as stack:
         found = proxies(stack)
         port = found.args("x2")["listen"]
@@ -68,7 +68,7 @@ def test_only_the_address_changes_and_only_for_who_is_behind_the_link() -> None:
         assert found.urls("payd", URLS) == URLS
 
 
-def test_a_link_to_one_server_leaves_the_others_of_its_backend_alone() -> None:
+def test_link_to_one_server_does_not_affect_the_others() -> None:
     with ExitStack() as stack:
         found = prepare([Link("w1", "kv2")], PARAMS, GROUPS, URLS, Path("/work-dir"), stack)
         assert found.names == ("x1",)
@@ -81,18 +81,18 @@ def test_a_link_to_one_server_leaves_the_others_of_its_backend_alone() -> None:
             prepare([Link("w1", "kv2")], PARAMS, GROUPS, one, Path("/work-dir"), stack)
 
 
-def test_of_somebody_elses_servers_there_may_be_more() -> None:
+def test_external_backend_may_have_more_servers() -> None:
     with ExitStack() as stack:
         found = proxies(stack, {"kv": tuple(f"etcd://127.0.0.1:{port}" for port in (1, 2, 3))})
         assert found.groups == {"kv": ("kv1", "kv2", "kv3")}
 
 
-def test_a_server_without_a_port_cannot_stand_behind_a_link() -> None:
+def test_server_without_a_port_cannot_be_proxied() -> None:
     with ExitStack() as stack, pytest.raises(UsageError, match="must be HOST:PORT"):
         proxies(stack, {"redis": ("unix:///run/redis.sock",)})
 
 
-def test_an_edge_sends_what_is_not_healthy() -> None:
+def test_edge_sends_only_faulty_links_to_the_proxy() -> None:
     sent: list[tuple[str, Order]] = []
     with ExitStack() as stack:
         edge = proxies(stack).edges(lambda name, order: sent.append((name, order)))[1]
@@ -101,7 +101,7 @@ def test_an_edge_sends_what_is_not_healthy() -> None:
     assert sent == [("x2", Route(3, (cut,)))]
 
 
-def test_members_that_cannot_break_their_links_find_each_other_behind_proxies_and_clients_do_not() -> None:
+def test_peer_traffic_is_proxied_and_client_traffic_is_not() -> None:
     urls, peers = (
         {"kv": ("etcd://127.0.0.1:7001", "etcd://127.0.0.1:7002")},
         {"kv": ("http://127.0.0.1:8001", "http://127.0.0.1:8002")},
@@ -112,7 +112,7 @@ def test_members_that_cannot_break_their_links_find_each_other_behind_proxies_an
     args = found.args("x-kv2")
     assert (args["target"], args["callers"]) == ("127.0.0.1:8002", {"kv1": "/work-dir/kv/kv1.pid"})
     behind = tuple(f"http://127.0.0.1:{found.args(name)['listen']}" for name in found.names)
-    # One address a member, by which it is known to all, itself included.
+    # Each member has one address, which all members use, including itself.
     assert found.urls("kv1", peers) == found.urls("kv2", peers) == {"kv": behind}
     assert found.urls("w1", urls) == urls
     (one, _) = found.edges(lambda name, order: None)

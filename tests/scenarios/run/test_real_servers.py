@@ -63,11 +63,11 @@ def _trials(*, reachable: bool) -> Iterator[object]:
 
 
 @pytest.mark.parametrize(("card", "variant"), [*_trials(reachable=True)])
-def test_the_verdict_is_the_same_on_somebody_elses_server(card: Card, variant: str, tmp_path: Path) -> None:
+def test_verdict_is_the_same_on_an_external_server(card: Card, variant: str, tmp_path: Path) -> None:
     with ExitStack() as stack:
         options = []
         for name, backend in needed_backends(card.backend, card.toggles(variant)).items():
-            # Of a group one address is enough; servers that share nothing are named one by one.
+            # One address is enough for a cluster. Independent servers are listed individually.
             count = 1 if backend.kind == "etcd" else backend.count
             folders = [tmp_path / f"{name}{i}" for i in range(count)]
             for folder in folders:
@@ -84,7 +84,7 @@ def test_the_verdict_is_the_same_on_somebody_elses_server(card: Card, variant: s
     assert all(outcome["coverage"].values())
 
 
-def test_an_etcd_as_it_comes_by_name_with_a_password_and_beside_a_proxy(
+def test_default_etcd_works_by_hostname_with_a_password_and_an_http_proxy(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The run is slowed to etcd's minimum lease of 2 s. No request goes to the proxy, and no password is recorded."""
@@ -116,9 +116,7 @@ def test_an_etcd_as_it_comes_by_name_with_a_password_and_beside_a_proxy(
         ("lock-leak-crash", "redis=redis-server", {"redis"}),
     ],
 )
-def test_a_program_stands_in_for_the_runs_own_server(
-    slug: str, backend: str, servers: set[str], tmp_path: Path
-) -> None:
+def test_program_can_replace_the_built_in_server(slug: str, backend: str, servers: set[str], tmp_path: Path) -> None:
     if PROGRAMS[backend.partition("=")[2]] is None:
         pytest.skip(f"{backend.partition('=')[2]} is not installed")
     code, outcome = faultline("run", slug, "--variant", "canonical", "--backend", backend, "--runs", tmp_path)
@@ -137,9 +135,7 @@ def test_a_program_stands_in_for_the_runs_own_server(
         ("split-brain-scheduler", "canonical", 0),
     ],
 )
-def test_members_of_an_etcd_are_cut_off_as_those_of_our_own_group_are(
-    slug: str, variant: str, code: int, tmp_path: Path
-) -> None:
+def test_etcd_members_are_partitioned_like_built_in_ones(slug: str, variant: str, code: int, tmp_path: Path) -> None:
     got, outcome = faultline("run", slug, "--variant", variant, "--backend", "kv=etcd", "--runs", tmp_path)
     assert (got, outcome["verdict"]) == (code, VERDICTS[variant]), outcome
     assert outcome["violations"]["count"] >= (load(slug).card.verdict.at_least if variant == "broken" else 0)
@@ -148,7 +144,7 @@ def test_members_of_an_etcd_are_cut_off_as_those_of_our_own_group_are(
     assert {f"x-kv{number}" for number in range(1, 6)} <= {*cut["who"]}
 
 
-def test_a_primary_and_its_replica_that_stand_in_part_as_the_runs_own_do(tmp_path: Path) -> None:
+def test_real_redis_primary_and_replica_are_partitioned_like_built_in_ones(tmp_path: Path) -> None:
     if REDIS is None:
         pytest.skip("redis-server is not installed")
     code, outcome = faultline("run", "split-brain-scheduler", "--backend", "redis=redis-server", "--runs", tmp_path)
@@ -157,7 +153,7 @@ def test_a_primary_and_its_replica_that_stand_in_part_as_the_runs_own_do(tmp_pat
 
 
 @pytest.mark.parametrize(("card", "variant"), [*_trials(reachable=False)])
-def test_servers_that_faults_are_done_to_must_be_the_runs_own(card: Card, variant: str, tmp_path: Path) -> None:
+def test_faults_on_external_servers_are_rejected_before_the_run(card: Card, variant: str, tmp_path: Path) -> None:
     wanted = needed_backends(card.backend, card.toggles(variant))
     urls = {name: (f"{backend.kind}://127.0.0.1:1",) * backend.count for name, backend in wanted.items()}
     with pytest.raises(UsageError, match=r"requires servers that the run starts|cannot be replaced"):

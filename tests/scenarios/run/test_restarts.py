@@ -1,4 +1,4 @@
-"""Servers that end by themselves come back after longer and longer waits."""
+"""Servers that exit unexpectedly are restarted with backoff."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from scenarios.run.restarts import ServerRestarts
 
 
 class Service:
-    """Its timers are fired by the test."""
+    """A fake service whose timers the test fires."""
 
     def __init__(self, *waits_ms: float) -> None:
         self.timers: list[tuple[float, Callable[[], None]]] = []
@@ -26,7 +26,7 @@ class Service:
         return ms
 
 
-def test_waits_grow_and_the_last_one_stays() -> None:
+def test_backoff_grows_and_stays_at_the_last_delay() -> None:
     service = Service(1, 2, 4)
     waits = []
     for _ in range(5):
@@ -36,17 +36,17 @@ def test_waits_grow_and_the_last_one_stays() -> None:
     assert service.started == ["db1"] * 5
 
 
-def test_who_is_started_or_ended_by_somebody_begins_anew() -> None:
+def test_manual_start_or_stop_resets_the_backoff() -> None:
     service = Service(1, 2)
     service.restarts.left("db1")
-    service.start("db1")  # by hand, before its time
+    service.start("db1")  # manually, before the timer fires
     service.restarts.ended("db1")
     service.fire()
-    assert service.started == ["db1"]  # the old wait raises nobody who was ended since
+    assert service.started == ["db1"]  # the old timer does not restart a server that was stopped since
     service.restarts.left("db1")
     assert service.fire() == 1
 
 
-def test_without_waits_nobody_comes_back() -> None:
+def test_no_restart_without_configured_delays() -> None:
     assert not Service().restarts.left("db1")
     assert not Service(1).restarts.left("db2")

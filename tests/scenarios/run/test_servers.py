@@ -1,4 +1,4 @@
-"""Servers by backend and by role, what a URL in their place must be, and link faults as an edge of a group."""
+"""A run's servers: lookup by backend and role, validation of backend URLs, and link faults between peers."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def prepared(tmp_path: Path, stack: ExitStack, **backends: Backend) -> Servers:
     return prepare(backends, PARAMS, {}, tmp_path, lambda process, event, fields: None, stack)
 
 
-def test_a_group_is_numbered_and_its_words_mean_its_servers(tmp_path: Path) -> None:
+def test_group_servers_are_numbered_and_selectors_resolve(tmp_path: Path) -> None:
     with ExitStack() as stack:
         servers = prepared(tmp_path, stack, kv=KV)
         assert servers.names == ("kv1", "kv2", "kv3")
@@ -46,7 +46,7 @@ def test_a_group_is_numbered_and_its_words_mean_its_servers(tmp_path: Path) -> N
         assert edge.pairs == {(a, b) for a in servers.names for b in servers.names if a != b}
 
 
-def test_timers_follow_toggles_and_scale(tmp_path: Path) -> None:
+def test_timers_follow_settings_and_scale(tmp_path: Path) -> None:
     with ExitStack() as stack:
         servers = prepared(tmp_path, stack, kv=KV)
         group = servers._groups["kv"]
@@ -55,7 +55,7 @@ def test_timers_follow_toggles_and_scale(tmp_path: Path) -> None:
         assert group._policy.raft.heartbeat_us == 40_000
 
 
-def test_a_toggle_that_is_turned_reaches_the_group_that_hangs_on_it(tmp_path: Path) -> None:
+def test_setting_change_reaches_the_group_that_uses_it(tmp_path: Path) -> None:
     with ExitStack() as stack:
         servers = prepared(tmp_path, stack, kv=KV)
         group = servers._groups["kv"]
@@ -66,7 +66,7 @@ def test_a_toggle_that_is_turned_reaches_the_group_that_hangs_on_it(tmp_path: Pa
         assert group._policy.raft.election_min_us == 300_000
 
 
-def test_a_backend_that_the_toggles_do_not_need_has_no_servers(tmp_path: Path) -> None:
+def test_backend_unused_by_the_settings_has_no_servers(tmp_path: Path) -> None:
     with ExitStack() as stack:
         assert prepared(tmp_path, stack, kv=Backend(use="x", kind="etcd", when="lock=redis")).names == ()
 
@@ -82,13 +82,13 @@ def test_a_backend_that_the_toggles_do_not_need_has_no_servers(tmp_path: Path) -
         ({"kw": ("etcd://h:1",)}, "slug has no backend 'kw' (did you mean 'kv'?); backends: kv, locks, redis, db"),
     ],
 )
-def test_a_url_that_cannot_stand_in_is_told(urls: dict[str, tuple[str, ...]], said: str) -> None:
+def test_invalid_backend_url_is_rejected(urls: dict[str, tuple[str, ...]], said: str) -> None:
     with pytest.raises(UsageError) as caught:
         check_urls(BACKENDS, urls, "slug")
     assert str(caught.value) == said
 
 
-def test_what_was_given_is_told_as_processes_take_it() -> None:
+def test_backend_urls_are_normalized() -> None:
     given = {"kv": (" etcd://u:p@A:1,b ",), "locks": ("redis://a", "redis://b,c"), "redis": (" Redis-Server",)}
     checked = check_urls(BACKENDS, given, "slug")
     assert checked == {
@@ -100,23 +100,22 @@ def test_what_was_given_is_told_as_processes_take_it() -> None:
 
 
 @pytest.mark.parametrize("kind", sorted(KINDS))
-def test_every_kind_is_a_module_of_its_form(kind: str) -> None:
+def test_every_backend_kind_implements_the_module_interface(kind: str) -> None:
     module = kind_of(kind)
-    assert (
-        (module.URLS is None) is (not module.CHECK) is (not module.PACKAGES)
-    )  # clients of somebody else's servers are packages
+    # Clients for external servers are optional packages.
+    assert (module.URLS is None) is (not module.CHECK) is (not module.PACKAGES)
     assert module.PRELOADS
     assert callable(module.prepare)
 
 
 @pytest.mark.skipif(ETCD is None, reason="no etcd on the path")
-def test_a_program_stands_in_with_processes_of_the_same_names(tmp_path: Path) -> None:
+def test_substitute_program_keeps_the_process_names(tmp_path: Path) -> None:
     with ExitStack() as stack:
         card = msgspec.structs.replace(KV, own_only=("lock=lease",))
         servers = prepare({"kv": card}, PARAMS, {"kv": ("etcd",)}, tmp_path, lambda process, event, fields: None, stack)
         assert servers.names == ("kv1", "kv2", "kv3")
         assert [url.partition(":")[0] for url in servers.urls["kv"]] == ["etcd"] * 3
-        assert servers.edges == ()  # proxies break their links
+        assert servers.edges == ()  # their link faults are applied by proxies
         assert [*map(len, servers.peers.values())] == [3]
         servers.turn({**PARAMS.toggles, "lock": "redis"})
         with pytest.raises(UsageError, match="lock=lease requires the built-in Raft cluster for backend kv"):
@@ -126,7 +125,7 @@ def test_a_program_stands_in_with_processes_of_the_same_names(tmp_path: Path) ->
 
 
 class Peers(Group):
-    """`refuses`: its servers do not confirm."""
+    """A fake server group. With `refuses`, its servers do not confirm link rules."""
 
     def __init__(self, *, refuses: bool = False) -> None:
         self.applied: list[tuple[LinkFault, ...]] = []
@@ -139,7 +138,7 @@ class Peers(Group):
 
 
 @pytest.mark.parametrize("refuses", [False, True])
-async def test_an_edge_says_when_its_servers_act_by_a_rule_or_that_they_do_not(refuses: bool) -> None:
+async def test_edge_reports_whether_its_servers_applied_a_rule(refuses: bool) -> None:
     peers = Peers(refuses=refuses)
     edge = PeerLinks("kv", peers, ("kv1", "kv2"))
     applied: list[tuple[str, int]] = []
@@ -156,7 +155,7 @@ async def test_an_edge_says_when_its_servers_act_by_a_rule_or_that_they_do_not(r
     ("kind", "missing", "instead"),
     [("mqtt", "amqtt", "; or install mosquitto and pass --backend bus=mosquitto"), ("redis", "redis", "")],
 )
-def test_a_missing_package_comes_with_its_command(
+def test_missing_package_error_includes_the_install_command(
     monkeypatch: pytest.MonkeyPatch, kind: str, missing: str, instead: str
 ) -> None:
     monkeypatch.setattr("importlib.util.find_spec", lambda name: None if name == missing else object())

@@ -19,16 +19,17 @@ pytestmark = [pytest.mark.processes, pytest.mark.timeout(240)]
 SLUG, TTL_S = "stale-lock-holder", 1.0
 
 
-async def test_what_happened_then_happens_however_long_somebody_thinks(real_runs: RealRuns) -> None:
+async def test_original_fault_has_the_same_effect_after_a_long_freeze(real_runs: RealRuns) -> None:
     run = await decided(real_runs, RunOptions(seed=7, by_hand=True), HAPPENED, stands_s=3 * TTL_S)
     outcome = outcome_of(run)
     assert (outcome.verdict, outcome.violations.count, outcome.by_hand) == ("FAIL", 10, ("pause w1",))
-    assert outcome.run_dir.endswith("-changed")  # it is not taken for the variant's last run
+    assert outcome.run_dir.endswith("-changed")  # so it does not count as the variant's last run
     assert [(fault.do, fault.target, fault.ms) for fault in run.faults] == [("pause", "w1", 2_500.0)]
 
 
-async def test_standing_still_is_no_fault(real_runs: RealRuns) -> None:
-    """The locks live for a second. Were their time not to stand, all ten would pass to the other worker."""
+@pytest.mark.exhaustive
+async def test_freeze_alone_causes_no_violation(real_runs: RealRuns) -> None:
+    """Locks expire after 1 s. If their clock ran during the freeze, the other worker would acquire all ten."""
     run = await decided(real_runs, RunOptions(seed=7, by_hand=True), NOTHING, stands_s=3 * TTL_S)
     outcome = outcome_of(run)
     assert (outcome.violations.count, outcome.by_hand, run.faults) == (0, (), ())
@@ -36,7 +37,8 @@ async def test_standing_still_is_no_fault(real_runs: RealRuns) -> None:
     assert run.worked_s < 3 * TTL_S
 
 
-async def test_another_fault_can_be_chosen_and_done_again_without_asking(real_runs: RealRuns) -> None:
+@pytest.mark.exhaustive
+async def test_chosen_fault_can_be_replayed_without_prompting(real_runs: RealRuns) -> None:
     chosen = await decided(real_runs, RunOptions(seed=7, by_hand=True), "pause w1 3s")
     assert chosen.answers == ("pause w1 3s",)
     for variant, verdict in (("broken", "FAIL"), ("canonical", "PASS")):
@@ -46,8 +48,8 @@ async def test_another_fault_can_be_chosen_and_done_again_without_asking(real_ru
         assert verify(Path(outcome.run_dir)).verdict == verdict
 
 
-async def test_a_run_before_a_room_stands_still_when_it_is_told_to_and_comes_to_the_same(real_runs: RealRuns) -> None:
-    """In the middle of the pause, for longer than all of it lasts."""
+async def test_freezing_a_demo_run_does_not_change_its_outcome(real_runs: RealRuns) -> None:
+    """The freeze begins during the planned pause and lasts longer than the pause."""
     run, begun, stood_ns = RunView(), False, 0
     with real_runs.place(SLUG):
         session = await RunSession.open(RunRequest(SLUG, RunOptions(seed=7, waits=True), str(real_runs.runs)))

@@ -31,14 +31,14 @@ pytestmark = [pytest.mark.processes, pytest.mark.timeout(120)]
 SLUG = "stale-lock-holder"
 
 
-async def opened(runs: Path, *settings: str, without: tuple[str, ...] = ()) -> RunSession:
+async def open_run(runs: Path, *settings: str, without: tuple[str, ...] = ()) -> RunSession:
     return await RunSession.open(RunRequest(SLUG, RunOptions("broken", settings, seed=5, without=without), str(runs)))
 
 
 async def watch(
     session: RunSession, until: Callable[[RunView], object] = lambda run: run.outcome, run: RunView | None = None
 ) -> RunView:
-    """The run at the first moment at which `until` holds."""
+    """Fold events into the view until `until` holds, and return the view."""
     run = run or RunView()
     async for batch in session.news():
         run = fold_all(run, batch)
@@ -47,18 +47,18 @@ async def watch(
     return run
 
 
-def standing_still(run: RunView) -> bool:
+def w1_is_paused(run: RunView) -> bool:
     return run.processes["w1"].state == "paused"
 
 
-def standing_ready(run: RunView) -> bool:
-    """Everything that begins with the run is up."""
+def processes_are_up(run: RunView) -> bool:
+    """Return whether all processes that start with the run are up."""
     assert run.opened is not None
     return all(run.processes[member.name].state == "up" for member in run.opened.processes if not member.late)
 
 
-async def test_a_seat_sees_what_the_records_hold_and_the_verdict_is_the_files(tmp_path: Path) -> None:
-    session = await opened(tmp_path)
+async def test_live_view_matches_the_records_and_the_stored_verdict(tmp_path: Path) -> None:
+    session = await open_run(tmp_path)
     run = await watch(session)
     await session.close()
     assert run.outcome is not None
@@ -73,9 +73,10 @@ async def test_a_seat_sees_what_the_records_hold_and_the_verdict_is_the_files(tm
     assert again.outcome == run.outcome
 
 
-async def test_a_run_that_waits_begins_when_it_is_told(tmp_path: Path) -> None:
+@pytest.mark.exhaustive
+async def test_waiting_run_starts_on_go(tmp_path: Path) -> None:
     session = await RunSession.open(RunRequest(SLUG, RunOptions("broken", seed=5, waits=True), str(tmp_path)))
-    run = await watch(session, lambda run: run.phase == "waiting" and standing_ready(run))
+    run = await watch(session, lambda run: run.phase == "waiting" and processes_are_up(run))
     assert not run.went_ns
     session.ask(GO)
     run = await watch(session, run=run)
@@ -85,7 +86,8 @@ async def test_a_run_that_waits_begins_when_it_is_told(tmp_path: Path) -> None:
     assert (run.outcome.verdict, run.outcome.violations.count) == ("FAIL", 10)
 
 
-async def test_a_run_that_waits_ends_with_its_seat(tmp_path: Path) -> None:
+@pytest.mark.exhaustive
+async def test_waiting_run_ends_when_its_client_detaches(tmp_path: Path) -> None:
     session = await RunSession.open(RunRequest(SLUG, RunOptions("broken", seed=5, waits=True), str(tmp_path)))
     await watch(session, lambda run: run.phase == "waiting")
     await session.close()
@@ -93,9 +95,9 @@ async def test_a_run_that_waits_ends_with_its_seat(tmp_path: Path) -> None:
         os.kill(session.pid, 0)
 
 
-async def test_a_failpoint_armed_by_hand_stops_its_process_on_that_line(tmp_path: Path) -> None:
+async def test_manually_armed_failpoint_stops_its_process_there(tmp_path: Path) -> None:
     """The planned fault, injected manually without waiting for the window, works and marks the run as changed."""
-    session = await opened(tmp_path, without=("faults",))
+    session = await open_run(tmp_path, without=("faults",))
     await watch(session, lambda run: run.phase == "running")
     session.ask("arm pay.before_charge@w1 pause 2.5s")
     run = await watch(session, lambda run: run.answer)
@@ -110,11 +112,12 @@ async def test_a_failpoint_armed_by_hand_stops_its_process_on_that_line(tmp_path
     records = Records(Path(run.outcome.run_dir))
     (landed,) = [line["mono_ns"] for line in records.faults() if line["phase"] == "landed"]
     said = [line["mono_ns"] for line in records.trace("w1", "pay.before_charge") if line["mono_ns"] <= landed]
-    # It said so on that line, and nothing after it until it was let go on.
+    # The process traced the failpoint, and nothing else before the pause took effect.
     assert not [line for line in records.trace("w1") if said[-1] < line["mono_ns"] <= landed]
 
 
-async def test_answers_dropped_by_hand_are_asked_for_again(tmp_path: Path) -> None:
+@pytest.mark.exhaustive
+async def test_manually_dropped_responses_are_retried(tmp_path: Path) -> None:
     """Alongside the planned faults: clients whose responses were lost retry after three times the scale-1 timeout."""
     asked = RunOptions("broken", (), seed=5, scale=3.0)
     session = await RunSession.open(RunRequest("retry-double-charge", asked, str(tmp_path)))
@@ -129,9 +132,9 @@ async def test_answers_dropped_by_hand_are_asked_for_again(tmp_path: Path) -> No
     ]
 
 
-async def test_a_toggle_flipped_in_time_cures_and_the_run_says_so(tmp_path: Path) -> None:
-    session = await opened(tmp_path)
-    run = await watch(session, standing_still)
+async def test_setting_changed_in_time_fixes_the_run_and_is_recorded(tmp_path: Path) -> None:
+    session = await open_run(tmp_path)
+    run = await watch(session, w1_is_paused)
     session.ask("set fencing on")
     run = await watch(session, run=run)
     await session.close()
@@ -141,11 +144,12 @@ async def test_a_toggle_flipped_in_time_cures_and_the_run_says_so(tmp_path: Path
     run_dir = Path(run.outcome.run_dir)
     assert run_dir.name == f"{session.run_dir.name}-changed"
     assert verify(run_dir).verdict == "PASS"
-    assert last_runs(tmp_path, SLUG) == {}  # it is no run of the variant any more
+    assert last_runs(tmp_path, SLUG) == {}  # a changed run does not count for its variant
 
 
-async def test_a_pause_by_hand_inside_the_window_does_what_the_cards_fault_does(tmp_path: Path) -> None:
-    session = await opened(tmp_path, without=("faults",))
+@pytest.mark.exhaustive
+async def test_manual_pause_inside_the_window_matches_the_planned_fault(tmp_path: Path) -> None:
+    session = await open_run(tmp_path, without=("faults",))
     run = await watch(session, lambda run: run.opens)
     session.ask("pause w1 2500ms")
     run = await watch(session, run=run)
@@ -157,8 +161,8 @@ async def test_a_pause_by_hand_inside_the_window_does_what_the_cards_fault_does(
     assert (run.outcome.verdict, run.outcome.violations.count) == ("FAIL", 10)
 
 
-async def test_what_cannot_be_done_is_answered_and_ends_nothing(tmp_path: Path) -> None:
-    session = await opened(tmp_path)
+async def test_invalid_commands_are_rejected_and_the_run_continues(tmp_path: Path) -> None:
+    session = await open_run(tmp_path)
     run = await watch(session, lambda run: run.went_ns)
     for text in ("pause nobody", "set lock redlock5", "transfer w1", "restart payd"):
         request = session.ask(text)
@@ -168,7 +172,8 @@ async def test_what_cannot_be_done_is_answered_and_ends_nothing(tmp_path: Path) 
     await session.close()
 
 
-async def test_a_proxy_that_was_crashed_comes_back(tmp_path: Path) -> None:
+@pytest.mark.exhaustive
+async def test_crashed_proxy_restarts(tmp_path: Path) -> None:
     session = await RunSession.open(RunRequest("retry-double-charge", RunOptions("canonical", seed=5), str(tmp_path)))
     run = await watch(session, lambda run: run.phase == "running")
     session.ask("crash x1 200ms")
@@ -179,10 +184,11 @@ async def test_a_proxy_that_was_crashed_comes_back(tmp_path: Path) -> None:
     assert run.processes["x1"].lives == 2
 
 
-async def test_workers_outlive_the_servers_that_are_crashed_under_them(tmp_path: Path) -> None:
-    """The locks are gone with Redis, and the other worker need not even wait for their end."""
-    session = await opened(tmp_path)
-    run = await watch(session, standing_still)
+@pytest.mark.exhaustive
+async def test_workers_survive_a_server_crash(tmp_path: Path) -> None:
+    """The locks are lost with Redis, so the other worker does not have to wait for them to expire."""
+    session = await open_run(tmp_path)
+    run = await watch(session, w1_is_paused)
     session.ask("crash redis fraud 300ms")
     run = await watch(session, run=run)
     await session.close()
@@ -191,9 +197,10 @@ async def test_workers_outlive_the_servers_that_are_crashed_under_them(tmp_path:
     assert run.outcome.violations.count == 10
 
 
-async def test_a_process_that_was_stopped_from_outside_is_in_the_verdict(tmp_path: Path) -> None:
-    session = await opened(tmp_path)
-    run = await watch(session, standing_still)
+@pytest.mark.exhaustive
+async def test_externally_stopped_process_is_recorded_in_the_verdict(tmp_path: Path) -> None:
+    session = await open_run(tmp_path)
+    run = await watch(session, w1_is_paused)
     redis = run.processes["redis"].pid
     os.kill(redis, signal.SIGSTOP)
     run = await watch(session, lambda run: run.processes["redis"].state == "paused", run)
@@ -207,10 +214,10 @@ async def test_a_process_that_was_stopped_from_outside_is_in_the_verdict(tmp_pat
 
 
 @pytest.mark.slow
-async def test_what_is_asked_of_a_run_that_is_over_is_answered(tmp_path: Path) -> None:
-    """It takes its time to end, since its zygote stands still, and nothing is begun or undone in it any more."""
-    session = await opened(tmp_path)
-    run = await watch(session, standing_still)
+async def test_command_during_shutdown_is_rejected(tmp_path: Path) -> None:
+    """The stopped zygote delays the shutdown, during which no fault can begin or end."""
+    session = await open_run(tmp_path)
+    run = await watch(session, w1_is_paused)
     session.ask("crash w2 3s")
     run = await watch(session, lambda run: run.processes["w2"].state == "gone", run)
     os.kill(zygote_of(session.pid), signal.SIGSTOP)
@@ -224,30 +231,30 @@ async def test_what_is_asked_of_a_run_that_is_over_is_answered(tmp_path: Path) -
     assert run.outcome.why == "a process did not exit at the end of the run"
 
 
-async def test_what_cannot_be_asked_is_refused_before_it_begins(tmp_path: Path) -> None:
+async def test_invalid_setting_is_rejected_before_the_run_starts(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match="expected one of off, on"):
-        await opened(tmp_path, "fencing=maybe")
+        await open_run(tmp_path, "fencing=maybe")
 
 
-async def test_leaving_the_seat_ends_the_run(tmp_path: Path) -> None:
-    session = await opened(tmp_path)
-    await watch(session, standing_still)
+async def test_detaching_ends_the_run(tmp_path: Path) -> None:
+    session = await open_run(tmp_path)
+    await watch(session, w1_is_paused)
     with closing(Watched([session.pid, *children_of(session.pid), *children_of(zygote_of(session.pid))])) as family:
         await session.close()
         assert family.still_there() == []
     assert not (session.run_dir / "verdict.json").exists()
 
 
-async def test_a_runner_that_is_killed_is_told(tmp_path: Path) -> None:
-    session = await opened(tmp_path)
-    run = await watch(session, standing_still)
+async def test_killed_runner_is_reported(tmp_path: Path) -> None:
+    session = await open_run(tmp_path)
+    run = await watch(session, w1_is_paused)
     os.kill(session.pid, signal.SIGKILL)
     with pytest.raises(LostRun, match="the run ended without a verdict"):
         await watch(session, run=run)
     await session.close()
 
 
-def test_a_front_that_is_killed_leaves_nothing(tmp_path: Path) -> None:
+def test_killed_ui_process_leaves_nothing_behind(tmp_path: Path) -> None:
     front = subprocess.Popen(
         [sys.executable, "-P", "-m", "tests.scenarios.watch.front", str(tmp_path)],
         cwd=ROOT,
@@ -263,9 +270,10 @@ def test_a_front_that_is_killed_leaves_nothing(tmp_path: Path) -> None:
             assert family.still_there() == []
 
 
-async def test_the_clock_goes_on_when_nothing_is_written(tmp_path: Path) -> None:
-    session = await opened(tmp_path)
-    await watch(session, standing_still)
+@pytest.mark.exhaustive
+async def test_clock_advances_while_no_records_are_written(tmp_path: Path) -> None:
+    session = await open_run(tmp_path)
+    await watch(session, w1_is_paused)
     clocks: list[int] = []
     async for batch in session.news():
         clocks += [one.mono_ns for one in batch if isinstance(one, Clock)]
@@ -276,9 +284,10 @@ async def test_the_clock_goes_on_when_nothing_is_written(tmp_path: Path) -> None
     assert len({*clocks}) > 1
 
 
-async def test_many_runs_can_be_opened_at_once(tmp_path: Path) -> None:
+@pytest.mark.exhaustive
+async def test_runs_can_be_opened_concurrently(tmp_path: Path) -> None:
     async with asyncio.TaskGroup() as tasks:
-        both = [tasks.create_task(opened(tmp_path, f"fencing={value}")) for value in ("off", "on")]
+        both = [tasks.create_task(open_run(tmp_path, f"fencing={value}")) for value in ("off", "on")]
     runs = [await watch(task.result()) for task in both]
     for task in both:
         await task.result().close()

@@ -1,4 +1,4 @@
-"""What a room is told of a run: by its records alone."""
+"""Demo captions and counters, which are derived only from a run's records."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def _demo() -> Demo:
     return demo
 
 
-def test_the_story_goes_on_with_the_records_and_ends_as_they_do() -> None:
+def test_captions_follow_the_records() -> None:
     moments = [0.05, 1.0, 1.6, 0.0]
     said = {
         side: [sentence_of(incidents_at(at, (side,)).runs[side], _demo(), "") for at in moments]
@@ -32,7 +32,7 @@ def test_the_story_goes_on_with_the_records_and_ends_as_they_do() -> None:
     assert len({*said["broken"]}) == len(moments)
 
 
-def test_before_anything_happens_nothing_is_said() -> None:
+def test_no_caption_before_the_run_starts() -> None:
     assert sentence_of(RunView(), _demo(), "") == ""
 
 
@@ -46,18 +46,18 @@ def test_before_anything_happens_nothing_is_said() -> None:
         (LargeNumber(title="", counter="gone since"), None, None),
     ],
 )
-def test_the_number_is_that_of_the_pictures(number: LargeNumber, broken: int | None, canonical: int | None) -> None:
+def test_large_number_matches_the_view(number: LargeNumber, broken: int | None, canonical: int | None) -> None:
     assert (number_of(BROKEN, number), number_of(CANONICAL, number)) == (broken, canonical)
 
 
-def test_a_length_of_time_is_told_without_the_scale() -> None:
+def test_duration_is_shown_unscaled() -> None:
     assert BROKEN.opened is not None
     since = replace(BROKEN.counters[1], value="80.2 s")
     counted = replace(BROKEN, opened=replace(BROKEN.opened, scale=4.0), counters=(BROKEN.counters[0], since))
     assert number_of(counted, LargeNumber(title="", counter="charged", seconds=True)) == 20
 
 
-def test_numbers_are_written_as_in_the_cards() -> None:
+def test_caption_numbers_have_thousands_separators() -> None:
     demo = Demo(
         headline="",
         question="",
@@ -71,7 +71,7 @@ def test_numbers_are_written_as_in_the_cards() -> None:
     assert sentence_of(CANONICAL, demo, "") == ""
 
 
-def test_each_sentence_can_be_read_before_the_next_one() -> None:
+def test_each_caption_stays_long_enough_to_read() -> None:
     s = 1_000_000_000
     moments = {
         "begin": "calm",

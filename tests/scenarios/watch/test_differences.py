@@ -1,4 +1,4 @@
-"""What differs between two runs, by the card's own tests of what is better."""
+"""Comparing two runs, using the incident spec's conditions for good and bad values."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ BROKEN = _scene({"a": (2, None), "b": (2, None), "c": (1, None)}, (3, 5), "FAIL"
 CANONICAL = _scene({"a": (1, 1), "b": (1, 1), "c": (1, None)}, (4, 2), "PASS", 0, lock="raft", ttl="1")
 
 
-def test_rows_that_are_better_off_come_first_and_those_that_are_alike_are_one() -> None:
+def test_improved_rows_come_first_and_equal_rows_are_merged() -> None:
     found = differences(BROKEN, CANONICAL)
     assert found.columns == ("charges", "refused")
     assert found.rows == (Row(("a", "b"), (Change(Value("2", -1), Value("1")), Change(Value(), Value("1", 1)))),)
@@ -68,7 +68,7 @@ def test_rows_that_are_better_off_come_first_and_those_that_are_alike_are_one() 
     assert found.settings == {"lock": ("redis", "raft")}
 
 
-def test_only_a_run_that_passed_tells_what_cures() -> None:
+def test_fix_is_shown_only_for_a_passing_run() -> None:
     both = replace(CANONICAL, toggles={"lock": "raft", "ttl": "2"})
     assert differences(BROKEN, CANONICAL).cure == ("lock",), "nothing else is different"
     assert differences(BROKEN, both).cure == ()
@@ -78,14 +78,14 @@ def test_only_a_run_that_passed_tells_what_cures() -> None:
     assert differences(BROKEN, came_to_nothing, ("ttl=2",)).cure == ()
 
 
-def test_a_row_that_came_to_no_harm_is_left_out_beside_those_that_did() -> None:
+def test_unaffected_rows_are_omitted_when_others_are_affected() -> None:
     struck_elsewhere = replace(CANONICAL, rows={**CANONICAL.rows, "c": {0: Cell(1, 0), 1: Cell(1, 0)}})
     assert [row.names for row in differences(BROKEN, struck_elsewhere).rows] == [("a", "b")]
     unharmed = replace(BROKEN, rows={name: {0: Cell(1, 0)} for name in BROKEN.rows})
     assert [row.names for row in differences(unharmed, struck_elsewhere).rows] == [("a", "b", "c")]
 
 
-def test_what_has_to_be_the_same_stands_beside_what_it_is_held_against() -> None:
+def test_column_is_shown_with_the_column_it_must_equal() -> None:
     reads = (
         Column(title="Europe reads", of="ledger:eu"),
         Column(title="America reads", of="ledger:us", same_as="Europe reads"),
@@ -103,7 +103,7 @@ def test_what_has_to_be_the_same_stands_beside_what_it_is_held_against() -> None
     assert found.rows[0].changes == (Change(Value("e"), Value("u")), Change(Value("u", -1), Value("u", 1)))
 
 
-def test_of_broad_keys_it_is_told_how_many_payments_were_confirmed_and_how_many_were_made() -> None:
+def test_key_collision_shows_confirmed_and_charged_payments() -> None:
     view = load("idempotency-key-collision").card.view
     sides = (
         replace(
@@ -119,7 +119,7 @@ def test_of_broad_keys_it_is_told_how_many_payments_were_confirmed_and_how_many_
     assert found.rows[0].changes[1] == Change(Value("1", -1), Value("3", 1))
 
 
-def test_many_rows_that_differ_in_their_numbers_alone_are_one_with_the_range_of_these() -> None:
+def test_rows_differing_only_in_numbers_are_merged_into_a_range() -> None:
     def told(numbers: range) -> tuple[Row, ...]:
         rows = {f"a{number}": {0: Cell(number, 0)} for number in numbers}
         return differences(
@@ -132,23 +132,23 @@ def test_many_rows_that_differ_in_their_numbers_alone_are_one_with_the_range_of_
     )
 
 
-def test_counters_that_decide_come_before_those_that_merely_differ() -> None:
+def test_deciding_counters_come_first() -> None:
     totals = differences(BROKEN, CANONICAL).totals
     assert list(totals) == ["violations", "charged", "sent"]
     assert totals["violations"] == Change(Value("2", -1), Value("0"))
 
 
-def test_a_column_that_is_worse_for_anybody_decides_nothing() -> None:
+def test_column_that_is_worse_in_any_row_is_not_deciding() -> None:
     worse = replace(CANONICAL, rows={**CANONICAL.rows, "c": {0: Cell(3, 0)}})
     assert differences(BROKEN, worse).columns == ("refused",)
 
 
-def test_no_red_stands_on_a_side_that_passed() -> None:
+def test_passing_run_has_no_values_marked_bad() -> None:
     few = replace(CANONICAL, outcome=replace(CANONICAL.outcome, violations=Violations(3, {}, ())))
     assert differences(BROKEN, few).totals["violations"].canonical == Value("3")
 
 
-def test_what_is_bad_on_both_sides_is_what_the_fault_did() -> None:
+def test_values_bad_in_both_runs_are_attributed_to_the_fault() -> None:
     handled = replace(
         CANONICAL, rows={**CANONICAL.rows, "a": {0: Cell(2, 0), 1: Cell(1, 0)}}, counters=(Cell(4, 0), Cell(3, 0))
     )
@@ -156,14 +156,14 @@ def test_what_is_bad_on_both_sides_is_what_the_fault_did() -> None:
     assert struck(BROKEN, CANONICAL) == frozenset()
 
 
-def test_a_real_pair_is_told_in_one_row() -> None:
+def test_recorded_pair_is_summarized_in_one_row() -> None:
     found = incidents_at().differences
     assert found is not None
     assert [len(row.names) for row in found.rows] == [10]
     assert found.settings == {"fencing": ("off", "on"), "lock": ("redis", "raft")}
 
 
-def test_editors_that_ended_with_several_texts_have_them_told_with_what_was_typed() -> None:
+def test_diverged_texts_are_shown_with_the_typed_input() -> None:
     columns = (
         Column(title="text", of="trace:shown", show="text"),
         Column(title="typed", of="history:invoke", show="words word"),
@@ -190,7 +190,7 @@ def test_editors_that_ended_with_several_texts_have_them_told_with_what_was_type
     assert differences(BROKEN, CANONICAL).texts is None
 
 
-def test_what_was_violated_has_its_name() -> None:
+def test_violated_rules_have_descriptions() -> None:
     broken = replace(
         BROKEN, outcome=replace(BROKEN.outcome, violations=Violations(5, {"lost_write": 2, "paid_twice": 3}, ()))
     )
@@ -203,7 +203,7 @@ def test_what_was_violated_has_its_name() -> None:
     assert differences(named, CANONICAL).rule_words == {"lost write": "writes that are gone"}
 
 
-def test_what_the_card_calls_bad_is_no_harm_on_a_side_that_passed() -> None:
+def test_bad_counter_is_not_marked_in_a_passing_run() -> None:
     late = replace(CANONICAL, counters=(Cell(4, 0), Cell(3, 0)))
     calm = replace(BROKEN, counters=(Cell(3, 0), Cell(2, 0)))
     assert differences(calm, late).totals["charged"] == Change(Value("2"), Value("3"))
@@ -213,7 +213,7 @@ def test_what_the_card_calls_bad_is_no_harm_on_a_side_that_passed() -> None:
     ("before", "after", "told"),
     [("0 %", "8 %", []), ("", "0 %", []), ("8 %", "0 %", ["sent on"]), ("8 %", "9 %", ["sent on"])],
 )
-def test_a_state_that_stood_worse_when_the_canonical_run_ended_or_that_one_side_lacks_is_no_total(
+def test_state_that_is_worse_in_the_fixed_run_or_missing_is_not_a_total(
     before: str, after: str, told: list[str]
 ) -> None:
     sent_on = Column(title="sent on", bad="!= 0 %", stage=(Stage(of="trace:redirects", says="{percent} %"),))
@@ -227,5 +227,5 @@ def test_a_state_that_stood_worse_when_the_canonical_run_ended_or_that_one_side_
 @pytest.mark.parametrize(
     ("value", "said"), [(0.758301, "0.758"), (45_125.7, "45126"), (0.00106266, "0.00106"), (3.0, "3"), (12.34, "12.3")]
 )
-def test_a_number_has_no_more_digits_than_one_can_compare(value: float, said: str) -> None:
+def test_numbers_are_rounded_for_comparison(value: float, said: str) -> None:
     assert text_of(value) == said

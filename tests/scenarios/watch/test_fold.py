@@ -38,7 +38,7 @@ def run_of(*news: News) -> RunView:
     return fold_all(RunView(), (OPENED, *news))
 
 
-def test_a_finished_run_is_opened_from_its_files(tmp_path: Path) -> None:
+def test_finished_run_is_loaded_from_its_files(tmp_path: Path) -> None:
     run = fold_all(RunView(), told_of(CARD, stale_lock_run(tmp_path, TWICE)))
     assert {
         row: {CARD.view.column[i].title: cell.value for i, cell in cells.items()} for row, cells in run.rows.items()
@@ -49,7 +49,7 @@ def test_a_finished_run_is_opened_from_its_files(tmp_path: Path) -> None:
     assert run.outcome is None
 
 
-def test_a_finished_run_has_no_process_that_its_toggles_leave_out(tmp_path: Path) -> None:
+def test_finished_run_omits_processes_disabled_by_its_settings(tmp_path: Path) -> None:
     more = [
         msgspec.structs.replace(CARD.proc[0], name=name, when=when)
         for name, when in (("m1", "lock=redis"), ("m2", "lock=raft"))
@@ -59,7 +59,7 @@ def test_a_finished_run_has_no_process_that_its_toggles_leave_out(tmp_path: Path
     assert {"m1", "m2"} & {*run.processes} == {"m1"}
 
 
-def test_rows_that_are_known_stand_there_from_the_start() -> None:
+def test_known_rows_exist_from_the_start() -> None:
     assert run_of().rows == {order: {} for order in ORDERS}
 
 
@@ -80,8 +80,8 @@ LINES: list[tuple[str, dict[str, Any]]] = [
 
 
 @given(st.permutations(range(len(LINES))), st.integers(1, 4))
-def test_files_may_come_in_any_order(order: list[int], batch: int) -> None:
-    """Law 1: only the order within each file is kept."""
+def test_files_can_arrive_in_any_order(order: list[int], batch: int) -> None:
+    """Only the order within each file is preserved."""
     queues: dict[str, list[dict[str, Any]]] = {}
     for file, line in LINES:
         queues.setdefault(file, []).append(line)
@@ -92,7 +92,7 @@ def test_files_may_come_in_any_order(order: list[int], batch: int) -> None:
     assert run == run_of(*(RecordLines(file, 1, (line,)) for file, line in LINES))
 
 
-def test_a_scene_stays_what_it_was_when_the_next_is_made() -> None:
+def test_fold_does_not_mutate_the_previous_view() -> None:
     before = run_of(RecordLines("ledger/payd.jsonl", 1, (LINES[-1][1],)))
     kept = msgspec.msgpack.encode(before)
     fold_all(before, [RecordLines("ledger/payd.jsonl", 2, (LINES[-1][1],))])
@@ -108,7 +108,7 @@ def test_a_scene_stays_what_it_was_when_the_next_is_made() -> None:
         (3e9, "3.0 s after the window"),
     ],
 )
-def test_where_a_fault_fell(landed_ns: int, said: str) -> None:
+def test_fault_position_relative_to_the_window(landed_ns: int, said: str) -> None:
     run = run_of(*(RecordLines(file, 1, (line,)) for file, line in LINES))
     assert windows_of(run) == [(30, 210)]
     fault = FaultSeen(-1, "pause", "w1", "hand", None, landed_ns)
@@ -117,7 +117,7 @@ def test_where_a_fault_fell(landed_ns: int, said: str) -> None:
     assert position_to_window(run_of(), fault) == "before the window"
 
 
-def test_a_toggle_set_by_hand_is_the_present_one_and_lasts() -> None:
+def test_manual_setting_change_updates_the_current_settings() -> None:
     line = {"mono_ns": 9, "phase": "landed", "step": -1, "do": "set", "target": "fencing=on", "on": "hand", "ms": None}
     run = run_of(RecordLines("faults.jsonl", 1, (line,)), Answered(3, False, "no"), Clock(50, 4))
     assert run.toggles["fencing"] == "on"
@@ -126,7 +126,7 @@ def test_a_toggle_set_by_hand_is_the_present_one_and_lasts() -> None:
     assert (run.answer.request, run.now_ns, run.behind) == (3, 50, 4)  # type: ignore[union-attr]
 
 
-def test_faults_of_one_step_end_one_after_the_other() -> None:
+def test_faults_of_one_step_end_in_order() -> None:
     base = {"step": 1, "do": "kill", "target": "r", "on": "trace:x@r", "ms": 5.0}
     phases = [("landed", 1), ("ended", 2), ("landed", 3)]
     run = run_of(RecordLines("faults.jsonl", 1, tuple({**base, "phase": phase, "mono_ns": at} for phase, at in phases)))
@@ -136,13 +136,13 @@ def test_faults_of_one_step_end_one_after_the_other() -> None:
 @pytest.mark.parametrize(
     ("do", "lasts"), [("heal", False), ("restart", False), ("reset", False), ("kill", True), ("cut", True)]
 )
-def test_what_is_done_in_a_moment_does_not_last(do: str, lasts: bool) -> None:
+def test_instantaneous_fault_ends_when_it_lands(do: str, lasts: bool) -> None:
     line = {"step": -1, "do": do, "target": "w1", "on": "hand", "ms": None, "phase": "landed", "mono_ns": 7}
     (fault,) = run_of(RecordLines("faults.jsonl", 1, (line,))).faults
     assert fault.ended_ns == (0 if lasts else 7)
 
 
-def test_what_a_waiting_fault_does_is_counted_and_is_no_fault_of_its_own() -> None:
+def test_hits_of_an_armed_fault_are_counted_on_that_fault() -> None:
     base = {"step": 0, "do": "drop_response", "target": "a > b", "on": "time", "ms": None}
     phases = [("landed", 1), ("hit", 2), ("hit", 3), ("ended", 4)]
     (fault,) = run_of(
@@ -151,7 +151,7 @@ def test_what_a_waiting_fault_does_is_counted_and_is_no_fault_of_its_own() -> No
     assert (fault.landed_ns, fault.ended_ns, fault.hits) == (1, 4, 2)
 
 
-def test_an_outcome_without_a_row_is_of_the_row_that_was_asked_for() -> None:
+def test_outcome_without_a_row_uses_the_row_of_its_request() -> None:
     silence = Column(title="silence", of="history:info")
     view = msgspec.structs.replace(OPENED.view, column=(silence,))
     lines = (
@@ -167,7 +167,7 @@ def test_an_outcome_without_a_row_is_of_the_row_that_was_asked_for() -> None:
     assert not any(run.asked.values())
 
 
-def test_what_is_too_much_is_counted() -> None:
+def test_rows_beyond_the_limit_are_counted() -> None:
     lines = tuple(
         {"mono_ns": i * BEAT_NS, "kind": "charged", "order": f"o{i}", "caller": "w1"} for i in range(ROWS_MAX + 5)
     )
@@ -177,7 +177,7 @@ def test_what_is_too_much_is_counted() -> None:
     assert run.counts["ledger/payd.jsonl:charged"] == ROWS_MAX + 5
 
 
-def test_a_lane_keeps_its_newest_beats() -> None:
+def test_lane_keeps_its_newest_activity() -> None:
     lines = tuple(
         {"mono_ns": i * BEAT_NS, "kind": "charged", "order": "o", "caller": "w1"} for i in range(BEATS_MAX + 5)
     )
@@ -186,7 +186,7 @@ def test_a_lane_keeps_its_newest_beats() -> None:
 
 
 @pytest.mark.parametrize("openings_first", [True, False])
-def test_a_window_may_open_again_and_again(openings_first: bool) -> None:
+def test_window_can_open_repeatedly(openings_first: bool) -> None:
     acquired = tuple(
         {"mono_ns": 30 + 100 * i, "process": "w1", "event": "worker.holds_all"} for i in range(MARKS_MAX + 5)
     )
@@ -202,7 +202,7 @@ def test_a_window_may_open_again_and_again(openings_first: bool) -> None:
     assert position_to_window(run, msgspec.structs.replace(third, landed_ns=270)) == "0 ms after the window"
 
 
-def test_another_process_may_open_and_close_a_window() -> None:
+def test_another_process_can_open_and_close_a_window() -> None:
     window = Window("coord", "ledger/hotel:refused", "ledger/payd:refunded", "")
     refused, refunded = ({"mono_ns": at, "kind": kind} for at, kind in ((40, "refused"), (90, "refunded")))
     run = fold_all(
@@ -216,13 +216,13 @@ def test_another_process_may_open_and_close_a_window() -> None:
     assert windows_of(run) == [(40, 90)]
 
 
-def test_lines_that_lack_what_they_should_have_are_passed_over() -> None:
+def test_incomplete_records_are_skipped() -> None:
     files = ("supervisor", "faults", "phases", "trace/w1", "history/w1", "ledger/payd", "other")
     for file in files:
         run_of(RecordLines(f"{file}.jsonl", 1, ({}, {"mono_ns": 1}, {"mono_ns": "x", "kind": "charged"})))
 
 
-def test_what_is_taken_back_is_gone_and_what_is_not_stands_since_then() -> None:
+def test_cell_is_cleared_only_by_its_matching_record() -> None:
     """A transfer holds an account until it commits or aborts. The end of another transfer does not clear the cell."""
     card = load("2pc-in-doubt").card
     first = opened(card, Params(card.slug, "broken", card.toggles("broken"), 1, 1.0), Path("/nowhere"), [])
@@ -255,8 +255,8 @@ def test_what_is_taken_back_is_gone_and_what_is_not_stands_since_then() -> None:
     )
 
 
-def test_of_several_stages_the_newest_counts_whoever_tells_it_first() -> None:
-    """Each has a file of its own here, so that no order of files is given."""
+def test_newest_stage_wins_regardless_of_file_order() -> None:
+    """Each stage is in its own file, so the arrival order is undefined."""
     card = load("seed-bootstrap").card
     first = opened(card, Params(card.slug, "broken", card.toggles("broken"), 1, 1.0), Path("/nowhere"), [])
     asks = {"mono_ns": 1, "event": "store.shadow", "process": "db2", "asks": ["db1", "db4"]}
@@ -279,7 +279,7 @@ def test_of_several_stages_the_newest_counts_whoever_tells_it_first() -> None:
         ("trace/payd.jsonl", '{"mono_ns": null, "event": ["x"], "process": 7}'),
     ],
 )
-def test_a_record_of_another_kind_does_not_keep_a_run_from_being_opened(tmp_path: Path, file: str, line: str) -> None:
+def test_malformed_record_does_not_prevent_loading(tmp_path: Path, file: str, line: str) -> None:
     run = stale_lock_run(tmp_path, TWICE)
     path = run / file
     path.parent.mkdir(exist_ok=True)
@@ -288,7 +288,7 @@ def test_a_record_of_another_kind_does_not_keep_a_run_from_being_opened(tmp_path
     assert [cell.value for cell in fold_all(RunView(), told_of(CARD, run)).counters] == [4, 0]
 
 
-def test_words_stand_one_behind_the_other_and_the_first_are_kept() -> None:
+def test_words_column_appends_and_keeps_the_first_words() -> None:
     typed = Column(title="typed", of="history:invoke", show="words word")
     first = msgspec.structs.replace(OPENED, view=msgspec.structs.replace(OPENED.view, rows="process", column=(typed,)))
     lines = [{"time": i, "type": "invoke", "process": "w1", "value": {"word": f"word{i}"}} for i in range(100)]
@@ -301,7 +301,7 @@ def test_words_stand_one_behind_the_other_and_the_first_are_kept() -> None:
     assert len(shown) == WORDS_CHARS_MAX
 
 
-def test_only_what_was_there_before_is_a_repeat() -> None:
+def test_repeats_column_counts_only_values_seen_before() -> None:
     column = Column(title="again", of="ledger/payd:charged", show="repeats order caller")
     view = msgspec.structs.replace(OPENED.view, column=(column,), counter=())
     callers = ("w1", "w2", "w1", "w1")

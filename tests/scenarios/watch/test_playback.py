@@ -1,4 +1,4 @@
-"""A finished run told once more: the same lines, in the order of their times."""
+"""Playback of a finished run delivers the same records in timestamp order."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from tests.tui.golden.kept_runs import kept
 STEP_NS = 100_000_000
 
 
-def test_in_the_end_the_same_is_known_as_by_whoever_was_there() -> None:
+def test_playback_ends_with_the_same_view_as_the_live_run() -> None:
     for news in kept().news.values():
         playback, run, steps = Playback(news), RunView(), 0
         at_ns = playback.went_ns - 1
@@ -27,7 +27,7 @@ def test_in_the_end_the_same_is_known_as_by_whoever_was_there() -> None:
         assert replace(run, now_ns=0, asked={}) == replace(whole, now_ns=0, asked={})
 
 
-def test_what_was_told_is_not_told_again() -> None:
+def test_records_are_not_delivered_twice() -> None:
     playback = Playback(kept().news["broken"])
     first, second = playback.until(playback.went_ns), playback.until(playback.went_ns)
     assert len(first) > 2

@@ -1,4 +1,4 @@
-"""Lines are told once, whole, and in their order, however the file grows."""
+"""Tailing record files delivers each line once, complete and in order, however the file grows."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def ledger(root: Path) -> Path:
 
 
 @given(st.lists(st.integers(0, 40), max_size=30), st.integers(1, 30))
-def test_however_a_file_is_cut_each_line_is_told_once(cuts: list[int], count: int) -> None:
+def test_each_line_is_delivered_once_however_writes_are_split(cuts: list[int], count: int) -> None:
     content = b"".join(encode({"seq": i}) for i in range(count))
     with TemporaryDirectory() as folder:
         root = Path(folder)
@@ -37,7 +37,7 @@ def test_however_a_file_is_cut_each_line_is_told_once(cuts: list[int], count: in
         assert tail.behind() == 0
 
 
-def test_what_is_too_much_for_once_waits_in_the_file(tmp_path: Path) -> None:
+def test_lines_beyond_the_batch_limit_wait_for_the_next_call(tmp_path: Path) -> None:
     ledger(tmp_path).write_bytes(b"".join(encode({"seq": i}) for i in range(LINES_MAX + 1)))
     tail = Tail(tmp_path)
     assert [len(news.lines) for news in tail.news()] == [LINES_MAX]
@@ -46,7 +46,7 @@ def test_what_is_too_much_for_once_waits_in_the_file(tmp_path: Path) -> None:
     assert tail.news() == []
 
 
-def test_large_lines_come_one_chunk_at_a_time(tmp_path: Path) -> None:
+def test_large_lines_are_read_one_chunk_at_a_time(tmp_path: Path) -> None:
     line = encode({"text": "x" * (CHUNK_BYTES // 5)})
     ledger(tmp_path).write_bytes(line * 9)
     tail = Tail(tmp_path)
@@ -56,14 +56,14 @@ def test_large_lines_come_one_chunk_at_a_time(tmp_path: Path) -> None:
     assert sizes == [4, 4, 1]
 
 
-def test_the_longest_line_that_can_be_written_is_told(tmp_path: Path) -> None:
+def test_longest_writable_line_is_delivered(tmp_path: Path) -> None:
     rest = len(encode({"text": ""}))
     ledger(tmp_path).write_bytes(encode({"text": "x" * (LINE_BYTES_MAX - rest)}) + encode({"seq": 1}))
     tail = Tail(tmp_path)
     assert [[len(news.lines) for news in tail.news()] for _ in range(3)] == [[1], [1], []]
 
 
-def test_a_line_that_is_none_is_passed_over_and_counted(tmp_path: Path) -> None:
+def test_invalid_line_is_delivered_as_an_empty_record(tmp_path: Path) -> None:
     ledger(tmp_path).write_bytes(b"no json\n" + encode({"seq": 1}))
     (news,) = Tail(tmp_path).news()
     assert news.lines == ({}, {"seq": 1})
