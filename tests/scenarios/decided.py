@@ -1,4 +1,4 @@
-"""A run by hand, with somebody who gives every question the same answer once all has stood for a while."""
+"""Runs an incident in manual mode, giving the same answer to every prompt."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.scenarios.real_runs import RealRuns
 async def decided(
     runs: RealRuns, options: RunOptions, answer: str = "", stands_s: float = 0.0, slug: str = "stale-lock-holder"
 ) -> RunView:
-    """The run, once it is over. Every question gets this answer when all has stood for so long."""
+    """Answer each prompt after the run has been frozen for `stands_s`, and return the finished run."""
     run, told = RunView(), 0
     with runs.place(slug):
         session = await RunSession.open(RunRequest(slug, options, str(runs.runs)))

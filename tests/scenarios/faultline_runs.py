@@ -1,4 +1,4 @@
-"""The incident commands as a user gives them: exit code and the JSON document."""
+"""Runs incident commands through the command line."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ ROOT = Path(__file__).resolve().parents[2]
 
 
 def faultline(*arguments: str | Path) -> tuple[int, Any]:
-    """Exit code and the JSON document on standard output."""
+    """Run a command, and return its exit code and the JSON document that it printed."""
     done = subprocess.run(
         [sys.executable, "-P", "-m", "tui", *map(str, arguments), "--json"],
         cwd=ROOT,

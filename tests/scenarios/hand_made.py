@@ -1,4 +1,4 @@
-"""A run directory written by hand: parameters, workload, and whatever records a test puts into it."""
+"""Builds synthetic run directories from parameters, a workload and records."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ Lines = list[dict[str, Any]]
 
 
 def run_dir(root: Path, slug: str, variant: str, changed: dict[str, str], workload: Lines, **records: Lines) -> Path:
-    """`records`: "faults", "supervisor", "history_NAME" or "ledger_NAME" -> lines."""
+    """Write a run directory. The keys of `records` are `faults`, `supervisor`, `history_NAME` or `ledger_NAME`."""
     toggles = load(slug).card.toggles(variant) | changed
     root.mkdir(parents=True, exist_ok=True)
     params = {"slug": slug, "variant": variant, "toggles": toggles, "seed": 1, "scale": 1.0}

@@ -1,4 +1,4 @@
-"""As much of a process as an app of the kit needs, in this one."""
+"""An in-process fake of the `Process` that the kit's apps use."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from scenarios.kit.history import History
 
 
 class Lived:
-    """`hit` is called at every failpoint, by name; `traced` is what it said."""
+    """A fake process. It calls `hit` with the name of each failpoint, and records trace events in `traced`."""
 
     def __init__(
         self, root: Path, args: dict[str, Any], tasks: asyncio.TaskGroup, toggles: dict[str, str] | None = None
@@ -34,7 +34,7 @@ class Lived:
         self.traced.append((event, fields))
 
     async def failpoint(self, name: str, **_fields: Any) -> None:
-        await asyncio.sleep(0)  # somebody else's turn, as in a real one
+        await asyncio.sleep(0)  # yield to other tasks, like a real process
         if name == self.dies_at:
             raise Died
 
@@ -43,7 +43,7 @@ class Lived:
 
 
 class Died(Exception):
-    """In the place of a SIGKILL: nothing after this line happens."""
+    """Simulates SIGKILL: nothing runs after the line that raises it."""
 
 
 class Over(Exception):

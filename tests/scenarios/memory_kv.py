@@ -1,6 +1,6 @@
-"""The replicated store's interface over the real state machine in this process: one member, no log, no network.
+"""An in-process `Kv` on the real state machine, with one member, no log and no network.
 
-`lost_answers`: so many writes have their effect, and their answer is `Undecided`.
+The next `lost_answers` writes take effect but raise `Undecided`.
 """
 
 from __future__ import annotations

@@ -1,8 +1,9 @@
-"""Real runs of incidents, each made once in a session of tests and shared by all that look at it, also between workers.
+"""Real incident runs, made once per test session and shared between tests and xdist workers.
 
-Law 1: what is shared is what the command line printed, and the run directory; nothing in here looks at either.
-Law 2: a run whose card says `alone` has no other incident beside it: it takes the lock that all runs share for itself.
-Law 3: a run that was asked for with a seed has that seed: what one test sees, the next one sees.
+Invariants:
+- Only the command's output and the run directory are shared. This module interprets neither.
+- An incident marked `alone` runs with no other incident, by taking the shared lock exclusively.
+- A run uses the requested seed, so all tests that share it see the same run.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ SEED = 5
 
 
 class RealRuns:
-    """`root` is the same folder for all workers of a session."""
+    """The cache of runs. `root` is the same directory for all workers of a session."""
 
     def __init__(self, root: Path) -> None:
         self._root = root
@@ -35,7 +36,7 @@ class RealRuns:
     def outcome(
         self, slug: str, variant: str, settings: tuple[str, ...] = (), without: tuple[str, ...] = (), seed: int = SEED
     ) -> Outcome:
-        """Of a run that was made before, or now."""
+        """Return the output of a run, making the run first if it is not cached."""
         options = [part for setting in settings for part in ("--set", setting)] + [
             part for what in without for part in ("--without", what)
         ]
@@ -54,23 +55,23 @@ class RealRuns:
 
     @contextmanager
     def place(self, slug: str) -> Iterator[None]:
-        """For a run of this incident, whoever makes it (law 2)."""
+        """Hold the lock that a run of this incident needs: exclusive if it must run alone, otherwise shared."""
         with _locked(self._root / "all.lock", fcntl.LOCK_EX if load(slug).card.scenario.alone else fcntl.LOCK_SH):
             yield
 
     def pair(self, slug: str) -> Any:
-        """Both variants, as the document of `faultline pair`."""
+        """Return both variants, in the format of `faultline pair`."""
         return msgspec.to_builtins(pair(load(slug).card, self.outcome(slug, "broken"), self.outcome(slug, "canonical")))
 
     def cases(self, slug: str) -> dict[str, Any]:
-        """All metamorphic cases by name, each as in the document of `faultline meta`."""
+        """Return all metamorphic cases by name, in the format of `faultline meta`."""
         return {
             wanted.name: msgspec.to_builtins(case(wanted, self.case(slug, wanted)))
             for wanted in load(slug).play.METAMORPHIC
         }
 
     def case(self, slug: str, case: Metamorphic) -> Outcome:
-        """Of a metamorphic case."""
+        """Return the outcome of one metamorphic case."""
         return self.outcome(slug, case.base, tuple(f"{name}={value}" for name, value in case.overrides.items()))
 
 

@@ -1,4 +1,4 @@
-"""Run directories written by hand: a stale-lock-holder run of two orders, as its processes would have recorded it."""
+"""Synthetic run directories for a stale-lock-holder run with two orders."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def write_lines(path: Path, lines: list[dict[str, Any]]) -> None:
 
 
 def write_ledger(path: Path, lines: list[dict[str, Any]]) -> None:
-    """Chained as a ledger chains them."""
+    """Write records with a ledger's hash chain."""
     before, chained = GENESIS, []
     for number, line in enumerate(lines):
         chained.append({"seq": number, "mono_ns": number, "prev_sha": before, **line})
@@ -28,7 +28,7 @@ def write_ledger(path: Path, lines: list[dict[str, Any]]) -> None:
 
 
 def write_ending(root: Path, *, done: bool) -> None:
-    """The runner's word on whether all clients were done when it ended the run."""
+    """Write the runner's record of whether all clients had finished when the run ended."""
     write_lines(
         root / "phases.jsonl", [{"mono_ns": 1, "phase": "running"}, {"mono_ns": 2, "phase": "ending", "done": done}]
     )

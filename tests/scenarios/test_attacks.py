@@ -1,4 +1,4 @@
-"""What somebody may do to a run from outside: each time it answers with one clear line, and leaves nothing behind."""
+"""External interference with a run: each case is reported in one line and leaves nothing behind."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class Run:
         self._family = Watched([*children_of(self.pid), *self.below])
 
     def next(self) -> Run:
-        """Of a pair the other run, when w1 stands still there."""
+        """Wait until w1 is paused in the second run of a pair, and return that run."""
         with closing(self._family) as family:
             assert family.still_there() == []
         return _stopped(self.process)
@@ -46,7 +46,7 @@ class Run:
         return next(pid for pid in self.below if "valkey" in Path(f"/proc/{pid}/cmdline").read_text())
 
     def ends(self) -> tuple[int, Any]:
-        """Exit code and document; nothing is left of it, not even its private directory."""
+        """Return the exit code and JSON document, and assert that no process or private directory is left."""
         with closing(self._family) as family:
             said, _ = self.process.communicate()
             assert family.still_there() == []
@@ -83,52 +83,54 @@ def _stopped(process: subprocess.Popen[str]) -> Run:
 
 
 @contextmanager
-def standing(runs: Path, *more: str) -> Iterator[Run]:
-    """A run in which w1 stands still."""
+def paused_run(runs: Path, *more: str) -> Iterator[Run]:
+    """Start a run, and wait until w1 is paused."""
     with running(runs, *more) as process:
         yield _stopped(process)
 
 
-def besides_the_pace(complained: str) -> list[str]:
-    """What was said on standard error, but for the line that a busy machine has."""
+def stderr_lines(complained: str) -> list[str]:
+    """Return the lines of standard error, without the warning about a busy machine."""
     return [line for line in complained.splitlines() if line and "this machine is busy" not in line]
 
 
-def test_a_killed_zygote_is_told_and_takes_all_with_it(tmp_path: Path) -> None:
-    with standing(tmp_path) as run:
+def test_killed_zygote_is_reported_and_its_children_exit(tmp_path: Path) -> None:
+    with paused_run(tmp_path) as run:
         os.kill(run.zygote, signal.SIGKILL)
         code, outcome = run.ends()
     assert (code, outcome["verdict"], outcome["why"]) == (4, "ERROR", "the zygote process exited: SIGKILL from outside")
 
 
-def test_a_killed_server_is_told_by_name_and_signal(tmp_path: Path) -> None:
-    with standing(tmp_path) as run:
+def test_killed_server_is_reported_by_name_and_signal(tmp_path: Path) -> None:
+    with paused_run(tmp_path) as run:
         server = run.server()
         os.kill(server, signal.SIGKILL)
         code, outcome = run.ends()
     assert (code, outcome["verdict"]) == (4, "ERROR")
     assert outcome["why"] == "redis was killed by SIGKILL, which was not an injected fault"
-    assert _missed(outcome) == ("redis", server, "SIGKILL", None)
+    assert _unexpected_exit(outcome) == ("redis", server, "SIGKILL", None)
 
 
-def _missed(outcome: Any) -> tuple[str, int, str | None, int | None]:
-    """The one process that ended though nobody had asked for it, and how."""
+def _unexpected_exit(outcome: Any) -> tuple[str, int, str | None, int | None]:
+    """Return the only process that exited unexpectedly, and how it exited."""
     (exit,) = outcome["unexpected_exits"]
     assert 0 < exit["at_ms"] < 1_000 * outcome["duration_s"]
     return exit["process"], exit["pid"], exit["signal"], exit["exit_code"]
 
 
-def test_a_server_that_is_killed_when_all_is_done_is_told_beside_the_verdict(tmp_path: Path) -> None:
-    with standing(tmp_path, "late") as run:
+@pytest.mark.exhaustive
+def test_server_killed_after_the_workload_is_reported_with_the_verdict(tmp_path: Path) -> None:
+    with paused_run(tmp_path, "late") as run:
         server = run.server()
         code, outcome = run.ends()
     assert (code, outcome["verdict"], outcome["violations"]["count"]) == (1, "FAIL", 10)
-    assert _missed(outcome) == ("redis", server, "SIGKILL", None)
+    assert _unexpected_exit(outcome) == ("redis", server, "SIGKILL", None)
 
 
-def test_a_pair_tells_of_both_its_runs_who_was_killed(tmp_path: Path) -> None:
-    """The broken one has its locks in Redis, the canonical one in a Raft group, whose nodes start first."""
-    with standing(tmp_path, "pair") as broken:
+@pytest.mark.exhaustive
+def test_pair_reports_killed_processes_of_both_runs(tmp_path: Path) -> None:
+    """The broken variant keeps its locks in Redis, the fixed one in a Raft group, whose nodes start first."""
+    with paused_run(tmp_path, "pair") as broken:
         redis = broken.server()
         os.kill(redis, signal.SIGKILL)
         canonical = broken.next()
@@ -136,21 +138,22 @@ def test_a_pair_tells_of_both_its_runs_who_was_killed(tmp_path: Path) -> None:
         os.kill(kv1, signal.SIGKILL)
         code, found = canonical.ends()
     assert (code, found["good"]) == (4, False)
-    assert _missed(found["broken"]) == ("redis", redis, "SIGKILL", None)
-    assert _missed(found["canonical"]) == ("kv1", kv1, "SIGKILL", None)
+    assert _unexpected_exit(found["broken"]) == ("redis", redis, "SIGKILL", None)
+    assert _unexpected_exit(found["canonical"]) == ("kv1", kv1, "SIGKILL", None)
 
 
 @pytest.mark.slow
-def test_a_zygote_that_stands_still_does_not_hold_up_the_end(tmp_path: Path) -> None:
-    with standing(tmp_path) as run:
+def test_stopped_zygote_does_not_block_shutdown(tmp_path: Path) -> None:
+    with paused_run(tmp_path) as run:
         os.kill(run.zygote, signal.SIGSTOP)
         code, outcome = run.ends()
     assert (code, outcome["verdict"], outcome["why"]) == (4, "ERROR", "a process did not exit at the end of the run")
 
 
-def test_a_cleaner_that_stands_still_does_not_hold_up_the_end(tmp_path: Path) -> None:
-    """It waits beside the zygote, to remove what a killed runner leaves."""
-    with standing(tmp_path) as run:
+@pytest.mark.exhaustive
+def test_stopped_cleaner_does_not_block_shutdown(tmp_path: Path) -> None:
+    """The cleaner runs next to the zygote, and removes what a killed runner leaves behind."""
+    with paused_run(tmp_path) as run:
         (cleaner,) = {*children_of(run.pid)} - {run.zygote}
         os.kill(cleaner, signal.SIGSTOP)
         code, outcome = run.ends()
@@ -158,8 +161,8 @@ def test_a_cleaner_that_stands_still_does_not_hold_up_the_end(tmp_path: Path) ->
 
 
 @pytest.mark.slow
-def test_a_runner_that_stood_still_goes_on(tmp_path: Path) -> None:
-    with standing(tmp_path) as run:
+def test_stopped_runner_continues(tmp_path: Path) -> None:
+    with paused_run(tmp_path) as run:
         os.kill(run.pid, signal.SIGSTOP)
         os.waitid(os.P_PID, run.pid, os.WSTOPPED | os.WNOWAIT)
         os.kill(run.pid, signal.SIGCONT)
@@ -168,8 +171,8 @@ def test_a_runner_that_stood_still_goes_on(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_garbage_on_its_sockets_is_nobodys_word(tmp_path: Path) -> None:
-    with standing(tmp_path) as run:
+def test_garbage_on_the_sockets_is_ignored(tmp_path: Path) -> None:
+    with paused_run(tmp_path) as run:
         for name in ("control.sock", "seat.sock"):
             for garbage in GARBAGE:
                 with socket.socket(socket.AF_UNIX) as stranger:
@@ -180,8 +183,8 @@ def test_garbage_on_its_sockets_is_nobodys_word(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_two_at_once_keep_out_of_each_others_way(tmp_path: Path) -> None:
-    with standing(tmp_path) as one, standing(tmp_path) as other:
+def test_concurrent_runs_do_not_interfere(tmp_path: Path) -> None:
+    with paused_run(tmp_path) as one, paused_run(tmp_path) as other:
         ended = [run.ends() for run in (one, other)]
     assert [(code, outcome["violations"]["count"]) for code, outcome in ended] == [(1, 10), (1, 10)]
     assert len({outcome["run_dir"] for _, outcome in ended}) == 2
@@ -191,22 +194,22 @@ def test_two_at_once_keep_out_of_each_others_way(tmp_path: Path) -> None:
     ("log", "after"),
     [
         ("phases", 2),
-        ("faults", 0),
+        pytest.param("faults", 0, marks=pytest.mark.exhaustive),
         pytest.param("supervisor", 7, marks=pytest.mark.slow),
         pytest.param("phases", 3, marks=pytest.mark.slow),
     ],
 )
-def test_a_disk_that_is_full_ends_the_run_in_order(tmp_path: Path, log: str, after: int) -> None:
-    """The runner's own records: at the start, in a callback that nobody waits for, and at the very end."""
+def test_full_disk_ends_the_run_cleanly(tmp_path: Path, log: str, after: int) -> None:
+    """Writing the runner's own records fails at the start, in a background callback, or at the very end."""
     with running(tmp_path, log, str(after)) as process:
         said, complained = process.communicate()
-    assert (process.returncode, besides_the_pace(complained)) == (4, []), said
+    assert (process.returncode, stderr_lines(complained)) == (4, []), said
     outcome = json.loads(said[said.index("{") :])
     assert outcome["verdict"] == "ERROR"
     assert outcome["why"] == f"cannot write {outcome['run_dir']}/{log}.jsonl: No space left on device"
 
 
-def test_a_bug_in_a_callback_is_no_verdict_but_an_error(tmp_path: Path) -> None:
+def test_bug_in_a_callback_gives_an_error_verdict(tmp_path: Path) -> None:
     """An error in a callback, even an assertion without a message, fails the run and shows the traceback."""
     with running(tmp_path, "bug") as process:
         said, complained = process.communicate()
@@ -214,17 +217,17 @@ def test_a_bug_in_a_callback_is_no_verdict_but_an_error(tmp_path: Path) -> None:
     assert "raise AssertionError" in complained
 
 
-def test_records_that_have_no_place_are_one_line(tmp_path: Path) -> None:
+def test_uncreatable_runs_directory_is_reported_in_one_line(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
     with running(tmp_path / "file" / "runs") as process:
         said, complained = process.communicate()
     assert (process.returncode, said) == (4, "")
-    assert besides_the_pace(complained) == [f"faultline: {tmp_path / 'file' / 'runs'}: Not a directory"]
+    assert stderr_lines(complained) == [f"faultline: {tmp_path / 'file' / 'runs'}: Not a directory"]
 
 
 @pytest.mark.slow
-def test_records_that_somebody_removes_are_missed(tmp_path: Path) -> None:
-    with standing(tmp_path) as run:
+def test_removed_records_are_reported(tmp_path: Path) -> None:
+    with paused_run(tmp_path) as run:
         (run_dir,) = tmp_path.iterdir()
         shutil.rmtree(run_dir)
         said, complained = run.process.communicate()
@@ -232,25 +235,26 @@ def test_records_that_somebody_removes_are_missed(tmp_path: Path) -> None:
     assert complained.splitlines()[-1] == f"faultline: {run_dir}/params.json: is missing"
 
 
-@pytest.mark.parametrize("signum", [signal.SIGTERM, signal.SIGHUP])
-def test_a_run_in_the_background_of_a_script_can_be_ended(tmp_path: Path, signum: signal.Signals) -> None:
-    """Its shell has made it ignore SIGINT."""
+@pytest.mark.parametrize("signum", [signal.SIGTERM, pytest.param(signal.SIGHUP, marks=pytest.mark.exhaustive)])
+def test_background_run_can_be_ended_by_a_signal(tmp_path: Path, signum: signal.Signals) -> None:
+    """A shell makes its background jobs ignore SIGINT."""
     before = signal.signal(signal.SIGINT, signal.SIG_IGN)
     try:
-        with standing(tmp_path) as run:
+        with paused_run(tmp_path) as run:
             run.process.send_signal(signum)
             said, complained = run.process.communicate()
-            assert (run.process.returncode, said, besides_the_pace(complained)) == (130, "", [])
+            assert (run.process.returncode, said, stderr_lines(complained)) == (130, "", [])
             assert not run.work.exists()
     finally:
         signal.signal(signal.SIGINT, before)
 
 
-def test_a_shell_that_leaves_while_a_process_stands_still_does_not_spoil_the_run(tmp_path: Path) -> None:
-    """Then the kernel hangs up on all of its process group. The runner is told by `nohup` to take no notice."""
+@pytest.mark.exhaustive
+def test_shell_exiting_while_a_process_is_paused_does_not_affect_the_run(tmp_path: Path) -> None:
+    """The kernel then sends SIGHUP to the whole process group. `nohup` makes the runner ignore it."""
     before = signal.signal(signal.SIGHUP, signal.SIG_IGN)
     try:
-        with standing(tmp_path) as run:
+        with paused_run(tmp_path) as run:
             for pid in (run.zygote, *run.below):
                 os.kill(pid, signal.SIGHUP)
             code, outcome = run.ends()
@@ -260,10 +264,10 @@ def test_a_shell_that_leaves_while_a_process_stands_still_does_not_spoil_the_run
 
 
 def test_an_interrupted_run_cannot_be_verified(tmp_path: Path) -> None:
-    with standing(tmp_path) as run:
+    with paused_run(tmp_path) as run:
         run.process.send_signal(signal.SIGINT)
         said, complained = run.process.communicate()
-        assert (run.process.returncode, said, besides_the_pace(complained)) == (130, "", [])
+        assert (run.process.returncode, said, stderr_lines(complained)) == (130, "", [])
     (run_dir,) = tmp_path.iterdir()
     done = subprocess.run(
         [sys.executable, "-P", "-m", "tui", "verify", str(run_dir)],

@@ -1,4 +1,4 @@
-"""A card that is wrong costs its own incident and no other."""
+"""An invalid incident spec affects only its own incident."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ HERE = Path(catalog.__file__).parent
 
 @pytest.fixture
 def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """All cards, where they may be spoilt."""
+    """Copy all incident specs to a directory in which the test can modify them."""
     for file in HERE.glob("*/*/incident.toml"):
         copy = tmp_path / "scenarios" / file.relative_to(HERE)
         copy.parent.mkdir(parents=True)
@@ -47,7 +47,7 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
         lambda text: gzip.compress(text.encode()),
     ],
 )
-def test_a_card_is_the_same_however_it_was_saved(saved: Callable[[str], bytes], folder: Path) -> None:
+def test_spec_is_the_same_in_any_file_encoding(saved: Callable[[str], bytes], folder: Path) -> None:
     clean = catalog.load("double-refund").card
     file = folder / "transactions/double_refund/incident.toml"
     text = file.read_text()
@@ -65,14 +65,14 @@ def test_a_card_is_the_same_however_it_was_saved(saved: Callable[[str], bytes], 
         (b"\xff", f"scenarios/{SPOILT}:1: not UTF-8 text (byte 0xff): save the file as UTF-8"),
     ],
 )
-def test_the_list_shows_the_others_and_one_line_for_it(
+def test_list_shows_the_other_incidents_and_one_error_line(
     text: bytes, said: str, folder: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     built = len(catalog.cards())
     (folder / SPOILT).write_bytes(text)
     assert run(["incidents", "--runs", str(tmp_path / "runs")]) == USAGE
     out, err = capsys.readouterr()
-    assert f" ! {said}" in " ".join(out.split())  # whatever room the terminal has for it
+    assert f" ! {said}" in " ".join(out.split())  # independent of the terminal width
     assert "02 stale-lock-holder          selection    invalid spec" in out
     assert out.count("broken –  fixed –") == built - 1
     assert err == ""
@@ -87,7 +87,7 @@ def test_the_list_shows_the_others_and_one_line_for_it(
     ) == (False, True, None)
 
 
-def test_a_card_of_nobody_is_told_beside_the_list(
+def test_spec_of_an_unknown_incident_is_reported_with_the_list(
     folder: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     (folder / "election" / "unheard_of").mkdir()
@@ -99,7 +99,9 @@ def test_a_card_of_nobody_is_told_beside_the_list(
     assert "scenarios/election/unheard_of/incident.toml:1: " in err
 
 
-def test_only_its_own_incident_cannot_be_had(folder: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_only_the_invalid_incident_is_unavailable(
+    folder: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     (folder / SPOILT).write_text("oops")
     for command in ("show", "run"):
         assert run([command, "stale-lock-holder"]) == USAGE
@@ -108,7 +110,7 @@ def test_only_its_own_incident_cannot_be_had(folder: Path, tmp_path: Path, capsy
     assert run(["show", "double-refund"]) == GOOD
 
 
-def test_many_faults_of_a_card_are_one_line_of_the_list(folder: Path) -> None:
+def test_many_spec_errors_take_one_line_of_the_list(folder: Path) -> None:
     text = (folder / SPOILT).read_text()
     (folder / SPOILT).write_text(text.replace("duration_s = ", "duration_s = 99").replace("nth = 10", "nth = 0"))
     (entry,) = [one for one in catalog.entries() if one.row.slug == "stale-lock-holder"]

@@ -1,4 +1,4 @@
-"""Every incident that is there, against the report that it comes from. A new one is covered by being there."""
+"""Checks every incident in the catalog against the report that it is based on."""
 
 from __future__ import annotations
 
@@ -23,26 +23,26 @@ def test_the_report_has_its_24_rows_in_order() -> None:
 
 
 @each_card
-def test_a_card_repeats_its_row_word_for_word(card: Card) -> None:
+def test_spec_quotes_its_report_row_verbatim(card: Card) -> None:
     row = ROWS[card.slug]
     assert card.seed == row.seed
     assert (card.scenario.n, card.scenario.family, card.scenario.mechanism) == (row.n, row.family, row.mechanism)
 
 
 @each_card
-def test_every_pattern_of_the_report_is_some_toggles(card: Card) -> None:
+def test_every_report_pattern_has_a_setting(card: Card) -> None:
     assert {text for toggle in card.toggle for text in toggle.patterns} == set(card.seed.patterns)
 
 
 @each_card
-def test_why_a_fault_falls_there_can_be_read_without_the_fault_before(card: Card) -> None:
-    """A run by hand asks with it, one fault at a time."""
+def test_fault_reason_is_self_contained(card: Card) -> None:
+    """A manual run shows the reason in its prompt, one fault at a time."""
     leaning = [step.why for step in card.fault if re.match(r"(and|too|again|the same|once more)\b", step.why)]
     assert not leaning
 
 
 @each_card
-def test_what_a_violated_rule_is_called_belongs_to_a_rule_of_the_judge(card: Card) -> None:
+def test_rule_descriptions_match_rules_of_the_oracle(card: Card) -> None:
     judge = inspect.getsource(load(card.slug).oracle)
     assert [rule for rule in card.view.rules if f'"{rule}"' not in judge] == []
 
@@ -53,17 +53,17 @@ def is_alternative(cure):
 
 
 def _turned(card: Card) -> set[str]:
-    """The cures that the canonical variant takes."""
+    """Return the fixes that the fixed variant enables."""
     return {text for toggle in card.toggle for text in toggle.cures if toggle.canonical != toggle.broken}
 
 
 @each_card
-def test_every_cure_of_the_report_is_some_toggles_that_the_canonical_variant_turns(card: Card) -> None:
+def test_every_report_fix_is_enabled_by_the_fixed_variant(card: Card) -> None:
     assert {cure for cure in card.seed.canonical if not is_alternative(cure)} <= _turned(card)
 
 
 @each_card
-def test_every_alternative_cure_is_some_toggles_and_a_case_with_it_passes(card: Card) -> None:
+def test_every_alternative_fix_has_a_setting_and_a_passing_case(card: Card) -> None:
     passing = [case for case in load(card.slug).play.METAMORPHIC if case.expect == "PASS" and case.base == "broken"]
     turned = {
         name for case in passing for name, value in case.overrides.items() if value != card.toggles("broken")[name]
@@ -78,7 +78,7 @@ def test_an_incident_has_cases_of_both_kinds(card: Card) -> None:
 
 
 @each_card
-def test_an_oracle_knows_records_and_checks_and_nothing_else_of_ours(card: Card) -> None:
+def test_oracle_imports_only_records_and_checkers(card: Card) -> None:
     """Check imports against an allow list, which complements the deny lists of the layer contracts."""
     tree = ast.parse(inspect.getsource(load(card.slug).oracle))  # type: ignore[arg-type]
     found = {alias.name for node in ast.walk(tree) if isinstance(node, ast.Import) for alias in node.names}
@@ -91,5 +91,5 @@ def test_an_oracle_knows_records_and_checks_and_nothing_else_of_ours(card: Card)
 
 
 def _may_be_known(module: str) -> bool:
-    # msgspec: for a value of its own, as everywhere here.
+    # msgspec is allowed, so that an oracle can define its own structs.
     return module in ("scenarios.records", "msgspec") or module.startswith("cluster.check")

@@ -38,7 +38,7 @@ pytestmark = [pytest.mark.processes, pytest.mark.timeout(900)]
 
 
 def _quick() -> set[str]:
-    """The incidents that are over soonest, for as long as both their variants fit, at their longest."""
+    """Return the shortest incidents whose pairs fit in the time budget, at their maximum durations."""
     left_s, found = QUICK_S, set()
     for card in sorted(
         (card for card in CARDS if not card.scenario.alone),
@@ -70,7 +70,7 @@ def _cases() -> Iterator[object]:
 
 
 @each_pair
-def test_broken_fails_by_enough_and_cured_it_passes(card: Card, real_runs: RealRuns) -> None:
+def test_broken_variant_fails_and_fixed_variant_passes(card: Card, real_runs: RealRuns) -> None:
     broken, canonical = (real_runs.outcome(card.slug, variant) for variant in VARIANTS)
     assert (broken.verdict, canonical.verdict) == ("FAIL", "PASS"), (broken, canonical)
     assert broken.violations.count >= card.verdict.at_least
@@ -86,8 +86,8 @@ def test_broken_fails_by_enough_and_cured_it_passes(card: Card, real_runs: RealR
 
 
 @each_pair
-def test_it_works_no_shorter_than_its_card_says(card: Card, real_runs: RealRuns) -> None:
-    """Longer it may: a busy machine can do that."""
+def test_run_lasts_at_least_as_long_as_its_spec_says(card: Card, real_runs: RealRuns) -> None:
+    """A busy machine can make it last longer."""
     for variant, usual_s in zip(VARIANTS, card.scenario.usual_s, strict=True):
         outcome = real_runs.outcome(card.slug, variant)
         began_ns, ended_ns = Records(Path(outcome.run_dir)).worked_ns() or (0, 0)
@@ -95,8 +95,8 @@ def test_it_works_no_shorter_than_its_card_says(card: Card, real_runs: RealRuns)
 
 
 @each_pair
-def test_somebody_is_paged_by_the_broken_run_and_nobody_by_the_cured_one(card: Card, real_runs: RealRuns) -> None:
-    """By each alert. What is measured against a quiet day is measured against the cured run here."""
+def test_broken_run_pages_and_fixed_run_does_not(card: Card, real_runs: RealRuns) -> None:
+    """Every alert must fire. Alerts that are relative to the baseline use the fixed run as their baseline here."""
     broken, cured = (Records(Path(real_runs.outcome(card.slug, variant).run_dir)) for variant in VARIANTS)
     assert card.drill.alert
     plain = [replace(alert, against="") for alert in card.drill.alert]
@@ -106,7 +106,7 @@ def test_somebody_is_paged_by_the_broken_run_and_nobody_by_the_cured_one(card: C
 
 
 @each_card
-def test_nobody_is_paged_on_a_quiet_day(card: Card, real_runs: RealRuns) -> None:
+def test_baseline_run_does_not_page(card: Card, real_runs: RealRuns) -> None:
     """Run the same workload with the baseline settings. An alert is correct if an overloaded host caused violations."""
     if card.drill.before == "broken":
         quiet = real_runs.outcome(card.slug, "broken", without=("faults",))
@@ -114,24 +114,24 @@ def test_nobody_is_paged_on_a_quiet_day(card: Card, real_runs: RealRuns) -> None
 
 
 @each_pair
-def test_a_cured_run_serves_what_its_card_says(card: Card, real_runs: RealRuns) -> None:
+def test_fixed_run_has_the_specified_throughput(card: Card, real_runs: RealRuns) -> None:
     assert _served(card, real_runs.outcome(card.slug, "canonical").run_dir) >= SERVED_MIN
 
 
 @each_card
-def test_who_stops_the_work_has_cured_nothing(card: Card, real_runs: RealRuns) -> None:
+def test_stopping_the_workload_is_not_a_fix(card: Card, real_runs: RealRuns) -> None:
     assert _served(card, real_runs.outcome(card.slug, "broken", without=("workload",)).run_dir) < SERVED_MIN
 
 
 def _served(card: Card, run_dir: str) -> float:
-    """Of what the card says that a cured run does."""
+    """Return the run's throughput as a share of what the spec expects from a fixed run."""
     assert card.drill.served is not None, "each card says it"
     return measured(card.drill.served.measure, Records(Path(run_dir))) / card.drill.served.cured
 
 
 @each_pair
-def test_a_room_is_told_both_sides_apart(card: Card, real_runs: RealRuns) -> None:
-    """By the number and by the last sentence; and no sentence waits for a moment that never comes."""
+def test_demo_distinguishes_the_two_variants(card: Card, real_runs: RealRuns) -> None:
+    """The large number and the last caption differ, and the trigger of every caption occurs."""
     if card.demo is None:
         return
     runs = [
@@ -146,7 +146,7 @@ def test_a_room_is_told_both_sides_apart(card: Card, real_runs: RealRuns) -> Non
 
 
 @each_pair
-def test_the_verdict_comes_again_from_the_files(card: Card, real_runs: RealRuns) -> None:
+def test_verdict_is_reproduced_from_the_files(card: Card, real_runs: RealRuns) -> None:
     for variant in VARIANTS:
         outcome = real_runs.outcome(card.slug, variant)
         again = verify(Path(outcome.run_dir))
@@ -159,8 +159,8 @@ def test_the_verdict_comes_again_from_the_files(card: Card, real_runs: RealRuns)
 
 
 @each_pair
-def test_no_record_can_be_touched_unnoticed(card: Card, real_runs: RealRuns, tmp_path: Path) -> None:
-    """Whichever file, whichever line: gone, twice, or in another place."""
+def test_tampering_with_any_record_is_detected(card: Card, real_runs: RealRuns, tmp_path: Path) -> None:
+    """Remove, duplicate or move a line in each file."""
     run_dir = _copy(real_runs.outcome(card.slug, "canonical").run_dir, tmp_path)
     unnoticed = []
     for name in digests(run_dir):
@@ -171,16 +171,14 @@ def test_no_record_can_be_touched_unnoticed(card: Card, real_runs: RealRuns, tmp
                 unnoticed.append(f"{name}: {what}")
         (run_dir / name).write_bytes(whole)
     assert unnoticed == []
-    assert verify(run_dir).verdict == "PASS"  # it was the touch
+    assert verify(run_dir).verdict == "PASS"  # the failures came from the tampering
 
 
 @each_pair
-def test_books_that_tell_nothing_or_everything_twice_do_not_pass(
-    card: Card, real_runs: RealRuns, tmp_path: Path
-) -> None:
-    """Not by their chains, which are made anew, and without the seal: the oracle itself reads every book, and counts.
+def test_empty_or_duplicated_ledgers_do_not_pass(card: Card, real_runs: RealRuns, tmp_path: Path) -> None:
+    """The hash chains are rebuilt and the seal is not checked, so the oracle itself must detect the change.
 
-    The books are the ledgers of what is protected; where nothing is, what the clients asked and heard.
+    An incident without ledgers is tested on its client histories.
     """
     incident = load(card.slug)
     run_dir = _copy(real_runs.outcome(card.slug, "canonical").run_dir, tmp_path)
@@ -203,12 +201,12 @@ def test_books_that_tell_nothing_or_everything_twice_do_not_pass(
 
 @each_card
 @pytest.mark.parametrize(("variant", "without"), [("canonical", "faults"), ("broken", "workload")])
-def test_for_nothing_it_proves_nothing(card: Card, variant: str, without: str, real_runs: RealRuns) -> None:
+def test_run_without_faults_or_workload_is_vacuous(card: Card, variant: str, without: str, real_runs: RealRuns) -> None:
     assert real_runs.outcome(card.slug, variant, without=(without,)).verdict == "VACUOUS"
 
 
 @pytest.mark.parametrize(("card", "wanted"), list(_cases()))
-def test_what_must_follow_from_the_mechanism_does_follow(card: Card, wanted: Metamorphic, real_runs: RealRuns) -> None:
+def test_metamorphic_case_holds(card: Card, wanted: Metamorphic, real_runs: RealRuns) -> None:
     found = case(wanted, real_runs.case(card.slug, wanted))
     assert found.good, found
 

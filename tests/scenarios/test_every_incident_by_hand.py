@@ -21,7 +21,7 @@ each_card = pytest.mark.parametrize("struck", [pytest.param(card, id=card.slug) 
 
 
 @each_card
-async def test_what_happened_then_makes_it_fail_however_long_it_stood(struck: Card, real_runs: RealRuns) -> None:
+async def test_original_faults_fail_the_run_after_a_long_freeze(struck: Card, real_runs: RealRuns) -> None:
     run = await decided(real_runs, RunOptions(seed=SEED, by_hand=True), HAPPENED, STANDS_S, struck.slug)
     outcome = outcome_of(run)
     assert outcome.verdict == "FAIL", outcome
@@ -31,7 +31,7 @@ async def test_what_happened_then_makes_it_fail_however_long_it_stood(struck: Ca
 
 
 @each_card
-async def test_standing_still_is_no_fault(struck: Card, real_runs: RealRuns) -> None:
+async def test_freeze_alone_causes_no_violation(struck: Card, real_runs: RealRuns) -> None:
     run = await decided(real_runs, RunOptions(seed=SEED, by_hand=True), NOTHING, STANDS_S, struck.slug)
     assert {*run.answers} == {NOTHING}
     outcome, calm = outcome_of(run), real_runs.outcome(struck.slug, "broken", without=("faults",))

@@ -24,7 +24,7 @@ def test_a_replica_has_one_proxy_to_each_other_server() -> None:
 
 @pytest.mark.processes
 @pytest.mark.timeout(120)
-def test_the_replica_follows_through_the_proxy_and_the_cut_lands_on_it(tmp_path: Path) -> None:
+def test_replica_follows_through_the_proxy_and_is_partitioned_there(tmp_path: Path) -> None:
     done = subprocess.run(
         [sys.executable, "-P", "-m", "tests.scenarios.replicated_lock", str(tmp_path)],
         cwd=ROOT,
@@ -41,7 +41,7 @@ def test_the_replica_follows_through_the_proxy_and_the_cut_lands_on_it(tmp_path:
     assert started[:3] == ["x1", "redis1", "redis2"]
     cut = [line["phase"] for line in records.faults() if line["do"] == "cut"]
     assert cut == ["landed", "ended"]
-    # By the servers' own logs: what the replica connects to is the proxy, not the port that the primary listens at.
+    # The servers' logs show that the replica connects to the proxy, not to the primary's port.
     primary, replica = ((run_dir / "log" / f"redis{i}.log").read_text() for i in (1, 2))
     (own,) = re.findall(r"Running mode=standalone, port=(\d+)", primary)
     followed = set(re.findall(r"Connecting to (?:PRIMARY|MASTER) 127\.0\.0\.1:(\d+)", replica))

@@ -37,7 +37,7 @@ def touched(file: Path) -> Iterator[tuple[str, bytes]]:
 
 
 def rechained(lines: list[bytes]) -> bytes:
-    """A ledger as it would be if it had been written so: no chain tells on it."""
+    """Return the ledger with a rebuilt, valid hash chain."""
     before, made = GENESIS, b""
     for number, line in enumerate(lines):
         fields = {**msgspec.json.decode(line), "seq": number, "prev_sha": before}

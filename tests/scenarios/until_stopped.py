@@ -43,11 +43,11 @@ async def _until_late(orchestrator: Orchestrator) -> None:
     children = orchestrator._processes._children
     assert children is not None
     os.kill(children._pids["redis"], signal.SIGKILL)
-    select.select([children._channel], [], [])  # the news is there, and nobody has read it
+    select.select([children._channel], [], [])  # wait until the exit report is readable, without reading it
 
 
 class FullAfter(LineFile):
-    """From then on the kernel itself says that there is no space left."""
+    """A log file whose later writes fail with a real ENOSPC from the kernel."""
 
     log, left = "", 0
 

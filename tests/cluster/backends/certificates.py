@@ -15,7 +15,7 @@ OPENSSL = shutil.which("openssl")
 
 
 def certificates(folder: Path) -> dict[str, str]:
-    """`cacert`, `cert` and `key` as a client names them; `server` and `server_key`. Skips where there is no openssl."""
+    """Return the paths `cacert`, `cert`, `key`, `server` and `server_key`. Skip the test if openssl is missing."""
     if OPENSSL is None:
         pytest.skip("openssl is not installed")
 

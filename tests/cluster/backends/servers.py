@@ -26,7 +26,7 @@ from cluster.backends.mqtt import local
 from cluster.processes import ports
 
 ROOT = Path(__file__).resolve().parents[3]
-# Debian keeps servers where a user's path does not lead.
+# Debian installs servers outside a user's PATH.
 MOSQUITTO = shutil.which("mosquitto", path=f"{os.environ.get('PATH', '')}:/usr/sbin")
 REDIS = shutil.which("redis-server")
 ANSWERS_S = 20
@@ -98,7 +98,7 @@ def redis_6_0(folder: Path) -> Iterator[str]:
         try:
             answer: Any = client.execute_command(
                 "COMMAND DOCS"
-            )  # in one word: redis-py would take the answer for that of COMMAND
+            )  # as one word, or redis-py would parse the response as that of COMMAND
         except ResponseError:
             answer = {}
     known = answer if isinstance(answer, dict) else dict(zip(answer[::2], answer[1::2], strict=True))
@@ -114,7 +114,7 @@ def redis_6_0(folder: Path) -> Iterator[str]:
 
 @contextmanager
 def _running(argv: list[str], allocated: ports.Ports, ready: str) -> Iterator[int]:
-    """Until it says that it is `ready`."""
+    """Start a server, and wait until its output contains `ready`."""
     process = subprocess.Popen(
         argv, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, env=server_environment()
     )

@@ -12,7 +12,7 @@ from cluster.core.errors import UsageError
 FORMS = {"etcd": ETCD, "redis": REDIS, "mqtt": MQTT}
 
 READ = [
-    # As written -> as processes take it.
+    # Input -> normalized URL.
     ("etcd", "etcd://localhost:2379", "etcd://localhost:2379"),
     ("etcd", "ETCD://LocalHost:2379", "etcd://localhost:2379"),
     ("etcd", "  'etcd://h:1'  ", "etcd://h:1"),
@@ -74,7 +74,7 @@ REFUSED = [
     ),
 ]
 
-# What is left of a password with these signs in it must not be repeated.
+# Errors must not echo any part of a password that contains these characters.
 SECRETS = [
     ("redis", "redis://:sec/ret@h:1"),
     ("redis", "redis://u:sec/ret@h:1"),
@@ -90,7 +90,7 @@ SECRETS = [
 
 
 @pytest.mark.parametrize(("kind", "written", "taken"), READ)
-def test_an_address_is_read_as_it_is_meant(kind: str, written: str, taken: str) -> None:
+def test_valid_address_is_normalized(kind: str, written: str, taken: str) -> None:
     urls = [address.url for address in read(FORMS[kind], written)]
     assert urls == taken.split()
     assert [address.url for url in urls for address in read(FORMS[kind], url)] == urls
@@ -103,25 +103,25 @@ def test_invalid_address_error_shows_the_expected_format(kind: str, written: str
     assert str(caught.value) == said
 
 
-def test_the_home_of_nobody_has_no_certificate() -> None:
+def test_certificate_in_an_unknown_users_home_is_rejected() -> None:
     with pytest.raises(UsageError, match=r"cacert: file not found: .*/~nobody-has-this-name/ca.pem"):
         read(ETCD, "etcds://h:1?cacert=~nobody-has-this-name/ca.pem")
 
 
 @pytest.mark.parametrize(("kind", "written"), SECRETS)
-def test_a_refusal_repeats_no_part_of_a_password(kind: str, written: str) -> None:
+def test_error_contains_no_part_of_the_password(kind: str, written: str) -> None:
     with pytest.raises(UsageError) as caught:
         read(FORMS[kind], written)
     assert not any(part in str(caught.value) for part in ("sec", "ret", "cret"))
 
 
-def test_user_and_password_are_decoded_once_and_are_not_in_where() -> None:
+def test_credentials_are_decoded_once_and_omitted_from_the_location() -> None:
     (address,) = read(ETCD, "etcd://dr%20ill:p%2540@h:1")
     assert (address.user, address.password, address.where) == ("dr ill", "p%40", "h:1")
 
 
 @pytest.mark.parametrize("form", [ETCD, REDIS, MQTT])
-def test_files_of_tls_are_named_absolutely(form: AddressForm, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_tls_file_paths_are_made_absolute(form: AddressForm, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "my ca.pem").touch()
     monkeypatch.chdir(tmp_path)
     (address,) = read(form, f"{form.secure}://h:1?CAcert=my%20ca.pem")

@@ -22,7 +22,7 @@ PASSWORD, ENCODED = "p@ss:w/rd?", "p%40ss%3Aw%2Frd%3F"
 
 
 def refused(kind: str, *urls: str) -> list[str]:
-    """Without the places, which come first."""
+    """Probe the URLs, and return the error messages without their location prefix."""
     found = ask({url: ProbeRequest(kind, (url,), 1) for url in urls})
     said = [found[url].refused for url in urls]
     assert not any("p@ss" in line or "guessed" in line or "\n" in line for line in said)
@@ -33,7 +33,7 @@ def with_user(url: str, user: str) -> str:
     return url.replace("127.0.0.1", f"{user}@localhost")
 
 
-def test_redis_by_password_database_and_socket(tmp_path: Path) -> None:
+def test_redis_with_password_database_and_socket(tmp_path: Path) -> None:
     sock = tmp_path / "r.sock"
     acl = "user drill on >drill ~other:* +@all"
     with redis_server(tmp_path, f'requirepass "{PASSWORD}"', f"unixsocket {sock}", acl) as url:
@@ -48,7 +48,7 @@ def test_redis_by_password_database_and_socket(tmp_path: Path) -> None:
         "Redis rejected the request: invalid username-password pair or user is disabled.",
         "Redis rejected the request: DB index is out of range",
     ]
-    assert "no permissions" in may.lower()  # each release has its own words for it
+    assert "no permissions" in may.lower()  # the wording differs between releases
 
 
 def test_redis_in_cluster_mode(tmp_path: Path) -> None:
@@ -57,6 +57,7 @@ def test_redis_in_cluster_mode(tmp_path: Path) -> None:
     assert "cluster mode is not supported" in why
 
 
+@pytest.mark.exhaustive
 def test_redis_with_tls(tmp_path: Path) -> None:
     files = certificates(tmp_path)
     lines = [
@@ -76,7 +77,7 @@ def test_redis_with_tls(tmp_path: Path) -> None:
     assert found[2] == "the server requires TLS: use rediss://HOST:PORT"
 
 
-def test_mqtt_by_password_and_by_what_its_user_may(tmp_path: Path) -> None:
+def test_mqtt_with_password_and_acl(tmp_path: Path) -> None:
     (tmp_path / "passwords").write_text(f"drill:{hashed(PASSWORD)}\nguest:{hashed('guest')}\n", encoding="utf-8")
     (tmp_path / "acl").write_text("user drill\ntopic readwrite #\nuser guest\ntopic read #\n", encoding="utf-8")
     for file in ("passwords", "acl"):
@@ -119,7 +120,7 @@ def test_probe_reports_a_closed_port_and_a_wrong_protocol(tmp_path: Path) -> Non
     assert refused("redis", f"unix://{tmp_path}/none.sock") == ["no such socket"]
 
 
-def test_of_several_servers_so_many_must_answer_as_are_enough(tmp_path: Path) -> None:
+def test_probe_requires_only_enough_servers(tmp_path: Path) -> None:
     with redis_server(tmp_path) as url:
         urls = (url, "redis://localhost:1", "redis://localhost:2")
         found = ask({str(enough): ProbeRequest("redis", urls, enough) for enough in (1, 2)})
@@ -131,7 +132,7 @@ def test_of_several_servers_so_many_must_answer_as_are_enough(tmp_path: Path) ->
 @pytest.mark.parametrize(
     "failure", [socket.gaierror(socket.EAI_NONAME, "Name or service not known"), UnicodeError("label too long")]
 )
-async def test_a_host_that_nobody_knows(failure: Exception, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_unknown_host_is_reported(failure: Exception, monkeypatch: pytest.MonkeyPatch) -> None:
     async def look_up(*_: Any, **__: Any) -> Any:
         raise failure
 

@@ -1,4 +1,4 @@
-"""`[[drill.alert]]` of a card: what is wrong in it is told with its line."""
+"""Validation of `[[drill.alert]]` in an incident spec."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ from tests.scenarios.card.test_model import TEXT
         ('{value}"', '{number}"', "say: unknown placeholder {number}"),
     ],
 )
-def test_a_wrong_field_is_told_with_its_line(old: str, new: str, said: str) -> None:
+def test_invalid_field_is_reported_with_its_line(old: str, new: str, said: str) -> None:
     head, mark, rest = TEXT.partition("[[drill.alert]]")
     assert old in rest
     with pytest.raises(UsageError) as error:
@@ -45,7 +45,7 @@ def test_a_wrong_field_is_told_with_its_line(old: str, new: str, said: str) -> N
     assert (file, int(line) > head.count("\n")) == ("incident.toml", True)
 
 
-def test_two_of_one_name_are_one_too_many() -> None:
+def test_duplicate_alert_names_are_rejected() -> None:
     head, mark, rest = TEXT.partition("[[drill.alert]]")
     one = mark + rest.partition("\n\n")[0] + "\n\n"
     with pytest.raises(

@@ -1,4 +1,4 @@
-"""`[demo]` of a card: what is wrong in it is told with its line, like all else there."""
+"""Validation of `[demo]` in an incident spec."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ from tests.scenarios.card.test_model import TEXT
         ("{number} customers", "{nummer} customers", "demo.say[3].says: expected {number} or {bad}, not {nummer}"),
     ],
 )
-def test_a_wrong_field_is_told_with_its_line(old: str, new: str, said: str) -> None:
+def test_invalid_field_is_reported_with_its_line(old: str, new: str, said: str) -> None:
     head, demo, rest = TEXT.partition("\n[demo]")
     assert rest.count(old) == 1
     with pytest.raises(UsageError) as error:
@@ -54,14 +54,14 @@ def test_a_wrong_field_is_told_with_its_line(old: str, new: str, said: str) -> N
     assert (file, int(line) > head.count("\n")) == ("incident.toml", True)
 
 
-def test_a_card_without_it_is_as_good_as_before() -> None:
+def test_demo_table_is_optional() -> None:
     card = read_card(TEXT.partition("\n[demo]")[0], "incident.toml")
     asked = questions(card)
     assert (card.demo, asked.headline, asked.guesses) == (None, "", ())
     assert questions(read_card(TEXT, "incident.toml")).causes == asked.causes
 
 
-def test_the_answers_have_an_order_of_their_own() -> None:
+def test_answers_have_a_stable_shuffled_order() -> None:
     card = read_card(TEXT, "incident.toml")
     assert card.demo is not None
     guesses = questions(card).guesses

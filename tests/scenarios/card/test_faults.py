@@ -1,4 +1,4 @@
-"""A wrong fault or link is told in one line that begins with its key; what is right is left alone."""
+"""Validation of faults and links in an incident spec: each error is one line that begins with the key."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def read(text: str) -> None:
         'do = "kill"\ntarget = "w2"\nat_ms = 100\nwhen = "watchdog=on"',
     ],
 )
-def test_what_is_right_is_read(fault: str) -> None:
+def test_valid_faults_and_links_are_accepted(fault: str) -> None:
     read(f"[[fault]]\n{fault}\n")
 
 
@@ -127,7 +127,7 @@ def test_what_is_right_is_read(fault: str) -> None:
         (f'{AT_LINE}do = "delay"\nwhere = {{ a = ["b"] }}\nnth = 2', ".nth: must be 1 when `where` is set"),
     ],
 )
-def test_a_wrong_fault_names_its_key_and_what_was_expected(fault: str, said: str) -> None:
+def test_invalid_fault_error_names_the_key_and_expected_value(fault: str, said: str) -> None:
     with pytest.raises(UsageError) as caught:
         read(f"[[fault]]\n{fault}\n")
     assert re.match(rf"f:\d+: fault\[0\]{re.escape(said)}", str(caught.value))
@@ -150,13 +150,13 @@ def test_a_wrong_fault_names_its_key_and_what_was_expected(fault: str, said: str
         ('src = "w2"\ndst = "payd"\ndelay_ms = "long"', "link[2].delay_ms: expected a number"),
     ],
 )
-def test_a_wrong_link_names_its_key_and_what_was_expected(link: str, said: str) -> None:
+def test_invalid_link_error_names_the_key_and_expected_value(link: str, said: str) -> None:
     with pytest.raises(UsageError) as caught:
         read(f"[[link]]\n{link}\n")
     assert re.match(rf"f:\d+: {re.escape(said)}", str(caught.value))
 
 
-def test_no_process_takes_the_name_of_a_proxy() -> None:
+def test_process_cannot_have_a_proxys_name() -> None:
     with pytest.raises(UsageError, match=r"proc\[0\]\.name: the name 'x1' is reserved"):
         read_card(f"{BEFORE}{LINKS}{AFTER}".replace('name = "fraud"', 'name = "x1"'), "f")
 
@@ -164,7 +164,7 @@ def test_no_process_takes_the_name_of_a_proxy() -> None:
 @pytest.mark.parametrize(
     "found", [found for found in entries() if found.card is not None], ids=lambda found: found.row.slug
 )
-def test_why_a_fault_is_there_names_no_seconds(found: Entry) -> None:
-    """It stands beside how long the fault lasts, which is longer on a busy machine."""
+def test_fault_reason_contains_no_duration(found: Entry) -> None:
+    """The reason is shown next to the fault's duration, which is scaled up on a busy machine."""
     assert found.card is not None
     assert not [fault.why for fault in found.card.fault if re.search(r"\d s\b", fault.why)]

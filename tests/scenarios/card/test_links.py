@@ -1,4 +1,4 @@
-"""Words for links, and what the faults in force make of each."""
+"""Link selectors, and the rules that active faults give each link."""
 
 from __future__ import annotations
 
@@ -42,12 +42,12 @@ ROLES = {"kv.leader": ("kv2",), "kv.followers": ("kv1", "kv3"), "kv": GROUPS["kv
         ("", None),
     ],
 )
-def test_sides_are_read_as_on_the_command_line(target: str, sides: Sides | None) -> None:
+def test_sides_are_parsed_as_on_the_command_line(target: str, sides: Sides | None) -> None:
     assert read_sides(target) == sides
 
 
 @pytest.mark.parametrize(("target", "way"), [("a>b", ("a", "b")), ("a | b", None), ("a b > c", None)])
-def test_a_way_is_one_link_in_one_direction(target: str, way: Pair | None) -> None:
+def test_arrow_selects_one_direction_of_a_link(target: str, way: Pair | None) -> None:
     assert read_one_way_link(target) == way
 
 
@@ -57,12 +57,12 @@ def across(target: str) -> set[Pair]:
     return set(pairs_of(sides, lambda word: ROLES.get(word, (word,))))
 
 
-def test_a_cut_parts_both_ways_and_an_arrow_one() -> None:
+def test_partition_is_bidirectional_and_an_arrow_is_one_way() -> None:
     assert across("a | b c") == {("a", "b"), ("b", "a"), ("a", "c"), ("c", "a")}
     assert across("a b > c") == {("a", "c"), ("b", "c")}
     assert across("a | b | c") == {(x, y) for x in "abc" for y in "abc" if x != y}
     assert across("kv.leader | kv.followers") == {("kv2", "kv1"), ("kv1", "kv2"), ("kv2", "kv3"), ("kv3", "kv2")}
-    assert across("kv.leader > kv") == {("kv2", "kv1"), ("kv2", "kv3")}  # nobody is cut from itself
+    assert across("kv.leader > kv") == {("kv2", "kv1"), ("kv2", "kv3")}  # no link from a node to itself
 
 
 AB: Pair = ("a", "b")
@@ -82,7 +82,7 @@ def test_rules_compose_in_any_order() -> None:
     assert rules_by_link([], {}) == {}
 
 
-def test_answers_gather_and_resets_stay() -> None:
+def test_response_faults_accumulate_and_resets_persist() -> None:
     eaten, held = AnswerFault(0, "payment", ("p-1",), 1), AnswerFault(1, "payment", ("p-2",), 1, hold_ms=5.0)
     steps = [
         ActiveLinkFault(i, "drop_response", frozenset({AB}), answers=answers) for i, answers in enumerate((eaten, held))
@@ -92,7 +92,7 @@ def test_answers_gather_and_resets_stay() -> None:
     assert not rules_by_link([], {AB: 1})[AB].refused
 
 
-def test_a_group_of_servers_gets_a_proxy_each() -> None:
+def test_each_server_of_a_group_gets_a_proxy() -> None:
     links = (Link("w1", "payd"), Link("w1", "kv"))
     assert [(one.name, one.src, one.dst) for one in proxied(links, GROUPS)] == [
         ("x1", "w1", "payd"),
@@ -102,13 +102,13 @@ def test_a_group_of_servers_gets_a_proxy_each() -> None:
     ]
 
 
-def test_before_each_member_of_a_group_stands_one_that_breaks_its_links_to_every_other() -> None:
+def test_each_members_proxy_covers_its_links_to_all_peers() -> None:
     one, two, _ = proxies_between_members("kv", GROUPS["kv"])
     assert (one.name, one.src, one.dst, one.callers) == ("x-kv1", "kv", "kv1", ("kv2", "kv3"))
     assert one.pairs == {("kv1", "kv2"), ("kv2", "kv1"), ("kv1", "kv3"), ("kv3", "kv1")}
     assert one.pairs & two.pairs == {("kv1", "kv2"), ("kv2", "kv1")}  # each may call the other
 
 
-def test_one_server_gets_one() -> None:
+def test_link_to_one_server_gets_one_proxy() -> None:
     (one,) = proxied([Link("w1", "kv3")], GROUPS)
     assert (one.dst, one.backend, one.rank) == ("kv3", "kv", 2)

@@ -1,4 +1,4 @@
-"""A wrong `incident.toml` is told in one line that names the file, the key and what was expected."""
+"""Loading `incident.toml`: each error is one line that names the file, the key and the expected value."""
 
 from __future__ import annotations
 
@@ -115,7 +115,7 @@ TEXT = FILE.read_text(encoding="utf-8")
         ("[verdict]", "[verdict", "Expected ']'"),
     ],
 )
-def test_a_wrong_field_names_file_key_and_expectation(old: str, new: str, said: str) -> None:
+def test_invalid_field_error_names_file_key_and_expected_value(old: str, new: str, said: str) -> None:
     assert old in TEXT
     with pytest.raises(UsageError) as caught:
         read_card(TEXT.replace(old, new, 1), "here/incident.toml")
@@ -135,7 +135,7 @@ def test_a_wrong_field_names_file_key_and_expectation(old: str, new: str, said: 
         ('kind = "etcd"', 'kind = "ETCD"', "backend[...].kind"),
     ],
 )
-def test_the_line_is_that_of_the_key_or_of_its_table(old: str, new: str, key: str) -> None:
+def test_error_has_the_line_of_the_key_or_its_table(old: str, new: str, key: str) -> None:
     with pytest.raises(UsageError) as caught:
         read_card(TEXT.replace(old, new, 1), "f")
     line = int(str(caught.value).split(":")[1])
@@ -158,14 +158,14 @@ def test_the_line_is_that_of_the_key_or_of_its_table(old: str, new: str, key: st
         ("n = 2", "n = 2\x1a", "column 6 has a control character (u+001a), expected nothing"),
     ],
 )
-def test_a_sign_that_only_looks_right_is_named(old: str, new: str, said: str) -> None:
+def test_lookalike_character_is_named(old: str, new: str, said: str) -> None:
     with pytest.raises(UsageError) as caught:
         read_card(TEXT.replace(old, new, 1), "f")
     assert str(caught.value).startswith(f"f:{TEXT[: TEXT.index(old)].count(chr(10)) + 1}: ")
     assert str(caught.value).endswith(said)
 
 
-def test_every_fault_of_a_file_is_told_at_once() -> None:
+def test_all_errors_of_a_file_are_reported_together() -> None:
     with pytest.raises(UsageError) as caught:
         read_card(TEXT.replace("nth = 10", "nth = 0").replace('fixed = "on"', 'fixed = "yes"', 1), "f")
     assert len(str(caught.value).splitlines()) == 2
@@ -180,7 +180,7 @@ def test_every_fault_of_a_file_is_told_at_once() -> None:
         ("fencing=maybe", "fencing=maybe: expected one of off, on"),
     ],
 )
-def test_a_wrong_setting_is_one_clear_line(setting: str, said: str) -> None:
+def test_invalid_setting_is_rejected_in_one_line(setting: str, said: str) -> None:
     with pytest.raises(UsageError) as caught:
         choose(load("stale-lock-holder").card, "broken", [setting])
     assert said in str(caught.value)
@@ -188,11 +188,11 @@ def test_a_wrong_setting_is_one_clear_line(setting: str, said: str) -> None:
 
 
 @pytest.mark.parametrize("setting", ["fencing=on", "Fencing=ON", "fencing = yes", " FENCING=true"])
-def test_a_setting_is_understood_however_it_is_written(setting: str) -> None:
+def test_setting_accepts_alternative_spellings(setting: str) -> None:
     assert choose(load("stale-lock-holder").card, "broken", [setting])["fencing"] == "on"
 
 
-def test_a_hot_toggle_is_changed_and_no_other() -> None:
+def test_only_hot_settings_can_be_changed_during_a_run() -> None:
     card = load("stale-lock-holder").card
     before = choose(card, "broken", [])
     assert with_hot_toggle(card, before, "fencing", "on") == {**before, "fencing": "on"}
@@ -205,7 +205,7 @@ def test_a_hot_toggle_is_changed_and_no_other() -> None:
             with_hot_toggle(card, before, name, value)
 
 
-def test_a_value_that_is_known_and_cannot_be_had_says_why() -> None:
+def test_unavailable_value_is_rejected_with_a_reason() -> None:
     values = 'values = ["redis", "redlock5", "raft"]'
     assert values in TEXT
     card = read_card(TEXT.replace(values, f'{values}\nrefused.paper = "it tears"'), "f")
@@ -213,18 +213,18 @@ def test_a_value_that_is_known_and_cannot_be_had_says_why() -> None:
         choose(card, "broken", ["lock=paper"])
 
 
-def test_a_value_that_had_another_name_is_still_understood_by_it() -> None:
+def test_former_value_name_is_accepted() -> None:
     card = load("2pc-in-doubt").card
     assert choose(card, "broken", ["protocol=2PC"])["protocol"] == "two-phase"
 
 
-def test_what_makes_no_sense_together_says_why() -> None:
+def test_invalid_combination_is_rejected_with_a_reason() -> None:
     card = load("stale-lock-holder").card
     with pytest.raises(UsageError, match=re.escape(f"lock=redlock5 with fencing=on: {card.conflict[0].why}")):
         choose(card, "canonical", ["lock=redlock5"])
 
 
-def test_what_makes_no_sense_alone_says_why() -> None:
+def test_setting_that_is_invalid_alone_has_a_reason() -> None:
     found = {name_of_run(settings): why for settings, why in changes(load("lock-leak-crash").card).items()}
     assert [setting for setting, why in found.items() if why] == ["crash=midway"]
     assert any(found["crash=midway"].endswith(conflict.why) for conflict in load("lock-leak-crash").card.conflict)
@@ -264,7 +264,7 @@ def test_only_the_backends_that_are_used_are_needed() -> None:
     assert list(needed_backends(card.backend, choose(card, "broken", ["lock=redlock5"]))) == ["redlock"]
 
 
-def test_only_the_processes_that_are_wanted_are_there() -> None:
+def test_only_processes_enabled_by_the_settings_are_included() -> None:
     card = read_card(TEXT.replace('name = "fraud"', 'name = "fraud"\nwhen = "fencing=on"'), "f")
     assert [proc.name for proc in card_for_toggles(card, choose(card, "broken", [])).proc] == ["payd", "w1", "w2"]
     assert [proc.name for proc in card_for_toggles(card, choose(card, "canonical", [])).proc] == [
@@ -275,7 +275,7 @@ def test_only_the_processes_that_are_wanted_are_there() -> None:
     ]
 
 
-def test_arguments_and_pauses_follow_toggles_and_scale() -> None:
+def test_arguments_and_pauses_follow_settings_and_scale() -> None:
     card = read_card(TEXT, "f")
     toggles = choose(card, "broken", ["ttl_ms=500"])
     given = arguments(card.proc[2], toggles, [{"id": "order-1"}], scale=2.0)
@@ -286,7 +286,7 @@ def test_arguments_and_pauses_follow_toggles_and_scale() -> None:
     assert length_ms(card.fault[0].ms, toggles, scale=2.0) == 2_500.0
 
 
-def test_without_its_trouble_an_incident_has_no_faults_and_calm_arguments() -> None:
+def test_baseline_has_no_faults_and_uses_baseline_arguments() -> None:
     card = without_faults(load("bloom-skips-urls").card)
     assert next(proc for proc in card.proc if proc.name == "filter").args["history"] == 0
     assert without_faults(read_card(TEXT, "f")).fault == ()
@@ -311,7 +311,7 @@ name = "payd"
 """
 
 
-def test_a_process_may_be_there_several_times_and_a_fault_goes_from_one_to_the_next() -> None:
+def test_replicated_process_and_rolling_fault_are_expanded() -> None:
     card = read_card(TEXT.replace('[[proc]]\nname = "payd"', MANY.strip()), "f")
     many = [proc for proc in card.proc if proc.name in ("n1", "n2", "n3")]
     assert [(proc.app, proc.args, proc.count) for proc in many] == [("kit.payd", {"check_ms": 300}, 0)] * 3
@@ -323,7 +323,7 @@ def test_a_process_may_be_there_several_times_and_a_fault_goes_from_one_to_the_n
     ("old", "new"),
     [('target = "n"', 'target = "payd"'), ("trace:worker.holds_all@w1", "failpoint:pay.before_charge@w1")],
 )
-def test_only_several_processes_have_their_turns(old: str, new: str) -> None:
+def test_rolling_fault_requires_several_processes(old: str, new: str) -> None:
     wrong = MANY.strip().replace(old, new)
     with pytest.raises(
         UsageError, match=r"fault\[0\]\.(in_turn: expected a target that is a \[\[proc\]\] with a `count`|target)"
@@ -349,7 +349,7 @@ dst = "fraud"
 """
 
 
-def test_a_link_is_there_with_both_its_ends_and_in_the_case_that_it_is_for() -> None:
+def test_link_requires_both_ends_and_its_condition() -> None:
     text = TEXT.replace('name = "fraud"', 'name = "fraud"\nwhen = "fencing=on"', 1).replace(
         "[[fault]]", LINKS.strip(), 1
     )
@@ -374,6 +374,6 @@ promoter relay requester reserver sagad scheduler seenset shop shopper site stoc
 
 
 @pytest.mark.parametrize("name", FIRST_KIT.split())
-def test_a_card_of_the_first_release_finds_its_processes(name: str) -> None:
-    """They were all of the kit then; most have gone to the folder of the one incident that has them."""
+def test_spec_of_the_first_release_resolves_its_modules(name: str) -> None:
+    """Those specs name modules in the kit, most of which have moved to their incident's package."""
     assert callable(importlib.import_module(f"scenarios.{Proc('p', f'kit.{name}').module}").main)

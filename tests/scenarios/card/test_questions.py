@@ -1,4 +1,4 @@
-"""What a speaker asks the room, from every card."""
+"""The audience question of every incident's demo."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ def test_each_question_has_one_right_answer_among_several(card: Card) -> None:
         assert len({one.text for one in answers}) == len(answers)
 
 
-def test_no_answer_says_why_it_is_wrong() -> None:
+def test_no_answer_explains_why_it_is_wrong() -> None:
     card = load("stale-lock-holder").card
     wrong = next(diagnosis for diagnosis in card.drill.diagnosis if diagnosis.why_not)
     assert wrong.why_not not in wrong.text
     assert Answer(wrong.text, right=False, why=wrong.why_not) in questions(card).causes
 
 
-def test_the_right_answer_has_no_place_of_its_own() -> None:
+def test_position_of_the_right_answer_varies() -> None:
     places = [[one.right for one in questions(card).causes].index(True) for card in cards()]
     assert len({*places}) == 4

@@ -1,4 +1,4 @@
-"""What a card says of its picture is checked, read, and compared as it is meant."""
+"""The `[view]` table of an incident spec: validation, field lookup and comparisons."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ RACKS = (ROOT / "membership/seed_bootstrap/incident.toml").read_text(encoding="u
         ('closes = "history/w1:invoke"', 'closes = "invoke"', "window.closes: expected"),
     ],
 )
-def test_a_wrong_view_names_its_key(old: str, new: str, said: str) -> None:
+def test_invalid_view_error_names_the_key(old: str, new: str, said: str) -> None:
     assert old in TEXT
     with pytest.raises(UsageError) as caught:
         read_card(TEXT.replace(old, new, 1), "f")
@@ -82,14 +82,14 @@ def test_a_wrong_view_names_its_key(old: str, new: str, said: str) -> None:
         ),
     ],
 )
-def test_wrong_stages_and_places_name_their_key(old: str, new: str, said: str) -> None:
+def test_invalid_stage_and_place_errors_name_the_key(old: str, new: str, said: str) -> None:
     assert old in RACKS
     with pytest.raises(UsageError) as caught:
         read_card(RACKS.replace(old, new, 1), "f")
     assert said in str(caught.value)
 
 
-def test_every_incident_that_is_built_has_a_picture_of_its_own() -> None:
+def test_every_implemented_incident_has_a_view() -> None:
     assert [card.slug for card in cards() if not card.view.column and not card.view.counter] == []
 
 
@@ -112,7 +112,7 @@ def test_numbers_are_compared_as_numbers(test: str, value: object, expected: boo
     assert holds(test, value) is expected
 
 
-def test_a_field_is_found_in_the_record_or_in_what_it_carries() -> None:
+def test_field_is_found_in_the_record_or_its_payload() -> None:
     history = {"type": "ok", "f": "charge", "value": {"order": "o-1", "cents": 7}}
     assert field(history, "order") == "o-1"
     assert field(history, "f") == "charge"
@@ -126,7 +126,7 @@ def test_a_field_is_found_in_the_record_or_in_what_it_carries() -> None:
     assert not meets_conditions(Column(title="t", of="history:ok", where={"f": "buy", "time": "again"}), visit)
 
 
-def test_a_source_is_of_its_files() -> None:
+def test_source_matches_only_its_files() -> None:
     assert read_source("ledger/payd:charged").is_of("ledger/payd.jsonl")
     assert not read_source("ledger/payd:charged").is_of("ledger/mail.jsonl")
     assert read_source("trace:lock.acquired").is_of("trace/w2.jsonl")
@@ -141,13 +141,13 @@ def test_a_source_is_of_its_files() -> None:
     ]
 
 
-# Beyond these something is wrong, but no number of them is the right one.
+# These totals have a threshold, but no single expected value.
 BOUNDS = {"published (actual: 60000)", "failed probes"}
 
 
 @pytest.mark.parametrize("card", cards(), ids=lambda card: card.scenario.slug)
-def test_a_total_of_which_so_many_are_right_says_how_many(card: Card) -> None:
-    """Who reads "refunds 43 → 40" for the first time cannot know that 40 are due."""
+def test_total_with_an_expected_value_shows_it(card: Card) -> None:
+    """A first-time reader of "refunds 43 → 40" cannot know that 40 are expected."""
     totals = {counter.title: counter.bad.split() for counter in card.view.counter if counter.title not in BOUNDS}
     due = {
         title: bad[1]

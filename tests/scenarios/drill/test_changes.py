@@ -1,4 +1,4 @@
-"""What was changed during a drill, as whoever is on call reads it."""
+"""The change log that the on-call engineer sees during a drill."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from scenarios.drill.changes import changes
 from tests.scenarios.drill.test_scoring import log
 
 
-def test_a_release_is_told_as_soon_as_its_batch_is_at_work() -> None:
+def test_release_is_listed_once_its_batch_is_running() -> None:
     """Batches begin every 20 s; the page comes at 42 s."""
     played = log("..✖", (10, "set", "fencing=on"), (12, "restart", "payd"))
     batches = [replace(batch, toggles={"ttl_ms": "1000", "fencing": "off"}) for batch in played.batches]

@@ -1,4 +1,4 @@
-"""An incident that is drawn, for somebody who is not to know it."""
+"""Random selection of an incident for a drill."""
 
 from __future__ import annotations
 
@@ -12,14 +12,14 @@ CARDS = cards()
 
 
 @pytest.mark.parametrize("first", [1, 7, SEEDS - 1])
-def test_there_is_a_seed_that_draws_each_incident(first: int) -> None:
+def test_every_incident_is_selected_by_some_seed(first: int) -> None:
     for card in CARDS:
         seed = seed_for(card.slug, CARDS, first)
         assert drawn_incident(CARDS, seed) is card
         assert 0 <= seed < SEEDS
 
 
-def test_a_family_is_meant_by_a_word_of_its_name() -> None:
+def test_family_is_matched_by_a_word_of_its_name() -> None:
     found = of_family(CARDS, "saga")
     assert {card.scenario.family for card in found} == {"Distributed Transactions & Saga"}
     assert len(found) == 3
@@ -30,7 +30,7 @@ def test_a_family_is_meant_by_a_word_of_its_name() -> None:
     ("words", "why"),
     [("gossip", "unknown family 'gossip'"), ("&", r"'&' matches \d families"), (" ", "unknown family")],
 )
-def test_what_is_no_family_is_answered_with_all_of_them(words: str, why: str) -> None:
+def test_unknown_family_error_lists_all_families(words: str, why: str) -> None:
     with pytest.raises(UsageError, match=why) as refused:
         of_family(CARDS, words)
     assert all(card.scenario.family in str(refused.value) for card in CARDS)

@@ -1,4 +1,4 @@
-"""The command line of the desk offers what there is, and says what a line would do."""
+"""Completion and command previews in the on-call console."""
 
 from __future__ import annotations
 
@@ -28,17 +28,17 @@ FILES = ("ledger/payd", "history/w1", "history/w2")
         ("mitigate fencing o", ("mitigate fencing off", "mitigate fencing on")),
     ],
 )
-def test_what_could_stand_next_is_offered(text: str, offered: tuple[str, ...]) -> None:
+def test_next_words_are_offered(text: str, offered: tuple[str, ...]) -> None:
     assert offers(text, CARD, PLAN, ("payd", "w1", "w2"), FILES) == offered
 
 
-def test_every_deed_is_offered_and_explained() -> None:
+def test_every_action_is_offered_and_explained() -> None:
     assert {*map(command_name, VERBS)} <= {*offers("", CARD, PLAN, (), ())}
     for verb in VERBS:
         assert explained(verb, CARD, PLAN)[0].startswith(command_name(verb))
 
 
-def test_a_whole_line_is_repeated_as_it_is_understood_and_a_wrong_one_says_why() -> None:
+def test_preview_shows_the_parsed_command_or_the_error() -> None:
     assert explained("diagnose holder paused", CARD, PLAN) == (f"diagnose {PLAN.right}",)
     assert "off, on" in explained("set fencing maybe", CARD, PLAN)[1]
     assert explained("xyz", CARD, PLAN)[0].split(" · ") == [*offers("", CARD, PLAN, (), ())]
@@ -49,5 +49,5 @@ def test_a_whole_line_is_repeated_as_it_is_understood_and_a_wrong_one_says_why()
     )
 
 
-def test_a_sentence_of_ones_own_is_kept_as_it_is() -> None:
+def test_free_text_is_kept_unchanged() -> None:
     assert read_deed('note "w1 slept,  w2 took over"', CARD, PLAN.choices).what == "w1 slept, w2 took over"

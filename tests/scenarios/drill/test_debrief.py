@@ -1,4 +1,4 @@
-"""What is told after a drill."""
+"""The debrief and the post-mortem after a drill."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tests.scenarios.drill.test_scoring import CURE, log
 CARD = load("stale-lock-holder").card
 
 
-def test_pages_batches_and_deeds_stand_in_their_order() -> None:
+def test_timeline_lists_pages_batches_and_actions_in_order() -> None:
     told = events(log("..✖✖✓✓", *CURE))
     assert [at_s for at_s, _ in told] == sorted(at_s for at_s, _ in told)
     assert [text for _, text in told][2:6] == [
@@ -26,8 +26,8 @@ def test_pages_batches_and_deeds_stand_in_their_order() -> None:
     ]
 
 
-def test_the_release_with_which_the_trouble_began_is_told_beside_one_that_did_nothing() -> None:
-    """Batches begin every 20 s. What the person set themselves is a deed, and no release."""
+def test_triggering_and_harmless_releases_are_both_listed() -> None:
+    """Batches begin every 20 s. The trainee's own setting change is an action, not a release."""
     settings = (
         {"lock": "raft"},
         {"lock": "raft", "ttl_ms": "900"},
@@ -44,7 +44,7 @@ def test_the_release_with_which_the_trouble_began_is_told_beside_one_that_did_no
     ]
 
 
-def test_a_post_mortem_has_the_figures_and_leaves_the_rest_to_people() -> None:
+def test_post_mortem_has_the_metrics_and_leaves_the_analysis_blank() -> None:
     played = log("..✖✖✓✓", *CURE)
     text = postmortem(Saved(FORMAT, 0.0, True, played, scored(played, CARD.drill)), CARD)
     assert "20 violations in 2 batches" in text
@@ -54,7 +54,7 @@ def test_a_post_mortem_has_the_figures_and_leaves_the_rest_to_people() -> None:
     assert "Incorrect diagnosis" not in text
 
 
-def test_the_impact_is_that_of_the_batches_that_count() -> None:
+def test_impact_includes_only_scored_batches() -> None:
     played = log("..✖✖✖")
     played = replace(played, batches=(*played.batches[:-1], replace(played.batches[-1], busy=True)))
     assert "- 20 violations in 2 batches." in postmortem(
@@ -71,7 +71,7 @@ def test_a_wrong_answer_is_explained() -> None:
     assert f"Incorrect diagnosis submitted: {retry.text}. ({retry.why_not})" in text
 
 
-def test_what_a_change_came_to_is_measured_by_the_batches_around_it() -> None:
+def test_effect_of_a_change_is_measured_from_adjacent_batches() -> None:
     """Batches begin every 20 s and last 5; the page comes at 42 s."""
     played = log("..✖✖✓✓", (24, "set", "ttl_ms=2000"), (25, "set", "fencing=on"), (90, "set", "lock=raft"))
     assert effects(played) == [Effect(("ttl_ms=2000", "fencing=on"), 10, 0), Effect(("lock=raft",), 0, None)]
@@ -91,36 +91,36 @@ def test_what_a_change_came_to_is_measured_by_the_batches_around_it() -> None:
         ((3, 1.0), (None, 1.0), "no later batch to measure", None),
     ],
 )
-def test_how_many_were_served_is_told_where_violations_do_not_tell_it(
+def test_throughput_is_shown_when_violations_do_not_reflect_it(
     before: tuple[int | None, float], after: tuple[int | None, float], told: str, helped: bool | None
 ) -> None:
     one = Effect(("c=1",), before[0], after[0], before[1], after[1])
     assert (one.told, one.helped) == (told, helped)
 
 
-def test_what_takes_a_while_is_measured_once_it_is_in_force() -> None:
-    """Batches begin every 20 s; a crew that left at 55 s has mended it at 65 s."""
+def test_delayed_mitigation_is_measured_once_it_takes_effect() -> None:
+    """Batches begin every 20 s. A repair that starts at 55 s is finished at 65 s."""
     played = log("..✖✖✓✓", (13, "set", "repair=yes"))
     crew = replace(played.deeds[0], since_s=65.0)
     assert [one.after for one in effects(played)] == [10]
     assert [one.after for one in effects(replace(played, deeds=(crew,)))] == [0]
 
 
-def test_the_post_mortem_begins_with_ones_own_sentence() -> None:
+def test_post_mortem_begins_with_the_trainees_summary() -> None:
     played = log("..✖✖✓✓", *CURE, (26, "note", "w1 slept with the lock"))
     assert "## Summary\n\nw1 slept with the lock\n" in postmortem(
         Saved(FORMAT, 0.0, True, played, scored(played, CARD.drill)), CARD
     )
 
 
-def test_an_alert_that_fires_in_every_batch_is_told_once_until_one_was_clean() -> None:
+def test_repeated_alert_is_listed_once_until_a_clean_batch() -> None:
     played = log("..✖✖✓✖")
     again = tuple(replace(played.alerts[0], at_s=at_s) for at_s in (42.0, 62.0, 102.0))
     assert [at_s for at_s, text in events(replace(played, alerts=again)) if text.startswith("PAGE")] == [42.0, 102.0]
 
 
-def test_harm_is_told_with_what_counts_of_it() -> None:
-    """Two drills with about the same violations may differ: what matters is when their batches began."""
+def test_customer_impact_shows_its_scored_share() -> None:
+    """Two drills with similar violation counts can score differently, depending on when their batches began."""
 
     def told(verdicts: str) -> str:
         played = log(verdicts, *CURE)

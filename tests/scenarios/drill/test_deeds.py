@@ -1,4 +1,4 @@
-"""Lines of a script: what they mean, and what is wrong with those that mean nothing."""
+"""Parsing drill scripts, and the errors for invalid lines."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ ANSWERS = (
         ("at 30.5 set Fencing = ON", Deed("set", "fencing=on", 30.5)),
     ],
 )
-def test_a_line_is_read_as_it_is_meant(line: str, deed: Deed) -> None:
+def test_valid_line_is_parsed(line: str, deed: Deed) -> None:
     assert read_deeds(f"\ufeff\n{line}\r\n\n", "script", CARD, ANSWERS) == (deed,)
 
 
@@ -60,7 +60,7 @@ def test_a_line_is_read_as_it_is_meant(line: str, deed: Deed) -> None:
         ("restart", "expected a process; choose from "),
     ],
 )
-def test_what_means_nothing_is_told(line: str, why: str) -> None:
+def test_invalid_line_is_rejected(line: str, why: str) -> None:
     answers = (
         tuple(Choice(answer.id, f"{answer.text} and again") for answer in ANSWERS) if line == "diagnose a" else ANSWERS
     )
@@ -72,7 +72,7 @@ def test_what_means_nothing_is_told(line: str, why: str) -> None:
     assert str(refused.value).startswith(why)
 
 
-def test_all_wrong_lines_are_told_together() -> None:
+def test_all_invalid_lines_are_reported_together() -> None:
     with pytest.raises(UsageError) as refused:
         read_deeds(
             "at 6 take\nat x take\n\nbatch 0 over\nat 7 fly\nat 8 set fencin on\nnote", "cure.txt", CARD, ANSWERS

@@ -1,4 +1,4 @@
-"""What mitigations come to, and the least set that cures."""
+"""The measured effects of mitigations, and the minimal fix."""
 
 from __future__ import annotations
 
@@ -40,12 +40,12 @@ FOUND = Effects(FORMAT, "retry-double-charge", 7, UNTOUCHED, (), ("a=1", "b=1"))
         (0, 1.0, Impact.FIXES),
     ],
 )
-def test_what_a_setting_does_is_told_by_its_figures(violations: int, served: float, does: Impact) -> None:
+def test_effect_of_a_setting_is_derived_from_its_metrics(violations: int, served: float, does: Impact) -> None:
     assert FOUND.of(Measured(("c=1",), "FAIL" if violations else "PASS", violations, served)) == does
 
 
-def test_what_violations_do_not_tell_is_told_beside_it() -> None:
-    """A protocol that harms nobody may still serve only some."""
+def test_throughput_is_shown_with_the_violations() -> None:
+    """A protocol can cause no violations and still serve only some requests."""
     in_doubt = replace(FOUND, untouched=Measured((), "FAIL", 7, 0.41))
     told = {served: in_doubt.why(Measured(("c=1",), "PASS", 0, served)) for served in (0.97, 0.71, 0.42, 0.0)}
     assert told == {
@@ -57,11 +57,11 @@ def test_what_violations_do_not_tell_is_told_beside_it() -> None:
     assert in_doubt.why(Measured(("c=1",), "FAIL", 7, 0.46)) == "", "nothing came of it"
 
 
-def test_a_part_of_a_cure_looks_useless_alone_and_is_called_a_part() -> None:
+def test_setting_that_helps_only_in_combination_is_part_of_the_fix() -> None:
     assert FOUND.of(Measured(("a=1",), "FAIL", 10, 1.0)) == Impact.PART_OF_FIX
 
 
-def test_what_is_not_noticed_changes_neither_harm_nor_service_nor_the_cure() -> None:
+def test_no_effect_means_no_change_in_impact_throughput_or_fix() -> None:
     alone = (
         Measured(("a=1",), "FAIL", 10, 1.0),
         Measured(("c=1",), "FAIL", 10, 0.99),
@@ -76,14 +76,14 @@ def test_what_is_not_noticed_changes_neither_harm_nor_service_nor_the_cure() -> 
     ("violations", "does"),
     [(15, Impact.NONE), (12, Impact.NONE), (18, Impact.WORSENS), (9, Impact.NONE), (8, Impact.MITIGATES)],
 )
-def test_what_comes_by_chance_is_not_laid_to_a_setting(violations: int, does: Impact) -> None:
+def test_random_variation_is_not_attributed_to_a_setting(violations: int, does: Impact) -> None:
     varying = replace(FOUND, untouched=Measured((), "FAIL", 11, 1.0), again=(14, 15, 12))
     one = Measured(("c=1",), "FAIL", violations, 1.0)
     assert varying.of(one) == does
     assert replace(varying, alone=(one,)).unnoticed == (("c=1",) if 11 <= violations <= 15 else ())
 
 
-def test_what_was_measured_here_goes_before_what_came_with_the_incident(tmp_path: Path) -> None:
+def test_local_measurements_override_the_shipped_ones(tmp_path: Path) -> None:
     slug = "stale-lock-holder"
     there = known(tmp_path, slug)
     assert there is not None
@@ -95,8 +95,8 @@ def test_what_was_measured_here_goes_before_what_came_with_the_incident(tmp_path
 
 
 @pytest.mark.parametrize("found", SHIPPED_WITH, ids=[found.slug for found in SHIPPED_WITH])
-def test_what_came_with_an_incident_fits_its_card(found: Effects) -> None:
-    """A setting that is renamed, or no more there, wants `faultline matrix SLUG --seed 7 --save` again."""
+def test_shipped_effects_match_the_spec(found: Effects) -> None:
+    """After renaming or removing a setting, run `faultline matrix SLUG --seed 7 --save` again."""
     card = load(found.slug).card
     levers = {toggle.name: toggle for toggle in card.toggle if not toggle.staged}
     for one in found.alone:
@@ -107,8 +107,8 @@ def test_what_came_with_an_incident_fits_its_card(found: Effects) -> None:
     assert {*found.harmless} <= {*found.unnoticed}
 
 
-def test_a_total_that_nobody_publishes_serves_nobody(tmp_path: Path) -> None:
-    """It cannot be wrong, and is no cure."""
+def test_unpublished_total_counts_as_no_service(tmp_path: Path) -> None:
+    """A total that is never published cannot be wrong, but that is not a fix."""
     card = load("hll-bad-merge").card
     found = []
     for kind, users in (("published", 58_900), ("refused", 0)):
@@ -121,14 +121,14 @@ def test_a_total_that_nobody_publishes_serves_nobody(tmp_path: Path) -> None:
     assert found == [pytest.approx(0.98, abs=0.01), 0]
 
 
-def test_what_is_not_needed_is_left_out_of_the_cure() -> None:
+def test_minimal_fix_omits_unneeded_settings() -> None:
     assert smallest_cure(("a", "b", "c", "d"), lambda settings: {"b", "d"} <= {*settings}) == ("b", "d")
     assert smallest_cure(("a", "b", "c"), lambda settings: "a" in settings or {"b", "c"} <= {*settings}) == ("a",)
     assert smallest_cure(("a",), lambda settings: True) == ("a",)
     assert smallest_cure(("a", "b"), lambda settings: False) == ()
 
 
-def test_only_what_somebody_on_call_can_set_is_looked_at() -> None:
+def test_only_settings_available_on_call_are_considered() -> None:
     card = load("retry-double-charge").card
     assert {one.partition("=")[0] for one in canonical_settings(card)} == {
         "client_key",

@@ -1,4 +1,4 @@
-"""Who asks for a hint gets the next one, after a page, and as long as there are any."""
+"""Hints are given one at a time, after the page, until none are left."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tests.scenarios.drill.fakes import FakeSession
 CARD = load("stale-lock-holder").card
 
 
-def test_each_is_given_once_and_in_its_order() -> None:
+def test_each_hint_is_given_once_in_order() -> None:
     told: list[str] = []
     shift = FakeSession(CARD, planned(CARD, 7, 2), listener=told.append)
     with pytest.raises(UsageError, match="not been paged"):

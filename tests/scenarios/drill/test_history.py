@@ -1,4 +1,4 @@
-"""What is kept of drills, and which incident comes next."""
+"""Saved drills, and the spaced repetition that selects the next incident."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def drill(day: float, slug: str = "stale-lock-holder", *, well: bool = True) -> 
     return Saved(FORMAT, day * DAY_S, True, played, scored(played, load(slug).card.drill))
 
 
-def test_a_drill_is_read_as_it_was_saved(tmp_path: Path) -> None:
+def test_saved_drill_round_trips(tmp_path: Path) -> None:
     had = drill(20_000)
     path = save(tmp_path / "drills", had)
     assert read(path) == had
@@ -38,7 +38,7 @@ def test_a_drill_is_read_as_it_was_saved(tmp_path: Path) -> None:
         (b'{"format": 1}', "drill.json: not a saved drill: Object missing required field"),
     ],
 )
-def test_what_is_none_is_refused_in_one_line(tmp_path: Path, content: bytes, why: str) -> None:
+def test_invalid_file_is_rejected_in_one_line(tmp_path: Path, content: bytes, why: str) -> None:
     path = tmp_path / "drill.json"
     path.write_bytes(content)
     with pytest.raises(UsageError, match=why) as refused:
@@ -56,19 +56,19 @@ def test_one_damaged_drill_does_not_hide_the_others(tmp_path: Path) -> None:
     assert kept(None) == ([], [])
 
 
-def test_what_went_well_waits_longer_each_time_and_what_did_not_until_tomorrow() -> None:
+def test_interval_grows_after_success_and_resets_after_failure() -> None:
     drills = [drill(0), drill(1), drill(4), drill(11, well=False), drill(12)]
     waits = [(due_s(drills[:count]) - drills[count - 1].at_s) / DAY_S for count in range(1, 6)]
     assert waits == [1, 3, 7, 1, 1]
 
 
-def test_what_went_well_with_hints_is_due_tomorrow() -> None:
+def test_success_with_hints_is_due_tomorrow() -> None:
     helped = [drill(0), drill(1)]
     helped[-1] = msgspec.structs.replace(helped[-1], score=msgspec.structs.replace(helped[-1].score, hints=1))
     assert (due_s(helped) - helped[-1].at_s) / DAY_S == 1
 
 
-def test_what_is_due_comes_first_and_then_another_family() -> None:
+def test_due_incident_comes_first_and_then_another_family() -> None:
     now_s = 100.0 * DAY_S
     drills = [drill(90, "stale-config-read"), drill(99.5, "stale-lock-holder")]
     assert next_due_incident(CARDS, drills, now_s, 5).slug == "stale-config-read"

@@ -1,4 +1,4 @@
-"""`kill -9` in the middle of a batch: nothing goes on running, and the batches that were over can still be scored."""
+"""`kill -9` during a batch leaves no process running, and the finished batches can still be scored."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def below(pid: int) -> list[int]:
 
 
 @pytest.mark.parametrize("about", [("stale-lock-holder",), ("--lab",)], ids=["incident", "lab"])
-def test_a_front_that_is_killed_leaves_its_finished_batches_and_nothing_that_runs(
+def test_killed_ui_process_leaves_finished_batches_and_no_processes(
     about: tuple[str, ...], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
@@ -72,7 +72,7 @@ def test_a_front_that_is_killed_leaves_its_finished_batches_and_nothing_that_run
     assert (code, drill["ended"], len(drill["log"]["batches"])) == (0, False, 1)
 
 
-async def test_a_runner_that_is_killed_costs_its_batch_and_not_the_drill(tmp_path: Path) -> None:
+async def test_killed_runner_loses_its_batch_but_not_the_drill(tmp_path: Path) -> None:
     drill = DrillRun(DrillOptions(CARD, 2, 0, 7, 1.0, {}, tmp_path / "runs", None, None, blind=True))
     changed = asyncio.Event()
     drill.changed = lambda view: changed.set()
@@ -94,7 +94,7 @@ async def test_a_runner_that_is_killed_costs_its_batch_and_not_the_drill(tmp_pat
         await drill.close()
 
 
-def test_who_leaves_a_drill_leaves_no_file_of_it(tmp_path: Path) -> None:
+def test_quitting_a_drill_leaves_no_file(tmp_path: Path) -> None:
     shift = FakeSession(CARD, planned(CARD, 7, 2))
 
     def left() -> None:

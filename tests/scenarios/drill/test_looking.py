@@ -1,4 +1,4 @@
-"""What somebody on call sees of a batch, from records written by hand."""
+"""The on-call console's queries, on synthetic records of a batch."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ S = 1_000_000_000
 
 @pytest.fixture
 def batch(tmp_path: Path) -> SeenBatch:
-    """w1 stands still between 2 s and 5 s, and charges after that."""
+    """Build a batch in which w1 is paused from 2 s to 5 s and charges afterwards."""
     supervisor = [
         {"event": event, "process": "w1", "mono_ns": at_s * S, "pid": pid}
         for event, at_s, pid in (("started", 0, 77), ("stopped", 2, None), ("continued", 5, None), ("exited", 8, 77))
@@ -55,8 +55,8 @@ def look(text: str, batch: SeenBatch | None) -> list[str]:
     return found
 
 
-def test_lines_have_the_times_of_the_drill_also_before_the_work_has_begun(tmp_path: Path) -> None:
-    """The clock of the records counts from when the machine was started."""
+def test_records_show_drill_time_even_before_the_workload_starts(tmp_path: Path) -> None:
+    """Record timestamps count from the machine's boot."""
     root = run_dir(
         tmp_path / "run",
         CARD.slug,
@@ -72,7 +72,7 @@ def test_lines_have_the_times_of_the_drill_also_before_the_work_has_begun(tmp_pa
         assert look("log payd", seen)[0].split()[0] == ("61.00" if phases else "60.00")
 
 
-def test_what_two_texts_differ_by_is_there_however_late_it_comes(tmp_path: Path) -> None:
+def test_difference_between_long_texts_is_always_shown(tmp_path: Path) -> None:
     texts = ["log of sunday evening, written by alice for " + name for name in ("bob", "eve", "bob " * 80)]
     root = run_dir(
         tmp_path / "run",
@@ -86,7 +86,7 @@ def test_what_two_texts_differ_by_is_there_however_late_it_comes(tmp_path: Path)
     assert [shown[0][-7:], shown[1][-7:], shown[2][-1]] == ["for bob", "for eve", "…"]
 
 
-def test_a_process_that_stands_still_is_there_and_says_nothing(batch: SeenBatch) -> None:
+def test_paused_process_is_listed_without_output(batch: SeenBatch) -> None:
     assert [" ".join(line.split()) for line in look("ps", batch)] == ["w1 up pid 77 longest log gap 4.0 s"]
 
 
@@ -99,21 +99,21 @@ def test_records_are_found_by_text_and_by_process(batch: SeenBatch) -> None:
     assert look("log w1 refund", batch) == ["  no lines match 'refund'"]
 
 
-def test_what_cannot_be_looked_at_is_told(batch: SeenBatch) -> None:
+def test_invalid_query_is_rejected(batch: SeenBatch) -> None:
     with pytest.raises(UsageError, match=r"'w9' .*payd, w1"):
         look("log w9", batch)
     with pytest.raises(UsageError, match="no batch has completed"):
         look("ps", None)
 
 
-def test_what_was_changed_is_told() -> None:
+def test_changes_are_listed() -> None:
     changes = (Change(42.0, "release", "ttl_ms=2000"), Change(71.0, "trainee", "fencing=on (at once)"))
     found = answer_to_look("changes", CARD, PLAN, {}, None, changes) or []
     assert [" ".join(line.split()) for line in found] == ["42 s release ttl_ms=2000", "71 s you fencing=on (at once)"]
     assert look("changes", None) == ["  no changes"]
 
 
-def test_answers_and_settings_are_listed_and_deeds_are_left_to_others() -> None:
+def test_answers_and_settings_are_listed_and_actions_are_not_handled() -> None:
     assert [line.split(maxsplit=1) for line in look("answers", None)] == [
         [letter, answer] for letter, answer in zip("ABCDEFGH", PLAN.answers, strict=True)
     ]
@@ -142,14 +142,14 @@ def test_help_lists_every_command_within_80_columns() -> None:
     assert max(map(len, lines)) < 80
 
 
-# What is done to a service, in the words of the cards.
+# The words that incident specs use for injected faults.
 _TROUBLE = re.compile(
     r"\b(pauses?|stands? still|stops the world|cut( off)?|partition(s|ed)?|hangs?|hung|skew(ed)?|jumps?|is off|2pc)\b"
 )
 
 
 @pytest.mark.parametrize("card", cards(), ids=lambda card: card.slug)
-def test_no_setting_tells_what_goes_wrong(card: Card) -> None:
-    """Whoever is on call reads them all. What shapes the trouble is `staged`, and none of them."""
+def test_no_setting_reveals_the_fault(card: Card) -> None:
+    """The trainee sees every setting, except those marked `staged`, which shape the fault."""
     told = "\n".join(answer_to_look("settings", card, planned(card, cards(), 7, 2), card.toggles("broken"), None) or ())
     assert not _TROUBLE.findall(told), told

@@ -1,4 +1,4 @@
-"""Whoever says that it is over is told what came of that; said too early, it counts for nothing."""
+"""Resolving a drill reports whether the fix held. Resolving too early has no effect."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ UNTOUCHED = CARD.toggles("broken")
 
 
 def paged(verdicts: str) -> FakeSession:
-    """Whose struck batches nobody has touched."""
+    """Return a paged session with affected batches and no actions."""
     shift = FakeSession(CARD, PLAN)
     shift.journal.batches = [replace(batch, toggles=UNTOUCHED) for batch in log(verdicts).batches]
     shift.journal.page(AlertFired("PaidMoreThanOnce", 0.0, 10, ""))
@@ -35,14 +35,14 @@ def paged(verdicts: str) -> FakeSession:
         ("..✖✓✓", True, "incident resolved"),
     ],
 )
-def test_what_comes_of_saying_that_it_is_over(verdicts: str, counts: bool, told: str) -> None:
+def test_outcome_of_resolve(verdicts: str, counts: bool, told: str) -> None:
     shift = paged(verdicts)
     shift.do(Deed("over"))
     assert (shift.declared_over, shift.deeds[-1].effect) == (counts, told)
 
 
-def test_a_batch_that_is_still_to_come_is_told_beforehand() -> None:
-    """It is played when the first struck one does not show what doing nothing brings."""
+def test_pending_extra_batch_is_announced() -> None:
+    """The extra batch runs when the first affected batch does not show the impact of doing nothing."""
     shift = paged("..✖✓✓")
     shift.journal.running = True
     for changed, told in (
@@ -56,7 +56,7 @@ def test_a_batch_that_is_still_to_come_is_told_beforehand() -> None:
 
 
 @pytest.mark.parametrize(("declared", "played"), [(False, 2), (True, 1)])
-async def test_the_last_batch_is_not_played_again_for_nothing(declared: bool, played: int) -> None:
+async def test_last_batch_is_not_rerun_needlessly(declared: bool, played: int) -> None:
     shift = FakeSession(CARD, PLAN)
     shift.driver.result = lambda batch: Played(batch.number, batch.struck, 200.0, 220.0, "ERROR", 0, {}, "")
     shift.journal.batches = [*log("..✖✓✓").batches]

@@ -1,4 +1,4 @@
-"""What a drill is made of, from card, seed and level alone."""
+"""A drill's plan is determined by the incident spec, the seed and the level."""
 
 from __future__ import annotations
 
@@ -8,22 +8,24 @@ from msgspec.structs import replace
 from scenarios.catalog import cards, load
 from scenarios.drill.deeds import Deed
 from scenarios.drill.plan import FALSE_ALARM_TEXT, LEVELS, Plan, Release, planned
+from tests.marks import exhaustive_except
 from tests.scenarios.drill.fakes import FakeSession
 
 CARDS = cards()
+SLUGS = [card.slug for card in CARDS]
 
 
 def plan(slug: str = "stale-lock-holder", seed: int = 7, level: int = 2, batches: int = 0) -> Plan:
     return planned(load(slug).card, CARDS, seed, level, batches)
 
 
-def test_the_same_seed_makes_the_same_drill_and_another_one_another() -> None:
+def test_plan_is_determined_by_the_seed() -> None:
     assert plan() == plan()
     assert len({str(plan(seed=seed)) for seed in range(20)}) == 20
 
 
 @pytest.mark.parametrize("level", LEVELS)
-def test_quiet_batches_come_first_and_then_all_are_struck(level: int) -> None:
+def test_baseline_batches_precede_affected_ones(level: int) -> None:
     for seed in range(20):
         struck = [batch.struck for batch in plan(seed=seed, level=level).batches]
         assert len(struck) == LEVELS[level].batches
@@ -31,25 +33,24 @@ def test_quiet_batches_come_first_and_then_all_are_struck(level: int) -> None:
         assert all(struck[struck.index(True) :])
 
 
-def test_there_is_always_one_that_is_struck() -> None:
+def test_at_least_one_batch_is_affected() -> None:
     assert [batch.struck for batch in plan(batches=1).batches].count(True) == 1
 
 
-@pytest.mark.parametrize("card", CARDS, ids=lambda card: card.slug)
-def test_the_answers_are_different_and_one_of_them_is_right(card: object) -> None:
-    slug = getattr(card, "slug", "")
+@pytest.mark.parametrize("slug", exhaustive_except(SLUGS, ["stale-lock-holder", "saga-no-compensation"]))
+def test_answers_are_distinct_and_one_is_right(slug: str) -> None:
     for level, rules in LEVELS.items():
         found = plan(slug, level=level)
         assert len({*found.answers}) == len(found.answers) == rules.answers
         assert {found.right, FALSE_ALARM_TEXT} < {*found.answers}
-    assert len({plan(slug, seed=seed).answers.index(plan(slug).right) for seed in range(30)}) > 3, (
-        "its place gives it away"
-    )
+    right = plan(slug).right
+    positions = {plan(slug, seed=seed).answers.index(right) for seed in range(30)}
+    assert len(positions) > 3, "the position of the right answer is predictable"
 
 
 @pytest.mark.parametrize("slug", ["stale-lock-holder", "saga-no-compensation"])
 @pytest.mark.parametrize("level", LEVELS)
-def test_releases_change_what_does_no_harm_before_the_trouble_is_noticed(slug: str, level: int) -> None:
+def test_releases_before_the_page_change_harmless_settings(slug: str, level: int) -> None:
     card = load(slug).card
     harmless = [f"{toggle.name}={value}" for toggle in card.toggle for value in toggle.values if value != toggle.broken]
     for seed in range(20):
@@ -67,7 +68,7 @@ def test_releases_change_what_does_no_harm_before_the_trouble_is_noticed(slug: s
         assert planned(card, CARDS, seed, level).answers == found.answers
 
 
-def test_a_release_is_in_force_from_its_batch_on_and_gives_way_to_whoever_is_on_call() -> None:
+def test_release_applies_from_its_batch_until_the_trainee_overrides_it() -> None:
     card = load("stale-lock-holder").card
     plan = replace(planned(card, CARDS, 7, 2), releases=(Release(3, "ttl_ms=2000"),))
     shift = FakeSession(card, plan)

@@ -1,4 +1,4 @@
-"""Alerts that compare with a quiet day: as in a drill, where each batch has a seed of its own."""
+"""Alerts that are relative to the baseline, with a different seed for each batch as in a drill."""
 
 from __future__ import annotations
 
@@ -19,15 +19,13 @@ from tests.scenarios.real_runs import RealRuns
 pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(600)]
 
 COMPARING = [card for card in cards() if any(alert.against for alert in card.drill.alert)]
-# On a quiet day these have no faults, and do less besides: no rollout, no burst.
+# The baselines of these incidents have no faults, and also no rollout or burst.
 DOING_LESS = [card for card in cards() if card.fault and any(proc.calm for proc in card.proc)]
 
 
 @pytest.mark.parametrize("seed", [1, 2, 3])
 @pytest.mark.parametrize("card", [pytest.param(card, id=card.slug) for card in (*COMPARING, *DOING_LESS)])
-def test_a_struck_batch_pages_somebody_and_neither_a_quiet_nor_a_cured_one_does(
-    card: Card, seed: int, real_runs: RealRuns
-) -> None:
+def test_only_an_affected_batch_pages(card: Card, seed: int, real_runs: RealRuns) -> None:
     seeds = [batch.seed for batch in planned(card, seed, 2).batches]
     before = "canonical" if card.drill.before == "cured" else "broken"
 
@@ -50,13 +48,13 @@ def test_a_struck_batch_pages_somebody_and_neither_a_quiet_nor_a_cured_one_does(
 
 
 @pytest.mark.parametrize("card", COMPARING, ids=[card.slug for card in COMPARING])
-def test_a_drill_of_it_pages_somebody(card: Card, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_drill_pages_the_trainee(card: Card, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     script = tmp_path / "nothing.txt"
     script.write_text("")
     _, drill = faultline("drill", card.slug, "--seed", "1", "--scale", "0.5", "--batches", "1", "--script", script)
     struck_s = [batch["began_s"] for batch in drill["log"]["batches"] if batch["struck"]]
-    # A struck batch that the machine had no time for is played once more, and pages once more.
+    # An affected batch that ran on an overloaded host is rerun, and pages again.
     assert [alert["name"] for alert in drill["log"]["alerts"]] == len(struck_s) * [
         alert.name for alert in card.drill.alert
     ]

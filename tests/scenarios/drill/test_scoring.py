@@ -1,4 +1,4 @@
-"""Shifts written by hand: never touched, cured, made worse, strained, over before it began."""
+"""Scoring of synthetic drills: untouched, fixed, made worse, run on an overloaded host, or ended early."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from scenarios.drill.plan import Batch, Plan
 from scenarios.drill.scoring import HINT_COSTS, Done, Log, Played, Score, scored, state_of
 from scenarios.records.outcome import AlertFired
 
-DRILL = load("stale-lock-holder").card.drill  # pars: 20 s to take it, 40 s to recover
+DRILL = load("stale-lock-holder").card.drill  # target times: 20 s to acknowledge, 40 s to recover
 BEAT_S = 20.0
 
 
 def log(verdicts: str, *deeds: tuple[float, str, str], page_s: float = 42.0) -> Log:
-    """A verdict a batch: `.` quiet and clean, `✖` ten violations, `2` twenty, `✓` clean, `!` broken."""
+    """Build a log with one character per batch: `.` baseline, `✖` 10 violations, `2` 20, `✓` clean, `!` error."""
     counts = {"✖": 10, "2": 20}
     named = {"✖": "FAIL", "2": "FAIL", "!": "ERROR"}
     batches = tuple(
@@ -55,39 +55,39 @@ def score(verdicts: str, *deeds: tuple[float, str, str]) -> Score:
     return scored(log(verdicts, *deeds), DRILL)
 
 
-def test_whoever_never_touches_it_gets_nothing() -> None:
+def test_no_action_scores_zero() -> None:
     found = score("..✖✖✖✖✖✖")
     assert (found.total, found.harm.share, found.recovered, found.right) == (0, 1.0, False, False)
     assert (found.harm.count, found.times.recover) == (60, None)
 
 
-def test_a_drill_that_ends_before_anything_could_be_prevented_gives_nothing_for_that() -> None:
+def test_drill_ending_before_any_preventable_impact_gets_no_prevention_points() -> None:
     assert (score("..✖").total, score("..✖").parts["harm"]) == (0, 0)
 
 
-def test_a_quick_cure_with_the_right_reason_gets_all() -> None:
+def test_quick_fix_with_the_right_diagnosis_gets_full_marks() -> None:
     found = score("..✖✖✓✓", *CURE)
     assert found.parts == {"harm": 45, "recovered": 25, "diagnosis": 15, "evidence": 10, "taken": 5}
     assert (found.times.page, found.times.take, found.times.diagnose, found.times.recover) == (42.0, 6, 9, 25)
 
 
-def test_what_could_not_be_prevented_is_not_counted() -> None:
-    """The batch after the page began before anybody could have read it."""
+def test_unpreventable_impact_is_not_counted() -> None:
+    """The batch after the page began before the trainee could react."""
     assert score("..✖✖✓✓").harm.share == 0
     assert score("..✖✖✖✓✓").harm.share == pytest.approx(1 / 3, abs=0.001)
 
 
-def test_making_it_worse_counts_twice_and_no_more() -> None:
+def test_making_it_worse_counts_at_most_double() -> None:
     assert score("..✖✖2222").harm.share == 2
     assert score("..✖✖2222", *CURE[:1]).total == 5
 
 
-def test_a_cure_in_the_middle_of_a_batch_counts_from_then() -> None:
+def test_fix_during_a_batch_counts_from_that_moment() -> None:
     assert score("..✖✖✓✓", (41, "set", "fencing=on")).times.recover == 41
     assert score("..✖✖✓✓", (70, "set", "ttl_ms=2000")).times.recover == 38, "it was over before"
 
 
-def test_one_clean_batch_is_luck() -> None:
+def test_one_clean_batch_is_not_a_recovery() -> None:
     assert not score("..✖✖✓").recovered
     assert not score("..✖✖✓✓✖").recovered
 
@@ -97,45 +97,45 @@ def test_the_last_diagnosis_counts() -> None:
     assert score("..✖✖✓✓", (5, "diagnose", "wrong"), *CURE).right
 
 
-def test_each_hint_that_was_asked_for_costs_points() -> None:
+def test_each_hint_costs_points() -> None:
     hints = ((27, "hint", "who slept?"), (28, "hint", "and who did not?"))
     assert (score("..✖✖✓✓", *CURE, *hints).total, score("..✖✖✓✓", *CURE, *hints).hints) == (100 - 2 * HINT_COSTS, 2)
     assert score("..✖✖✖✖✖✖", *hints).total == 0
 
 
-def test_twice_the_par_is_worth_half() -> None:
+def test_twice_the_target_time_scores_half() -> None:
     assert score("..✖✖✓✓", (40, "take", "")).parts["taken"] == 2.5
 
 
-def test_strained_batches_do_not_count_and_too_many_leave_no_score() -> None:
+def test_overloaded_batches_are_ignored_and_too_many_give_no_score() -> None:
     assert score("..✖!✖✓✓", *CURE).unscored == ""
     assert "3 of 8 batches" in score("..✖!!!✓✓", *CURE).unscored
     assert "2 of 6 batches" in score("....!!").unscored
 
 
-def test_what_this_machine_had_no_time_for_does_not_count_whatever_came_of_it() -> None:
+def test_overloaded_batch_is_ignored_whatever_its_verdict() -> None:
     played = log("..✖✖✓✓", *CURE)
     busy = tuple(replace(batch, busy=batch.number in (2, 3, 4)) for batch in played.batches)
     assert "3 of 6 batches" in scored(replace(played, batches=busy), DRILL).unscored
     assert state_of(busy[3]) == "not scored (host overloaded)"
 
 
-def test_without_anything_that_happened_there_is_no_score() -> None:
+def test_drill_without_an_incident_has_no_score() -> None:
     assert score("..").unscored == "the drill ended before the incident started"
 
 
-def test_a_batch_that_proved_nothing_and_did_harm_is_not_clean() -> None:
+def test_vacuous_batch_with_violations_is_not_clean() -> None:
     batch = replace(log("..✖").batches[2], verdict="VACUOUS")
     assert (batch.clean, replace(batch, violations=0).clean) == (False, True)
 
 
-def test_it_is_the_same_again() -> None:
+def test_scoring_is_deterministic() -> None:
     found = log("..✖✖✓✓", *CURE)
     assert scored(found, DRILL) == scored(replace(found), DRILL)
 
 
-def test_stopping_the_work_is_no_cure() -> None:
-    """Where nobody is served nobody is harmed: the oracle alone would call it clean."""
+def test_stopping_the_workload_is_not_a_fix() -> None:
+    """Without requests there are no violations, so the oracle alone would call the batch clean."""
     cured = log("..✖✖✓✓", *CURE)
     stopped = replace(cured, batches=(*cured.batches[:4], *(replace(batch, served=0.2) for batch in cured.batches[4:])))
     assert [batch.unharmed for batch in stopped.batches[4:]] == [True, True]
@@ -145,13 +145,13 @@ def test_stopping_the_work_is_no_cure() -> None:
     assert state_of(stopped.batches[-1]) == "no violations, but only 20% of requests served"
 
 
-def test_a_little_less_than_a_cured_run_is_served_by_other_cures() -> None:
+def test_slightly_lower_throughput_still_counts_as_a_fix() -> None:
     cured = log("..✖✖✓✓", *CURE)
     slower = replace(cured, batches=(*cured.batches[:4], *(replace(batch, served=0.92) for batch in cured.batches[4:])))
     assert scored(slower, DRILL) == scored(cured, DRILL)
 
 
-def test_who_stops_the_work_before_the_trouble_is_never_paged_and_has_prevented_nothing() -> None:
+def test_stopping_the_workload_before_the_fault_prevents_nothing() -> None:
     stopped = log("..✓✓✓")
     stopped = replace(
         stopped, batches=(*stopped.batches[:2], *(replace(batch, served=0.3) for batch in stopped.batches[2:]))
@@ -161,8 +161,8 @@ def test_who_stops_the_work_before_the_trouble_is_never_paged_and_has_prevented_
 
 
 @pytest.mark.parametrize("card", [card for card in cards() if card.drill.shown_by], ids=lambda card: card.slug)
-def test_what_counts_as_evidence_is_written_by_somebody(card: Card) -> None:
-    """A name that nobody has would be evidence that nobody can keep."""
+def test_evidence_names_existing_processes(card: Card) -> None:
+    """The trainee could not collect evidence from a process that does not exist."""
     for file in card.drill.shown_by:
         folder, _, begins = file.partition("/")
         assert folder in KINDS

@@ -1,4 +1,4 @@
-"""An instructor and observers at somebody's drill."""
+"""Instructors and observers attached to a drill."""
 
 from __future__ import annotations
 
@@ -41,14 +41,14 @@ async def seated(role: Role) -> AsyncIterator[Visit]:
 
 
 async def heard(seat: Visit, *, until: str) -> list[str]:
-    """What is told up to the line that begins so."""
+    """Return the lines received up to the one that starts with `until`."""
     found: list[str] = []
     async with asyncio.timeout(5):
         while told := await seat.heard.get():
             found.append(told.text)
             if told.text.startswith(until):
                 return found
-    raise AssertionError(f"the seat was closed after {found}")
+    raise AssertionError(f"the connection was closed after {found}")
 
 
 async def asked(seat: Visit, text: str, answer: str) -> None:
@@ -56,7 +56,7 @@ async def asked(seat: Visit, text: str, answer: str) -> None:
     await heard(seat, until=answer)
 
 
-async def test_only_an_instructor_is_told_what_it_is(shift: FakeSession) -> None:
+async def test_only_the_instructor_sees_the_root_cause(shift: FakeSession) -> None:
     async with seats_at(shift, CARD, PLAN):
         shift.remark("hint", "begin")
         async with seated("instructor") as instructor, seated("observer") as observer:
@@ -71,7 +71,7 @@ async def test_only_an_instructor_is_told_what_it_is(shift: FakeSession) -> None
     )
 
 
-async def test_an_instructor_hints_keeps_notes_and_lets_wait(shift: FakeSession) -> None:
+async def test_instructor_can_hint_take_notes_and_hold_the_drill(shift: FakeSession) -> None:
     async with seats_at(shift, CARD, PLAN), seated("instructor") as seat:
         await asked(seat, "hint  who is silent?", "hint sent")
         await asked(seat, "note slow start", "note saved")
@@ -89,7 +89,7 @@ async def test_an_instructor_hints_keeps_notes_and_lets_wait(shift: FakeSession)
     assert [text for _, text in events(log)] == ["instructor hint: who is silent?", "instructor note: slow start"]
 
 
-async def test_an_instructor_injects_and_hears_what_came_of_it(shift: FakeSession) -> None:
+async def test_instructor_injects_a_fault_and_sees_the_result(shift: FakeSession) -> None:
     lines: list[str] = []
 
     class Session:
@@ -114,17 +114,17 @@ async def test_an_instructor_injects_and_hears_what_came_of_it(shift: FakeSessio
     assert Log(PLAN, (), (), (), 0, 1.0, tuple(shift.remarks)).injected
 
 
-async def test_who_leaves_lets_nobody_wait_for_ever(shift: FakeSession) -> None:
+async def test_detaching_instructor_releases_the_hold(shift: FakeSession) -> None:
     async with seats_at(shift, CARD, PLAN), seated("observer") as observer:
         async with seated("instructor") as instructor:
             await asked(instructor, "wait", "next batch on hold")
             assert shift.held
-        await asked(observer, "go", "observers cannot send commands")  # by then the drill has noticed
+        await asked(observer, "go", "observers cannot send commands")  # by then, the drill has noticed
         assert not shift.held
 
 
 @pytest.mark.parametrize("line", ["hint it is the lock", "wait"])
-async def test_an_observer_only_looks(shift: FakeSession, line: str) -> None:
+async def test_observer_cannot_send_commands(shift: FakeSession, line: str) -> None:
     async with seats_at(shift, CARD, PLAN), seated("observer") as seat:
         await asked(seat, line, "observers cannot send commands")
     assert not shift.remarks
@@ -132,7 +132,7 @@ async def test_an_observer_only_looks(shift: FakeSession, line: str) -> None:
 
 
 @pytest.mark.parametrize("role", ["instructor", "observer"])
-async def test_all_are_told_at_the_end_and_nothing_stays(shift: FakeSession, role: Role) -> None:
+async def test_all_clients_are_notified_at_the_end_and_nothing_is_left(shift: FakeSession, role: Role) -> None:
     async with seats_at(shift, CARD, PLAN) as seats, seated(role) as seat:
         assert THIS in open_drills()
         await heard(seat, until="service objective")
@@ -142,7 +142,7 @@ async def test_all_are_told_at_the_end_and_nothing_stays(shift: FakeSession, rol
     assert THIS not in open_drills()
 
 
-async def test_who_looks_on_is_told_when_the_drill_is_left(shift: FakeSession) -> None:
+async def test_observer_is_notified_when_the_trainee_quits(shift: FakeSession) -> None:
     async with seats_at(shift, CARD, PLAN):
         seat = await visit(THIS, "observer")
         await heard(seat, until="service objective")

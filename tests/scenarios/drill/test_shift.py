@@ -1,4 +1,4 @@
-"""A drill for real: the page comes from the records, the cure works, and the score says so."""
+"""Drills with real processes: the records trigger the page, the fix works, and the score reflects it."""
 
 from __future__ import annotations
 
@@ -13,18 +13,18 @@ from tests.scenarios.faultline_runs import faultline
 pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(600)]
 
 SLUG = "stale-lock-holder"
-# One with two quiet batches: they take as long as the others.
+# A seed with only two baseline batches, which take as long as the others.
 SEED = next(seed for seed in range(100) if planned(load(SLUG).card, cards(), seed, 2).batches[2].struck)
 OPTIONS = ("--seed", str(SEED), "--scale", "0.5", "--json")
 
 
 @pytest.fixture(autouse=True)
 def _own_state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Drills are kept for their user."""
+    """Keep saved drills out of the user's state directory."""
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
 
 
-def test_the_right_setting_ends_it(tmp_path: Path) -> None:
+def test_right_setting_resolves_the_incident(tmp_path: Path) -> None:
     script = tmp_path / "cure.txt"
     script.write_text(
         "at 6 ack\nat 7 status\nat 8 pin history/w1\nat 10 diagnose expired_lock\n"
@@ -42,7 +42,7 @@ def test_the_right_setting_ends_it(tmp_path: Path) -> None:
     assert [drill["score"] for drill in kept["drills"]] == [score]
 
 
-def test_a_setting_that_changes_nothing_does_not(tmp_path: Path) -> None:
+def test_ineffective_setting_does_not_resolve_it(tmp_path: Path) -> None:
     script = tmp_path / "longer.txt"
     script.write_text("at 5 take\nat 6 diagnose a holder paused\nat 7 set ttl_ms 2000\n")
     code, found = faultline(
@@ -52,8 +52,8 @@ def test_a_setting_that_changes_nothing_does_not(tmp_path: Path) -> None:
     assert (found["score"]["recovered"], found["score"]["right"], found["score"]["harm"]["share"]) == (False, True, 1.0)
 
 
-def test_reads_and_writes_that_wait_for_every_replica_harm_nobody_and_serve_few(tmp_path: Path) -> None:
-    """The judge of the incident has nothing to say against it."""
+def test_waiting_for_all_replicas_avoids_violations_but_serves_few(tmp_path: Path) -> None:
+    """The incident's oracle finds no violation."""
     script = tmp_path / "stop.txt"
     script.write_text("batch 1 set read_level ALL\nbatch 1 set write_level ALL\n")
     code, found = faultline(

@@ -1,4 +1,4 @@
-"""A drill whose terminal was lost rests for some minutes, in which one other terminal can go on with it."""
+"""A drill that lost its terminal can be resumed from one other terminal for a few minutes."""
 
 from __future__ import annotations
 
@@ -35,13 +35,13 @@ def interactive_session(backends: dict[str, tuple[str, ...]] | None = None) -> F
 
 @pytest.fixture(autouse=True)
 def _other_processes(monkeypatch: pytest.MonkeyPatch) -> None:
-    """What this test keeps is another process's, which has ended."""
+    """Make the test's checkpoints appear to belong to another process that has exited."""
     gone = next(pid for pid in range(99_999, 1, -1) if not Path(f"/proc/{pid}").exists())
     monkeypatch.setattr(os, "getpid", lambda: gone)
 
 
 def lost(folder: Path, shift: FakeSession) -> None:
-    """The quiet batches and a struck one were over, and it was cured."""
+    """Checkpoint a drill that was fixed after its baseline batches and one affected batch."""
     shift.journal.batches = [
         Played(k + 1, k >= QUIET, 20.0 * k, 20.0 * k + 15, "PASS", 0, {}, "/nowhere") for k in range(QUIET + 1)
     ]
@@ -52,7 +52,7 @@ def lost(folder: Path, shift: FakeSession) -> None:
         raise asyncio.CancelledError
 
 
-def test_one_terminal_goes_on_with_it(tmp_path: Path) -> None:
+def test_only_one_terminal_can_resume(tmp_path: Path) -> None:
     lost(tmp_path, interactive_session())
     assert (state_of(tmp_path, 7), state_of(tmp_path, 8), kept(tmp_path)) == ("rests", "over", ([], []))
     assert take_up(tmp_path, 8) is None
@@ -60,12 +60,12 @@ def test_one_terminal_goes_on_with_it(tmp_path: Path) -> None:
     before = take_up(tmp_path, None)
     assert before is not None
     assert (before.blind, before.rest.quiet, others) == (True, {"SlowAnswers": 0.2}, [])
-    before.file.rename(path)  # as another terminal sees it that has just looked
+    before.file.rename(path)  # as seen by another terminal that has just listed it
     path.unlink()
     assert take_up(tmp_path, None) is None
 
 
-async def test_it_goes_on_with_the_batch_that_was_lost_and_the_settings_as_they_were(tmp_path: Path) -> None:
+async def test_resume_reruns_the_lost_batch_with_the_same_settings(tmp_path: Path) -> None:
     lost(tmp_path, interactive_session())
     before = take_up(tmp_path, 7)
     assert before is not None
@@ -81,7 +81,7 @@ async def test_it_goes_on_with_the_batch_that_was_lost_and_the_settings_as_they_
     assert state_of(tmp_path, 7) == "over"
 
 
-def test_who_had_said_that_it_is_over_need_not_say_so_again(tmp_path: Path) -> None:
+def test_resolve_is_remembered_after_resuming(tmp_path: Path) -> None:
     earlier = interactive_session()
     lost(tmp_path, earlier)
     before = take_up(tmp_path, 7)
@@ -93,7 +93,7 @@ def test_who_had_said_that_it_is_over_need_not_say_so_again(tmp_path: Path) -> N
         assert shift.declared_over is said
 
 
-def test_when_nobody_comes_it_is_scored_as_far_as_it_went(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unresumed_drill_is_scored_as_far_as_it_went(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     lost(tmp_path, interactive_session())
     later_s = time.time() + RESTS_S
     monkeypatch.setattr(history.time, "time", lambda: later_s)
@@ -104,9 +104,9 @@ def test_when_nobody_comes_it_is_scored_as_far_as_it_went(tmp_path: Path, monkey
     assert [one is not None for one in found] == [True, True, False]
 
 
-def test_whoever_comes_too_late_is_told_so(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_resuming_too_late_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     lost(tmp_path, interactive_session())
-    assert missed(tmp_path, None) is None, "one can still go on with it"
+    assert missed(tmp_path, None) is None, "it can still be resumed"
     later_s = time.time() + RESTS_S
     monkeypatch.setattr(history.time, "time", lambda: later_s)
     monkeypatch.setattr(drill_seat, "drills_home", lambda: tmp_path)
@@ -119,7 +119,7 @@ def test_whoever_comes_too_late_is_told_so(tmp_path: Path, monkeypatch: pytest.M
         drill_seat.accept(None, by_hand=True)
 
 
-def test_addresses_of_somebodys_own_servers_are_written_nowhere(tmp_path: Path) -> None:
+def test_external_server_addresses_are_not_stored(tmp_path: Path) -> None:
     lost(tmp_path, interactive_session(backends={"redis": ("redis://me:secret@127.0.0.1:1/0",)}))
     (path,) = tmp_path.iterdir()
     assert "secret" not in path.read_text()
@@ -127,7 +127,7 @@ def test_addresses_of_somebodys_own_servers_are_written_nowhere(tmp_path: Path) 
     assert len(kept(tmp_path)[0]) == 1
 
 
-def test_of_one_in_which_nothing_was_over_nothing_is_told(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_drill_without_a_finished_batch_is_not_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with pytest.raises(asyncio.CancelledError), kept_meanwhile(tmp_path, interactive_session(), CARD, blind=True):
         raise asyncio.CancelledError
     (_, drill), *_ = resting(tmp_path)

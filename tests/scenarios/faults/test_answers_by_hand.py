@@ -35,7 +35,7 @@ class Proxy:
 
 
 class Run:
-    """A proxy between two processes, its snares, and the hand."""
+    """A proxy between two processes, with its response faults and the manual fault injector."""
 
     def __init__(self, root: Path, *faults: Fault) -> None:
         self.root = root
@@ -60,7 +60,7 @@ class Run:
         self.answer_faults.obey(self.proxy.rules.get(WAY, Rule(LinkFault(*WAY))).answers)
 
     def call(self, number: int, **args: str) -> float | None:
-        """For how long its answer is held; 0 when it is lost; None when it passes."""
+        """Return how long the call's response is held: 0 if it is dropped, None if it passes."""
         caught = self.answer_faults.claim(Call(number, "charge", args))
         if caught is None:
             return None
@@ -73,7 +73,7 @@ class Run:
         return [(line["phase"], line["do"], line["step"]) for line in Records(self.root).faults()]
 
 
-async def test_so_many_answers_are_lost_and_then_it_is_over(tmp_path: Path) -> None:
+async def test_drop_ends_after_its_hit_count(tmp_path: Path) -> None:
     run = Run(tmp_path)
     assert run.obey("drop-response checkout > payd 2") == "drop-response checkout > payd"
     assert [run.call(number, payment=f"p-{number}") for number in (1, 2, 3)] == [0.0, 0.0, None]
@@ -86,14 +86,14 @@ async def test_so_many_answers_are_lost_and_then_it_is_over(tmp_path: Path) -> N
     assert Records(tmp_path).by_hand() == ("drop_response checkout > payd",)
 
 
-async def test_answers_are_held_for_each_of_the_values_and_others_pass(tmp_path: Path) -> None:
+async def test_responses_are_held_per_value_and_others_pass(tmp_path: Path) -> None:
     run = Run(tmp_path)
     run.obey("hold-response checkout > payd 800ms payment=p-2,p-3")
     assert [run.call(number, payment=f"p-{number}") for number in (1, 2, 2, 3)] == [None, 800.0, None, 800.0]
     assert run.told[-1] == ("ended", "hold_response", -1)
 
 
-async def test_two_by_hand_and_one_of_the_card_count_each_for_itself(tmp_path: Path) -> None:
+async def test_manual_and_planned_faults_count_hits_separately(tmp_path: Path) -> None:
     card = Fault(do="hold_response", target="checkout > payd", at_ms=0, ms=100, where={"payment": ("p-1",)}, hits=1)
     run = Run(tmp_path, card)
     run.timeline.set_up()
@@ -106,7 +106,7 @@ async def test_two_by_hand_and_one_of_the_card_count_each_for_itself(tmp_path: P
     assert [phase for phase, _, step in run.told if step < 0].count("ended") == 2
 
 
-async def test_heal_ends_it_before_it_has_all(tmp_path: Path) -> None:
+async def test_heal_ends_a_fault_before_its_hit_count(tmp_path: Path) -> None:
     run = Run(tmp_path)
     run.obey("drop-response checkout > payd 5")
     run.hand.heal(("payd",))
@@ -115,17 +115,17 @@ async def test_heal_ends_it_before_it_has_all(tmp_path: Path) -> None:
     assert [phase for phase, _, _ in run.told] == ["landed", "ended"]
 
 
-async def test_an_armed_failpoint_is_the_next_time_and_lands_when_the_kernel_says_so(tmp_path: Path) -> None:
+async def test_armed_failpoint_takes_effect_when_the_kernel_reports_the_stop(tmp_path: Path) -> None:
     run = Run(tmp_path)
     for _ in range(3):
         run.timeline.heard("pay.before", "w1")
     arm = run.timeline.arm_by_hand("pay.before", "w1", "pause", 2_000.0)
     assert (arm.failpoint, arm.action, arm.nth, arm.ms) == ("pay.before", "pause", 1, 2_000.0)
-    assert run.timeline.arms("w1") == [arm]  # of a next life before it came there
-    assert run.told == []  # armed is not landed
+    assert run.timeline.arms("w1") == [arm]  # armed again if the process restarts first
+    assert run.told == []  # armed, but not yet in effect
     run.timeline.heard("pay.before", "w1")
     run.timeline.acting("w1", arm.step, "")
-    assert run.signals == []  # it does it to itself
+    assert run.signals == []  # the process stops itself
     run.timeline.processes.stopped("w1", 7)
     assert run.told == [("landed", "pause", -1)]
     assert run.timeline.arms("w1") == []

@@ -11,7 +11,7 @@ from scenarios.faults.timeline import Timeline
 from scenarios.process_messages import Arm
 from tests.scenarios.faults.test_timeline import KILLS, Kernel, phases, timeline_of
 
-Asked = list[tuple[list[str], str]]  # what would be done, and who has stopped at its line for it
+Asked = list[tuple[list[str], str]]  # the proposed faults, and the process stopped at its failpoint
 
 
 def asking(kernel: Kernel, tmp_path: Path, *faults: Fault) -> tuple[Timeline, Asked, list[Step]]:
@@ -25,7 +25,7 @@ def asking(kernel: Kernel, tmp_path: Path, *faults: Fault) -> tuple[Timeline, As
     return timeline, asked, steps
 
 
-async def test_whoever_would_die_at_a_line_stops_there_and_dies_if_that_is_wanted(tmp_path: Path) -> None:
+async def test_kill_at_a_failpoint_stops_the_process_and_kills_it_if_approved(tmp_path: Path) -> None:
     kernel = Kernel()
     timeline, asked, steps = asking(kernel, tmp_path, KILLS[0])
     assert [(arm.action, arm.nth) for arm in timeline.arms("r")] == [("pause", 2)]
@@ -37,7 +37,7 @@ async def test_whoever_would_die_at_a_line_stops_there_and_dies_if_that_is_wante
     assert phases(tmp_path) == [(0, "landed")]
 
 
-def test_what_would_happen_in_the_same_moment_is_asked_once(tmp_path: Path) -> None:
+def test_simultaneous_faults_share_one_prompt(tmp_path: Path) -> None:
     both = [Fault(on="trace:filled@w1", do="pause", target=target, ms=5) for target in ("w1", "w2")]
     timeline, asked, steps = asking(
         Kernel(), tmp_path, *both, Fault(on="trace:emptied@w1", do="pause", target="w1", ms=5)
@@ -46,11 +46,11 @@ def test_what_would_happen_in_the_same_moment_is_asked_once(tmp_path: Path) -> N
     assert asked == [(["pause w1", "pause w2"], "")]
     assert timeline.coming
     timeline.skip_steps(steps)
-    assert timeline.coming == set()  # the run does not wait for what nobody wants
+    assert timeline.coming == set()  # the run does not wait for declined faults
 
 
-def test_whom_a_pause_shall_hold_is_known_before_the_kernel_says_so(tmp_path: Path) -> None:
-    """He stands already, with all others, and must not go on with them."""
+def test_pause_target_is_known_before_the_kernel_reports_the_stop(tmp_path: Path) -> None:
+    """The target is already frozen with the other processes, and must not resume with them."""
     timeline, _, steps = asking(Kernel(), tmp_path, Fault(on="trace:filled@w1", do="pause", target="w2", ms=5))
     timeline.heard("filled", "w1")
     assert timeline.processes.paused_processes == frozenset()
@@ -58,7 +58,7 @@ def test_whom_a_pause_shall_hold_is_known_before_the_kernel_says_so(tmp_path: Pa
     assert timeline.processes.paused_processes == {"w2"}
 
 
-def test_what_would_hold_a_process_up_is_asked_before_the_workload_and_armed_then(tmp_path: Path) -> None:
+def test_delay_is_prompted_before_the_workload_and_then_armed(tmp_path: Path) -> None:
     slow = Fault(on="failpoint:pay.in_flight@r", do="delay", target="r", ms=900, where={"payment": ("p-1",)})
     armed: list[tuple[str, Arm]] = []
     timeline, asked, steps = asking(Kernel(), tmp_path, slow)
@@ -68,4 +68,4 @@ def test_what_would_hold_a_process_up_is_asked_before_the_workload_and_armed_the
     assert asked == [(["delay r"], "")]
     timeline.happen(steps[0])
     assert armed == [("r", Arm("pay.in_flight", "delay", ms=900.0, field="payment", left={"p-1": 1}))]
-    assert timeline.arms("r") == [armed[0][1]]  # in its next life, too
+    assert timeline.arms("r") == [armed[0][1]]  # also after a restart

@@ -1,4 +1,4 @@
-"""What a person does to a run is told when the kernel confirms it, and what cannot be is one clear line."""
+"""Manual process faults are logged when the kernel confirms them, and invalid commands are rejected in one line."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ RUN = of_run(("w1", "w2"), {"fencing": ("off", "on")}, (), ("w1", "w2"))
 
 
 class Run:
-    """Two processes that run, what was asked of them, and what the kernel tells of it."""
+    """Two fake processes, with the signals sent to them and the kernel's reports."""
 
     def __init__(self, root: Path, *faults: Fault) -> None:
         self.root = root
@@ -42,7 +42,7 @@ class Run:
         return True
 
     async def undone(self) -> None:
-        """A timer of the hand or the card has run out, and something was asked for."""
+        """Wait until the timer of a manual or planned fault has expired and sent a signal."""
         self.bell.clear()
         await self.bell.wait()
 
@@ -54,7 +54,7 @@ class Run:
         return [(line["phase"], line["do"], line["target"], line["mono_ns"]) for line in Records(self.root).faults()]
 
 
-async def test_a_pause_is_told_when_it_is_so_and_ends_at_its_time(tmp_path: Path) -> None:
+async def test_pause_is_logged_when_confirmed_and_ends_on_time(tmp_path: Path) -> None:
     run = Run(tmp_path)
     assert run.obey("pause w1 1ms") == "pause w1"
     assert run.told == []
@@ -77,7 +77,7 @@ async def test_resume_continues_a_paused_process(tmp_path: Path, text: str) -> N
     assert run.told == [("landed", "pause", "w1", 5_000), ("ended", "pause", "w1", 9_000)]
 
 
-async def test_a_crash_is_nobodys_failure_and_a_restart_follows(tmp_path: Path) -> None:
+async def test_crash_is_an_expected_exit_and_is_followed_by_a_restart(tmp_path: Path) -> None:
     run = Run(tmp_path)
     run.obey("crash w1")
     assert run.kernel.exited("w1", -signal.SIGKILL, 5)
@@ -91,7 +91,7 @@ async def test_a_crash_is_nobodys_failure_and_a_restart_follows(tmp_path: Path) 
     ]
 
 
-async def test_a_crash_that_nobody_undid_has_no_end(tmp_path: Path) -> None:
+async def test_crash_without_a_restart_has_no_end(tmp_path: Path) -> None:
     run = Run(tmp_path)
     run.obey("crash w1")
     run.kernel.exited("w1", -signal.SIGKILL, 5)
@@ -99,8 +99,8 @@ async def test_a_crash_that_nobody_undid_has_no_end(tmp_path: Path) -> None:
     assert [line[0] for line in run.told] == ["landed"]
 
 
-async def test_whom_the_card_wants_dead_stays_so_when_the_hands_time_is_up(tmp_path: Path) -> None:
-    """Unless somebody asks for it."""
+async def test_planned_kill_outlasts_a_manual_crash(tmp_path: Path) -> None:
+    """Only an explicit restart starts the process earlier."""
     run = Run(tmp_path, Fault(on="trace:a@w2", do="kill", target="w1", ms=60_000))
     run.obey("crash w1 w2 1ms")
     for name in ("w1", "w2"):
@@ -113,7 +113,7 @@ async def test_whom_the_card_wants_dead_stays_so_when_the_hands_time_is_up(tmp_p
     run.timeline.close()
 
 
-async def test_whom_a_hand_ended_without_a_time_the_card_starts_again_at_its_own(tmp_path: Path) -> None:
+async def test_planned_restart_starts_a_manually_crashed_process(tmp_path: Path) -> None:
     run = Run(tmp_path, Fault(on="trace:a@w2", do="kill", target="w1", ms=1))
     run.obey("crash w1")
     run.kernel.exited("w1", -signal.SIGKILL, 5)
@@ -122,8 +122,8 @@ async def test_whom_a_hand_ended_without_a_time_the_card_starts_again_at_its_own
     assert run.asked == [("w1", signal.SIGKILL), ("w1", "start")]
 
 
-async def test_a_pause_of_the_card_holds_whom_a_hand_has_stopped_before(tmp_path: Path) -> None:
-    """It has its whole time: the kernel says nothing of a second SIGSTOP, and the hand's end is not the card's."""
+async def test_planned_pause_holds_a_manually_paused_process(tmp_path: Path) -> None:
+    """The planned pause lasts its full time, although the kernel does not report a second SIGSTOP."""
     run = Run(tmp_path, Fault(on="trace:a@w2", do="pause", target="w1", ms=60_000))
     run.obey("pause w1 1ms")
     run.kernel.stopped("w1", 5)
@@ -136,7 +136,7 @@ async def test_a_pause_of_the_card_holds_whom_a_hand_has_stopped_before(tmp_path
     run.timeline.close()
 
 
-def test_what_others_do_is_not_the_hands(tmp_path: Path) -> None:
+def test_reports_of_other_faults_are_ignored(tmp_path: Path) -> None:
     run = Run(tmp_path)
     assert not run.kernel.stopped("w1", 5)
     assert not run.kernel.exited("w2", -signal.SIGKILL, 6)
@@ -146,7 +146,7 @@ def test_what_others_do_is_not_the_hands(tmp_path: Path) -> None:
     assert run.told == []
 
 
-async def test_a_stop_from_outside_counts_as_made_by_hand(tmp_path: Path) -> None:
+async def test_external_stop_counts_as_a_manual_fault(tmp_path: Path) -> None:
     run = Run(tmp_path)
     assert not run.kernel.stopped("w1", 5)
     run.hand.found_stopped("w1", 5)
@@ -155,7 +155,7 @@ async def test_a_stop_from_outside_counts_as_made_by_hand(tmp_path: Path) -> Non
     assert run.told == [("landed", "pause", "w1", 5_000), ("ended", "pause", "w1", 7_000)]
 
 
-async def test_healing_what_the_card_has_stopped_is_told_as_done_by_hand(tmp_path: Path) -> None:
+async def test_healing_a_planned_pause_counts_as_a_manual_change(tmp_path: Path) -> None:
     run = Run(tmp_path, Fault(on="trace:a@w2", do="pause", target="w1", ms=60_000))
     run.timeline.heard("a", "w2")
     run.kernel.stopped("w1", 5)
@@ -170,7 +170,7 @@ async def test_healing_what_the_card_has_stopped_is_told_as_done_by_hand(tmp_pat
     run.timeline.close()
 
 
-def test_a_toggle_is_told_at_once(tmp_path: Path) -> None:
+def test_setting_change_is_logged_immediately(tmp_path: Path) -> None:
     run = Run(tmp_path)
     assert run.obey("set fencing on") == "fencing set to on"
     assert run.asked == [("fencing", "on")]
@@ -190,7 +190,7 @@ def test_a_toggle_is_told_at_once(tmp_path: Path) -> None:
         ([], "transfer w1", f"transfer is not available in an incident run; use {VERBS}"),
     ],
 )
-def test_what_cannot_be_is_one_line(tmp_path: Path, before: list[str], text: str, said: str) -> None:
+def test_invalid_command_is_rejected_in_one_line(tmp_path: Path, before: list[str], text: str, said: str) -> None:
     run = Run(tmp_path)
     if "stopped" in before:
         run.kernel.stopped("w1", 1)

@@ -1,4 +1,4 @@
-"""Skews of wall clocks: told, confirmed, added up, undone."""
+"""Wall clock skew faults: sending, confirmation, overlap and undo."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from scenarios.faults.log import FaultLog, Step
 from scenarios.lines import LineFile
 
 
-def test_a_skew_lands_when_the_process_says_so_and_overlapping_ones_add_up(tmp_path: Path) -> None:
+def test_skew_takes_effect_when_confirmed_and_overlapping_skews_add_up(tmp_path: Path) -> None:
     told: list[tuple[str, float]] = []
     later: list[tuple[float, object]] = []
     log = FaultLog(LineFile(tmp_path / "faults.jsonl"))
@@ -33,12 +33,12 @@ def test_a_skew_lands_when_the_process_says_so_and_overlapping_ones_add_up(tmp_p
     end()
     clocks.skewed("w1", 2_000)
     assert told == [("w1", 2_000), ("w1", 1_500), ("w1", 2_000)]
-    clocks.welcome("w1")  # its second life
+    clocks.welcome("w1")  # after a restart
     assert told[-1] == ("w1", 2_000)
     assert '"phase":"ended"' in (tmp_path / "faults.jsonl").read_text()
 
 
-def test_by_hand_it_is_one_step_and_heal_ends_it(tmp_path: Path) -> None:
+def test_manual_skew_is_one_step_and_heal_ends_it(tmp_path: Path) -> None:
     told: list[tuple[str, float]] = []
     log = FaultLog(LineFile(tmp_path / "faults.jsonl"))
     clocks = ClockFaults(log, lambda name, ms: told.append((name, ms)), lambda ms, do: None)

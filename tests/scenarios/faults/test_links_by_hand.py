@@ -1,4 +1,4 @@
-"""What a person does to the links of a run is told when its edge says so, and what cannot be is one clear line."""
+"""Manual link faults are logged when their edge confirms them, and invalid commands are rejected in one line."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ class Edge:
 
 
 class Run:
-    """A hand over two links: calls from w1 to payd, bytes from w1 to redis."""
+    """Manual faults on two links: RPCs from w1 to payd, and bytes from w1 to redis."""
 
     def __init__(self, root: Path) -> None:
         self.root = root
@@ -67,7 +67,7 @@ class Run:
         return [(line["phase"], line["do"], line["target"]) for line in Records(self.root).faults()]
 
 
-def test_a_cut_by_hand_is_logged_and_healed(tmp_path: Path) -> None:
+def test_manual_partition_is_logged_and_healed(tmp_path: Path) -> None:
     run = Run(tmp_path)
     assert run.obey("cut w1 | payd redis") == "partition w1 | payd redis"
     assert all(rule.fault.cut for edge in (run.calls, run.bytes) for rule in edge.rules.values())
@@ -77,7 +77,7 @@ def test_a_cut_by_hand_is_logged_and_healed(tmp_path: Path) -> None:
     assert run.heal() == ""
 
 
-def test_one_way_is_one_and_ends_at_its_time(tmp_path: Path) -> None:
+def test_one_way_fault_affects_one_direction_and_ends_on_time(tmp_path: Path) -> None:
     run = Run(tmp_path)
     run.obey("cut redis > w1 for 2s")
     assert set(run.bytes.rules) == {("redis", "w1")}
@@ -85,7 +85,7 @@ def test_one_way_is_one_and_ends_at_its_time(tmp_path: Path) -> None:
     assert run.bytes.rules == {}
 
 
-def test_several_compose_and_end_each_by_itself(tmp_path: Path) -> None:
+def test_faults_compose_and_end_independently(tmp_path: Path) -> None:
     run = Run(tmp_path)
     run.obey("slow w1>redis 80ms ±20ms")
     run.obey("slow redis 5ms")
@@ -102,11 +102,11 @@ def test_several_compose_and_end_each_by_itself(tmp_path: Path) -> None:
     assert run.bytes.rules
 
 
-def test_an_edge_that_comes_back_is_told_what_is_in_force(tmp_path: Path) -> None:
-    """A proxy in its second life: it was away when the second cut was made."""
+def test_restarted_edge_receives_the_active_rules(tmp_path: Path) -> None:
+    """The proxy was down when the second partition began."""
     run = Run(tmp_path)
     run.edges.welcome("x1")
-    assert run.calls.version == 0  # in its first life there is nothing to tell
+    assert run.calls.version == 0  # nothing to send at its first start
     run.obey("cut w1 > payd")
     run.calls.rules = {}
     run.hand.obey(parse("cut payd > w1", RUN))
@@ -133,7 +133,7 @@ def test_an_edge_that_comes_back_is_told_what_is_in_force(tmp_path: Path) -> Non
         ("loss redis 20%", "loss redis: a byte stream cannot lose messages; use partition or latency"),
     ],
 )
-def test_what_cannot_be_is_one_clear_line(tmp_path: Path, text: str, said: str) -> None:
+def test_invalid_command_is_rejected_in_one_line(tmp_path: Path, text: str, said: str) -> None:
     run = Run(tmp_path)
     with pytest.raises(UsageError) as caught:
         run.obey(text)
@@ -142,11 +142,11 @@ def test_what_cannot_be_is_one_clear_line(tmp_path: Path, text: str, said: str) 
 
 
 @pytest.mark.parametrize("text", ["pause w1", "restart w1", "dup w1 5%"])
-def test_what_is_no_matter_of_links_is_left_to_others(tmp_path: Path, text: str) -> None:
+def test_non_link_commands_are_not_handled(tmp_path: Path, text: str) -> None:
     assert Run(tmp_path).obey(text) == ""
 
 
-def test_at_the_end_what_stands_is_over(tmp_path: Path) -> None:
+def test_active_faults_end_with_the_run(tmp_path: Path) -> None:
     run = Run(tmp_path)
     log = FaultLog(LineFile(tmp_path / "faults.jsonl"))
     edges = LinkFaults(log, (run.calls,), run._later)

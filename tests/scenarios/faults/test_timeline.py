@@ -1,4 +1,4 @@
-"""Faults are armed or begun when their event or time comes, logged when they have landed, and undone at their time."""
+"""The fault timeline: faults start on their event or time, are logged when they take effect, and end on time."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ CUT = Fault(on="trace:lock.acquired@w2", do="cut", target="w1 | redis", ms="ttl_
 
 
 class Kernel:
-    """What the timeline asked of it, and a bell for each undoing."""
+    """A fake kernel that records the timeline's requests, and sets an event on each undo."""
 
     def __init__(self) -> None:
         self.signals: list[tuple[str, signal.Signals]] = []
@@ -48,7 +48,7 @@ class Kernel:
 
 
 class Edge:
-    """Between w1 and redis. What it was told, and a bell for when it is told that all is well."""
+    """A fake edge between w1 and redis that records its rules, and sets an event when they are cleared."""
 
     name = "x1"
     pairs = frozenset({("w1", "redis"), ("redis", "w1")})
@@ -69,7 +69,7 @@ def timeline_of(kernel: Kernel, tmp_path: Path, *faults: Fault, edge: Edge | Non
 
 
 async def passed(ms: float) -> None:
-    """Behind every timer of the loop that was due by then: timers run in the order of their times."""
+    """Wait until every event loop timer that is due within `ms` has run."""
     bell = asyncio.Event()
     asyncio.get_running_loop().call_later(ms / 1_000, bell.set)
     await bell.wait()
@@ -105,7 +105,7 @@ async def test_a_step_at_a_failpoint_is_armed_and_undone(tmp_path: Path) -> None
     }
 
 
-async def test_kills_count_their_hits_over_the_lives_of_the_process(tmp_path: Path) -> None:
+async def test_kill_hits_are_counted_across_restarts(tmp_path: Path) -> None:
     kernel = Kernel()
     timeline = timeline_of(kernel, tmp_path, *KILLS)
     assert [arm.nth for arm in timeline.arms("r")] == [2, 4]
@@ -116,7 +116,9 @@ async def test_kills_count_their_hits_over_the_lives_of_the_process(tmp_path: Pa
     await kernel.undoing.wait()
     assert kernel.restarts == ["r"]
     timeline.processes.started("r", 8)
-    assert [(arm.step, arm.nth) for arm in timeline.arms("r")] == [(1, 2)]  # two of the four were hit in its first life
+    assert [(arm.step, arm.nth) for arm in timeline.arms("r")] == [
+        (1, 2)
+    ]  # two of the four hits came before the restart
     assert phases(tmp_path) == [(0, "landed"), (0, "ended")]
 
 
@@ -133,13 +135,13 @@ def test_values_that_were_hit_are_not_armed_again(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("status", [0, 70, -signal.SIGTERM, -signal.SIGKILL])
-def test_an_end_that_no_step_is_due_for_is_nobodys_fault(tmp_path: Path, status: int) -> None:
+def test_exit_without_a_due_step_is_not_a_fault(tmp_path: Path, status: int) -> None:
     timeline = timeline_of(Kernel(), tmp_path, *KILLS)
     timeline.heard("refund.committed", "r")
     assert not timeline.processes.exited("r", status, 7)
 
 
-def test_a_step_on_hearing_waits_for_its_turn(tmp_path: Path) -> None:
+def test_event_triggered_step_waits_for_its_nth_event(tmp_path: Path) -> None:
     kernel = Kernel()
     timeline = timeline_of(kernel, tmp_path, ON_HEARING)
     assert timeline.arms("w2") == []
@@ -151,7 +153,7 @@ def test_a_step_on_hearing_waits_for_its_turn(tmp_path: Path) -> None:
     assert kernel.signals == [("w1", signal.SIGSTOP)]
 
 
-def test_somebody_elses_stop_is_neither_logged_nor_undone(tmp_path: Path) -> None:
+def test_external_stop_is_neither_logged_nor_undone(tmp_path: Path) -> None:
     kernel = Kernel()
     timeline = timeline_of(kernel, tmp_path, AT_LINE)
     timeline.processes.stopped("w1", 7)
@@ -160,19 +162,19 @@ def test_somebody_elses_stop_is_neither_logged_nor_undone(tmp_path: Path) -> Non
     assert Records(tmp_path).faults() == []
 
 
-async def test_a_process_that_two_steps_hold_goes_on_after_the_last_of_them(tmp_path: Path) -> None:
+async def test_process_paused_by_two_steps_resumes_after_the_last(tmp_path: Path) -> None:
     kernel = Kernel()
     timeline = timeline_of(kernel, tmp_path, *reversed(TWO_PAUSES))
     timeline.heard("second", "w2")
     timeline.processes.stopped("w1", 1)
-    timeline.heard("first", "w2")  # it stands still already: the kernel will say nothing
+    timeline.heard("first", "w2")  # already stopped, so the kernel reports nothing
     await passed(5)
     assert kernel.signals == [("w1", signal.SIGSTOP)]
     timeline.close()
     assert phases(tmp_path) == [(0, "landed"), (1, "landed"), (1, "ended"), (0, "ended")]
 
 
-async def test_the_dead_are_not_held_any_more(tmp_path: Path) -> None:
+async def test_dead_process_is_no_longer_held(tmp_path: Path) -> None:
     kernel = Kernel()
     timeline = timeline_of(kernel, tmp_path, TWO_PAUSES[1], Fault(on="trace:second@w2", do="kill", target="w1"))
     timeline.heard("second", "w2")
@@ -183,8 +185,8 @@ async def test_the_dead_are_not_held_any_more(tmp_path: Path) -> None:
     assert len(phases(tmp_path)) == 3  # a kill that is not undone has no end
 
 
-async def test_a_kill_of_one_who_is_dead_keeps_him_so(tmp_path: Path) -> None:
-    """Somebody at a keyboard was first. The step has its time all the same, and of two the longer one counts."""
+async def test_kill_of_a_dead_process_keeps_it_down(tmp_path: Path) -> None:
+    """The operator killed it first. The step still lasts its full time, and the longer of the two applies."""
     kernel = Kernel()
     kills = (Fault(on=f"trace:{event}@w2", do="kill", target="w1", ms=ms) for event, ms in (("a", 1), ("b", 250)))
     timeline = timeline_of(kernel, tmp_path, *kills)
@@ -199,7 +201,7 @@ async def test_a_kill_of_one_who_is_dead_keeps_him_so(tmp_path: Path) -> None:
     assert phases(tmp_path)[3:] == [(1, "ended")]
 
 
-async def test_what_a_step_ended_another_starts_again(tmp_path: Path) -> None:
+async def test_process_killed_by_one_step_is_restarted_by_another(tmp_path: Path) -> None:
     kernel = Kernel()
     ends = (Fault(on="trace:a@w2", do="term", target="w1"), Fault(on="trace:b@w2", do="restart", target="w1"))
     timeline = timeline_of(kernel, tmp_path, *ends)
@@ -212,7 +214,7 @@ async def test_what_a_step_ended_another_starts_again(tmp_path: Path) -> None:
     assert phases(tmp_path) == [(0, "landed"), (1, "landed")]
 
 
-async def test_times_count_from_the_start_and_nought_comes_before_it(tmp_path: Path) -> None:
+async def test_times_count_from_the_start_and_zero_precedes_it(tmp_path: Path) -> None:
     kernel = Kernel()
     early, late = (Fault(at_ms=at, do="pause", target=target, ms=60_000) for at, target in ((0, "w1"), (1, "w2")))
     timeline = timeline_of(kernel, tmp_path, early, late)
@@ -241,7 +243,7 @@ async def test_nothing_begins_after_the_end(tmp_path: Path) -> None:
     assert kernel.signals == []
 
 
-async def test_a_step_of_other_toggles_does_not_happen_and_the_others_keep_their_numbers(tmp_path: Path) -> None:
+async def test_step_disabled_by_settings_is_skipped_without_renumbering(tmp_path: Path) -> None:
     kernel = Kernel()
     timeline = timeline_of(
         kernel, tmp_path, Fault(on="trace:a@w2", do="kill", target="w1", when="crash=on"), TWO_PAUSES[0]
@@ -254,7 +256,7 @@ async def test_a_step_of_other_toggles_does_not_happen_and_the_others_keep_their
     assert phases(tmp_path) == [(1, "landed"), (1, "ended")]
 
 
-async def test_a_cut_lands_and_ends_when_its_edge_says_so(tmp_path: Path) -> None:
+async def test_partition_begins_and_ends_when_its_edge_confirms(tmp_path: Path) -> None:
     edge = Edge()
     timeline = timeline_of(Kernel(), tmp_path, CUT, edge=edge)
     timeline.heard("lock.acquired", "w2")
@@ -270,7 +272,7 @@ async def test_a_cut_lands_and_ends_when_its_edge_says_so(tmp_path: Path) -> Non
     assert Records(tmp_path).faults()[0]["who"] == ["x1"]
 
 
-async def test_of_two_cuts_the_link_stays_cut_until_the_last_is_over(tmp_path: Path) -> None:
+async def test_link_stays_partitioned_until_the_last_partition_ends(tmp_path: Path) -> None:
     edge = Edge()
     timeline = timeline_of(
         Kernel(), tmp_path, CUT, Fault(on="trace:lock.acquired@w2", do="cut", target="w1 > redis"), edge=edge
@@ -285,7 +287,7 @@ async def test_of_two_cuts_the_link_stays_cut_until_the_last_is_over(tmp_path: P
     assert phases(tmp_path) == [(0, "landed"), (1, "landed"), (0, "ended"), (1, "ended")]
 
 
-async def test_a_cut_between_those_who_do_not_talk_in_this_variant_is_a_fault_of_it_all_the_same(
+async def test_partition_of_an_unused_link_is_still_logged(
     tmp_path: Path,
 ) -> None:
     timeline = timeline_of(Kernel(), tmp_path, CUT)  # no edge at all
@@ -295,7 +297,7 @@ async def test_a_cut_between_those_who_do_not_talk_in_this_variant_is_a_fault_of
     assert phases(tmp_path) == [(0, "landed"), (0, "ended")]
 
 
-def test_a_reset_is_done_in_an_instant(tmp_path: Path) -> None:
+def test_reset_is_instantaneous(tmp_path: Path) -> None:
     edge = Edge()
     timeline = timeline_of(Kernel(), tmp_path, Fault(on="trace:a@w2", do="reset", target="w1 > redis"), edge=edge)
     timeline.heard("a", "w2")
@@ -324,7 +326,7 @@ def line(step: int, phase: str, **more: Any) -> dict[str, Any]:
 
 
 def test_logs_are_compared_without_times_and_in_the_order_of_steps(tmp_path: Path) -> None:
-    """Steps that overlap may change places from run to run; what was done is the same."""
+    """Overlapping steps can be logged in a different order from run to run."""
     for name, order in (("one", (0, 1, 2, 3)), ("other", (2, 0, 3, 1))):
         lines = [line(0, "landed"), line(0, "ended"), line(1, "landed"), line(1, "hit", value="p-1")]
         file = LineFile(tmp_path / name / "faults.jsonl")
@@ -340,7 +342,7 @@ def test_logs_of_different_faults_differ(tmp_path: Path, change: dict[str, Any])
     assert comparable_log(Records(tmp_path / "one")) != comparable_log(Records(tmp_path / "other"))
 
 
-def test_the_same_fault_in_a_run_of_stretched_times_is_the_same(tmp_path: Path) -> None:
+def test_logs_are_equal_across_time_scales(tmp_path: Path) -> None:
     for scale in (1.0, 4.0):
         LineFile(tmp_path / f"{scale}" / "faults.jsonl").write({**line(0, "landed"), "ms": 25.0 * scale, "mono_ns": 1})
     assert (
@@ -350,7 +352,7 @@ def test_the_same_fault_in_a_run_of_stretched_times_is_the_same(tmp_path: Path) 
     )
 
 
-async def test_a_step_at_a_role_that_nobody_has_waits_for_somebody(tmp_path: Path) -> None:
+async def test_step_targeting_a_vacant_role_waits(tmp_path: Path) -> None:
     kernel, answers = Kernel(), iter([UsageError("there is no leader"), UsageError("there is no leader"), ("kv2",)])
     asked: list[str] = []
 
@@ -375,7 +377,7 @@ async def test_a_step_at_a_role_that_nobody_has_waits_for_somebody(tmp_path: Pat
     timeline.close()
 
 
-async def test_a_step_at_a_role_that_nobody_ever_has_never_begins(tmp_path: Path) -> None:
+async def test_step_targeting_a_role_that_stays_vacant_never_begins(tmp_path: Path) -> None:
     def nobody(word: str) -> tuple[str, ...]:
         raise UsageError(f"{word}: there is no leader")
 

@@ -44,7 +44,7 @@ class Lived:
 
 
 class Between:
-    """`there` and `back` are rules of the ways a > b and b > a; what the proxy said and traced can be read."""
+    """A running proxy with its messages and trace. `there` and `back` are the rules for a > b and b > a."""
 
     def __init__(self, args: dict[str, Any], tasks: asyncio.TaskGroup) -> None:
         self.lived = Lived(args, tasks)
@@ -76,11 +76,11 @@ async def running(args: dict[str, Any]) -> AsyncIterator[tuple[Between, asyncio.
             await made.proxy.open()
             yield made, tasks
             made.proxy.close()
-            for _ in range(4):  # both ends of every connection hear of it, and are closed
+            for _ in range(4):  # let both ends of every connection close
                 await asyncio.sleep(0)
             raise Over
     except* Over:
-        for _ in range(2):  # and those that it had only just accepted
+        for _ in range(2):  # and the connections that were only just accepted
             await asyncio.sleep(0)
 
 
@@ -88,7 +88,7 @@ async def running(args: dict[str, Any]) -> AsyncIterator[tuple[Between, asyncio.
 async def between(
     root: Path, *, calls: bool, delay_ms: float = 0.0
 ) -> AsyncIterator[tuple[Between, asyncio.TaskGroup]]:
-    """It listens at `root/x1`, and leads to `root/s`."""
+    """Run a proxy that listens on `root/x1` and forwards to `root/s`."""
     ends = {"src": "a", "dst": "b", "listen": str(root / "x1"), "target": str(root / "s")}
     async with running({**ends, "calls": calls, "delay_ms": delay_ms, "jitter_ms": 0.0}) as made:
         yield made

@@ -15,6 +15,7 @@ import pytest
 from cluster.core.errors import EnvironmentFailed, UsageError
 from scenarios.kit.bus import Bus
 from tests.cluster.backends import servers
+from tests.marks import exhaustive_except
 from tests.scenarios.kit.buses import bus_of
 
 pytestmark = [pytest.mark.processes, pytest.mark.timeout(120)]
@@ -28,9 +29,9 @@ SERVERS = {
 }
 
 
-@pytest.fixture(scope="module", params=list(SERVERS))
+@pytest.fixture(scope="module", params=exhaustive_except(SERVERS, ["amqtt", "valkey"]))
 def server(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[str, str]]:
-    """Kind and URL."""
+    """Start a server, and yield its kind and URL."""
     kind, start = SERVERS[request.param]
     with start(tmp_path_factory.mktemp(kind)) as url:
         yield kind, url
@@ -40,7 +41,7 @@ def server(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFact
 def taker(
     server: tuple[str, str], *, qos: int = 1, acks_itself: bool = False, take: int, ack: int
 ) -> Iterator[subprocess.Popen[str]]:
-    """A subscriber in a process of its own, subscribed; killed at the end."""
+    """Start a subscriber process, wait until it has subscribed, and kill it on exit."""
     argv = [
         sys.executable,
         "-P",
@@ -82,7 +83,7 @@ async def take(bus: Bus, count: int) -> list[int]:
     return taken
 
 
-async def test_what_was_not_acknowledged_comes_again_first_and_in_order(server: tuple[str, str]) -> None:
+async def test_unacked_messages_are_redelivered_first_and_in_order(server: tuple[str, str]) -> None:
     async with bus_of(*server, "giver", qos=1) as giver:
         with taker(server, take=3, ack=2) as process:
             await publish(giver, range(6))
@@ -93,7 +94,7 @@ async def test_what_was_not_acknowledged_comes_again_first_and_in_order(server: 
             assert await take(bus, 7) == [2, 3, 4, 5, 6, 7, 8]
 
 
-async def test_a_library_that_acknowledges_itself_loses_what_its_process_holds(server: tuple[str, str]) -> None:
+async def test_auto_ack_loses_messages_held_by_a_killed_process(server: tuple[str, str]) -> None:
     async with bus_of(*server, "giver", qos=1) as giver:
         with taker(server, acks_itself=True, take=1, ack=0) as process:
             await publish(giver, range(3))
@@ -101,14 +102,14 @@ async def test_a_library_that_acknowledges_itself_loses_what_its_process_holds(s
         await publish(giver, range(3, 4))
         async with bus_of(*server, "taker", qos=1, acks_itself=True) as bus:
             await bus.subscribe("orders")
-            # Of 1 and 2 those are gone that had reached the dead process; whatever is left, 0 is not.
+            # Messages 1 and 2 are lost if they had reached the killed process. Message 0 is always lost.
             first = await take(bus, 1)
             while first[-1] != 3:
                 first += await take(bus, 1)
             assert 0 not in first
 
 
-async def test_with_qos_0_who_is_away_never_hears(server: tuple[str, str]) -> None:
+async def test_qos_0_is_not_delivered_to_an_offline_subscriber(server: tuple[str, str]) -> None:
     async with bus_of(*server, "giver", qos=0) as giver:
         with taker(server, qos=0, take=1, ack=0) as process:
             await publish(giver, range(1))
@@ -117,14 +118,14 @@ async def test_with_qos_0_who_is_away_never_hears(server: tuple[str, str]) -> No
         await publish(giver, range(1, 3))
         await giver.publish("echo", {})
         async with asyncio.timeout(30):
-            await giver.next()  # so the server is done with 1 and 2: nobody confirms a QoS 0
+            await giver.next()  # QoS 0 has no ack; this shows that 1 and 2 were processed
         async with bus_of(*server, "taker", qos=0) as bus:
             await bus.subscribe("orders")
             await publish(giver, range(3, 4))
             assert await take(bus, 1) == [3]
 
 
-async def test_a_message_that_is_published_twice_has_two_ids(server: tuple[str, str]) -> None:
+async def test_message_published_twice_has_two_ids(server: tuple[str, str]) -> None:
     async with bus_of(*server, "giver", qos=1) as giver, bus_of(*server, "twice", qos=1, acks_itself=False) as bus:
         await bus.subscribe("again")
         async with asyncio.timeout(30):
@@ -137,7 +138,7 @@ async def test_a_message_that_is_published_twice_has_two_ids(server: tuple[str, 
         await bus.ack(second)
 
 
-async def test_qos_2_owes_nothing_to_a_second_life_that_the_first_ones_library_had_taken(
+async def test_qos_2_does_not_redeliver_what_the_library_received_before_a_crash(
     server: tuple[str, str],
 ) -> None:
     kind, _ = server
@@ -157,7 +158,7 @@ async def test_qos_2_owes_nothing_to_a_second_life_that_the_first_ones_library_h
 
 
 @pytest.mark.parametrize("kind", ["mqtt", "redis"])
-async def test_nobody_there_is_said_in_one_line(kind: str) -> None:
+async def test_unreachable_server_is_reported_in_one_line(kind: str) -> None:
     with socket.socket() as reserved:  # bound but not listening, so connections are refused
         reserved.bind(("127.0.0.1", 0))
         with pytest.raises(EnvironmentFailed, match="MQTT broker" if kind == "mqtt" else "Redis server"):

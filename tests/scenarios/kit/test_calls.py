@@ -15,7 +15,7 @@ class Over(Exception):
     pass
 
 
-async def test_answers_find_their_calls_in_any_order(tmp_path: Path) -> None:
+async def test_responses_match_their_calls_in_any_order(tmp_path: Path) -> None:
     turn = {number: asyncio.Event() for number in range(3)}
 
     async def wait(args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
@@ -43,19 +43,19 @@ async def echo(args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
     return OK, args
 
 
-async def test_a_call_whose_connection_ends_is_undecided_and_the_next_one_connects_again(tmp_path: Path) -> None:
+async def test_lost_connection_is_undecided_and_the_next_call_reconnects(tmp_path: Path) -> None:
     with pytest.RaisesGroup(Over):
         async with asyncio.TaskGroup() as tasks:
             await serve(str(tmp_path / "s"), {"never": never, "echo": echo}, tasks)
             caller = await Caller.connect(str(tmp_path / "s"))
-            # The server hangs up on nonsense, and with that on everybody of this connection.
+            # Invalid input makes the server close the connection, which fails all its calls.
             calls = await asyncio.gather(caller.call("never"), caller.call("no such method"), return_exceptions=True)
             assert [type(outcome) for outcome in calls] == [Undecided, Undecided]
             assert (await caller.call("echo", number=1)).body == {"number": 1}
             raise Over
 
 
-async def test_an_answer_that_takes_too_long_is_undecided_and_a_later_call_has_its_own(tmp_path: Path) -> None:
+async def test_timeout_is_undecided_and_the_late_response_is_ignored(tmp_path: Path) -> None:
     go_on = asyncio.Event()
 
     async def late(args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
@@ -68,12 +68,12 @@ async def test_an_answer_that_takes_too_long_is_undecided_and_a_later_call_has_i
             caller = await Caller.connect(str(tmp_path / "s"))
             with pytest.raises(Undecided, match="within 1 ms"):
                 await caller.call("late", within_ms=1, number=1)
-            go_on.set()  # its answer comes first now, and is nobody's
+            go_on.set()  # the late response arrives first and matches no call
             assert (await caller.call("echo", number=2)).body == {"number": 2}
             raise Over
 
 
-async def test_what_could_not_be_sent_is_no_open_question(tmp_path: Path) -> None:
+async def test_unsent_call_is_a_definite_failure(tmp_path: Path) -> None:
     caller = Caller(str(tmp_path / "s"))
     with pytest.raises(Unreached, match="cannot connect"):
         await caller.call("echo")
@@ -83,5 +83,5 @@ async def test_what_could_not_be_sent_is_no_open_question(tmp_path: Path) -> Non
             await asyncio.sleep(0)
             await serve(str(tmp_path / "s"), {"echo": echo}, tasks)
             assert (await caller.call("echo")).status == OK
-            assert (await (await connecting).call("echo")).status == OK  # it had come too early, and waited
+            assert (await (await connecting).call("echo")).status == OK  # it waited for the server to start
             raise Over

@@ -28,12 +28,12 @@ async def _hits(order: Arm | None, count: int) -> list[str]:
     return happened
 
 
-async def test_unarmed_it_is_nothing() -> None:
+async def test_unarmed_failpoint_does_nothing() -> None:
     assert await _hits(None, 2) == ["passed 0", "passed 1"]
     assert await _hits(Arm("another.line", "pause"), 1) == ["passed 0"]
 
 
-async def test_it_acts_at_its_hit_and_once() -> None:
+async def test_failpoint_acts_once_at_its_hit() -> None:
     assert await _hits(Arm("pay.before", "pause", nth=2), 3) == [
         "passed 0",
         "step 0",
@@ -43,13 +43,13 @@ async def test_it_acts_at_its_hit_and_once() -> None:
     ]
 
 
-async def test_with_hold_nobody_passes_before_it_has_acted() -> None:
+async def test_hold_blocks_earlier_hits_until_it_acts() -> None:
     happened = await _hits(Arm("pay.before", "pause", nth=3, hold=True), 4)
-    assert happened[:2] == ["step 0", "SIGSTOP"]  # the runner is told first: a process that stands still tells nobody
+    assert happened[:2] == ["step 0", "SIGSTOP"]  # notifies the runner first, which a stopped process could not
     assert sorted(happened[2:]) == ["passed 0", "passed 1", "passed 2", "passed 3"]
 
 
-async def test_with_a_field_it_acts_on_its_values_and_so_often() -> None:
+async def test_field_filter_acts_on_matching_values_up_to_the_hit_count() -> None:
     happened: list[str] = []
     points = Failpoints(happened.append, lambda step, value: happened.append(f"{step} {value}"))
     points.arm(Arm("pay.in_flight", "delay", step=3, ms=1.0, field="payment", left={"p-1": 1, "p-2": 2}))
@@ -59,7 +59,7 @@ async def test_with_a_field_it_acts_on_its_values_and_so_often() -> None:
     assert happened == ["3 p-1", "3 p-2", "3 p-2"]
 
 
-async def test_with_a_number_only_the_last_before_it_are_held() -> None:
+async def test_hold_count_blocks_only_the_last_hits() -> None:
     happened = await _hits(Arm("pay.before", "pause", nth=4, hold=2), 5)
     assert happened[:3] == ["passed 0", "step 0", "SIGSTOP"]  # the first was not held, the next two were
     assert sorted(happened[3:]) == ["passed 1", "passed 2", "passed 3", "passed 4"]

@@ -34,7 +34,7 @@ class Member(Lived):
 
 @asynccontextmanager
 async def playing(root: Path, limiter: Limiter, *, with_service: bool = True) -> AsyncIterator[Traffic]:
-    """A client whose gateway is called gw."""
+    """Yield a client of a running gateway named `gw`."""
     with pytest.RaisesGroup(Over):
         async with asyncio.TaskGroup() as tasks:
             if with_service:
@@ -48,7 +48,7 @@ def lines(root: Path, name: str) -> list[dict[str, Any]]:
     return [json.loads(line) for line in (root / name).read_text().splitlines()]
 
 
-async def test_what_the_limiter_refuses_never_arrives_and_the_rest_does_in_its_order(tmp_path: Path) -> None:
+async def test_rejected_requests_never_arrive_and_others_arrive_in_order(tmp_path: Path) -> None:
     async with playing(tmp_path, FixedWindows(Limit(3, 60_000.0))) as traffic:
         await traffic.send("gw", "ann", ["a1", "a2"])
         await traffic.send("gw", "ann", ["a3", "a4"])
@@ -65,7 +65,7 @@ async def test_what_the_limiter_refuses_never_arrives_and_the_rest_does_in_its_o
     assert [(one["refused"], one.get("served", 0)) for one in outcomes] == [(0, 2), (1, 1), (0, 1), (1, 0)]
 
 
-async def test_a_slow_limiter_sends_on_what_it_has_decided_before_it_decides_all(tmp_path: Path) -> None:
+async def test_slow_limiter_forwards_each_request_as_it_is_decided(tmp_path: Path) -> None:
     asked, late, few = list[str](), asyncio.Event(), gateway.DECIDING_MAX
 
     class Slow:
@@ -78,20 +78,20 @@ async def test_a_slow_limiter_sends_on_what_it_has_decided_before_it_decides_all
     async with playing(tmp_path, Slow()) as traffic, asyncio.TaskGroup() as tasks:
         sent = [tasks.create_task(traffic.send("gw", "ann", [f"a{number}"])) for number in range(2 * few + 1)]
         await asyncio.wait(sent[:few])
-        await traffic.send("gw", "bob", ["b1"])  # who does not stand behind her
+        await traffic.send("gw", "bob", ["b1"])  # not queued behind the first user
         assert [line["user"] for line in lines(tmp_path, "ledger/payd.jsonl")] == ["ann"] * few + ["bob"]
         assert asked.count("ann") == 2 * few
         late.set()
     assert len(lines(tmp_path, "ledger/payd.jsonl")) == 2 * few + 2
 
 
-async def test_a_service_that_is_not_there_leaves_the_outcome_unknown(tmp_path: Path) -> None:
+async def test_unreachable_service_gives_an_unknown_outcome(tmp_path: Path) -> None:
     async with playing(tmp_path, FixedWindows(Limit(3, 60_000.0)), with_service=False) as traffic:
         await traffic.send("gw", "ann", ["a1"])
     assert [line["type"] for line in lines(tmp_path, "history/client.jsonl")] == ["invoke", "info"]
 
 
-async def test_a_request_waits_for_a_gateway_that_is_not_there_yet(tmp_path: Path) -> None:
+async def test_request_waits_for_the_gateway_to_start(tmp_path: Path) -> None:
     with pytest.RaisesGroup(Over):
         async with asyncio.TaskGroup() as tasks:
             traffic = Traffic(cast(Process, Member(tmp_path, "users", tasks)), ["gw"])
@@ -104,7 +104,7 @@ async def test_a_request_waits_for_a_gateway_that_is_not_there_yet(tmp_path: Pat
     assert [line["request"] for line in lines(tmp_path, "ledger/payd.jsonl")] == ["a1"]
 
 
-def test_pipelines_hold_everything_once_and_in_order() -> None:
+def test_pipelines_contain_each_request_once_in_order() -> None:
     requests = [f"r{number}" for number in range(2 * PIPELINE + 1)]
     assert [len(part) for part in pipelines(requests)] == [PIPELINE, PIPELINE, 1]
     assert [request for part in pipelines(requests) for request in part] == requests

@@ -8,7 +8,7 @@ from scenarios.kit.history import History
 from scenarios.records import Records
 
 
-def test_no_index_means_two_calls(tmp_path: Path) -> None:
+def test_indexes_are_unique_across_restarts(tmp_path: Path) -> None:
     path = tmp_path / "history" / "w1.jsonl"
     first = History("w1", path)
     first.ok(first.invoke("charge", {"order": "a"}), "charge", {"order": "a"})

@@ -37,7 +37,7 @@ def database(path: Path | str = ":memory:") -> sqlite3.Connection:
 
 
 class Effects:
-    """A charge in a transaction of its own; `gate`, if there is one, is waited for before it."""
+    """Charges, each in its own transaction. If `gate` is set, a charge waits for it first."""
 
     def __init__(self, db: sqlite3.Connection, status: int = OK) -> None:
         self._db = db
@@ -74,7 +74,7 @@ def once_of(
 
 
 @pytest.mark.parametrize("kind", ["memory", "separate", "same_txn"])
-async def test_the_second_time_it_is_answered_from_memory(kind: str) -> None:
+async def test_duplicate_request_gets_the_stored_response(kind: str) -> None:
     db = database()
     once = once_of(MemoryStore() if kind == "memory" else SqlStore(db), within=kind == "same_txn")
     effects = Effects(db)
@@ -85,7 +85,7 @@ async def test_the_second_time_it_is_answered_from_memory(kind: str) -> None:
 
 
 @pytest.mark.processes
-async def test_redis_answers_from_memory_too(port: RedisPort) -> None:
+async def test_redis_store_replays_the_response(port: RedisPort) -> None:
     db = database()
     effects = Effects(db)
     first, second = (once_of(RedisStore(port, "run:", DAY_MS)) for _ in range(2))
@@ -94,7 +94,7 @@ async def test_redis_answers_from_memory_too(port: RedisPort) -> None:
     assert await port.keys("run:") == ["run:idem:k"]
 
 
-async def test_the_result_is_in_the_effects_own_transaction_or_it_is_not(tmp_path: Path) -> None:
+async def test_result_commits_atomically_with_the_effect(tmp_path: Path) -> None:
     """Neither the effect nor its result is visible before the commit or after a rollback."""
     db, other = database(tmp_path / "db"), database(tmp_path / "db")
     once = once_of(SqlStore(db), within=True)
@@ -113,7 +113,7 @@ async def test_the_result_is_in_the_effects_own_transaction_or_it_is_not(tmp_pat
     assert (await once.serve("k", RENT, Effects(db)))[0] == "done"
 
 
-async def test_a_store_beside_the_effect_forgets_what_a_crash_came_before() -> None:
+async def test_separate_store_loses_the_result_in_a_crash() -> None:
     db = database()
     effects = Effects(db)
 
@@ -139,7 +139,7 @@ async def two_at_once(once: IdempotencyGuard, effects: Effects) -> list[tuple[st
     return [await first, await second]
 
 
-async def test_who_looks_and_then_writes_does_it_twice() -> None:
+async def test_check_then_write_runs_a_concurrent_effect_twice() -> None:
     effects = Effects(database())
     outcomes = await two_at_once(once_of(MemoryStore()), effects)
     assert [how for how, _ in outcomes] == ["done", "done"]
@@ -147,9 +147,7 @@ async def test_who_looks_and_then_writes_does_it_twice() -> None:
 
 
 @pytest.mark.parametrize(("within", "count", "how"), [(True, 1, "replayed"), (False, 2, "replayed")])
-async def test_under_a_unique_key_the_second_to_write_fails_and_takes_back_what_is_one_with_it(
-    within: bool, count: int, how: str
-) -> None:
+async def test_unique_key_rolls_back_the_second_writer(within: bool, count: int, how: str) -> None:
     db = database()
     effects = Effects(db)
     outcomes = await two_at_once(once_of(SqlStore(db, unique=True), within=within), effects)
@@ -167,7 +165,7 @@ async def test_concurrent_request_gets_retry_after_with_a_lock() -> None:
     assert effects.count == 1
 
 
-async def test_a_lock_is_given_back_whatever_happens() -> None:
+async def test_lock_is_always_released() -> None:
     once = once_of(MemoryStore(), locks=True)
 
     async def fails(_keep: StoreResult) -> StatusAndBody:
@@ -193,7 +191,7 @@ async def test_reused_key_is_rejected_or_replayed(compares: bool, how: str, answ
     assert effects.count == 1
 
 
-async def test_a_key_is_forgotten_after_its_time() -> None:
+async def test_key_expires_after_its_ttl() -> None:
     db = database()
     effects = Effects(db)
     for store in (MemoryStore(), SqlStore(db), SqlStore(db, unique=True)):
@@ -202,7 +200,7 @@ async def test_a_key_is_forgotten_after_its_time() -> None:
 
 
 @pytest.mark.parametrize("within", [True, False])
-async def test_what_was_refused_is_not_remembered(within: bool) -> None:
+async def test_rejected_request_is_not_stored(within: bool) -> None:
     db = database()
     once = once_of(SqlStore(db), within=within)
     assert await once.serve("k", RENT, Effects(db, STALE)) == ("done", (STALE, {"receipt": 1}))
@@ -213,11 +211,11 @@ async def test_what_was_refused_is_not_remembered(within: bool) -> None:
     ("other", "same"),
     [({"recipient": "landlord", "cents": 90_000}, True), (UTILITIES, False), ({**RENT, "x": 1}, False)],
 )
-def test_a_fingerprint_is_the_requests_and_not_its_spelling(other: dict[str, Any], same: bool) -> None:
+def test_fingerprint_ignores_request_formatting(other: dict[str, Any], same: bool) -> None:
     assert (fingerprint(RENT) == fingerprint(other)) is same
 
 
-async def test_memory_is_as_it_was_given() -> None:
+async def test_stored_response_round_trips() -> None:
     kept = StoredResult("f", OK, {"receipt": "charged-1"}, 7)
     for store in (MemoryStore(), SqlStore(database())):
         await store.keep("k", kept)

@@ -18,7 +18,7 @@ from tests.scenarios.lived import Lived, Over
 pytestmark = pytest.mark.processes
 
 
-async def test_texts_by_their_value_and_others_by_their_kind(
+async def test_strings_are_dumped_by_value_and_other_keys_by_type(
     port: RedisPort, server: embedded.Server, tmp_path: Path
 ) -> None:
     await port.script("redis.call('SET', KEYS[1], '7') redis.call('ZADD', KEYS[2], 1, 'a')", ("run:text", "run:set"))

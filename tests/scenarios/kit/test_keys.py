@@ -34,11 +34,11 @@ RENT = {
         ("per_payment", {}, False),
     ],
 )
-def test_two_intentions_share_a_key_or_not(rule: str, change: dict[str, object], same: bool) -> None:
+def test_which_intents_share_a_key(rule: str, change: dict[str, object], same: bool) -> None:
     assert (RULES[rule](RENT)() == RULES[rule]({**RENT, **change})()) is same
 
 
-def test_attempts_share_a_key_unless_it_is_the_attempts() -> None:
+def test_attempts_share_a_key_unless_it_is_per_attempt() -> None:
     for rule, named in RULES.items():
         key = named(RENT)
         assert (key() == key()) is (rule != "per_attempt")

@@ -15,7 +15,7 @@ class Over(Exception):
     pass
 
 
-async def test_lines_are_chained_and_there_when_append_returns(tmp_path: Path) -> None:
+async def test_records_are_chained_and_durable_when_append_returns(tmp_path: Path) -> None:
     with pytest.RaisesGroup(Over):
         async with asyncio.TaskGroup() as tasks:
             ledger = Ledger.open(tmp_path / "ledger" / "payd.jsonl", tasks)

@@ -18,21 +18,21 @@ async def passed(counting: Limiter, times: list[float], user: str = "ann") -> li
     return [at for at in times if await counting.admit(user, at)]
 
 
-async def test_where_two_fixed_windows_meet_twice_the_limit_passes() -> None:
+async def test_fixed_window_allows_twice_the_limit_at_a_boundary() -> None:
     times = [0.0, 98, 99, 99, 100, 101, 102, 103]
     assert await passed(FixedWindows(LIMIT), times) == [0.0, 98, 99, 100, 101, 102]
     assert await passed(SlidingWindows(LIMIT), times) == [0.0, 98, 99, 100]
 
 
 @pytest.mark.parametrize("kind", [FixedWindows, SlidingWindows])
-async def test_users_are_counted_apart(kind: type[FixedWindows | SlidingWindows]) -> None:
+async def test_users_are_counted_separately(kind: type[FixedWindows | SlidingWindows]) -> None:
     counting = kind(LIMIT)
     assert len(await passed(counting, [1.0] * 9)) == 3
     assert len(await passed(counting, [1.0] * 9, "bob")) == 3
 
 
 @hypothesis.given(PAUSES)
-async def test_no_stretch_of_a_sliding_window_has_more_than_the_limit_and_nothing_is_refused_without_need(
+async def test_sliding_window_enforces_the_limit_exactly(
     pauses: list[int],
 ) -> None:
     times = [float(sum(pauses[:count])) for count in range(1, len(pauses) + 1)]
@@ -44,7 +44,7 @@ async def test_no_stretch_of_a_sliding_window_has_more_than_the_limit_and_nothin
 
 
 @hypothesis.given(PAUSES)
-async def test_a_fixed_window_lets_the_first_of_each_window_pass(pauses: list[int]) -> None:
+async def test_fixed_window_allows_the_first_requests_of_each_window(pauses: list[int]) -> None:
     times = [float(sum(pauses[:count])) for count in range(1, len(pauses) + 1)]
     let_through, opened = await passed(FixedWindows(LIMIT), times), -LIMIT.period_ms
     windows = list[list[float]]()
@@ -57,7 +57,7 @@ async def test_a_fixed_window_lets_the_first_of_each_window_pass(pauses: list[in
 
 
 @pytest.mark.parametrize("kind", [FixedWindows, SlidingWindows])
-async def test_users_whose_time_is_over_are_forgotten_and_no_others(
+async def test_only_expired_users_are_evicted(
     kind: type[FixedWindows | SlidingWindows], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(limiter, "USERS_MAX", 2)

@@ -40,7 +40,7 @@ def kinds(root: Path) -> list[str]:
     return [line["kind"] for line in Records(root).ledger("payd")]
 
 
-async def test_it_does_what_it_is_asked_as_often_as_it_is_asked(tmp_path: Path) -> None:
+async def test_each_request_is_charged_without_idempotency(tmp_path: Path) -> None:
     async with payd(tmp_path) as (service, _):
         assert await service.charge(CHARGE) == (OK, {"receipt": "charged-1"})
         assert await service.charge({**CHARGE, "request": 2}) == (OK, {"receipt": "charged-2"})
@@ -48,7 +48,7 @@ async def test_it_does_what_it_is_asked_as_often_as_it_is_asked(tmp_path: Path) 
     assert kinds(tmp_path) == ["charged", "charged", "refunded"]
 
 
-async def test_the_gate_is_as_it_was(tmp_path: Path) -> None:
+async def test_fencing_rejects_a_stale_token(tmp_path: Path) -> None:
     async with payd(tmp_path, toggles={"fencing": "on"}) as (service, _):
         assert (await service.charge({**FENCED, "token": 34}))[0] == OK
         assert await service.charge({**FENCED, "token": 33}) == (STALE, {"seen": 34})
@@ -57,19 +57,19 @@ async def test_the_gate_is_as_it_was(tmp_path: Path) -> None:
     assert kinds(tmp_path) == ["charged", "rejected"]
 
 
-async def test_a_key_is_answered_from_memory_also_by_the_next_life(tmp_path: Path) -> None:
+async def test_stored_response_survives_a_restart(tmp_path: Path) -> None:
     keyed = {**CHARGE, "key": "k"}
     async with payd(tmp_path, REMEMBERS, ON) as (service, _):
         assert await service.charge(keyed) == (OK, {"receipt": "charged-1"})
     async with payd(tmp_path, REMEMBERS, ON) as (service, _):
-        # Who asks, and for which time, is no part of the request.
+        # The caller and the attempt number are not part of the fingerprint.
         assert await service.charge({**keyed, "request": 9}) == (OK, {"receipt": "charged-1", "replayed": True})
         assert (await service.charge({**keyed, "cents": 200}))[0] == MISMATCH
         assert (await service.refund({"order": "p-1", "what": "goods", "cents": 100, "key": "k"}))[0] == MISMATCH
     assert kinds(tmp_path) == ["charged", "replayed", "mismatch", "mismatch"]
 
 
-async def test_without_a_key_or_while_it_is_turned_off_it_remembers_nothing(tmp_path: Path) -> None:
+async def test_nothing_is_stored_without_a_key_or_while_disabled(tmp_path: Path) -> None:
     async with payd(tmp_path, REMEMBERS, dict(ON)) as (service, lived):
         for _ in range(2):
             await service.charge({**CHARGE, "key": None})
@@ -80,7 +80,7 @@ async def test_without_a_key_or_while_it_is_turned_off_it_remembers_nothing(tmp_
 
 
 @pytest.mark.parametrize(("store", "charges"), [("memory", 2), ("separate", 2), ("same_txn", 1)])
-async def test_a_crash_behind_the_effect_is_survived_in_one_transaction_alone(
+async def test_only_the_same_transaction_store_survives_a_crash_after_the_effect(
     tmp_path: Path, store: str, charges: int
 ) -> None:
     args = {**REMEMBERS, "store": store}
@@ -92,7 +92,7 @@ async def test_a_crash_behind_the_effect_is_survived_in_one_transaction_alone(
     assert kinds(tmp_path).count("charged") == charges
 
 
-async def test_under_a_unique_key_the_second_charge_is_taken_back(tmp_path: Path) -> None:
+async def test_unique_key_rolls_back_the_second_charge(tmp_path: Path) -> None:
     args = {**REMEMBERS, "concurrent": "unique_key"}
     async with payd(tmp_path, args, ON) as (service, _):
         both = await asyncio.gather(*(service.charge({**CHARGE, "key": "k", "request": number}) for number in (1, 2)))
@@ -103,10 +103,10 @@ async def test_under_a_unique_key_the_second_charge_is_taken_back(tmp_path: Path
 async def test_restart_adds_committed_rows_to_the_ledger(tmp_path: Path) -> None:
     async with payd(tmp_path) as (service, _):
         await service.charge(CHARGE)
-        service.transact("charged", {**CHARGE, "request": 2}, lambda _answered: None)  # committed, and then nothing
+        service.transact("charged", {**CHARGE, "request": 2}, lambda _answered: None)  # committed, but not appended
     assert kinds(tmp_path) == ["charged"]
     async with payd(tmp_path):
         await asyncio.sleep(0)
-    async with payd(tmp_path):  # and told once
+    async with payd(tmp_path):  # and appended only once
         await asyncio.sleep(0)
     assert [(line["row"], line["request"]) for line in Records(tmp_path).ledger("payd")] == [(1, 1), (2, 2)]

@@ -37,7 +37,7 @@ class Payd:
         return OK, {"payment": args["payment"]}
 
 
-async def test_calls_pass_and_their_answers_come_back(tmp_path: Path) -> None:
+async def test_calls_and_responses_are_forwarded(tmp_path: Path) -> None:
     async with between(tmp_path, calls=True) as (_, tasks):
         await serve(str(tmp_path / "s"), {"charge": Payd().charge}, tasks)
         caller = await Caller.connect(str(tmp_path / "x1"))
@@ -45,7 +45,7 @@ async def test_calls_pass_and_their_answers_come_back(tmp_path: Path) -> None:
         assert [answer.body["payment"] for answer in answers] == [f"p-{number}" for number in range(50)]
 
 
-async def test_an_eaten_answer_leaves_the_effect_and_the_connection(tmp_path: Path) -> None:
+async def test_dropped_response_keeps_the_effect_and_the_connection(tmp_path: Path) -> None:
     payd = Payd()
     async with between(tmp_path, calls=True) as (proxy, tasks):
         await serve(str(tmp_path / "s"), {"charge": payd.charge}, tasks)
@@ -55,7 +55,7 @@ async def test_an_eaten_answer_leaves_the_effect_and_the_connection(tmp_path: Pa
         await proxy.lived.caught.wait()
         assert payd.charged == ["p-1"]
         assert proxy.caught == [(0, "p-1")]
-        assert (await caller.call("charge", payment="p-1")).status == OK  # the second attempt's is not eaten
+        assert (await caller.call("charge", payment="p-1")).status == OK  # the retry's response is not dropped
         assert (await caller.call("charge", payment="p-2")).status == OK
         assert not first.done()
         first.cancel()
@@ -63,7 +63,7 @@ async def test_an_eaten_answer_leaves_the_effect_and_the_connection(tmp_path: Pa
 
 
 @pytest.mark.parametrize("hold_ms", [60_000.0, 1.0])
-async def test_a_held_answer_comes_late_and_the_others_pass_it(tmp_path: Path, hold_ms: float) -> None:
+async def test_held_response_is_overtaken_by_later_ones(tmp_path: Path, hold_ms: float) -> None:
     async with between(tmp_path, calls=True) as (proxy, tasks):
         await serve(str(tmp_path / "s"), {"charge": Payd().charge}, tasks)
         proxy.obey(eats("p-1", hold_ms=hold_ms))
@@ -79,7 +79,7 @@ async def test_a_held_answer_comes_late_and_the_others_pass_it(tmp_path: Path, h
         assert proxy.lived.traced == ["proxy.held"]
 
 
-async def test_a_cut_is_silence_and_what_was_sent_into_it_arrives_afterwards(tmp_path: Path) -> None:
+async def test_partition_is_silent_and_buffered_data_arrives_after_healing(tmp_path: Path) -> None:
     payd = Payd()
     async with between(tmp_path, calls=True) as (proxy, tasks):
         await serve(str(tmp_path / "s"), {"charge": payd.charge}, tasks)
@@ -93,10 +93,10 @@ async def test_a_cut_is_silence_and_what_was_sent_into_it_arrives_afterwards(tmp
         proxy.obey()
         await payd.rung.wait()
         assert payd.charged == ["p-1", "p-2"]
-        assert (await caller.call("charge", payment="p-3")).status == OK  # over the same connection: nobody had hung up
+        assert (await caller.call("charge", payment="p-3")).status == OK  # the connection stayed open
 
 
-async def test_a_cut_one_way_is_one(tmp_path: Path) -> None:
+async def test_one_way_partition_blocks_only_one_direction(tmp_path: Path) -> None:
     payd = Payd()
     async with between(tmp_path, calls=True) as (proxy, tasks):
         await serve(str(tmp_path / "s"), {"charge": payd.charge}, tasks)
@@ -105,7 +105,7 @@ async def test_a_cut_one_way_is_one(tmp_path: Path) -> None:
         payd.rung.clear()
         proxy.obey(HEALTHY, CUT)
         call = asyncio.ensure_future(caller.call("charge", payment="p-2"))
-        await payd.rung.wait()  # it had its effect, and nobody hears of it
+        await payd.rung.wait()  # the call took effect, but the response is blocked
         proxy.obey(CUT, HEALTHY)
         assert (await call).status == OK
         with pytest.raises(Undecided):
@@ -113,7 +113,7 @@ async def test_a_cut_one_way_is_one(tmp_path: Path) -> None:
         assert payd.charged == ["p-1", "p-2"]
 
 
-async def test_who_connects_into_a_cut_waits_and_who_hangs_up_is_not_noticed(tmp_path: Path) -> None:
+async def test_partition_delays_connects_and_hides_disconnects(tmp_path: Path) -> None:
     payd = Payd()
     async with between(tmp_path, calls=True) as (proxy, tasks):
         await serve(str(tmp_path / "s"), {"charge": payd.charge}, tasks)
@@ -123,11 +123,11 @@ async def test_who_connects_into_a_cut_waits_and_who_hangs_up_is_not_noticed(tmp
             await caller.call("charge", within_ms=20, payment="p-1")
         caller.close()
         proxy.obey()
-        await payd.rung.wait()  # as with a packet that was under way
+        await payd.rung.wait()  # like a packet that was in flight
         assert payd.charged == ["p-1"]
 
 
-async def test_a_reset_hangs_up_and_the_next_call_connects_again(tmp_path: Path) -> None:
+async def test_reset_closes_the_connection_and_the_next_call_reconnects(tmp_path: Path) -> None:
     async with between(tmp_path, calls=True) as (proxy, tasks):
         await serve(str(tmp_path / "s"), {"charge": Payd().charge}, tasks)
         caller = await Caller.connect(str(tmp_path / "x1"))
@@ -141,7 +141,7 @@ async def test_a_reset_hangs_up_and_the_next_call_connects_again(tmp_path: Path)
         assert (await caller.call("charge", payment="p-3")).status == OK
 
 
-async def test_while_it_refuses_nobody_gets_through(tmp_path: Path) -> None:
+async def test_refuse_rule_rejects_all_connections(tmp_path: Path) -> None:
     async with between(tmp_path, calls=True) as (proxy, tasks):
         await serve(str(tmp_path / "s"), {"charge": Payd().charge}, tasks)
         proxy.obey(Rule(LinkFault("a", "b"), refused=True, resets=1))
@@ -152,7 +152,7 @@ async def test_while_it_refuses_nobody_gets_through(tmp_path: Path) -> None:
         assert (await caller.call("charge", payment="p-1")).status == OK
 
 
-async def test_where_nobody_listens_the_caller_hears_of_it(tmp_path: Path) -> None:
+async def test_unreachable_target_is_reported_to_the_caller(tmp_path: Path) -> None:
     async with between(tmp_path, calls=True):
         caller = await Caller.connect(str(tmp_path / "x1"))
         with pytest.raises(Undecided):
@@ -160,7 +160,7 @@ async def test_where_nobody_listens_the_caller_hears_of_it(tmp_path: Path) -> No
 
 
 @pytest.mark.parametrize("garbage", [b"\xff\xff\xff\xff and so on", b"\x00\x00\x00\x01\xc1"])
-async def test_what_it_cannot_read_is_answered_by_hanging_up(tmp_path: Path, garbage: bytes) -> None:
+async def test_malformed_input_closes_the_connection(tmp_path: Path, garbage: bytes) -> None:
     async with between(tmp_path, calls=True) as (proxy, tasks):
         await serve(str(tmp_path / "s"), {"charge": Payd().charge}, tasks)
         reader, writer = await asyncio.open_unix_connection(str(tmp_path / "x1"))
@@ -220,7 +220,7 @@ async def shouted_at(root: Path, *, delay_ms: float = 0.0) -> AsyncIterator[tupl
         server.close()
 
 
-async def test_bytes_pass_whatever_they_are_and_so_does_the_end(tmp_path: Path) -> None:
+async def test_raw_bytes_and_eof_are_forwarded(tmp_path: Path) -> None:
     async with shouted_at(tmp_path):
         reader, writer = await asyncio.open_unix_connection(str(tmp_path / "x1"))
         writer.write(b"\xff\xff\xff\xff hello")
@@ -242,7 +242,7 @@ async def test_a_slow_link_keeps_the_order_of_bytes(tmp_path: Path) -> None:
         writer.close()
 
 
-async def test_a_cut_stops_the_sender_instead_of_filling_memory(tmp_path: Path) -> None:
+async def test_partition_applies_backpressure_to_the_sender(tmp_path: Path) -> None:
     async with shouted_at(tmp_path) as (proxy, tasks):
         reader, writer = await asyncio.open_unix_connection(str(tmp_path / "x1"))
         writer.write(b"a")
@@ -269,7 +269,7 @@ async def test_connections_are_bounded(tmp_path: Path) -> None:
             writer.close()
 
 
-async def test_over_tcp_a_reset_is_the_kernels(tmp_path: Path) -> None:
+async def test_reset_over_tcp_sends_a_real_rst(tmp_path: Path) -> None:
     allocated = ports.allocate(2)
     listen, target = allocated.ports
     args = {
@@ -340,7 +340,7 @@ async def test_connection_without_a_peer_address_is_aborted() -> None:
 
 
 @pytest.mark.processes
-async def test_a_real_server_behind_it_is_silent_while_cut_and_answers_afterwards(
+async def test_real_server_is_silent_during_a_partition_and_responds_afterwards(
     port: RedisPort, server: embedded.Server
 ) -> None:
     allocated = ports.allocate(1)
@@ -359,7 +359,7 @@ async def test_a_real_server_behind_it_is_silent_while_cut_and_answers_afterward
         assert await through.get("k") == "v"
         proxy.obey(CUT, CUT)
         asked = asyncio.ensure_future(through.get("k"))
-        assert await port.get("k") == "v"  # a round trip on another way
+        assert await port.get("k") == "v"  # a round trip that bypasses the proxy
         assert not asked.done()
         proxy.obey()
         assert await asked == "v"

@@ -14,7 +14,7 @@ HOLDS = AnswerFault(1, "payment", ("p-1",), hits=2, method="charge", hold_ms=5.0
 
 
 def caught(answer_faults: AnswerFaults, *calls: tuple[str, str]) -> list[int | None]:
-    """The step after each call's answer; each call on a connection of its own."""
+    """Make each call on its own connection, and return the fault step that matched each response."""
     found = []
     for number, (method, payment) in enumerate(calls):
         open_calls = OpenCalls(answer_faults)
@@ -24,7 +24,7 @@ def caught(answer_faults: AnswerFaults, *calls: tuple[str, str]) -> list[int | N
     return found
 
 
-def test_hits_count_for_each_value_over_all_connections() -> None:
+def test_hits_are_counted_per_value_across_connections() -> None:
     answer_faults = AnswerFaults()
     answer_faults.obey((EATS,))
     assert caught(answer_faults, ("charge", "p-1"), ("charge", "p-1"), ("charge", "p-2"), ("charge", "p-3")) == [
@@ -35,7 +35,7 @@ def test_hits_count_for_each_value_over_all_connections() -> None:
     ]
 
 
-def test_steps_come_in_their_order_and_a_method_is_another_condition() -> None:
+def test_steps_apply_in_order_and_can_filter_by_method() -> None:
     answer_faults = AnswerFaults()
     answer_faults.obey((EATS, HOLDS))
     assert caught(answer_faults, *[("charge", "p-1")] * 4) == [0, 1, 1, None]
@@ -44,7 +44,7 @@ def test_steps_come_in_their_order_and_a_method_is_another_condition() -> None:
     assert caught(answer_faults, ("status", "p-1"), ("charge", "p-1")) == [None, 1]
 
 
-def test_a_hit_is_the_calls_that_came_first_whichever_answer_does() -> None:
+def test_hit_goes_to_the_first_call_not_the_first_response() -> None:
     answer_faults = AnswerFaults()
     answer_faults.obey((EATS,))
     open_calls = OpenCalls(answer_faults)
@@ -57,7 +57,7 @@ def test_a_hit_is_the_calls_that_came_first_whichever_answer_does() -> None:
     assert open_calls.of(Answer(1, 200, {})) is None
 
 
-def test_a_step_that_is_over_lets_answers_pass() -> None:
+def test_finished_step_lets_responses_pass() -> None:
     answer_faults = AnswerFaults()
     answer_faults.obey((EATS,))
     open_calls = OpenCalls(answer_faults)
@@ -66,7 +66,7 @@ def test_a_step_that_is_over_lets_answers_pass() -> None:
     assert open_calls.of(Answer(1, 200, {})) is None
 
 
-def test_numbers_of_a_field_are_compared_as_they_are_written() -> None:
+def test_numeric_fields_are_compared_as_text() -> None:
     answer_faults = AnswerFaults()
     answer_faults.obey((AnswerFault(0, "order", ("7",), hits=1),))
     open_calls = OpenCalls(answer_faults)

@@ -21,7 +21,7 @@ from tests.scenarios.kit.test_proxy import shouting_on
 
 pytestmark = pytest.mark.processes
 
-# Says every line of its standard input to the port, and what comes back, on one connection.
+# Sends each line of standard input to the port over one connection, and prints the responses.
 _CALLER = """
 import socket, sys
 with socket.create_connection(("127.0.0.1", int(sys.argv[1]))) as stream:
@@ -37,7 +37,7 @@ def leave(pid_file: str, text: str) -> None:
 
 
 class Caller:
-    """A process that leaves its PID where proxies look for it."""
+    """A process that writes its PID file where proxies look for it."""
 
     def __init__(self, process: Process) -> None:
         self.process = process
@@ -66,7 +66,7 @@ class Caller:
 
 @asynccontextmanager
 async def between_members(root: Path) -> AsyncIterator[tuple[Between, Caller, Caller]]:
-    """A proxy before kv2, to which kv1 and kv3 come."""
+    """Run a proxy in front of kv2, with kv1 and kv3 as callers."""
     allocated = ports.allocate(2)
     listen, target = allocated.ports
     files = {name: str(root / f"{name}.pid") for name in ("kv1", "kv3")}
@@ -90,7 +90,7 @@ async def between_members(root: Path) -> AsyncIterator[tuple[Between, Caller, Ca
     allocated.close()
 
 
-async def test_a_cut_between_two_is_none_of_a_third(tmp_path: Path) -> None:
+async def test_partition_between_two_members_does_not_affect_a_third(tmp_path: Path) -> None:
     async with between_members(tmp_path) as (proxy, one, three):
         for caller in (one, three):
             caller.say("a")
@@ -119,18 +119,18 @@ async def test_a_reset_tears_down_the_connections_of_one_pair(tmp_path: Path) ->
         assert await one.hear() == "B"
 
 
-async def test_who_is_none_of_the_group_is_turned_away(tmp_path: Path) -> None:
+async def test_non_member_is_rejected(tmp_path: Path) -> None:
     async with between_members(tmp_path) as (proxy, _, _):
         reader, writer = await asyncio.open_connection("127.0.0.1", proxy.lived.args["listen"])
         assert await reader.read() == b""
         writer.close()
 
 
-async def test_the_one_whose_port_it_is_has_called(tmp_path: Path) -> None:
+async def test_caller_is_identified_by_its_source_port(tmp_path: Path) -> None:
     files = {name: str(tmp_path / name) for name in ("gone", "garbled", "one", "two")}
-    leave(files["gone"], str(2**22 + 1))  # beyond the greatest PID there is
+    leave(files["gone"], str(2**22 + 1))  # above the maximum PID
     leave(files["garbled"], "")
-    with socket.create_server(("127.0.0.1", 0)) as server:  # the kernel takes the calls
+    with socket.create_server(("127.0.0.1", 0)) as server:  # the kernel accepts the connections
         port = server.getsockname()[1]
         callers = [await Caller.of(port, files[name]) for name in ("one", "two")]
         calls_from = [int(await caller.hear()) for caller in callers]

@@ -21,7 +21,7 @@ def lane(fault: LinkFault = HEALTHY, *, lossy: bool = False) -> DelayQueue:
     return made
 
 
-def test_a_healthy_way_passes_at_once() -> None:
+def test_healthy_link_forwards_immediately() -> None:
     way = lane()
     way.put(b"a", 5)
     assert way.next_due_us == 5
@@ -30,7 +30,7 @@ def test_a_healthy_way_passes_at_once() -> None:
 
 
 @hypothesis.given(st.lists(st.tuples(st.integers(0, 2_000), st.booleans()), max_size=40), st.integers(0, 1_000))
-def test_order_survives_every_delay_and_every_cut(steps: list[tuple[int, bool]], seed: int) -> None:
+def test_order_is_kept_under_any_delay_or_partition(steps: list[tuple[int, bool]], seed: int) -> None:
     way, now, got = DelayQueue(random.Random(seed), lossy=False), 0, []
     for number, (pause_us, cut) in enumerate(steps):
         now += pause_us
@@ -42,7 +42,7 @@ def test_order_survives_every_delay_and_every_cut(steps: list[tuple[int, bool]],
     assert got == [b"%d " % number for number in range(len(steps))]
 
 
-def test_delays_are_between_what_they_may_be() -> None:
+def test_delays_stay_within_the_jitter_range() -> None:
     way = lane(SLOW)
     due = []
     for at in range(0, 1_000_000, 10_000):  # far enough apart not to wait for each other
@@ -54,7 +54,7 @@ def test_delays_are_between_what_they_may_be() -> None:
     assert 1_500 < max(due) <= 1_900
 
 
-def test_a_cut_holds_what_came_before_it_and_after_it_and_the_end() -> None:
+def test_partition_holds_all_data_and_eof() -> None:
     way = lane()
     way.put(b"a", 0)
     way.obey(CUT)
@@ -68,7 +68,7 @@ def test_a_cut_holds_what_came_before_it_and_after_it_and_the_end() -> None:
     assert way.over
 
 
-def test_an_end_comes_behind_everything_else() -> None:
+def test_eof_is_delivered_last() -> None:
     way = lane(LinkFault("a", "b", delay_us=100))
     way.put(b"a", 0)
     way.end()
@@ -78,7 +78,7 @@ def test_an_end_comes_behind_everything_else() -> None:
     assert way.over
 
 
-def test_messages_are_lost_and_bytes_never() -> None:
+def test_loss_drops_messages_but_never_stream_bytes() -> None:
     losing = LinkFault("a", "b", loss=0.5)
     for lossy, least, most in ((True, 60, 140), (False, 200, 200)):
         way = lane(losing, lossy=lossy)
@@ -87,7 +87,7 @@ def test_messages_are_lost_and_bytes_never() -> None:
         assert least <= len(way.take(0)) <= most
 
 
-def test_what_waits_is_bounded() -> None:
+def test_queue_is_bounded() -> None:
     way = lane(CUT)
     for _ in range(WAITING_BYTES_MAX // 1_024):
         way.put(bytes(1_024), 0)

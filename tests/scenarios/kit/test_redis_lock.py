@@ -19,7 +19,7 @@ pytestmark = pytest.mark.processes
 LONG_MS = 600_000
 
 
-async def test_one_holder_at_a_time_and_only_the_holder_frees(port: RedisPort) -> None:
+async def test_lock_is_exclusive_and_only_the_holder_releases_it(port: RedisPort) -> None:
     lock = RedisLock(port, "run:")
     assert await lock.acquire("order-1", "w1", LONG_MS) == 1
     assert await lock.acquire("order-1", "w2", LONG_MS) is None
@@ -44,7 +44,7 @@ async def test_an_expired_lock_passes_on_with_a_newer_token(port: RedisPort) -> 
     assert not await lock.extend("order-1", "w1", LONG_MS)
 
 
-async def test_the_password_is_asked_for_and_on_no_command_line(server: embedded.Server, tmp_path: Path) -> None:
+async def test_password_is_required_and_not_on_the_command_line(server: embedded.Server, tmp_path: Path) -> None:
     assert server.password not in " ".join(server.argv)
     assert stat.S_IMODE(os.stat(server.argv[1]).st_mode) == 0o600
     async with asyncio.timeout(20):

@@ -24,11 +24,11 @@ ARGS: dict[str, Any] = {
     "intents": [{"id": "p-1"}],
 }
 SILENCE = 0
-SHORT_MS, LONG_MS = 250.0, 10_000.0  # an answer that is meant to come must not be late because the machine is busy
+SHORT_MS, LONG_MS = 250.0, 10_000.0  # long, so that a busy machine cannot cause a timeout
 
 
 async def settled(root: Path, answers: list[int], **args: Any) -> tuple[list[str], Lived]:
-    """`answers`: statuses of the server, in the order of calls. Returns the types of the history's lines."""
+    """Run the requester against a server that returns the statuses in `answers`. Return the history's record types."""
     seen: list[dict[str, Any]] = []
 
     async def charge(call: dict[str, Any]) -> tuple[int, dict[str, Any]]:
@@ -56,29 +56,29 @@ def outcomes(lived: Lived) -> list[str]:
     return [fields["outcome"] for event, fields in lived.traced if event == "intent.settled"]
 
 
-async def test_silence_is_asked_again_under_the_same_key(tmp_path: Path) -> None:
+async def test_timeout_is_retried_with_the_same_key(tmp_path: Path) -> None:
     types, lived = await settled(tmp_path, [SILENCE, SILENCE, OK])
     assert types == ["invoke", "info", "invoke", "info", "invoke", "ok"]
     assert outcomes(lived) == ["ok"]
 
 
-async def test_after_its_last_retry_the_outcome_is_unknown(tmp_path: Path) -> None:
+async def test_outcome_is_unknown_after_the_last_retry(tmp_path: Path) -> None:
     types, lived = await settled(tmp_path, [SILENCE] * 3)
     assert types.count("info") == 3
     assert outcomes(lived) == ["unknown"]
 
 
-async def test_being_asked_to_wait_is_no_retry(tmp_path: Path) -> None:
+async def test_busy_response_does_not_count_as_a_retry(tmp_path: Path) -> None:
     _, lived = await settled(tmp_path, [CONFLICT] * 5 + [OK], retries="off")
     assert outcomes(lived) == ["ok"]
 
 
-async def test_a_refusal_is_an_answer(tmp_path: Path) -> None:
+async def test_rejection_is_not_retried(tmp_path: Path) -> None:
     types, lived = await settled(tmp_path, [MISMATCH])
     assert (types, outcomes(lived)) == (["invoke", "fail"], ["refused"])
 
 
-async def test_turns_keep_their_order_and_run_beside_each_other(tmp_path: Path) -> None:
+async def test_sequences_keep_their_order_and_run_concurrently(tmp_path: Path) -> None:
     intents = [{"id": f"p-{number}", "user": f"u-{number % 2}"} for number in range(4)]
     await settled(tmp_path, [OK] * 4, intents=intents, in_turn="user", at_once=2)
     asked = [line["value"]["intent"] for line in Records(tmp_path).history("client") if line["type"] == "invoke"]

@@ -67,7 +67,7 @@ async def test_restart_appends_missing_entries_exactly_once(
     assert [line["row"] for line in lines] == [1, 2, 3, 4]
 
 
-def test_what_was_not_done_is_owed_to_nobody(tmp_path: Path) -> None:
+def test_repeated_request_adds_no_database_row(tmp_path: Path) -> None:
     service, (book, *_) = hotel(tmp_path)
     assert (book().row, book().kind, book().row) == (1, "repeated", 0)
     service.close()

@@ -1,4 +1,4 @@
-"""Damaged records are refused, with the place."""
+"""Damaged records are rejected with their location."""
 
 from __future__ import annotations
 
@@ -32,9 +32,7 @@ def _swap(lines: list[bytes]) -> list[bytes]:
     ],
     ids=["changed", "removed", "first-removed", "reordered", "doubled", "torn", "nonsense"],
 )
-def test_a_ledger_that_was_touched_does_not_read(
-    tmp_path: Path, mutate: Callable[[list[bytes]], list[bytes]], where: str
-) -> None:
+def test_tampered_ledger_is_rejected(tmp_path: Path, mutate: Callable[[list[bytes]], list[bytes]], where: str) -> None:
     run_dir = stale_lock_run(tmp_path, LEDGER)
     path = run_dir / "ledger" / "payd.jsonl"
     assert len(Records(run_dir).ledger("payd")) == 4
@@ -52,7 +50,7 @@ def test_a_missing_ledger_and_a_missing_field_are_broken_records(tmp_path: Path)
         records.ledger("payd")[0]["amount"]
 
 
-def test_who_was_never_started_has_written_nothing(tmp_path: Path) -> None:
+def test_process_that_never_started_has_no_records(tmp_path: Path) -> None:
     started = [{"mono_ns": 1, "event": "started", "process": "payd", "pid": 7}]
     write_lines(tmp_path / "supervisor.jsonl", started)
     assert Records(tmp_path).ledger("dump") == []
@@ -60,7 +58,7 @@ def test_who_was_never_started_has_written_nothing(tmp_path: Path) -> None:
         Records(tmp_path).ledger("payd")
 
 
-def test_a_pause_that_did_not_end_has_no_end(tmp_path: Path) -> None:
+def test_unfinished_pause_has_no_end_time(tmp_path: Path) -> None:
     events = [("stopped", 1), ("continued", 5), ("stopped", 9)]
     write_lines(
         tmp_path / "supervisor.jsonl", [{"mono_ns": at, "event": event, "process": "w1"} for event, at in events]

@@ -1,4 +1,4 @@
-"""Each figure that an alert may be made of, over records written by hand; and when an alert fires."""
+"""The metrics behind alerts, computed from synthetic records, and when an alert fires."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tests.scenarios.run_dirs import write_lines
 
 
 def said(at_s: float, source: str, **fields: Any) -> SourceRecord:
-    """`said(1.5, "ledger/payd:charged", order="o1")`."""
+    """Build a record, as in `said(1.5, "ledger/payd:charged", order="o1")`."""
     file, _, kind = source.partition(":")
     folder, _, process = file.partition("/")
     return SourceRecord(round(at_s * NS), folder, process, kind, fields)
@@ -35,7 +35,7 @@ ASKED = [
     said(1, "history/shop:ok", cart="c", version=2),
     said(2, "history/w1:invoke", index=1, cart="c"),
     said(3, "history/shop:ok", cart="c", version=3),
-    said(4, "history/w1:ok", index=1, cart="c", version=2),  # overtaken on its way
+    said(4, "history/w1:ok", index=1, cart="c", version=2),  # reordered in transit
     said(5, "history/w1:invoke", index=2, cart="c"),
     said(6, "history/w1:ok", index=2, cart="c", version=2),
 ]
@@ -75,29 +75,29 @@ READ = [
         ("sum cents ledger:charged - count ledger:charged", CHARGED, 14),
     ],
 )
-def test_a_figure_after_ten_seconds(measure: str, records: list[SourceRecord], value: float | None) -> None:
+def test_metric_value_after_ten_seconds(measure: str, records: list[SourceRecord], value: float | None) -> None:
     watch = Watch(alert(measure), 0)
     for record in records:
         watch.take(record)
     assert watch.value(10 * NS) == value
 
 
-def test_a_figure_is_told_in_per_cent_of_a_quiet_day() -> None:
+def test_metric_can_be_relative_to_the_baseline() -> None:
     watch = Watch(alert("count ledger:charged", "< -5", against="quiet"), 0, quiet=4)
     for record in CHARGED:
         watch.take(record)
     assert watch.value(10 * NS) == -25
 
 
-def test_lengths_of_time_are_those_of_the_incident_whatever_the_scale_of_its_run() -> None:
+def test_durations_are_independent_of_the_time_scale() -> None:
     assert Watch(alert("silence history:ok", "> 1"), 0, scale=4).value(8 * NS) == 2
 
 
-def test_it_fires_when_it_has_lasted() -> None:
+def test_alert_fires_after_its_condition_has_lasted() -> None:
     watch = Watch(alert("silence history:ok", "> 1", lasting_s=2), 0)
     for look in range(100):
         watch.look(look * EVALUATION_INTERVAL_NS)
-        if look == 20:  # it was so for less than two seconds
+        if look == 20:  # the condition held for less than two seconds
             watch.take(said(2, "history/w1:ok"))
     assert watch.fired is not None
     assert (watch.fired.at_s, watch.fired.says) == (5.1, "3.1 of them")

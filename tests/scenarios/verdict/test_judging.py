@@ -1,4 +1,4 @@
-"""PASS, FAIL, VACUOUS and ERROR, each over records made for it; and a sealed run that was touched is found out."""
+"""The verdicts PASS, FAIL, VACUOUS and ERROR on synthetic records, and tamper detection for sealed runs."""
 
 from __future__ import annotations
 
@@ -25,19 +25,19 @@ def judged(run_dir: Path, failed: str = "") -> Outcome:
     return judge(load("stale-lock-holder"), run_dir, 1.0, failed)
 
 
-def test_two_charges_each_are_two_violations_with_their_lines(tmp_path: Path) -> None:
+def test_double_charges_are_violations_with_evidence(tmp_path: Path) -> None:
     outcome = judged(stale_lock_run(tmp_path, TWICE))
     assert outcome.verdict == "FAIL"
     assert outcome.violations.by_rule == {"duplicate_charge": 2}
     assert outcome.violations.evidence[0].records == ("ledger/payd.jsonl:1", "ledger/payd.jsonl:3")
 
 
-def test_late_charges_that_are_turned_away_pass(tmp_path: Path) -> None:
+def test_rejected_late_charges_pass(tmp_path: Path) -> None:
     outcome = judged(stale_lock_run(tmp_path, CURED, fencing="on"))
     assert (outcome.verdict, outcome.violations.count) == ("PASS", 0)
 
 
-def test_an_order_without_a_charge_is_a_violation_too(tmp_path: Path) -> None:
+def test_uncharged_order_is_a_violation(tmp_path: Path) -> None:
     outcome = judged(
         stale_lock_run(
             tmp_path, [line for line in CURED if (line["order"], line["kind"]) != (ORDERS[0], "charged")], "on"
@@ -47,17 +47,17 @@ def test_an_order_without_a_charge_is_a_violation_too(tmp_path: Path) -> None:
     assert outcome.violations.by_rule == {"missed_charge": 1}
 
 
-def test_an_order_without_a_charge_is_late_and_not_missed_while_somebody_is_at_it(tmp_path: Path) -> None:
+def test_uncharged_order_still_in_progress_is_late_not_missed(tmp_path: Path) -> None:
     ledger = [line for line in CURED if (line["order"], line["kind"]) != (ORDERS[0], "charged")]
     run_dir = stale_lock_run(tmp_path, ledger, "on", done=False)
     assert (judged(run_dir).verdict, judged(run_dir).violations.count) == ("VACUOUS", 0)
     write_lines(
         run_dir / "history" / "w2.jsonl", [{"time": 160, "type": "ok", "f": "charge", "value": {"order": ORDERS[0]}}]
     )
-    assert judged(run_dir).violations.by_rule == {"missed_charge": 1}  # somebody was told that it is charged
+    assert judged(run_dir).violations.by_rule == {"missed_charge": 1}  # a client was told that it was charged
 
 
-def test_a_run_whose_time_ran_out_passes_nothing_and_excuses_nothing(tmp_path: Path) -> None:
+def test_timed_out_run_does_not_pass_and_keeps_its_violations(tmp_path: Path) -> None:
     late, twice = (
         stale_lock_run(tmp_path / "late", CURED, "on", done=False),
         stale_lock_run(tmp_path / "twice", TWICE, done=False),
@@ -66,7 +66,7 @@ def test_a_run_whose_time_ran_out_passes_nothing_and_excuses_nothing(tmp_path: P
     assert judged(late).conditions()["both workers finished all orders"] is False
 
 
-def test_a_charge_that_nobody_ordered_is_a_violation_too(tmp_path: Path) -> None:
+def test_charge_without_an_order_is_a_violation(tmp_path: Path) -> None:
     outcome = judged(stale_lock_run(tmp_path, [*CURED, charged("order-99", "w2")], "on"))
     assert outcome.violations.by_rule == {"strange_charge": 1}
 
@@ -74,24 +74,24 @@ def test_a_charge_that_nobody_ordered_is_a_violation_too(tmp_path: Path) -> None
 @pytest.mark.parametrize(
     ("ledger", "fencing", "late"),
     [
-        (CURED[:2], "on", True),  # the late charges never arrived: the gate was not tried
+        (CURED[:2], "on", True),  # the late charges never arrived, so fencing was not exercised
         (CURED[:2], "off", False),  # w1 sent before its pause
-        (TWICE, "off", False),  # and even violations prove nothing then
+        (TWICE, "off", False),  # even with violations
     ],
 )
-def test_what_was_no_trial_is_vacuous(
+def test_run_that_missed_the_fault_window_is_vacuous(
     tmp_path: Path, ledger: list[dict[str, object]], fencing: str, late: bool
 ) -> None:
     assert judged(stale_lock_run(tmp_path, ledger, fencing, late=late)).verdict == "VACUOUS"
 
 
-def test_a_cure_that_did_not_work_is_no_excuse(tmp_path: Path) -> None:
+def test_ineffective_fix_fails(tmp_path: Path) -> None:
     outcome = judged(stale_lock_run(tmp_path, TWICE, "on"))
     assert (outcome.verdict, outcome.violations.by_rule) == ("FAIL", {"duplicate_charge": 2})
     assert outcome.conditions()["payd received and rejected every late charge"] is False
 
 
-def test_records_of_another_kind_are_an_error_with_the_reason(tmp_path: Path) -> None:
+def test_malformed_records_give_an_error_with_the_reason(tmp_path: Path) -> None:
     run_dir = stale_lock_run(tmp_path, TWICE)
     history = run_dir / "history" / "w1.jsonl"
     history.write_bytes(history.read_bytes().replace(b'"value":{', b'"value":"x","was":{', 1))
@@ -100,7 +100,7 @@ def test_records_of_another_kind_are_an_error_with_the_reason(tmp_path: Path) ->
     assert "the oracle cannot read the records" in outcome.why
 
 
-def test_a_run_that_failed_is_an_error_whatever_its_records_say(tmp_path: Path) -> None:
+def test_failed_run_is_an_error_regardless_of_its_records(tmp_path: Path) -> None:
     outcome = judged(stale_lock_run(tmp_path, TWICE), failed="w2 ended with 70")
     assert (outcome.verdict, outcome.why) == ("ERROR", "w2 ended with 70")
 
@@ -111,7 +111,7 @@ def sealed(root: Path) -> Path:
     return run_dir
 
 
-def test_verify_says_the_same_over_untouched_files(tmp_path: Path) -> None:
+def test_verify_reproduces_the_verdict(tmp_path: Path) -> None:
     run_dir = sealed(tmp_path)
     assert verify(run_dir) == judged(run_dir)
 
@@ -127,7 +127,7 @@ def _rewrite(name: str, change: Callable[[bytes], bytes]) -> Callable[[Path], ob
             _rewrite("ledger/payd.jsonl", lambda text: text.replace(b'"w1"', b'"w2"', 1)),
             "ledger/payd.jsonl:4: hash chain mismatch",
         ),
-        # The last line's absence breaks no chain, and a chain made anew breaks none either: the digests tell.
+        # Removing the last line or rebuilding the chain leaves a valid chain. The digests detect both.
         (
             _rewrite("ledger/payd.jsonl", lambda text: b"".join(text.splitlines(keepends=True)[:-1])),
             "ledger/payd.jsonl: was modified",
@@ -148,7 +148,7 @@ def _rewrite(name: str, change: Callable[[bytes], bytes]) -> Callable[[Path], ob
         (lambda run_dir: (run_dir / "trace" / "w3.jsonl").write_bytes(b""), "trace/w3.jsonl: was added"),
     ],
 )
-def test_verify_finds_what_was_touched(tmp_path: Path, touch: Callable[[Path], object], said: str) -> None:
+def test_verify_detects_tampering(tmp_path: Path, touch: Callable[[Path], object], said: str) -> None:
     run_dir = sealed(tmp_path)
     touch(run_dir)
     outcome = verify(run_dir)
@@ -156,8 +156,8 @@ def test_verify_finds_what_was_touched(tmp_path: Path, touch: Callable[[Path], o
     assert said in outcome.why
 
 
-def test_records_that_are_not_those_of_the_verdict_are_not_judged(tmp_path: Path) -> None:
-    """An oracle that stumbles over them, or finds violations in them, has nothing to say of the run."""
+def test_tampered_records_are_not_passed_to_the_oracle(tmp_path: Path) -> None:
+    """The oracle's errors or violations on modified records would say nothing about the run."""
     run_dir = sealed(tmp_path)
     history = run_dir / "history" / "w1.jsonl"
     history.write_bytes(history.read_bytes().replace(b'"value":{', b'"value":"x","was":{', 1))
@@ -171,8 +171,8 @@ def test_an_unfinished_run_cannot_be_verified(tmp_path: Path) -> None:
         verify(stale_lock_run(tmp_path, TWICE))
 
 
-def test_a_verdict_that_finds_no_place_stands_and_says_so(tmp_path: Path) -> None:
-    """As on a full disk: the records are whole, and only what was found in them cannot be laid beside them."""
+def test_unwritable_verdict_is_still_returned_with_a_warning(tmp_path: Path) -> None:
+    """As on a full disk: the records are complete, but the verdict file cannot be written."""
     made = stale_lock_run(tmp_path / "run", TWICE)
     (made / "verdict.json").mkdir()
     outcome = runner._judge_and_seal(load("stale-lock-holder"), made, 1.0, "", ())
@@ -183,7 +183,7 @@ def test_a_verdict_that_finds_no_place_stands_and_says_so(tmp_path: Path) -> Non
 
 
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="a disk that is always full is Linux's")
-def test_a_lost_record_is_told_whoever_catches_the_error(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_lost_record_is_reported_even_if_the_error_is_caught(monkeypatch: pytest.MonkeyPatch) -> None:
     heard: list[str] = []
     monkeypatch.setattr("scenarios.lines._lost_record_callbacks", [])
     on_lost_record(heard.append)
@@ -194,7 +194,7 @@ def test_a_lost_record_is_told_whoever_catches_the_error(monkeypatch: pytest.Mon
     assert heard == [str(failed.value)]
 
 
-def test_a_good_pair_has_one_seed_and_is_the_newest_that_failed_and_passed(tmp_path: Path) -> None:
+def test_good_pair_is_the_newest_fail_and_pass_with_one_seed(tmp_path: Path) -> None:
     def made(time: str, variant: str, seed: int, ledger: list[dict[str, object]], count: int = 10) -> Path:
         run_dir = stale_lock_run(
             tmp_path / f"20260101-{time}.000-stale-lock-holder-{variant}", ledger, "on" if ledger is CURED else "off"
@@ -207,11 +207,11 @@ def test_a_good_pair_has_one_seed_and_is_the_newest_that_failed_and_passed(tmp_p
     assert last_good_pair(tmp_path, "stale-lock-holder") is None
     good = made("100000", "broken", 1, TWICE), made("100001", "canonical", 1, CURED)
     made("110000", "broken", 2, TWICE)
-    made("110001", "canonical", 2, TWICE)  # it was no cure
-    made("120000", "broken", 3, TWICE)  # the other side never came
-    made("123000", "broken", 4, TWICE, count=9)  # too few: something other than the incident happened
+    made("110001", "canonical", 2, TWICE)  # the fix did not work
+    made("120000", "broken", 3, TWICE)  # has no fixed run
+    made("123000", "broken", 4, TWICE, count=9)  # too few violations for this incident
     made("123001", "canonical", 4, CURED)
-    (tmp_path / "20260101-130000.000-stale-lock-holder-broken").mkdir()  # it goes on
+    (tmp_path / "20260101-130000.000-stale-lock-holder-broken").mkdir()  # still running
     assert last_good_pair(tmp_path, "stale-lock-holder") == good
 
 
@@ -235,7 +235,7 @@ def test_a_run_is_compared_with_the_other_side_of_its_pair(tmp_path: Path) -> No
 
 
 def test_a_pair_with_too_few_violations_says_so(tmp_path: Path) -> None:
-    """Both verdicts are as they should be."""
+    """Both verdicts are the expected ones."""
     card = load("stale-lock-holder").card
     broken = judged(stale_lock_run(tmp_path / "broken", TWICE))
     canonical = judged(stale_lock_run(tmp_path / "canonical", CURED, "on"))

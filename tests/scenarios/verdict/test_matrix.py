@@ -1,4 +1,4 @@
-"""Which runs make a matrix, and how two toggles that are crossed are laid out."""
+"""The runs of a settings matrix, and its table layout."""
 
 from __future__ import annotations
 
@@ -54,20 +54,20 @@ def test_every_combination_is_run_once() -> None:
     assert cells["ALL", "ONE"] == "write_level=ALL read_level=ONE"
 
 
-def test_the_cells_of_quorums_have_a_star_where_the_sum_is_above_the_replicas() -> None:
+def test_quorum_cells_are_starred_when_r_plus_w_exceeds_n() -> None:
     table = table_of(load("one-quorum-stale").card, [])
     assert table is not None
     replicas = {"ONE": 1, "QUORUM": 2, "ALL": 3}
     assert all(cell.starred == (replicas[cell.row] + replicas[cell.column] > 3) for cell in table.cells)
 
 
-def test_what_makes_no_sense_together_is_left_out_and_says_why() -> None:
+def test_invalid_combination_is_skipped_with_a_reason() -> None:
     left_out = {settings: why for settings, why in changes(with_matrix("lock", "fencing")).items() if why}
     assert list(left_out) == [("lock=redlock5", "fencing=on")]
     assert load("stale-lock-holder").card.conflict[0].why in left_out["lock=redlock5", "fencing=on"]
 
 
-def test_a_card_without_a_matrix_crosses_nothing() -> None:
+def test_spec_without_a_matrix_has_no_combinations() -> None:
     card = load("stale-lock-holder").card
     assert {len(settings) for settings in changes(card)} == {1}
     assert table_of(card, []) is None
@@ -86,13 +86,13 @@ def test_a_card_without_a_matrix_crosses_nothing() -> None:
         ),
     ],
 )
-def test_a_matrix_is_of_two_toggles_and_their_values(rows: str, columns: str, more: str, said: str) -> None:
+def test_matrix_must_name_two_settings_and_valid_values(rows: str, columns: str, more: str, said: str) -> None:
     with pytest.raises(UsageError) as refused:
         with_matrix(rows, columns, more)
     assert said in str(refused.value)
 
 
-def test_the_table_has_a_verdict_in_each_cell_and_the_figures_below() -> None:
+def test_table_shows_verdicts_in_cells_and_metrics_below() -> None:
     card = with_matrix(
         "lock", "fencing", 'says = "Who."\nfigures = ["late", "none"]\nstarred = { raft = ["on"] }\nstar = "no harm"'
     )
@@ -120,7 +120,7 @@ def test_the_table_has_a_verdict_in_each_cell_and_the_figures_below() -> None:
     ]
 
 
-def test_a_combination_that_gave_no_answer_says_why() -> None:
+def test_combination_without_a_verdict_shows_the_reason() -> None:
     card = with_matrix("lock", "fencing")
     rows = [
         row("broken", "FAIL", 9),
@@ -131,8 +131,7 @@ def test_a_combination_that_gave_no_answer_says_why() -> None:
 
 
 @pytest.mark.parametrize("card", cards(), ids=lambda card: card.slug)
-def test_it_fits_eighty_columns(card: Card) -> None:
-    """At its widest."""
+def test_widest_table_fits_80_columns(card: Card) -> None:
     rows = all_runs(card, "FAIL", 9_999, **dict.fromkeys(card.matrix.figures if card.matrix is not None else (), 9_999))
     left_out = {name_of_run(settings): why for settings, why in changes(card).items() if why}
     assert max(map(len, words_of_matrix(rows, left_out, table_of(card, rows)).splitlines())) <= 80

@@ -26,7 +26,7 @@ async def put_get_delete(kv: Kv) -> None:
     assert await kv.get("a/1") is None
 
 
-async def ranges_are_in_order_and_end(kv: Kv) -> None:
+async def ranges_are_ordered_and_bounded(kv: Kv) -> None:
     for key in ("b/2", "b/1", "b/3", "c/1"):
         await kv.put(key, key.upper())
     assert [held.key for held in await kv.prefix("b/")] == ["b/1", "b/2", "b/3"]
@@ -74,16 +74,16 @@ async def a_revoked_lease_takes_its_keys(kv: Kv) -> None:
     assert [held.key for held in await kv.prefix("e/")] == ["e/2"]
 
 
-async def a_lease_that_nobody_keeps_expires(kv: Kv) -> None:
+async def an_unrenewed_lease_expires(kv: Kv) -> None:
     lease = await kv.grant(300)
     await kv.put("f/1", "leased", lease)
     async with asyncio.timeout(30):
-        while await kv.get("f/1") is not None:  # without a rest: time has to pass for a leader that has none, too
+        while await kv.get("f/1") is not None:  # poll without sleeping: leases must also expire on a busy leader
             pass
     assert not await kv.keep_alive(lease)
 
 
-async def what_it_refuses_is_definite(kv: Kv) -> None:
+async def a_rejection_is_definite(kv: Kv) -> None:
     try:
         await kv.put("g/1", "x", lease=12_345)
     except Refused:
@@ -96,11 +96,11 @@ CHECKS: dict[str, Callable[[Kv], Awaitable[None]]] = {
     check.__name__: check
     for check in (
         put_get_delete,
-        ranges_are_in_order_and_end,
+        ranges_are_ordered_and_bounded,
         a_transaction_compares_and_takes_one_branch,
         a_revoked_lease_takes_its_keys,
-        a_lease_that_nobody_keeps_expires,
-        what_it_refuses_is_definite,
+        an_unrenewed_lease_expires,
+        a_rejection_is_definite,
     )
 }
 

@@ -20,7 +20,7 @@ ROOT = Path(__file__).resolve().parents[4]
 
 
 class Running:
-    """`traced`: what the group wrote into the traces of its servers."""
+    """A running group. `traced` holds the events that it wrote to its servers' traces."""
 
     def __init__(self, folder: Path, count: int = 3, options: dict[str, Any] | None = None) -> None:
         self._ports = ports.allocate(count)

@@ -1,6 +1,6 @@
-"""`python -m tests.cluster.backends.etcd.guarded URL`: an etcd that asks everybody who he is from now on.
+"""Enables authentication on an etcd server: `python -m tests.cluster.backends.etcd.guarded URL`.
 
-`USER` may read and write what runs write there, and nothing else. Its password has what an address must encode.
+`USER` can read and write only the keys that runs use. Its password has characters that a URL must encode.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ PREFIX, BEHIND = b"faultline:", b"faultline;"
 
 
 async def guard(target: str) -> None:
-    from aetcd import rpc  # here: tests that fork read the names above
+    from aetcd import rpc  # imported here, because tests that fork import this module
 
     async with rpc.insecure_channel(target, options=(("grpc.enable_http_proxy", 0),)) as channel:
         auth = rpc.AuthStub(channel)

@@ -10,7 +10,7 @@ from cluster.core.errors import Undecided
 
 @dataclass
 class SmallStore:
-    """`lose`: calls whose answer is lost; `done`: whether they have had their effect."""
+    """The responses to the calls in `lose` are lost. `done` says whether those calls took effect."""
 
     keys: dict[str, KeyValue] = field(default_factory=dict)
     leases: set[int] = field(default_factory=set)

@@ -40,16 +40,17 @@ def checked(name: str, url: str) -> subprocess.CompletedProcess[str]:
 
 
 def named(url: str, user: str = "") -> str:
-    """The same server by its host's name."""
+    """Return the URL with a hostname in place of the IP address."""
     return url.replace("127.0.0.1", f"{user}localhost")
 
 
-def test_a_server_is_known_by_name_and_the_next_one_is_asked_when_the_first_is_dead(url: str) -> None:
+def test_hostname_is_resolved_and_a_dead_endpoint_is_skipped(url: str) -> None:
     done = checked("put_get_delete", f"etcd://localhost:1,{named(url).removeprefix('etcd://')}")
     assert done.returncode == 0, done.stderr
 
 
-def test_one_with_an_address_of_ipv6(tmp_path: Path) -> None:
+@pytest.mark.exhaustive
+def test_ipv6_address(tmp_path: Path) -> None:
     try:
         socket.create_server(("::1", 0), family=socket.AF_INET6).close()
     except OSError:
@@ -59,7 +60,7 @@ def test_one_with_an_address_of_ipv6(tmp_path: Path) -> None:
     assert done.returncode == 0, done.stderr
 
 
-def test_user_and_password_open_what_runs_need_and_no_more(tmp_path: Path) -> None:
+def test_user_and_password_grant_only_the_needed_access(tmp_path: Path) -> None:
     with etcd_running(tmp_path) as url:
         guard_server(url)
         urls = {who: named(url, who) for who in ("", f"{USER}:guessed@", f"{USER}:{ENCODED}@")}
@@ -76,7 +77,8 @@ def test_user_and_password_open_what_runs_need_and_no_more(tmp_path: Path) -> No
     }
 
 
-def test_certificates_are_checked_both_ways(tmp_path: Path) -> None:
+@pytest.mark.exhaustive
+def test_mutual_tls_checks_both_certificates(tmp_path: Path) -> None:
     files = certificates(tmp_path)
     wants = [
         "--client-cert-auth",
@@ -107,9 +109,9 @@ def test_certificates_are_checked_both_ways(tmp_path: Path) -> None:
     assert "requires TLS: use etcds://HOST:PORT" in found["plain"]
 
 
-def test_one_that_dies_is_named_as_what_failed(tmp_path: Path) -> None:
+def test_dead_server_is_named_in_the_error(tmp_path: Path) -> None:
     with etcd_running(tmp_path) as url:
-        script = [sys.executable, "-P", "-c", _WIDOWED, url]
+        script = [sys.executable, "-P", "-c", _OUTLIVES_SERVER, url]
         client = subprocess.Popen(
             script,
             cwd=ROOT,
@@ -125,7 +127,7 @@ def test_one_that_dies_is_named_as_what_failed(tmp_path: Path) -> None:
     assert said == "cannot reach etcd: Connection refused\n"
 
 
-_WIDOWED = """
+_OUTLIVES_SERVER = """
 import asyncio, sys
 from cluster.backends.etcd.etcd_client import EtcdKv
 from cluster.backends.etcd.port import Refused
@@ -135,7 +137,7 @@ async def main():
     print("connected", flush=True)
     sys.stdin.readline()
     said = ""
-    while not said.endswith("refused"):  # the first questions may find the old connection still, or its end
+    while not said.endswith("refused"):  # the first requests may still use the old connection
         try:
             await kv.get("k")
         except Refused as refused:
@@ -147,10 +149,10 @@ asyncio.run(main())
 """
 
 
-def test_a_read_is_answered_by_the_next_member_when_the_first_is_silent_and_the_first_is_asked_before_others(
+def test_read_fails_over_when_the_first_member_is_silent(
     url: str,
 ) -> None:
-    """`silent` takes connections and answers nothing, as a member that is cut off does with a linearizable read."""
+    """`silent` accepts connections and never responds, like a partitioned member during a linearizable read."""
     with socket.create_server(("127.0.0.1", 0)) as silent:
         done = subprocess.run(
             [sys.executable, "-P", "-c", _READS_ON, f"etcd://127.0.0.1:{silent.getsockname()[1]}", url],
@@ -163,7 +165,7 @@ def test_a_read_is_answered_by_the_next_member_when_the_first_is_silent_and_the_
         )
         assert (done.stdout, done.returncode) == ("None\n", 0), done.stderr
         silent.setblocking(False)
-        silent.accept()[0].close()  # it was asked
+        silent.accept()[0].close()  # it was tried
 
 
 _READS_ON = """
@@ -179,7 +181,7 @@ asyncio.run(main())
 """
 
 
-def test_no_proxy_of_the_environment_comes_between(url: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_proxy_environment_variables_are_ignored(url: str, monkeypatch: pytest.MonkeyPatch) -> None:
     with socket.create_server(("127.0.0.1", 0)) as proxy:
         for name in ("http_proxy", "https_proxy", "grpc_proxy", "HTTP_PROXY", "HTTPS_PROXY", "all_proxy"):
             monkeypatch.setenv(name, f"http://127.0.0.1:{proxy.getsockname()[1]}")
@@ -188,17 +190,18 @@ def test_no_proxy_of_the_environment_comes_between(url: str, monkeypatch: pytest
         done = checked("put_get_delete", named(url))
         assert done.returncode == 0, done.stderr
         proxy.setblocking(False)
-        with pytest.raises(BlockingIOError):  # nobody came
+        with pytest.raises(BlockingIOError):  # the proxy received no connection
             proxy.accept()
 
 
 @pytest.mark.parametrize("name", CHECKS)
-def test_it_does_what_the_port_says(name: str, url: str) -> None:
+def test_client_passes_the_kv_contract(name: str, url: str) -> None:
     done = checked(name, url)
     assert done.returncode == 0, done.stderr
 
 
-def test_nobody_there_is_said_in_one_line() -> None:
+@pytest.mark.exhaustive
+def test_unreachable_server_is_reported_in_one_line() -> None:
     done = subprocess.run(
         [sys.executable, "-P", "-c", _NOBODY],
         cwd=ROOT,

@@ -35,7 +35,7 @@ def argv_of(launch: Launch) -> dict[str, str]:
 
 
 class Members:
-    """Started without a zygote. `traced`: process, event, fields."""
+    """etcd members started without a zygote. `traced` holds (process, event, fields) tuples."""
 
     def __init__(self, folder: Path) -> None:
         self._ports = ports.allocate(len(NAMES) * PORTS_EACH)
@@ -84,7 +84,7 @@ def members(tmp_path: Path) -> Iterator[Members]:
 
 
 @needs_etcd
-def test_three_members_serve_as_one_and_without_one_of_them(members: Members) -> None:
+def test_three_members_form_a_cluster_and_survive_losing_one(members: Members) -> None:
     for name in NAMES:
         members.start(name)
     members.answer(*NAMES)
@@ -107,13 +107,13 @@ def test_three_members_serve_as_one_and_without_one_of_them(members: Members) ->
         timeout=60,
     )
     assert done.returncode == 0, done.stderr
-    members.start("kv1")  # with what it has on disk
+    members.start("kv1")  # from its data on disk
     members.answer("kv1")
     assert pid_file(members.folder, "kv1").read_text() == str(members.processes["kv1"].pid)
 
 
 @needs_etcd
-def test_who_leads_is_what_members_say_of_themselves(members: Members) -> None:
+def test_leader_is_taken_from_the_members_own_status(members: Members) -> None:
     async def leader_but(*others: str) -> str:
         """Wait for a leader other than the given members."""
         async with asyncio.timeout(30):
@@ -168,7 +168,7 @@ def test_members_dial_the_given_peer_urls(tmp_path: Path) -> None:
     assert argv_of(alone.launch("kv1", alone.urls))["--initial-cluster"] == "kv1=http://127.0.0.1:2"
 
 
-_GOES_ON = """
+_FAILS_OVER = """
 import asyncio, sys
 from cluster.backends.etcd.etcd_client import EtcdKv
 from cluster.core.errors import Undecided
@@ -182,7 +182,7 @@ async def main():
         try:
             print(await kv.put("k", "2"))
             break
-        except Undecided:  # it was on its way to the one that died, or there is no leader yet
+        except Undecided:  # the request went to the dead member, or there is no leader yet
             pass
     await kv.close()
 
@@ -191,12 +191,13 @@ asyncio.run(main())
 
 
 @needs_etcd
+@pytest.mark.exhaustive
 def test_client_fails_over_when_its_member_dies(members: Members) -> None:
     for name in NAMES:
         members.start(name)
     members.answer(*NAMES)
     client = subprocess.Popen(
-        [sys.executable, "-P", "-c", _GOES_ON, *members.group.urls],
+        [sys.executable, "-P", "-c", _FAILS_OVER, *members.group.urls],
         cwd=ROOT,
         env={**os.environ, "PYTHONPATH": str(ROOT)},
         stdin=subprocess.PIPE,
@@ -214,7 +215,7 @@ def test_client_fails_over_when_its_member_dies(members: Members) -> None:
 @pytest.mark.parametrize(
     ("scale", "lease", "heartbeat_ms"), [(1.0, None, 100), (0.115, None, 11), (20.0, None, 2_000), (2.0, "500", 133)]
 )
-def test_timers_keep_the_rule_of_etcd_at_every_scale(
+def test_timers_satisfy_etcds_constraints_at_every_scale(
     scale: float, lease: str | None, heartbeat_ms: int, tmp_path: Path
 ) -> None:
     """A 500 ms `lease` scales to one second here, which etcd grants only with an election timeout of at most 2/3 s."""
@@ -226,7 +227,7 @@ def test_timers_keep_the_rule_of_etcd_at_every_scale(
     assert (int(given["--heartbeat-interval"]), int(given["--election-timeout"])) == (heartbeat_ms, 5 * heartbeat_ms)
 
 
-def test_without_the_program_it_is_said_in_one_line(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_program_is_reported_in_one_line(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
     with pytest.raises(EnvironmentFailed, match="etcd not found"):
         prepare(GroupSpec(("kv1",), (1, 2), tmp_path, seed=1), lambda *_: None)

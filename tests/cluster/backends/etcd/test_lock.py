@@ -20,7 +20,7 @@ def lock(store: SmallStore) -> KvLock:
     return KvLock(store, "run:")  # type: ignore[arg-type]
 
 
-async def test_one_holder_at_a_time_and_tokens_grow(lock: KvLock) -> None:
+async def test_lock_is_exclusive_and_tokens_increase(lock: KvLock) -> None:
     assert await lock.acquire("order-1", "w1", TTL_MS) == 1
     assert await lock.acquire("order-1", "w2", TTL_MS) is None
     assert await lock.acquire("order-2", "w2", TTL_MS) == 2
@@ -30,7 +30,7 @@ async def test_one_holder_at_a_time_and_tokens_grow(lock: KvLock) -> None:
     assert await lock.acquire("order-1", "w2b", TTL_MS) == 3
 
 
-async def test_who_loses_the_race_gives_its_lease_back(lock: KvLock, store: SmallStore) -> None:
+async def test_loser_of_the_race_revokes_its_lease(lock: KvLock, store: SmallStore) -> None:
     lock.holder = _nobody  # type: ignore[method-assign]
     assert await lock.acquire("order-1", "w1", TTL_MS) == 1
     assert await lock.acquire("order-1", "w2", TTL_MS) is None
@@ -40,13 +40,13 @@ async def test_who_loses_the_race_gives_its_lease_back(lock: KvLock, store: Smal
 async def test_an_expired_lease_can_neither_be_extended_nor_released(lock: KvLock, store: SmallStore) -> None:
     await lock.acquire("order-1", "w1", TTL_MS)
     assert await lock.extend("order-1", "w1", TTL_MS)
-    await store.revoke(1)  # as its time does
+    await store.revoke(1)  # simulates expiry
     assert not await lock.extend("order-1", "w1", TTL_MS)
     assert not await lock.release("order-1", "w1")
 
 
 @pytest.mark.parametrize("done", [True, False])
-async def test_an_acquisition_that_nobody_knows_of_is_given_back(lock: KvLock, store: SmallStore, done: bool) -> None:
+async def test_acquisition_with_a_lost_response_is_released(lock: KvLock, store: SmallStore, done: bool) -> None:
     store.lose, store.done = {"txn"}, done
     assert await lock.acquire("order-1", "w1", TTL_MS) is None
     assert (store.keys, store.leases) == ({}, set())
@@ -54,7 +54,7 @@ async def test_an_acquisition_that_nobody_knows_of_is_given_back(lock: KvLock, s
     assert await lock.acquire("order-1", "w1b", TTL_MS) is not None
 
 
-async def test_a_lost_grant_is_no_lock(lock: KvLock, store: SmallStore) -> None:
+async def test_lost_lease_grant_does_not_acquire_the_lock(lock: KvLock, store: SmallStore) -> None:
     store.lose = {"grant"}
     assert await lock.acquire("order-1", "w1", TTL_MS) is None
     assert store.keys == {}

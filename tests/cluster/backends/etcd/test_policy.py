@@ -28,7 +28,7 @@ def test_timers(timers: dict[str, str], scale: float, expected_ms: tuple[int, in
     )
 
 
-def test_mistakes_are_fields_of_the_policy() -> None:
+def test_injected_bugs_set_policy_fields() -> None:
     raft = policy_of({"policy": {"pre_vote": "off", "check_quorum": "off", "ack_before_fsync": "on"}}, 1.0).raft
     assert (raft.pre_vote, raft.check_quorum, raft.ack_before_fsync) == (False, False, True)
 
@@ -47,7 +47,7 @@ PART = "milliseconds, or a fraction of the timeout such as T/3"
         ({"policy": {"pre_vote": "perhaps"}}, "'perhaps' is not a valid value for pre_vote: on or off"),
     ],
 )
-def test_what_cannot_be_is_one_line(options: dict[str, Any], said: str) -> None:
+def test_invalid_options_are_rejected_in_one_line(options: dict[str, Any], said: str) -> None:
     with pytest.raises(UsageError) as caught:
         policy_of(options, 1.0)
     assert str(caught.value) == said

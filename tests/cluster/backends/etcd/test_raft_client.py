@@ -33,12 +33,12 @@ async def kv(running: Running) -> AsyncIterator[RaftKv]:
     await kv.close()
 
 
-async def test_it_does_what_the_port_says(kv: RaftKv) -> None:
+async def test_client_passes_the_kv_contract(kv: RaftKv) -> None:
     for check in CHECKS.values():
         await check(kv)
 
 
-async def test_a_leader_that_is_killed_is_followed_by_another_and_comes_back(running: Running, kv: RaftKv) -> None:
+async def test_killed_leader_is_replaced_and_rejoins(running: Running, kv: RaftKv) -> None:
     await kv.put("before", "x")
     (leader,) = running.group.resolve("leader")
     assert set(running.group.resolve("followers")) == set(running.names) - {leader}
@@ -60,7 +60,7 @@ async def test_a_paused_node_has_no_role(running: Running) -> None:
     running.resume(leader)
 
 
-async def test_a_cut_leader_loses_its_office_and_heals(running: Running, kv: RaftKv) -> None:
+async def test_partitioned_leader_steps_down_and_rejoins(running: Running, kv: RaftKv) -> None:
     (leader,) = running.group.resolve("leader")
     others = [name for name in running.names if name != leader]
     cut = [(leader, other) for other in others] + [(other, leader) for other in others]
@@ -80,7 +80,8 @@ async def test_a_cut_leader_loses_its_office_and_heals(running: Running, kv: Raf
     await running.group.answers(leader)
 
 
-async def test_a_slow_link_is_in_force_when_apply_returns(running: Running) -> None:
+@pytest.mark.exhaustive
+async def test_slow_link_is_active_when_apply_returns(running: Running) -> None:
     pairs = [(a, b) for a in running.names for b in running.names if a != b]
     await running.group.apply(tuple(LinkFault(a, b, delay_us=40_000, jitter_us=10_000) for a, b in pairs))
     confirmed = {process: fields["version"] for process, event, fields in running.traced if event == "raft.plan"}
@@ -88,7 +89,7 @@ async def test_a_slow_link_is_in_force_when_apply_returns(running: Running) -> N
     assert len(set(confirmed.values())) == 1
 
 
-async def test_a_group_that_runs_goes_by_another_policy(tmp_path: Path) -> None:
+async def test_policy_can_be_changed_on_a_running_group(tmp_path: Path) -> None:
     """An isolated leader steps down only if CheckQuorum is enabled."""
     running = Running(tmp_path, options={"policy": {"check_quorum": "off"}})
     try:
@@ -106,7 +107,7 @@ async def test_a_group_that_runs_goes_by_another_policy(tmp_path: Path) -> None:
         running.close()
 
 
-async def test_a_group_that_is_not_there_is_refused_in_time() -> None:
+async def test_unreachable_group_fails_within_the_timeout() -> None:
     kv = RaftKv([url_of("n1", 1, b"s")], "c", random.Random(1), timeout_ms=100)
     with pytest.raises(Refused, match="no node served the request within 100 ms"):
         await kv.put("a", "b")

@@ -15,7 +15,7 @@ from cluster.telemetry.events import RoleTaken
 from cluster.workload import run_clock
 
 
-def test_a_report_leaves_out_for_how_long_the_run_stood(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_event_timestamp_excludes_frozen_time(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     lab_clock.make(str(tmp_path / "clock"))
     clock = lab_clock.LabClockSetter(str(tmp_path / "clock"))
     monkeypatch.setattr(run_clock._ProcessClock, "clock", clock)

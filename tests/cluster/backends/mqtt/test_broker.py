@@ -24,13 +24,13 @@ def url(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
 
 
 @pytest.mark.parametrize("who", ["", "faultline:guessed@"])
-async def test_who_does_not_know_the_password_has_no_session(url: str, who: str) -> None:
+async def test_wrong_password_gets_no_session(url: str, who: str) -> None:
     with pytest.raises(EnvironmentFailed, match="Not authorized"):
         async with MqttPort(f"mqtt://{who}127.0.0.1:{urlsplit(url).port}", "stranger"):
             pass
 
 
-async def test_a_client_that_is_back_before_its_old_connection_ended_is_connected(url: str) -> None:
+async def test_client_can_reconnect_before_its_old_connection_ends(url: str) -> None:
     async with MqttPort(url, "giver") as giver, MqttPort(url, "taker", persistent=True) as first:
         await first.subscribe("orders", 1)
         async with MqttPort(url, "taker", persistent=True) as second:
@@ -53,7 +53,7 @@ async def test_a_clean_session_leaves_nothing_to_resume(url: str) -> None:
             assert (await taker.next()).payload == b"2"
 
 
-def test_every_run_has_a_password_of_its_own(tmp_path: Path) -> None:
+def test_each_run_has_its_own_password(tmp_path: Path) -> None:
     spec = GroupSpec(("mqtt",), (1_883,), tmp_path, seed=7)
     first, second = (prepare(spec, lambda _process, _event, _fields: None).urls for _ in range(2))
     assert first != second

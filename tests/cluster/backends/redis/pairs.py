@@ -14,7 +14,7 @@ from cluster.processes import ports
 
 
 class Pair:
-    """`group.urls`: of the primary, and of the replica."""
+    """`group.urls` holds the primary's URL and then the replica's."""
 
     def __init__(self, folder: Path) -> None:
         self._ports = ports.allocate(2)

@@ -30,14 +30,14 @@ async def pair(tmp_path: Path) -> AsyncIterator[tuple[RedisPort, RedisPort]]:
     pair.close()
 
 
-async def test_what_the_primary_writes_the_replica_gets(pair: tuple[RedisPort, RedisPort]) -> None:
+async def test_writes_replicate_to_the_replica(pair: tuple[RedisPort, RedisPort]) -> None:
     first, second = pair
     assert (await first.primary(), await second.primary()) == (True, False)
     assert await first.script_on_replicas(SET, ("k",), "v", replicas=1, timeout_ms=20_000) == ("OK", 1)
     assert await second.get("k") == "v"
 
 
-async def test_a_promoted_replica_and_its_primary_know_nothing_of_each_other(pair: tuple[RedisPort, RedisPort]) -> None:
+async def test_promoted_replica_diverges_from_its_primary(pair: tuple[RedisPort, RedisPort]) -> None:
     first, second = pair
     await second.promote()
     assert (await first.primary(), await second.primary()) == (True, True)

@@ -37,12 +37,12 @@ async def test_nodes_have_the_names_of_their_processes(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("seeds", "first", "again"), [("one", None, ("db1",)), ("registry", None, ()), ("none", None, None)]
 )
-def test_seeds_are_looked_for_from_the_second_start_on(
+def test_seeds_are_discovered_from_the_second_start_on(
     seeds: str, first: object, again: object, tmp_path: Path
 ) -> None:
     group = prepare(asked(tmp_path, seeds=seeds), lambda *trace: None)
     specs = [msgspec.msgpack.decode(group.launch("db2").payload, type=StoreSpec) for _ in range(2)]
     assert [spec.seeds for spec in specs] == [first, again]
-    for spec in specs:  # the living keep the registry true, too
+    for spec in specs:  # running nodes also maintain the registry
         assert (spec.registry is not None) == (seeds == "registry")
         assert spec.registry is None or (spec.registry.urls, spec.registry.entry_ms) == (REGISTRY, 4_000)

@@ -10,7 +10,7 @@ from cluster.core.ringstore.placement import Placement
 NINE = tuple(f"n{i}" for i in range(1, 10))
 
 
-def test_each_range_has_a_copy_in_every_rack_and_each_node_a_like_share() -> None:
+def test_each_range_has_a_replica_per_rack_and_nodes_have_equal_shares() -> None:
     layout = layout_of(NINE, ("dc1",), {"racks": "3", "tokens": "3"})
     assert [layout.ring[node].rack for node in NINE] == ["r1"] * 3 + ["r2"] * 3 + ["r3"] * 3
     placement = Placement(layout.ring, {"dc1": 3})
@@ -20,7 +20,7 @@ def test_each_range_has_a_copy_in_every_rack_and_each_node_a_like_share() -> Non
     assert {node: sum(node in nodes for nodes in copies) for node in NINE} == dict.fromkeys(NINE, 9)
 
 
-def test_without_racks_each_node_has_its_own_and_data_centres_take_turns() -> None:
+def test_default_is_one_rack_per_node_and_alternating_data_centres() -> None:
     ring = layout_of(NINE[:4], ("eu", "us"), {}).ring
     assert [(member.dc, member.rack) for member in ring.values()] == [
         ("eu", "r1"),
@@ -35,11 +35,11 @@ def test_without_racks_each_node_has_its_own_and_data_centres_take_turns() -> No
     ("seeds", "order", "found", "later"),
     [
         ("none", "together", None, ()),
-        ("registry", "seeds_first", (), ()),  # nobody knows who will be one
+        ("registry", "seeds_first", (), ()),  # the seeds are not known in advance
         ("one", "seeds_last", ("n1",), ("n1",)),
         ("each_rack", "seeds_first", ("n1", "n4", "n7"), ("n2", "n3", "n5", "n6", "n8", "n9")),
     ],
 )
-def test_seeds_and_their_turn(seeds: str, order: str, found: tuple, later: tuple) -> None:
+def test_seeds_and_restart_order(seeds: str, order: str, found: tuple, later: tuple) -> None:
     layout = layout_of(NINE, ("dc1",), {"racks": "3", "seeds": seeds, "order": order})
     assert (layout.seeds, layout.later) == (found, frozenset(later))

@@ -8,7 +8,7 @@ from cluster.backends.ringstore.policy import policy_of
 from cluster.core.errors import UsageError
 
 
-def test_timers_follow_the_scale_and_toggles_are_words() -> None:
+def test_timers_are_scaled_and_settings_are_parsed() -> None:
     options = {
         "policy": {"factor": "eu:3 us:2", "read_repair": "on"},
         "timers_ms": {"write_timeout": "300", "repair_every": "off"},
@@ -38,7 +38,7 @@ def test_timers_follow_the_scale_and_toggles_are_words() -> None:
         ({"timers_ms": {"hints": "5"}}, "timers_ms: unknown field 'hints'"),
     ],
 )
-def test_what_cannot_be_is_refused(options: dict, said: str) -> None:
+def test_invalid_options_are_rejected(options: dict, said: str) -> None:
     with pytest.raises(UsageError) as refused:
         policy_of(options, 1.0)
     assert said in str(refused.value)

@@ -12,7 +12,7 @@ from cluster.backends.ringstore import registry
 from cluster.backends.ringstore.protocol import Registry
 from tests.cluster.backends.etcd.small_store import SmallStore
 
-ENTRY_MS = 16  # they look every 2 ms
+ENTRY_MS = 16  # nodes poll every 2 ms
 
 
 class Deaf(SmallStore):
@@ -59,7 +59,7 @@ def ends(store: SmallStore) -> None:
     store.keys.clear()
 
 
-async def test_the_first_is_the_seed_and_the_others_hear_of_it(store: SmallStore) -> None:
+async def test_first_node_becomes_the_seed_and_others_discover_it(store: SmallStore) -> None:
     async with follower("n2") as first, follower("n3") as second:
         assert (await heard(first), await heard(second)) == ("n2", "n2")
 
@@ -73,7 +73,7 @@ async def test_live_node_becomes_seed_after_the_entry_expires(store: SmallStore)
         assert await heard(second) == "n3"
 
 
-async def test_what_is_left_of_its_last_life_makes_no_node_a_seed(store: SmallStore) -> None:
+async def test_entry_from_before_a_restart_does_not_make_a_node_the_seed(store: SmallStore) -> None:
     async with follower("n2") as first:
         assert await heard(first) == "n2"
     async with follower("n2", life=2) as again, follower("n3") as other:
@@ -84,7 +84,7 @@ async def test_what_is_left_of_its_last_life_makes_no_node_a_seed(store: SmallSt
 
 
 @pytest.mark.parametrize("store", [Deaf], indirect=True)
-async def test_a_registry_that_does_not_answer_is_asked_again(store: SmallStore) -> None:
+async def test_unanswered_registry_request_is_retried(store: SmallStore) -> None:
     async with follower("n2") as told:
         assert await heard(told) == "n2"
     assert store.granted == 4

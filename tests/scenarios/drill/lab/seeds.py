@@ -1,4 +1,4 @@
-"""A seed for every kind of trouble, with one node and with several."""
+"""A seed for each kind of lab drill fault, on one node and on several."""
 
 from __future__ import annotations
 

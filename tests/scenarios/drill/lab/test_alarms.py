@@ -1,4 +1,4 @@
-"""What pages somebody who looks after a cluster, and what does not."""
+"""The conditions under which a lab drill raises alerts."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def looked(alarms: Alarms, view: ClusterView, at_us: Micros, *events: e.Event) -
 
 
 def through(*seconds: list[e.Event]) -> list[str]:
-    """Of each second the names of what was raised."""
+    """Feed one list of events per second, and return the names of the alerts raised in each."""
     alarms, view, found = Alarms(), LAB, []
     for number, events in enumerate(seconds, 1):
         view, raised = looked(alarms, view, number * SECOND, *events)
@@ -37,29 +37,29 @@ def answers(second: int, ok: int, p99_ms: int = 20) -> e.OpsCounted:
     return e.OpsCounted(second * SECOND, 40 * second, ok, 0, 0, 9 * MS, p99_ms * MS, 40)
 
 
-def test_clients_are_told_of_when_most_of_them_hear_nothing() -> None:
+def test_alert_fires_when_most_requests_fail() -> None:
     asked_and_answered = (40, 80, 120, 160, 165, 165, 205, 245)
     found = through(*([answers(second, ok)] for second, ok in enumerate(asked_and_answered, 1)))
     assert found == ["", "", "", "", "", "HighErrorRate", "HighErrorRate", ""]
 
 
-def test_an_election_is_no_reason() -> None:
+def test_election_raises_no_alert() -> None:
     assert (
         through(*([answers(second, ok)] for second, ok in enumerate((40, 80, 120, 125, 165, 205, 245), 1))) == [""] * 7
     )
 
 
-def test_clients_that_are_switched_off_are_no_reason() -> None:
+def test_stopped_workload_raises_no_alert() -> None:
     off = [e.OpsCounted(second * SECOND, 0, 0, 0, 0, 0, 0, 0) for second in range(1, 6)]
     assert through(*([one] for one in off)) == [""] * 5
 
 
-def test_answers_must_be_slow_for_a_while() -> None:
+def test_latency_alert_requires_sustained_slowness() -> None:
     found = through(*([answers(second, 40 * second, p99_ms=300 if second > 1 else 20)] for second in range(1, 7)))
     assert found == ["", "", "", "", "HighLatency", "HighLatency"]
 
 
-def test_slow_is_what_a_calm_day_was_not() -> None:
+def test_latency_threshold_is_relative_to_the_baseline() -> None:
     alarms = Alarms()
     view, _ = looked(alarms, LAB, SECOND, answers(1, 40, p99_ms=120))
     alarms.learn(view)
@@ -68,8 +68,8 @@ def test_slow_is_what_a_calm_day_was_not() -> None:
         assert not raised
 
 
-def test_clients_that_wait_and_therefore_ask_less_are_told_of_too() -> None:
-    """On a busy machine answers are slow on a calm day as well; what changes is how many there are."""
+def test_throughput_drop_raises_an_alert() -> None:
+    """On a busy machine the baseline latency is high too, so only the throughput changes."""
     alarms, view, found = Alarms(), LAB, []
     for second in range(1, 20):
         asked = 40 * min(second, 10) + 12 * max(0, second - 10)
@@ -83,7 +83,7 @@ def test_clients_that_wait_and_therefore_ask_less_are_told_of_too() -> None:
 
 
 @pytest.mark.parametrize(("suspicious", "raised"), [(1, False), (2, True), (4, True)])
-def test_one_who_suspects_another_may_be_wrong(suspicious: int, raised: bool) -> None:
+def test_suspicion_by_a_single_node_is_not_enough(suspicious: int, raised: bool) -> None:
     def second(number: int) -> list[e.Event]:
         others = [node for node in NODES if node != "n3"]
         return [
@@ -94,7 +94,7 @@ def test_one_who_suspects_another_may_be_wrong(suspicious: int, raised: bool) ->
     assert through(*map(second, range(1, 5)))[-1] == ("MemberSuspected" if raised else "")
 
 
-def test_a_follower_that_confirms_nothing_is_behind() -> None:
+def test_follower_that_acks_nothing_is_lagging() -> None:
     def second(number: int, matched: int) -> list[e.Event]:
         progress = (
             e.PeerProgress("n2", 1, matched, "replicate", 0),
@@ -106,6 +106,6 @@ def test_a_follower_that_confirms_nothing_is_behind() -> None:
     assert through(*(second(number, 40 * number) for number in range(1, 7)))[-1] == ""
 
 
-def test_what_a_node_said_long_ago_counts_no_more() -> None:
+def test_stale_node_state_is_ignored() -> None:
     told = [state(node, SECOND, beliefs=(believed("n3", alive=False),)) for node in ("n1", "n2")]
     assert through(told, [], [], [], [])[-1] == ""

@@ -1,4 +1,4 @@
-"""Whoever acts before the cluster is up is told so."""
+"""Actions before the cluster has started are rejected."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from scenarios.drill.lab.troubles import card, planned
 
 
 @pytest.mark.parametrize("deed", [Deed("set", "transfer=n1"), Deed("restart", "n1")])
-def test_nothing_can_be_done_to_a_cluster_that_is_not_there(deed: Deed, tmp_path: Path) -> None:
+def test_actions_are_rejected_before_the_cluster_is_up(deed: Deed, tmp_path: Path) -> None:
     shift = new_shift(card(1), planned(1, 2), (), tmp_path, 1.0, {}, lambda text: None)
     with pytest.raises(UsageError, match="not running"):
         shift.do(deed)

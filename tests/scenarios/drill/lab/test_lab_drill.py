@@ -1,4 +1,4 @@
-"""Drills in a real cluster: every kind of trouble is noticed, a calm day raises no alert, and what mends it ends it."""
+"""Drills on a real cluster: every fault raises an alert, the baseline raises none, and a mitigation ends the drill."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def _own_state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("seed", SEEDS.values(), ids=SEEDS)
-def test_each_trouble_raises_an_alert_and_stays(seed: int, tmp_path: Path) -> None:
+def test_each_fault_raises_an_alert_and_persists(seed: int, tmp_path: Path) -> None:
     script = tmp_path / "nothing.txt"
     script.write_text("")
     code, found = faultline(*OPTIONS, "--seed", str(seed), "--batches", "6", "--script", str(script))
@@ -36,7 +36,7 @@ def test_each_trouble_raises_an_alert_and_stays(seed: int, tmp_path: Path) -> No
     assert all(batch["violations"] for batch in batches if batch["struck"])
 
 
-def cured(tmp_path: Path, seed: int, *lines: str) -> tuple[int, dict[str, object]]:
+def run_script(tmp_path: Path, seed: int, *lines: str) -> tuple[int, dict[str, object]]:
     script = tmp_path / "cure.txt"
     trouble = trouble_of_seed(seed)
     script.write_text(
@@ -45,14 +45,14 @@ def cured(tmp_path: Path, seed: int, *lines: str) -> tuple[int, dict[str, object
     return faultline(*OPTIONS, "--seed", str(seed), "--script", str(script))
 
 
-def test_a_crew_that_is_sent_to_the_right_place_mends_it(tmp_path: Path) -> None:
-    code, found = cured(tmp_path, SEEDS["hung-3"], "at 12 set repair yes")
+def test_repair_of_the_faulty_component_fixes_it(tmp_path: Path) -> None:
+    code, found = run_script(tmp_path, SEEDS["hung-3"], "at 12 set repair yes")
     assert code == 0, found
     assert found["score"]["total"] >= 85  # type: ignore[index]
     assert found["log"]["deeds"][-1]["effect"] == "repair crew: fault repaired"  # type: ignore[index]
 
 
-def test_a_crew_that_is_sent_elsewhere_finds_nothing(tmp_path: Path) -> None:
+def test_repair_of_another_component_finds_nothing(tmp_path: Path) -> None:
     seed = SEEDS["hung-1"]
     plan = planned(seed, 2)
     wrong = next(choice.id for choice in plan.choices if choice.id.startswith("hung_") and choice.id != plan.right_id)
@@ -68,8 +68,8 @@ def test_a_crew_that_is_sent_elsewhere_finds_nothing(tmp_path: Path) -> None:
     ("kind", "lever"),
     [("stopped-1", "restart"), ("killed-1", "restart"), ("far-1", "set transfer"), ("hung-1", "set replace")],
 )
-def test_other_ways_end_it_as_well(tmp_path: Path, kind: str, lever: str) -> None:
+def test_alternative_mitigations_also_work(tmp_path: Path, kind: str, lever: str) -> None:
     node = trouble_of_seed(SEEDS[kind]).nodes[0]
     target = next(other for other in ("n1", "n2") if other != node) if lever == "set transfer" else node
-    code, found = cured(tmp_path, SEEDS[kind], f"at 12 {lever} {target}")
+    code, found = run_script(tmp_path, SEEDS[kind], f"at 12 {lever} {target}")
     assert code == 0, found

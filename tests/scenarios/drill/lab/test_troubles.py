@@ -12,18 +12,18 @@ from scenarios.drill.plan import FALSE_ALARM, FALSE_ALARM_TEXT, LEVELS
 from tests.scenarios.drill.lab.seeds import SEEDS
 
 
-def test_each_kind_is_drawn_and_none_is_rare() -> None:
+def test_every_fault_kind_is_sampled_often() -> None:
     found = [trouble_of_seed(seed).kind for seed in range(500)]
     assert {kind: found.count(kind) > 60 for kind in KINDS} == dict.fromkeys(KINDS, True)
 
 
-def test_no_two_troubles_are_told_in_the_same_words() -> None:
+def test_fault_descriptions_are_distinct() -> None:
     found = list(troubles())
     assert len({trouble.says for trouble in found}) == len(found)
 
 
 @pytest.mark.parametrize("trouble", list(troubles()), ids=lambda trouble: f"{trouble.kind}-{'-'.join(trouble.nodes)}")
-def test_a_lab_understands_what_is_to_be_done_to_it(trouble: object) -> None:
+def test_fault_commands_are_valid_lab_commands(trouble: object) -> None:
     command = getattr(trouble, "command", "")
     assert parse(command).verb in ("pause", "crash", "disk", "cut", "slow")
     assert all(node in command for node in getattr(trouble, "nodes", ()))
@@ -49,13 +49,13 @@ def test_the_debrief_says_why_each_wrong_answer_is_wrong(seed: int) -> None:
 
 
 @pytest.mark.parametrize("seed", SEEDS.values(), ids=SEEDS)
-def test_no_hint_is_the_answer(seed: int) -> None:
+def test_no_hint_gives_away_the_answer(seed: int) -> None:
     about = card(seed)
     assert len({*about.drill.hints}) == 3
     assert about.drill.right not in about.drill.hints
 
 
-def test_levers_are_set_as_those_of_an_incident_are() -> None:
+def test_mitigations_are_set_like_incident_settings() -> None:
     about, plan = card(1), planned(1, 2)
     assert [
         read_deed(f"set {line}", about, plan.choices).what for line in ("repair yes", "Replace N3", "transfer=n2")

@@ -47,7 +47,7 @@ def _cardinalities(precision: int) -> dict[str, Any]:
 
     one, other = counted(1), counted(2)
     found = {"registers": digest(bytes(one.reg.tolist())), "estimate": round(one.count())}
-    one.merge(other)  # it asks for the precision, and not for the hash
+    one.merge(other)  # checks the precision but not the hash
     return {
         **found,
         "merged with another seed": digest(bytes(one.reg.tolist())),

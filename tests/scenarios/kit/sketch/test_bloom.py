@@ -16,17 +16,17 @@ SMALL = st.builds(Shape, st.integers(1, 400), st.integers(1, 9))
     ("expected", "error_rate", "bits", "hashes"),
     [(4_000, 0.01, 38_341, 7), (6_000, 0.01, 57_511, 7), (12_000, 0.01, 115_021, 7), (1, 0.5, 2, 1)],
 )
-def test_the_size_that_the_formula_asks_for(expected: int, error_rate: float, bits: int, hashes: int) -> None:
+def test_size_matches_the_formula(expected: int, error_rate: float, bits: int, hashes: int) -> None:
     assert shape_for(expected, error_rate) == Shape(bits, hashes)
 
 
-def test_bits_are_the_same_in_every_process_and_for_ever() -> None:
+def test_bit_positions_are_stable() -> None:
     # Pinned values: another hash, byte order or salt would change all metrics of the incident.
     assert positions("https://site.example/00000", Shape(38_341, 7)) == [3992, 22902, 3471, 22381, 2950, 21860, 2429]
 
 
 @hypothesis.given(SMALL, ITEMS)
-def test_what_was_added_is_found_however_full_it_is(shape: Shape, items: list[str]) -> None:
+def test_no_false_negatives_at_any_fill(shape: Shape, items: list[str]) -> None:
     bloom = Bloom(shape)
     for i, item in enumerate(items):
         was_there = item in bloom
@@ -35,7 +35,7 @@ def test_what_was_added_is_found_however_full_it_is(shape: Shape, items: list[st
 
 
 @hypothesis.given(SMALL, ITEMS)
-def test_order_does_not_matter_and_adding_again_changes_nothing(shape: Shape, items: list[str]) -> None:
+def test_adding_is_commutative_and_idempotent(shape: Shape, items: list[str]) -> None:
     first, second = Bloom(shape), Bloom(shape)
     for item in items:
         first.add(item)
@@ -46,7 +46,7 @@ def test_order_does_not_matter_and_adding_again_changes_nothing(shape: Shape, it
 
 
 @hypothesis.given(ITEMS)
-def test_a_growing_filter_forgets_nothing_either(items: list[str]) -> None:
+def test_growing_filter_has_no_false_negatives(items: list[str]) -> None:
     scalable = ScalableBloom(3, 0.1)
     for item in items:
         scalable.add(item)
@@ -59,7 +59,7 @@ def wrong_rate(seen: SeenFilter, asked: int = 20_000) -> float:
 
 
 @pytest.mark.parametrize("items", [1_000, 2_000, 4_000, 6_000, 8_000])
-def test_the_error_is_the_formulas_below_at_and_beyond_its_size(items: int) -> None:
+def test_error_rate_matches_the_formula_at_any_fill(items: int) -> None:
     bloom = Bloom(shape_for(4_000, 0.01))
     for i in range(items):
         bloom.add(f"item {i}")
@@ -70,7 +70,7 @@ def test_the_error_is_the_formulas_below_at_and_beyond_its_size(items: int) -> N
     assert abs(bloom.error - formula) < 0.05 * formula + 1e-4
 
 
-def test_a_growing_filter_keeps_its_error_where_a_fixed_one_does_not() -> None:
+def test_growing_filter_keeps_its_error_rate_unlike_a_fixed_one() -> None:
     fixed, scalable = Bloom(shape_for(1_000, 0.01)), ScalableBloom(1_000, 0.01)
     for i in range(8_000):
         fixed.add(f"item {i}")

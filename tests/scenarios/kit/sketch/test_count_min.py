@@ -22,13 +22,13 @@ def counted(shape: Shape, items: list[str], *, conservative: bool = False) -> Co
     return sketch
 
 
-def test_cells_are_the_same_in_every_process_and_for_ever() -> None:
-    # Written down once: another hash, byte order or salt would refuse other visitors.
+def test_cell_positions_are_stable() -> None:
+    # Pinned values: another hash, byte order or salt would change which visitors the incident rejects.
     assert positions("198.18.0.28", Shape(256, 2)) == (8, 93)
 
 
 @hypothesis.given(SMALL, ITEMS)
-def test_every_row_holds_all_that_was_counted_and_an_estimate_is_the_least_cell(shape: Shape, items: list[str]) -> None:
+def test_each_row_sums_to_the_total_and_the_estimate_is_the_minimum(shape: Shape, items: list[str]) -> None:
     sketch, truth = counted(shape, items), Counter(items)
     for number, row in enumerate(sketch.rows):
         expected = [0] * shape.width
@@ -42,9 +42,7 @@ def test_every_row_holds_all_that_was_counted_and_an_estimate_is_the_least_cell(
 
 
 @hypothesis.given(SMALL, ITEMS)
-def test_no_estimate_is_below_the_truth_and_a_conservative_one_is_never_the_worse(
-    shape: Shape, items: list[str]
-) -> None:
+def test_never_undercounts_and_conservative_update_is_no_worse(shape: Shape, items: list[str]) -> None:
     plain, conservative = counted(shape, items), counted(shape, items, conservative=True)
     for item, count in Counter(items).items():
         assert count <= conservative.estimate(item) <= plain.estimate(item)
@@ -58,7 +56,7 @@ def test_order_does_not_matter(shape: Shape, items: list[str], rng: object) -> N
 
 
 @pytest.mark.parametrize("shape", [Shape(64, 1), Shape(64, 2), Shape(256, 2), Shape(256, 4)])
-def test_the_error_is_within_the_papers_bound_as_often_as_it_says(shape: Shape) -> None:
+def test_error_is_within_the_papers_bound(shape: Shape) -> None:
     sketch = CountMin(shape)
     items = [f"item {number}" for number in range(4_000)]
     for number, item in enumerate(items):
@@ -79,6 +77,6 @@ def test_rows_are_independent() -> None:
     assert abs(both - expected) < 4 * math.sqrt(expected)
 
 
-def test_the_fill_is_the_share_of_cells_that_are_not_zero() -> None:
+def test_fill_is_the_share_of_nonzero_cells() -> None:
     assert CountMin(Shape(10, 2)).fill == 0
     assert counted(Shape(10, 2), ["one", "one"]).fill == 0.1

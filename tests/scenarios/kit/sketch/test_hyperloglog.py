@@ -21,7 +21,7 @@ def counted(items: list[int], precision: int = 14, seed: int = 0) -> HyperLogLog
 
 
 @hypothesis.given(ITEMS, ITEMS, ITEMS, PRECISIONS, SEEDS)
-def test_merging_is_the_sketch_of_the_union_in_any_order_and_however_often(
+def test_merge_is_the_union_commutative_and_idempotent(
     one: list[int], other: list[int], third: list[int], precision: int, seed: int
 ) -> None:
     a, b, c = (counted(items, precision, seed) for items in (one, other, third))
@@ -32,7 +32,9 @@ def test_merging_is_the_sketch_of_the_union_in_any_order_and_however_often(
 
 
 @hypothesis.given(ITEMS, PRECISIONS, PRECISIONS, SEEDS)
-def test_a_folded_sketch_is_what_it_would_have_been(items: list[int], one: int, other: int, seed: int) -> None:
+def test_folded_sketch_equals_one_built_at_the_lower_precision(
+    items: list[int], one: int, other: int, seed: int
+) -> None:
     low, high = sorted((one, other))
     assert counted(items, high, seed).fold(low).registers == counted(items, low, seed).registers
 
@@ -46,7 +48,7 @@ def test_sketches_of_two_precisions_merge_to_the_lower_one(
 
 
 @hypothesis.given(ITEMS, st.integers(4, 9), st.integers(0, 65_535))
-def test_bytes_come_back_as_they_were(items: list[int], precision: int, seed: int) -> None:
+def test_bytes_round_trip(items: list[int], precision: int, seed: int) -> None:
     sketch = counted(items, precision, seed)
     again = from_bytes(sketch.to_bytes())
     assert (again.registers, again.precision, again.seed) == (sketch.registers, precision, seed)
@@ -63,16 +65,16 @@ def test_bytes_come_back_as_they_were(items: list[int], precision: int, seed: in
         lambda data: data[:5] + b"\x0d" + data[6:],
     ],
 )
-def test_what_is_no_sketch_is_refused(change: object) -> None:
+def test_invalid_bytes_are_rejected(change: object) -> None:
     with pytest.raises(Incompatible):
         from_bytes(change(HyperLogLog(14).to_bytes()))
 
 
-def test_the_string_has_the_length_that_redis_asks_for() -> None:
+def test_string_has_the_redis_length() -> None:
     assert len(HyperLogLog(14).to_bytes()) == HEADER_BYTES + 12_288
 
 
-def test_other_seeds_are_refused_unless_nobody_asks() -> None:
+def test_merging_different_seeds_is_rejected_unless_unchecked() -> None:
     sketches = [counted([1], seed=seed) for seed in (1, 2)]
     with pytest.raises(Incompatible, match="2 different hash seeds"):
         merged(sketches)
@@ -83,18 +85,18 @@ def test_other_seeds_are_refused_unless_nobody_asks() -> None:
 @pytest.mark.parametrize("count", [0, 1, 10, 1_000, 30_000])
 def test_the_estimate_is_within_three_standard_errors(precision: int, count: int) -> None:
     sketch = counted(list(range(count)) * 2, precision)
-    # Of a few, two that share a register are one.
+    # At small counts, two items that share a register count as one.
     assert abs(sketch.estimate - count) <= max(1, 3 * sketch.error * count)
 
 
-def test_the_standard_error_is_the_papers_over_many_seeds() -> None:
-    """The root of the mean square of forty estimates, which is itself known to about a ninth."""
+def test_standard_error_matches_the_paper_over_many_seeds() -> None:
+    """Uses the RMS error of 40 estimates, which is itself accurate to about one ninth."""
     off = [counted(list(range(3_000)), 8, seed).estimate / 3_000 - 1 for seed in range(40)]
     found = (sum(one * one for one in off) / len(off)) ** 0.5
     assert 0.6 < found / HyperLogLog(8).error < 1.4
 
 
-def test_zipped_sketches_of_two_precisions_lose_what_lies_beyond_the_shorter_one() -> None:
+def test_zipping_two_precisions_drops_the_extra_registers() -> None:
     long, short = counted(list(range(20_000)), 14), counted(list(range(20_000, 25_000)), 13)
     assert zipped([long, short]).estimate < 17_000
     assert abs(merged([long, short]).estimate - 25_000) < 3 * short.error * 25_000

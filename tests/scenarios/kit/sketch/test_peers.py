@@ -22,20 +22,18 @@ def counted(precision: int, seed: int) -> HyperLogLog:
 
 
 @pytest.mark.parametrize("precision", PRECISIONS)
-def test_cardinalities(precision: int) -> None:
+def test_hyperloglog_matches_the_reference(precision: int) -> None:
     theirs, one, other = PEERS["cardinalities"][str(precision)], counted(precision, 1), counted(precision, 2)
     both = merged([one, other], ask_seeds=False)
     assert (digest(one.registers), digest(both.registers)) == (theirs["registers"], theirs["merged with another seed"])
-    # From the same registers, by another estimator: theirs corrects its bias by tables.
+    # Same registers, different estimator: the reference corrects its bias with tables.
     assert one.estimate == pytest.approx(theirs["estimate"], rel=one.error)
     assert both.estimate == pytest.approx(theirs["estimate of both"], rel=one.error)
-    assert theirs["estimate of both"] > 1.9 * len(
-        ITEMS
-    )  # a merge that does not ask for the hash counts everybody twice
+    assert theirs["estimate of both"] > 1.9 * len(ITEMS)  # a merge that ignores the hash counts every item twice
 
 
 @pytest.mark.parametrize("shape", TABLES, ids=str)
-def test_counts(shape: Shape) -> None:
+def test_count_min_matches_the_reference(shape: Shape) -> None:
     theirs, sketch = PEERS["counts"][f"{shape.width}x{shape.depth}"], CountMin(shape)
     for number, item in enumerate(COUNTED):
         for _ in range(number % 50 + 1):
@@ -45,7 +43,7 @@ def test_counts(shape: Shape) -> None:
     assert digest(json.dumps(estimates).encode()) == theirs["estimates"]
 
 
-def test_what_was_seen() -> None:
+def test_bloom_filter_matches_the_reference() -> None:
     theirs, shape = PEERS["seen"], shape_for(EXPECTED, ERROR_RATE)
     filled = Bloom(shape)
     for item in ITEMS[:EXPECTED]:
