@@ -96,9 +96,8 @@ def redis_6_0(folder: Path) -> Iterator[str]:
     """Start a Redis without the commands added after 6.0. Servers before 7.0 cannot list those, and are unchanged."""
     with redis_server(folder) as url, Redis.from_url(url, decode_responses=True) as client:
         try:
-            answer: Any = client.execute_command(
-                "COMMAND DOCS"
-            )  # as one word, or redis-py would parse the response as that of COMMAND
+            # As one word, or redis-py would parse the response as that of COMMAND.
+            answer: Any = client.execute_command("COMMAND DOCS")
         except ResponseError:
             answer = {}
     known = answer if isinstance(answer, dict) else dict(zip(answer[::2], answer[1::2], strict=True))

@@ -79,7 +79,7 @@ async def test_node_stopped_before_reporting_its_breakpoint_continues_only_after
         lab.lab.nodes.continue_from_breakpoints(())
         assert let_go() == ["n1"]
         nodes["n2"].received(Caught("n2", version))
-        assert let_go() == ["n1"], "it stands before its message, and so does everybody again"
+        assert let_go() == ["n1"], "n2 is at its breakpoint, so the lab freezes again"
         lab.lab.nodes.continue_from_breakpoints(())
         assert let_go() == ["n1", "n2"]
 

@@ -151,7 +151,6 @@ async def test_deposed_leader_loses_no_acknowledged_write(labs: Labs) -> None:
         assert all(cut_entries.node == old for cut_entries in lab.all_of(LogTruncated))
 
 
-@pytest.mark.exhaustive
 async def test_freeze_stops_all_processes_and_fault_timers(labs: Labs) -> None:
     lab = await labs.open()
     pause = await lab.fault("pause n1 1s")
@@ -244,7 +243,6 @@ async def test_observer_receives_events_but_cannot_run_commands(labs: Labs) -> N
     assert lab.view.faults
 
 
-@pytest.mark.exhaustive
 async def test_undo_is_per_operator_and_the_lab_runs_while_one_is_attached(labs: Labs) -> None:
     lab = await labs.open()
     second = await labs.attach(lab, "second")

@@ -43,7 +43,6 @@ async def test_freeze_and_thaw_do_not_disturb_the_cluster(labs: Labs, cut: str) 
     assert {light.state for light in after.lights.values()} == {"ok"}
 
 
-@pytest.mark.exhaustive
 async def test_freeze_on_election_shows_the_stale_and_the_new_leader(labs: Labs) -> None:
     lab = await labs.open(LabSpec(nodes=5, seed=13, policy=STEADY))
     old = leader_of(lab.view)

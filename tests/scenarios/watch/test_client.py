@@ -116,7 +116,6 @@ async def test_manually_armed_failpoint_stops_its_process_there(tmp_path: Path) 
     assert not [line for line in records.trace("w1") if said[-1] < line["mono_ns"] <= landed]
 
 
-@pytest.mark.exhaustive
 async def test_manually_dropped_responses_are_retried(tmp_path: Path) -> None:
     """Alongside the planned faults: clients whose responses were lost retry after three times the scale-1 timeout."""
     asked = RunOptions("broken", (), seed=5, scale=3.0)

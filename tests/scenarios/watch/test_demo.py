@@ -94,4 +94,4 @@ def test_each_caption_stays_long_enough_to_read() -> None:
         "a later line of the card is not taken back by an earlier one"
     )
     judged = replace(run, now_ns=17 * s, outcome=incidents_at().runs["broken"].outcome)
-    assert sentence_of(judged, demo, "") == "gone", "nobody waits for a verdict"
+    assert sentence_of(judged, demo, "") == "gone", "the verdict is shown without delay"
