@@ -42,7 +42,7 @@ LABS = (
     "tests/cluster/supervisor/",
     "tests/e2e/",
     "tests/macos/",
-    "tests/tui/bench/",
+    "tests/tui/tools/bench/",
 )
 
 

@@ -22,41 +22,41 @@ from cluster.core.errors import FaultlineError
 from cluster.core.types import NodeId
 from cluster.session.protocol import Session
 from cluster.telemetry.view import ClusterView
-from tui import reduce as r
-from tui.awaited import awaited, takes_lead
-from tui.config import GAVE_A_COMMAND, Config, choose
-from tui.copying import Copying
-from tui.frame import FPS, FPS_REDUCED, FrameClock
-from tui.keys.by_name import Actions
-from tui.keys.demo import DemoKeys
-from tui.keys.incidents import IncidentKeys
-from tui.keys.keyboard import Keyboard
-from tui.keys.playback import Playback
-from tui.leaving import Leaving
-from tui.motion import Motion, ReducedMotion
-from tui.mouse import handle_click
-from tui.palette import ThemeStyles
-from tui.screens.by_name import made_screen
-from tui.screens.complete_frames import CompleteFrames
-from tui.screens.lab import LabScreen
-from tui.screens.overlays import ConfirmScreen, InspectorScreen, Overlay, RecordsScreen, taken_by_overlay
-from tui.screens.painting import Painter, Selector
-from tui.select.live.nodes import order
-from tui.select.privacy import public_text
-from tui.shell import Shell
+from tui.modes.demo.controller import DemoKeys
+from tui.modes.incidents.controller import IncidentKeys
+from tui.modes.lab.panes.live.nodes import order
+from tui.modes.lab.playback import Playback
+from tui.shell import reducer as r
+from tui.shell.command_palette import Actions
+from tui.shell.config import GAVE_A_COMMAND, Config, choose
+from tui.shell.copying import Copying
+from tui.shell.frame_clock import FPS, FPS_REDUCED, FrameClock
+from tui.shell.keyboard import Keyboard
+from tui.shell.lazy import WhenNeeded, made_incident_runs
+from tui.shell.motion import Motion, ReducedMotion
+from tui.shell.mouse import handle_click
+from tui.shell.overlays import ConfirmScreen, InspectorScreen, Overlay, RecordsScreen, taken_by_overlay
+from tui.shell.painter import Painter, Selector
+from tui.shell.privacy import public_text
+from tui.shell.quitting import Leaving
+from tui.shell.screen import LabScreen
+from tui.shell.screen_table import made_screen
+from tui.shell.store import Store
+from tui.shell.theming import Theming
+from tui.shell.urgent_events import awaited, takes_lead
 from tui.state import UiState
-from tui.store import Store
-from tui.theming import Theming
-from tui.when_needed import WhenNeeded, made_incident_runs
+from tui.terminal.complete_frames import CompleteFrames
+from tui.terminal.suspend import Shell
 from tui.widgets.rows import RowPane, legible
+from tui.widgets.themes import ThemeStyles
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
 
-    from tui.incident_runs import IncidentRuns, Settings
-    from tui.keys.debugger import DebuggedRun
-    from tui.keys.drill import Drill
-    from tui.timeline_tab import TimelineTab
+    from tui.modes.debugger.controller import DebuggedRun
+    from tui.modes.debugger.timeline_tab import TimelineTab
+    from tui.modes.drill.controller import Drill
+    from tui.modes.incidents.runs import IncidentRuns, Settings
 
 PLAYBACK_PERIOD_S = 0.25
 TOAST_S = 4.0
@@ -340,7 +340,7 @@ class FaultlineApp(App[None]):
             case "palette":
                 self.action_command_palette()
             case "help":
-                from tui.screens.help import HelpScreen  # it imports the glyph tables of every screen
+                from tui.shell.help_screen import HelpScreen  # it imports the glyph tables of every screen
 
                 self.push_screen(
                     HelpScreen(self._sheet, self.painter, lambda: self.store.ui), self.keyboard.run_help_entry
@@ -357,7 +357,7 @@ class FaultlineApp(App[None]):
                 self._show_records()
 
     def _open_timeline(self) -> None:
-        from tui.timeline_tab import TimelineTab  # it imports the debugger
+        from tui.modes.debugger.timeline_tab import TimelineTab  # it imports the debugger
 
         if self._timeline is None:
             self._timeline = TimelineTab(self, self._session)

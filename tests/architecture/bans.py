@@ -24,10 +24,10 @@ PURE = (
     "cluster/check/",
     "cluster/causes/",
     "tui/state.py",
-    "tui/line_editor.py",
-    "tui/chosen.py",
-    "tui/process_order.py",
-    "tui/reduce.py",
+    "tui/shell/line_editor.py",
+    "tui/modes/incidents/reducer.py",
+    "tui/modes/incidents/process_order.py",
+    "tui/shell/reducer.py",
     "tui/select",
 )
 # The simulator's trace must be the same for the same seed, too; it may read and write files.

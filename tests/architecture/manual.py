@@ -32,13 +32,13 @@ from scenarios.catalog import cards
 from scenarios.lines import LINE_BYTES_MAX
 from tui.cli import input_lines
 from tui.cli import run as command_line
-from tui.debug_run import DebugRun
-from tui.keys.help_entries import TOPICS
-from tui.keys.table import ACTIONS
-from tui.select.drawing.signs import SHAPES
-from tui.select.help import STATES
-from tui.select.time import diagram
+from tui.modes.debugger.panes import diagram
+from tui.modes.debugger.run import DebugRun
+from tui.shell.help_entries import TOPICS
+from tui.shell.help_layout import STATES
+from tui.shell.keys import ACTIONS
 from tui.state import Moment, UiState
+from tui.widgets.drawing.node_glyphs import SHAPES
 
 DOCS = Path(__file__).parents[2] / "docs"
 _TABLE = re.compile(r"<!-- ([a-z ]+) -->\n.*?<!-- end -->", re.DOTALL)

@@ -25,7 +25,7 @@ SKELETON = (
     "tui/__init__.py",
     "tui/screens/__init__.py",
     "tui/select/__init__.py",
-    "tui/store.py",
+    "tui/shell/store.py",
     "tui/widgets/__init__.py",
 )
 
@@ -55,7 +55,7 @@ def skeleton(tree: Path) -> Path:
         ("cluster/sim/__init__.py", "import datetime", "virtual time"),
         ("tui/widgets/__init__.py", "import cluster.core.types", "views never reach"),
         ("tui/widgets/__init__.py", "import tui.screens", "tui layers"),
-        ("tui/screens/__init__.py", "import tui.store", "what paints"),
+        ("tui/screens/__init__.py", "import tui.shell.store", "what paints"),
         ("cluster/node/__init__.py", "import rich.text", "no terminal"),
         ("cluster/supervisor/__init__.py", "def f():\n    import redis.asyncio", "start light"),
         ("cluster/processes/zygote.py", "import threading", "the zygote"),

@@ -10,7 +10,7 @@ import pytest
 from scenarios.catalog import cards
 from tests.architecture.manual import DOCS, TABLES, filled
 from tui.cli import Commands
-from tui.keys.table import ACTIONS
+from tui.shell.keys import ACTIONS
 
 ROOT = Path(__file__).parents[2]
 PAGES = [ROOT / "README.md", *sorted(DOCS.glob("*.md"))]

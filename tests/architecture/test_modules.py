@@ -11,11 +11,11 @@ def test_modules_are_found_by_the_words_that_they_open_with() -> None:
             "cluster/faults/leases.py",
             '"""Every fault in force, as leases: who asked,\nwhat it does.\n\nLaw 1: nobody."""',
         ),
-        ("tui/frame.py", '"""When the screen is painted."""'),
+        ("tui/shell/frame_clock.py", '"""When the screen is painted."""'),
     ]
     assert list(lines(modules)) == [
         "cluster/faults/leases.py: Every fault in force, as leases: who asked, what it does.",
-        "tui/frame.py: When the screen is painted.",
+        "tui/shell/frame_clock.py: When the screen is painted.",
     ]
     assert list(lines(modules, ["FAULT", "lease"])) == [
         "cluster/faults/leases.py: Every fault in force, as leases: who asked, what it does."

@@ -16,16 +16,16 @@ ALLOWED = {
         "cluster/commands/quantities.py",
         "cluster/sim/overrides.py",
         "cluster/sim/setup.py:  suspected ",
-        "tui/keys/prompts.py: copy row",
-        "tui/keys/prompts.py: copy pane",
-        "tui/keys/prompts.py: copy screen",
+        "tui/shell/prompts.py: copy row",
+        "tui/shell/prompts.py: copy pane",
+        "tui/shell/prompts.py: copy screen",
     ),
     "parses a file format": (
         "cluster/check/formats/jepsen_log.py",
         "cluster/sim/repro.py: faultline repro ([1-9][0-9]{0,5})\\Z",
         "scenarios/card/alerts.py",
         "scenarios/card/demo.py: counter ",
-        "tui/pictures/drawing.py",
+        "tui/tools/screenshots/svg.py",
     ),
     "parses the output or the errors of other software": (
         "cluster/backends/",
@@ -46,9 +46,9 @@ ALLOWED = {
     ),
     "converts units and symbols in finished text for display or speech": (
         "cluster/telemetry/times.py",
-        "tui/select/spoken.py",
+        "tui/modes/lab/panes/plain_text.py",
     ),
-    "drives the real screen as a test does, and fails if a label changes": ("tui/bench/",),
+    "drives the real screen as a test does, and fails if a label changes": ("tui/tools/bench/",),
 }
 PLACES = [place for places in ALLOWED.values() for place in places]
 

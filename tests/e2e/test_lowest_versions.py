@@ -136,7 +136,7 @@ def test_every_module_can_be_imported(full):
             assert package.__file__.startswith(sys.prefix), package.__file__
             for module in pkgutil.walk_packages(package.__path__, package.__name__ + "."):
                 # The screenshot modules need development packages.
-                if not module.name.endswith(".__main__") and not module.name.startswith("tui.pictures."):
+                if not module.name.endswith(".__main__") and not module.name.startswith("tui.tools.screenshots."):
                     importlib.import_module(module.name)
     """
     full.run(full.python, "-c", program, *PACKAGES)

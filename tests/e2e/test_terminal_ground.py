@@ -10,8 +10,8 @@ import pytest
 
 from tests.e2e.fronts import environment
 from tests.tui.golden.scenes import RECORDING
-from tui.bench.terminal import Terminal
-from tui.palette import FAULTLINE, PAPER
+from tui.tools.bench.terminal import Terminal
+from tui.widgets.themes import FAULTLINE, PAPER
 
 pytestmark = pytest.mark.terminal
 

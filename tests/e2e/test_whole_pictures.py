@@ -14,8 +14,8 @@ import pytest
 
 from tests.cluster.supervisor.labs import DEADLINE_S
 from tests.e2e.fronts import ROOT, environment
-from tui.bench.screen import Screen
-from tui.bench.terminal import Terminal
+from tui.tools.bench.screen import Screen
+from tui.tools.bench.terminal import Terminal
 
 pytestmark = [pytest.mark.processes]
 

@@ -20,7 +20,7 @@ TESTS = (
     "tests/scenarios/kit/test_proxy.py::test_reset_reaches_the_server_when_the_client_has_already_reset",
     "tests/tui/cli/test_drill_seat.py",
     "tests/tui/cli/test_input_lines.py",
-    "tests/tui/test_copying.py::test_default_clipboard_is_pbcopy_only_on_macos",
+    "tests/tui/shell/test_copying.py::test_default_clipboard_is_pbcopy_only_on_macos",
 )
 
 

@@ -7,7 +7,7 @@ import asyncio
 from cluster.sim.debugger import Debugger
 from cluster.sim.setup import Setup
 from tests.cluster.causes.runs import CUT
-from tui.debug_run import DebugRun
+from tui.modes.debugger.run import DebugRun
 
 
 def opened(setup: Setup = CUT) -> DebugRun:

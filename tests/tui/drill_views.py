@@ -18,8 +18,8 @@ from scenarios.drill.seen import Change, SeenBatch
 from scenarios.watch.messages import RecordLines
 from tests.scenarios.drill.test_scoring import CURE, log
 from tests.tui.golden.kept_runs import kept
-from tui.drill_debrief import debrief_view
-from tui.drill_view import Batch, DrillView, Page, ServiceSetting
+from tui.modes.drill.debrief import debrief_view
+from tui.modes.drill.view import Batch, DrillView, Page, ServiceSetting
 
 CARD = load("stale-lock-holder").card
 PLAN = planned(CARD, cards(), 7, 2)

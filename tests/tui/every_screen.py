@@ -8,15 +8,15 @@ from contextlib import closing
 
 from cluster.session.playback import Playback
 from cluster.telemetry.view import ClusterView
-from tests.tui.select.test_every_pane import pane_of
-from tui.footer import status_rows
-from tui.screens.faults import FaultsScreen
-from tui.screens.gossip import GossipScreen
-from tui.screens.live import LiveScreen
-from tui.screens.raft import RaftScreen
-from tui.select.timeline import chapter_rows, line_rows
+from tests.tui.modes.lab.panes.test_every_pane import pane_of
+from tui.modes.lab.screens.faults import FaultsScreen
+from tui.modes.lab.screens.gossip import GossipScreen
+from tui.modes.lab.screens.live import LiveScreen
+from tui.modes.lab.screens.raft import RaftScreen
+from tui.shell.footer import status_rows
+from tui.shell.store import Store
 from tui.state import UiState
-from tui.store import Store
+from tui.widgets.replay_bar import chapter_rows, line_rows
 
 SIZES = ((80, 24), (120, 36), (200, 50))
 SCREENS = (LiveScreen, RaftScreen, GossipScreen, FaultsScreen)

@@ -14,8 +14,8 @@ from scenarios.watch.fold import fold_all
 from scenarios.watch.messages import Clock, RecordLines
 from scenarios.watch.opening import opened
 from scenarios.watch.run_view import FaultSeen, RunView
-from tui.incident_runs import card_of
-from tui.incident_view import IncidentView
+from tui.modes.incidents.runs import card_of
+from tui.modes.incidents.view import IncidentView
 
 MS = 1_000_000
 BEGAN_MS = 10_000  # on the machine's clock

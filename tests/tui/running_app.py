@@ -12,8 +12,8 @@ from tests.tui.fake_session import FakeSession
 from tests.tui.sample_raft_gossip import healthy
 from tests.tui.stand_ins import STAND_INS
 from tui.app import FaultlineApp
-from tui.pictures.still_dashboard import wait_until_painted
 from tui.state import UiState
+from tui.tools.screenshots.capture import wait_until_painted
 from tui.widgets.rows import RowPane
 
 Stage = tuple[FaultlineApp, FakeSession, Pilot[None]]

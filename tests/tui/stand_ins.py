@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cluster.telemetry.view import ClusterView
-from tui.screens.painting import Selector
+from tui.shell.painter import Selector
 from tui.state import Row, UiState
 
 PANES = (

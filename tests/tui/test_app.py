@@ -12,10 +12,10 @@ from tests.tui.fake_session import FakePlayback, FakeSession
 from tests.tui.running_app import dashboard, painted, text_of, toasts, visible
 from tests.tui.sample_raft_gossip import ZERO, cut, healthy, lab, up
 from tui.app import FaultlineApp
-from tui.mouse import node_near
-from tui.palette import THEMES
+from tui.shell.mouse import node_near
 from tui.state import Row, UiState
 from tui.widgets.rows import RowPane
+from tui.widgets.themes import THEMES
 
 # ---- keys -> commands -----------------------------------------------------------------------------------------------
 

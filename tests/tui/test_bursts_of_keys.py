@@ -19,9 +19,9 @@ from tests.tui.fake_session import FakeSession
 from tests.tui.golden.kept_runs import kept
 from tests.tui.running_app import painted, text_of
 from tests.tui.sample_raft_gossip import healthy
-from tui import incident_runs as runs_module
 from tui.app import DashboardOptions, FaultlineApp
-from tui.incident_runs import IncidentRuns, Settings
+from tui.modes.incidents import runs as runs_module
+from tui.modes.incidents.runs import IncidentRuns, Settings
 from tui.state import UiState
 
 KEYS = ("down", "down", "down", "up", "enter", "escape", "5", "v", "b", "c")

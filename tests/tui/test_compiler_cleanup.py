@@ -10,7 +10,7 @@ import sys
 import pytest
 
 from tests.cluster.supervisor.labs import DEADLINE_S
-from tui.compiler import _EXIT_WITH_PARENT
+from tui.tools.compiler import _EXIT_WITH_PARENT
 
 PARENT = "import subprocess, sys; subprocess.run([sys.executable, '-c', sys.argv[1]], start_new_session=True)"
 COMPILER = "import subprocess; cc = subprocess.Popen(['sleep', '600']); print(os.getpid(), flush=True); cc.wait()"

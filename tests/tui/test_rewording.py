@@ -19,10 +19,10 @@ from scenarios.watch.run_view import RunView
 from tests.scenarios.rewording import reword, reworded_card, scramble
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run
 from tests.tui import incident_views
-from tui.incident_runs import card_of
-from tui.incident_view import IncidentView
-from tui.screens.painting import selector
-from tui.select.incidents.values import counter_sign_and_style, sign_and_style
+from tui.modes.incidents.panes.values import counter_sign_and_style, sign_and_style
+from tui.modes.incidents.runs import card_of
+from tui.modes.incidents.view import IncidentView
+from tui.shell.painter import selector
 from tui.state import UiState
 
 SLUG = "stale-lock-holder"

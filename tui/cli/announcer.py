@@ -13,9 +13,9 @@ from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.events import CommandDone, Event
 from cluster.telemetry.view import ClusterView
-from tui.select.justnow import just_now
-from tui.select.narrator import sentence_and_hint, sentence_for_listener, situation
-from tui.select.spoken import ended, plain
+from tui.modes.lab.panes.narrator import sentence_and_hint, sentence_for_listener, situation
+from tui.modes.lab.panes.plain_text import ended, plain
+from tui.modes.lab.panes.recent_events import just_now
 
 SETTLED_US: Micros = 300 * MS  # for so long a sentence must have been true
 LATE_US: Micros = 2 * SECOND  # where it changes all the time: what is true by then

@@ -1,6 +1,6 @@
 """`faultline bench KIND`: a measurement made here and now, with the machine it was made on.
 
-Law 1: kinds are the files of `tui/bench/kinds`, loaded when asked for; this file knows none of them by name.
+Law 1: kinds are the files of `tui/tools/bench/kinds`, loaded when asked for; this file knows none of them by name.
 Law 2: a target that was missed is a figure, not an error: the exit code says only whether the measurement could be made.
 """
 
@@ -23,13 +23,13 @@ from tui.cli.exits import GOOD
 
 def kinds() -> list[str]:
     """What can be measured."""
-    import tui.bench.suites
+    import tui.tools.bench.suites
 
-    return sorted(module.name for module in pkgutil.iter_modules(tui.bench.suites.__path__))
+    return sorted(module.name for module in pkgutil.iter_modules(tui.tools.bench.suites.__path__))
 
 
 def _load(kind: str) -> ModuleType:
-    return importlib.import_module(f"tui.bench.suites.{kind}")
+    return importlib.import_module(f"tui.tools.bench.suites.{kind}")
 
 
 class Kinds(click.Group):
@@ -58,7 +58,7 @@ def command() -> None:
 
 
 def _run(name: str, kind: ModuleType, as_json: bool, parameters: dict[str, Any]) -> int:
-    from tui.bench.machine import machine, machine_line
+    from tui.tools.bench.machine import machine, machine_line
 
     # As Ctrl-C: what was started is ended in order.
     signal.signal(signal.SIGTERM, signal.default_int_handler)

@@ -29,7 +29,7 @@ def command(take_away: bool, as_json: bool) -> int:
 
     Requires a C compiler and the Python headers, and outside a checkout the 'native' extra.
     """
-    from tui.compiler import compile_modules, remove
+    from tui.tools.compiler import compile_modules, remove
 
     if take_away:
         print(

@@ -29,7 +29,7 @@ def command() -> int:
     import os
 
     from tui.cli.places import config_file, state_home
-    from tui.config import merged_config
+    from tui.shell.config import merged_config
 
     file = config_file()
     config = merged_config({}, os.environ, file, state_home())

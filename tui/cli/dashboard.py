@@ -147,7 +147,7 @@ async def _show(
 
 def _draws_ascii(ui: UiState) -> bool:
     """As `configured_app` finds it, before a theme can be looked for."""
-    from tui.config import merged_config
+    from tui.shell.config import merged_config
 
     return (
         merged_config({"signs": "ascii" if ui.ascii else ""}, os.environ, config_file(), state_home(), ("signs",)).of(
@@ -162,7 +162,7 @@ def configured_app(
 ) -> FaultlineApp:
     """The dashboard as this person has settled it; options come first."""
     from tui.app import FaultlineApp
-    from tui.config import merged_config
+    from tui.shell.config import merged_config
 
     home = state_home()
     config = merged_config({"theme": theme, "signs": "ascii" if ui.ascii else ""}, os.environ, config_file(), home)
@@ -178,8 +178,8 @@ async def run_app(
     """Until the person leaves, and everything of the dashboard's is ended. Returns the signals that came."""
     from rich.console import Console
 
-    from tui.cli.terminal_output import TerminalOutputDriver
-    from tui.config import keep_lines
+    from tui.shell.config import keep_lines
+    from tui.terminal.driver import TerminalOutputDriver
 
     # Textual catches an exception in a handler, prints it to this console, and returns normally with `return_code` set.
     app.error_console = Console(

@@ -16,12 +16,12 @@ from cluster.core.types import SECOND, Micros
 from cluster.sim.setup import FAULT_ALIASES, FAULTS, STEPS_DEFAULT, Setup, check_setup
 from cluster.telemetry.control import SEED_MAX, LabSpec
 from cluster.text.input_files import read_script, starts_with
-from tui.amounts import Duration
 from tui.cli.debug_lines import answered, drawn_svg
 from tui.cli.debug_live import answer_live
 from tui.cli.debug_screen import has_screen, show, show_live
 from tui.cli.exits import GOOD, complain
 from tui.cli.mistakes import list_if_asked
+from tui.option_types import Duration
 
 if TYPE_CHECKING:
     from cluster.causes.reader import Reader

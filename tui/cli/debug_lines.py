@@ -55,7 +55,7 @@ class Answering(Protocol):
 
 def drawn_svg(story: Story, first: int, last: int) -> Export:
     """The picture of a run. What draws it is loaded for that alone."""
-    from tui.pictures.run_diagram import export_svg
+    from tui.modes.debugger.svg_export import export_svg
 
     return export_svg(story, first, last)
 

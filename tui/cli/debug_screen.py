@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from cluster.causes.reader import Reader, Write
     from cluster.core.types import Micros
     from cluster.telemetry.control import LabSpec
-    from tui.keys.debugger import DebuggedRun
+    from tui.modes.debugger.controller import DebuggedRun
 
 
 def has_screen() -> bool:
@@ -31,7 +31,7 @@ def show(debugger: Reader[Any], source: str, other: str) -> int:
     """
     from cluster.sim.debugger import Debugger
     from tui.cli.dashboard import need_terminal
-    from tui.debug_run import DebugRun
+    from tui.modes.debugger.run import DebugRun
 
     need_terminal()
     asyncio.run(
@@ -53,7 +53,7 @@ def show_live(spec: LabSpec, write: Write, for_us: Micros) -> int:
 
 async def _shown_live(spec: LabSpec, write: Write, for_us: Micros) -> int:
     from cluster.session.debugging import debugging
-    from tui.live_debug_run import LiveDebugRun
+    from tui.modes.debugger.live_run import LiveDebugRun
 
     async with debugging(spec, write, for_us) as debugger:
         debugger.formats["svg"] = drawn_svg

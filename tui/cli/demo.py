@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING
 import click
 
 from cluster.core.errors import UsageError
-from tui.amounts import corrected_spelling
 from tui.cli.exits import GOOD, INTERRUPTED, VIOLATION
 from tui.cli.incident import RUNS, progress, runs_dir
 from tui.cli.typed_commands import as_typed
+from tui.option_types import corrected_spelling
 
 if TYPE_CHECKING:
     from scenarios.card.model import Card
@@ -121,7 +121,7 @@ def _print_playlist(stops: Iterable[str], each_s: int, runs: Path) -> None:
     """With what their last runs came to: whoever speaks wants to know whether they were rehearsed on this machine."""
     from scenarios.records.outcome import variant_name
     from scenarios.verdict.judging import last_good_pair, last_runs
-    from tui.select.demo.harm import recorded
+    from tui.modes.demo.panes.impact import recorded
 
     stops = tuple(stops)
     missing = 0

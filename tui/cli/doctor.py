@@ -30,7 +30,7 @@ from cluster.runtime import extras, native
 from cluster.runtime.platform import IS_LINUX, IS_MACOS, describe_system, sync_to_device
 from tui.cli.exits import ENVIRONMENT, GOOD
 from tui.cli.typed_commands import as_typed
-from tui.pace import incident_scale, late_ms
+from tui.modes.incidents.time_scale import incident_scale, late_ms
 
 FSYNC_SAMPLES = 20
 FSYNC_SLOW_MS = 20.0

@@ -20,7 +20,7 @@ from tui.cli.exits import GOOD, INTERRUPTED, UNKNOWN, VIOLATION
 from tui.cli.incident import SLUG_IF_ANY, progress, put, read_backends, run_options, runs_dir
 from tui.cli.places import drills_home, effects_home
 from tui.cli.typed_commands import as_typed
-from tui.pace import scale_here, scale_needed_here
+from tui.modes.incidents.time_scale import scale_here, scale_needed_here
 
 if TYPE_CHECKING:
     from scenarios.card.model import Card
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from scenarios.drill.plan import Plan
     from scenarios.drill.scoring import Log
     from scenarios.drill.shift import Shift
-    from tui.drill_run import DrillOptions, DrillRun
+    from tui.modes.drill.run import DrillOptions, DrillRun
     from tui.state import UiState
 
 Seat = Literal["trainee", "instructor", "observer"]
@@ -101,7 +101,7 @@ def command(
     from scenarios.drill.history import TakenUp
     from scenarios.drill.kinds import planned
     from scenarios.run.runner import drawn_seed
-    from tui.drill_run import DrillOptions
+    from tui.modes.drill.run import DrillOptions
 
     blind = not slug
     taken_up = None
@@ -215,7 +215,7 @@ def _drill_on_screen(asked: DrillOptions) -> int:
     """On a screen of its own. What it came to stays in the terminal."""
     from tui.cli.dashboard import need_terminal
     from tui.cli.drill_report import told
-    from tui.drill_run import DrillRun
+    from tui.modes.drill.run import DrillRun
     from tui.state import Desk, UiState
 
     need_terminal()

@@ -20,7 +20,7 @@ from scenarios.drill.scoring import Log
 from tui.cli.exits import GOOD, complain
 from tui.cli.incident import columns
 from tui.cli.places import effects_home
-from tui.select.drawing.spans import listed
+from tui.widgets.drawing.spans import listed
 
 _HEAD_MAX = 20
 _HEAD = re.compile(r"\s*\S.*?\s{2,}")

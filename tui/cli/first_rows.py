@@ -16,12 +16,12 @@ from typing import Self
 from cluster.telemetry.events import Event
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.view import ClusterView
-from tui.select import pulse, title
+from tui.modes.lab.panes import pulse, title
 from tui.state import Row, UiState
 
 TAKE = "\x1b[?1049h\x1b[?25l\x1b[2J"
 GIVE_BACK = "\x1b[?25h\x1b[?1049l"
-# The names are those of `tui.palette`; what is not here is written plainly.
+# The names are those of `tui.widgets.themes`; what is not here is written plainly.
 _LOUDNESS = {
     "title": "1",
     "heading": "1",

@@ -8,7 +8,7 @@ from __future__ import annotations
 import gc
 from collections.abc import Callable
 
-from tui.frame import Timers
+from tui.shell.frame_clock import Timers
 
 QUIET_S = 1.0
 # How many looks through the young objects make a whole one due: Python's own measure, and that for a person who never pauses.

@@ -15,11 +15,11 @@ import click
 import msgspec
 
 from cluster.core.errors import UsageError
-from tui.amounts import DecimalNumber, corrected_spelling
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION
 from tui.cli.places import runs_home
 from tui.cli.typed_commands import as_typed
-from tui.pace import scale_here, stretched_times_notice
+from tui.modes.incidents.time_scale import scale_here, stretched_times_notice
+from tui.option_types import DecimalNumber, corrected_spelling
 
 if TYPE_CHECKING:
     from scenarios.card.model import Card

@@ -31,25 +31,25 @@ from tui.cli.script_player import Steps, derive_interactive_verdict, play_once_r
 from tui.cli.script_report import script_rows
 from tui.cli.summary import farewell
 from tui.cli.typed_commands import as_typed
-from tui.config import merged_config
-from tui.incident_view import NOTHING_KNOWN
-from tui.keys.lab import CheckedCommand, weighed
-from tui.leaving import told
-from tui.select import spoken
-from tui.shell import SEND_BEFORE_SUSPEND_S, shell_waits
+from tui.modes.incidents.view import NOTHING_KNOWN
+from tui.modes.lab.controller import CheckedCommand, weighed
+from tui.modes.lab.panes import plain_text
+from tui.shell.config import merged_config
+from tui.shell.quitting import told
+from tui.shell.store import Store
 from tui.state import UiState
-from tui.store import Store
+from tui.terminal.suspend import SEND_BEFORE_SUSPEND_S, shell_waits
 
 LOOK_S = 0.1
 WELCOME = (
     "Type a command and press enter. Type help to list the commands, or enter an empty line for the cluster status."
 )
 QUESTIONS: dict[str, tuple[Callable[[ClusterView], list[str]], str]] = {
-    "": (spoken.standing, "the cluster status. You can also type status"),
-    "why": (spoken.reasons, "why there is no leader, why writes do not commit, and which followers lag"),
-    "nodes": (spoken.nodes, "the state of every node. For a single node, type its name, such as n2"),
-    "faults": (spoken.faults, "the active faults and their numbers"),
-    "events": (spoken.happened, "the most recent events"),
+    "": (plain_text.standing, "the cluster status. You can also type status"),
+    "why": (plain_text.reasons, "why there is no leader, why writes do not commit, and which followers lag"),
+    "nodes": (plain_text.nodes, "the state of every node. For a single node, type its name, such as n2"),
+    "faults": (plain_text.faults, "the active faults and their numbers"),
+    "events": (plain_text.happened, "the most recent events"),
 }
 
 
@@ -105,8 +105,8 @@ async def _listen_at_seat(session: LiveSession, steps: Steps = ()) -> int:
             task.cancel()
         await session.close()
     for label, text in script_rows(line.document() for line in seat.script.results.snapshot()):
-        say(spoken.plain(f"{label}: {text}"))
-    say(spoken.plain(f"The lab {farewell(seat.store.view)}."))
+        say(plain_text.plain(f"{label}: {text}"))
+    say(plain_text.plain(f"The lab {farewell(seat.store.view)}."))
     if session.run_dir.exists():
         say(
             f"Lab {session.run_dir.name} is still running. Run faultline attach {session.run_dir.name} to attach, or add --stop to stop it."
@@ -165,7 +165,7 @@ class Seat:
                     self._count_answer(ok=done.ok)
         except FaultlineError as error:
             self._lost = str(error)
-            say(spoken.plain(f"Lost the connection to the lab: {error}."))
+            say(plain_text.plain(f"Lost the connection to the lab: {error}."))
         self.left.set()
 
     async def announce(self) -> None:
@@ -202,7 +202,7 @@ class Seat:
             if not line:
                 self._announcer.told(self.store.view)
         elif line in self.store.view.nodes:
-            say(spoken.plain(spoken.node(self.store.view, line)))
+            say(plain_text.plain(plain_text.node(self.store.view, line)))
         else:
             self._check_and_give(line)
 
@@ -221,14 +221,14 @@ class Seat:
             problem = (
                 error.problem if isinstance(error, ParseError) else str(error)
             )  # a column number is useless when spoken
-            say(f"Error: {spoken.ended(problem)}{more}")
+            say(f"Error: {plain_text.ended(problem)}{more}")
             self._failed = USAGE
             return
         if not command.sentence or not self.asks:
             self._give(command.text)
             return
         self._command_to_confirm = command
-        say(spoken.plain(command.sentence))
+        say(plain_text.plain(command.sentence))
         say(f"Type {command.typed or 'yes'} to confirm, or enter an empty line to cancel.")
 
     def _give(self, text: str) -> None:
@@ -273,7 +273,7 @@ class Seat:
             return
         self._leaving = True
         say(
-            spoken.plain(
+            plain_text.plain(
                 f"{' '.join(ends)} Type quit again to confirm, or type keep to leave the lab running after you quit."
             )
         )

@@ -16,10 +16,10 @@ from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, SECOND, Micros, NodeId
 from cluster.telemetry.control import SEED_MAX, LabSpec
 from cluster.text.input_files import read_script
-from tui.amounts import Duration, OperationsPerSecond, corrected_spelling
 from tui.cli.damaged_log import left_out
 from tui.cli.exits import GOOD, complain
 from tui.cli.mistakes import list_if_asked
+from tui.option_types import Duration, OperationsPerSecond, corrected_spelling
 
 _TIED = "\0"  # a space at which no line may end
 

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from tui.cli.incident import SLUG, SLUG_HELP, named_backends, progress, put, read_backends, run_options, runs_dir, worst
 from tui.cli.places import effects_home
 from tui.cli.run_in_series import run_one, run_stretched
-from tui.select.drawing.spans import listed
+from tui.widgets.drawing.spans import listed
 
 if TYPE_CHECKING:
     from scenarios.card.model import Card

@@ -22,7 +22,7 @@ from tui.cli.incident import (
     tell_exits,
 )
 from tui.cli.run_in_series import run_one
-from tui.pace import busier_since
+from tui.modes.incidents.time_scale import busier_since
 
 if TYPE_CHECKING:
     from scenarios.card.model import Card
@@ -46,7 +46,7 @@ def command(
     from scenarios.records.outcome import variant_name
     from scenarios.run.runner import RunOptions, drawn_seed
     from scenarios.verdict.report import pair, words_of_pair
-    from tui.select.incidents.differences import lines_of
+    from tui.modes.incidents.panes.differences import lines_of
 
     incident = load(slug)
     kept = runs_dir(runs)

@@ -38,7 +38,7 @@ def config_file() -> Path | None:
     """None for a user without a home; nobody makes it but its user."""
     import platformdirs
 
-    from tui.config import FILE_NAME
+    from tui.shell.config import FILE_NAME
 
     folder = _own(platformdirs.user_config_path)
     return folder / FILE_NAME if folder is not None else None

@@ -16,9 +16,9 @@ from scenarios.catalog import load
 from scenarios.records.outcome import Outcome, variant_name
 from scenarios.verdict.judging import last_good_pair
 from scenarios.verdict.report import pair
-from tui.incident_runs import IncidentRuns, Settings
-from tui.incident_view import SIDES, IncidentView
-from tui.select.demo.harm import recorded
+from tui.modes.demo.panes.impact import recorded
+from tui.modes.incidents.runs import IncidentRuns, Settings
+from tui.modes.incidents.view import SIDES, IncidentView
 
 SLOW_S = 10.0  # a question to the room takes longer than that
 

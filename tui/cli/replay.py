@@ -72,8 +72,8 @@ def _tell_in_sentences(file: str) -> int:
     from cluster.telemetry.view import EMPTY
     from cluster.text.plaintext import seen
     from tui.cli.announcer import Announcer
-    from tui.select.drawing.spans import duration
-    from tui.select.spoken import plain
+    from tui.modes.lab.panes.plain_text import plain
+    from tui.widgets.drawing.spans import duration
 
     playback = opened(file)
     if playback.note:
@@ -91,7 +91,7 @@ def _tell_in_sentences(file: str) -> int:
 def _list_chapters(file: str, as_json: bool) -> int:
     """A line each, as the line of time in the dashboard counts them."""
     from tui.cli.incident import put
-    from tui.select.drawing.spans import clock
+    from tui.widgets.drawing.spans import clock
 
     if Path(file).is_dir():
         raise UsageError(f"{file} is a directory: --chapters needs a recording")

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from cluster.core.errors import EnvironmentFailed
 from tui.cli.incident import progress
-from tui.pace import scale_here, slower, stretched_times_notice
+from tui.modes.incidents.time_scale import scale_here, slower, stretched_times_notice
 
 if TYPE_CHECKING:
     from scenarios.catalog import Incident

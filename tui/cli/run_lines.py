@@ -12,10 +12,10 @@ from scenarios.watch.request import RunOptions
 from scenarios.watch.run_view import RunView, is_open
 from tui.cli.lines import say
 from tui.cli.watch_summary import leaving
-from tui.incident_runs import IncidentRuns, Settings
-from tui.incident_view import IncidentView
-from tui.select.incidents.incident_narrator import going
-from tui.select.spoken import plain
+from tui.modes.incidents.panes.narrator import going
+from tui.modes.incidents.runs import IncidentRuns, Settings
+from tui.modes.incidents.view import IncidentView
+from tui.modes.lab.panes.plain_text import plain
 
 
 class RunAnnouncer:

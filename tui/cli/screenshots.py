@@ -17,9 +17,19 @@ from cluster.core.types import SECOND
 from cluster.telemetry.control import LabSpec
 from cluster.telemetry.view import EMPTY, ClusterView
 from tui.cli.exits import GOOD
-from tui.incident_view import SIDES, IncidentView
-from tui.pictures.catalog import DEBUG_SHOT, DRILL_SHOT, FILM, INCIDENT_SHOTS, RUNS, SHOTS, IncidentShot, Run, Shot
+from tui.modes.incidents.view import SIDES, IncidentView
 from tui.state import Desk, UiState
+from tui.tools.screenshots.catalog import (
+    DEBUG_SHOT,
+    DRILL_SHOT,
+    FILM,
+    INCIDENT_SHOTS,
+    RUNS,
+    SHOTS,
+    IncidentShot,
+    Run,
+    Shot,
+)
 
 # Who stands for election first is chance: a stale leader beside a new one is there in most runs, not in all.
 TAKES = 4
@@ -42,7 +52,7 @@ def command(out: str, chosen: tuple[str, ...], recordings: str) -> int:
 
     Requires the development packages.
     """
-    from tui.pictures.drawing import needed
+    from tui.tools.screenshots.svg import needed
 
     for package in ("cairosvg", "PIL", "pyte"):
         needed(package)
@@ -72,8 +82,8 @@ def _say(text: str) -> None:
 
 
 def _photograph(run: Run, shots: list[Shot], path: Path, out: Path) -> None:
-    from tui.pictures.drawing import write
-    from tui.pictures.still_dashboard import picture_of_dashboard
+    from tui.tools.screenshots.capture import picture_of_dashboard
+    from tui.tools.screenshots.svg import write
 
     views = _views_of_shots(run, shots, path)
     for shot in shots:
@@ -84,8 +94,8 @@ def _photograph(run: Run, shots: list[Shot], path: Path, out: Path) -> None:
 
 
 def _photograph_incident(shot: IncidentShot, runs: Path, out: Path) -> None:
-    from tui.pictures.drawing import write
-    from tui.pictures.still_dashboard import picture_of_dashboard
+    from tui.tools.screenshots.capture import picture_of_dashboard
+    from tui.tools.screenshots.svg import write
 
     view = asyncio.run(_judged_pair(shot, runs))
     ui = UiState(screen=shot.screen, slug=shot.slug)
@@ -99,9 +109,9 @@ def _photograph_incident(shot: IncidentShot, runs: Path, out: Path) -> None:
 
 async def _photograph_drill(runs: Path, out: Path) -> None:
     from scenarios.drill.kinds import card_of
-    from tui.drill_run import REPORT_PERIOD_S, DrillOptions, DrillRun
-    from tui.pictures.drawing import write
-    from tui.pictures.still_dashboard import picture_of_dashboard
+    from tui.modes.drill.run import REPORT_PERIOD_S, DrillOptions, DrillRun
+    from tui.tools.screenshots.capture import picture_of_dashboard
+    from tui.tools.screenshots.svg import write
 
     shot = DRILL_SHOT
     options = DrillOptions(
@@ -138,9 +148,9 @@ async def _photograph_drill(runs: Path, out: Path) -> None:
 async def _photograph_debugger(out: Path) -> None:
     from cluster.sim.debugger import Debugger
     from cluster.sim.setup import Setup
-    from tui.debug_run import DebugRun
-    from tui.pictures.drawing import write
-    from tui.pictures.still_dashboard import picture_of_dashboard
+    from tui.modes.debugger.run import DebugRun
+    from tui.tools.screenshots.capture import picture_of_dashboard
+    from tui.tools.screenshots.svg import write
 
     shot = DEBUG_SHOT
     setup = Setup(seed=shot.seed, calm=True, clients=1, faults=(), steps=3_000, schedule=shot.schedule)
@@ -153,7 +163,7 @@ async def _photograph_debugger(out: Path) -> None:
 
 async def _judged_pair(shot: IncidentShot, runs: Path) -> IncidentView:
     """Both sides: those that are there, or a pair that is run now. A picture of anything but FAIL and PASS would show nothing."""
-    from tui.incident_runs import IncidentRuns, Settings
+    from tui.modes.incidents.runs import IncidentRuns, Settings
 
     incident_runs = IncidentRuns(
         runs, lambda view: None, lambda text, bad: _say(text), Settings(seed=shot.seed, scale=1.0)
@@ -214,7 +224,7 @@ def _record(run: Run, path: Path) -> None:
 def _views(path: Path, shots: list[Shot]) -> dict[str, ClusterView]:
     """Shot -> the view at its moment; those whose moment never came are left out."""
     from cluster.session.playback import Recording
-    from tui.pictures.moments import view_when
+    from tui.tools.screenshots.moments import view_when
 
     with contextlib.closing(Recording(str(path))) as recording:
         views = {
@@ -224,7 +234,7 @@ def _views(path: Path, shots: list[Shot]) -> dict[str, ClusterView]:
 
 
 def _film(out: Path) -> None:
-    from tui.pictures.film import record, write_gif
+    from tui.tools.screenshots.animation import record, write_gif
 
     path = out / f"{FILM.name}.gif"
     _say(f"recording {FILM.name}: {FILM.seconds:.0f} s")

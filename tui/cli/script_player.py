@@ -19,7 +19,7 @@ from cluster.telemetry.view import ClusterView
 
 if TYPE_CHECKING:
     from cluster.session.protocol import Session
-    from tui.store import Store
+    from tui.shell.store import Store
 
 Steps = Sequence[ScriptLine]
 _UNFINISHED = (CommandOutcome.NOT_RUN, CommandOutcome.NO_RESPONSE, CommandOutcome.CANCELLED)

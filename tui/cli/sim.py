@@ -30,13 +30,13 @@ from cluster.sweep.seeds import Engine, Totals, document, in_turn, processes, sw
 from cluster.telemetry.check_names import display_check
 from cluster.text.escaping import quote_path
 from cluster.text.input_files import read_script
-from tui.amounts import NumberRange, corrected_spelling
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, complain
 from tui.cli.mistakes import list_if_asked
 from tui.cli.output_files import put_in_place
 from tui.cli.script_report import format_rows, script_rows
 from tui.cli.sim_repro import replay_repro
 from tui.cli.typed_commands import as_typed
+from tui.option_types import NumberRange, corrected_spelling
 
 EPILOG = """\b
 Examples:

@@ -13,7 +13,7 @@ from cluster.telemetry.quorum import present_leader
 from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import seen
 from tui.cli.script_report import Row, format_rows, outcome_label, script_rows
-from tui.select.spoken import plain
+from tui.modes.lab.panes.plain_text import plain
 
 _TIME_ORIGINS = "counted from lab start; script times count from the first leader"
 

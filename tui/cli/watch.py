@@ -12,7 +12,7 @@ from cluster.session.idle import IdleSession
 from cluster.telemetry.view import EMPTY
 from scenarios.watch.request import RunOptions
 from tui.cli.exits import GOOD, INTERRUPTED
-from tui.incident_view import SIDES
+from tui.modes.incidents.view import SIDES
 from tui.state import UiState
 
 if TYPE_CHECKING:
@@ -56,7 +56,7 @@ async def _watch(slug: str, asked: RunOptions, runs: Path, theme: str, ui: UiSta
     from tui.app import DashboardOptions
     from tui.cli.dashboard import configured_app, run_app
     from tui.cli.watch_summary import leaving
-    from tui.incident_runs import Settings
+    from tui.modes.incidents.runs import Settings
 
     def begin(app: FaultlineApp) -> None:
         app.incident_keys.watch(asked.variant, asked.settings, without=asked.without)

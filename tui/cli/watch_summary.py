@@ -14,8 +14,8 @@ from scenarios.verdict.report import pair, words_of_pair, words_of_run
 from scenarios.watch.run_view import RunView
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN
 from tui.cli.incident import exit_code, exit_of_pair, worst
-from tui.incident_runs import ENDED, card_of
-from tui.incident_view import SIDES
+from tui.modes.incidents.runs import ENDED, card_of
+from tui.modes.incidents.view import SIDES
 
 
 def leaving(slug: str, newest: Mapping[tuple[str, str], RunView]) -> tuple[list[str], int]:

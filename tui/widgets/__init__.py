@@ -1,1 +1,1 @@
-"""Widgets: they get values and post messages, and never reach for the cluster."""
+"""Building blocks shared by all modes: row panes, drawing primitives, themes and shared panes."""

@@ -26,10 +26,10 @@ from textual.strip import Strip
 from textual.widget import Widget
 
 from cluster.text.plaintext import seen
-from tui.palette import ThemeStyles
-from tui.select.drawing.glyphs import plain
 from tui.state import Row
+from tui.widgets.drawing.glyphs import plain
 from tui.widgets.selection import Cell, Selection
+from tui.widgets.themes import ThemeStyles
 
 BLANK: Row = ()
 MARKED = Style(reverse=True)

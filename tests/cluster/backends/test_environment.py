@@ -17,7 +17,7 @@ from cluster.backends.mqtt.client import check
 from cluster.processes import ports
 from tests.cluster.backends.etcd.real import needs_etcd
 from tests.cluster.backends.servers import ROOT, embedded
-from tui.bench.rivals.etcd import Etcd
+from tui.tools.bench.baselines.etcd import Etcd
 
 PROXY_VARIABLES = ("http_proxy", "HTTP_PROXY", "https_proxy", "ALL_PROXY", "mqtt_proxy")
 

@@ -18,7 +18,7 @@ from cluster.telemetry.turns import Happening
 from cluster.text.escaping import escape_line
 from tests.cluster.causes.runs import played
 from tests.cluster.text.test_escaping import HOSTILE_TEXT, controls_in
-from tui.pictures.run_diagram import export_svg
+from tui.modes.debugger.svg_export import export_svg
 
 TURNS = played(Setup(seed=4, nodes=3, calm=True, faults=(), steps=300))[0].turns
 LAST = TURNS[-1].step
@@ -84,9 +84,9 @@ def test_svg_is_well_formed_and_has_only_its_own_elements(text):
 def test_svg_notes_come_from_the_row_count_and_not_from_the_text(monkeypatch):
     story = story_with(" and 7 more rows ")
     assert list(notes_for("svg", export_svg(story, 0, LAST))) == []
-    monkeypatch.setattr("tui.pictures.run_diagram.ROWS_MAX", 2)
+    monkeypatch.setattr("tui.modes.debugger.svg_export.ROWS_MAX", 2)
     omitted = export_svg(story, 0, LAST).rows_omitted
-    monkeypatch.setattr("tui.pictures.run_diagram.ROWS_MAX", 1)
+    monkeypatch.setattr("tui.modes.debugger.svg_export.ROWS_MAX", 1)
     export = export_svg(story, 0, LAST)
     assert export.rows_omitted == omitted + 1 > 1
     (note,) = notes_for("svg", export)

@@ -23,7 +23,7 @@ from cluster.telemetry.roster import leader_of
 from tests.cluster.node.lab import soon
 from tests.cluster.supervisor.labs import Labs, Watched, children_of, state_of
 from tests.marks import exhaustive_except
-from tui.live_debug_run import GONE, STANDS, LiveDebugRun
+from tui.modes.debugger.live_run import GONE, STANDS, LiveDebugRun
 
 pytestmark = pytest.mark.processes
 

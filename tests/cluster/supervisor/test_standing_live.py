@@ -11,7 +11,7 @@ from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import ClockGap, RoleTaken, Verdict
 from cluster.telemetry.roster import leader_of
 from tests.cluster.supervisor.labs import Labs
-from tui.select.drawing.signs import states_of
+from tui.widgets.drawing.node_glyphs import states_of
 
 pytestmark = pytest.mark.processes
 

@@ -21,8 +21,8 @@ from scenarios.drill.unfinished import kept_meanwhile
 from tests.cluster.supervisor.labs import Watched, children_of, parent_of
 from tests.scenarios.drill.fakes import FakeSession
 from tests.scenarios.faultline_runs import ROOT, faultline
-from tui.drill_run import DrillOptions, DrillRun
-from tui.drill_view import DrillView
+from tui.modes.drill.run import DrillOptions, DrillRun
+from tui.modes.drill.view import DrillView
 
 pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(300)]
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from itertools import pairwise
 
 from scenarios.suppression.bloom_skips_urls.pages import HISTORY, address, hubs
-from tui.select.incidents.picture import NAME_CELLS_MAX
+from tui.modes.incidents.panes.run_panel import NAME_CELLS_MAX
 
 
 def test_every_new_page_is_linked_and_neighbours_share_links() -> None:

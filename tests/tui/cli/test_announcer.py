@@ -9,7 +9,7 @@ from cluster.telemetry.events import CommandDone
 from cluster.telemetry.view import ClusterView, PastFault
 from tests.tui import sample_views as views
 from tui.cli.announcer import LATE_US, SETTLED_US, Announcer, answers
-from tui.select import narrator
+from tui.modes.lab.panes import narrator
 
 PAUSED = views.build(views.Stage(paused=("n3",)))
 

@@ -20,10 +20,10 @@ from scenarios.drill.debrief import postmortem
 from scenarios.drill.scoring import Remark
 from tests.cluster.text.test_escaping import HOSTILE_TEXT, MARKDOWN, controls_in
 from tests.scenarios.drill.test_history import drill
-from tui.amounts import Duration
 from tui.cli import faultline, run
 from tui.cli.exits import GOOD, USAGE
 from tui.cli.places import config_file, effects_home
+from tui.option_types import Duration
 
 ATTACK = "\x1b]0;title\x07\x9b31m\u202e\n# heading <img src=x> [link](x.html) **bold** a|b"
 READERS = [

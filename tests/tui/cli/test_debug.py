@@ -26,7 +26,7 @@ from tests.cluster.causes.reported import BEGAN, events, reports
 from tests.cluster.causes.runs import CUT, leaders, played
 from tests.cluster.telemetry.happened import opened
 from tui.cli import run
-from tui.select.time.diagram import NAMED_EVERY
+from tui.modes.debugger.panes.diagram import NAMED_EVERY
 
 CALM = ["debug", "4", "--calm", "--steps", "1500"]
 FAILING = Setup(seed=0, mistakes=("apply_before_commit",), steps=2_000)

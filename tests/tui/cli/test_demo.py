@@ -98,7 +98,7 @@ def _phase(phase: str) -> RecordLines:
 def test_a_rehearsal_says_which_pairs_are_fit_and_what_the_stage_shows_of_the_others(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr("tui.incident_runs.RunSession", Acted)
+    monkeypatch.setattr("tui.modes.incidents.runs.RunSession", Acted)
     command = ["demo", "--rehearse", "--only", "2,4", "--runs", str(tmp_path)]
     assert run(command) == GOOD
     said = capsys.readouterr().out

@@ -10,9 +10,9 @@ import pytest
 
 from cluster.core.errors import EnvironmentFailed
 from cluster.runtime import extras
-from tui import compiler
 from tui.cli import doctor, incident, run
 from tui.cli.exits import USAGE
+from tui.tools import compiler
 
 ROOT = extras.ROOT
 

@@ -13,9 +13,9 @@ from scenarios.drill import shift
 from scenarios.drill.plan import Batch
 from scenarios.drill.scoring import Played
 from scenarios.drill.seen import SeenBatch
-from tui import pace
 from tui.cli import run
 from tui.cli.exits import UNKNOWN, USAGE, VIOLATION
+from tui.modes.incidents import time_scale
 
 
 class Nobody:
@@ -56,8 +56,8 @@ def test_a_drill_with_longer_times_counts_unless_the_machine_has_no_time_even_fo
     late_ms: float, code: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
-    monkeypatch.setattr(pace, "late_ms", lambda: late_ms)
-    monkeypatch.setattr(pace, "core_share", lambda: 1.0)
+    monkeypatch.setattr(time_scale, "late_ms", lambda: late_ms)
+    monkeypatch.setattr(time_scale, "core_share", lambda: 1.0)
     monkeypatch.setattr(shift, "PACE_EVERY_S", 0.0)
     monkeypatch.setattr(
         "scenarios.drill.kinds.new_shift",

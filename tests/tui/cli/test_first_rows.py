@@ -11,10 +11,10 @@ import pytest
 
 from cluster.telemetry.events import ProcessChanged
 from tests.tui.sample_raft_gossip import healthy
-from tui.bench.screen import Screen
 from tui.cli.first_rows import GIVE_BACK, TAKE, FirstRows
-from tui.select import pulse, title
+from tui.modes.lab.panes import pulse, title
 from tui.state import UiState
+from tui.tools.bench.screen import Screen
 
 
 @pytest.fixture

@@ -15,9 +15,9 @@ from tests.tui import sample_views as views
 from tests.tui.fake_session import FakeSession
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, UNKNOWN, USAGE, VIOLATION
 from tui.cli.lines import Seat
-from tui.keys.lab import weighed
+from tui.modes.lab.controller import weighed
+from tui.shell.store import Store
 from tui.state import UiState
-from tui.store import Store
 
 
 def seated(view: ClusterView | None = None, *, observer: bool = False, asks: bool = True) -> tuple[Seat, FakeSession]:

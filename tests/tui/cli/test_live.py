@@ -9,9 +9,9 @@ import pytest
 from cluster.commands import parse
 from cluster.commands.mistakes import MISTAKES
 from cluster.commands.toggles import mistakes
-from tui.amounts import Duration
 from tui.cli import run
 from tui.cli.exits import GOOD, USAGE, complain
+from tui.option_types import Duration
 
 
 @pytest.mark.parametrize(

@@ -14,7 +14,7 @@ from scenarios.verdict.judging import judge
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run
 from tui.cli import run
 from tui.cli.exits import USAGE
-from tui.pace import incident_scale, scale_for
+from tui.modes.incidents.time_scale import incident_scale, scale_for
 
 TWICE = [charged(order, caller) for caller in ("w2", "w1") for order in ORDERS]
 

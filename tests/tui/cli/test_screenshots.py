@@ -12,7 +12,7 @@ from tests.tui.golden.scenes import RECORDING
 from tui.cli import run
 from tui.cli.exits import ENVIRONMENT, GOOD, USAGE
 from tui.cli.screenshots import command
-from tui.pictures import drawing
+from tui.tools.screenshots import svg as drawing
 
 
 def recordings(folder: Path, *names: str) -> str:

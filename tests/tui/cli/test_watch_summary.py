@@ -14,8 +14,8 @@ from tui.app import FaultlineApp
 from tui.cli import run
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION
 from tui.cli.watch_summary import leaving
-from tui.incident_runs import ENDED
-from tui.incident_view import SIDES
+from tui.modes.incidents.runs import ENDED
+from tui.modes.incidents.view import SIDES
 
 SLUG = "stale-lock-holder"
 OVER = incidents_at().runs

@@ -20,8 +20,8 @@ from scenarios.watch.fold import fold_all
 from scenarios.watch.messages import Clock, Judged, News, RecordLines
 from scenarios.watch.opening import told_of
 from scenarios.watch.run_view import RunView
-from tui.incident_runs import card_of, listed_of
-from tui.incident_view import SIDES, IncidentView, with_differences
+from tui.modes.incidents.runs import card_of, listed_of
+from tui.modes.incidents.view import SIDES, IncidentView, with_differences
 
 FILE = Path(__file__).with_name("pair.runs")
 NO_RUNS = Path(__file__).with_name("no-runs")

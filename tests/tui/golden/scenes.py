@@ -13,10 +13,10 @@ from scenarios.catalog import load
 from tests.tui.debug_runs import opened
 from tests.tui.drill_views import MOMENTS, StandingDrill
 from tests.tui.golden.kept_runs import incidents_at
-from tui.incident_view import SIDES
-from tui.pictures.moments import view_when
-from tui.pictures.still_dashboard import Picture, picture_of_dashboard
+from tui.modes.incidents.view import SIDES
 from tui.state import Demo, Desk, UiState
+from tui.tools.screenshots.capture import Picture, picture_of_dashboard
+from tui.tools.screenshots.moments import view_when
 
 FOLDER = Path(__file__).parent
 STOPS = ("stale-lock-holder", "election-storm")

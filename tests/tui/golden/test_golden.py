@@ -8,7 +8,7 @@ import pytest
 
 from cluster.telemetry.view import ClusterView
 from tests.tui.golden.scenes import COLOURED, FOLDER, SCENES, Scene, golden, shown
-from tui.screens.painting import Painter
+from tui.shell.painter import Painter
 from tui.state import UiState
 
 REMAKE = "look at the difference; when it is meant: python -m tests.tui.golden"

@@ -4,9 +4,9 @@ import pytest
 from textual.app import App, ComposeResult
 from textual.geometry import Region
 
-from tui.palette import THEMES, ThemeStyles
 from tui.state import Row
 from tui.widgets.rows import RowPane, width_of
+from tui.widgets.themes import THEMES, ThemeStyles
 
 SHEET = ThemeStyles(THEMES[0])
 

@@ -10,7 +10,7 @@ import pytest
 from cluster.check.formats import jsonl
 from cluster.check.formats.entry import HistoryEntry, Malformed
 from cluster.check.formats.records import Records
-from tui.bench.histories import REGISTER, Load, drawn
+from tui.tools.bench.histories import REGISTER, Load, drawn
 
 VALUES = (
     "[1,2]",

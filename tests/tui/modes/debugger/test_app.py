@@ -1,0 +1,116 @@
+"""The debugger on a screen: what is clicked is chosen, and another size or an answer leaves nothing behind."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+
+from cluster.session.idle import IdleSession
+from cluster.sim.setup import Setup
+from cluster.telemetry.view import EMPTY
+from tests.tui.debug_runs import opened
+from tests.tui.running_app import painted, text_of, visible
+from tui.app import DashboardOptions, FaultlineApp
+from tui.modes.debugger.panes import selection
+from tui.modes.debugger.screen import TimeScreen
+from tui.state import Moment, UiState
+
+
+async def test_a_click_chooses_a_row_and_a_second_one_opens_it() -> None:
+    run = opened()
+    await run.play()
+    app = FaultlineApp(
+        IdleSession(), EMPTY, UiState(screen="time", moment=Moment(), lab=False), staging=DashboardOptions(debugged=run)
+    )
+    async with app.run_test(size=(120, 36)) as pilot:
+        await painted(pilot)
+        lines = text_of(app, "diagram").splitlines()
+        line = next(at for at, text in enumerate(lines) if "vote: yes" in text)
+        await pilot.click("#diagram", offset=(40, line))
+        await painted(pilot)
+        assert "▸" in text_of(app, "diagram").splitlines()[line]
+        fold = next(at for at, text in enumerate(lines) if "heartbeats" in text)
+        count = len(selection.rows_of(app.store.debug, app.store.ui))
+        await pilot.click("#diagram", offset=(40, fold), times=2)
+        await painted(pilot)
+        assert len(selection.rows_of(app.store.debug, app.store.ui)) > count
+
+
+@pytest.mark.parametrize("size", [(80, 24), (120, 36)])
+async def test_the_whole_answer_can_be_seen_where_it_was_asked_for(size: tuple[int, int]) -> None:
+    run = opened()
+    await run.play()
+    app = FaultlineApp(
+        IdleSession(), EMPTY, UiState(screen="time", moment=Moment(), lab=False), staging=DashboardOptions(debugged=run)
+    )
+    async with app.run_test(size=size) as pilot:
+        await painted(pilot)
+        await pilot.press(
+            "colon", *("space" if character == " " else character for character in "why commit 21 of n1"), "enter"
+        )
+        while not app.store.debug.asked:
+            await pilot.pause()
+        await painted(pilot)
+        assert "reasons" in visible(app)
+        assert "entry 21 (term 2) is committed at n1" in text_of(app, "reasons")
+        await pilot.press(*["down"] * len(app.store.debug.reasons))
+        await painted(pilot)
+        assert "fault #1 began: partition" in text_of(app, "reasons")
+
+
+async def test_a_question_that_takes_long_is_ended_with_one_key() -> None:
+    run = opened(Setup(seed=0, mistakes=("apply_before_commit",), steps=2_000))
+    await run.play()
+    app = FaultlineApp(
+        IdleSession(), EMPTY, UiState(screen="time", moment=Moment(), lab=False), staging=DashboardOptions(debugged=run)
+    )
+    async with app.run_test(size=(80, 24)) as pilot:
+        await painted(pilot)
+        await pilot.press("colon", *"blame", "enter")
+        while not re.search(r"blame .*\besc\b", text_of(app, "narrator")):
+            await pilot.pause()
+        await pilot.press("escape")
+        while app.store.debug.busy:
+            await pilot.pause()
+        await painted(pilot)
+        assert "canceled" in text_of(app, "narrator")
+        assert not app.store.debug.asked
+
+
+async def test_comparing_takes_the_other_pane_along_and_away() -> None:
+    run = opened()
+    await run.play()
+    await run.ask("drop m260", 0)
+    await run.play()
+    app = FaultlineApp(
+        IdleSession(), EMPTY, UiState(screen="time", moment=Moment(), lab=False), staging=DashboardOptions(debugged=run)
+    )
+    async with app.run_test(size=(120, 36)) as pilot:
+        await painted(pilot)
+        assert visible(app) == {"diagram", "message", "reasons"}
+        await pilot.press("v")
+        await painted(pilot)
+        assert visible(app) == {"diagram", "other", "message", "reasons"}
+        await pilot.resize_terminal(80, 24)
+        await painted(pilot)
+        assert visible(app) == {"diagram", "other"}
+        await pilot.press("v")
+        await painted(pilot)
+        assert visible(app) == {"diagram"}
+        assert not app.complaints
+
+
+async def test_the_pane_of_causes_offers_to_go_there_only_where_it_has_any() -> None:
+    run = opened(Setup(seed=4, steps=2_000, calm=True))
+    await run.play()
+    app = FaultlineApp(
+        IdleSession(), EMPTY, UiState(screen="time", moment=Moment(), lab=False), staging=DashboardOptions(debugged=run)
+    )
+    async with app.run_test(size=(120, 36)) as pilot:
+        await painted(pilot)
+        assert isinstance(app.screen, TimeScreen)
+        assert app.screen.beside("reasons", app.store.debug, 58) == ()
+        await pilot.press("n")
+        await painted(pilot)
+        assert any("enter" in text for text, _ in app.screen.beside("reasons", app.store.debug, 58))

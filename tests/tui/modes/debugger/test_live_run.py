@@ -1,0 +1,34 @@
+"""The debugger's screen over a living cluster: what it says while that goes on."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from types import SimpleNamespace
+
+from cluster.causes.reader import Answer
+from cluster.causes.recorded_run import RecordedRun
+from tests.cluster.telemetry.happened import opened
+from tui.modes.debugger.live_run import LiveDebugRun
+
+
+class Standing:
+    """A cluster that answers at once, and never goes anywhere."""
+
+    def __init__(self) -> None:
+        self.run, self.step, self.held, self.lost = RecordedRun(opened(), over=False), 0, (), ""
+        self.view = SimpleNamespace(frozen=True, stood_us=0)
+
+    async def ask(self, line: str) -> Answer:
+        return Answer(step=0, at_us=0, future="a", text=(f"{line}: done",))
+
+
+def test_the_last_answer_is_gone_while_the_cluster_goes_on() -> None:
+    run = LiveDebugRun(Standing())  # type: ignore[arg-type]
+    seen: list[tuple[str, Sequence[str]]] = []
+    run.changed = lambda view: seen.append((view.busy, view.answer))
+    asyncio.run(run.ask("show", 0))
+    assert run.view.answer == ("show: done",)
+    asyncio.run(run.ask("go", 0))
+    assert ("go", ()) in seen
+    assert ("go", ("show: done",)) not in seen

@@ -1,0 +1,313 @@
+"""The panes of the debugger fit every size, and an election reads as a story."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from functools import cache
+
+import pytest
+from msgspec.structs import replace
+from rich.cells import cell_len
+
+from cluster.causes.diagram import FAULT
+from cluster.core.raft.descriptions import describe_role_change, describe_vote
+from cluster.core.raft.reasons import RoleReason, VoteReason, VoteRule
+from cluster.core.raft.roles import RoleEvent
+from cluster.sim.debugger import Debugger
+from cluster.sim.setup import Setup
+from cluster.telemetry.events import ProcessChanged
+from cluster.telemetry.turns import Happening
+from tests.cluster.causes.runs import CUT
+from tests.tui.debug_runs import opened, played
+from tests.tui.reading import lines
+from tui.modes.debugger.panes import selection
+from tui.modes.debugger.panes.labels import faults_and_changes
+from tui.modes.debugger.panes.narrator import told
+from tui.modes.debugger.run import drawn
+from tui.modes.debugger.view import DebugView
+from tui.shell.painter import selector
+from tui.state import Moment, UiState
+from tui.widgets.themes import THEMES, ThemeStyles
+
+PANES = ("diagram", "message", "reasons", "time_title", "time_state", "time_sentence", "time_line", "time_status")
+SIZES = ((200, 50), (118, 18), (78, 14), (60, 18), (40, 6), (7, 2), (1, 1), (80, 0))
+
+
+@cache
+def views() -> dict[str, DebugView]:
+    cut = played().view
+    return {
+        "nothing played": opened().view,
+        "cut": cut,
+        "answered": replace(cut, asked="show", answer=("n1  leader", "  a line\tof more")),
+        "wild": played(Setup(seed=3, steps=3_000)).view,
+        "fifty": played(Setup(seed=3, nodes=50, steps=3_000)).view,
+        "one": played(Setup(seed=3, nodes=1, steps=500)).view,
+    }
+
+
+@pytest.mark.parametrize("name", PANES)
+def test_rows_fit_their_pane_and_can_be_keys(name: str) -> None:
+    sheets = [ThemeStyles(theme) for theme in THEMES]
+    for seen, view in views().items():
+        for row in (0, 4, 6, 10, 10_000):
+            opened = (view.future.rows[-1].step,) if view.future.rows and row == 10 else ()
+            for ascii in (False, True):
+                ui = UiState(screen="time", moment=Moment(row=row, opened=opened, reason=3), ascii=ascii, pane=3)
+                for width, height in SIZES:
+                    rows = selector(name)(view, ui, width, height)
+                    where = (name, seen, row, width, height)
+                    assert len(rows) <= height, where
+                    for line in rows:
+                        text = "".join(span[0] for span in line)
+                        hash(line)
+                        assert cell_len(text) == len(text) <= width, (*where, text)
+                        assert not ascii or text.isascii(), (*where, text)
+                        assert all(sheet.known(style) for _, style in line for sheet in sheets), (*where, line)
+
+
+def test_an_election_is_told_in_sentences() -> None:
+    future = views()["cut"].future
+    assert told(future.story, future.rows[0]).endswith("★ leader, ● follower, ▲ candidate.")
+    sentences = [told(future.story, row) for row in future.rows[2:8]]
+    assert sentences == [
+        "n1's election timer expires (first election). A pre-vote comes first, so that a node that cannot win does not disrupt "
+        "the cluster.",
+        "n1 asks n2, n3, n4 and n5 whether it could win term 1. A pre-vote is not binding and does not start a new term.",
+        "n4 and n5 would vote for n1: with n1's own vote, that is a majority, so n1 starts term 1 and votes for itself. "
+        "The later responses from n2 and n3 are not needed.",
+        "n1 asks n2, n3, n4 and n5 for their votes in term 1. A node votes once per term, and only if the candidate's log is up to date.",
+        "n2 and n3 vote for n1: with n1's own vote, that is a majority, so n1 leads term 1. "
+        "The later responses from n4 and n5 are not needed.",
+        "n1 sends AppendEntries to n2, n3, n4 and n5 as leader of term 1: they follow it.",
+    ]
+
+
+def test_votes_that_came_before_are_counted_with_the_one_that_decides() -> None:
+    future = played(Setup(seed=4, steps=1_000)).view.future
+    decides = next(
+        row
+        for row in future.rows
+        if any((role := turn.change("role")) and role.after == "leader" for turn in row.turns)
+    )
+    assert told(future.story, decides) == (
+        "n4 votes for n3: with n5 earlier and n3's own vote, that is a majority, so n3 leads term 1."
+    )
+
+
+def _lease(leader: str, age_ms: int) -> str:
+    return describe_vote(VoteReason(VoteRule.LEADER_LEASE, leader, age_ms=age_ms))
+
+
+QUORUM_LOST = describe_role_change(RoleReason(RoleEvent.QUORUM_LOST, duration_ms=309))
+
+
+@pytest.mark.parametrize(
+    ("setup", "said"),
+    [
+        (
+            Setup(seed=0, calm=True, steps=2_000),
+            f"n1, n4 and n5 would not vote for n2: “{_lease('n4', 9)}” (n1 and n5), “",
+        ),
+        (Setup(seed=19, steps=2_000), f"n1 would not vote for n3: “{_lease('n2', 4)}”."),
+    ],
+)
+def test_whoever_refuses_a_vote_speaks_for_itself(setup: Setup, said: str) -> None:
+    """In the second run n1 has been asked three times."""
+    future = played(setup).view.future
+    assert any(told(future.story, row).startswith(said) for row in future.rows)
+
+
+@pytest.mark.parametrize(
+    ("setup", "said"),
+    [
+        (CUT, f"n1 steps down: “{QUORUM_LOST}”. A leader cannot commit without a majority."),
+        (
+            Setup(seed=2, steps=2_000),
+            "n1 has entry 5 from another term, in conflict with n4's log. n1 truncates it and appends n4's entries.",
+        ),
+        (Setup(seed=8, steps=2_000), "PreVoteResponse from n1 to n4 is lost: n4 was down."),
+    ],
+)
+def test_what_befalls_one_node_is_told_of_one(setup: Setup, said: str) -> None:
+    future = played(setup).view.future
+    assert said in [told(future.story, row) for row in future.rows]
+
+
+def test_three_nodes_on_a_small_terminal_have_whole_names_and_deeds() -> None:
+    view = played(Setup(seed=7, nodes=3, calm=True, steps=1_000)).view
+    shown = lines(selector("diagram")(view, UiState(screen="time", moment=Moment()), 78, 14))
+    assert shown[0].split() == ["n1", "●", "t0", "n2", "●", "t0", "n3", "●", "t0"]
+    assert any("▲ starts a pre-vote" in line for line in shown)
+
+
+def test_a_lost_vote_that_was_not_needed_is_told_as_such() -> None:
+    run = played()
+    elects = next(row for row in run.view.future.rows if row.took == "VoteResponse")
+    asyncio.run(run.ask(f"drop m{elects.messages[-1]}", 0))
+    future = run.view.future
+    lost = next(row for row in future.rows if elects.messages[-1] in row.messages)
+    assert told(future.story, lost).endswith("is lost: dropped by the user. n1 has enough votes without this one.")
+
+
+def test_who_gives_up_in_one_row_asks_for_no_votes_in_the_next() -> None:
+    """n1 hears the second refusal after n3 has got its last vote, and that is drawn below."""
+    view = played(Setup(seed=4, steps=1_000)).view
+    ui = UiState(screen="time", moment=selection.moment_at_step(view.future, Moment(), 546))
+    shown = lines(selector("diagram")(view, ui, 78, 14))
+    gives_up, leads, *_ = shown[next(at for at, line in enumerate(shown) if "leads term 1" in line) - 1 :]
+    assert (gives_up[12], leads[12]) == ("●", "│")
+
+
+@pytest.mark.parametrize("nodes", [5, 7])
+def test_a_lost_vote_is_told_with_what_it_leaves(nodes: int) -> None:
+    """Of seven nodes five have a vote."""
+    run = played(Setup(seed=4, nodes=nodes, calm=True, faults=(), steps=1_000))
+    place = asyncio.run(run.ask("to leader", 0))
+    assert place is not None
+    lost = asyncio.run(run.ask(f"drop m{place.message}", place.step))
+    assert lost is not None
+    future = run.view.future
+    row = next(row for row in future.rows if place.message in row.messages)
+    assert told(future.story, row).endswith("n1 has 2 votes, including its own, and needs 3.")
+
+
+def test_a_search_makes_room_for_what_made_this_future() -> None:
+    run = played()
+    asyncio.run(run.ask("drop m906", 876))
+    ui = UiState(
+        screen="time",
+        moment=selection.moment_at_step(run.view.future, Moment(), 877, 906),
+        filter="RequestVote from n4",
+    )
+    wide, narrow = (lines(selector("time_status")(run.view, ui, width, 1))[0] for width in (120, 70))
+    assert "search RequestVote from n4" in wide
+    assert "search" not in narrow
+    assert narrow.endswith("b: drop m906")
+
+
+def test_what_has_no_room_in_an_answer_is_counted() -> None:
+    view = replace(views()["cut"], asked="show", answer=tuple(f"line {number}" for number in range(9)))
+    ui = UiState(screen="time", moment=Moment(), pane=3)
+    shown = lines(selector("reasons")(view, ui, 40, 6))
+    assert shown[-2:] == [" line 3", "        … 5 more lines: ↓"]
+    assert lines(selector("reasons")(view, replace(ui, moment=Moment(reason=17)), 40, 6))[-1] == "▸line 8"
+
+
+def test_a_committed_entry_is_named_with_its_term() -> None:
+    view = views()["cut"]
+    said = []
+    for step in (860, 876, 900, 1010):
+        ui = UiState(screen="time", moment=selection.moment_at_step(view.future, Moment(), step))
+        said.append(lines(selector("time_state")(view, ui, 80, 1))[0])
+    assert said == [
+        " n1 leads term 1 · committed up to entry 20 (term 1) · all invariants hold",
+        " n1 is a stale leader of term 1 · committed up to entry 20 (term 1)",
+        " n4 leads term 2 · n1 is a stale leader · committed up to entry 21 (term 2)",
+        " n4 leads term 2 · committed up to entry 28 (term 2) · all invariants hold",
+    ]
+
+
+def test_what_led_here_and_what_came_of_it_is_marked() -> None:
+    """Below the timer that fired: PreVote, its answers, RequestVote, the votes, and the first AppendEntries."""
+    ui = UiState(screen="time", moment=Moment(row=6))
+    rows = lines(selector("diagram")(views()["cut"], ui, 118, 20))
+    assert "".join(line[8] for line in rows[3:9]) == "↑↑↑↑▸↓"
+
+
+def test_nodes_stand_by_the_sides_of_a_cut_with_a_seam_while_it_lasts() -> None:
+    view = played(Setup(seed=4, calm=True, faults=(), steps=3_000, schedule=("at 1 cut n1,n4 | rest for 420ms",))).view
+    assert _names(view, Moment()) == ["n1", "n2", "n3", "n4", "n5"]
+    assert _names(view, Moment(by_side=True)) == ["n1", "n4", "n2", "n3", "n5"]
+    (fault, over) = [place for place, row in enumerate(view.future.rows) if row.kind == FAULT][-2:]
+    ui = UiState(screen="time", moment=Moment(row=fault, by_side=True))
+    rows = lines(selector("diagram")(view, ui, 118, len(view.future.rows) + 1))[1:]
+    seam = rows[fault + 2].index("╎")
+    seen = [place for place, row in enumerate(rows) if row[seam : seam + 1] == "╎"]
+    assert len(seen) > 3
+    assert fault < min(seen) <= max(seen) < over
+
+
+def test_of_many_nodes_those_with_a_vote_are_shown_until_all_are_wanted() -> None:
+    for nodes, shown_first in ((7, 7), (12, 5)):
+        view = played(Setup(seed=4, nodes=nodes, calm=True, faults=(), steps=1_000)).view
+        assert len(_names(view, Moment())) == shown_first
+        assert _names(view, Moment(voters=True)) == ["n1", "n2", "n3", "n4", "n5"]
+        assert len(_names(view, Moment(voters=False))) == nodes
+
+
+def _names(view: DebugView, moment: Moment) -> list[str]:
+    """Above the diagram, from left to right."""
+    heading = lines(selector("diagram")(view, UiState(screen="time", moment=moment), 118, 20))[0]
+    return re.findall(r"n[0-9]+(?=[^0-9])", heading)
+
+
+@pytest.mark.parametrize("height", [4, 6, 12, 26])
+@pytest.mark.parametrize("place", [1, 6, 9])
+def test_two_futures_begin_with_the_same_row_also_where_one_has_a_line_more(height: int, place: int) -> None:
+    run = played(Setup(seed=4, calm=True, faults=(), steps=1_500))
+    won = asyncio.run(run.ask("to leader", 0))
+    assert won is not None
+    asyncio.run(run.ask(f"drop m{won.message}", won.step))
+    ui = UiState(screen="time", moment=Moment(row=place, compares=True))
+    left = lines(selector("diagram")(run.view, ui, 78, height))
+    right = lines(selector("other")(run.view, ui, 78, height + 1))
+    assert left[1][:6] == right[1][:6]
+    assert any("▸" in row for row in right)
+
+
+def test_status_row_claims_nothing_before_tracing_began() -> None:
+    run = Debugger(CUT, lambda name, data: None).run
+    run.finish()
+    run.story = run.story.behind(1_000, run.nodes)
+    run.story.happenings.insert(0, Happening(1, ProcessChanged(1, "n1", "up", 7, 1, "started")))
+    future = drawn(run)
+    view = DebugView(source="trace", futures=(future,), now=future.name)
+    (shown,) = lines(selector("time_state")(view, UiState(screen="time", moment=Moment(row=0)), 120, 1))
+    assert "leader unknown" in shown
+    assert "committed" not in shown
+    heading = lines(selector("diagram")(view, UiState(screen="time", moment=Moment(row=0)), 118, 20))[0]
+    assert re.findall(r"term (\S+)", heading) == ["?"] * 5
+    heading = lines(selector("diagram")(view, UiState(screen="time", moment=Moment(row=len(future.rows))), 118, 20))[0]
+    assert re.findall(r"term (\S+)", heading) == ["2"] * 5
+
+
+def test_message_pane_quotes_the_structured_vote_reason() -> None:
+    view = played(Setup(seed=19, steps=2_000)).view
+    responses = [row for row in view.future.rows if row.took == "PreVoteResponse"]
+    moments = [
+        selection.moment_at_step(view.future, Moment(), row.step, number)
+        for row in responses
+        for number in row.messages
+    ]
+    shown = [
+        line for at in moments for line in lines(selector("message")(view, UiState(screen="time", moment=at), 118, 20))
+    ]
+    assert any(line.startswith("rejected") and line.endswith(f"“{_lease('n2', 4)}”") for line in shown)
+
+
+def test_who_loses_its_vote_and_who_gets_one_is_told() -> None:
+    future = views()["wild"].future
+    said = [told(future.story, row) for row in future.rows]
+    assert "n1 sends entry 20 to n4: n4 leaves the cluster." in said
+    assert "n1 sends entry 21 to n4: n4 becomes a learner." in said
+    assert "n1 sends entry 22 to n4: n4 becomes a voter." in said
+
+
+@pytest.mark.parametrize(("previous_state", "said"), [("", "starts"), ("down", "starts"), ("paused", "resumes")])
+def test_a_process_that_starts_again_is_told_from_one_that_goes_on(previous_state: str, said: str) -> None:
+    assert (
+        faults_and_changes([Happening(9, ProcessChanged(9_000, "n4", "up", 7, 2, "any text"), previous_state)])
+        == f"n4 {said}"
+    )
+
+
+def test_what_a_fold_hides_is_found_in_it() -> None:
+    future = views()["wild"].future
+    hidden = 0
+    for place, row in enumerate(future.rows):
+        for one in row.inside or (row,):
+            assert {selection.place_of_message(future, (), number) for number in one.messages} <= {place}
+            hidden += len(one.messages) * bool(row.inside)
+    assert hidden > 500

@@ -1,0 +1,190 @@
+"""Key 4: the message timeline of a running lab, for operators, observers and replays."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+from textual.pilot import Pilot
+
+from cluster.core.raft.ready import Tick
+from cluster.core.types import SECOND
+from cluster.session.playback import Playback, Recording
+from cluster.telemetry.control import Caught, Turns
+from cluster.telemetry.events import Heartbeat
+from cluster.telemetry.turn_reports import encode_turn_reports, turn_note
+from cluster.telemetry.turns import FIELDS, RECORD
+from tests.cluster.telemetry.happened import fault
+from tests.tui.fake_session import FakeSession
+from tests.tui.running_app import dashboard, painted, text_of, toasts
+from tests.tui.sample_raft_gossip import healthy, mock_up
+from tui.app import FaultlineApp
+from tui.modes.debugger import lab_timeline, timeline_tab
+from tui.modes.debugger.panes import selection
+from tui.modes.debugger.screen import TimeScreen
+from tui.state import UiState
+
+NOW_US = healthy().heard_us
+
+
+class TracedSession(FakeSession):
+    """A session whose nodes report their state when the test says so."""
+
+    hear: Callable[[Turns | Caught], None] | None = None
+
+    def hear_turns(self, hear: Callable[[Turns | Caught], None]) -> None:
+        self.hear = hear
+
+    def report(self, at_us: int, *, first_input: str | Tick = RECORD) -> None:
+        """Report that n1 leads, and advance the clock so that the reports are merged."""
+        assert self.hear is not None
+        for node in healthy().nodes:
+            state = dict.fromkeys(FIELDS, 0) | {
+                "role": "leader" if node == "n1" else "follower",
+                "term": 1,
+                "vote": "n1",
+                "leader": "n1",
+            }
+            self.hear(Turns(node, encode_turn_reports([turn_note(at_us, at_us, first_input, tuple(state.values()))])))
+        self.tell(Heartbeat(at_us + SECOND // 2, 0))
+
+    def inject(self, number: int) -> None:
+        at_us = NOW_US + number * SECOND
+        self.tell(fault(number, "crash n2", at_us, targets=("n2",)), Heartbeat(at_us + SECOND // 2, 0))
+
+
+@pytest.fixture(autouse=True)
+def short_waits(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(lab_timeline, "REDRAW_S", 0.01)
+    monkeypatch.setattr(timeline_tab, "OBSERVER_WAIT_S", 0.5)
+
+
+async def until(pilot: Pilot[None], condition: Callable[[], object]) -> None:
+    async with asyncio.timeout(20):
+        while not condition():
+            await pilot.pause()
+    await painted(pilot)
+
+
+async def open_timeline(app: FaultlineApp, session: TracedSession, pilot: Pilot[None]) -> None:
+    await pilot.press("4")
+    await until(pilot, lambda: session.hear)
+    session.report(NOW_US)
+    await until(pilot, lambda: isinstance(app.screen, TimeScreen) and app.store.debug.future.story.turns)
+
+
+def fault_rows(app: FaultlineApp) -> int:
+    return sum(len(row.happenings) for row in app.store.debug.future.rows)
+
+
+async def test_key_4_starts_tracing_without_freezing_and_another_tab_leads_back() -> None:
+    session = TracedSession()
+    async with dashboard(session=session) as (app, _, pilot):
+        await open_timeline(app, session, pilot)
+        assert "[4 timeline]" in text_of(app, "title")
+        assert fault_rows(app) == 0, "running nodes are not shown as starting"
+        await pilot.press("2", "4", "1")
+        await painted(pilot)
+        assert app.store.ui.screen == "live"
+        assert session.asked == ["messages on"]
+        assert app.complaints == []
+
+
+async def test_faults_injected_on_another_tab_appear_in_the_timeline() -> None:
+    session = TracedSession()
+    async with dashboard(session=session) as (app, _, pilot):
+        await open_timeline(app, session, pilot)
+        await pilot.press("1")
+        session.inject(1)
+        await pilot.press("4")
+        await until(pilot, lambda: fault_rows(app) == 1)
+        assert "n1 ★" in text_of(app, "diagram")
+        assert "crash n2" in text_of(app, "diagram")
+
+
+async def test_faults_active_before_tracing_are_shown() -> None:
+    session, view = TracedSession(), mock_up()
+    async with dashboard(session=session, view=view) as (app, _, pilot):
+        await pilot.press("4")
+        session.report(view.heard_us)
+        await until(pilot, lambda: fault_rows(app))
+        events = [one.event for row in app.store.debug.future.rows for one in row.happenings]
+        assert {getattr(event, "id", 0) for event in events} >= set(view.faults) != set()
+
+
+async def test_selection_follows_new_rows_only_while_it_is_on_the_last_one() -> None:
+    session = TracedSession()
+    async with dashboard(session=session) as (app, _, pilot):
+        await open_timeline(app, session, pilot)
+        for number, keys, selected in ((1, (), 0), (2, (), 1), (3, ("up",), 0), (4, ("end",), 3)):
+            await pilot.press(*keys)
+            session.inject(number)
+            await until(pilot, lambda: fault_rows(app) == number)  # noqa: B023 - awaited at once
+            assert selection.place(app.store.debug, app.store.ui) == selected
+
+
+async def test_lab_commands_on_the_timeline_pass_the_dashboard_checks() -> None:
+    session = TracedSession()
+    async with dashboard(session=session) as (app, _, pilot):
+        await open_timeline(app, session, pilot)
+        await pilot.press("f", "x", "d", "space", "colon", *"crash", "space", *"n2", "enter")
+        await until(pilot, lambda: len(session.asked) == 3)
+        await pilot.press(
+            "exclamation_mark", "colon", *"crash", "space", *"n3", "enter", "colon", *"break", "space", *"off", "enter"
+        )
+        await until(pilot, lambda: "debug --live" in selection.moment(app.store.ui).notice)
+        assert session.asked == ["messages on", "freeze", "crash n2"]
+
+
+async def test_event_filter_is_not_carried_into_the_timeline_search() -> None:
+    session = TracedSession()
+    async with dashboard(UiState(filter="vote n3"), session=session) as (app, _, pilot):
+        await open_timeline(app, session, pilot)
+        assert app.store.ui.filter == ""
+
+
+async def test_observer_sees_the_timeline_if_tracing_is_on() -> None:
+    session = TracedSession(observer=True)
+    async with dashboard(session=session) as (app, _, pilot):
+        app.keyboard.do("time")
+        session.report(NOW_US, first_input=Tick())
+        await until(pilot, lambda: isinstance(app.screen, TimeScreen) and app.store.debug.future.story.turns)
+        assert not any(turn.change("role") for turn in app.store.debug.future.story.turns if turn.took != RECORD)
+        assert session.asked == []
+
+
+async def test_observer_is_told_when_tracing_is_off() -> None:
+    async with dashboard(session=TracedSession(observer=True)) as (app, _, pilot):
+        await pilot.press("4")
+        await until(pilot, lambda: toasts(app))
+        assert toasts(app) == ["no timeline: tracing is off; an operator can start it by pressing 4"]
+        assert app.store.ui.screen == "live"
+
+
+async def test_frozen_lab_stays_frozen() -> None:
+    async with dashboard(session=TracedSession(), view=replace(healthy(), frozen=True)) as (app, session, pilot):
+        await pilot.press("4")
+        await until(pilot, lambda: toasts(app) and session.asked)
+        assert "frozen" in toasts(app)[0]
+        assert (app.store.ui.screen, session.asked) == ("live", ["messages on"])
+
+
+async def test_replay_without_messages_says_how_to_record_them() -> None:
+    playback = Playback(Recording(str(Path(__file__).parents[2] / "golden" / "drill.flt")))
+    async with dashboard(UiState(mode="REPLAY"), session=playback) as (app, _, pilot):  # type: ignore[arg-type]
+        await pilot.press("4")
+        await until(pilot, lambda: toasts(app))
+        assert ":messages on" in toasts(app)[0]
+        assert app.store.ui.screen == "live"
+    await playback.close()
+
+
+async def test_standalone_debugger_has_no_tabs() -> None:
+    async with dashboard(UiState(screen="time", debugged="living", lab=False)) as (app, _, pilot):
+        await pilot.press("1")
+        await painted(pilot)
+        assert app.store.ui.screen == "time"
+        assert "timeline]" not in text_of(app, "title")

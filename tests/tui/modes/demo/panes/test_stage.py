@@ -1,0 +1,332 @@
+"""The stage over a kept pair of real runs: every step, at the sizes of a speaker's terminal."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+from msgspec.structs import replace
+from rich.cells import cell_len
+
+from scenarios.card.model import Card
+from scenarios.catalog import cards, entry, load
+from scenarios.watch.run_view import FaultSeen
+from tests.tui.golden.kept_runs import incidents_at, kept, kept_view
+from tests.tui.incident_views import DRAWN, run_of, started, storm
+from tui.modes.demo.panes.agenda import listed
+from tui.modes.demo.panes.impact import harm_of, right_values
+from tui.modes.demo.panes.lanes import LANES_MAX, lanes
+from tui.modes.demo.panes.numerals import HEIGHT, large
+from tui.modes.demo.panes.stage import MARGIN
+from tui.modes.demo.panes.steps import next_row
+from tui.modes.incidents.panes.timeline import LEGEND
+from tui.modes.incidents.runs import card_of
+from tui.modes.incidents.view import IncidentView
+from tui.shell.painter import selector
+from tui.state import Demo, UiState
+from tui.widgets.themes import THEMES, ThemeStyles
+
+SIZES = ((114, 30), (80, 18), (60, 12))
+MOMENTS = {
+    "nothing yet": kept_view(),
+    "broken runs": incidents_at(1.6, ("broken",)),
+    "broken is judged": incidents_at(0, ("broken",)),
+    "both run": incidents_at(1.6),
+    "over": incidents_at(),
+    "no card": IncidentView(),
+}
+
+
+def ui_at(step: str, **fields: object) -> UiState:
+    return UiState(screen="demo", demo=replace(Demo((kept().slug,), step=step), **fields), lab=False)
+
+
+def text_at(
+    step: str, view: IncidentView, pane: str = "stage", size: tuple[int, int] = (80, 18), **fields: object
+) -> str:
+    return "\n".join("".join(text for text, _ in row) for row in selector(pane)(view, ui_at(step, **fields), *size))
+
+
+def _without_words(view: IncidentView) -> IncidentView:
+    assert view.card is not None
+    return replace(view, card=replace(view.card, demo=None))
+
+
+@pytest.mark.parametrize("step", Demo.STEPS)
+@pytest.mark.parametrize("pane", ["stage", "stage_title", "stage_steps", "stage_sentence"])
+def test_rows_fit_and_have_styles(pane: str, step: str) -> None:
+    sheets = [ThemeStyles(theme) for theme in THEMES]
+    for moment, view in MOMENTS.items():
+        for width, height in SIZES:
+            for ascii_only in (False, True):
+                rows = selector(pane)(view, replace(ui_at(step), ascii=ascii_only), width, height)
+                assert len(rows) <= height, moment
+                for row in rows:
+                    text = "".join(part for part, _ in row)
+                    assert cell_len(text) == len(text) <= width, (moment, text)
+                    assert not ascii_only or text.isascii(), (moment, text)
+                    assert all(sheet.known(style) for _, style in row for sheet in sheets), (moment, row)
+
+
+@pytest.mark.parametrize("size", SIZES[:2])
+def test_the_question_is_whole_and_does_not_give_the_answer_away(size: tuple[int, int]) -> None:
+    view = MOMENTS["nothing yet"]
+    assert view.card is not None
+    asked = view.card.questions
+    text = text_at("question", view, size=size)
+    for part in (asked.headline, asked.guess, *(answer.text for answer in asked.guesses)):
+        assert part in text
+    plain = text_at(
+        "question", replace(view, card=replace(view.card, questions=replace(asked, headline="", guess=""))), size=size
+    )
+    for answer in asked.causes:
+        assert " ".join(answer.text.split()[:4]) in plain
+    assert view.card.title not in text_at("question", view, "stage_title", (114, 1))
+    assert view.card.title in text_at("lesson", view, "stage_title", (114, 1))
+
+
+@pytest.mark.parametrize("size", SIZES[:2])
+def test_the_number_is_what_the_card_says_on_both_sides(size: tuple[int, int]) -> None:
+    before, after = (text_at("canonical", view, size=size) for view in (incidents_at(0.5), MOMENTS["over"]))
+    demo = load(kept().slug).card.demo
+    assert demo is not None
+    assert before.count(demo.counter.title) == after.count(demo.counter.title) == 2
+    assert all(line.rstrip() in after for line in large(10))
+    assert not all(line.rstrip() in before for line in large(10))
+
+
+@pytest.mark.parametrize("size", SIZES[:2])
+def test_without_words_of_its_own_the_number_is_that_of_the_records_and_then_of_the_verdict(
+    size: tuple[int, int],
+) -> None:
+    going, over = (_without_words(view) for view in (incidents_at(1.6, ("broken",)), MOMENTS["broken is judged"]))
+    assert "charges (at most 10)" in text_at("broken", going, size=size)
+    outcome = over.runs["broken"].outcome
+    assert outcome is not None
+    text = text_at("broken", over, size=size)
+    assert all(line.rstrip() in text for line in large(outcome.violations.count))
+    assert "violations found" in text
+
+
+@pytest.mark.parametrize("size", SIZES[:2])
+def test_the_lesson_is_whole_with_what_was_turned(size: tuple[int, int]) -> None:
+    view = MOMENTS["over"]
+    assert view.card is not None
+    assert view.differences is not None
+    words = " ".join(text_at("lesson", view, size=size).split())
+    assert view.card.lesson in words
+    assert all(name in words for name in view.differences.settings)
+    assert "\u00a0" not in text_at("lesson", view, size=size)
+    values = {"broken": "off", "canonical": "on"}
+    runs = {
+        side: replace(run, toggles={f"setting_{i}": values[side] for i in range(9)}) for side, run in view.runs.items()
+    }
+    shown = text_at("lesson", replace(view, runs=runs), size=size)
+    assert shown.count("off → on") == 9, "none is torn apart"
+    assert "→\n" not in shown
+
+
+def test_without_a_counter_the_rows_in_trouble_are_counted() -> None:
+    run = incidents_at(1.6, ("broken",)).runs["broken"]
+    assert run.opened is not None
+    bare = replace(run, opened=replace(run.opened, view=replace(run.view, counter=())), counters=())
+    found = harm_of(bare)
+    assert found is not None
+    assert found.of == "of 10 orders affected"
+    assert harm_of(replace(bare, went_ns=0)) is None
+
+
+def test_every_test_for_harm_can_be_said() -> None:
+    told = {right_values(counter.bad) for card in cards() for counter in card.view.counter if counter.bad}
+    assert {"at most 10", "at least 450", "below 600", "expected 27/27"} <= told
+
+
+def test_a_fault_that_strikes_twice_has_one_line_as_long_as_both() -> None:
+    run = incidents_at().runs["broken"]
+    long = FaultSeen(0, "slow", "w1 | w2 | payd", "time", 2_000.0, run.went_ns, run.went_ns + 2_000_000_000)
+    short = replace(long, ms=100.0, ended_ns=run.went_ns + 100_000_000)
+    (alone,), (both,) = (lanes([replace(run, faults=faults)], [60], 20) for faults in ((long,), (long, short)))
+    assert both == alone
+    assert both[0][1][0].count("▒") > 20
+
+
+def test_a_crowd_is_a_few_lanes_and_a_number() -> None:
+    (drawn,) = lanes([storm()], [60], 20)
+    text = ["".join(part for part, _ in line) for line in drawn]
+    assert any(line.startswith("n50") for line in text), "the one that was killed"
+    assert [line for line in text if line][-1] == "and 47 more processes"
+    assert len([line for line in text if line]) == LANES_MAX + 1
+
+
+@pytest.mark.parametrize("slug", [card.scenario.slug for card in cards()])
+def test_no_card_has_more_to_say_than_a_small_terminal_shows(slug: str) -> None:
+    view = IncidentView(card=card_of(entry(slug)))
+    for step in ("question", "remedies", "lesson"):
+        ui = UiState(screen="demo", demo=Demo((slug,), step=step))
+        whole, small = (
+            ["".join(text for text, _ in row) for row in selector("stage")(view, ui, 80, high)] for high in (200, 18)
+        )
+        assert [line for line in small if line.strip()] == [line for line in whole if line.strip()], step
+
+
+@pytest.mark.parametrize("size", SIZES[:2])
+@pytest.mark.parametrize("step", ["canonical", "lesson"])
+@pytest.mark.parametrize("card", cards(), ids=lambda card: card.slug)
+def test_demo_lists_exactly_the_settings_that_the_fixed_run_changes(
+    card: Card, step: str, size: tuple[int, int]
+) -> None:
+    broken, fixed = card.toggles("broken"), card.toggles("canonical")
+    changed = [(name, broken[name], fixed[name]) for name in broken if broken[name] != fixed[name]]
+    assert changed
+    not_started = IncidentView(card=card_of(entry(card.slug)))
+    run = run_of(card.slug, started([proc.name for proc in card.proc]), 1_000)
+    running = replace(not_started, runs={"broken": run, "canonical": replace(run, toggles=fixed)})
+    for view in (not_started, running):
+        text = text_at(step, view, size=size, stops=(card.slug,)).partition("Changed:")[2]
+        assert re.findall(r"(\S+) (\S+) → (\S+)", text)[: len(changed) + 1] == changed
+
+
+@pytest.mark.parametrize("size", SIZES[:2])
+@pytest.mark.parametrize("step", ["broken", "canonical"])
+def test_timeline_ends_with_a_legend_of_its_symbols(step: str, size: tuple[int, int]) -> None:
+    *above, last = text_at(step, MOMENTS["over"], size=size).splitlines()
+    used = set(re.findall(r"[^\w\s.]", " ".join(line for line in above if "─" in line or "▒" in line)))
+    explained = {symbol for symbol, _, meaning in LEGEND if f"{symbol} {meaning}" in last}
+    assert {"─", "‖", "▒", "•", "┃"} <= used <= explained
+
+
+def test_a_run_that_proves_nothing_is_called_that() -> None:
+    view = MOMENTS["over"]
+    run = view.runs["canonical"]
+    assert run.outcome is not None
+    vacuous = replace(
+        view, runs={**view.runs, "canonical": replace(run, outcome=replace(run.outcome, verdict="VACUOUS"))}
+    )
+    assert "inconclusive (VACUOUS). Press A" in text_at("canonical", vacuous, "stage_sentence", (114, 2))
+    assert "inconclusive" in text_at("lesson", vacuous, "stage_sentence", (114, 2))
+
+
+@pytest.mark.parametrize(
+    ("scene", "sign"),
+    [
+        ("removed alive, at 6300 ms", "suspected"),
+        ("a storm", "with a current map: 17 of 50"),
+        ("three texts", "nistopped ght"),
+    ],
+)
+def test_an_incident_with_a_drawing_of_its_own_shows_that(scene: str, sign: str) -> None:
+    view = DRAWN[scene]
+    assert view.card is not None
+    for width, height in SIZES[:2]:
+        rows = selector("stage")(
+            view, UiState(screen="demo", demo=Demo((view.card.slug,), step="broken")), width, height
+        )
+        text = "\n".join("".join(part for part, _ in row) for row in rows)
+        assert len(rows) <= height
+        assert sign in " ".join(text.split())
+
+
+@pytest.mark.parametrize("scene", DRAWN)
+def test_side_by_side_diagrams_are_not_clipped_at_80_columns(scene: str) -> None:
+    view = DRAWN[scene]
+    both = replace(view, runs=dict.fromkeys(("broken", "canonical"), view.runs["broken"]))
+    lines = text_at("canonical", both, stops=(view.slug,)).splitlines()
+    assert not [line for line in lines if re.search(r"[^\W\d]…", line)]
+
+
+def test_what_is_recorded_says_so_and_when() -> None:
+    view = MOMENTS["over"]
+    assert "recorded" not in text_at("canonical", view, "stage_steps")
+    run = view.runs["broken"]
+    assert run.opened is not None
+    old = replace(run, opened=replace(run.opened, run_dir="/runs/20260101-091203.123-stale-lock-holder-broken"))
+    view = replace(view, runs={**view.runs, "broken": old}, ours=frozenset())
+    for width in (40, 60, 80, 114):
+        assert text_at("broken", view, "stage_steps", (width, 1)).endswith("   recorded 1 Jan 09:12")
+
+
+def test_the_clock_warns_before_the_time_is_over_and_goes_on_after_it() -> None:
+    assert "0:30 left" in text_at("broken", MOMENTS["over"], "stage_title", left_s=30)
+    assert "1:05 over" in text_at("broken", MOMENTS["over"], "stage_title", left_s=-65)
+    styles = {
+        left: dict(selector("stage_title")(MOMENTS["over"], ui_at("broken", left_s=left), 80, 1)[0])
+        for left in (31, 30)
+    }
+    assert (styles[31]["0:31 left "], styles[30]["0:30 left "]) == ("dim", "warn")
+
+
+def test_whoever_speaks_is_told_what_the_next_key_brings() -> None:
+    said = ["".join(text for text, _ in next_row(MOMENTS["over"], ui_at(step))) for step in Demo.STEPS]
+    assert len({*said}) == len(said)
+    assert said[-1] == " this is the last incident: press q to quit"
+
+
+def test_every_number_has_its_digits() -> None:
+    assert len({tuple(large(digit)) for digit in range(10)}) == 10
+    assert {len(line) for line in large(1234567890)} == {len(large(1234567890)[0])}
+    assert len(large(7)) == HEIGHT
+
+
+def test_the_list_has_a_line_for_each_incident_and_no_name() -> None:
+    told = [card.demo.headline if card.demo is not None else card.seed.task for card in cards()]
+    demo = Demo(tuple(card.slug for card in cards()), headlines=tuple(told), at=1, chosen=20, gone_s=754)
+    for width, height in SIZES:
+        lines = ["".join(text for text, _ in row) for row in listed(demo, width, height)]
+        assert len(lines) <= height
+        (chosen,) = (line for line in lines if line.startswith(" ▸"))
+        assert told[20].partition(". ")[0][:40] in chosen
+        assert "12:34 elapsed" in lines[1]
+        assert not any(card.scenario.title in line for card in cards() for line in lines)
+
+
+@pytest.mark.parametrize("card", [card for card in cards() if card.demo is not None], ids=lambda card: card.slug)
+def test_headline_and_number_have_room_in_a_small_terminal(card: Card) -> None:
+    assert card.demo is not None
+    assert len(card.demo.counter.title) <= 80 // 2 - MARGIN - 1, "one of two beside each other in a small terminal"
+    (row,) = listed(Demo((card.slug,), headlines=(card.demo.headline,)), 80, 18)[3:]
+    assert "".join(text for text, _ in row).rstrip(".").endswith(card.demo.headline.partition(". ")[0].rstrip("."))
+
+
+def test_whoever_speaks_sees_whether_the_next_side_is_up() -> None:
+    view = MOMENTS["over"]
+    waiting = replace(view.runs["canonical"], phase="waiting", went_ns=0, outcome=None)
+    for step, runs, more, said in (
+        ("remedies", {"canonical": waiting}, {}, "ready"),
+        ("remedies", {}, {"going": ("broken",), "waiting": ("canonical",)}, "after the broken run"),
+        (
+            "remedies",
+            {},
+            {"going": ("broken",), "waiting": ("canonical",), "expected_s": {"broken": 9.0}},
+            "in about 9 s",
+        ),
+        (
+            "remedies",
+            {"broken": view.runs["broken"]},
+            {"going": ("broken",), "waiting": ("canonical",), "expected_s": {"broken": 9.0}},
+            "in a moment",
+        ),
+        ("remedies", {}, {"waiting": ("canonical",)}, "starting"),
+        ("question", {}, {"waiting": ("broken", "canonical")}, "starting"),
+        ("question", {"broken": waiting}, {}, "ready"),
+        ("broken", {}, {}, "possible fixes"),
+        ("remedies", view.runs, {}, "the fixed run"),
+    ):
+        row = next_row(replace(view, runs=runs, **more), ui_at(step))
+        assert "".join(text for text, _ in row).endswith(said)
+
+
+def test_whoever_speaks_sees_whether_the_room_has_seen_the_whole_run() -> None:
+    over, going = (
+        MOMENTS["over"],
+        replace(MOMENTS["both run"], going=("broken", "canonical"), expected_s={"broken": 9.0, "canonical": 9.0}),
+    )
+    for step in ("broken", "canonical"):
+        for view, said in (
+            (over, "this run has finished"),
+            (going, f"this run is in progress, about {going.left_s(step):.0f} s left"),
+            (replace(going, going=()), "this run is in progress"),  # a recorded one
+            (replace(going, runs={step: replace(going.runs[step], phase="ending")}), "checking this run's records"),
+        ):
+            row = "".join(text for text, _ in next_row(view, ui_at(step)))
+            assert row.endswith(said)
+            assert len(row) <= 80

@@ -1,0 +1,72 @@
+"""A talk in the app, over one real pair of runs: from the question to the lesson with one key."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from cluster.session.idle import IdleSession
+from cluster.telemetry.view import EMPTY
+from scenarios.catalog import load
+from tests.tui.running_app import painted, text_of
+from tui.app import DashboardOptions, FaultlineApp
+from tui.modes.demo.screen import DemoScreen
+from tui.modes.incidents.view import IncidentView
+from tui.state import Demo, UiState
+
+pytestmark = [pytest.mark.processes, pytest.mark.timeout(180)]
+
+
+async def test_what_was_opened_by_mistake_goes_with_the_next_key() -> None:
+    ui = UiState(screen="demo", demo=Demo(("stale-lock-holder",)), lab=False)
+    app = FaultlineApp(IdleSession(), EMPTY, ui)
+    async with app.run_test(size=(80, 24)) as pilot:
+        await painted(pilot)
+        for opens, closes in (("question_mark", "n"), ("question_mark", "pagedown"), ("T", "n")):
+            theme = app.theme
+            await pilot.press(opens)
+            await painted(pilot)
+            assert not isinstance(app.screen, DemoScreen)
+            await pilot.press(closes)
+            await painted(pilot)
+            assert isinstance(app.screen, DemoScreen)
+            assert app.theme == theme
+    assert app.store.ui.demo == ui.demo
+
+
+async def test_one_key_plays_a_real_pair(tmp_path: Path) -> None:
+    ui = UiState(screen="demo", demo=Demo(("stale-lock-holder",)), lab=False)
+    app = FaultlineApp(
+        IdleSession(), EMPTY, ui, staging=DashboardOptions(tmp_path, begin=lambda app: app.demo_keys.enter())
+    )
+    changed = asyncio.Event()
+    app.store.listen(changed.set)
+
+    async def until(seen: Callable[[IncidentView], object]) -> None:
+        while not seen(app.store.incidents):
+            changed.clear()
+            await changed.wait()
+
+    async with app.run_test(size=(80, 24)) as pilot:
+        await until(lambda known: len(known.runs) == 2 and all(run.phase == "waiting" for run in known.runs.values()))
+        await painted(pilot)
+        card = load("stale-lock-holder").card
+        assert card.demo is not None
+        assert card.demo.question in text_of(app, "stage")
+        await pilot.press("n")
+        await until(lambda known: known.runs["broken"].outcome)
+        assert app.store.incidents.runs["canonical"].phase == "waiting"
+        await painted(pilot)
+        harm = next(sentence.says for sentence in card.demo.say if sentence.on == "counter > 0")
+        assert harm.format(number=10) in " ".join(text_of(app, "narrator").split())
+        await pilot.press("n", "n")
+        await until(lambda known: known.differences)
+        await pilot.press("n")
+        await painted(pilot)
+        assert " ".join(card.drill.lesson.split()) in " ".join(text_of(app, "stage").split())
+        assert "10 violations in the broken run" in text_of(app, "narrator")
+        assert not app.complaints
+    await app.incident_runs.close()

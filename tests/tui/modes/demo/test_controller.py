@@ -1,0 +1,356 @@
+"""The keys of a talk: one plays it, and no other does harm."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Coroutine
+from pathlib import Path
+from typing import Any
+
+from msgspec.structs import replace
+
+from cluster.core.errors import UsageError
+from cluster.telemetry.view import EMPTY
+from scenarios.card.questions import letter_of
+from tests.tui.golden.kept_runs import incidents_at
+from tests.tui.reading import whole
+from tui.modes.demo.controller import LATE_S, LONG_S, DemoKeys
+from tui.modes.demo.panes.steps import next_row
+from tui.modes.incidents.view import IncidentView
+from tui.shell.keyboard import Keyboard
+from tui.shell.keys import ACTIONS, offered
+from tui.shell.painter import selector
+from tui.shell.store import Store
+from tui.state import Demo, UiState
+
+STOPS = ("stale-lock-holder", "election-storm")
+
+
+class Shown:
+    """Takes note of which recorded pairs are played."""
+
+    def __init__(self, asked: list[str]) -> None:
+        self._pairs_requested = asked
+
+    def go(self, side: str) -> None:
+        pass
+
+    def end(self) -> None:
+        pass
+
+    def stand(self, *, still: bool) -> None:
+        pass
+
+    async def play(self, slug: str, pair: tuple[Path, Path], told: list[str], pace: float) -> None:
+        self._pairs_requested.append(f"show {' '.join(map(str, pair))}{f', {told[0]} is told' if told else ''}")
+
+
+class Stage:
+    """The keyboard before a stage, whose runs go on until they are ended."""
+
+    def __init__(self) -> None:
+        self.store = Store(EMPTY, UiState(screen="demo", demo=Demo(STOPS), lab=False))
+        self.asked: list[str] = []
+        self.said: list[str] = []
+        self.opened: list[str] = []
+        self.left = 0
+        self._tasks: list[asyncio.Task[None]] = []
+        self._over = asyncio.Event()
+        self.kept: tuple[Path, ...] = ()
+        self.keys = DemoKeys(self.store, self, self)  # type: ignore[arg-type]
+        self.keys._playback = Shown(self.asked)  # type: ignore[assignment]
+        self.keyboard = Keyboard(self.store, self, demo=self.keys)  # type: ignore[arg-type]
+
+    async def press(self, *keys: str) -> Demo:
+        for key in keys:
+            self.keyboard.press(key)
+            await self.settled()
+        assert self.store.ui.demo is not None
+        return self.store.ui.demo
+
+    async def settled(self) -> None:
+        for _ in range(10):
+            await asyncio.sleep(0)
+
+    def close(self) -> None:
+        for task in self._tasks:
+            task.cancel()
+
+    # ---- runs
+
+    def turn_to(self, slug: str) -> None:
+        self.asked.append(slug)
+
+    async def run(self, slug: str, sides: tuple[str, ...], *, waits: bool = False) -> None:
+        self.asked.append("set up" if waits else "run")
+        self._over.clear()
+        await self._over.wait()
+
+    async def recorded(self, slug: str) -> tuple[Path, ...]:
+        if not self.kept:
+            raise UsageError("none is kept")
+        return self.kept
+
+    @property
+    def view(self) -> IncidentView:
+        return self.store.incidents
+
+    def know(self, view: IncidentView) -> None:
+        self.store.incidents = view
+
+    async def end(self) -> None:
+        self._over.set()
+
+    def go(self, side: str) -> None:
+        self.asked.append(f"go {side}")
+
+    def stand(self, *, still: bool) -> None:
+        self.asked.append("stand" if still else "go on")
+
+    # ---- dashboard
+
+    def begin(self, deed: Coroutine[Any, Any, None], name: str) -> None:
+        async def guarded() -> None:
+            try:
+                await deed
+            except UsageError as error:
+                self.said.append(str(error))
+
+        self._tasks.append(asyncio.get_running_loop().create_task(guarded(), name=name))
+
+    def say(self, text: str, *, bad: bool = False) -> None:
+        self.said.append(text)
+
+    def open(self, what: str) -> None:
+        self.opened.append(what)
+
+    def copy(self, what: str) -> None:
+        self.opened.append(what)
+
+    def leave(self) -> None:
+        self.left += 1
+
+
+async def entered() -> Stage:
+    stage = Stage()
+    stage.keys.enter()
+    await stage.settled()
+    return stage
+
+
+async def test_one_key_plays_the_talk() -> None:
+    stage = await entered()
+    assert stage.asked == ["stale-lock-holder", "set up"]
+    steps = [(await stage.press("n")).step for _ in Demo.STEPS[1:]]
+    assert steps == [*Demo.STEPS[1:]]
+    assert stage.asked[2:] == ["go broken", "go canonical"]
+    assert (await stage.press("n")).slug == "election-storm"
+    assert stage.asked[4:] == ["election-storm", "set up"]
+    stage.close()
+
+
+async def test_who_presses_the_letter_of_an_answer_does_no_harm() -> None:
+    stage = await entered()
+    for step in ("question", "broken", "remedies"):
+        before = [*stage.asked]
+        demo = await stage.press(*(letter_of(place) for place in range(4)))
+        assert (demo.step, stage.asked) == (step, before)
+        await stage.press("n")
+    stage.close()
+
+
+async def test_going_back_does_nothing_to_a_run() -> None:
+    stage = await entered()
+    demo = await stage.press("n", "p", "p", "pageup")
+    assert demo.step == "question"
+    assert stage.asked == ["stale-lock-holder", "set up", "go broken"]
+    stage.close()
+
+
+async def test_a_clean_stage_has_new_runs_and_all_its_time() -> None:
+    stage = await entered()
+    await stage.press("n", "n", "n")
+    stage.store.ui = replace(stage.store.ui, demo=replace(stage.store.ui.demo, left_s=7))
+    demo = await stage.press("A")
+    assert (demo.slug, demo.step, demo.left_s) == ("stale-lock-holder", "question", demo.each_s)
+    assert stage.asked[-2:] == ["stale-lock-holder", "set up"]
+    stage.close()
+
+
+async def test_a_clean_stage_does_not_tell_what_became_of_the_runs_before_it() -> None:
+    stage = await entered()
+    stage.store.incidents = over = incidents_at()
+    await stage.press("n", "n", "n")
+    stage.keyboard.press("A")
+    await asyncio.sleep(0)
+    broken = replace(over.runs["broken"], outcome=None, lost="it was stopped early")
+    stage.store.incidents = replace(over, runs={"broken": broken})
+    shown = [selector(pane)(stage.store.incidents, stage.store.ui, 80, 18) for pane in ("stage", "stage_sentence")]
+    assert "stopped early" not in whole([row for rows in shown for row in rows])
+    assert "starting" in whole([next_row(stage.store.incidents, stage.store.ui)])
+    await stage.settled()
+    assert stage.store.ui.demo is not None
+    assert not stage.store.ui.demo.clears
+    stage.close()
+
+
+async def test_of_several_incidents_in_a_row_only_the_last_is_set_up() -> None:
+    stage = await entered()
+    for key in ("N", "P", "A", "N"):
+        stage.keyboard.press(key)
+    stage.keyboard.press("n")  # before anything of it is up
+    await stage.settled()
+    assert stage.asked[2:] == ["go broken", "election-storm", "go broken", "set up"]
+    stage.close()
+
+
+async def test_a_recorded_pair_takes_the_place_of_what_runs_only_where_there_is_one() -> None:
+    stage = await entered()
+    await stage.press("n", "V")
+    assert stage.said == ["none is kept"]
+    assert not stage._over.is_set()
+    stage.kept = (Path("broken"), Path("canonical"))
+    demo = await stage.press("V")
+    assert stage.asked[-1] == "show broken canonical"
+    assert stage._over.is_set()
+    assert demo.step == "broken"
+    stage.close()
+
+
+async def test_no_key_of_a_lab_or_a_run_is_there() -> None:
+    stage = await entered()
+    before = stage.store.ui
+    own = {key for action in offered(before) for key in action.keys}
+    for key in sorted({key for action in ACTIONS for key in action.keys} - own):
+        await stage.press(key)
+    assert stage.store.ui == before
+    assert (stage.asked, stage.said, stage.opened, stage.left) == (["stale-lock-holder", "set up"], [], [], 0)
+    stage.close()
+
+
+async def test_one_q_does_not_empty_the_screen() -> None:
+    stage = await entered()
+    await stage.press("q", "p", "q")
+    assert stage.left == 0
+    await stage.press("q")
+    assert stage.left == 1
+    stage.store.incidents = IncidentView(going=("broken",))  # then it is asked what ends with it, as everywhere
+    await stage.press("p", "q")
+    assert stage.left == 2
+    stage.close()
+
+
+async def test_the_ends_of_the_talk_are_told() -> None:
+    stage = await entered()
+    await stage.press("P", "N", "N")
+    assert stage.said == ["this is the first incident", "this is the last incident: press q to quit"]
+    stage.close()
+
+
+async def test_the_list_goes_to_any_incident_and_away_with_any_other_key() -> None:
+    stage = await entered()
+    assert (await stage.press("escape")).chosen == 0
+    assert (await stage.press("down", "down", "up", "down")).chosen == 1
+    demo = await stage.press("enter")
+    assert (demo.slug, demo.chosen, demo.step) == ("election-storm", -1, "question")
+    assert stage.asked[2:] == ["election-storm", "set up"]
+    for key in ("n", "escape", "A", "q", "pagedown", "enter"):
+        assert (await stage.press("escape", key)) == demo
+    assert len(stage.asked) == 4
+    assert (await stage.press("enter")).step == "broken"
+    stage.close()
+
+
+def _came_to(verdict: str, side: str = "broken") -> IncidentView:
+    """One side of a real pair, with another verdict."""
+    view = incidents_at(0, (side,))
+    run = view.runs[side]
+    assert run.outcome is not None
+    return replace(view, runs={side: replace(run, outcome=replace(run.outcome, verdict=verdict))})
+
+
+async def test_a_run_that_proves_nothing_gives_way_to_a_pair_that_did_but_only_once_its_step_has_come() -> None:
+    stage = await entered()
+    stage.kept = (Path("broken"), Path("canonical"))
+    stage.store.incidents = _came_to("VACUOUS")
+    stage.keys.replace_failing_run()
+    await stage.settled()
+    assert stage.said == []
+    await stage.press("n")
+    for _ in range(3):
+        stage.keys.replace_failing_run()
+        await stage.settled()
+    assert stage.said == ["the broken run ended with VACUOUS: showing a recording instead"]
+    assert stage.asked[-1] == "show broken canonical"
+    assert stage.asked.count("show broken canonical") == 1
+    stage.close()
+
+
+async def test_a_run_that_comes_to_what_it_should_stays_and_so_does_one_without_a_better() -> None:
+    for verdict, kept_runs in (("FAIL", (Path("a"), Path("b"))), ("ERROR", ())):
+        stage = await entered()
+        stage.kept = kept_runs
+        stage.store.incidents = _came_to(verdict)
+        await stage.press("n")
+        stage.keys.replace_failing_run()
+        await stage.settled()
+        assert stage.said == []
+        assert stage.asked[-1] == "go broken"
+        stage.close()
+
+
+async def test_a_run_that_does_not_begin_is_waited_for_ten_seconds() -> None:
+    stage = await entered()
+    stage.kept = (Path("broken"), Path("canonical"))
+    stage.store.incidents = replace(incidents_at(0.5, ("broken",)), runs={})
+    await stage.press("n")
+    for seconds in range(1, LATE_S + 2):
+        stage.keys.replace_failing_run()
+        await stage.settled()
+        assert bool(stage.said) == (seconds > LATE_S)
+    assert stage.asked[-1] == "show broken canonical"
+    stage.close()
+
+
+async def test_a_recorded_talk_runs_nothing() -> None:
+    stage = Stage()
+    stage.kept = (Path("broken"), Path("canonical"))
+    assert stage.store.ui.demo is not None
+    stage.store.ui = replace(stage.store.ui, demo=replace(stage.store.ui.demo, recorded=True))
+    stage.keys.enter()
+    await stage.settled()
+    await stage.press("n", "N")
+    assert [asked for asked in stage.asked if not asked.startswith("go")] == [
+        "stale-lock-holder",
+        "show broken canonical",
+        "election-storm",
+        "show broken canonical",
+    ]
+    stage.close()
+
+
+async def test_what_stands_goes_on_with_the_same_key_or_with_the_next_step() -> None:
+    stage = await entered()
+    assert not (await stage.press("space")).stands
+    stage.store.incidents = incidents_at(0.5, ("broken",))
+    assert (await stage.press("n", "space")).stands
+    assert not (await stage.press("space")).stands
+    demo = await stage.press("space", "n")
+    assert (demo.stands, demo.step) == (False, "remedies")
+    assert stage.asked[3:] == ["stand", "go on", "stand", "go on"]
+    stage.close()
+
+
+async def test_a_run_that_would_take_too_long_gives_way_before_it_begins() -> None:
+    stage = await entered()
+    stage.kept = (Path("broken"), Path("canonical"))
+    for about_s, said in (
+        (LONG_S, []),
+        (98.0, ["the run would take 98 s on this busy machine: showing a recording instead"]),
+    ):
+        stage.store.incidents = replace(incidents_at(0.5), runs={}, expected_s={"broken": about_s})
+        stage.keys.replace_failing_run()
+        await stage.settled()
+        assert stage.said == said
+    assert stage.asked[-1] == "show broken canonical"
+    stage.close()

@@ -1,0 +1,92 @@
+"""A recorded pair on the stage: each side waits for its step, and comes to the verdict that it had."""
+
+from __future__ import annotations
+
+import asyncio
+from pathlib import Path
+
+import pytest
+
+from scenarios.records import RecordsBroken
+from scenarios.watch import opening
+from tests.tui.golden.kept_runs import kept, kept_view
+from tui.modes.demo.playback import PairPlayback
+from tui.modes.incidents.view import IncidentView
+
+PAIR = (Path("broken"), Path("canonical"))
+FAST = 0.05
+
+
+class Front:
+    def __init__(self) -> None:
+        self.view = kept_view()
+        self.told: list[IncidentView] = []
+        self._bell = asyncio.Event()
+
+    def know(self, view: IncidentView) -> None:
+        self.view = view
+        self.told.append(view)
+        self._bell.set()
+
+    async def until_told(self) -> None:
+        self._bell.clear()
+        await self._bell.wait()
+
+
+@pytest.fixture
+def front(monkeypatch: pytest.MonkeyPatch) -> Front:
+    monkeypatch.setattr(opening, "told_of", lambda _card, run_dir: kept().news[run_dir.name])
+    return Front()
+
+
+async def test_each_side_begins_with_its_step_and_ends_with_its_verdict(front: Front) -> None:
+    playback = PairPlayback(front)
+    playing = asyncio.create_task(playback.play(kept().slug, PAIR, pace=FAST))
+    await front.until_told()
+    assert {run.phase for run in front.view.runs.values()} == {"waiting"}
+    assert not any(run.went_ns for run in front.view.runs.values())
+    playback.go("broken")
+    while front.view.runs["broken"].outcome is None:
+        await front.until_told()
+    assert front.view.runs["canonical"].phase == "waiting"
+    playback.go("canonical")
+    await playing
+    assert [run.outcome.verdict for run in front.view.runs.values() if run.outcome is not None] == ["FAIL", "PASS"]
+    assert front.view.differences is not None
+    assert all(front.view.earlier(side) for side in front.view.runs)
+    assert len({view.runs["broken"].now_ns for view in front.told}) > 2
+
+
+async def test_what_the_room_has_seen_is_there_at_once(front: Front) -> None:
+    playback = PairPlayback(front)
+    playing = asyncio.create_task(playback.play(kept().slug, PAIR, told=("broken",)))
+    while not any(run.outcome for run in front.view.runs.values()):
+        await front.until_told()
+    assert front.view.runs["canonical"].phase == "waiting"
+    playback.end()
+    await playing
+
+
+async def test_what_stands_still_goes_on_where_it_stood(front: Front) -> None:
+    playback = PairPlayback(front)
+    playing = asyncio.create_task(playback.play(kept().slug, PAIR, pace=FAST))
+    playback.go("broken")
+    while not (front.view.runs and front.view.runs["broken"].went_ns):
+        await front.until_told()
+    playback.stand(still=True)
+    await front.until_told()
+    stood_ns = front.view.runs["broken"].now_ns
+    for _ in range(5):
+        await front.until_told()
+    assert front.view.runs["broken"].now_ns == stood_ns
+    playback.stand(still=False)
+    while front.view.runs["broken"].outcome is None:
+        await front.until_told()
+    playback.end()
+    await playing
+
+
+async def test_what_cannot_be_read_is_raised(front: Front, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.undo()
+    with pytest.raises(RecordsBroken, match="is missing"):
+        await PairPlayback(front).play(kept().slug, PAIR)

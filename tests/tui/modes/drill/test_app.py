@@ -1,0 +1,114 @@
+"""A drill at its desk, for real: from the first batch over the page and the cure to the debrief, by keys alone."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from cluster.session.idle import IdleSession
+from cluster.telemetry.view import EMPTY
+from scenarios.catalog import cards, load
+from scenarios.drill.plan import planned
+from scenarios.drill.seen import SeenProcess
+from tests.tui.running_app import painted, text_of
+from tui.app import DashboardOptions, FaultlineApp
+from tui.modes.drill.run import DrillOptions, DrillRun
+from tui.modes.drill.view import DrillView
+from tui.state import Desk, UiState
+
+pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(300)]
+
+CARD = load("stale-lock-holder").card
+SEED = next(seed for seed in range(100) if planned(CARD, cards(), seed, 2).batches[2].struck)
+
+
+async def test_a_drill_is_cured_by_keys(tmp_path: Path) -> None:
+    drill = DrillRun(DrillOptions(CARD, 2, 0, SEED, 0.5, {}, tmp_path / "runs", tmp_path / "drills", None, blind=True))
+
+    def begin(app: FaultlineApp) -> None:
+        assert app.keyboard.drill is not None
+        app.keyboard.drill.enter()
+
+    app = FaultlineApp(
+        IdleSession(),
+        EMPTY,
+        UiState(screen="desk", desk=Desk(), lab=False),
+        staging=DashboardOptions(drill=drill, begin=begin),
+    )
+    changed = asyncio.Event()
+    app.store.listen(changed.set)
+
+    async def until(seen: Callable[[DrillView], object]) -> None:
+        while not seen(app.store.drill):
+            changed.clear()
+            await changed.wait()
+
+    async with app.run_test(size=(120, 36)) as pilot:
+        await until(lambda view: view.pages)
+        await pilot.press("a", "m")
+        place = next(i for i, lever in enumerate(app.store.drill.levers) if lever.name == "fencing")
+        await pilot.press(*["down"] * place, "right", "enter")
+        await pilot.press("d", "abcdefgh"[app.store.drill.answers.index(CARD.drill.right)], "enter")
+        await until(lambda view: view.recovered)
+        assert CARD.slug not in "".join(
+            text_of(app, pane) for pane in ("title", "pulse", "page", "changes", "log", "narrator", "status")
+        )
+        await pilot.press("D", "enter", *"asleep", "enter")
+        await until(lambda view: view.debrief)
+        await painted(pilot)
+        assert "root cause identified" in text_of(app, "narrator")
+        assert "pause w1" in text_of(app, "happened")
+        assert "Your summary asleep" in " ".join(text_of(app, "lesson").split())
+        assert not app.complaints
+    assert drill.last is not None
+    assert drill.last.well
+    assert len([*(tmp_path / "drills").glob("*.json")]) == 1
+    await drill.close()
+
+
+async def test_leaving_in_the_middle_leaves_nothing_behind(tmp_path: Path) -> None:
+    drill = DrillRun(DrillOptions(CARD, 2, 0, SEED, 0.5, {}, tmp_path / "runs", tmp_path / "drills", None, blind=True))
+    seen = asyncio.Event()
+    drill.changed = lambda view: seen.set() if view.batches and view.batches[-1].seen.processes else None
+    async with asyncio.TaskGroup() as tasks:
+        tasks.create_task(drill.play())
+        await seen.wait()
+        pids = [process.pid for process in drill.view.batches[-1].seen.processes]
+        await drill.close()
+    assert not any(map(_lives, pids))
+    assert not [*(tmp_path / "drills").iterdir()]
+
+
+def _lives(pid: int) -> bool:
+    try:
+        os.kill(pid, 0)
+    except ProcessLookupError:
+        return False
+    return True
+
+
+async def test_a_process_is_killed_and_started_again(tmp_path: Path) -> None:
+    drill = DrillRun(DrillOptions(CARD, 2, 0, SEED, 1.0, {}, tmp_path / "runs", None, None, blind=True))
+    changed = asyncio.Event()
+    drill.changed = lambda view: changed.set()
+
+    async def until(starts: int) -> None:
+        while not any(one.name == "payd" and one.up and one.starts == starts for one in _processes(drill.view)):
+            changed.clear()
+            await changed.wait()
+
+    async with asyncio.TaskGroup() as tasks:
+        tasks.create_task(drill.play())
+        await until(1)
+        drill.give("restart payd")
+        await until(2)
+        assert [change.text for change in drill.view.changes] == ["restarted payd"]
+        await drill.close()
+
+
+def _processes(view: DrillView) -> tuple[SeenProcess, ...]:
+    return view.batches[-1].seen.processes if view.batches else ()

@@ -1,0 +1,60 @@
+"""Large cells: every row has one of the same size at the same place, and says in writing what its colour says."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+
+from tests.tui.incident_views import storm, view_of
+from tests.tui.reading import lines, style_of
+from tui.modes.incidents.panes import broken, cells
+from tui.state import UiState
+
+NAMES = [f"n{number}" for number in range(1, 51)]
+UI = UiState(screen="run", slug="gossip-storm")
+
+
+@pytest.mark.parametrize(("width", "room"), [(98, 20), (78, 8), (58, 9), (58, 6), (40, 9)])
+def test_all_cells_are_there_as_large_as_there_is_room(width: int, room: int) -> None:
+    shown = lines(cells.rows(storm(), [storm()], UI, width, room))
+    assert len(shown) <= room
+    assert all(len(line.rstrip()) <= width for line in shown)
+    assert re.findall(r"n\d+", " ".join(shown[1:])) == NAMES
+    plan = cells.layout(NAMES, width, room)
+    assert plan is not None
+    assert -(-len(NAMES) // plan.across) * plan.tall == len(shown) - 1
+
+
+def test_where_they_have_no_room_there_are_none() -> None:
+    assert cells.layout(NAMES, 58, 4) is None
+    assert cells.layout(NAMES, 3, 40) is None
+    assert lines(broken.rows(view_of("gossip-storm", storm()), UI, 20, 6)), "a table stands there"
+
+
+@pytest.mark.parametrize(("width", "height"), [(98, 16), (78, 9), (58, 11)])
+def test_what_the_numbers_mean_stands_below_them(width: int, height: int) -> None:
+    shown = lines(broken.rows(view_of("gossip-storm", storm()), UI, width, height))
+    assert storm().view.note
+    assert any(storm().view.note in line for line in shown)
+
+
+def test_a_cell_says_what_its_colour_says() -> None:
+    shown = cells.rows(storm(right=17), [storm()], UI, 98, 20)
+    assert lines(shown)[0].split(":")[1].strip() == "17 of 50"
+    assert style_of(shown, "17 of 50") == "title", "some that are right are no good news"
+    assert style_of(shown, "n17 ✓") == "good+caret"
+    assert style_of(shown, "n18 47") == "text"
+    assert style_of(shown, "n20 39") == "bad+caret"
+    assert style_of(shown, "n50 ✖") == "dead", "a process that is down has no map to speak of"
+
+
+def test_both_sides_have_their_rows_at_the_same_places() -> None:
+    """Also where one of them has not been heard of yet."""
+    few, all_of_them = storm(), storm(50)
+    few = type(few)(
+        **{**{name: getattr(few, name) for name in few.__struct_fields__}, "rows": {"n30": few.rows["n30"]}}
+    )
+    one, other = (lines(cells.rows(run, [few, all_of_them], UI, 58, 9)) for run in (few, all_of_them))
+    assert [line.find("n30") for line in one] == [line.find("n30") for line in other]
+    assert "n29 ·" in " ".join(one)

@@ -1,0 +1,74 @@
+"""The incident screens without colour: what a colour says, a word or a sign beside it says as well."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+from msgspec.structs import replace
+
+from scenarios.watch.run_view import FaultSeen
+from tests.tui.golden.kept_runs import incidents_at
+from tests.tui.modes.incidents.panes.test_panes import PANES, UIS, VIEWS, rows_of, text_of
+from tui.modes.incidents.panes.run_status import differing_toggles
+from tui.modes.incidents.view import IncidentView
+
+# What a style of a meaning must have in words or signs beside it, in its own span or in the next one.
+SAID = {
+    "bad": r"✖|FAIL|ERROR|!|×|[Ii]nvalid spec|without a verdict|lost|gone|No verdict",
+    "good": r"✓|PASS|passed|none",
+    "paused": "‖",
+    "dead": "✖",
+}
+
+
+def touched() -> dict[str, IncidentView]:
+    """The same run as it was, with another toggle, and with a fault that is somebody's."""
+    run = incidents_at(1.6).runs["broken"]
+    hand = FaultSeen(-1, "cut", "w1 | w2 payd", "hand", None, run.went_ns + 500_000_000)
+    card = replace(hand, step=0, on="time")
+    alone = {"broken": run}
+    return {
+        "untouched": incidents_at(1.6, ("broken",)),
+        "a toggle": replace(
+            incidents_at(1.6), runs={"broken": replace(run, toggles={**run.toggles, "watchdog": "on"})}
+        ),
+        "by hand": replace(incidents_at(1.6), runs={**alone, "broken": replace(run, faults=(hand,))}),
+        "by the card": replace(incidents_at(1.6), runs={**alone, "broken": replace(run, faults=(card,))}),
+    }
+
+
+@pytest.mark.parametrize("name", PANES)
+def test_rows_that_read_alike_mean_the_same(name: str) -> None:
+    """Nothing is told by colour alone: two rows of one text have one meaning, whatever they are painted with."""
+    meanings = {*SAID, "warn", "accent", "badge.bad"}
+    for ui in UIS.values():
+        painted: dict[str, tuple[str, ...]] = {}
+        for seen, view in {**VIEWS, **touched()}.items():
+            for row in rows_of(name, view, replace(ui, colour=False)):
+                text = "".join(text for text, _ in row)
+                styles = tuple(style for part, style in row if style in meanings and part.strip())
+                assert painted.setdefault(text, styles) == styles, (seen, text)
+
+
+@pytest.mark.parametrize("name", PANES)
+def test_what_is_red_green_or_still_says_so(name: str) -> None:
+    for seen, view in {**VIEWS, **touched()}.items():
+        rows = rows_of(name, view, UIS["run"])
+        whole = " ".join("".join(text for text, _ in row) for row in rows)
+        for row in rows:
+            text = "".join(text for text, _ in row)
+            # A sentence may be folded, and the title of a curve speaks for its bars.
+            if name == "incident_narrator" or not re.search(r"\w", text):
+                text = whole
+            for style in {style for part, style in row if style in SAID and part.strip()}:
+                assert re.search(SAID[style], text), (seen, style, text)
+
+
+def test_a_fault_by_hand_and_a_changed_toggle_have_a_sign() -> None:
+    views = touched()
+    assert any(line.startswith(" partition w1 (you)") for line in text_of("course", views["by hand"]))
+    assert not any("(you)" in line for line in text_of("course", views["by the card"]))
+    assert any(re.match(r"[ ▸] watchdog +on\* ", line) for line in text_of("toggles", views["a toggle"]))
+    assert not any("*" in line for line in text_of("toggles", views["untouched"]))
+    assert ("watchdog", "on*", "warn") in differing_toggles(views["a toggle"], "broken")

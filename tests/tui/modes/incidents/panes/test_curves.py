@@ -1,0 +1,129 @@
+"""A value over the time of a run, beside the same of the other side; and gauges in the table above it."""
+
+from __future__ import annotations
+
+import pytest
+from msgspec.structs import replace
+
+from scenarios.card.view import Column, Curve, View
+from scenarios.watch.fold import fold_all
+from scenarios.watch.messages import Clock, RecordLines
+from scenarios.watch.run_view import RunView
+from tests.tui.golden.kept_runs import incidents_at
+from tui.modes.incidents.panes import broken, fixed
+from tui.modes.incidents.view import IncidentView
+from tui.state import UiState
+
+SECOND = 1_000_000_000
+VIEW = View(
+    title="user",
+    rows="user",
+    column=(Column(title="bucket", of="trace/gateway:level", show="tokens", gauge=6_000),),
+    curve=(Curve(title="tokens:", of="trace/gateway:level", show="tokens", full=6_000, bad="> 200"),),
+)
+
+
+def run(levels: dict[int, int], ends_s: int, *, reverse: bool = False, view: View = VIEW) -> RunView:
+    """Second -> tokens."""
+    opened = incidents_at().runs["broken"].opened
+    assert opened is not None
+    told = [
+        RecordLines(
+            "trace/gateway.jsonl",
+            number,
+            ({"mono_ns": at * SECOND, "event": "level", "user": "mallory", "tokens": tokens},),
+        )
+        for number, (at, tokens) in enumerate(levels.items(), 1)
+    ]
+    running = RecordLines("phases.jsonl", 1, ({"mono_ns": SECOND, "phase": "running"},))
+    news = [
+        replace(opened, view=view, rows=("mallory",)),
+        running,
+        *(reversed(told) if reverse else told),
+        Clock(ends_s * SECOND, 0),
+    ]
+    return fold_all(RunView(), news)
+
+
+def drawn(
+    side: str, left: RunView, right: RunView, width: int = 42, height: int = 8, *, ascii: bool = False
+) -> list[str]:
+    module = {"broken": broken, "canonical": fixed}[side]
+    return [
+        "".join(text for text, _ in row)
+        for row in module.rows(playing(left, right), UiState(ascii=ascii), width, height)
+    ]
+
+
+def playing(left: RunView, right: RunView) -> IncidentView:
+    return IncidentView(runs={"broken": left, "canonical": right}, going=("broken", "canonical"))
+
+
+RISES, FLAT = run({1: 0, 6: 3_000, 11: 6_000, 12: 0}, 21), run({1: 0, 3: 200}, 11)
+
+
+def test_what_rises_and_falls_at_once_is_seen_and_both_sides_have_one_scale() -> None:
+    lines = drawn("broken", RISES, FLAT)
+    assert lines[3] == " tokens: peak 6000 ✖ in 20.0 s"
+    assert lines[4:] == [
+        " " + " " * 20 + "██" + " " * 18,
+        " " + " " * 20 + "██" + " " * 18,
+        " " + " " * 10 + "█" * 12 + " " * 18,
+        " " + " " * 10 + "█" * 12 + " " * 18,
+    ]
+    assert drawn("canonical", RISES, FLAT)[-1] == " " + " " * 4 + "▁" * 16
+    assert " tokens: peak 200 in 10.0 s" in drawn("canonical", RISES, FLAT)  # its own time, not that of the other side
+
+
+def test_what_falls_below_zero_hangs_from_a_line_at_zero() -> None:
+    shop = replace(VIEW, curve=(replace(VIEW.curve[0], title="stock:", full=20, depth=10, bad="< 0"),))
+    sold = run({1: 20, 6: 10, 11: 0, 16: -10}, 21, view=shop)
+    assert drawn("broken", sold, sold)[3:] == [
+        " stock: peak 20, last -10 ✖ in 20.0 s",
+        " " + "█" * 10 + " " * 30,
+        " " + "█" * 10 + "▄" * 10 + " " * 20,
+        " " + "█" * 20 + " " * 20,
+        " " + "▔" * 30 + "✖" + "█" * 9,
+    ]
+    halfway = run({1: 20, 16: -3}, 21, view=shop)
+    assert drawn("broken", halfway, halfway)[-1] == " " + "▔" * 30 + "✖" + "▀" * 9
+    assert drawn("broken", halfway, halfway, height=10, ascii=True)[-2:] == [" " + "-" * 30 + "x" + "*" * 9, " " * 41]
+    styles = dict(broken.rows(playing(sold, sold), UiState(), 42, 8)[-1])
+    assert (styles["▔" * 30], styles["✖" + "█" * 9]) == ("dim", "bad")
+
+
+def test_a_gauge_stands_beside_its_number() -> None:
+    half = run({1: 0, 6: 3_000}, 21)
+    assert drawn("broken", half, half)[2] == " mallory  3000 █████     "
+    assert drawn("broken", half, half, ascii=True)[2] == " mallory  3000 #####     "
+
+
+def test_a_curve_does_not_depend_on_the_order_in_which_files_are_read() -> None:
+    levels = {1: 5, 2: 7, 9: 1}
+    assert run(levels, 10).curves == run(levels, 10, reverse=True).curves
+
+
+@pytest.mark.parametrize("height", range(9))
+@pytest.mark.parametrize("width", [1, 2, 3, 41])
+def test_it_takes_what_room_there_is(width: int, height: int) -> None:
+    for ascii in (False, True):
+        lines = drawn("broken", RISES, FLAT, width, height, ascii=ascii)
+        assert len(lines) <= height
+        assert all(len(line) <= width for line in lines)
+        assert not ascii or all(line.isascii() for line in lines)
+
+
+def test_records_are_counted_and_never_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("scenarios.watch.run_view.CURVE_MAX", 3)
+    counted = Curve(title="arrived:", of="ledger/payd:served", show="count", full=10)
+    opened = replace(RISES.opened, view=View(curve=(counted,)), rows=())  # type: ignore[arg-type]
+    lines = [{"mono_ns": (1 + number) * SECOND, "kind": "served"} for number in range(10)]
+    running = RecordLines("phases.jsonl", 1, ({"mono_ns": SECOND, "phase": "running"},))
+    news = [
+        RecordLines("ledger/payd.jsonl", 1, tuple(lines[:7])),
+        RecordLines("ledger/payd.jsonl", 8, tuple(lines[7:])),
+        Clock(11 * SECOND, 0),
+    ]
+    whole = fold_all(RunView(), [opened, running, *news])
+    assert len(whole.curves[0]) == 3
+    assert " arrived: peak 10 in 10.0 s" in drawn("broken", whole, whole)

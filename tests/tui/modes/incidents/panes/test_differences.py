@@ -1,0 +1,117 @@
+"""What differs is never said to come of settings where nothing differs, and the rows that decide have room first."""
+
+import pytest
+from msgspec.structs import replace
+
+from scenarios.watch.differences import Change, Differences, Row, Value
+from tests.tui.golden.kept_runs import incidents_at
+from tests.tui.reading import lines, whole
+from tui.modes.incidents.panes.differences import lines_of, lines_wanted, rows
+from tui.modes.incidents.view import IncidentCard, IncidentView, Toggle
+from tui.state import UiState
+
+SETTINGS = {"fencing": ("off", "on")}
+
+
+@pytest.mark.parametrize(("broken", "said"), [("10", "fixed by"), ("0", "settings")])
+def test_settings_are_a_reason_only_where_something_differs(broken: str, said: str) -> None:
+    found = Differences(
+        "orders", (), (), 10, {"violations": Change(Value(broken), Value("0"))}, SETTINGS, cure=("fencing",)
+    )
+    assert [line.split("  ")[1] for line in lines_of(found, 80)] == ["totals", said]
+
+
+@pytest.mark.parametrize(
+    ("cure", "said"),
+    [(("fencing",), ["fixed by    fencing off → on", "also set    lock redis → raft"]), ((), ["settings"])],
+)
+def test_only_what_is_known_to_cure_alone_is_a_reason(cure: tuple[str, ...], said: list[str]) -> None:
+    settings = {"fencing": ("off", "on"), "lock": ("redis", "raft")}
+    found = Differences("orders", (), (), 10, {"violations": Change(Value("10"), Value("0"))}, settings, cure=cure)
+    told = [line.strip() for line in lines_of(found, 80)[1:]]
+    assert all(line.startswith(start) for line, start in zip(told, said, strict=True)), told
+
+
+def test_a_rule_has_the_cards_own_words() -> None:
+    rules = {"apart": Change(Value("9", -1), Value("0"))}
+    found = Differences(
+        "keys", (), (), 10, {"violations": rules["apart"]}, {}, rules=rules, rule_words={"apart": "keys that differ"}
+    )
+    assert lines_of(found, 80) == ["  totals      keys that differ 9 ✖ → 0"]
+
+
+def test_large_numbers_are_written_as_everywhere() -> None:
+    found = Differences("slots", (), (), 10, {"mails": Change(Value("4035", -1), Value("2020"))}, {})
+    assert lines_of(found, 80) == ["  totals      mails 4 035 ✖ → 2 020"]
+
+
+def _compared() -> IncidentView:
+    """Four slots that were each harmed another number of times, two settings and a lesson of two lines."""
+    changes = [Change(Value(str(n), -1), Value("1")) for n in range(2, 6)]
+    found = Differences(
+        "slots",
+        ("sent",),
+        tuple(Row((f"slot{n}",), (change,)) for n, change in enumerate(changes)),
+        10,
+        {"violations": Change(Value("10"), Value("0"))},
+        {"lock": ("redis", "raft"), "fencing": ("off", "on")},
+        cure=("lock",),
+    )
+    card = IncidentCard("made-up", 1, "", built=True, parts=(), lesson="Let the resource refuse the past. " * 4)
+    return IncidentView(card=card, differences=found)
+
+
+def test_what_a_setting_does_is_said_only_where_there_is_room_for_all_of_it() -> None:
+    view = _compared()
+    fencing = Toggle("lock", ("redis", "raft"), "redis", "raft", hot=False, help="where the lock lives")
+    assert view.card is not None
+    view = replace(view, card=replace(view.card, toggles=(fencing,)))
+    wanted = lines_wanted(view, 40)
+    assert "lock redis → raft: where the lock lives" in whole(rows(view, UiState(), 40, wanted))
+    assert "where the lock lives" in whole(rows(view, UiState(), 40, wanted - 1))  # a blank line goes first
+    assert "where the lock lives" not in whole(rows(view, UiState(), 40, wanted - 2))
+
+
+@pytest.mark.parametrize(("by_hand", "told"), [((), True), (("pause w1",), False)])
+def test_what_went_wrong_is_said_of_the_cards_own_faults_alone(by_hand: tuple[str, ...], told: bool) -> None:
+    view = incidents_at()
+    assert view.card is not None
+    runs = {
+        side: replace(run, outcome=replace(run.outcome, by_hand=by_hand))
+        for side, run in view.runs.items()
+        if run.outcome
+    }
+    said = whole(rows(replace(view, runs=runs), UiState(), 100, 30))
+    assert (view.card.mistake in said) == told
+
+
+def test_what_decides_is_shown_before_room_is_given_to_blank_lines() -> None:
+    view, width = _compared(), 100
+    whole = lines_wanted(view, width)
+    told = lines(rows(view, UiState(), width, whole))
+    assert len(told) == whole
+    assert sum("slot" in line for line in told) == 5  # with the heading
+    tight = lines(rows(view, UiState(), width, whole - 2))
+    assert [line for line in told if line.strip()] == [line for line in tight if line.strip()]
+
+
+def test_on_a_wide_terminal_sentences_stay_readable_where_there_are_rows_for_that() -> None:
+    view = _compared()
+    least = lines_wanted(view, 198)
+    assert max(map(len, lines(rows(view, UiState(), 198, least)))) > 120
+    assert max(map(len, lines(rows(view, UiState(), 198, least + 1)))) < 120
+
+
+@pytest.mark.parametrize(
+    ("names", "told"),
+    [
+        (("europe", "america"), "europe and america"),
+        (("shard 1", "shard 2", "merged"), "shard 1, shard 2 and merged"),
+        (("user-1", "user-2", "user-3", "user-4"), "user-1 and 3 more"),
+        (("checkout-of-europe", "checkout-of-america"), "checkout-of-europe and 1 more"),
+    ],
+)
+def test_few_rows_that_are_alike_are_all_named(names: tuple[str, ...], told: str) -> None:
+    change = Change(Value("-15", -1), Value("0", 0))
+    found = Differences("shop", ("stock",), (Row(names, (change,)),), len(names), {}, {})
+    assert lines_of(found, 80)[1].strip().startswith(f"{told}  -15 ✖ → 0")

@@ -1,0 +1,415 @@
+"""What the narrator says of a pair of runs, and that every fault of a card is one that somebody can do by hand."""
+
+from __future__ import annotations
+
+import pytest
+from msgspec.structs import replace
+
+from scenarios.catalog import Entry, entries
+from scenarios.records.outcome import Violations
+from scenarios.watch.messages import NOTHING
+from scenarios.watch.run_view import FaultSeen
+from tests.tui.golden.kept_runs import incidents_at
+from tests.tui.modes.incidents.panes.test_panes import UIS, VIEWS
+from tests.tui.reading import lines
+from tui.modes.incidents.panes.manual_prompt import LINK_FAULT_WORDS, PROCESS_FAULT_WORDS
+from tui.modes.incidents.panes.narrator import rows, sentence
+from tui.modes.incidents.runs import card_of
+
+
+@pytest.mark.parametrize(
+    ("name", "said"),
+    [
+        ("not run", "No runs yet. Press enter to run both variants, b for broken or c for fixed."),
+        ("starting", "The run is starting."),
+        ("going", "broken: w1 is paused for 1.2 s of 2.5 s"),
+        ("over", "Under the same faults, the broken run had 10 violations and the fixed run passed."),
+        ("vacuous", "The run is inconclusive."),
+        ("error", "No verdict: payd ended with 1"),
+        ("lost", "The broken run ended without a verdict: the runner is gone."),
+        ("not built", "stale-lock-holder is not implemented yet"),
+    ],
+)
+def test_the_commentary_says_what_matters(name: str, said: str) -> None:
+    assert said in sentence(VIEWS[name], UIS["run"])[0]
+
+
+def test_a_fault_is_told_while_it_lasts_unless_it_is_over_before_it_is_read() -> None:
+    view = incidents_at(1.6)
+    run = view.runs["broken"]
+    late = replace(run.faults[0], ms=700.0)
+    assert (
+        "w1 is paused for 1.2 s: behind"
+        in sentence(replace(view, runs={"broken": replace(run, faults=(late,))}), UIS["run"])[0]
+    )
+    restarted = tuple(FaultSeen(0, "kill", "w2", "time", 20.0, run.now_ns) for _ in range(3))
+    assert "is down" not in sentence(replace(view, runs={"broken": replace(run, faults=restarted)}), UIS["run"])[0]
+
+
+def test_why_a_fault_is_there_is_told_as_far_as_there_is_room_for_whole_clauses() -> None:
+    view = incidents_at(1.6)
+    run = view.runs["broken"]
+    assert run.opened is not None
+    long = "behind the votes and before the decision: when it has been passed for 25 transfers, the next four wait there for a fifth"
+    opened = replace(run.opened, plan=(replace(run.opened.plan[0], why=long), *run.opened.plan[1:]))
+    told = " ".join(
+        " ".join(lines(rows(replace(view, runs={"broken": replace(run, opened=opened)}), UIS["run"], 80, 2))).split()
+    )
+    assert told.endswith("behind the votes and before the decision.")
+
+
+def test_of_faults_that_come_together_the_first_of_the_card_is_told() -> None:
+    """Links that are slow, and lose a little: the delay is what matters."""
+    view = incidents_at(1.6)
+    run = view.runs["broken"]
+    slow, loss = (
+        FaultSeen(step, do, "w1 | w2 | payd", "time", 9_000.0, run.now_ns + step)
+        for step, do in ((0, "slow"), (2, "loss"))
+    )
+    assert (
+        "all links have added latency"
+        in sentence(replace(view, runs={"broken": replace(run, faults=(slow, loss))}), UIS["run"])[0]
+    )
+    later = replace(loss, landed_ns=run.now_ns + 500_000_000)
+    assert (
+        "all links drop" in sentence(replace(view, runs={"broken": replace(run, faults=(slow, later))}), UIS["run"])[0]
+    )
+
+
+def test_a_run_by_hand_says_that_it_will_ask() -> None:
+    view = replace(incidents_at(0.05, ("broken",)), by_hand=("broken",))
+    view = replace(view, runs={"broken": replace(view.runs["broken"], opens=(), faults=())})
+    assert "will freeze at the point of the original fault" in sentence(view, UIS["run"])[0]
+
+
+def test_what_a_hand_did_several_times_is_told_once() -> None:
+    view = incidents_at(sides=("broken",))
+    outcome = view.runs["broken"].outcome
+    assert outcome is not None
+    touched = replace(outcome, by_hand=("type alice", "type alice", "pause w1", "type alice"))
+    view = replace(view, runs={"broken": replace(view.runs["broken"], outcome=touched)})
+    assert sentence(view, UIS["run"])[0].endswith(
+        "manual actions: type alice ×3 and pause w1. Press v to run both variants with the original faults."
+    )
+
+
+def test_where_nothing_is_done_to_anybody_no_fault_is_left_to_a_hand() -> None:
+    view = VIEWS["not run"]
+    assert view.card is not None
+    assert "inject the faults manually" in sentence(view, UIS["run"])[0]
+    assert sentence(replace(view, card=replace(view.card, deeds=())), UIS["run"])[0].endswith(
+        "b for broken or c for fixed."
+    )
+
+
+@pytest.mark.parametrize(
+    "found", [found for found in entries() if found.card is not None], ids=lambda found: found.row.slug
+)
+def test_whatever_a_card_does_somebody_can_do_by_hand(found: Entry) -> None:
+    assert set(card_of(found).deeds) <= {*PROCESS_FAULT_WORDS, *LINK_FAULT_WORDS}
+
+
+def test_while_nothing_is_done_to_a_broken_run_one_is_told_what_to_watch() -> None:
+    """Not in a run with other toggles, which may come to something else, nor in the cure."""
+    calm = incidents_at(0.05)
+    calm = replace(calm, runs={side: replace(run, opens=(), faults=()) for side, run in calm.runs.items()})
+    assert calm.card is not None
+    assert sentence(calm, UIS["run"])[0] == f"Watch: {'; '.join(calm.card.watch)}."
+    assert calm.card.watch
+    assert "Watch" not in sentence(calm, replace(UIS["run"], side="canonical"))[0]
+    broken = calm.runs["broken"]
+    spared = replace(calm, runs={"broken": replace(broken, answers=("nothing",))})
+    assert sentence(spared, UIS["run"])[0].startswith("You skipped the fault in the broken run.")
+    other = replace(calm, runs={"broken": replace(broken, toggles={**broken.toggles, "ttl_ms": "500"})})
+    assert "Watch" not in sentence(other, UIS["run"])[0]
+
+
+def test_nobody_says_that_it_has_not_run_before_that_is_known() -> None:
+    view = VIEWS["not run"]
+    assert sentence(replace(view, read=False), UIS["run"])[0] == "Looking for earlier runs."
+    assert sentence(replace(view, waiting=("broken", "canonical")), UIS["run"])[0] == "The run is starting."
+
+
+def test_before_the_first_run_one_is_told_how_long_both_will_take() -> None:
+    """At once, or one after the other where timers are tight."""
+    view = replace(VIEWS["not run"], expected_s={"broken": 3.0, "canonical": 9.5})
+    assert view.card is not None
+    assert "both variants (about 11 s)," in sentence(view, UIS["run"])[0]
+    alone = replace(view, card=replace(view.card, alone=True))
+    assert "both variants (about 16 s)," in sentence(alone, UIS["run"])[0]
+
+
+def test_what_has_no_room_is_left_out_by_whole_statements() -> None:
+    calm = incidents_at(0.05)
+    assert calm.card is not None
+    card = replace(
+        calm.card, watch=("two who say that they lead", "with a quorum one, and one that led", "term and leader " * 9)
+    )
+    view = replace(calm, card=card, runs={side: replace(run, opens=(), faults=()) for side, run in calm.runs.items()})
+    said = " ".join(" ".join(lines(rows(view, UIS["run"], 80, 2))).split())
+    assert said == "Watch: two who say that they lead; with a quorum one, and one that led."
+
+
+def test_a_run_that_is_judged_does_not_go_on_although_its_processes_still_leave() -> None:
+    assert "the fixed run passed" in sentence(replace(incidents_at(), going=("broken", "canonical")), UIS["run"])[0]
+
+
+def test_a_canonical_run_that_came_to_nothing_says_so_beside_a_broken_one_that_failed() -> None:
+    over = incidents_at()
+    run = over.runs["canonical"]
+    assert run.outcome is not None
+    nothing = replace(run, outcome=replace(run.outcome, verdict="VACUOUS", coverage={"w1 was paused": False}))
+    said = sentence(replace(over, runs={**over.runs, "canonical": nothing}), UIS["run"])[0]
+    assert said == "fixed: the run is inconclusive. Conditions not met: w1 was paused. Press v to retry."
+
+
+def test_a_cure_that_failed_is_not_passed_over_beside_a_broken_run_that_failed() -> None:
+    over = incidents_at()
+    run = over.runs["canonical"]
+    assert run.outcome is not None
+    late = replace(run, outcome=replace(run.outcome, verdict="FAIL", violations=Violations(38, {"not_served": 38}, ())))
+    view = replace(over, runs={**over.runs, "canonical": late})
+    assert sentence(view, UIS["run"])[0].startswith("The fixed run also had 38 violations, which is unexpected")
+    assert " ".join(lines(rows(view, UIS["run"], 80, 2))).split()[-4:] == ["v", "to", "rerun", "both."]
+
+
+def test_a_run_that_was_ended_is_not_passed_over_for_an_earlier_one_of_the_other_side() -> None:
+    over = incidents_at()
+    ended = replace(over.runs["broken"], outcome=None, lost="it was stopped early")
+    view = replace(over, runs={**over.runs, "broken": ended})
+    assert sentence(view, UIS["run"])[0] == "The broken run ended without a verdict: it was stopped early."
+    assert sentence(view, replace(UIS["run"], side="canonical"))[0].startswith("fixed: PASS")
+
+
+def test_by_hand_with_another_setting_that_one_is_named_first() -> None:
+    view = incidents_at(sides=("broken",))
+    run = view.runs["broken"]
+    assert run.outcome is not None
+    now = run.outcome.toggles | {"fencing": "on"}
+    turned = FaultSeen(-1, "set", "fencing=on", "hand", None, run.went_ns, run.went_ns)
+    for begun_with, faults in (
+        (now, run.faults),
+        (run.outcome.toggles, (turned, *run.faults)),
+    ):  # before the run, and while it stood still
+        outcome = replace(run.outcome, by_hand=("pause w1",), toggles=begun_with)
+        answered = replace(run, outcome=outcome, answers=("as it happened",), faults=faults, toggles=now)
+        said = sentence(replace(view, runs={"broken": answered}), UIS["run"])[0]
+        assert said.startswith("With fencing=on: FAIL with 10 violations. You paused w1 for 2.5 s")
+        assert said.endswith("Press v to repeat this in both runs, with default settings.")
+        assert view.card is not None
+        half = replace(view, card=replace(view.card, cure=("fencing=on", "lock=raft")), runs={"broken": answered})
+        assert sentence(half, UIS["run"])[0].startswith(
+            "With fencing=on: FAIL with 10 violations. The fix also needs lock=raft. You paused w1"
+        )
+
+
+def test_a_setting_turned_by_hand_is_not_said_to_be_repeated() -> None:
+    view = incidents_at(sides=("broken",))
+    run = view.runs["broken"]
+    assert run.outcome is not None
+    typed = FaultSeen(-1, "type", "alice", "hand", None, run.went_ns, run.went_ns)
+    now = run.outcome.toggles | {"fencing": "on"}
+    touched = replace(
+        run, outcome=replace(run.outcome, by_hand=("set fencing=on", "type alice")), faults=(typed,), toggles=now
+    )
+    for answers, again in (
+        (("as it happened",), "Press v to repeat this in both runs, with default settings."),
+        ((NOTHING,), "Press v to run both variants with the original faults."),
+    ):
+        said = sentence(replace(view, runs={"broken": replace(touched, answers=answers)}), UIS["run"])[0]
+        assert said == f"FAIL with 10 violations after manual actions: set fencing=on and type alice. {again}"
+
+
+def test_without_faults_nobody_speaks_of_them() -> None:
+    over = incidents_at()
+    calm = replace(over, runs={side: replace(run, faults=()) for side, run in over.runs.items()})
+    assert sentence(calm, UIS["run"])[0].startswith("With the same workload, the broken run had 10 violations")
+
+
+def test_whoever_lets_nothing_happen_is_told_what_that_shows() -> None:
+    view = VIEWS["vacuous"]
+    run = view.runs["broken"]
+    assert run.outcome is not None
+    harmless = replace(run.outcome, violations=Violations(0, {}, ()))
+    calm = replace(view, runs={"broken": replace(run, answers=("nothing",), outcome=harmless)})
+    assert sentence(calm, UIS["run"])[0].startswith("You skipped the fault, and the system looked healthy")
+
+
+def test_who_lets_nothing_happen_to_what_fails_by_itself_is_told_so() -> None:
+    view = incidents_at(sides=("broken",))
+    run = view.runs["broken"]
+    assert run.outcome is not None
+    calm = replace(run, answers=("nothing",), outcome=replace(run.outcome, verdict="VACUOUS"))
+    said = sentence(replace(view, runs={"broken": calm}), UIS["run"])[0]
+    assert said.startswith("You skipped the fault, and the run still had 10 violations: duplicate charge.")
+    assert "A verdict requires the fault" in said, "else VACUOUS beside ten violations reads as a contradiction"
+
+
+def test_a_run_that_came_to_nothing_says_why_also_on_a_small_terminal() -> None:
+    view = VIEWS["vacuous"]
+    run = view.runs["broken"]
+    assert run.outcome is not None
+    missed = dict.fromkeys((f"each of the fifty nodes was restarted {i} times" for i in range(5)), False)
+    many = replace(view, runs={"broken": replace(run, outcome=replace(run.outcome, coverage=missed))})
+    assert "not met: each of the fifty" in " ".join(lines(rows(many, UIS["run"], 80, 2)))
+    late = replace(view, runs={"broken": replace(run, ended_ns=run.went_ns + 12_000_000_000)})
+    assert sentence(late, UIS["run"])[0].startswith("Inconclusive: the run timed out")
+    filled = replace(run, ended_ns=run.went_ns + 12_000_000_000, opened=replace(run.opened, fills_time=True))
+    assert "busy" not in sentence(replace(view, runs={"broken": filled}), UIS["run"])[0]
+
+
+def test_a_busy_machine_is_not_blamed_for_what_somebody_killed_and_left_dead() -> None:
+    view = VIEWS["vacuous"]
+    run = view.runs["broken"]
+    assert run.outcome is not None
+    harmless = replace(run.outcome, by_hand=("kill w1",), violations=Violations(0, {}, ()))
+    killed = FaultSeen(-1, "kill", "w1", "hand", None, run.went_ns + 1)
+    left = replace(
+        run, ended_ns=run.went_ns + 12_000_000_000, faults=(killed,), answers=("crash w1",), outcome=harmless
+    )
+    assert not left.ran_out, "or the next run would be slower"
+    said = sentence(replace(view, runs={"broken": left}), UIS["run"])[0]
+    assert said.startswith("You killed w1")
+    assert said.endswith(". Result: the workload never finished, so the run is inconclusive. Press m to retry.")
+
+
+def test_whoever_killed_a_process_for_good_is_told_how_it_comes_back() -> None:
+    view = incidents_at(1.6)
+    run = view.runs["broken"]
+    killed = FaultSeen(-1, "kill", "w1", "hand", None, run.now_ns - 1_000_000_000)
+    assert sentence(replace(view, runs={"broken": replace(run, faults=(killed,))}), UIS["run"])[0].endswith(
+        " Press r to restart it."
+    )
+    back = replace(killed, ms=2_000.0)
+    assert "Press r" not in sentence(replace(view, runs={"broken": replace(run, faults=(back,))}), UIS["run"])[0]
+
+
+def test_what_both_sides_came_to_alike_is_said_once() -> None:
+    view = incidents_at()
+    runs = {}
+    for side, run in view.runs.items():
+        assert run.outcome is not None
+        harmless = replace(run.outcome, verdict="VACUOUS", by_hand=("kill w1",), violations=Violations(0, {}, ()))
+        runs[side] = replace(run, outcome=harmless)
+    assert sentence(replace(view, runs=runs), UIS["run"])[0].startswith(
+        "Applied to both runs: kill w1. Result: both had no violations."
+    )
+
+
+def test_whoever_has_turned_a_setting_is_told_which_key_tries_it() -> None:
+    turned = replace(incidents_at(), chosen={"broken": {"fencing": "on"}})
+    said = "The next broken run uses fencing=on, with no other change: press b to run it, or v for both."
+    does = f"fencing: {turned.toggles[0].help}."
+    assert sentence(turned, UIS["run"])[0] == f"{said} {does}"
+    assert "the fixed run passed" in sentence(turned, replace(UIS["run"], side="canonical"))[0]
+    back = replace(turned, chosen={"broken": {"fencing": "off"}})
+    assert "the fixed run passed" in sentence(back, UIS["run"])[0]
+    run = back.runs["broken"]
+    ran = replace(back, runs={**back.runs, "broken": replace(run, toggles={**run.toggles, "fencing": "on"})})
+    assert (
+        sentence(ran, UIS["run"])[0]
+        == "The next broken run uses the default settings again: press b to run it, or v for both."
+    )
+
+
+def test_the_keys_that_try_many_turned_settings_are_not_cut_off_at_80_columns() -> None:
+    turned = {"fencing": "on", "lock": "raft", "ttl_ms": "3000", "check_before_write": "on"}
+    view = replace(incidents_at(), chosen={"broken": turned})
+    shown = " ".join(" ".join(lines(rows(view, UIS["run"], 80, 2))).split())
+    assert all(f"{name}={value}" in shown for name, value in turned.items())
+    assert shown.endswith("press b to run it, or v for both.")
+
+
+def test_whoever_did_something_harmless_is_told_that() -> None:
+    view = VIEWS["vacuous"]
+    run = view.runs["broken"]
+    assert run.outcome is not None
+    killed = FaultSeen(-1, "kill", "w1", "hand", None, run.opens[0])
+    none = replace(run.outcome.violations, count=0)
+    run = replace(
+        run,
+        faults=(killed,),
+        answers=("crash w1",),
+        outcome=replace(run.outcome, by_hand=("kill w1",), violations=none),
+    )
+    told = sentence(replace(view, runs={"broken": run}), UIS["run"])[0]
+    assert told == "You killed w1, inside the window. Result: the run had no violations. Press m to retry."
+
+
+@pytest.mark.parametrize(
+    ("verdict", "violations", "came_to"),
+    [
+        ("PASS", 0, "the run passed (before: 10 violations)."),
+        ("FAIL", 10, "the run still had 10 violations: duplicate charge. The fixed variant also sets lock=raft."),
+        ("FAIL", 1, "the run had 1 violation instead of 10: duplicate charge."),
+    ],
+)
+def test_whoever_turns_one_setting_is_told_what_it_alone_does(verdict: str, violations: int, came_to: str) -> None:
+    view = incidents_at(sides=("broken",))
+    run = view.runs["broken"]
+    assert run.outcome is not None
+    outcome = replace(
+        run.outcome,
+        toggles={**run.outcome.toggles, "fencing": "on"},
+        verdict=verdict,
+        violations=replace(run.outcome.violations, count=violations),
+    )
+    said = sentence(replace(view, runs={"broken": replace(run, outcome=outcome)}), UIS["run"])[0]
+    assert said.startswith("With only fencing=on, the run ")
+    assert came_to in said
+    shown = " ".join(
+        " ".join(lines(rows(replace(view, runs={"broken": replace(run, outcome=outcome)}), UIS["run"], 80, 2))).split()
+    )
+    assert "tab, ↓ for another setting" in shown, "also on a small terminal"
+
+
+@pytest.mark.parametrize(
+    ("cure", "said"),
+    [
+        (("fencing=on", "lock=raft"), "The fix also needs lock=raft. Press t to set lock, then b to run."),
+        (("lock=raft",), "The fix is lock=raft. Press t to set lock, then b to run."),
+    ],
+)
+def test_whoever_turned_too_little_is_told_what_it_takes(cure: tuple[str, ...], said: str) -> None:
+    view = incidents_at(sides=("broken",))
+    run, card = view.runs["broken"], view.card
+    assert run.outcome is not None
+    assert card is not None
+    run = replace(run, outcome=replace(run.outcome, toggles={**run.outcome.toggles, "fencing": "on"}))
+    assert (
+        said
+        in sentence(
+            replace(view, card=replace(card, cure=cure), runs={"broken": run}), replace(UIS["run"], toggle="lock")
+        )[0]
+    )
+
+
+def test_what_cures_it_is_told_before_the_harm_where_there_is_no_room_for_both() -> None:
+    view = incidents_at(sides=("broken",))
+    run, card = view.runs["broken"], view.card
+    assert run.outcome is not None
+    assert card is not None
+    turned = {**run.outcome.toggles, "fencing": "on", "watchdog": "on", "check_before_write": "on"}
+    view = replace(
+        view,
+        card=replace(card, cure=("lock=raft", "ttl_ms=10000", "renews=often")),
+        runs={"broken": replace(run, outcome=replace(run.outcome, toggles=turned))},
+    )
+    shown = " ".join(" ".join(lines(rows(view, UIS["run"], 80, 2))).split())
+    assert "The fix is lock=raft, ttl_ms=10000 and renews=often." in shown
+    assert "duplicate charge" not in shown
+
+
+@pytest.mark.parametrize(
+    ("cure", "warned"), [(("fencing=on", "lock=raft"), True), (("fencing=on",), False), (("lock=raft",), False)]
+)
+def test_a_run_that_passed_with_a_part_of_the_cure_is_no_proof_that_the_rest_is_not_needed(
+    cure: tuple[str, ...], warned: bool
+) -> None:
+    view = incidents_at(sides=("broken",))
+    run, card = view.runs["broken"], view.card
+    assert run.outcome is not None
+    assert card is not None
+    passed = replace(run.outcome, toggles={**run.outcome.toggles, "fencing": "on"}, verdict="PASS")
+    view = replace(view, card=replace(card, cure=cure), runs={"broken": replace(run, outcome=passed)})
+    assert ("A reliable fix also needs lock=raft." in sentence(view, UIS["run"])[0]) == warned

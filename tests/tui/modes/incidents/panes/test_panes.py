@@ -1,0 +1,438 @@
+"""The panes of the incident screens over a pair of runs that was kept, at moments of it, and over hard cases."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+from rich.cells import cell_len
+
+from scenarios.card.view import Column, View
+from scenarios.catalog import load
+from scenarios.records import Params
+from scenarios.watch.fold import fold_all
+from scenarios.watch.messages import Clock, RecordLines
+from scenarios.watch.opening import opened
+from scenarios.watch.run_view import Cell, FaultSeen, RunView
+from tests.tui.golden.kept_runs import incidents_at, kept, kept_view
+from tests.tui.incident_views import DRAWN
+from tui.modes.incidents.panes import run_panel
+from tui.modes.incidents.panes.narrator import sentence
+from tui.modes.incidents.panes.run_status import differing_toggles, run_state_text, short_run_state
+from tui.modes.incidents.screens.run import RunScreen
+from tui.modes.incidents.view import SIDES, IncidentView
+from tui.shell.footer import incident_status_rows
+from tui.shell.painter import Painter, selector
+from tui.state import Row, UiState
+from tui.widgets.themes import THEMES, ThemeStyles
+
+OVER = incidents_at()
+EMPTY_RUN = replace(OVER, runs={"broken": RunView()}, going=("broken",))
+
+
+def with_outcome(**fields: object) -> IncidentView:
+    broken = OVER.runs["broken"]
+    assert broken.outcome is not None
+    return replace(OVER, runs={"broken": replace(broken, outcome=replace(broken.outcome, **fields))})
+
+
+def crowded() -> IncidentView:
+    """Two hundred orders, three of them charged twice."""
+    lines = [{"mono_ns": i, "kind": "charged", "order": f"o-{i:03}", "caller": "w1"} for i in range(200)]
+    lines += [{"mono_ns": 500 + i, "kind": "charged", "order": f"o-{i:03}", "caller": "w2"} for i in (7, 77, 177)]
+    opened = replace(OVER.runs["broken"].opened, rows=())  # type: ignore[arg-type]
+    run = fold_all(RunView(), (opened, RecordLines("ledger/payd.jsonl", 1, tuple(lines))))
+    return replace(OVER, runs={"broken": run}, going=("broken",))
+
+
+VIEWS = {
+    "nothing": IncidentView(),
+    "a list": IncidentView(listed=kept_view().listed),
+    "not built": replace(OVER, card=replace(OVER.card, built=False, toggles=()), runs={}),  # type: ignore[type-var]
+    "not run": replace(OVER, runs={}, read=True),
+    "starting": EMPTY_RUN,
+    "one side": incidents_at(1.6, ("broken",)),
+    "going": incidents_at(1.6),
+    "over": OVER,
+    "lost": replace(OVER, runs={"broken": replace(OVER.runs["broken"], outcome=None, lost="the runner is gone")}),
+    "vacuous": with_outcome(verdict="VACUOUS"),
+    "error": with_outcome(verdict="ERROR", why="payd ended with 1: it said nothing"),
+    "crowded": crowded(),
+    **DRAWN,
+}
+NO_RUN = "kv1 is not ready after 30 s"
+LISTED = tuple(
+    replace(line, built=False, wrong="scenarios/a/b/incident.toml: toggle[0].name: expected `str`, got `int`")
+    if line.n == 1
+    else replace(line, last={"broken": "VACUOUS", "canonical": "PASS"}, errors=dict.fromkeys(SIDES, NO_RUN))
+    if line.n == 2
+    else line
+    for line in kept_view().listed
+)
+VIEWS["hard list"] = IncidentView(listed=LISTED)
+BARS = ("incident_title", "incident_pulse", "incident_narrator")
+PANES = ("incidents", "incident_card", "broken", "canonical", "course", "toggles", "findings", *BARS)
+SIZES = ((200, 50), (120, 36), (80, 24), (60, 18), (40, 6), (20, 3), (7, 2), (1, 1), (80, 0))
+UIS = {
+    "list": UiState(screen="incidents", slug="stale-lock-holder"),
+    "run": UiState(screen="run", slug="stale-lock-holder", process="w1", toggle="fencing"),
+    "ascii": UiState(screen="run", ascii=True, side="canonical", finding=3),
+    "lost": UiState(
+        screen="run", slug="no-such", process="nobody", toggle="none", finding=10_000, scroll=10_000, side="canonical"
+    ),
+}
+
+
+def rows_of(name: str, view: IncidentView, ui: UiState, width: int = 120, height: int = 36) -> list[Row]:
+    rows: list[Row] = selector(name)(view, ui, width, height)
+    return rows
+
+
+def text_of(name: str, view: IncidentView, ui: UiState = UIS["run"], width: int = 120, height: int = 36) -> list[str]:
+    return ["".join(text for text, _ in row) for row in rows_of(name, view, ui, width, height)]
+
+
+@pytest.mark.parametrize("name", PANES)
+def test_rows_fit_their_pane_and_can_be_keys(name: str) -> None:
+    sheets = [ThemeStyles(theme) for theme in THEMES]
+    for seen, view in VIEWS.items():
+        for kind, ui in UIS.items():
+            for width, height in SIZES:
+                where = (name, seen, kind, width, height)
+                rows = rows_of(name, view, ui, width, height)
+                assert len(rows) <= height, where
+                for row in rows:
+                    text = "".join(text for text, _ in row)
+                    assert cell_len(text) == len(text) <= width, (where, text)
+                    assert all(sheet.known(style) for sheet in sheets for _, style in row), (where, row)
+                    hash(row)
+                if ui.ascii and name not in ("incident_title",):
+                    assert all("".join(text for text, _ in row).translate(SEED_SIGNS).isascii() for row in rows), where
+
+
+# The report's own words may have these.
+SEED_SIGNS = str.maketrans(dict.fromkeys("—“”’≤≥…−×", "."))
+
+
+def test_before_a_run_one_reads_what_will_happen_and_what_prevents_it() -> None:
+    """As a whole, or not at all; of the settings each by itself, and those that cure first."""
+    broken, canonical = (
+        " ".join(" ".join(text_of(name, VIEWS["not run"])).split()) for name in ("broken", "canonical")
+    )
+    card = VIEWS["not run"].card
+    assert card is not None
+    assert next(texts[0] for key, _, texts in card.parts if key == "summary") in broken
+    assert "fencing=on: " in canonical
+    assert "lock=raft: " in canonical
+    assert "ttl_ms" not in canonical
+    lines = text_of("broken", VIEWS["not run"], width=60, height=5)
+    assert [line for line in lines if line.strip()] == lines[:2]
+    cured_by_lock = replace(VIEWS["not run"], card=replace(card, cure=("lock=raft",)))
+    for view, first, other in (
+        (VIEWS["not run"], "fencing=on: ", "lock=raft: "),
+        (cured_by_lock, "lock=raft: ", "fencing=on: "),
+    ):
+        shown = [" ".join(text_of("canonical", view, width=60, height=height)) for height in range(4, 12)]
+        assert any(first in told and other not in told for told in shown)
+        assert not any(other in told and first not in told for told in shown)
+        assert not any("…" in told for told in shown)
+
+
+def test_toggles_that_have_no_room_are_counted_and_what_one_does_is_told_as_far_as_there_is() -> None:
+    assert OVER.card is not None
+    toggles = OVER.card.toggles
+    many = replace(
+        OVER, card=replace(OVER.card, toggles=tuple(replace(toggle, help="word " * 40) for toggle in toggles))
+    )
+    short = text_of("toggles", many, width=60, height=5)
+    assert f"setting 1 of {len(toggles)}" in short[0]
+    assert short[-1].rstrip().endswith("…")
+    tall = text_of("toggles", many, width=60, height=20)
+    assert " of " not in tall[0]
+    assert " ".join(tall).count("word") == 40
+
+
+def test_while_a_run_goes_on_there_is_no_verdict_anywhere() -> None:
+    for name in PANES[2:]:
+        text = " ".join(text_of(name, incidents_at(2.9)))
+        assert not any(word in text for word in ("FAIL", "PASS", "violation")), (name, text)
+
+
+def test_a_double_charge_is_red_with_a_sign_and_a_single_one_is_not() -> None:
+    before, after = text_of("broken", incidents_at(1.6)), text_of("broken", OVER)
+    assert not any("✖" in line for line in before)
+    assert sum("2 ✖" in line for line in after) == 10
+    styles = {style for row in rows_of("broken", OVER, UIS["run"]) for _, style in row}
+    assert "bad" in styles
+
+
+def test_the_cure_shows_what_was_refused() -> None:
+    lines = text_of("canonical", OVER)
+    assert lines[0].startswith(" PASS")
+    assert "refused as stale 10 ✓" in lines[0]
+    assert sum("1 ✓" in line for line in lines[1:]) == 10
+
+
+@pytest.mark.parametrize(("width", "height"), [(78, 9), (57, 11), (58, 11), (40, 12), (57, 30)])
+def test_a_row_stands_at_the_same_height_on_both_sides(width: int, height: int) -> None:
+    """What is red on one side is beside itself on the other, also where one of them has a row more, or wider counters."""
+    canonical = OVER.runs["canonical"]
+    rows = {name: cells for name, cells in canonical.rows.items() if name != "order-1004"} | {"order-9999": {}}
+    view = replace(OVER, runs={**OVER.runs, "canonical": replace(canonical, rows=dict(reversed(rows.items())))})
+    for moment in (OVER, incidents_at(1.6), view):
+        broken, canonical_ = (text_of(side, moment, width=width, height=height) for side in SIDES)
+        assert [re.findall("order-[0-9]+", line) for line in broken] == [
+            re.findall("order-[0-9]+", line) for line in canonical_
+        ]
+
+
+def test_answers_that_are_held_or_dropped_are_told_in_words() -> None:
+    run = incidents_at(1.6).runs["broken"]
+    held = FaultSeen(-1, "hold_response", "checkout > payd", "hand", 1_500.0, run.now_ns - 900_000_000, hits=3)
+    for fault, words in (
+        (held, "broken: responses from payd to checkout are delayed by 1.5 s each (manual), 3 so far."),
+        (
+            replace(held, do="drop_response", ms=None),
+            "checkout are dropped after the requests execute (manual), 3 so far.",
+        ),
+    ):
+        said, _ = sentence(replace(incidents_at(1.6), runs={"broken": replace(run, faults=(fault,))}), UIS["run"])
+        assert words in said
+
+
+def test_a_proxy_says_between_whom_it_stands() -> None:
+    run = incidents_at(1.6).runs["broken"]
+    fate = RecordLines(
+        "supervisor.jsonl", 1, ({"mono_ns": run.went_ns, "event": "started", "process": "x1", "pid": 4711},)
+    )
+    stands = {"mono_ns": run.went_ns, "process": "x1", "event": "proxy.stands", "src": "checkout", "dst": "payd"}
+    word = RecordLines("trace/x1.jsonl", 1, (stands,))
+    for order in ((fate, word), (word, fate)):
+        view = replace(incidents_at(1.6), runs={"broken": fold_all(run, order)})
+        (lane,) = [line for line in text_of("course", view) if "x1" in line]
+        assert lane.startswith(" x1 ●  checkout>payd ")
+        (status,) = incident_status_rows(view, replace(UIS["run"], process="x1"), 80)
+        assert "x1 (proxy between checkout and payd)" in "".join(text for text, _ in status)
+
+
+def test_what_is_locked_now_says_by_whom_and_for_how_long_and_stays_when_there_is_no_room() -> None:
+    card = load("2pc-in-doubt").card
+    first = opened(card, Params(card.slug, "broken", card.toggles("broken"), 1, 1.0), Path("/nowhere"), [])
+    second_ns = 1_000_000_000
+    names = [f"A{number}" for number in range(1, 11)]
+    promised = [{"mono_ns": i, "kind": "prepared", "account": name, "txn": f"t{i}"} for i, name in enumerate(names)]
+    ends = [i for i, name in enumerate(names) if name not in ("A2", "A7")]
+    ended = [{"mono_ns": second_ns, "kind": "committed", "account": names[i], "txn": f"t{i}"} for i in ends]
+    run = fold_all(
+        RunView(), (first, RecordLines("ledger/banka.jsonl", 1, (*promised, *ended)), Clock(4 * second_ns, 0))
+    )
+    view = replace(OVER, runs={"broken": run}, going=("broken",))
+    lines = text_of("broken", view, width=78)
+    assert next(line.split()[1:4] for line in lines if line.startswith(" A7 ")) == ["t6", "3.9", "s"]
+    assert next(line.split()[1] for line in lines if line.startswith(" A1 ")) == "–"
+    assert {line.split()[0] for line in text_of("broken", view, width=78, height=6) if line.startswith(" A")} >= {
+        "A2",
+        "A7",
+    }
+
+
+def test_where_there_is_no_room_the_red_rows_stay() -> None:
+    lines = text_of("broken", crowded(), height=8)
+    assert [line.split()[0] for line in lines if "✖" in line and "o-" in line] == ["o-007", "o-077", "o-177"]
+    assert lines[-1] == " … 195 more"
+
+
+def test_beside_an_earlier_run_the_newest_rows_are_those_of_the_run_that_goes_on() -> None:
+    over, first = incidents_at().runs["canonical"], incidents_at(0.05).runs["broken"]
+    begun = replace(OVER, runs={"canonical": over, "broken": replace(first, rows={name: {} for name in over.rows})})
+    assert [line.split()[0] for line in text_of("broken", begun, height=6)[2:5]] == list(over.rows)[:3]
+
+
+def test_lanes_show_who_stands_still_and_where_the_fault_fell() -> None:
+    lines = text_of("course", incidents_at(1.6), width=100)
+    lane = next(line for line in lines if line.startswith("▸w1"))
+    assert "‖Z" in lane
+    assert lane.count("‖") > 10
+    assert any("pause w1" in line and "inside the window" in line for line in lines)
+    assert "━━━" in next(line for line in lines if line.startswith(" vulnerable window"))
+    # The cell in which it stops may still hold the mark of its last word.
+    assert lane.index("‖‖") - next(line for line in lines if line.startswith(" pause w1")).index("▒") in (0, 1)
+
+
+def test_the_chosen_process_has_its_last_words_where_there_is_room() -> None:
+    lines = text_of("course", OVER, width=100, height=20)
+    place = lines.index(" w1 trace")
+    assert "lock.lost" in lines[-1]
+    assert len(lines) == 20
+    assert all(" s  " in line for line in lines[place + 1 :])
+    assert " w1 trace" not in text_of("course", OVER, width=100, height=9)
+
+
+def test_both_sides_have_one_scale() -> None:
+    axis = text_of("course", OVER, width=160)[0]
+    left, right = axis.split("│")
+    assert left.split()[1:] == right.split()[1:]
+
+
+def test_a_fault_by_hand_is_told_from_the_cards() -> None:
+    run = incidents_at(1.6).runs["broken"]
+    fault = FaultSeen(-1, "kill", "w2", "hand", None, run.went_ns + 10**9)
+    view = replace(OVER, runs={"broken": replace(run, faults=(*run.faults, fault))}, going=("broken",))
+    assert any("kill w2 (you)" in line for line in text_of("course", view, width=100))
+    assert "modified manually" in text_of("broken", view)[0]
+
+
+def test_toggles_stand_as_they_are_on_each_side() -> None:
+    fencing = next(line for line in text_of("toggles", OVER) if "fencing" in line)
+    assert fencing.split() == ["▸", "fencing", "off", "on", "live"]
+    assert "live (t)" in next(line for line in text_of("toggles", incidents_at(1.6)) if "fencing" in line)
+    assert "next run" not in "".join(text_of("toggles", OVER))
+
+
+def test_what_is_chosen_for_the_next_run_is_not_told_of_the_last_one() -> None:
+    chosen = replace(OVER, chosen={"broken": {"fencing": "on", "ttl_ms": "500"}})
+    assert differing_toggles(chosen, "broken") == differing_toggles(OVER, "broken")
+    heading, *lines = text_of("toggles", chosen)
+    assert "→ next run" in heading
+    assert next(line for line in lines if "fencing" in line).split() == ["▸", "fencing", "→on", "on", "live"]
+    assert next(line for line in lines if "ttl_ms" in line).split() == ["ttl_ms", "→500", "1000"]
+    begun = replace(chosen, runs={}, going=("broken",))
+    assert differing_toggles(begun, "broken")[0] == ("fencing", "on*", "warn")
+    assert "next run" not in text_of("toggles", begun)[0]
+
+
+def test_a_run_that_had_other_toggles_than_the_card_says_so() -> None:
+    broken = replace(OVER.runs["broken"], toggles={**OVER.runs["broken"].toggles, "ttl_ms": "500"})
+    view = replace(OVER, runs={"broken": broken})
+    assert ("ttl_ms", "500*", "warn") in differing_toggles(view, "broken")
+    assert next(line for line in text_of("toggles", view) if "ttl_ms" in line).split() == ["ttl_ms", "→1000", "1000"]
+
+
+def beside(side: str, *, earlier: bool = False, **fields: object) -> IncidentView:
+    """The pair, one side of it from before, or of another seed, scale or toggles."""
+    run = OVER.runs[side]
+    assert run.opened is not None
+    assert run.outcome is not None
+    seed, scale = fields.get("seed", run.opened.seed), fields.get("scale", run.opened.scale)
+    changed = replace(run, opened=replace(run.opened, seed=seed, scale=scale), outcome=replace(run.outcome, **fields))
+    ours = OVER.ours - {run.opened.run_dir} if earlier else OVER.ours
+    return replace(OVER, runs={**OVER.runs, side: changed}, ours=ours)
+
+
+TOGGLED = OVER.runs["canonical"].toggles | {"ttl_ms": "500"}
+
+
+@pytest.mark.parametrize(
+    "view",
+    [
+        beside("canonical", earlier=True),
+        beside("canonical", seed=77),
+        beside("canonical", scale=2.0),
+        beside("canonical", toggles=TOGGLED),
+        beside("broken", by_hand=("kill w1",)),
+    ],
+)
+def test_what_is_no_pair_is_not_compared(view: IncidentView) -> None:
+    said = sentence(view, UIS["run"])[0]
+    assert "the fixed run passed" not in said
+    assert said.startswith(
+        ("broken: FAIL with 10 violations: duplicate charge.", "FAIL with 10 violations after manual actions")
+    )
+
+
+def test_a_pair_from_before_is_one_still() -> None:
+    assert "the fixed run passed" in sentence(replace(OVER, ours=frozenset()), UIS["run"])[0]
+
+
+def test_the_sentence_is_about_the_run_of_this_session() -> None:
+    assert sentence(beside("broken", earlier=True), UIS["run"])[0].startswith("fixed: PASS")
+
+
+def test_a_run_from_before_is_marked_as_that() -> None:
+    screen = RunScreen(ThemeStyles(next(iter(THEMES))), Painter())
+    view = beside("canonical", earlier=True)
+    assert ("  earlier run", "warn") in screen.beside("canonical", view, 100)
+    assert ("  earlier run", "warn") not in screen.beside("broken", view, 100)
+    turned = replace(
+        OVER, runs={"broken": replace(OVER.runs["broken"], toggles=OVER.runs["broken"].toggles | {"ttl_ms": "500"})}
+    )
+    assert screen.beside("broken", turned, 100)[0] == ("  ttl_ms=500*", "warn"), "what was turned stands first"
+
+
+def test_settings_that_have_no_room_in_the_frame_are_counted() -> None:
+    screen = RunScreen(ThemeStyles(next(iter(THEMES))), Painter())
+    assert screen.beside("broken", OVER, 27) == (("  fencing=off", "dim"), ("  lock=redis", "dim"))
+    assert screen.beside("broken", OVER, 20) == (("  fencing=off", "dim"), ("  +1", "dim"))
+
+
+def test_standings_in_words() -> None:
+    assert run_state_text(OVER, "broken") == ("FAIL  10 violations", "bad")
+    assert short_run_state(OVER, "broken") == ("FAIL 10", "bad")
+    assert short_run_state(OVER, "canonical") == ("PASS", "good")
+    assert run_state_text(replace(OVER, waiting=("canonical",)), "canonical")[0] == "queued"
+    assert run_state_text(VIEWS["lost"], "broken")[0] == "ended without a verdict"
+
+
+def test_the_kept_pair_is_small() -> None:
+    assert (Path(__file__).parents[3] / "golden" / "pair.runs").stat().st_size < 100_000
+    assert SIDES == tuple(kept().news)
+
+
+def test_names_that_begin_alike_and_are_too_long_keep_their_ends() -> None:
+    view = incidents_at(1.6)
+    run = view.runs["broken"]
+    row = next(iter(run.rows.values()))
+    rows_of_urls = {f"https://site.example/new/{number}": row for number in range(2)}
+    view = replace(view, runs={"broken": replace(run, rows=rows_of_urls)})
+    text = "\n".join(
+        "".join(part for part, _ in line) for line in run_panel.rows_of(view, "broken", UIS["run"], 100, 20)
+    )
+    assert "…ps://site.example/new/0 " in text
+    assert "…ps://site.example/new/1 " in text
+
+
+def test_a_list_is_shown_as_words_and_what_should_be_the_same_is_compared() -> None:
+    view = incidents_at(1.6)
+    run = view.runs["broken"]
+    assert run.opened is not None
+    here, there = (
+        Column(title="here", of="history:ok", show="value"),
+        Column(title="there", of="history:ok", show="value", same_as="here"),
+    )
+    declared = View(title="keys", rows="key", column=(here, there))
+    rows = {
+        "alike": {0: Cell(["db1", "db2"], 1), 1: Cell(["db1", "db2"], 1)},
+        "apart": {0: Cell("v1", 1), 1: Cell("v2", 1)},
+        "alone": {1: Cell("v3", 1)},
+    }
+    view = replace(
+        view, runs={"broken": replace(run, opened=replace(run.opened, view=declared), rows=rows, counters=())}
+    )
+    lines = [
+        "".join(part for part, _ in line).split() for line in run_panel.rows_of(view, "broken", UIS["run"], 100, 20)
+    ]
+    assert ["alike", "db1", "db2", "db1", "db2", "✓"] in lines
+    assert ["apart", "v1", "v2", "✖"] in lines
+    assert ["alone", "·", "v3"] in lines
+    short = [
+        "".join(part for part, _ in line).split() for line in run_panel.rows_of(view, "broken", UIS["run"], 100, 4)
+    ]
+    assert ["apart", "v1", "v2", "✖"] in short  # what is red stays where there is no room for all
+
+
+def test_an_earlier_run_over_other_things_takes_no_room() -> None:
+    both = beside("canonical")
+    broken, canonical = both.runs["broken"], both.runs["canonical"]
+    assert broken.opened is not None
+    assert canonical.opened is not None
+    others = {f"other-{name}": row for name, row in canonical.rows.items()}
+    earlier = replace(canonical, rows=others, opened=replace(canonical.opened, rows=tuple(others)))
+    view = replace(both, runs={"broken": broken, "canonical": earlier})
+    for side, other in (("broken", "other-"), ("canonical", " order-")):
+        text = "\n".join(
+            "".join(part for part, _ in line) for line in run_panel.rows_of(view, side, UIS["run"], 100, 20)
+        )
+        assert other not in text
+        assert "order-" in text

@@ -1,0 +1,111 @@
+"""Row 2 of a run: every process has its sign, and of many each sign is counted."""
+
+from __future__ import annotations
+
+import pytest
+from msgspec.structs import replace
+
+from scenarios.records.outcome import Violations
+from scenarios.watch.run_view import RunView
+from tests.tui.golden.kept_runs import incidents_at
+from tests.tui.incident_views import run_of, started, view_of, with_late_setting
+from tests.tui.reading import lines
+from tui.modes.incidents.panes import pulse
+from tui.modes.incidents.view import IncidentView
+from tui.state import UiState
+
+
+def told(view: IncidentView) -> str:
+    return lines(pulse.rows(view, UiState(screen="run"), 80, 1))[0]
+
+
+def test_of_many_processes_each_sign_is_counted() -> None:
+    died = ("supervisor", {"ms": 1_000, "event": "exited", "process": "p9", "status": -9})
+    run = run_of("split-brain-scheduler", [*started([f"p{i}" for i in range(60)]), died], 2_000)
+    assert (
+        told(view_of("split-brain-scheduler", replace(run, counts={"a": 1}))).strip() == "▸BROKEN [◌9 ●59 ✖1] 1 record"
+    )
+
+
+def test_a_run_that_is_being_started_is_no_incident_that_never_ran() -> None:
+    assert told(IncidentView()).strip() == "no runs yet"
+    assert told(IncidentView(waiting=("broken",))).strip() == "starting a run"
+    assert told(IncidentView(runs={"broken": RunView()})).strip() == "the run stopped before it wrote any records"
+
+
+@pytest.mark.parametrize(
+    ("verdict", "count", "as_card", "said"),
+    [
+        ("PASS", 0, 10, "FAIL 10 → PASS, fixed"),
+        ("FAIL", 1_003, 2_010, "FAIL 2 010 → FAIL 1 003, not fixed"),
+        ("PASS", 0, 0, "PASS"),
+    ],
+)
+def test_after_a_run_with_another_setting_it_says_which_and_what_came_of_it(
+    verdict: str, count: int, as_card: int, said: str
+) -> None:
+    view = incidents_at()
+    run = view.runs["broken"]
+    assert run.outcome is not None
+    toggles = run.outcome.toggles | {"fencing": "on"}
+    outcome = replace(run.outcome, toggles=toggles, verdict=verdict, violations=Violations(count, {}, ()))
+    view = replace(view, runs={**view.runs, "broken": replace(run, toggles=toggles, outcome=outcome)}, as_card=as_card)
+    assert told(view).strip() == f"BROKEN fencing off → on: {said}"
+    assert told(replace(view, going=("broken",))).startswith("▸BROKEN [")
+    assert view.card is not None
+    half = replace(view, card=replace(view.card, cure=("fencing=on", "lock=raft")))
+    assert (
+        told(half).strip()
+        == f"BROKEN fencing off → on: {said.replace('fixed', 'partial fix') if verdict == 'PASS' else said}"
+    )
+
+
+@pytest.mark.parametrize(
+    ("turned", "named"),
+    [
+        ({"fencing": "on", "watchdog": "on"}, "fencing off → on, watchdog off → on"),
+        (
+            {"fencing": "on", "watchdog": "on", "check_before_write": "on"},
+            "fencing=on, watchdog=on, check_before_write=on",
+        ),
+        ({"fencing": "on", "watchdog": "on", "check_before_write": "on", "lock": "raft"}, "4 settings changed"),
+    ],
+)
+def test_what_many_settings_came_to_is_never_cut(turned: dict[str, str], named: str) -> None:
+    view = incidents_at()
+    run = view.runs["broken"]
+    assert run.outcome is not None
+    outcome = replace(
+        run.outcome, toggles=run.outcome.toggles | turned, verdict="PASS", violations=Violations(0, {}, ())
+    )
+    view = replace(
+        view, runs={**view.runs, "broken": replace(run, toggles=outcome.toggles, outcome=outcome)}, as_card=10
+    )
+    assert told(view).strip() == f"BROKEN {named}: FAIL 10 → PASS, fixed"
+
+
+def test_after_a_run_by_hand_it_says_what_a_setting_came_too_late_for() -> None:
+    over = incidents_at(sides=("broken",))
+    run = over.runs["broken"]
+    assert run.outcome is not None
+    over = replace(over, runs={"broken": replace(run, outcome=replace(run.outcome, by_hand=("set fencing=on",)))})
+    as_card, late = with_late_setting(over)
+    assert told(as_card).startswith("▸BROKEN [")
+    assert told(late).strip() == "BROKEN fencing=on was set mid-run: holds taken before never expire"
+
+
+def test_harm_by_hand_that_proves_nothing_has_its_reason() -> None:
+    over = incidents_at(sides=("broken",))
+    run = over.runs["broken"]
+    assert run.outcome is not None
+    outcome = replace(
+        run.outcome, by_hand=("pause w1",), verdict="VACUOUS", coverage={"w1 slept": True, "w2 took its locks": False}
+    )
+    view = replace(over, runs={"broken": replace(run, outcome=outcome)})
+    assert told(view).strip() == "BROKEN inconclusive. Not met: w2 took its locks"
+    long = replace(outcome, coverage={"w2 took all the locks that w1 had held until then, and charged": False})
+    assert told(replace(over, runs={"broken": replace(run, outcome=long)})).strip() == (
+        "BROKEN inconclusive. Not met: 1 condition, see VERDICT (tab)"
+    )
+    harmless = replace(outcome, violations=Violations(0, {}, ()))  # then the pane of the verdict has room for it
+    assert told(replace(over, runs={"broken": replace(run, outcome=harmless)})).startswith("▸BROKEN [")

@@ -1,0 +1,13 @@
+"""How processes of a run are said to be."""
+
+from msgspec.structs import replace
+
+from tests.tui.golden.kept_runs import incidents_at
+from tui.modes.incidents.panes.run_status import state_of
+
+
+def test_nobody_works_on_in_a_run_that_was_ended() -> None:
+    run = incidents_at(0.1, ("broken",)).runs["broken"]
+    working = next(process for process in run.processes.values() if process.state == "up")
+    assert state_of(working, run) == "up"
+    assert state_of(working, replace(run, lost="it was stopped early")) == "left"

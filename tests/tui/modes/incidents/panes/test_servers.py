@@ -1,0 +1,73 @@
+"""Servers drawn where they stand in the cluster: whose word counts, and that all of it fits."""
+
+from __future__ import annotations
+
+import pytest
+from msgspec.structs import replace
+
+from scenarios.records.outcome import Outcome, Violations
+from scenarios.watch.run_view import RunView
+from tests.tui.incident_views import old_configuration, seedless, view_of
+from tests.tui.reading import line_with, lines, style_of, whole
+from tui.modes.incidents.panes import broken
+from tui.modes.incidents.panes.run_panel import drawing
+from tui.modes.incidents.panes.servers import current_activity, racks
+from tui.state import UiState
+
+
+@pytest.mark.parametrize(
+    ("name", "said"),
+    [
+        ("db1", "down 9.4 s"),  # its parent's word
+        ("db2", "trying db1"),
+        ("db3", ""),  # it has run from the beginning, and said nothing of its start
+        ("db4", "no seed ✖"),  # it ended by itself, and its last word is why
+        ("db5", ""),  # what it said before it was started again is over
+    ],
+)
+def test_what_a_server_does_is_its_parents_word_or_its_own_last_one(name: str, said: str) -> None:
+    assert current_activity(seedless(), name)[0] == said
+
+
+def test_racks_stand_beside_each_other_with_their_servers_below_one_another() -> None:
+    rows = racks(seedless(), UiState(), 58, 8)
+    assert lines(rows)[:4] == [
+        " rack 1             rack 2             rack 3",
+        " ✖db1 down 9.4 s    ○db4 no seed ✖     ●db7",
+        "                      exits 2 ✖",
+        " ●db2 trying db1    ●db5               ●db8",
+    ]
+    assert style_of(rows, "down") == "dead"
+    assert style_of(rows, "no seed") == "bad"
+
+
+def test_racks_are_not_drawn_too_narrow_for_server_states() -> None:
+    run = seedless()
+    assert drawing(run, [run], UiState(), 48, 8) is not None
+    assert drawing(run, [run], UiState(), 36, 8) is None
+
+
+def test_where_there_is_no_room_each_server_has_one_line() -> None:
+    rows = racks(seedless(), UiState(), 58, 6)
+    assert len(rows) == 4
+    assert line_with(rows, "db2") == " ●db2 trying db1    ●db5               ●db8"
+
+
+def test_a_server_of_which_nothing_is_known_is_there() -> None:
+    run = seedless()
+    assert "db9" in line_with(racks(RunView(opened=run.opened), UiState(), 58, 8), "db3")
+
+
+def test_in_a_table_of_processes_a_dead_one_is_no_leader_and_each_answer_is_a_sign() -> None:
+    rows = broken.rows(view_of("stale-config-read", old_configuration()), UiState(), 58, 11)
+    assert [line.split()[0] for line in lines(rows)[3:]] == ["✖kv1", "●kv2", "●kv3", "●kv4", "●kv5"]
+    assert line_with(rows, "kv1").split() == ["✖kv1", "down", "4.0", "s", "4", "19", "·"]
+    assert line_with(rows, "kv2").split() == ["●kv2", "follower", "5", "20", "22", "✓"]
+    assert line_with(rows, "kv5").split() == ["●kv5", "follower", "4", "18", "111", "✖"]
+
+
+def test_no_red_stands_on_a_side_that_passed() -> None:
+    run = seedless()
+    passed = Outcome("seed-bootstrap", "broken", {}, 1, 1.0, "PASS", Violations(0, {}, ()), {}, {}, 1.0, "")
+    assert "exits 2 ✖" in whole(racks(run, UiState(), 58, 8))
+    assert "exits 2 ▒" in whole(racks(replace(run, outcome=passed), UiState(), 58, 8))

@@ -1,0 +1,36 @@
+"""The settings of an incident have as much room as their longest values, and the verdict beside them gets the rest."""
+
+from __future__ import annotations
+
+import pytest
+
+from scenarios.catalog import Entry, entries
+from tests.tui.reading import lines
+from tui.modes.incidents.panes.settings import cells_wanted, rows
+from tui.modes.incidents.runs import card_of
+from tui.modes.incidents.view import IncidentView
+from tui.state import UiState
+
+
+@pytest.mark.parametrize(
+    "found", [found for found in entries() if found.card is not None], ids=lambda found: found.row.slug
+)
+def test_no_value_is_cut_nor_what_an_arrow_before_it_means(found: Entry) -> None:
+    untouched = IncidentView(card=card_of(found))
+    other = next(toggle for toggle in untouched.toggles if toggle.broken != toggle.canonical)
+    turned = IncidentView(card=untouched.card, chosen={"broken": {other.name: other.canonical}})
+    for view in (untouched, turned):
+        narrow, wide = (lines(rows(view, UiState(screen="run"), width, 4)) for width in (cells_wanted(view), 200))
+        assert [line.rstrip() for line in narrow] == [line.rstrip() for line in wide]
+    assert "→ next run" in wide[0]
+
+
+@pytest.mark.parametrize(
+    "found", [found for found in entries() if found.card is not None], ids=lambda found: found.row.slug
+)
+def test_what_a_setting_does_is_whole_on_a_small_terminal(found: Entry) -> None:
+    view = IncidentView(card=card_of(found))
+    for toggle in view.toggles:
+        told = lines(rows(view, UiState(screen="run", toggle=toggle.name), 78, 6))
+        assert " ".join(toggle.help.split()) in " ".join(" ".join(told).split())
+        assert any(line.startswith(f"▸ {toggle.name} ") for line in told)

@@ -1,0 +1,34 @@
+"""Incident 22 at one look: what both shops show, what they have promised, and who cannot hear whom."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.tui.incident_views import oversold, view_of
+from tests.tui.reading import line_with, lines, style_of, whole
+from tui.modes.incidents.panes import broken, narrator, timeline
+from tui.state import UiState
+
+SLUG = "pn-counter-oversell"
+# What is left for the pane at 80x24, 120x36 and 200x50.
+PANES = [(76, 8), (56, 13), (96, 24)]
+
+
+@pytest.mark.parametrize(("width", "height"), PANES)
+def test_both_shops_sell_until_the_merge_is_below_zero(width: int, height: int) -> None:
+    before, after = (broken.rows(view_of(SLUG, oversold(ms)), UiState(), width, height) for ms in (8_900, 9_999))
+    assert "-15" not in whole(before)
+    assert "oversold 0" in whole(before)
+    assert "35 ✖ oversold 15 ✖" in whole(after)
+    for shop in ("europe", "america"):
+        assert "-15 ✖" in line_with(after, f" {shop}")
+    assert "peak 20, last -15 ✖" in whole(after)
+    assert style_of(after, "✖███") == "bad"
+
+
+def test_members_that_this_run_does_not_have_are_not_named() -> None:
+    view = view_of(SLUG, oversold(5_000))
+    assert "broken: europe is partitioned for 3.5 s" in whole(
+        narrator.rows(view, UiState(screen="run", slug=SLUG), 120, 3)
+    )
+    assert not [line for line in lines(timeline.rows(view, UiState(), 120, 12)) if "kv1" in line]

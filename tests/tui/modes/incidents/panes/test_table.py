@@ -1,0 +1,135 @@
+"""What stands in the table of a run where there is no room for all of it: what decides."""
+
+from __future__ import annotations
+
+import pytest
+from msgspec.structs import replace
+
+from scenarios.card.view import Column, View
+from scenarios.records.outcome import Evidence
+from scenarios.watch.run_view import Cell, RunView
+from tests.tui.golden.kept_runs import incidents_at
+from tui.modes.incidents.panes import run_panel
+from tui.modes.incidents.view import SIDES, IncidentView
+from tui.state import UiState
+
+OVER = incidents_at()
+COLUMNS = tuple(
+    Column(
+        title=f"{title} in all",
+        of="ledger:x",
+        bad="> 1" if title == "paid" else "",
+        good="> 0" if title == "sold" else "",
+    )
+    for title in ("asked", "held", "paid", "tried", "sold")
+)
+
+
+def pair(rows: int, sold: dict[str, set[int]]) -> IncidentView:
+    """Runs with these columns; `sold`: side -> rows that have been sold."""
+    runs = {}
+    for side in SIDES:
+        run: RunView = OVER.runs[side]
+        assert run.opened is not None
+        cells = {f"u{row}": {i: Cell(1, i) for i in range(5) if i < 4 or row in sold[side]} for row in range(rows)}
+        runs[side] = replace(
+            run,
+            opened=replace(run.opened, view=View(title="units", rows="unit", column=COLUMNS)),
+            rows=cells,
+            counters=(),
+        )
+    return replace(OVER, runs=runs)
+
+
+def table(view: IncidentView, side: str, width: int, height: int) -> list[str]:
+    return [
+        "".join(text for text, _ in row).rstrip()
+        for row in run_panel.rows_of(view, side, UiState(screen="run"), width, height)
+    ][1:]
+
+
+@pytest.mark.parametrize(
+    ("width", "shown"),
+    [(80, ["asked", "held", "paid", "tried", "sold"]), (58, ["asked", "paid", "sold"]), (36, ["paid", "sold"])],
+)
+def test_no_column_is_cut_and_those_that_decide_stay(width: int, shown: list[str]) -> None:
+    view = pair(3, {side: {0, 1, 2} for side in SIDES})
+    for side in SIDES:
+        heading = table(view, side, width, 9)[0]
+        assert [title for title in ("asked", "held", "paid", "tried", "sold") if f"{title} in all" in heading] == shown
+        assert heading.endswith(f"+{5 - len(shown)}") == (len(shown) < 5)
+
+
+def test_rows_that_are_right_on_one_side_only_come_before_those_that_are_alike() -> None:
+    view = pair(40, {"broken": set(range(40)) - {17, 23}, "canonical": set(range(40))})
+    for side in SIDES:
+        assert {"u17", "u23"} <= {line.split()[0] for line in table(view, side, 80, 6)}
+
+
+def test_what_an_earlier_run_of_another_seed_named_takes_no_place_of_these() -> None:
+    view = pair(3, {side: {0, 1, 2} for side in SIDES})
+    run, earlier = (view.runs[side] for side in SIDES)
+    assert run.opened is not None
+    opened = replace(run.opened, rows=())  # they are named by what happens
+    named = {f"of-1-{name}": cells for name, cells in earlier.rows.items()}
+    other = replace(earlier, rows=named, opened=replace(opened, seed=opened.seed + 1))
+    shown = table(replace(view, runs={"broken": replace(run, opened=opened), "canonical": other}), "broken", 80, 9)
+    assert [line.split()[0] for line in shown if line] == ["units", "u0", "u1", "u2"]
+
+
+def test_what_the_verdict_names_is_shown_and_marked_though_no_value_of_it_is_red() -> None:
+    """A unit that is held for ever has no sale that could be wrong."""
+    view = pair(40, {side: set(range(40)) - {17} for side in SIDES})
+    broken = view.runs["broken"]
+    assert broken.outcome is not None
+    found = replace(
+        broken.outcome.violations,
+        evidence=(Evidence("stranded", ("ledger/x:1",), "hold:u17: held by u3, who is dead"),),
+    )
+    judged = replace(broken, outcome=replace(broken.outcome, violations=found))
+    shown = table(replace(view, runs={"broken": judged}), "broken", 80, 6)
+    assert any(line.startswith("✖u17 ") for line in shown)
+    assert sum("✖" in line for line in shown) == 1
+    going = table(replace(view, runs={"broken": replace(judged, outcome=None)}), "broken", 80, 6)
+    assert not any("✖" in line for line in going)
+
+
+def test_a_verdict_about_slot_4_marks_that_slot_and_not_the_one_with_the_number_of_a_customer() -> None:
+    view = pair(3, {side: {0, 1, 2} for side in SIDES})
+    broken = view.runs["broken"]
+    assert broken.outcome is not None
+    found = replace(
+        broken.outcome.violations, evidence=(Evidence("never_mailed", ("truth.json",), "tick@4 to 1: never sent"),)
+    )
+    rows = {str(slot): broken.rows["u0"] for slot in range(1, 6)}
+    judged = replace(broken, rows=rows, outcome=replace(broken.outcome, violations=found))
+    shown = table(replace(view, runs={"broken": judged}), "broken", 80, 9)
+    assert [line.split()[0] for line in shown if "✖" in line] == ["✖4"]
+
+
+def test_when_all_is_over_what_a_cure_did_stays_though_later_rows_are_left_out() -> None:
+    view = pair(40, {side: {3} for side in SIDES})
+    for side in SIDES:
+        rows = {name: {i: Cell(1, int(name[1:])) for i in cells} for name, cells in view.runs[side].rows.items()}
+        view = replace(view, runs={**view.runs, side: replace(view.runs[side], rows=rows)})
+    for side in SIDES:
+        assert "u3" in {line.split()[0] for line in table(view, side, 80, 6)}
+
+
+def test_counters_that_just_fit_are_whole() -> None:
+    view = pair(3, {side: {0, 1, 2} for side in SIDES})
+    counters = tuple(
+        Column(title=title, of="ledger:x", bad="> 20")
+        for title in ("newest version", "started", "started with version 1")
+    )
+    for side in SIDES:
+        run = view.runs[side]
+        assert run.opened is not None
+        counted = replace(
+            run,
+            opened=replace(run.opened, view=replace(run.view, counter=counters)),
+            counters=(Cell(2, 0), Cell(9, 0), Cell(22, 0)),
+        )
+        view = replace(view, runs={**view.runs, side: replace(counted, struck=frozenset())})
+    needed = len(" newest version 2  started 9  started with version 1 22 ✖")
+    assert table(view, "broken", needed, 9)[0] == " newest version 2  started 9  started with version 1 22 ✖"

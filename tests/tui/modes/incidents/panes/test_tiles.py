@@ -1,0 +1,99 @@
+"""Many rows as tiles: the same row at the same place in each, what a sign says, and what is done where there are too many."""
+
+from __future__ import annotations
+
+import pytest
+from msgspec.structs import replace
+
+from scenarios.watch.run_view import RunView
+from tests.tui.incident_views import carts, oceans_apart, profiles, run_of, view_of
+from tests.tui.reading import lines, style_of, whole
+from tui.modes.incidents.panes import broken, tiles
+from tui.state import UiState
+
+
+def tile(run: RunView, number: int, width: int, room: int) -> list[str]:
+    """Its title and its lines, without the others."""
+    count = len(run.view.column)
+    cells = (width - 1 - tiles.GAP * (count - 1)) // count
+    begin = 1 + number * (cells + tiles.GAP)
+    return [
+        line.ljust(width)[begin : begin + cells].rstrip()
+        for line in lines(tiles.rows(run, [run], UiState(), width, room))
+    ]
+
+
+def test_a_replica_that_has_what_another_lacks_is_seen_beside_it() -> None:
+    assert tile(carts(), 0, 58, 9) == ["‖db1 90", *["2" * 12] * 7, "2" * 6]
+    assert tile(carts(), 1, 58, 9)[:3] == ["●db2 10", "2" * 10 + "··", "·" * 12]
+    assert tile(carts(), 3, 58, 9)[:3] == ["version 80 ✖", "✓" * 10 + "✖✖", "✖" * 12]
+
+
+def test_where_there_is_room_signs_stand_apart() -> None:
+    assert tile(carts(), 1, 98, 14)[1] == "2 2 2 2 2 2 2 2 2 2 ·"
+
+
+def test_where_there_are_more_rows_than_places_the_worst_of_several_stays_and_the_tile_says_so() -> None:
+    """Of two carts one is in order: the place is not."""
+    crowded = tile(carts(11), 3, 58, 2)
+    assert crowded == ["version 1 ✖", "✓" * 10 + "✖"]
+    pooled = lines(tiles.rows(carts(), [carts()], UiState(), 118, 2))
+    assert "version 80 ✖ worst of 4" in pooled[0]
+    assert pooled[1].split()[-1] == "✓✓✖" + "✖" * 20
+    assert tile(carts(), 0, 58, 3)[0] == "‖db1 90 1:4"  # no half words
+
+
+def test_tiles_move_nearer_before_two_rows_share_a_place() -> None:
+    """Ninety carts in seven lines."""
+    shown = lines(tiles.rows(carts(), [carts()], UiState(), 58, 8))
+    assert shown[0].split() == ["‖db1", "90", "●db2", "10", "●db3", "0", "version", "80", "✖"]
+    assert shown[1].split() == ["2" * 13, "2" * 10 + "···", "·" * 13, "✓" * 10 + "✖✖✖"]
+
+
+@pytest.mark.parametrize(("at", "sign"), [(0, "✖"), (59, "✖"), (60, "✓"), (89, "✓"), (90, "·")])
+def test_a_key_is_compared_with_what_the_other_side_reads(at: int, sign: str) -> None:
+    there = "".join("".join(tile(oceans_apart(), 1, 58, 9)[1:]).split())
+    assert there[at] == sign
+    assert tile(oceans_apart(), 1, 58, 9)[0] == "US reads 60 ✖"
+    assert "".join("".join(tile(oceans_apart(), 0, 58, 9)[1:]).split()) == "e" * 100
+
+
+def test_a_read_that_failed_is_no_write_that_was_refused() -> None:
+    """The verdict counts writes only, by the same name."""
+    asked = [
+        ("history/weu", {"ms": ms, "type": "fail", "f": f, "value": {"key": "eu-1"}})
+        for ms, f in ((1, "get"), (2, "put"), (3, "get"))
+    ]
+    assert run_of("local-quorum-divergence", asked, 10).counters[0].value == 1
+
+
+def test_both_sides_have_their_rows_at_the_same_places() -> None:
+    """Also where one of them has met fewer."""
+    few = replace(carts(), rows=dict(list(carts().rows.items())[40:]))
+    for run in (carts(), few):
+        shown = lines(tiles.rows(run, [carts(), few], UiState(), 58, 9))
+        assert len(shown) == 9
+        assert shown[4][1:13] == ("2" * 12 if run is not few else "····22222222")
+
+
+def test_the_note_says_what_the_signs_mean_and_a_small_pane_has_the_table() -> None:
+    view = view_of("one-quorum-stale", carts())
+    assert carts().view.note
+    assert carts().view.note in whole(broken.rows(view, UiState(), 58, 12))
+    small = broken.rows(view, UiState(), 36, 9)
+    assert "carts" in whole(small)
+    assert style_of(broken.rows(view, UiState(), 58, 12), "✖") == "bad"
+
+
+def test_the_note_stays_when_every_place_is_taken() -> None:
+    """A hundred keys have room with blanks between them only where nobody says what the signs mean."""
+    shown = lines(broken.rows(view_of("local-quorum-divergence", oceans_apart()), UiState(), 78, 8))
+    assert shown[-1].strip() == oceans_apart().view.note
+    assert len(shown) <= 8
+
+
+def test_a_field_that_was_saved_and_is_gone_is_red_and_what_nobody_has_looked_at_is_neither() -> None:
+    email, phone = ("".join("".join(tile(profiles(), number, 58, 9)[1:]).split()) for number in (0, 1))
+    assert (email, phone) == ("✖" * 30 + "s" * 20, "✓" * 30 + "s" * 20)
+    shown = whole(broken.rows(view_of("lww-lost-update", profiles()), UiState(), 78, 9))
+    assert "Europe clock skew 0.0 s America clock skew 2.0 s" in shown

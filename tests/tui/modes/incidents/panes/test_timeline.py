@@ -1,0 +1,133 @@
+"""Whose lanes stand first in the course of a run: where there is no room for all, those whom a fault concerns."""
+
+from __future__ import annotations
+
+import pytest
+from msgspec.structs import replace
+
+from tests.tui.incident_views import Lines, run_of, started, view_of
+from tests.tui.reading import lines
+from tui.modes.incidents.panes.timeline import LEGEND, legend, rows
+from tui.modes.incidents.process_order import ordered_processes
+from tui.modes.incidents.reducer import with_existing_run_choices
+from tui.state import UiState
+
+MEMBERS = [f"kv{i}" for i in range(1, 6)]
+
+
+def fault(do: str, target: str, who: list[str]) -> Lines:
+    return [("faults", {"ms": 3_000, "phase": "landed", "step": 1, "do": do, "target": target, "who": who})]
+
+
+@pytest.mark.parametrize(
+    ("lines", "first"),
+    [
+        ([], ("kv5", "admin", "fleet")),  # by the card's plan: it is to be cut off
+        (fault("kill", "kv.leader", ["kv3"]), ("kv3", "kv5", "admin")),
+        (fault("cut", "kv1 kv2 | kv3 kv4 kv5", ["kv1", "kv3"]), ("kv1", "kv2", "kv5")),
+    ],
+)
+def test_whom_a_fault_concerns_comes_first(lines: Lines, first: tuple[str, ...]) -> None:
+    run = run_of("stale-config-read", [*started([*MEMBERS, "admin", "fleet"]), *lines], 4_000)
+    assert tuple(process.name for process in ordered_processes(run))[:3] == first
+
+
+def test_a_cut_through_the_middle_tells_nobody_from_the_others() -> None:
+    run = run_of("local-quorum-divergence", started([f"db{i}" for i in range(1, 7)]), 4_000)
+    assert tuple(process.name for process in ordered_processes(run))[:3] == ("auditor", "weu", "wus")  # clients
+
+
+def test_words_written_one_after_the_other_are_one_deed_and_hide_no_fault() -> None:
+    slowed = fault("slow", "alice | bob | carol | docs", ["x1", "x2"])
+    typed = [
+        ("faults", {"ms": at_ms, "phase": phase, "step": step, "do": "type", "target": "alice", "who": ["alice"]})
+        for step, at_ms in ((-1, 3_100), (-2, 3_300), (-3, 3_500), (-4, 3_900))
+        for phase in ("landed", "undone")
+    ]
+    run = run_of("ot-divergence", [*started(["alice", "bob", "docs"]), *slowed, *typed], 5_000)
+    view = view_of("ot-divergence", run)
+    shown = lines(rows(view, UiState(screen="run", slug="ot-divergence"), 78, 12))
+    assert sum("type alice (you)" in line for line in shown) == 1
+    assert any("latency all links" in line for line in shown)
+
+
+def lane(shown: list[str], name: str) -> str:
+    return next(line for line in shown if line[1:].startswith(f"{name} "))[21:]
+
+
+def test_a_lane_marks_what_the_picture_is_made_of_and_no_state_that_is_told_again_and_again() -> None:
+    """Who called an election, and when somebody's role was another one."""
+    roles = ["follower"] * 8 + ["candidate"] * 2 + ["leader"] * 10
+    state: Lines = [
+        ("trace/kv1", {"ms": 200 * i, "event": "raft.state", "process": "kv1", "role": role, "term": i, "commit": i})
+        for i, role in enumerate(roles)
+    ]
+    other: Lines = [("trace/kv2", {"ms": 100 * i, "event": "raft.sent", "process": "kv2"}) for i in range(40)]
+    answered: Lines = [("history/w1", {"ms": 3_000, "type": "ok", "f": "put", "index": 1})]
+    run = run_of("election-storm", [*started(["kv1", "kv2", "w1"]), *state, *other, *answered], 4_000)
+    shown = lines(rows(view_of("election-storm", run), UiState(screen="run", process="kv2"), 100, 12))
+    assert [lane(shown, name).count("•") for name in ("kv1", "kv2", "w1")] == [3, 0, 1]
+
+
+@pytest.mark.parametrize("width", [0, 20, 60, 200])
+def test_legend_shows_only_whole_entries(width: int) -> None:
+    (text,) = lines([legend(width)])
+    entries = [f"  {symbol} {meaning}" for symbol, _, meaning in LEGEND]
+    assert text == max((row for n in range(len(entries) + 1) if len(row := "".join(entries[:n])) <= width), key=len)
+    assert lines([legend(width, ascii=True)])[0].isascii()
+
+
+def test_where_there_is_no_room_the_quiet_lanes_are_counted() -> None:
+    names = [f"kv{i}" for i in range(1, 6)]
+    role: Lines = [("trace/kv5", {"ms": 1_000, "event": "raft.role", "process": "kv5", "role": "candidate"})]
+    view = view_of("election-storm", run_of("election-storm", [*started(names), *role], 4_000))
+    shown = lines(rows(view, UiState(screen="run", process="kv3"), 100, 4))
+    assert [line.split()[0] for line in shown[1:]] == ["▸kv3", "kv5", "…"]
+    assert "quiet processes: z to show" in shown[-1]
+    assert not any("quiet" in line for line in lines(rows(view, UiState(screen="run", process="kv3"), 100, 30)))
+    alone = lines(rows(view, UiState(screen="run", process="kv3", zoom=True), 100, 4))
+    assert "quiet processes: ↑ ↓ to scroll" in alone[-1], "z has done what it can"
+
+
+def test_the_lane_of_whom_the_picture_says_something_bad_goes_last() -> None:
+    """Four elections that one calls are too many."""
+    calls = [("kv1", 1), *(("kv5", at) for at in (1, 2, 3, 4))]
+    told: Lines = [
+        ("trace/" + name, {"ms": 1_000 * at, "event": "raft.role", "process": name, "role": "candidate"})
+        for name, at in calls
+    ]
+    view = view_of(
+        "election-storm", run_of("election-storm", [*started([f"kv{i}" for i in range(1, 6)]), *told], 4_000)
+    )
+    shown = lines(rows(view, UiState(screen="run", process="kv3"), 100, 4))
+    assert [line.split()[0] for line in shown[1:]] == ["▸kv3", "kv5", "…"]
+    assert "more processes: z to show" in shown[-1]
+
+
+def test_the_cursor_waits_for_the_one_that_a_run_is_about() -> None:
+    """Clients are known before servers have started."""
+    ui = UiState(screen="run", slug="gc-false-positive")
+    starting = view_of("gc-false-positive", replace(run_of("gc-false-positive", [], 0), went_ns=0))
+    assert with_existing_run_choices(ui, starting).process == ""
+    working = view_of("gc-false-positive", run_of("gc-false-positive", started([f"db{i}" for i in range(1, 7)]), 1_000))
+    assert with_existing_run_choices(ui, working).process == "db3"
+    assert with_existing_run_choices(replace(ui, process="w1"), working).process == "w1"
+
+
+@pytest.mark.parametrize(
+    ("target", "said"),
+    [
+        ("db1 db2 db3 | db4 db5 db6", "partition db1,db2,db3"),
+        ("db1 db2 db3 db4 | db5 db6 db7 db8 db9", "partition db1,db2 +2"),
+    ],
+)
+def test_whom_a_cut_separates_stands_whole_beside_its_bar(target: str, said: str) -> None:
+    run = run_of(
+        "local-quorum-divergence",
+        [*started([f"db{i}" for i in range(1, 10)]), *fault("cut", target, ["db1", "db5"])],
+        4_000,
+    )
+    shown = lines(
+        rows(view_of("local-quorum-divergence", run), UiState(screen="run", slug="local-quorum-divergence"), 78, 12)
+    )
+    assert any(line.startswith(f" {said} ") for line in shown)

@@ -1,0 +1,50 @@
+"""Red is harm that the toggles made: what the fault did on both sides, and what was dealt with, have other signs."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from scenarios.card.view import Column, View
+from scenarios.watch.run_view import Cell, RunView
+from tests.tui.golden.kept_runs import incidents_at
+from tui.modes.incidents.panes.values import counter_sign_and_style, is_fault_handled, sign_and_style
+
+BROKEN, CANONICAL = (incidents_at().runs[side] for side in ("broken", "canonical"))
+
+
+def _with(run: RunView, *cells: int, **more: object) -> RunView:
+    """One row: published too often, and dropped."""
+    assert run.opened is not None
+    columns = (
+        Column(title="published", of="ledger:published", bad="> 1"),
+        Column(title="dropped", of="ledger:dropped", good="> 0"),
+    )
+    view = View(title="events", column=columns, counter=columns[:1])
+    rows = {"event": {i: Cell(value, 0) for i, value in enumerate(cells)}}
+    return replace(run, opened=replace(run.opened, view=view), rows=rows, counters=(Cell(2, 0),), **more)
+
+
+def test_harm_on_one_side_is_red() -> None:
+    assert sign_and_style(_with(BROKEN, 2), "event", 0) == ("✖", "bad")
+
+
+def test_harm_on_both_sides_is_the_faults() -> None:
+    struck = _with(BROKEN, 2, struck=frozenset({("event", 0), ("", 0)}))
+    assert sign_and_style(struck, "event", 0) == counter_sign_and_style(struck, 0) == ("▒", "warn")
+
+
+def test_no_red_stands_on_a_side_that_passed() -> None:
+    assert sign_and_style(_with(CANONICAL, 2), "event", 0) == ("▒", "warn")
+    dealt_with = _with(CANONICAL, 2, 1)
+    assert sign_and_style(dealt_with, "event", 0) == ("✓", "good")
+    assert is_fault_handled(dealt_with, "event", 0)
+    assert not is_fault_handled(dealt_with, "event", 1)
+
+
+def test_too_few_records_are_no_harm_while_more_of_them_come() -> None:
+    charged = Column(title="charges", of="ledger:charged", bad="< 45")
+    over = _with(BROKEN, 2)
+    assert over.opened is not None
+    over = replace(over, opened=replace(over.opened, view=View(title="users", counter=(charged,))))
+    assert counter_sign_and_style(over, 0) == ("✖", "bad")
+    assert counter_sign_and_style(replace(over, outcome=None), 0) == ("", "")

@@ -1,0 +1,91 @@
+"""The verdict with its violations and figures, each of them whole."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from scenarios.records.outcome import Violations
+from tests.tui.modes.incidents.panes.test_panes import OVER, UIS, VIEWS, text_of
+
+
+def test_the_verdict_comes_with_its_records_and_its_coverage() -> None:
+    lines = text_of("findings", OVER, replace(UIS["run"], finding=1))
+    assert lines[0].startswith(" broken FAIL  10 violations   10 × duplicate charge")
+    assert sum(line.startswith(" ✓ ") for line in lines) == 2
+    assert any(line.startswith("▸✖ ") and "ledger/payd.jsonl:" in line for line in lines)
+    assert "! payd ended with 1" in "\n".join(text_of("findings", VIEWS["error"]))
+
+
+def test_of_the_figures_of_a_verdict_there_are_whole_ones_only() -> None:
+    whole = text_of("findings", OVER)[0]
+    for width in range(60, len(whole) + 2):
+        cut = text_of("findings", OVER, width=width)[0]
+        assert whole.startswith(cut)
+        assert cut == whole or whole[len(cut) :].startswith("   ")
+
+
+def test_of_what_was_violated_there_are_whole_names_only_and_the_others_are_counted() -> None:
+    run = OVER.runs["broken"]
+    assert run.outcome is not None
+    violations = replace(run.outcome.violations, by_rule={"removed_alive": 2, "lost_write": 67})
+    view = replace(
+        OVER, runs={**OVER.runs, "broken": replace(run, outcome=replace(run.outcome, violations=violations))}
+    )
+    heads = {width: text_of("findings", view, width=width)[0].rstrip() for width in (200, 60, 30)}
+    assert "67 × lost write, 2 × removed alive" in heads[200]
+    assert "   67 × lost write +1   " in heads[60]
+    assert heads[30].endswith("violations")
+
+
+def test_large_numbers_are_written_as_in_the_verdict_beside_them() -> None:
+    run = OVER.runs["broken"]
+    assert run.outcome is not None
+    outcome = replace(
+        run.outcome, violations=Violations(2_015, {"mailed_twice": 2_015}, ()), metrics={"mails": 4_035.0, "rate": 7.5}
+    )
+    view = replace(OVER, runs={**OVER.runs, "broken": replace(run, outcome=outcome)})
+    assert (
+        text_of("findings", view)[0].rstrip()
+        == " broken FAIL  2 015 violations   2 015 × mailed twice   mails 4 035   rate 7.5"
+    )
+
+
+def test_before_there_is_a_verdict_it_says_whole_where_that_comes_from() -> None:
+    told = text_of("findings", VIEWS["going"], width=54, height=4)
+    assert " ".join(" ".join(told).split()).endswith("the verdict is computed from the records after the run")
+
+
+def test_what_made_it_a_trial_is_whole_and_counted_where_there_is_no_room_for_all() -> None:
+    run = OVER.runs["broken"]
+    assert run.outcome is not None
+    long = "a node that really died was suspected by all others within four seconds"
+    outcome = replace(
+        run.outcome,
+        verdict="PASS",
+        violations=Violations(0, {}, ()),
+        coverage={"it was cut": True, "it was slow": True, long: False},
+    )
+    view = replace(OVER, runs={"broken": replace(run, outcome=outcome)})
+    for height in (4, 5, 6):
+        told = text_of("findings", view, width=60, height=height)
+        assert long in " ".join(" ".join(told).split())
+        assert len(told) <= height
+    assert [line.strip() for line in text_of("findings", view, width=60, height=4)][-1] == "✓ 2 more"
+    assert [line.split()[0] for line in text_of("findings", view, width=60, height=5)[1:]] == ["✓", "✓", "✗", "within"]
+
+
+def test_violations_are_whole_in_a_narrow_pane() -> None:
+    run = OVER.runs["broken"]
+    assert run.outcome is not None
+    long = "order-937: america confirmed it, and the warehouse has no unit left for it"
+    evidence = tuple(replace(one, text=long) for one in run.outcome.violations.evidence)
+    outcome = replace(run.outcome, violations=replace(run.outcome.violations, evidence=evidence))
+    view = replace(OVER, runs={**OVER.runs, "broken": replace(run, outcome=outcome)})
+    for finding in (0, 1, len(evidence) - 1):
+        told = text_of("findings", view, replace(UIS["run"], finding=finding), width=60, height=4)
+        assert long in " ".join(" ".join(told).split())
+        assert len(told) <= 4
+    for height in range(5, 12):
+        told = " ".join(" ".join(text_of("findings", view, UIS["run"], width=60, height=height)).split())
+        assert told.count("✖") == told.count(long) > 0, "the others, too"
+        assert "…" not in told

@@ -1,0 +1,72 @@
+"""The app before a finished run of an incident: its panes, its raw records, and back to the list."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from scenarios.catalog import load
+from scenarios.verdict.judging import judge, seal
+from tests.scenarios.run_dirs import charged, stale_lock_run
+from tests.tui.fake_session import FakeSession
+from tests.tui.running_app import painted, text_of
+from tests.tui.sample_raft_gossip import healthy
+from tui.app import DashboardOptions, FaultlineApp
+from tui.shell.overlays import RecordsScreen
+from tui.state import UiState
+
+
+async def test_enter_on_a_violation_opens_its_raw_records(tmp_path: Path) -> None:
+    run_dir = stale_lock_run(
+        tmp_path / "20260101-000000.000-stale-lock-holder-broken", [charged("order-1", who) for who in ("w2", "w1")]
+    )
+    seal(run_dir, judge(load("stale-lock-holder"), run_dir, 1.0))
+    ui = UiState(screen="run", slug="stale-lock-holder", lab=False)
+    app = FaultlineApp(
+        FakeSession(),
+        healthy(),
+        ui,
+        staging=DashboardOptions(tmp_path, begin=lambda app: app.incident_keys.visit(run_dir)),
+    )
+    async with app.run_test(size=(120, 36)) as pilot:
+        while "charged by" not in text_of(app, "findings"):
+            await pilot.pause()
+        assert "order-1: charged by w2, and again by w1" in text_of(app, "findings")
+        await pilot.press("enter")
+        await painted(pilot)
+        assert isinstance(app.screen, RecordsScreen)
+        text = text_of(app, "overlay")
+        assert "ledger/payd.jsonl:1" in text
+        assert '"caller":"w2"' in text
+        await pilot.press("escape", "5")
+        await painted(pilot)
+        assert app.store.ui.screen == "incidents"
+        assert "stale-lock-holder" in text_of(app, "incidents")
+
+
+@pytest.mark.parametrize(("key", "screen"), [("6", "faults"), ("tab", "run")])
+async def test_the_keys_below_the_raw_records_do_what_they_say(tmp_path: Path, key: str, screen: str) -> None:
+    run_dir = stale_lock_run(
+        tmp_path / "20260101-000000.000-stale-lock-holder-broken", [charged("order-1", who) for who in ("w2", "w1")]
+    )
+    seal(run_dir, judge(load("stale-lock-holder"), run_dir, 1.0))
+    ui = UiState(screen="run", slug="stale-lock-holder")
+    app = FaultlineApp(
+        FakeSession(),
+        healthy(),
+        ui,
+        staging=DashboardOptions(tmp_path, begin=lambda app: app.incident_keys.visit(run_dir)),
+    )
+    async with app.run_test(size=(120, 36)) as pilot:
+        while "charged by" not in text_of(app, "findings"):
+            await pilot.pause()
+        await pilot.press("enter")
+        await painted(pilot)
+        assert isinstance(app.screen, RecordsScreen)
+        before = app.pane()
+        await pilot.press(key)
+        await painted(pilot)
+        assert not isinstance(app.screen, RecordsScreen)
+        assert app.store.ui.screen == screen
+        assert app.pane() != before

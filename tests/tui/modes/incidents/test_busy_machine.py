@@ -1,0 +1,86 @@
+"""What the dashboard does about a machine that is too busy for an incident's times."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from scenarios.catalog import Incident, load
+from scenarios.records.outcome import Outcome
+from scenarios.run.runner import RunOptions
+from scenarios.verdict.judging import judge
+from scenarios.watch.messages import Judged, News
+from scenarios.watch.request import RunRequest
+from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run
+from tests.tui.golden.kept_runs import kept
+from tests.tui.modes.incidents.test_runs import SLUG, Kept, opened, requests
+from tui.cli import run
+from tui.modes.incidents import runs as runs_module
+
+BUSY = "high CPU load may have affected this run: retry, or use --scale 4"
+
+
+@pytest.mark.parametrize(("asked", "scales", "says"), [(None, [4.0, 4.0], 2), (2.0, [2.0, 2.0], 0)])
+async def test_a_busy_machine_stretches_the_times_unless_a_scale_is_asked_for(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, asked: float | None, scales: list[float], says: int
+) -> None:
+    begun = requests(monkeypatch)
+    monkeypatch.setattr(runs_module, "scale_here", lambda _: 4)
+    house = await opened(tmp_path, scale=asked)
+    await house.incident_runs.run(SLUG, ("broken", "canonical"))
+    await house.incident_runs.run(SLUG, ("broken",), by_hand=True)
+    assert [request.options.scale for request in begun] == [scales[0], *scales]
+    demo = load(SLUG).card.demo
+    assert demo is not None
+    monkeypatch.setattr(runs_module, "scale_here", lambda _: 1)
+    await house.incident_runs.run(SLUG, ("broken",), waits=True)  # for a room that wants to follow it
+    assert begun[-1].options.scale == demo.scale > 1
+    assert house.said == [("this machine is busy: running with --scale 4 (longer timeouts)", False)] * says
+
+
+@pytest.mark.parametrize(("verdict", "wanted", "said"), [("FAIL", 4, [(BUSY, True)]), ("FAIL", 1, []), ("PASS", 4, [])])
+async def test_where_the_cure_failed_it_is_said_whether_the_machine_has_become_busy(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, verdict: str, wanted: int, said: list[tuple[str, bool]]
+) -> None:
+    class Judging(Kept):
+        """A seat at either of the two runs that were kept; the canonical one came to `verdict`."""
+
+        def __init__(self, side: str) -> None:
+            self._side = side
+
+        @classmethod
+        async def open(cls, request: object) -> Kept:
+            assert isinstance(request, RunRequest)
+            return cls(request.options.variant)
+
+        async def news(self) -> AsyncIterator[tuple[News, ...]]:
+            yield tuple(
+                replace(one, outcome=replace(one.outcome, verdict=verdict))
+                if isinstance(one, Judged) and self._side == "canonical"
+                else one
+                for one in kept().news[self._side]
+            )
+
+    monkeypatch.setattr(runs_module, "RunSession", Judging)
+    monkeypatch.setattr("tui.modes.incidents.time_scale.scale_here", lambda _: wanted)
+    house = await opened(tmp_path, scale=1.0)
+    await house.incident_runs.run(SLUG, ("broken", "canonical"))
+    assert house.said == said
+
+
+@pytest.mark.parametrize("wanted", [1, 4])
+def test_a_pair_on_the_command_line_says_it_too(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], wanted: int
+) -> None:
+    twice = [charged(order, caller) for caller in ("w2", "w1") for order in ORDERS]
+
+    def instead(incident: Incident, asked: RunOptions, _runs: Path) -> Outcome:
+        return judge(incident, stale_lock_run(tmp_path / asked.variant, twice), 1.0)
+
+    monkeypatch.setattr("scenarios.run.runner.run", instead)
+    monkeypatch.setattr("tui.modes.incidents.time_scale.scale_here", lambda _: wanted)
+    assert run(["pair", SLUG, "--scale", "1", "--seed", "7", "--runs", str(tmp_path)]) != 0
+    assert (BUSY in capsys.readouterr().err) == (wanted == 4)

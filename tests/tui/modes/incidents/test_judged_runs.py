@@ -1,0 +1,46 @@
+"""Between a verdict and the end of the last process: whoever has read the verdict goes on at once, and no key is lost."""
+
+from __future__ import annotations
+
+import asyncio
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from tests.tui.golden.kept_runs import incidents_at
+from tests.tui.modes.incidents.test_controller import Bench
+from tests.tui.modes.incidents.test_runs import SLUG, Kept, opened
+from tui.modes.incidents import runs as runs_module
+
+
+async def test_a_run_that_is_asked_for_after_the_verdict_begins_when_the_last_one_has_left(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    may_leave = asyncio.Event()
+
+    class Slow(Kept):
+        async def close(self) -> None:
+            await may_leave.wait()
+
+    monkeypatch.setattr(runs_module, "RunSession", Slow)
+    house = await opened(tmp_path)
+    async with asyncio.TaskGroup() as tasks:
+        tasks.create_task(house.incident_runs.run(SLUG, ("broken",)))
+        await house.until(lambda view: view.leaves)
+        again = tasks.create_task(house.incident_runs.run(SLUG, ("canonical",)))
+        await asyncio.wait([again], timeout=0)
+        may_leave.set()
+    assert house.incident_runs.view.runs.keys() == {"broken", "canonical"}
+
+
+def test_a_setting_that_is_turned_after_the_verdict_is_for_the_next_run() -> None:
+    over = incidents_at()
+    leaving = replace(over, going=("broken",), chosen={"broken": {"fencing": "on"}})
+    assert leaving.leaves
+    assert leaving.settings("broken")["fencing"] == "on"
+    assert not replace(leaving, waiting=("canonical",)).leaves
+    assert incidents_at(1.0).goes_on("broken")
+    assert Bench(replace(over, going=("broken",))).press("t").incident_runs.asked == [
+        ("choose", "broken", "fencing", "on")
+    ]

@@ -1,0 +1,68 @@
+"""Turning the settings of an incident: at once, for the next run, or not at all."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from tests.tui.golden.kept_runs import incidents_at
+from tests.tui.modes.incidents.test_controller import Bench
+from tui.shell import reducer as r
+
+
+def test_a_toggle_is_turned_at_once_where_it_can_be_else_for_the_next_run() -> None:
+    assert Bench().press("t").incident_runs.asked == [("broken", "set fencing on")]
+    over = Bench(incidents_at()).press("right", "t")
+    assert over.incident_runs.asked == [("choose", "canonical", "fencing", "off")]
+    assert over.ui.last.text == "fencing=off for the next fixed run"
+    assert over.ui.last.short == "fencing=off"
+    assert over.press("c").ui.last.text == ""  # it is that run
+    judged = Bench()
+    view = judged.store.incidents
+    judged.store.learn(replace(view, runs={side: replace(run, phase="ending") for side, run in view.runs.items()}))
+    assert judged.press("t").incident_runs.asked == [("choose", "broken", "fencing", "on")]
+    cold = Bench(toggle="ttl_ms")
+    assert (cold.ui.toggle, cold.ui.turn[0]) == (
+        "fencing",
+        "fencing → on",
+    )  # a run that begins leads to what can be turned in it
+    cold.store.act(r.IncidentItemChosen("toggle", "ttl_ms"))
+    assert (cold.ui.turn, cold.press("t").incident_runs.asked) == ((), [])
+    assert cold.said == ["ttl_ms is not a live setting: change it after the run ends"]
+
+
+def test_a_toggle_is_turned_past_what_does_not_go_with_the_others() -> None:
+    card = incidents_at().card
+    assert card is not None
+    toggles = tuple(replace(toggle, values=("off", "maybe", "on"), canonical="maybe") for toggle in card.toggles)
+    over = Bench(replace(incidents_at(), card=replace(card, toggles=toggles))).press("t")
+    assert over.incident_runs.asked == [("choose", "broken", "fencing", "on")]
+    assert over.said == ["no such value"]
+    assert over.ui.last.text == "fencing=on for the next broken run"
+
+
+def test_behind_a_value_that_was_tried_in_vain_comes_the_one_that_cures_and_then_the_others() -> None:
+    view = incidents_at()
+    card, broken = view.card, view.runs["broken"]
+    assert card is not None
+    toggles = tuple(
+        replace(toggle, values=("off", "maybe", "on")) for toggle in card.toggles if toggle.name == "fencing"
+    )
+    ran = replace(broken, toggles={**broken.toggles, "fencing": "maybe"})
+    view = replace(view, card=replace(card, toggles=toggles), runs={**view.runs, "broken": ran})
+    for now, then in (("maybe", "on"), ("on", "off"), ("off", "maybe")):
+        assert (
+            Bench(replace(view, chosen={"broken": {"fencing": now}}), toggle="fencing").ui.turn[0]
+            == f"fencing → {then}"
+        )
+    tried = Bench(replace(view, chosen={"broken": {"fencing": "maybe"}}), toggle="fencing")
+    assert tried.press("t").incident_runs.asked == [("choose", "broken", "fencing", "on")]
+
+
+def test_whether_any_toggle_can_be_turned_is_known_to_the_footer() -> None:
+    going, card = incidents_at(1.6), incidents_at().card
+    assert card is not None
+    cold = replace(card, toggles=tuple(replace(toggle, hot=False) for toggle in card.toggles))
+    assert not Bench(going).ui.cold
+    assert Bench(replace(going, card=cold)).ui.cold
+    assert not Bench(replace(incidents_at(), card=cold)).ui.cold
+    assert Bench(replace(incidents_at(), card=replace(card, toggles=()))).ui.cold

@@ -1,0 +1,66 @@
+"""Which two runs are a pair, and what is known of the settings of the next one."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from tests.tui.golden.kept_runs import incidents_at
+from tui.modes.incidents.runs import IncidentRuns, Settings
+from tui.modes.incidents.view import IncidentView
+
+
+def test_a_run_that_was_spared_its_faults_is_not_compared_with_one_that_was_not() -> None:
+    over = incidents_at()
+    spared = replace(over.runs["broken"], answers=("nothing",))
+    assert over.pair is not None
+    assert replace(over, runs={**over.runs, "broken": spared}).pair is None
+
+
+def test_a_setting_was_tried_when_the_run_that_had_it_is_over() -> None:
+    over = incidents_at()
+    toggles = over.runs["broken"].toggles | {"fencing": "on"}
+    chosen = replace(over, chosen={"broken": {"fencing": "on"}})
+    assert not chosen.tried("broken")
+    assert replace(chosen, runs={**over.runs, "broken": replace(over.runs["broken"], toggles=toggles)}).tried("broken")
+    assert not over.tried("broken")
+
+
+def test_a_run_that_only_a_setting_tells_from_the_last_one_has_its_seed() -> None:
+    over = incidents_at(sides=("broken",))
+    opened = over.runs["broken"].opened
+    assert opened is not None
+    turned = replace(over, chosen={"broken": {"fencing": "on"}})
+    assert turned.seed_to_keep(("broken",)) == opened.seed
+    assert over.seed_to_keep(("canonical",)) == opened.seed
+    assert over.seed_to_keep(("broken",)) == 0, "the same once more shows something only with another one"
+    assert turned.seed_to_keep(("broken", "canonical")) == 0
+    assert replace(turned, ours=frozenset()).seed_to_keep(("broken",)) == 0, "it was there before this session"
+
+
+def test_what_was_turned_of_the_cure_by_hand_stays_when_another_part_of_it_is_chosen() -> None:
+    over = incidents_at()
+    assert over.card is not None
+    over = replace(over, card=replace(over.card, cure=("fencing=on", "lock=raft")))
+    turned = replace(
+        over.runs["broken"], toggles=over.runs["broken"].toggles | {"fencing": "on"}, answers=("as it happened",)
+    )
+    by_hand = replace(over, runs={**over.runs, "broken": turned})
+    assert by_hand.cure_begun("broken", "lock") == {"fencing": "on"}
+    assert by_hand.cure_begun("broken", "ttl_ms") == {}, "which is no part of it"
+    assert replace(by_hand, chosen={"broken": {"fencing": "off"}}).cure_begun("broken", "lock") == {}, (
+        "somebody chose since"
+    )
+    assert over.cure_begun("broken", "lock") == {}
+
+
+def test_the_next_run_has_that_part_too(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(
+        IncidentView, "cure_begun", lambda _, side, toggle: {"fencing": "on"} if toggle == "lock" else {}
+    )
+    runs = IncidentRuns(tmp_path, lambda _: None, lambda *_: None, Settings())
+    runs.turn_to("stale-lock-holder")
+    runs.choose("stale-lock-holder", "broken", "lock", "raft")
+    assert runs.view.chosen == {"broken": {"fencing": "on", "lock": "raft"}}

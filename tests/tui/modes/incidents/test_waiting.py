@@ -1,0 +1,67 @@
+"""A run by hand that stands still and asks is told of wherever one looks meanwhile."""
+
+from __future__ import annotations
+
+import pytest
+from msgspec.structs import replace
+
+from scenarios.catalog import entry
+from scenarios.watch.run_view import AskedFault
+from tests.tui.golden.kept_runs import incidents_at
+from tests.tui.modes.incidents.test_controller import SLUG, Bench
+from tests.tui.reading import lines
+from tests.tui.sample_raft_gossip import healthy
+from tui.modes.incidents.panes import title as incident_title
+from tui.modes.incidents.runs import card_of
+from tui.modes.incidents.view import IncidentView
+from tui.modes.lab.panes import title
+from tui.state import UiState
+
+GOING = incidents_at(0.1, ("broken",))
+ASKING = replace(GOING, runs={"broken": replace(GOING.runs["broken"], asks=(AskedFault("pause", "w1", 2_500.0),))})
+ANOTHER = replace(ASKING, card=card_of(entry("lock-leak-crash")), runs={}, going=(), elsewhere=ASKING)
+
+
+def heading(bench: Bench, width: int) -> str:
+    view = bench.store.incidents
+    rows = (
+        title.rows(healthy(), bench.ui, width, 1)
+        if bench.ui.place == "lab"
+        else incident_title.rows(view, bench.ui, width, 1)
+    )
+    return lines(rows)[0]
+
+
+@pytest.mark.parametrize("width", [80, 120])
+@pytest.mark.parametrize(
+    ("screen", "view"),
+    [
+        *((screen, ASKING) for screen in ("live", "raft", "gossip", "faults", "incidents")),
+        ("incidents", ANOTHER),
+        ("run", ANOTHER),
+    ],
+)
+def test_every_other_screen_says_so(screen: str, view: IncidentView, width: int) -> None:
+    bench = Bench(screen=screen)
+    assert "WAITING" not in heading(bench, width)
+    bench.store.learn(view)
+    assert "02 WAITING" in heading(bench, width)
+    bench.store.learn(GOING)
+    assert "WAITING" not in heading(bench, width)
+
+
+def test_its_own_screen_asks_itself() -> None:
+    bench = Bench()
+    bench.store.learn(ASKING)
+    assert "02 WAITING" not in heading(bench, 120)
+    assert "FROZEN" in heading(bench, 120)
+
+
+def test_whoever_comes_from_the_lab_sees_what_it_asks() -> None:
+    """The title says that 5 shows it. Not whoever walks through the list: there the cursor is where it was left."""
+    bench = Bench(screen="live", slug="lock-leak-crash")
+    bench.store.learn(ANOTHER)
+    assert (bench.press("5").ui.slug, bench.ui.screen) == (SLUG, "run")
+    assert bench.press("5").ui.screen == "incidents"
+    bench.store.ui = UiState(screen="run", slug="lock-leak-crash")
+    assert bench.press("escape").ui.slug == "lock-leak-crash"

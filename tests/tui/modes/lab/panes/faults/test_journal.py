@@ -1,0 +1,101 @@
+"""The journal keeps every line readable: wrapped, filtered, scrolled."""
+
+from __future__ import annotations
+
+from cluster.telemetry.fold import fold, fold_all
+from cluster.telemetry.view import LOG_LINES_MAX
+from tests.tui import sample_raft_gossip as sample
+from tests.tui.modes.lab.panes.test_log_lines import chosen
+from tests.tui.reading import lines, style_of, whole
+from tui.modes.lab.panes import log_lines
+from tui.modes.lab.panes.faults import journal
+from tui.shell import copy_text
+from tui.state import UiState
+from tui.widgets.drawing.spans import grouped
+
+
+def test_the_newest_line_is_at_the_bottom() -> None:
+    text = lines(journal.rows(sample.mock_up(), UiState(), 118, 12))
+    assert text[0] == " 26 events, similar events grouped"
+    assert text[-1] == " 02:41.0 n12    DOWN    SIGKILL (crash #19)"
+    assert len(text) == 12
+
+
+def test_long_lines_are_wrapped_not_cut() -> None:
+    view = sample.mock_up()
+    longest = max((line.text for line in view.log if line.kind == "VOTE"), key=len)
+    assert len(longest) > 60
+    assert longest in whole(journal.rows(view, UiState(), 60, 30))
+
+
+def test_no_line_begins_in_its_middle() -> None:
+    for height in range(5, 30):
+        uppermost = lines(journal.rows(sample.mock_up(), UiState(), 60, height))[1]
+        assert uppermost[1].isdigit(), f"{height} rows begin with {uppermost!r}"
+
+
+def test_all_words_of_the_filter_must_occur_in_any_order_and_case() -> None:
+    view = sample.mock_up()
+    text = lines(journal.rows(view, UiState(filter="VOTE n7"), 118, 12))
+    assert text[0] == " 26 events · filter “VOTE n7”"
+    assert [line.split()[1:3] for line in text[1:]] == [["n7", "VOTE"]]
+    assert "No events match “no such thing”." in whole(journal.rows(view, UiState(filter="no such thing"), 118, 12))
+    assert len(journal.rows(view, UiState(filter="#18"), 118, 12)) == 3  # heading, the fault, the pause it caused
+
+
+def test_a_chosen_entry_stands_among_its_neighbours_and_newer_ones_are_counted() -> None:
+    view = sample.mock_up()
+    for back in range(1, len(log_lines.shown(view, UiState())) + 1):
+        ui = chosen(view, -back)
+        for width, height in ((60, 6), (118, 12)):
+            rows = journal.rows(view, ui, width, height)
+            marked = whole([row for row in rows if any(style.endswith("cursor") for _, style in row)])
+            clock, _, kind, *_ = copy_text.text_of_lab_row("journal", view, ui).split()
+            assert marked.startswith(f"▸{clock[:-1]}"), "it has no hundredths"
+            assert kind in marked
+            assert len(rows) == height
+    assert "newer entries below" in lines(journal.rows(view, chosen(view, 0), 118, 12))[0]
+
+
+def test_what_is_no_longer_kept_is_admitted() -> None:
+    view = sample.healthy()
+    many = [sample.e.NodeComplaint("n1", view.now_us, f"garbage {number}") for number in range(LOG_LINES_MAX)]
+    text = lines(journal.rows(fold_all(view, many), UiState(), 80, 5))
+    assert text[0] == f" {grouped(view.log_total + LOG_LINES_MAX)} events, 1 000 retained (recent and key events)"
+
+
+def test_on_a_small_terminal_the_heading_is_shorter_not_cut() -> None:
+    view = sample.healthy()
+    view = fold_all(view, [sample.e.NodeComplaint("n1", view.now_us, "garbage") for _ in range(2 * LOG_LINES_MAX)])
+    kept = f" {grouped(view.log_total)} events, 1 000 retained"
+    assert lines(journal.rows(view, UiState(), 118, 12))[0] == f"{kept} (recent and key events), similar events grouped"
+    assert lines(journal.rows(view, UiState(), 70, 12))[0] == f"{kept} (recent and key events)"
+    heading = lines(journal.rows(view, chosen(view, 0), 78, 5))[0]
+    assert heading.startswith(kept)
+    assert heading.endswith(" below: end")
+
+
+def test_the_last_command_and_its_answer_stand_below() -> None:
+    rows = journal.rows(sample.mended(), UiState(), 80, 12)
+    assert lines(rows)[-1] == " : heal 2 → crash n1 is over"
+    refused = fold(sample.mended(), sample.e.CommandDone(sample.ZERO, "ann", 8, "crash n9", False, "there is no n9"))
+    rows = journal.rows(refused, UiState(), 80, 12)
+    assert lines(rows)[-1] == " : crash n9 → there is no n9"
+    assert style_of(rows, "there is no n9") == "bad"
+
+
+def test_alike_lines_are_one_and_say_by_whom_how_often_and_how_long() -> None:
+    view = sample.healthy()
+    asked = [
+        sample.e.VoteGiven(node, view.now_us + place * 150_000, "n9", 7, granted=True, pre=True, reason="")
+        for place, node in enumerate(("n1", "n2", "n3") * 4)
+    ]
+    text = lines(journal.rows(fold_all(view, asked), UiState(), 118, 12))
+    assert text[0].endswith("events, similar events grouped")
+    assert text[-1].endswith(f"n1+2   VOTE    {fold(view, asked[0]).log[-1].text} ×12, for 1.6 s (also n2 and n3)")
+
+
+def test_kinds_have_styles() -> None:
+    rows = journal.rows(sample.mock_up(), UiState(), 118, 12)
+    assert style_of(rows, "LEADER") == "leader"
+    assert style_of(rows, "DOWN") == "dead"

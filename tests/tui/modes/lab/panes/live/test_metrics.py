@@ -1,0 +1,75 @@
+"""What the judges say has room beside the curves."""
+
+from __future__ import annotations
+
+import pytest
+
+from cluster.telemetry import events as e
+from cluster.telemetry.fold import fold_all
+from cluster.telemetry.view import ClusterView
+from tests.tui.reading import lines, whole
+from tests.tui.sample_views import NOW, healthy
+from tui.modes.lab.panes import pulse
+from tui.modes.lab.panes.live import metrics
+from tui.state import UiState
+
+
+@pytest.mark.parametrize("width", range(31, 60))
+def test_green_lights_are_told_in_whole_words(width: int) -> None:
+    assert whole(metrics.rows(healthy(), UiState(), width, 12)).endswith(
+        "10/10 checks pass: 8 invariants, linearizable, no lost writes"
+    )
+
+
+@pytest.mark.parametrize("height", range(6, 14))
+@pytest.mark.parametrize("width", [31, 38, 78])
+def test_check_count_agrees_with_the_pulse_line(width: int, height: int) -> None:
+    view = _judged()
+    total = f"{len(view.lights)}/{len(view.lights)} checks"
+    assert total in whole(pulse.rows(view, UiState(), 120, 1))
+    _, found, breakdown = whole(metrics.rows(view, UiState(), width, height)).partition(total)
+    assert found
+    assert breakdown in (" pass", f" pass: {len(view.lights) - 2} invariants, linearizable, 1541 writes kept")
+
+
+def test_passing_count_excludes_violated_checks() -> None:
+    assert "8/10 checks pass: 7 invariants, 1541 writes kept" in whole(
+        metrics.rows(_judged("linearizable", "vote once"), UiState(), 78, 20)
+    )
+
+
+def _judged(*violated: str) -> ClusterView:
+    """A lab whose judges turned these lights red, in this order, and which has counted 1541 writes."""
+    counted = e.AckedCounted(NOW, 1541, 0, ())
+    return fold_all(
+        healthy(),
+        [
+            counted,
+            *[
+                e.LightChanged(NOW, light, "violated", f"{light} has evidence that takes more than one row", 9)
+                for light in violated
+            ],
+        ],
+    )
+
+
+def _told(*violated: str, width: int = 38) -> list[str]:
+    return [line.strip() for line in lines(metrics.rows(_judged(*violated), UiState(), width, 10))]
+
+
+def test_lost_writes_stand_before_every_other_red_light() -> None:
+    red = [
+        line
+        for line in _told("leader completeness", "linearizable", "log matching", "reads are fresh", "acked")
+        if "✖" in line
+    ]
+    assert red[0].startswith("✖ write durability violated")
+    assert red[1].startswith("✖ linearizability violated")
+    assert red[-1] == "✖ and 2 more (press 6 to list)"
+
+
+@pytest.mark.parametrize("width", range(31, 70))
+def test_no_green_light_is_cut(width: int) -> None:
+    told = " ".join(_told(width=width))
+    assert [word for word in ("1541 writes kept", "linearizable", "invariants") if word not in told] == []
+    assert "…" not in told

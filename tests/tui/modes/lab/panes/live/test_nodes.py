@@ -1,0 +1,91 @@
+"""The node table: who stands in it, and what is said of each."""
+
+from __future__ import annotations
+
+import pytest
+from msgspec.structs import replace
+
+from cluster.core.raft.membership import Membership
+from cluster.telemetry.events import GroupChanged
+from cluster.telemetry.view import EMPTY
+from tests.tui import sample_views as views
+from tests.tui.reading import line_with, lines
+from tests.tui.sample_raft_gossip import fifty, healthy
+from tui.modes.lab.panes.live.nodes import order, pending_step, rows
+from tui.state import UiState
+
+
+@pytest.mark.parametrize(
+    ("group", "committed", "steps"),
+    [
+        (Membership(("n1", "n2")), False, ("", "")),
+        (Membership(("n2",), outgoing=("n1", "n2")), False, ("leaving", "")),
+        (Membership(("n2",), (), ("n1",), ("n1", "n2")), True, ("catching up", "")),
+        (Membership(("n1",), (), ("n2",), ("n2",)), True, ("will leave", "catching up")),
+        (Membership(("n2",), (), ("n1",)), False, ("joining", "")),
+        (Membership(("n2",), (), ("n1",)), True, ("", "")),
+    ],
+)
+def test_a_pending_change_says_what_it_has_in_store(group: Membership, committed: bool, steps: tuple[str, str]) -> None:
+    view = replace(EMPTY, group=GroupChanged("n1", 1, 5, 1, group, committed))
+    assert (pending_step(view, "n1"), pending_step(view, "n2")) == steps
+
+
+def test_without_news_of_the_group_nothing_is_pending() -> None:
+    assert pending_step(EMPTY, "n1") == ""
+
+
+def test_a_filter_that_means_no_node_leaves_all_of_them() -> None:
+    view = healthy()
+    assert order(view, UiState(filter="n3")) == ["n3"]
+    assert order(view, UiState(filter="RESIGN")) == order(view, UiState())
+
+
+@pytest.mark.parametrize(("width", "said"), [(44, "disk stuck"), (50, "disk stuck 1.9 s")])
+def test_half_a_duration_is_left_out(width: int, said: str) -> None:
+    view = healthy()
+    node = view.nodes["n1"]
+    assert node.state is not None
+    stuck = replace(node, state=replace(node.state, disk_busy_us=1_900_000))
+    row = rows(replace(view, nodes={**view.nodes, "n1": stuck}), UiState(), width, 8)[1]
+    assert "".join(text for text, _ in row).rstrip().endswith(f"  {said}")
+
+
+@pytest.mark.parametrize("ascii", [False, True])
+def test_roles_are_spelled_out_in_a_small_cluster(ascii: bool) -> None:
+    view = views.build(views.Stage(count=6, roles={"n1": "candidate"}, paused=("n4",), dead=("n5",)))
+    heading, *table = lines(rows(view, UiState(cursor="", ascii=ascii), 48, 8))
+    assert heading.split() == ["node", "role", "term", "commit", "fault"]
+    assert [line.split()[2] for line in table] == ["candidate", "follower", "leader", "paused", "down", "observer"]
+
+
+@pytest.mark.parametrize(("nodes", "width"), [(5, 47), (17, 120)], ids=["narrow pane", "many nodes"])
+def test_roles_fall_back_to_letters(nodes: int, width: int) -> None:
+    assert line_with(rows(views.healthy(nodes), UiState(cursor=""), width, 20), " n3 ").split()[1] == "★L"
+
+
+def test_nodes_that_find_no_room_are_counted() -> None:
+    shown = ["".join(text for text, _ in row).strip() for row in rows(fifty(), UiState(cursor="n1"), 44, 12)]
+    assert shown[-1] == "… 40 more"
+    assert len(shown) == 12
+
+
+def test_pre_candidate_is_not_labeled_candidate() -> None:
+    view = healthy()
+    name, node = next((name, node) for name, node in view.nodes.items() if node.state and node.state.role == "follower")
+    assert node.state is not None
+    view = replace(view, nodes={**view.nodes, name: replace(node, state=replace(node.state, role="precandidate"))})
+    assert "▲ pre-cand." in line_with(rows(view, UiState(), 78, 8), name)
+
+
+def test_leader_has_no_lag_when_its_report_is_older_than_a_followers() -> None:
+    view = healthy()
+    name, node = next((name, node) for name, node in view.nodes.items() if node.state and node.state.role == "leader")
+    assert node.state is not None
+    view = replace(
+        view, nodes={**view.nodes, name: replace(node, state=replace(node.state, commit=node.state.commit - 3))}
+    )
+    table = rows(view, UiState(), 78, 8)
+    end = lines(table)[0].index("lag") + len("lag")
+    assert line_with(table, "leader")[:end].endswith(" -")
+    assert line_with(table, "follower")[end - 1].isdigit()

@@ -1,0 +1,103 @@
+"""While the lab stands still every pane shows what was true when it stopped: title, sentence and keys alone know."""
+
+from __future__ import annotations
+
+import pytest
+from msgspec.structs import replace
+
+from cluster.core.types import MS, SECOND
+from cluster.telemetry import events as e
+from cluster.telemetry.fold import fold_all
+from cluster.telemetry.quorum import quorums
+from cluster.telemetry.view import ClusterView
+from tests.tui import sample_views as views
+from tests.tui.reading import lines
+from tui.modes.lab.panes import narrator, title
+from tui.shell.painter import selector
+from tui.state import UiState
+from tui.widgets.drawing.node_glyphs import states_of
+
+PANES = (
+    *("nodes", "phi", "topology", "events", "metrics", "lanes", "ribbon", "progress", "why"),
+    *("wave", "spread", "lag", "beliefs", "bands", "faultlist", "journal", "inspector", "pulse"),
+)
+SAMPLES = [pytest.param(build(), id=name) for name, build in views.ALL.items() if name not in ("empty", "frozen world")]
+
+
+def shown(view: ClusterView) -> dict[str, object]:
+    return {pane: selector(pane)(view, UiState(), 120, 30) for pane in PANES}
+
+
+@pytest.mark.parametrize("view", SAMPLES)
+def test_every_pane_stays_as_it_was(view: ClusterView) -> None:
+    assert shown(views.stopped(view)) == shown(view)
+
+
+@pytest.mark.parametrize("view", SAMPLES)
+def test_when_it_goes_on_nobody_looks_silent_or_paused(view: ClusterView) -> None:
+    on = views.released(views.stopped(view))
+    assert (states_of(on), on.frozen, on.stood_us) == (states_of(view), False, 0)
+    ages = {name: view.now_us - node.state.at_us for name, node in view.nodes.items() if node.state is not None}
+    assert {
+        name: on.now_us - node.state.at_us for name, node in on.nodes.items() if node.state is not None
+    } == pytest.approx(ages, abs=MS)
+    (added,) = on.log[len(view.log) :]
+    assert "14.0 s" in added.text
+
+
+def test_the_title_tells_how_long_it_has_stood_and_when() -> None:
+    assert "14 s at t+02:41.3" in lines(title.rows(views.frozen_world(), UiState(), 120, 1))[0]
+
+
+def test_whom_a_fault_pauses_while_all_stand_is_paused_and_whom_it_lets_go_is_not() -> None:
+    view = views.stopped(
+        views.build(views.Stage(paused=("n2",), faults=(views.fault(18, "pause", "pause n2", ("n2",)),)))
+    )
+    assert states_of(view)["n2"] == "paused"
+    at_us = view.heard_us
+    more = e.FaultBegan(at_us, 19, "pause", "pause n1", "pause n1", ("n1",), 0, "you")
+    view = fold_all(view, [more, e.FaultEnded(at_us, 18, "healed", "")])
+    assert {node: state for node, state in states_of(view).items() if node in ("n1", "n2")} == {
+        "n1": "paused",
+        "n2": "follower",
+    }
+    assert states_of(views.released(view))["n1"] == "paused"
+
+
+def test_writes_that_waited_when_it_stopped_have_waited_no_longer() -> None:
+    view = views.healthy()
+    leader = view.nodes["n3"].state
+    assert leader is not None
+    view = fold_all(view, [replace(leader, at_us=view.now_us, last_index=leader.commit + 2)])
+    assert view.waiting.since_us
+    assert quorums(views.released(views.stopped(view))) == quorums(view)
+
+
+def test_curves_have_no_dip_where_it_stood() -> None:
+    view = views.stopped(views.healthy())
+    assert view.series == views.healthy().series
+    on = views.released(view)
+    told = e.OpsCounted(on.now_us + SECOND // 2, 6_020, 5_970, 10, 40, 3_100, 9_800, 40)
+    assert fold_all(on, [told]).series[-1].ops_per_s == pytest.approx((5_970 - on.totals.ops) / 0.6, rel=0.2)
+
+
+@pytest.mark.parametrize(
+    ("view", "said"),
+    [
+        (
+            views.build(views.Stage(sides=(("n1", "n2", "n3"), ("n4", "n5")), stale=("n4",))),
+            "n3 and n4 both act as leader: n4 has not seen term 8 and cannot commit.",
+        ),
+        (views.healthy(), "Leader n3 (term 8) reaches 5 of 5 voters."),
+        (views.no_leader(), "No leader: n2 is requesting votes."),
+        (
+            views.build(views.Stage(paused=("n3",), faults=(views.fault(18, "pause", "pause n3", ("n3",)),))),
+            "Leader n3 (term 8) is paused.",
+        ),
+    ],
+    ids=["two leaders", "one", "none", "paused"],
+)
+def test_the_sentence_says_who_leads_and_how_it_goes_on(view: ClusterView, said: str) -> None:
+    rows = lines(narrator.rows(views.stopped(view), UiState(), 80, 2))
+    assert " ".join(row.strip() for row in rows) == f"The lab is frozen. {said} Press f to resume."
+    assert "Press f" not in " ".join(lines(narrator.rows(views.stopped(view), UiState(observer=True), 80, 2)))

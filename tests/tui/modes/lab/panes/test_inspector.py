@@ -1,0 +1,144 @@
+"""Everything known of one node, its beliefs beside the truth."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from cluster.faults.plan import FaultPlan, NodeFault
+from cluster.telemetry.fold import fold, fold_all
+from cluster.telemetry.view import ClusterView, LogLine
+from tests.tui import sample_raft_gossip as sample
+from tests.tui.reading import line_with, lines, style_of, whole
+from tui.modes.lab.panes import inspector
+from tui.state import UiState
+
+
+def told(view: ClusterView, node: str, width: int = 100, height: int = 400) -> str:
+    return whole(inspector.rows(view, UiState(cursor=node), width, height))
+
+
+def test_a_stale_leader_is_contradicted() -> None:
+    text = told(sample.mock_up(), "n4")
+    assert text.startswith("◆ n4 stale leader side B")
+    assert "process running for 2:41, pid 4004" in text
+    assert "reaches n4 and n9: 2 of 9 voters, 5 needed" in text
+    assert "role leader in term 7. Stale: n3 is the leader in term 8" in text
+    assert "5 entries from index 1162 will be overwritten" in text
+    assert "fault #17 partition" in text
+
+
+def test_a_good_leader_is_believed() -> None:
+    rows = inspector.rows(sample.mock_up(), UiState(cursor="n3"), 100, 400)
+    assert "leader in term 8, voted for itself" in whole(rows)
+    assert style_of(rows, "leader in term 8") == "good"
+    assert "2 entries not committed" in whole(rows)
+    assert "quorum contact 12 ms ago" in whole(rows)
+
+
+def test_last_words_are_marked_as_such() -> None:
+    view = sample.no_leader()
+    text = told(view, "n5")
+    assert "process paused for 2.4 s, pid 4005: SIGSTOP (pause #4)" in text
+    assert "(last report 2.4 s ago)" in text
+    assert "timer stopped" in text
+    dead = told(view, "n3")
+    assert "process down for 2.4 s: SIGKILL (crash #3)" in dead
+    assert "pid" not in dead.split("role")[0]
+
+
+def test_peers_show_both_directions_of_suspicion() -> None:
+    view = sample.mock_up()
+    state = view.nodes["n4"].state
+    assert state is not None
+    about = tuple(sample.replace(b, phi_tenths=15) if b.node == "n9" else b for b in state.beliefs)
+    rows = inspector.rows(fold(view, sample.replace(state, beliefs=about)), UiState(cursor="n4"), 100, 400)
+    assert line_with(rows, "peer ").split() == [
+        "peer",
+        "φ",
+        "of",
+        "n4",
+        "φ",
+        "by",
+        "n4",
+        "suspects",
+        "in",
+        "rtt",
+        "dropped",
+    ]
+    assert line_with(rows, "● n9").split()[2:] == ["0.3", "1.5", "420", "ms", "0.4ms", "–"]
+    assert line_with(rows, "● n1").split()[2:] == ["9.2", "9.2", "suspected", "0.4ms", "870"]
+    assert line_with(rows, "✖ n12").split()[2] == "–"  # the dead have no opinion
+
+
+def test_disk_clock_and_complaints_are_told_when_wrong() -> None:
+    view = sample.healthy()
+    state = view.nodes["n2"].state
+    assert state is not None
+    plan = FaultPlan(nodes=(NodeFault("n2", disk="hang", skew_us=-500_000),))
+    events = [
+        sample.replace(state, disk_busy_us=900_000, fsync_us=12_000, skew_us=-500_000, proposals_waiting=1),
+        sample.e.PlanChanged(view.now_us, plan, (sample.names(5),)),
+        sample.e.NodeComplaint("n2", view.now_us, "a wrong secret"),
+        sample.e.ClockGap("n2", view.now_us, 3_000_000),
+    ]
+    text = told(fold_all(view, events), "n2")
+    assert "disk write pending for 900 ms, fsync 12 ms (median) · disk hangs" in text
+    assert "clock skew −500 ms, last stall 3.0 s" in text
+    assert "warnings 1, latest: a wrong secret" in text
+    assert "1 write and 0 reads pending" in text
+
+
+def test_events_of_it_and_about_it_newest_first() -> None:
+    rows = inspector.rows(sample.mock_up(), UiState(cursor="n4"), 200, 400)
+    text = lines(rows)
+    start = next(place for place, line in enumerate(text) if line.startswith("events, newest first"))
+    times, kinds = zip(*(line.split()[:2] for line in text[start + 1 :]), strict=True)
+    assert list(times) == sorted(times, reverse=True)
+    assert {"VOTE", "LEADER", "FAULT", "UP"} <= set(kinds)
+
+
+def event_rows(view: ClusterView, node: str, kind: str) -> list[str]:
+    return [line for line in lines(inspector.rows(view, UiState(cursor=node), 100, 400)) if line.split()[1:2] == [kind]]
+
+
+def test_suspicions_by_other_nodes_are_listed_in_one_row() -> None:
+    view = sample.fifty()
+    observers = [node for node in view.nodes if node != "n1"]
+    view = fold_all(view, [sample.e.Verdict(node, view.now_us, "n1", True, 81, "akka", 450_000) for node in observers])
+    (row,) = event_rows(view, "n1", "SUSPECT")
+    assert "n2, n3, n4 and 46 more: " in row
+
+
+def test_suspicion_between_other_nodes_is_not_listed() -> None:
+    view = sample.fifty()
+    view = fold(view, sample.e.Verdict("n2", view.now_us, "n10", True, 81, "akka", 450_000))
+    assert [len(event_rows(view, node, "SUSPECT")) for node in ("n1", "n2", "n10")] == [0, 1, 1]
+
+
+def test_fault_that_names_the_node_inside_a_list_is_listed() -> None:
+    view = sample.fifty()
+    began = sample.e.FaultBegan(view.now_us, 7, "cut", "cut n10,n2 | n3,n4", "", ("n10", "n2", "n3", "n4"), 0, "you")
+    view = fold_all(view, [began, sample.e.FaultEnded(view.now_us + 1, 7, "healed", "")])
+    for kind in ("FAULT", "HEAL"):
+        assert [len(event_rows(view, node, kind)) for node in ("n10", "n2", "n3", "n4", "n1")] == [1, 1, 1, 1, 0]
+
+
+def test_what_happened_has_the_whole_width_below_a_short_table_of_peers() -> None:
+    vote = "grants n1 its term 9 vote: its log ends at 1204 (term 8), mine at 1204 (term 8)"
+    view = replace(sample.healthy(), log=(LogLine(sample.healthy().now_us, "n2", "VOTE", vote),))
+    assert vote in told(view, "n2", 116)
+
+
+def test_what_does_not_fit_can_be_scrolled_to() -> None:
+    view = sample.mock_up()
+    rows = lines(inspector.rows(view, UiState(cursor="n4"), 80, 12))
+    assert rows[-1].startswith("… ")
+    below = lines(inspector.rows(view, UiState(cursor="n4", scroll=10**6), 80, 12))
+    assert below[-1].endswith("started")
+    assert below[0] == rows[0]
+
+
+def test_an_unknown_node_is_said_to_be_unknown() -> None:
+    assert told(sample.healthy(), "n77") == "Unknown node n77."
+    assert "no report since" in told(sample.fresh(), "n1")
+    assert "non-voting" in told(sample.mock_up(), "n10")

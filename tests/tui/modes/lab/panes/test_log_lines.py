@@ -1,0 +1,65 @@
+"""The log as lists show it: one line of it is chosen, and stays chosen."""
+
+from __future__ import annotations
+
+from cluster.telemetry import events as e
+from cluster.telemetry.fold import fold, fold_all
+from cluster.telemetry.view import ClusterView
+from tests.tui import sample_raft_gossip as sample
+from tests.tui.reading import lines
+from tui.modes.lab.panes import events, log_lines
+from tui.shell import reducer as r
+from tui.state import UiState
+
+
+def chosen(view: ClusterView, place: int) -> UiState:
+    """With the line at this place of the unfiltered log chosen."""
+    return UiState(follow=False, line=log_lines.line_keys(log_lines.shown(view, UiState()))[place])
+
+
+def moved(view: ClusterView, ui: UiState, *steps: int) -> UiState:
+    for by in steps:
+        ui = r.reduce(ui, r.LineChosen(log_lines.line_moved_to(log_lines.shown(view, ui), ui, by)))
+    return ui
+
+
+def marked(view: ClusterView, ui: UiState, height: int = 8) -> list[str]:
+    return [line for line in lines(events.rows(view, ui, 118, height)) if line.startswith("▸")]
+
+
+def test_the_first_step_back_chooses_the_newest_and_one_behind_it_follows_again() -> None:
+    view = sample.mock_up()
+    newest = lines(events.rows(view, UiState(), 118, 8))[-1]
+    assert marked(view, UiState()) == []
+    assert marked(view, moved(view, UiState(), -1)) == [f"▸{newest[1:]}"]
+    assert moved(view, UiState(), -1, -1, -1, 1, 1, 1).follow
+    assert moved(view, UiState(), -10_000) == moved(view, UiState(), -10_000, -5), "the oldest line is an end"
+
+
+def test_the_chosen_line_is_shown_wherever_it_is() -> None:
+    view = sample.mock_up()
+    for place in range(len(log_lines.shown(view, UiState()))):
+        assert len(marked(view, chosen(view, place), height=5)) == 1
+
+
+def test_the_choice_stays_with_its_line_while_others_come() -> None:
+    view = sample.mock_up()
+    ui = moved(view, UiState(), -12)
+    before = events.rows(view, ui, 118, 8)
+    more = fold_all(view, [e.NodeComplaint("n1", view.now_us + number, f"garbage {number}") for number in range(5)])
+    assert events.rows(more, ui, 118, 8) == before
+
+
+def test_of_lines_of_one_moment_each_can_be_chosen() -> None:
+    view = sample.healthy()
+    view = fold_all(view, [e.NodeComplaint("n1", view.now_us, what) for what in ("one", "two", "three")])
+    seen = [marked(view, moved(view, UiState(), *[-1] * steps))[0].split()[-1] for steps in (1, 2, 3)]
+    assert seen == ["three", "two", "one"]
+
+
+def test_a_line_that_a_filter_hides_is_chosen_again_when_it_is_gone() -> None:
+    view = fold(sample.mock_up(), e.NodeComplaint("n1", sample.ZERO, "garbage"))
+    ui = moved(view, UiState(), -3)
+    hidden = r.reduce(ui, r.FilterChanged("LEADER"))
+    assert "LEADER" in marked(view, hidden)[0]
+    assert marked(view, r.reduce(hidden, r.FilterChanged(""))) == marked(view, ui)

@@ -1,0 +1,121 @@
+"""The narrator says the most important thing that is true, with its reason."""
+
+from __future__ import annotations
+
+import pytest
+
+from cluster.commands import display_command
+from cluster.telemetry import events as e
+from cluster.telemetry.fold import fold_all
+from cluster.telemetry.view import ClusterView
+from tests.tui import sample_views as views
+from tests.tui.reading import lines
+from tui.modes.lab.panes import narrator, why
+from tui.state import UiState
+
+
+@pytest.mark.parametrize(
+    ("view", "said", "style"),
+    [
+        (views.red_light(), "The client history is not linearizable: k3", "bad"),
+        (views.frozen_world(), "The lab is frozen. Leader n3 (term 8)", "warn"),
+        (views.fresh(), "The nodes are starting", "dim"),
+        (views.quorum_lost(), "2 of 5 voters running, 3 needed", "bad"),
+        (views.no_leader(), "No leader. The first voter whose election timeout expires", "warn"),
+        (views.mock_up(), "n4 (side B) is a stale leader from term 7. It reaches 3 of 12 voters and needs 7", "warn"),
+        (views.build(views.Stage(paused=("n3",))), "Leader n3 (term 8) is paused", "warn"),
+        (views.crashed_follower(), "is down. 4 of 5 voters are running: the cluster tolerates 1 more failure.", "warn"),
+        (views.gray_disk(), "n3 has a stalled disk", "warn"),
+        (views.one_way(), "n3 (term 8) reaches only 1 of 5 voters", "warn"),
+        (views.build(views.Stage(one_way=(("n1", "n2"),))), "messages from n1 to n2 are dropped", "warn"),
+        (views.healed(), "n3 is the leader in term 8", "good"),
+        (
+            views.healthy(),
+            "Healthy: n3 is the leader in term 8. Every acknowledged write is on at least 3 disks.",
+            "good",
+        ),
+    ],
+    ids=[
+        "red",
+        "frozen",
+        "fresh",
+        "quorum lost",
+        "no leader",
+        "stale leader",
+        "paused leader",
+        "crashed follower",
+        "gray disk",
+        "mute leader",
+        "one way",
+        "healed",
+        "healthy",
+    ],
+)
+def test_the_most_important_truth_is_said(view: ClusterView, said: str, style: str) -> None:
+    text, loud = narrator.sentence(view)
+    assert said in text
+    assert loud == style
+
+
+def test_a_cut_names_the_side_that_can_commit_and_the_one_that_cannot() -> None:
+    text, _ = narrator.sentence(views.build(views.Stage(sides=(("n1", "n2", "n3"), ("n4", "n5")))))
+    assert text == (
+        "Network partition. Leader n3 (term 8) reaches 3 voters and can commit. n4 and n5 cannot elect a leader or commit."
+    )
+
+
+def test_a_leader_on_the_small_side_is_told_that_it_cannot_commit() -> None:
+    text, _ = narrator.sentence(views.build(views.Stage(sides=(("n3", "n1"), ("n2", "n4", "n5")))))
+    assert text.startswith("Leader n3 (term 8) reaches only 2 of 5 voters and cannot commit")
+
+
+@pytest.mark.parametrize("kind", narrator.EFFECT_OF_FAULT)
+def test_each_fault_that_spoils_says_what_to_watch(kind: str) -> None:
+    text, _ = narrator.sentence(views.build(views.Stage(faults=(views.fault(4, kind, f"{kind} n1", ("n1",)),))))
+    assert text.startswith(f"Active fault: {display_command(kind)} n1. ")
+    assert text.count(".") == 2
+
+
+def test_a_follower_far_behind_is_named_once_nothing_is_broken() -> None:
+    text, style = narrator.sentence(views.build(views.Stage(behind={"n2": 400, "n4": 20})))
+    assert "n2 is catching up: 400 entries behind leader n3" in text
+    assert style == "good"
+
+
+def test_lost_writes_are_told_before_any_other_violated_law() -> None:
+    lights = [e.LightChanged(1, name, "violated", f"why {name}", 3) for name in ("linearizable", "acked")]
+    assert narrator.sentence(fold_all(views.mock_up(), lights))[0] == "Data loss: why acked"
+
+
+@pytest.mark.parametrize("width", [60, 80, 120, 200])
+def test_it_takes_at_most_two_rows(width: int) -> None:
+    for view in (
+        views.mock_up(),
+        views.fifty(),
+        views.three_sides(),
+        views.ring_cut(),
+        views.isolated_leader(),
+        views.crashed_leader(),
+    ):
+        said = lines(narrator.rows(view, UiState(), width, 2))
+        assert 1 <= len(said) <= 2
+        assert all(len(line) <= width for line in said)
+
+
+def test_the_key_that_helps_is_named_to_whoever_may_press_it() -> None:
+    def said(ui: UiState) -> str:
+        return " ".join(lines(narrator.rows(views.crashed_follower(), ui, 120, 2)))
+
+    assert said(UiState()).endswith("Press r to restart.")
+    assert said(UiState(observer=True)) == f" {narrator.sentence(views.crashed_follower())[0]}"
+
+
+def test_voters_whose_disks_hang_elect_nobody() -> None:
+    view = views.build(
+        views.Stage(leader=None, lost_at_us=views.NOW - 900_000, disks={"n1": "hang", "n2": "hang", "n4": "hang"})
+    )
+    text, style = narrator.sentence(view)
+    assert "only 2 of 5 voters can write their vote to disk" in text
+    assert style == "bad"
+    said = [text for block in why.blocks(view) for text, _ in block]
+    assert "Votes must be persisted, but only n3 and n5 can write to disk, and 3 of 5 are needed." in said

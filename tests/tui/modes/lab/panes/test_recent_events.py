@@ -1,0 +1,70 @@
+"""What was over before anybody could see it is told for five seconds."""
+
+from __future__ import annotations
+
+from cluster.core.types import MS, SECOND
+from cluster.faults.plan import FaultPlan
+from cluster.telemetry import events as e
+from cluster.telemetry.fold import fold_all
+from cluster.telemetry.view import ClusterView
+from tests.tui import sample_views as views
+from tui.modes.lab.panes.recent_events import just_now
+
+
+def later(view: ClusterView, by_us: int, *events: e.Event) -> ClusterView:
+    return fold_all(view, [*events, e.Heartbeat(view.now_us + by_us, 0)])
+
+
+def deposed(view: ClusterView, after_us: int = 160 * MS) -> ClusterView:
+    """n2 is elected, and n3, who led, gives up so much later."""
+    at_us = view.now_us
+    return fold_all(
+        view,
+        [
+            e.RoleTaken("n2", at_us, "leader", 9, "n2", "votes of n1 n2 n5"),
+            e.RoleTaken("n3", at_us + after_us, "follower", 8, None, "no majority answered for 300 ms"),
+        ],
+    )
+
+
+def test_two_leaders_are_told_of_once_one_has_given_up() -> None:
+    view = deposed(views.healthy())
+    assert just_now(view) == "n2 and n3 were both leader for 160 ms; n3 stepped down: no majority answered for 300 ms"
+    assert just_now(later(view, 4 * SECOND)) == just_now(view)
+    assert just_now(later(view, 5 * SECOND)) == ""
+    assert [line.kind for line in view.log[-2:]] == ["LEADER", "RESIGN"]
+
+
+def test_it_takes_as_long_at_any_pace() -> None:
+    slow = fold_all(views.healthy(), [e.PlanChanged(views.NOW, FaultPlan(4, pace=0.1), (views.names(5),))])
+    assert "were both leader for 160 ms of lab time" in just_now(deposed(slow, 1_600 * MS))
+
+
+def test_a_time_without_a_leader_is_told_of_once_there_is_one() -> None:
+    view = fold_all(views.healthy(), [e.ProcessChanged(views.NOW, "n3", "down", 0, 1, "SIGKILL")])
+    assert just_now(view) == ""
+    view = fold_all(view, [e.RoleTaken("n5", views.NOW + 210 * MS, "leader", 9, "n5", "votes")])
+    assert just_now(view) == "no leader for 210 ms; n5 elected in term 9"
+
+
+def test_nothing_is_told_of_a_cluster_that_is_well_or_has_just_begun() -> None:
+    assert [just_now(view()) for view in (views.healthy, views.fresh, views.fifty)] == ["", "", ""]
+
+
+def test_who_was_paused_did_not_lead_meanwhile() -> None:
+    paused = fold_all(views.healthy(), [e.ProcessChanged(views.NOW, "n3", "paused", 103, 1, "SIGSTOP")])
+    awake = fold_all(deposed(paused), [])
+    assert (
+        just_now(awake)
+        == "n3 was paused while n2 took over; n3 resumed and stepped down: no majority answered for 300 ms"
+    )
+
+
+def test_a_vote_that_waits_for_a_disk_says_so() -> None:
+    """Law of Raft: it leaves when it is durable. Told as given at once, it would look like a rule broken."""
+    vote = e.VoteGiven("n4", views.NOW, "n2", 9, False, True, "")
+    hung = fold_all(
+        views.healthy(), [e.FaultBegan(views.NOW, 7, "disk", "disk n4 hang", "disk n4 hang", ("n4",), 0, "you"), vote]
+    )
+    assert "fsync" in hung.log[-1].text
+    assert "fsync" not in fold_all(views.healthy(), [vote]).log[-1].text

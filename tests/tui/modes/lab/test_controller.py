@@ -1,0 +1,348 @@
+from __future__ import annotations
+
+import pytest
+from msgspec.structs import replace
+
+from cluster.telemetry import events as e
+from cluster.telemetry.view import ClusterView
+from tests.tui.fake_session import FakePlayback
+from tests.tui.sample_raft_gossip import ZERO, cut, healthy, lab, mock_up, no_leader, up
+from tui.shell.action import PAUSE_S_DEFAULT, Action
+from tui.shell.keyboard import Keyboard
+from tui.shell.keys import ACTIONS
+from tui.shell.store import Store
+from tui.state import PLACES_WITHOUT_LAB, UiState
+
+
+class RecordingDashboard:
+    """What keys asked of the dashboard, in order."""
+
+    def __init__(self) -> None:
+        self.sent: list[str] = []
+        self.said: list[str] = []
+        self.confirmed: list[tuple[str, str, str]] = []
+        self.opened: list[str] = []
+        self.left = False
+        self.faults: tuple[int, ...] = ()
+        self.lit = "nodes"
+
+    def submit(self, text: str) -> None:
+        self.sent.append(text)
+
+    def confirm(self, text: str, sentence: str, typed: str) -> None:
+        self.confirmed.append((text, sentence, typed))
+
+    def say(self, text: str, *, bad: bool = False) -> None:
+        self.said.append(text)
+
+    def open(self, what: str) -> None:
+        self.opened.append(what)
+
+    def copy(self, what: str) -> None:
+        self.opened.append(f"copy {what}")
+
+    def leave(self) -> None:
+        self.left = True
+
+    def panes(self) -> int:
+        return 5
+
+    def pane(self) -> str:
+        return self.lit
+
+    def nodes_in_order(self) -> tuple[str, ...]:
+        return ("n1", "n2", "n3", "n4", "n5")
+
+    def faults_in_order(self) -> tuple[int, ...]:
+        return self.faults
+
+
+class Bench:
+    """A keyboard, its store and its dashboard."""
+
+    def __init__(self, view: ClusterView | None = None, **ui: object) -> None:
+        self.store = Store(view or healthy(), UiState(**ui), seat="me")  # type: ignore[arg-type]
+        self.dashboard = RecordingDashboard()
+        self.keyboard = Keyboard(self.store, self.dashboard)
+
+    def press(self, *keys: str) -> RecordingDashboard:
+        for key in keys:
+            self.keyboard.press(key, key if len(key) == 1 else " " if key == "space" else "")
+        return self.dashboard
+
+    def type(self, text: str) -> RecordingDashboard:
+        return self.press(*("space" if sign == " " else sign for sign in text))
+
+    @property
+    def prompt(self) -> str:
+        return self.store.ui.prompt.value if self.store.ui.prompt else ""
+
+    @property
+    def preview(self) -> tuple[str, ...]:
+        return tuple(line.text for line in self.store.ui.prompt.preview) if self.store.ui.prompt else ()
+
+    @property
+    def tones(self) -> tuple[str, ...]:
+        return tuple(line.tone for line in self.store.ui.prompt.preview)
+
+
+@pytest.mark.parametrize(
+    ("keys", "text"),
+    [
+        (("i",), "isolate n1"),
+        (("x",), "crash n1"),
+        (("down", "x"), "crash n2"),
+        (("j", "j", "i"), "isolate n3"),
+        (("g", "5"), "pause n1 5s"),
+        (("g", "enter"), f"pause n1 {PAUSE_S_DEFAULT}s"),
+        (("space", "down", "space", "x"), "crash n1,n2"),
+        (("space", "down", "space", "space", "i"), "isolate n1"),
+        (("p", "enter"), "partition n3,n4 | rest"),
+        (("space", "p", "enter"), "partition n1 | rest"),
+        (("t",), "transfer n1"),
+        (("n",), "rumor"),
+        (("u",), "undo"),
+        (("h",), "heal n1"),
+        (("H",), "heal"),
+        (("r",), "restart n1"),
+        (("f",), "freeze"),
+        (("F",), "to role leader"),
+        (("minus",), "pace slower"),
+        (("plus",), "pace faster"),
+        (("w",), "workload on"),
+        (("d", "d", "enter"), "latency n1 80ms ±20ms"),
+        (("d", "l", "enter"), "loss n1 20%"),
+        (("d", "u", "enter"), "dup n1 10%"),
+        (("d", "o", "enter"), "reorder n1 20%"),
+        (("d", "t", "enter"), "throttle n1 64kB/s"),
+        (("c", "s", "enter"), "skew n1 +500ms"),
+        (("c", "d", "enter"), "drift n1 1.05"),
+        (("k", "s", "enter"), "disk n1 slow 200ms"),
+        (("k", "h", "enter"), "disk n1 hang"),
+        (("k", "f", "enter"), "disk n1 fail"),
+        (("colon", *"isolate", "space", *"leader", "enter"), "isolate leader"),
+    ],
+    ids=lambda value: "-".join(value) if isinstance(value, tuple) else value,
+)
+def test_target_then_verb(keys: tuple[str, ...], text: str) -> None:
+    dashboard = Bench().press(*keys)
+    assert dashboard.sent == [text]
+    assert dashboard.said == []
+
+
+@pytest.mark.parametrize(("frozen", "text"), [(False, "freeze"), (True, "resume")])
+def test_the_same_key_freezes_the_world_and_lets_it_go_on(frozen: bool, text: str) -> None:
+    assert Bench(replace(healthy(), frozen=frozen)).press("f").sent == [text]
+
+
+def test_who_waits_for_a_leader_takes_it_back_with_the_same_key() -> None:
+    assert Bench(replace(healthy(), until="role leader")).press("F").sent == ["resume"]
+
+
+@pytest.mark.parametrize(("rate", "text"), [(0, "workload on"), (40, "workload off")])
+def test_the_same_key_starts_and_stops_the_workload(rate: int, text: str) -> None:
+    ops = e.OpsCounted(ZERO, 1, 1, 0, 0, 900, 2_000, rate)
+    assert Bench(replace(healthy(), ops=ops)).press("w").sent == [text]
+
+
+# What goes back or on needs somewhere to go; each is tested where it goes.
+NOWHERE_TO_GO = {
+    "up",
+    "scroll-down",
+    "newest",
+    "older-rumour",
+    "newer-rumour",
+    "back",
+    "step-back",
+    "second-back",
+    "begin",
+}
+
+
+# What is done before an incident's run is in `test_incidents.py`, what is done on a stage in `test_demo.py`, in a drill in
+# `test_drill.py`, in the debugger in `test_debugger.py`.
+ELSEWHERE = ("list", "run", "incidents", "asked", "untried", "demo", *PLACES_WITHOUT_LAB)
+
+
+@pytest.mark.parametrize(
+    "action", [a for a in ACTIONS if a.name not in NOWHERE_TO_GO and a.place not in ELSEWHERE], ids=lambda a: a.name
+)
+def test_every_action_of_the_table_is_done_by_something(action: Action) -> None:
+    recording = action.who == "replay"
+    bench = Bench(mode="REPLAY" if recording else "LIVE", paused=True)
+    bench.keyboard = Keyboard(bench.store, bench.dashboard, FakePlayback([lab(5, 5), *up(5)]))
+    view, ui = bench.store.view, bench.store.ui
+    bench.keyboard.do(action.name)
+    dashboard = bench.dashboard
+    assert (
+        dashboard.sent
+        or dashboard.said
+        or dashboard.confirmed
+        or dashboard.opened
+        or dashboard.left
+        or bench.store.ui != ui
+        or bench.store.view is not view
+    )
+
+
+# ---- previews -------------------------------------------------------------------------------------------------------
+
+
+def test_a_cut_is_shown_before_it_is_made() -> None:
+    bench = Bench()
+    assert bench.press("p").sent == []
+    assert bench.preview == (
+        "A  n1 n2 n5  3 of 5 voters: quorum, elects a new leader",
+        "B  n3★ n4  2 of 5 voters: no quorum, cannot commit",
+    )
+    assert bench.tones == ("hint", "caution")
+
+
+def test_a_preview_counts_the_cuts_there_are() -> None:
+    view = Bench(mock_up()).store.view
+    bench = Bench(view, cursor="n1", marked=("n1", "n2"))
+    bench.press("p")
+    assert [line[:1] for line in bench.preview] == ["A", "B", "C"]
+    assert "n3★ n5 n6 n7 n8  5 of 9 voters: quorum, keeps its leader" in bench.preview[0] + bench.preview[1]
+
+
+def test_the_dead_and_the_frozen_do_not_count_for_a_quorum() -> None:
+    bench = Bench(no_leader(), marked=("n1",))
+    bench.press("p")
+    assert bench.preview[0] == "A  n2 n3 n4 n5  1 of 5 voters: no quorum, cannot commit"
+
+
+@pytest.mark.parametrize(("rate", "digits"), [("64kb/s", "64,000"), ("8Mb/s", "8,000,000"), ("8Mbps", "1,000,000")])
+def test_a_rate_is_shown_in_bytes_before_it_is_given(rate: str, digits: str) -> None:
+    bench = Bench()
+    bench.press("colon")
+    bench.type(f"throttle n1 {rate}")
+    assert f" {digits} bytes per second" in bench.preview[0]
+
+
+def test_a_proposed_cut_can_be_edited() -> None:
+    bench = Bench()
+    bench.press("p", "e")
+    assert bench.prompt == "partition n3,n4 | rest"
+    assert bench.press("enter").sent == ["partition n3,n4 | rest"]
+
+
+def test_a_cut_of_everyone_is_refused_in_one_line() -> None:
+    dashboard = Bench(marked=("n1", "n2", "n3", "n4", "n5")).press("p")
+    assert dashboard.sent == []
+    assert dashboard.said == ["'rest' is empty: every node is already named"]
+
+
+# ---- blast radius ---------------------------------------------------------------------------------------------------
+
+
+def test_what_loses_the_quorum_is_confirmed_with_its_consequence() -> None:
+    dashboard = Bench(marked=("n1", "n2", "n3")).press("x")
+    assert dashboard.sent == []
+    ((text, sentence, typed),) = dashboard.confirmed
+    assert (text, typed) == ("crash n1,n2,n3", "")
+    assert "2 of 5 voters" in sentence
+
+
+def test_a_cut_that_leaves_a_quorum_acts_at_once() -> None:
+    assert Bench().press("p", "enter").confirmed == []
+
+
+def test_reset_is_confirmed() -> None:
+    dashboard = Bench().press("R")
+    assert dashboard.sent == []
+    assert dashboard.confirmed[0][0] == "reset"
+
+
+def test_wiping_wants_the_nodes_name() -> None:
+    bench = Bench()
+    bench.press("colon")
+    bench.type("wipe n3")
+    dashboard = bench.press("enter")
+    assert dashboard.sent == []
+    assert dashboard.confirmed[0][2] == "n3"
+
+
+@pytest.mark.parametrize("keys", [("x",), ("p",), ("i",), ("g",), ("d",), ("c",), ("k",), ("R",)], ids="".join)
+def test_a_disarmed_keyboard_does_no_harm(keys: tuple[str, ...]) -> None:
+    bench = Bench(armed=False)
+    dashboard = bench.press(*keys, "enter")
+    assert dashboard.sent == []
+    assert dashboard.confirmed == []
+    assert bench.store.ui.prompt is None
+    assert dashboard.said[0] == "keyboard disarmed: press ! to arm it"
+
+
+def test_the_command_line_is_disarmed_too() -> None:
+    bench = Bench(armed=False)
+    bench.press("colon")
+    dashboard = bench.type("crash n1").said + bench.press("enter").said
+    assert bench.dashboard.sent == []
+    assert "keyboard disarmed: press ! to arm it" in dashboard
+
+
+def test_a_disarmed_keyboard_still_heals() -> None:
+    assert Bench(armed=False).press("H", "u").sent == ["heal", "undo"]
+
+
+def test_disarming_and_arming_again() -> None:
+    assert Bench().press("exclamation_mark", "x", "exclamation_mark", "x").sent == ["crash n1"]
+
+
+def test_an_observer_asks_nothing() -> None:
+    bench = Bench(observer=True)
+    dashboard = bench.press("x", "i", "p", "H", "u", "f", "exclamation_mark")
+    bench.press("colon")
+    bench.type("heal")
+    bench.press("enter")
+    assert dashboard.sent == []
+    assert not bench.store.ui.prompt
+
+
+# ---- the list of faults ----------------------------------------------------------------------------------------------
+
+
+def test_on_the_list_of_faults_the_arrows_choose_one_and_h_heals_it() -> None:
+    bench = Bench(screen="faults")
+    bench.store.feed(
+        (*cut(ZERO, 1, ("n1",), ("n2", "n3", "n4", "n5")), *cut(ZERO, 2, ("n2",), ("n1", "n3", "n4", "n5")))
+    )
+    bench.dashboard.faults = (2, 1)
+    assert bench.press("h", "down", "h", "down", "h").sent == ["heal 2", "heal 1", "heal 1"]
+
+
+def test_k_once_more_closes_the_disk_menu_and_goes_up() -> None:
+    bench = Bench(cursor="n3")
+    bench.press("k")
+    assert bench.store.ui.prompt is not None
+    bench.press("k")
+    assert (bench.store.ui.prompt, bench.store.ui.cursor) == (None, "n2")
+
+
+def test_in_the_log_the_arrows_choose_a_line_and_nowhere_else() -> None:
+    bench = Bench(mock_up())
+    bench.press("down", "up", "up")
+    assert bench.store.ui.follow
+    bench.dashboard.lit = "events"
+    bench.press("up", "up")
+    assert not bench.store.ui.follow
+    bench.press("down", "down")
+    assert bench.store.ui.follow
+
+
+def test_pages_go_through_the_log_also_from_the_nodes_and_else_through_what_is_chosen() -> None:
+    bench = Bench(mock_up())
+    bench.press("pageup")
+    assert (bench.store.ui.follow, bench.store.ui.scroll) == (False, 0)
+    bench.press("end", "2", "pageup")
+    assert (bench.store.ui.follow, bench.store.ui.scroll) == (True, 10)
+
+
+def test_a_dot_gives_the_last_command_again() -> None:
+    assert Bench().press("i", "down", "full_stop").sent == ["isolate n1", "isolate n1"]
+
+
+def test_a_dot_before_any_command_says_so() -> None:
+    dashboard = Bench().press("full_stop")
+    assert dashboard.sent == []
+    assert len(dashboard.said) == 1

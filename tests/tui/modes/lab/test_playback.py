@@ -1,0 +1,132 @@
+"""The keys of a recording: run, pause, step, seek, begin again."""
+
+from __future__ import annotations
+
+from cluster.core.types import SECOND
+from cluster.telemetry.chapters import Hits
+from cluster.telemetry.events import Heartbeat
+from tests.tui.fake_session import FakePlayback
+from tests.tui.modes.lab.test_controller import Bench
+from tests.tui.sample_raft_gossip import ZERO, cut, lab, up
+from tui.shell.keyboard import Keyboard
+from tui.shell.keys import for_key
+from tui.state import UiState
+
+
+def replay() -> tuple[Bench, FakePlayback]:
+    playback = FakePlayback([lab(5, 5), *up(5)])
+    bench = Bench(playback.initial, mode="REPLAY", observer=True, paused=True)
+    bench.keyboard = Keyboard(bench.store, bench.dashboard, playback)
+    return bench, playback
+
+
+def running(bench: Bench) -> int:
+    return sum(node.process == "up" for node in bench.store.view.nodes.values())
+
+
+def test_a_recording_is_stepped_and_sought() -> None:
+    bench, _ = replay()
+    seen = []
+    for key in ("right", "right", "left", "shift+right", "end", "shift+left", "home"):
+        bench.press(key)
+        seen.append(running(bench))
+    assert seen == [1, 2, 1, 2, 5, 4, 0]
+
+
+def test_n_and_capital_n_go_from_chapter_to_chapter_and_to_the_ends() -> None:
+    story = [
+        lab(5, 5),
+        *up(5),
+        *cut(ZERO + 9 * SECOND, 1, ("n1",), ("n2", "n3", "n4", "n5")),
+        Heartbeat(ZERO + 12 * SECOND, 1),
+    ]
+    playback = FakePlayback(story)
+    bench = Bench(playback.initial, mode="REPLAY", observer=True, paused=True)
+    bench.keyboard = Keyboard(bench.store, bench.dashboard, playback)
+    bench.press("space")
+    seen = []
+    for key in ("n", "n", "N", "N"):
+        bench.press(key)
+        seen.append((playback.place, len(bench.store.view.faults)))
+    assert seen == [(8, 1), (9, 1), (8, 1), (1, 0)]
+    assert bench.store.ui.paused, "one reads what a chapter says"
+
+
+def test_enter_on_a_chosen_line_of_the_log_goes_to_its_moment() -> None:
+    bench, playback = replay()
+    bench.press("end", "enter")
+    assert bench.dashboard.opened == ["inspect"]
+    bench.dashboard.lit = "events"
+    bench.press(*["up"] * 20, "enter")
+    assert (playback.position_us, bench.store.ui.follow) == (0, True)
+    assert bench.dashboard.opened == ["inspect"]
+
+
+def test_what_was_stepped_to_is_told_until_something_else_is_done() -> None:
+    bench, _ = replay()
+    bench.press("comma")
+    assert bench.store.ui.last.text == "event 1 of 6"
+    bench.press("full_stop", "full_stop")
+    assert bench.store.ui.last.text == "event 3 of 6"
+    bench.press("right")
+    assert bench.store.ui.last.text == "event 4 of 6"
+    bench.press("end")
+    assert bench.store.ui.last.text == ""
+
+
+def test_at_its_end_a_recording_begins_again() -> None:
+    bench, playback = replay()
+    bench.press("end", "space")
+    assert playback.playing
+    assert running(bench) == 0
+
+
+def test_a_recording_that_has_run_to_its_end_stands_there() -> None:
+    bench, playback = replay()
+    bench.press("space")
+    bench.keyboard.playback.rest_at_end()
+    assert playback.playing
+    playback.place = 6
+    bench.keyboard.playback.rest_at_end()
+    assert not playback.playing
+    assert bench.store.ui.paused
+    assert running(bench) == 5, "all that was recorded is told"
+
+
+def test_in_a_recording_rumours_are_picked_with_curly_brackets() -> None:
+    ui = UiState(mode="REPLAY", observer=True)
+    found = [for_key(key, ui) for key in ("left_square_bracket", "left_curly_bracket")]
+    assert [action.name if action else "" for action in found] == ["slower", "older-rumour"]
+
+
+def test_space_runs_and_pauses_a_recording() -> None:
+    bench, playback = replay()
+    bench.press("space")
+    assert playback.playing
+    assert not bench.store.ui.paused
+    bench.press("space")
+    assert not playback.playing
+    assert bench.store.ui.paused
+
+
+def test_the_speed_has_an_end_on_both_sides() -> None:
+    bench, playback = replay()
+    bench.press(*["right_square_bracket"] * 20)
+    assert playback.speed == bench.store.ui.speed == 10.0
+    bench.press(*["left_square_bracket"] * 20)
+    assert playback.speed == 0.1
+
+
+def test_what_the_filter_lets_through_is_found_in_all_of_the_recording() -> None:
+    """Also what comes later than the place where one stands; without a filter nothing is looked for."""
+    bench, _ = replay()
+    keys = bench.keyboard.playback
+    assert keys is not None
+    assert not keys.follow()
+    bench.press("slash", *"n3 up", "enter")
+    assert keys.follow()
+    assert keys.position.hits == Hits((3_000_000,), 1, whole=True)
+    assert not keys.follow(), "all is found"
+    bench.press("slash", "escape")
+    assert keys.follow()
+    assert keys.position.hits is None

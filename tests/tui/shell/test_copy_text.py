@@ -1,0 +1,62 @@
+"""What a row stands for is copied in full, and can be used elsewhere."""
+
+from __future__ import annotations
+
+import shlex
+
+import pytest
+from msgspec.structs import replace
+
+from cluster.commands import parse
+from tests.tui.golden.kept_runs import incidents_at
+from tests.tui.golden.scenes import view_at
+from tests.tui.modes.lab.panes.test_log_lines import chosen
+from tui.cli import faultline
+from tui.shell import copy_text
+from tui.state import UiState
+
+RUN = UiState(screen="run", slug="stale-lock-holder", toggle="fencing")
+
+
+def test_an_event_is_whole_with_its_time_and_everybody_who_says_it() -> None:
+    view = view_at(4.0)
+    ui = chosen(view, -4)
+    line = copy_text.text_of_lab_row("journal", view, ui)
+    assert line == copy_text.text_of_lab_row("events", view, ui)
+    assert line.startswith("00:0")
+    assert "…" not in line
+
+
+def test_a_fault_is_a_command() -> None:
+    text = copy_text.text_of_lab_row("faultlist", view_at(4.0), UiState())
+    assert parse(text).canonical() == text
+
+
+def test_a_filter_that_nothing_contains_leaves_nothing() -> None:
+    assert copy_text.text_of_lab_row("events", view_at(4.0), UiState(filter="zzz")) == ""
+    assert copy_text.text_of_lab_row("journal", view_at(4.0), UiState(filter="zzz")) == ""
+
+
+@pytest.mark.parametrize("side", ["broken", "canonical"])
+def test_a_run_is_the_command_that_repeats_it_changed_toggles_included(side: str) -> None:
+    view = incidents_at()
+    run = view.runs[side]
+    assert run.opened is not None
+    opened = replace(run.opened, toggles={**run.opened.toggles, "fencing": "on"})
+    words = shlex.split(
+        copy_text.text_of_incident_row(
+            "course", replace(view, runs={side: replace(run, opened=opened)}), replace(RUN, side=side)
+        )
+    )
+    assert words[:4] == ["faultline", "run", "stale-lock-holder", "--variant"]
+    assert ("--set=fencing=on" in words) == (side == "broken")
+    command = faultline.get_command(None, "run")  # type: ignore[arg-type]
+    assert command is not None
+    assert command.make_context("run", words[2:]).params["seed"] == opened.seed
+
+
+def test_on_the_incident_screens_a_toggle_a_comparison_and_a_card_are_copied() -> None:
+    view = incidents_at()
+    assert copy_text.text_of_incident_row("toggles", view, RUN) == "fencing=off"
+    assert "charges" in copy_text.text_of_incident_row("differences", view, RUN)
+    assert view.card.title in copy_text.text_of_incident_row("incidents", view, replace(RUN, screen="incidents"))

@@ -1,0 +1,152 @@
+"""What is copied: in full, into the terminal's clipboard and into a file, and the person is told."""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from cluster.telemetry import events as e
+from tests.tui.running_app import dashboard, painted, toasts
+from tests.tui.sample_raft_gossip import ZERO
+from tui.app import FaultlineApp
+from tui.shell.config import merged_config
+from tui.shell.copying import CLIPBOARD_BYTES_MAX, Copying
+from tui.state import Row, UiState
+
+EVENTS: list[Row] = [
+    ((" 00:01 n1 LEADER term 1", ""),),
+    ((" 00:02 n2 VOTE for n1 ‖ ★", ""),),
+    ((" 00:03 n3 READY", ""),),
+]
+
+
+def at_home(app: FaultlineApp, home: Path) -> None:
+    app._copying = Copying(app, home)
+
+
+async def test_an_event_is_copied_whole_to_the_clipboard_and_into_a_file(tmp_path: Path) -> None:
+    async with dashboard(UiState(pane=4)) as (app, session, pilot):
+        at_home(app, tmp_path)
+        long = "isolate n1,n2,n3 " * 12
+        session.tell(e.FaultBegan(ZERO, 1, "isolate", long, long, ("n1",), 0, "you"))
+        await painted(pilot)
+        await pilot.press("y")
+        await painted(pilot)
+        assert long.strip() in app.clipboard
+        assert (tmp_path / "copied.txt").read_text() == f"{app.clipboard}\n"
+        assert toasts(app)[-1].startswith("sent 1 line to the terminal's clipboard (unconfirmed); saved to ")
+
+
+async def test_the_events_that_stand_there_are_copied_whole_too() -> None:
+    async with dashboard(UiState(pane=4)) as (app, session, pilot):
+        long = "isolate n1,n2,n3 " * 12
+        session.tell(e.FaultBegan(ZERO, 1, "isolate", long, long, ("n1",), 0, "you"))
+        session.tell(e.FaultBegan(ZERO, 2, "isolate", "isolate n4", "isolate n4", ("n4",), 0, "you"))
+        await painted(pilot)
+        await pilot.press("Y")
+        assert long.strip() in app.clipboard.splitlines()[-2]
+        assert "isolate n4" in app.clipboard.splitlines()[-1]
+
+
+async def test_a_fault_is_copied_as_the_command_that_repeats_it() -> None:
+    async with dashboard(UiState(screen="faults")) as (app, session, pilot):
+        await pilot.press("y")
+        assert app.clipboard == ""
+        assert toasts(app)[-1] == "nothing to copy"
+        session.tell(e.FaultBegan(ZERO, 1, "isolate", "isolate n2", "isolate leader", ("n2",), 0, "you"))
+        await painted(pilot)
+        await pilot.press("y")
+        assert app.clipboard == "isolate n2"
+
+
+async def test_pane_and_screen_are_copied_as_they_stand_and_the_frame_only_with_the_screen() -> None:
+    async with dashboard(selectors={"nodes": lambda *_: EVENTS}) as (app, _, pilot):
+        await pilot.press("Y")
+        assert app.clipboard.splitlines() == ["".join(text for text, _ in row) for row in EVENTS]
+        await pilot.press(":", *"copy", "space", *"screen", "enter")
+        await painted(pilot)
+        lines = app.clipboard.splitlines()
+        assert len(lines) > 30
+        assert any(line.startswith("│ 00:02 n2 VOTE for n1 ‖ ★") and line.endswith("│") for line in lines)
+
+
+async def test_what_is_dragged_over_is_copied_with_ctrl_c_and_ctrl_c_then_leaves_again() -> None:
+    async with dashboard(selectors={"events": lambda *_: EVENTS}) as (app, _, pilot):
+        await pilot.mouse_down("#events", offset=(8, 1))
+        await pilot.hover("#events", offset=(15, 2))
+        await pilot.mouse_up("#events", offset=(15, 2))
+        await painted(pilot)
+        assert toasts(app)[-1] == "2 lines selected: press ctrl+c to copy"
+        await pilot.press("ctrl+c")
+        await painted(pilot)
+        assert app.clipboard == "n1 LEADER term 1\n00:02 n2 VOTE"
+        assert len(app.screen_stack) == 2, "nobody is asked whether to leave"
+        await pilot.press("ctrl+c")
+        await painted(pilot)
+        assert len(app.screen_stack) == 3
+
+
+async def test_any_other_key_drops_what_was_selected() -> None:
+    async with dashboard(selectors={"events": lambda *_: EVENTS}) as (app, _, pilot):
+        await pilot.mouse_down("#events", offset=(8, 1))
+        await pilot.hover("#events", offset=(15, 2))
+        await pilot.mouse_up("#events", offset=(15, 2))
+        await pilot.press("tab", "ctrl+c")
+        await painted(pilot)
+        assert app.clipboard == ""
+
+
+@pytest.mark.parametrize(
+    ("home", "told"),
+    [(lambda path: path, "; saved to "), (lambda path: None, "too large for the terminal's clipboard")],
+    ids=["a folder", "none"],
+)
+async def test_what_no_clipboard_takes_is_in_the_file(
+    tmp_path: Path, home: Callable[[Path], Path | None], told: str
+) -> None:
+    async with dashboard() as (app, _, pilot):
+        copying = Copying(app, home(tmp_path))
+        copying.take("a line\n" * CLIPBOARD_BYTES_MAX)
+        await painted(pilot)
+        assert app.clipboard == ""
+        assert told in toasts(app)[-1]
+
+
+async def test_default_clipboard_is_pbcopy_only_on_macos(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    pbcopy = tmp_path / "pbcopy"
+    pbcopy.write_text('#!/bin/sh\ncat > "$0.text"\nprintf %s "$LC_ALL" > "$0.locale"\n')
+    pbcopy.chmod(0o700)
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
+    command = merged_config({}, {}, None, None).of("clipboard")
+    async with dashboard() as (app, _, pilot):
+        Copying(app, tmp_path, command).take("φ ★")
+        while not toasts(app):
+            await pilot.pause()
+        if sys.platform == "darwin" and "SSH_CONNECTION" not in os.environ:
+            assert (tmp_path / "pbcopy.text").read_text() == "φ ★"
+            assert (tmp_path / "pbcopy.locale").read_text().endswith("UTF-8")
+            assert toasts(app)[-1].startswith("copied ")
+        else:
+            assert app.clipboard == "φ ★"
+            assert not (tmp_path / "pbcopy.text").exists()
+            assert not toasts(app)[-1].startswith("copied ")
+
+
+async def test_control_characters_are_escaped_in_copied_text(tmp_path: Path) -> None:
+    async with dashboard() as (app, _, _pilot):
+        Copying(app, tmp_path).take("a\x1b[201~\tb\nc")
+        assert app.clipboard == "a\\u001b[201~\tb\nc"
+        assert (tmp_path / "copied.txt").read_text() == f"{app.clipboard}\n"
+
+
+async def test_an_overlay_is_copied_whole() -> None:
+    long: list[Row] = [((f"line {number}", "text"),) for number in range(100)]
+    async with dashboard(selectors={"inspector": lambda view, ui, width, height: long[:height]}) as (app, _, pilot):
+        await pilot.press("enter", "y")  # often before its first picture
+        while not app.clipboard:
+            await pilot.pause()
+        assert app.clipboard.splitlines() == [f"line {number}" for number in range(100)]

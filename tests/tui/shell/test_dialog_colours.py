@@ -1,0 +1,75 @@
+"""Toasts, dialogs and the list of themes are Textual's, and can be read all the same, on the themes where it is hardest."""
+
+from __future__ import annotations
+
+import pytest
+from textual.color import Color
+
+from tests.tui.running_app import dashboard, painted
+from tui.app import FaultlineApp
+from tui.shell.keys import BY_ACTION
+from tui.state import UiState
+from tui.widgets.themes import contrast
+
+
+def contrasts(app: FaultlineApp) -> dict[str, float]:
+    """Text -> how much it stands out, of everything with letters on the screen."""
+    found = {}
+    for strip in app.screen._compositor.render_strips():
+        for text, style, _ in strip:
+            if (
+                any(map(str.isalnum, text))
+                and style is not None
+                and style.color is not None
+                and style.bgcolor is not None
+            ):
+                assert not style.bgcolor.is_default, f"{text.strip()} stands on whatever ground the terminal has"
+                found[text.strip()] = contrast(
+                    *(Color.parse(colour.get_truecolor().hex) for colour in (style.color, style.bgcolor))
+                )
+    return found
+
+
+@pytest.mark.parametrize(
+    "theme",
+    [
+        "faultline",
+        "paper",
+        "textual-light",
+        "solarized-dark",
+        "atom-one-dark",
+        "atom-one-light",
+        "gruvbox",
+        "ansi-light",
+        "ansi-dark",
+    ],
+)
+async def test_what_lies_over_the_screen_can_be_read(theme: str) -> None:
+    async with dashboard(UiState(marked=("n1", "n2", "n3"))) as (app, _, pilot):
+        app.theme = theme
+        app.say("a word")
+        app.say("a bad word", bad=True)
+        await painted(pilot)
+        below = contrasts(app)
+        assert min(below["a word"], below["a bad word"]) >= 4.5
+        for key, expected in (("q", "q  Quit"), ("x", "y  Confirm"), ("T", theme)):
+            await pilot.press(key)
+            await painted(pilot)
+            over = {text: found for text, found in contrasts(app).items() if text not in below}
+            assert expected in over
+            assert {text: found for text, found in over.items() if found < 4.5} == {}
+            await pilot.press("escape")
+            await painted(pilot)
+
+
+@pytest.mark.parametrize("theme", ["faultline", "paper", "textual-light", "solarized-dark", "gruvbox"])
+async def test_the_palette_of_actions_can_be_read(theme: str) -> None:
+    async with dashboard() as (app, _, pilot):
+        app.theme = theme
+        await painted(pilot)
+        below = contrasts(app)
+        await pilot.press("ctrl+p", *"crash")
+        while not any(BY_ACTION["crash"].help in text for text in contrasts(app)):
+            await pilot.pause()
+        over = {text: found for text, found in contrasts(app).items() if text not in below}
+        assert {text: found for text, found in over.items() if found < 4.5} == {}

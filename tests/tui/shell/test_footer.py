@@ -1,0 +1,251 @@
+from __future__ import annotations
+
+import re
+
+import pytest
+
+from cluster.commands.verbs import VERBS
+from cluster.telemetry import events as e
+from cluster.telemetry.fold import fold_all
+from scenarios.catalog import entry
+from tests.tui.sample_raft_gossip import healthy
+from tui.modes.incidents.reducer import with_existing_run_choices
+from tui.modes.incidents.runs import card_of
+from tui.modes.incidents.view import IncidentView
+from tui.shell.footer import GROUPS, action_at, incident_status_rows, key_rows, prompt_rows, status_rows
+from tui.shell.keys import BY_ACTION
+from tui.state import PreviewLine, Prompt, Row, StatusText, UiState, hints
+
+
+def text(row: Row) -> str:
+    return "".join(part for part, _ in row)
+
+
+@pytest.mark.parametrize("width", [60, 80, 100, 120, 160, 200])
+@pytest.mark.parametrize(
+    "ui", [UiState(), UiState(observer=True), UiState(mode="REPLAY", observer=True)], ids=["live", "look", "tape"]
+)
+def test_the_row_of_keys_fits(width: int, ui: UiState) -> None:
+    (row,) = key_rows(ui, width)
+    assert len(text(row).rstrip()) <= width
+    assert "? Help" in text(row)
+
+
+def test_more_room_shows_more_keys() -> None:
+    shown = [len(text(key_rows(UiState(), width)[0]).rstrip()) for width in (60, 80, 120, 200)]
+    assert shown == sorted(set(shown))
+
+
+def test_disarmed_keys_are_grey_and_repairs_are_not() -> None:
+    (row,) = key_rows(UiState(armed=False), 200)
+    grey = "".join(part for part, style in row if style == "disabled")
+    assert "Crash" in grey
+    assert "Partition" in grey
+    assert "Undo" not in grey
+
+
+def test_an_observer_sees_no_key_that_asks() -> None:
+    written = text(key_rows(UiState(observer=True), 200)[0])
+    assert "Crash" not in written
+    assert "Zoom" in written
+
+
+@pytest.mark.parametrize(("debugged", "keys"), [("", "dvu"), ("living", "␣du"), ("recorded", "")])
+def test_in_the_debugger_stand_the_keys_that_can_do_something_with_this_run(debugged: str, keys: str) -> None:
+    written = text(key_rows(UiState(screen="time", lab=False, debugged=debugged), 80)[0])
+    shown = {"␣": "space Resume", "d": "d Drop", "v": "v Compare", "u": "u Undo"}
+    assert "".join(key for key, label in shown.items() if f" {label} " in written) == keys
+
+
+def test_the_key_of_toggles_is_there_only_where_one_can_be_turned() -> None:
+    assert "t Setting" in text(key_rows(UiState(screen="run"), 200)[0])
+    assert "t Setting" not in text(key_rows(UiState(screen="run", cold=True), 200)[0])
+
+
+@pytest.mark.parametrize(
+    ("turn", "said"),
+    [
+        ("fencing → on", "t fencing → on"),
+        ("client_idempotency_key → per_payment", "t → per_payment"),
+        ("detector → phi_exponential_with_a_threshold", "t detector"),
+    ],
+)
+def test_a_small_terminal_shows_what_t_would_set(turn: str, said: str) -> None:
+    name, value = turn.split(" → ")
+    shown = re.split(
+        "  +", text(key_rows(UiState(screen="run", toggle=name, turn=(turn, f"→ {value}", name)), 80)[0]).strip()
+    )
+    assert said in shown
+    assert {"m Manual", "? Help", "q Quit"} <= set(shown)
+
+
+@pytest.mark.parametrize(
+    ("ui", "keys"),
+    [
+        (UiState(screen="incidents"), "enter Open|b Broken|c Fixed|v Both|m Manual|tab Pane|? Help|q Quit"),
+        (UiState(screen="run"), "b Broken|c Fixed|v Both|m Manual|←→ Side|t Setting|z Zoom|? Help|q Quit"),
+        (UiState(screen="run", going=True), "s Stop|t Setting|g Pause|x Crash|r Restart|h Resume|: Cmd|? Help|q Quit"),
+    ],
+    ids=["list", "over", "going"],
+)
+def test_on_a_small_terminal_the_keys_are_those_that_do_something_now(ui: UiState, keys: str) -> None:
+    assert [key.strip() for key in re.split("  +", text(key_rows(ui, 80)[0]).strip())] == keys.split("|")
+
+
+def test_a_click_on_a_key_finds_its_action() -> None:
+    ui = UiState()
+    (row,) = key_rows(ui, 200)
+    written = text(row)
+    for name in ("cut", "crash", "undo", "help"):
+        action = BY_ACTION[name]
+        assert action_at(ui, 200, written.index(f"{action.shown} {action.label}")) == name
+    assert action_at(ui, 200, 0) == ""
+    assert action_at(ui, 200, written.index("│")) == ""
+
+
+def test_every_key_of_the_row_has_a_label() -> None:
+    assert [name for group in GROUPS for name, _ in group if not BY_ACTION[name].label] == []
+
+
+def test_the_status_names_target_last_and_undo() -> None:
+    view = healthy()
+    ui = UiState(cursor="n2", last=StatusText("crash n1"), undo=StatusText("crash n1 (the processes start again)"))
+    written = text(status_rows(view, ui, 120)[0])
+    assert "target n2" in written
+    assert "last crash n1" in written
+    assert "undo crash n1" in written
+    assert "n4 n5 (2 marked)" in text(status_rows(view, UiState(marked=("n5", "n4")), 120)[0])
+
+
+@pytest.mark.parametrize("width", [20, 60, 80])
+def test_the_status_never_wraps(width: int) -> None:
+    ui = UiState(last=StatusText("x" * 100), undo=StatusText("y" * 100), filter="z" * 100)
+    assert len(text(status_rows(healthy(), ui, width)[0])) <= width
+
+
+def test_the_caret_stands_on_its_sign() -> None:
+    (row,) = prompt_rows(Prompt(":", ":", "cut n1", at=4), 40, 1)
+    assert [part for part, style in row if style == "prompt+caret"] == ["n"]
+    (row,) = prompt_rows(Prompt(":", ":", "cut"), 40, 1)
+    assert [part for part, style in row if style == "prompt+caret"] == [" "]
+
+
+@pytest.mark.parametrize(("verb", "label"), [("run:", "broken:"), ("write:", "alice writes:")])
+def test_what_is_typed_to_a_run_can_be_read(verb: str, label: str) -> None:
+    (row,) = prompt_rows(Prompt(verb, label, "pause w1"), 60, 1)
+    assert "".join(text for text, _ in row).strip() == f"{label} pause w1"
+
+
+@pytest.mark.parametrize("at", [0, 40, 119, 120])
+def test_the_caret_is_in_sight_in_a_long_line(at: int) -> None:
+    row = prompt_rows(Prompt(":", ":", "x" * 120, at=at), 40, 1)[0]
+    column = 0
+    for part, style in row:
+        if style == "prompt+caret":
+            break
+        column += len(part)
+    else:
+        pytest.fail("no caret")
+    assert column < 40
+
+
+def test_no_side_of_a_cut_is_missing_from_the_preview() -> None:
+    rows = prompt_rows(Prompt("cut", "cut", "", hints("A  n1", "B  n2", "C  n3")), 60, 3)
+    assert [text(row).strip() for row in rows[1:]] == ["A  n1", "B  n2   C  n3"]
+
+
+@pytest.mark.parametrize("words", ["no quorum", "!important", "zzz"])
+@pytest.mark.parametrize(("tone", "style"), [("hint", "text"), ("caution", "warn"), ("warning", "warn")])
+def test_preview_style_follows_the_tone_and_not_the_text(words, tone, style):
+    _, row = prompt_rows(Prompt(":", ":", "", (PreviewLine(words, tone),)), 80, 3)
+    assert row == ((f" {words}", style),)
+
+
+@pytest.mark.parametrize(("failed", "style"), [(True, "warn"), (False, "text")])
+def test_last_command_is_highlighted_only_if_it_failed(failed, style):
+    (row,) = status_rows(healthy(), UiState(last=StatusText("any words", failed=failed)), 80)
+    assert ("any words", style) in row
+
+
+def test_preview_row_shared_with_a_caution_is_highlighted():
+    sides = (*hints("A", "B"), PreviewLine("C", "caution"))
+    assert prompt_rows(Prompt("cut", "cut", "", sides), 60, 3)[1:] == [((" A", "text"),), ((" B   C", "warn"),)]
+
+
+def test_what_was_just_over_stands_beside_the_target_as_much_of_it_as_fits() -> None:
+    at_us = healthy().now_us
+    view = fold_all(
+        healthy(),
+        [
+            e.RoleTaken("n2", at_us, "leader", 9, "n2", "votes"),
+            e.RoleTaken("n3", at_us + 160_000, "follower", 8, None, "it heard term 9"),
+        ],
+    )
+    assert text(status_rows(view, UiState(), 120)[0]).endswith(
+        "were both leader for 160 ms; n3 stepped down: it heard term 9"
+    )
+    assert text(status_rows(view, UiState(), 70)[0]).endswith("just now n2 and n3 were both leader for 160 ms")
+
+
+@pytest.mark.parametrize(
+    ("slug", "offered"), [("stale-lock-holder", True), ("bloom-skips-urls", False), ("rate-limit-bypass", False)]
+)
+def test_by_hand_is_offered_only_where_something_would_strike(slug: str, offered: bool) -> None:
+    ui = with_existing_run_choices(UiState(screen="incidents", slug=slug), IncidentView(card=card_of(entry(slug))))
+    assert ("Manual" in "".join(text for text, _ in key_rows(ui, 120)[0])) is offered
+
+
+def test_all_commands_are_offered_in_whole_words() -> None:
+    words = "  ".join(verb.verb for verb in VERBS)
+    first, *offered = [text(row) for row in prompt_rows(Prompt(":", ":", "", hints(words)), 120, 3)]
+    assert first.startswith(" :")
+    assert "  ".join(offered).split() == words.split()
+    assert max(map(len, offered)) <= 120
+
+
+def test_a_list_that_has_no_room_ends_with_a_whole_word() -> None:
+    words = ["cut", "isolate", "throttle"] * 12
+    (_, *offered) = [text(row) for row in prompt_rows(Prompt(":", ":", "", hints("  ".join(words))), 60, 3)]
+    *shown, more = " ".join(offered).split()
+    assert more == "…"
+    assert shown == words[: len(shown)]
+
+
+@pytest.mark.parametrize(
+    ("last", "short"),
+    [("as it happened (broken)", "as it happened"), ("idempotency=on for the next broken run", "idempotency=on")],
+)
+def test_what_was_done_last_in_a_run_is_whole_at_every_width(last: str, short: str) -> None:
+    ui = UiState(screen="run", process="refund-worker", toggle="idempotency", last=StatusText(last, short))
+    told = [text(incident_status_rows(IncidentView(), ui, width)[0]) for width in (80, 120)]
+    assert [row.partition("last ")[2] for row in told] == [short, last]
+
+
+def test_beside_a_long_setting_what_was_done_last_is_whole_and_the_key_t_names_the_setting() -> None:
+    ui = UiState(
+        screen="run",
+        process="auditor-1",
+        toggle="inconsistency_metric",
+        last=StatusText("as it happened (broken)", "as it happened"),
+    )
+    told = [text(incident_status_rows(IncidentView(), ui, width)[0]) for width in (80, 120)]
+    assert told[0] == " target auditor-1, broken run   last as it happened (broken)"
+    assert told[1] == " target auditor-1, broken run   setting inconsistency_metric   last as it happened (broken)"
+
+
+def test_in_little_room_a_warning_is_whole_and_the_usage_makes_room() -> None:
+    warning = "None of the 5 voters can store then, and 3 must. No write can commit until the fault ends."
+    usage = "disk T slow 200ms | hang | fail — Make the nodes' disks slow, hang or fail."
+    prompt = Prompt(":", ":", "", (PreviewLine(warning, "warning"), PreviewLine(usage)))
+    narrow, wide = ([text(row).strip() for row in prompt_rows(prompt, width, 3)] for width in (80, 120))
+    assert " ".join(narrow[1:]) == warning
+    assert wide[1:] == [warning, usage]
+
+
+def test_what_undo_would_end_is_told_without_its_effect_where_both_do_not_fit() -> None:
+    ui = UiState(
+        last=StatusText("cut n1,n2 | rest"),
+        undo=StatusText("cut n1,n2 | n3,n4,n5 (the links carry messages again)", "cut n1,n2 | n3,n4,n5"),
+    )
+    told = [text(status_rows(healthy(), ui, width)[0]).partition("undo ")[2] for width in (80, 120)]
+    assert told == ["cut n1,n2 | n3,n4,n5", ui.undo.text]

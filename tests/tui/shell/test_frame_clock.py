@@ -1,0 +1,152 @@
+from __future__ import annotations
+
+from itertools import pairwise
+
+import pytest
+
+from tests.tui.virtual_time import VirtualTime
+from tui.shell.frame_clock import FPS, FPS_COUNTING, FPS_HAND, FPS_UNFOCUSED, KEY_ANSWER_WINDOW_S, FrameClock
+
+
+@pytest.fixture
+def time() -> VirtualTime:
+    return VirtualTime()
+
+
+def clock(time: VirtualTime, painted: list[float]) -> FrameClock:
+    return FrameClock(lambda: painted.append(time.now_s), time)
+
+
+def test_a_lone_change_is_painted_at_once(time: VirtualTime) -> None:
+    painted: list[float] = []
+    clock(time, painted).request()
+    time.run_s(0.001)
+    assert painted == [100.0]
+
+
+def test_many_changes_share_a_frame(time: VirtualTime) -> None:
+    painted: list[float] = []
+    frames = clock(time, painted)
+    for _ in range(1000):
+        frames.request()
+        time.run_s(0.001)
+    assert FPS - 1 <= len(painted) <= FPS + 1
+    gaps = [b - a for a, b in pairwise(painted)]
+    assert min(gaps) >= 1 / FPS - 1e-9
+
+
+def test_counters_get_fewer_frames_and_what_happens_does_not_wait_for_them(time: VirtualTime) -> None:
+    painted: list[float] = []
+    frames = clock(time, painted)
+    for _ in range(1000):
+        frames.request(counting=True)
+        time.run_s(0.001)
+    assert FPS_COUNTING - 1 <= len(painted) <= FPS_COUNTING + 1
+    time.run_s(1)
+    frames.request()
+    frames.request(counting=True)
+    time.run_s(0.001)
+    before = len(painted)
+    frames.request(counting=True)
+    frames.request()
+    frames.request(counting=True)
+    time.run_s(1 / FPS)
+    assert len(painted) == before + 1
+
+
+def test_no_change_no_frame(time: VirtualTime) -> None:
+    painted: list[float] = []
+    clock(time, painted)
+    time.run_s(60)
+    assert painted == []
+
+
+def test_the_last_change_is_never_lost(time: VirtualTime) -> None:
+    painted: list[float] = []
+    frames = clock(time, painted)
+    frames.request()
+    time.run_s(0.01)
+    frames.request()  # within the period: must wait, and must come
+    time.run_s(1)
+    assert len(painted) == 2
+
+
+def test_frames_come_less_often_while_nobody_looks(time: VirtualTime) -> None:
+    painted: list[float] = []
+    frames = clock(time, painted)
+    frames.focus(False)
+    for _ in range(1000):
+        frames.request()
+        time.run_s(0.001)
+    assert FPS_UNFOCUSED - 1 <= len(painted) <= FPS_UNFOCUSED + 1
+
+
+def test_a_key_does_not_wait_for_telemetrys_next_slot(time: VirtualTime) -> None:
+    painted: list[float] = []
+    frames = clock(time, painted)
+    frames.request()
+    time.run_s(0.001)
+    frames.request()
+    frames.request(by_hand=True)
+    time.run_s(1 / FPS_HAND + 0.001)
+    assert len(painted) == 2
+    assert painted[1] - painted[0] <= 1 / FPS_HAND + 0.002
+    time.run_s(1)
+    assert len(painted) == 2, "the slot that was waited for is not painted a second time"
+
+
+def test_what_a_key_brought_about_does_not_wait_either(time: VirtualTime) -> None:
+    painted: list[float] = []
+    frames = clock(time, painted)
+    frames.request(by_hand=True)
+    time.run_s(0.001)
+    frames.request()
+    frames.answer()
+    time.run_s(1 / FPS_HAND + 0.001)
+    assert len(painted) == 2
+    assert painted[1] - painted[0] <= 1 / FPS_HAND + 0.002
+
+
+def test_what_nobody_asked_for_waits_like_all_telemetry(time: VirtualTime) -> None:
+    painted: list[float] = []
+    frames = clock(time, painted)
+    frames.request(by_hand=True)
+    time.run_s(KEY_ANSWER_WINDOW_S + 0.001)
+    for _ in range(1000):
+        frames.answer()
+        time.run_s(0.001)
+    assert FPS - 1 <= len(painted) - 1 <= FPS + 1
+
+
+def test_news_is_painted_as_soon_as_the_answer_to_a_key(time: VirtualTime) -> None:
+    painted: list[float] = []
+    frames = clock(time, painted)
+    frames.request()
+    time.run_s(0.001)
+    frames.answer()
+    frames.answer(news=True)
+    time.run_s(1)
+    assert len(painted) == 2
+    assert painted[1] - painted[0] <= 1 / FPS_HAND + 0.002
+
+
+def test_a_stopped_clock_paints_no_more(time: VirtualTime) -> None:
+    painted: list[float] = []
+    frames = clock(time, painted)
+    frames.request()
+    frames.stop()
+    time.run_s(1)
+    assert painted == []
+
+
+def test_the_repeats_of_a_held_key_share_frames_and_the_last_is_seen_soon(time: VirtualTime) -> None:
+    painted: list[float] = []
+    frames = clock(time, painted)
+    for _ in range(30):
+        frames.request(by_hand=True)
+        time.run_s(1 / 30)
+    released_s = time.now_s - 1 / 30
+    time.run_s(1)
+    assert len(painted) <= FPS + 2
+    assert painted[0] == 100.0
+    assert painted[-1] - released_s <= 1 / FPS

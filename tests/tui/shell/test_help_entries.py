@@ -1,0 +1,108 @@
+"""Help entries: which keys each screen lists, and how the search ranks them."""
+
+from __future__ import annotations
+
+from itertools import groupby
+
+import pytest
+
+from tests.tui.modes.lab.test_controller import Bench
+from tui.shell.help_entries import TOPICS, help_entries
+from tui.shell.help_layout import KEY_CELLS, LABEL_CELLS
+from tui.shell.keys import ACTIONS, offered
+from tui.state import UiState
+
+REPLAY = UiState(mode="REPLAY", observer=True)
+
+
+def actions(ui: UiState, query: str = "") -> list[str]:
+    return [entry.action for entry in help_entries(ui, query)]
+
+
+def test_lab_lists_every_key_once_starting_with_partition() -> None:
+    assert sorted(actions(UiState())) == sorted(action.name for action in offered(UiState()))
+    assert actions(UiState())[0] == "cut"
+
+
+@pytest.mark.parametrize("query", ["", "node", "the"])
+def test_entries_of_a_topic_are_adjacent(query: str) -> None:
+    topics = [topic for topic, _ in groupby(entry.topic for entry in help_entries(UiState(), query))]
+    assert len(topics) == len(set(topics)) > 1
+
+
+@pytest.mark.parametrize(
+    ("ui", "first_group", "absent"),
+    [
+        (REPLAY, "recording", "crash"),
+        (UiState(screen="incidents"), "incidents", "crash"),
+        (UiState(screen="run"), "incidents", "cut"),
+        (UiState(screen="demo"), "stage", "cut"),
+        (UiState(screen="desk"), "drill", "cut"),
+        (UiState(observer=True), "screens", "crash"),
+        (UiState(screen="time", debugged="living"), "debugger", "compare-futures"),
+        (UiState(screen="time", debugged="recorded"), "debugger", "go-on"),
+        (UiState(screen="time", debugged="lab"), "debugger", "drop-message"),
+    ],
+)
+def test_keys_of_the_current_screen_come_first(ui: UiState, first_group: str, absent: str) -> None:
+    assert help_entries(ui)[0].topic == TOPICS[first_group]
+    assert absent not in actions(ui)
+
+
+@pytest.mark.parametrize(
+    ("query", "action"),
+    [
+        ("partition", "cut"),
+        ("LATENCY", "degrade"),
+        ("gc", "pause"),
+        ("kill", "crash"),
+        ("packet loss", "degrade"),
+        ("sigstop", "pause"),
+        ("why commit", "raft"),
+        ("real", "incidents"),
+        ("copy", "copy-row"),
+        ("heal all", "heal-all"),
+        ("clock", "clock"),
+        ("wipe", ":wipe"),
+        ("replace", ":replace"),
+        ("learner", ":add"),
+        ("disk", "disk"),
+        ("timeline", "time"),
+        ("H", "heal-all"),
+        ("h", "heal"),
+    ],
+)
+def test_search_puts_the_best_match_first(query: str, action: str) -> None:
+    assert actions(UiState(), query)[0] == action
+
+
+def test_search_finds_only_what_is_available() -> None:
+    assert actions(UiState(), "teapot") == []
+    assert ":wipe" not in actions(REPLAY, "wipe")
+
+
+def test_disarmed_keyboard_marks_fault_keys_as_not_allowed() -> None:
+    allowed = {entry.action: entry.allowed for entry in help_entries(UiState(armed=False))}
+    assert (allowed["crash"], allowed["undo"], allowed["raft"]) == (False, True, True)
+
+
+def test_destructive_actions_carry_a_warning() -> None:
+    texts = {entry.action: entry.text for entry in help_entries(UiState())}
+    assert texts["reset"].endswith("This can lose data.")
+    assert texts["crash"].endswith("In-memory state is lost.")
+
+
+def test_every_action_has_a_topic_a_description_and_a_label_that_fits() -> None:
+    for action in ACTIONS:
+        assert action.group in TOPICS, action.name
+        assert action.help, action.name
+        assert 0 < len(action.label) < LABEL_CELLS, action.name
+        assert len(action.shown) < KEY_CELLS, action.name
+
+
+def test_selected_entry_runs_its_action_or_opens_the_command_line() -> None:
+    bench = Bench()
+    for action in ("crash", ":wipe", "", None):
+        bench.keyboard.run_help_entry(action)
+    assert bench.dashboard.sent == ["crash n1"]
+    assert bench.prompt == "wipe "

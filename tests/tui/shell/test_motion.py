@@ -1,0 +1,81 @@
+"""With reduced motion the screen changes seldom, whatever happens, and in the end shows all of it."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from cluster.core.types import MS
+from cluster.telemetry import events as e
+from cluster.telemetry.fold import fold
+from cluster.telemetry.view import ClusterView
+from tests.tui import sample_views as views
+from tests.tui.fake_session import FakeSession
+from tests.tui.running_app import painted
+from tests.tui.sample_raft_gossip import fifty
+from tui.app import DashboardOptions, FaultlineApp
+from tui.shell.config import merged_config
+from tui.shell.motion import Motion, ReducedMotion
+from tui.state import UiState
+
+
+def changes(pane: str, frames_per_s: int, kind: type[Motion] = ReducedMotion, view: ClusterView | None = None) -> int:
+    """How often a pane changes in ten seconds in which every frame has news."""
+    now_s, view, seen = 0.0, view or views.healthy(), list[ClusterView]()
+    reduced = kind(lambda: now_s)
+    for frame in range(10 * frames_per_s):
+        now_s, view = frame / frames_per_s, replace(view, now_us=view.now_us + 1)
+        shown = reduced.shown(pane, view)
+        if not seen or shown is not seen[-1]:
+            assert isinstance(shown, ClusterView)
+            seen.append(shown)
+    return len(seen)
+
+
+def test_figures_change_four_times_a_second_and_curves_once() -> None:
+    for frames_per_s in (4, 12, 60):  # 60: with a key held down
+        assert changes("nodes", frames_per_s) <= 40
+        assert changes("metrics", frames_per_s) == 10
+
+
+def test_pairs_of_many_nodes_change_as_often_as_those_report() -> None:
+    many = fifty()
+    assert changes("phi", 12, Motion, many) == 20
+    assert changes("nodes", 12, Motion, many) == changes("phi", 12, Motion) == 120
+
+
+def test_what_happened_among_many_nodes_is_shown_at_once() -> None:
+    motion, view = Motion(lambda: 0.0), fifty()
+    assert motion.shown("phi", view) is view
+    told = fold(view, e.Verdict("n1", view.now_us, "n2", True, 80, "phi", 900_000))
+    assert motion.shown("phi", told) is told
+    later = replace(told, now_us=told.now_us + 1)
+    assert motion.shown("phi", later) is told
+    assert motion.behind
+
+
+def test_a_world_that_stands_is_shown_at_once() -> None:
+    reduced = ReducedMotion(lambda: 0.0)
+    moving = views.healthy()
+    assert reduced.shown("ribbon", moving) is moving
+    still = replace(moving, frozen=True)
+    assert reduced.shown("ribbon", still) is still
+
+
+async def test_what_was_held_back_is_there_in_the_end(tmp_path: Path) -> None:
+    session = FakeSession()
+    config = merged_config({}, {"FAULTLINE_MOTION": "reduced"}, None, None)
+    app = FaultlineApp(session, views.healthy(), UiState(), staging=DashboardOptions(tmp_path, config=config))
+    async with app.run_test(size=(120, 36)) as pilot:
+        await painted(pilot)
+        for number in range(1, 6):
+            session.tell(
+                e.RumourLearned("n1", views.NOW + number * MS, f"word-{number}", "n1", number, "n1", f"word {number}")
+            )
+            await pilot.press("down")
+        while app.store.view.log[-1].text != "word 5":
+            await pilot.pause()
+        await painted(pilot)
+        text = "\n".join(strip.text for strip in app.screen._compositor.render_strips())
+        assert "word 5" in text

@@ -1,0 +1,61 @@
+"""`B`: the dashboard for a room, and back to what it was."""
+
+from __future__ import annotations
+
+import pytest
+from textual.widgets._toast import Toast
+
+from tests.tui import sample_views as views
+from tests.tui.running_app import dashboard, painted, text_of
+from tui.app import FaultlineApp
+from tui.shell.painter import selector
+from tui.widgets.rows import RowPane
+
+
+def shown(app: FaultlineApp) -> str:
+    return "\n".join(strip.text for strip in app.screen._compositor.render_strips())
+
+
+async def test_one_pane_the_sentence_in_a_frame_and_the_keys_with_their_words() -> None:
+    real = {name: selector(name) for name in ("narrator", "nodes")}
+    async with dashboard(view=views.healthy(), selectors=real) as (app, session, pilot):
+        at_work = shown(app)
+        await pilot.press("B")
+        await painted(pilot)
+        assert [
+            pane.pane for pane in app.screen.query(".framed").results(RowPane) if pane.display and pane.region.area
+        ] == ["nodes"]
+        sentence = text_of(app, "narrator").splitlines()
+        assert (sentence[0][0], sentence[-1][0], len(sentence)) == ("╭", "╰", 6)
+        assert "n3 is the leader in term 8" in sentence[1]
+        await pilot.press("down", "i", "H")
+        await painted(pilot)
+        assert session.asked == ["isolate n2", "heal"]
+        assert text_of(app, "status").split() == ["keys", "↓", "Down", "i", "Isolate", "H", "Heal", "all"]
+        await pilot.press("up", "B")
+        await painted(pilot)
+        assert shown(app).splitlines()[1:-2] == at_work.splitlines()[1:-2]
+
+
+@pytest.mark.parametrize("size", [(80, 24), (120, 36)])
+async def test_a_room_has_longer_to_read_and_reads_no_folders(size: tuple[int, int]) -> None:
+    async with dashboard(size=size) as (app, _, pilot):
+        await pilot.press("B")
+        app.say("the text is in /home/ada/copied.txt")
+        await painted(pilot)
+        (shown,) = app.screen.query(Toast)
+        assert shown.region.bottom <= app.screen.query_one("#narrator").region.y, "the sentence stays readable"
+        (toast,) = app._notifications
+        assert (toast.message, toast.timeout) == ("the text is in copied.txt", 8.0)
+
+
+async def test_the_second_of_two_toasts_is_not_pushed_out_by_the_first() -> None:
+    async with dashboard(size=(80, 24)) as (app, _, pilot):
+        for length in range(48, 60):
+            app.say("x" * length)
+            app.say("trace/w2 is kept as evidence")
+            await painted(pilot)
+            above = app.screen.query_one("#narrator").region.y
+            assert max(toast.region.bottom for toast in app.screen.query(Toast)) <= above, length
+            app.clear_notifications()
+            await painted(pilot)

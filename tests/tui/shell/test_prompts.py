@@ -1,0 +1,115 @@
+"""Questions at the bottom of the screen: lines of commands with completion and history, menus, a filter."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.tui.modes.lab.test_controller import Bench
+from tui.shell.action import MENUS
+
+
+def test_tab_completes_the_only_offer_and_shares_what_several_share() -> None:
+    bench = Bench()
+    bench.press("colon", *"iso", "tab")
+    assert bench.prompt == "isolate "
+    bench.press(*"fo", "tab")
+    assert bench.prompt == "isolate followers "
+
+
+def test_a_line_is_explained_while_it_is_typed() -> None:
+    bench = Bench()
+    bench.press("colon")
+    bench.type("crash all")
+    assert bench.preview[0].startswith("Quorum will be lost")
+    assert bench.tones[0] == "warning"
+    bench.press("ctrl+u")
+    bench.type("crash n9")
+    assert any("n9" in line and tone == "warning" for line, tone in zip(bench.preview, bench.tones, strict=True))
+
+
+def test_a_bad_line_is_one_line_on_the_screen() -> None:
+    bench = Bench()
+    bench.press("colon")
+    bench.type("explode n1")
+    dashboard = bench.press("enter")
+    assert dashboard.sent == []
+    assert len(dashboard.said) == 1
+    assert dashboard.said[0].startswith("column 1: unknown command 'explode'")
+
+
+def test_the_arrows_recall_earlier_lines() -> None:
+    bench = Bench()
+    for line in ("isolate n1", "crash n2"):
+        bench.press("colon")
+        bench.type(line)
+        bench.press("enter")
+    bench.press("colon", "up")
+    assert bench.prompt == "crash n2"
+    bench.press("up", "up")
+    assert bench.prompt == "isolate n1"
+    bench.press("down", "down")
+    assert bench.prompt == ""
+
+
+@pytest.mark.parametrize(
+    "keys", [("p",), ("g",), *((menu_key,) for menu_key in "dck"), ("colon",), ("slash",)], ids="".join
+)
+def test_escape_leaves_every_prompt_without_a_trace(keys: tuple[str, ...]) -> None:
+    bench = Bench()
+    before = bench.store.ui
+    dashboard = bench.press(*keys)
+    assert bench.store.ui.prompt is not None
+    bench.press("escape")
+    assert bench.store.ui == before
+    assert dashboard.sent == []
+
+
+@pytest.mark.parametrize("menu", MENUS)
+def test_a_menu_waits_for_a_key_it_knows(menu: str) -> None:
+    bench = Bench()
+    bench.keyboard.do(menu)
+    bench.press("z")
+    assert bench.store.ui.prompt is not None
+    assert bench.store.ui.prompt.verb == menu
+
+
+def test_a_filter_stays_after_enter_and_goes_with_escape() -> None:
+    bench = Bench()
+    bench.press("slash", *"n3", "enter")
+    assert bench.store.ui.filter == "n3"
+    bench.press("slash", "escape")
+    assert bench.store.ui.filter == ""
+
+
+def test_a_line_in_any_letters_is_given_and_guarded_like_its_plain_form() -> None:
+    bench = Bench()
+    bench.press("colon")
+    bench.type("PAUSE N1, n2 1,5 s")
+    assert any("pause T [2s]" in line for line in bench.preview)
+    assert "warning" not in bench.tones
+    assert bench.press("enter").sent == ["PAUSE N1, n2 1,5 s"]
+    disarmed = Bench(armed=False)
+    disarmed.press("colon")
+    disarmed.type("Crash n2")
+    assert disarmed.press("enter").sent == []
+    assert disarmed.dashboard.said == ["keyboard disarmed: press ! to arm it"]
+
+
+def test_what_repeats_is_asked_about_like_the_command_itself() -> None:
+    bench = Bench()
+    bench.press("colon")
+    bench.type("every 5s crash all")
+    [(text, sentence, _)] = bench.press("enter").confirmed
+    assert text == "every 5s crash all"
+    assert sentence.startswith("Quorum will be lost")
+
+
+def test_whoever_only_looks_has_a_line_for_what_the_screen_does_itself() -> None:
+    bench = Bench(observer=True)
+    bench.press("colon")
+    assert bench.store.ui.prompt is not None
+    assert "copy screen" in bench.preview[0]
+    bench.press(*"copy s", "tab", "enter")
+    assert bench.dashboard.opened == ["copy screen"]
+    bench.press("colon", *"heal", "enter")
+    assert (bench.dashboard.sent, bench.dashboard.said) == ([], ["read-only: observers cannot send commands"])

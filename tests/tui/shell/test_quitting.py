@@ -1,0 +1,139 @@
+"""Leaving: nothing is lost without a question, and the same key once more always leaves."""
+
+import pytest
+from msgspec.structs import replace
+from textual.widgets import Button, Static
+
+from cluster.telemetry import events as e
+from tests.tui.fake_session import FakePlayback, FakeSession
+from tests.tui.incident_views import seedless, view_of
+from tests.tui.running_app import dashboard, painted, toasts
+from tests.tui.sample_raft_gossip import ZERO, healthy, lab, up
+from tui.app import FaultlineApp
+from tui.shell.quit_dialog import LeaveScreen
+from tui.shell.screen import LabScreen
+from tui.state import UiState
+
+
+def question(app: FaultlineApp) -> str:
+    assert isinstance(app.screen, LeaveScreen)
+    return str(app.screen.query_one("#sentence", Static).content)
+
+
+@pytest.mark.parametrize(
+    "keys", [("q", "q"), ("ctrl+c", "ctrl+c"), ("q", "ctrl+c"), (":", "q", "enter", "q")], ids=" ".join
+)
+async def test_a_lab_that_would_end_is_named_first_and_the_key_once_more_leaves(keys: tuple[str, ...]) -> None:
+    async with dashboard() as (app, _, pilot):
+        await pilot.press(*keys[:-1])
+        await painted(pilot)
+        assert "The lab will stop: 5 nodes" in question(app)
+        assert "no faults, not recorded." in question(app)
+        assert not app._exit
+        await pilot.press(keys[-1])
+        await pilot.pause()
+        assert app._exit
+
+
+async def test_escape_stays() -> None:
+    async with dashboard() as (app, session, pilot):
+        await pilot.press("q", "escape")
+        await painted(pilot)
+        assert isinstance(app.screen, LabScreen)
+        assert (app._exit, session.asked) == (False, [])
+
+
+async def test_k_leaves_only_when_the_lab_says_that_it_is_kept() -> None:
+    async with dashboard() as (app, session, pilot):
+        await pilot.press("q", "k")
+        await painted(pilot)
+        assert (session.asked, app._exit) == (["keep"], False)
+        session.tell(e.LabKept(ZERO))
+        await painted(pilot)
+        assert app._exit
+
+
+@pytest.mark.parametrize(
+    ("ui", "event"),
+    [
+        (UiState(observer=True), None),
+        (UiState(), e.LabKept(ZERO)),
+        (UiState(), e.SeatChanged(ZERO, "bob", joined=True, observer=False)),
+        (UiState(), e.LabClosed(ZERO, True, "ended")),
+    ],
+    ids=["an observer", "a kept lab", "another operator", "a lab that is over"],
+)
+async def test_where_nothing_ends_nothing_is_asked(ui: UiState, event: e.Event | None) -> None:
+    session = FakeSession(observer=ui.observer)
+    async with dashboard(ui, session=session) as (app, _, pilot):
+        if event is not None:
+            session.tell(event)
+            await painted(pilot)
+        await pilot.press("q")
+        await pilot.pause()
+        assert app._exit
+
+
+async def test_another_observer_does_not_keep_a_lab() -> None:
+    async with dashboard() as (app, session, pilot):
+        session.tell(e.SeatChanged(ZERO, "eve", joined=True, observer=True))
+        await painted(pilot)
+        await pilot.press("q")
+        await painted(pilot)
+        assert "The lab will stop" in question(app)
+
+
+async def test_a_recording_is_left_at_once() -> None:
+    playback = FakePlayback([lab(5, 5), *up(5)])
+    async with dashboard(UiState(mode="REPLAY", paused=True), session=playback, view=playback.initial) as (
+        app,
+        _,
+        pilot,
+    ):
+        await pilot.press("q")
+        await pilot.pause()
+        assert app._exit
+
+
+async def test_w_waits_for_the_verdict_of_the_run() -> None:
+    async with dashboard(UiState(lab=False), view=healthy()) as (app, _, pilot):
+        going = view_of("seed-bootstrap", seedless())
+        app.store.learn(going)
+        await pilot.press("q")
+        await painted(pilot)
+        assert "The broken run of seed-bootstrap will stop without a verdict." in question(app)
+        await pilot.press("escape")
+        app.store.learn(replace(going, expected_s={"broken": going.runs["broken"].worked_s + 6}))
+        await pilot.press("q")
+        await painted(pilot)
+        assert "The broken run of seed-bootstrap will stop without a verdict (6 s remaining)." in question(app)
+        assert [button.id for button in app.screen.query(Button)] == ["leave", "wait", "stay"]
+        await pilot.press("w")
+        await painted(pilot)
+        assert not app._exit
+        assert "waiting for the verdict" in toasts(app)[0]
+        app.store.learn(replace(going, going=()))
+        assert app._exit
+
+
+async def test_a_screen_that_comes_late_does_not_take_the_question_away() -> None:
+    """As when `3` and `q` are pressed in one burst: the question stays, and what was chosen comes up behind it."""
+    async with dashboard() as (app, _, pilot):
+        app.keyboard.press("3", "3")
+        app.paint()
+        app.action_help_quit()
+        await painted(pilot)
+        assert isinstance(app.screen, LeaveScreen)
+        await pilot.press("escape")
+        await painted(pilot)
+        assert app.screen is app._screens["gossip"]
+
+
+async def test_a_key_that_answers_nothing_is_told_which_do() -> None:
+    async with dashboard() as (app, _, pilot):
+        await pilot.press("q", "x")
+        await painted(pilot)
+        assert (
+            str(app.screen.query_one("#other", Static).content)
+            == "Unknown key x. Press q to quit, k to keep the lab, esc to cancel."
+        )

@@ -1,0 +1,98 @@
+from __future__ import annotations
+
+import pytest
+
+from tui.shell import reducer as r
+from tui.state import HISTORY_MAX, Prompt, UiState
+
+AMONG = ("n3", "n1", "n2")
+
+
+@pytest.mark.parametrize(
+    ("start", "by", "end"),
+    [("n1", 1, "n2"), ("n1", -1, "n3"), ("n2", 1, "n2"), ("n3", -1, "n3"), ("n9", 1, "n3")],
+    ids=["down", "up", "at the end", "at the top", "from nowhere"],
+)
+def test_the_cursor_walks_along_the_rows_of_the_screen(start: str, by: int, end: str) -> None:
+    assert r.reduce(UiState(cursor=start), r.CursorMoved(by, AMONG)).cursor == end
+
+
+def test_the_cursor_stays_where_there_are_no_rows() -> None:
+    assert r.reduce(UiState(cursor="n1"), r.CursorMoved(1, ())).cursor == "n1"
+
+
+def test_a_mark_is_set_and_taken_away() -> None:
+    ui = r.reduce(UiState(cursor="n2"), r.NodeMarked())
+    assert ui.marked == ("n2",)
+    assert r.reduce(ui, r.NodeMarked()).marked == ()
+
+
+def test_another_screen_begins_at_its_first_pane_and_newest_line() -> None:
+    ui = r.reduce(UiState(pane=3, scroll=40, follow=False, zoom=True), r.ScreenChosen("raft", 4))
+    assert (ui.screen, ui.pane, ui.scroll, ui.follow, ui.zoom) == ("raft", 1, 0, True, False)
+
+
+def test_the_digit_of_the_screen_goes_through_its_panes() -> None:
+    ui = UiState(pane=2)
+    ui = r.reduce(ui, r.ScreenChosen("live", 3))
+    assert ui.pane == 3
+    assert r.reduce(ui, r.ScreenChosen("live", 3)).pane == 1
+
+
+def test_panes_go_round_both_ways() -> None:
+    assert r.reduce(UiState(pane=1), r.PaneChosen(5, by=-1)).pane == 5
+    assert r.reduce(UiState(pane=5), r.PaneChosen(5, by=1)).pane == 1
+
+
+def test_every_switch_comes_back() -> None:
+    for what, times in (("zoom", 2), ("armed", 2), ("order", len(r.ORDERS)), ("layout", len(r.LAYOUTS))):
+        ui = UiState()
+        for _ in range(times):
+            before, ui = ui, r.reduce(ui, r.SwitchTurned(what))
+            assert ui != before
+        assert ui == UiState()
+
+
+def test_what_is_scrolled_goes_back_and_to_its_end_again() -> None:
+    ui = r.reduce(UiState(), r.Scrolled(10))
+    assert ui.scroll == 10
+    assert r.reduce(ui, r.Scrolled(-30)) == UiState()
+    assert r.reduce(ui, r.Scrolled(end=True)) == UiState()
+
+
+def test_a_chosen_line_stays_until_the_newest_is_followed_again() -> None:
+    ui = r.reduce(UiState(), r.LineChosen((5, 0)))
+    assert (ui.line, ui.follow) == ((5, 0), False)
+    for back in (r.LineChosen(None), r.Scrolled(end=True), r.EscapePressed()):
+        assert r.reduce(ui, back).follow
+
+
+def test_a_filter_works_while_it_is_typed() -> None:
+    ui = UiState(prompt=Prompt("/", "/"), scroll=7)
+    ui = r.reduce(ui, r.PromptKeyTyped("n", "n"))
+    assert (ui.filter, ui.scroll) == ("n", 0)
+
+
+def test_lines_given_are_remembered_once_and_not_for_ever() -> None:
+    ui = UiState()
+    for number in range(HISTORY_MAX + 5):
+        ui = r.reduce(ui, r.CommandGiven(f"pause n1 {number + 1}s"))
+    assert len(ui.past) == HISTORY_MAX
+    ui = r.reduce(ui, r.CommandGiven(ui.past[3]))
+    assert len(set(ui.past)) == len(ui.past) == HISTORY_MAX
+    assert ui.past[-1] == "pause n1 9s"
+
+
+def test_escape_takes_one_thing_at_a_time() -> None:
+    ui = UiState(prompt=Prompt(":", ":"), zoom=True, filter="n1", marked=("n1",), scroll=5, follow=False)
+    seen = []
+    while ui != (after := r.reduce(ui, r.EscapePressed())):
+        seen.append((after.prompt is None, after.zoom, after.filter, after.marked, after.scroll))
+        ui = after
+    assert seen == [
+        (True, True, "n1", ("n1",), 5),
+        (True, False, "n1", ("n1",), 5),
+        (True, False, "", ("n1",), 5),
+        (True, False, "", (), 5),
+        (True, False, "", (), 0),
+    ]

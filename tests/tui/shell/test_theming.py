@@ -1,0 +1,62 @@
+"""The theme follows the terminal's ground until somebody chooses one."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from textual.widgets import OptionList
+
+from tests.tui.fake_session import FakeSession
+from tests.tui.running_app import painted
+from tests.tui.sample_raft_gossip import healthy
+from tui.app import DashboardOptions, FaultlineApp
+from tui.shell.config import merged_config
+from tui.shell.theme_picker import ThemesScreen
+from tui.state import UiState
+
+
+async def test_it_fits_the_ground_until_a_theme_is_chosen(tmp_path: Path) -> None:
+    config = merged_config({}, {}, None, tmp_path)
+    app = FaultlineApp(
+        FakeSession(),
+        healthy(),
+        UiState(),
+        theme=config.of("theme"),
+        staging=DashboardOptions(tmp_path, config=config, kept=tmp_path),
+    )
+    async with app.run_test(size=(120, 36)) as pilot:
+        await painted(pilot)
+        assert app.theme == "faultline"
+        app.ground(True)
+        assert app.theme == "paper"
+        await pilot.press("T", "down", "enter")
+        chosen = app.theme
+        assert chosen not in ("paper", "faultline")
+        app.ground(True)
+        assert app.theme == chosen
+        await pilot.press("T", "home", "enter")
+        assert app.theme == "paper"
+    assert merged_config({}, {}, None, tmp_path).of("theme") == "auto"
+
+
+async def test_a_theme_that_was_asked_for_stays_whatever_the_terminal_is_like() -> None:
+    app = FaultlineApp(FakeSession(), healthy(), UiState(), theme="nord")
+    async with app.run_test():
+        app.ground(True)
+        assert app.theme == "nord"
+
+
+async def test_whoever_runs_through_the_list_waits_only_for_the_theme_where_the_cursor_rests() -> None:
+    app, worn = FaultlineApp(FakeSession(), healthy(), UiState()), list[str]()
+    async with app.run_test() as pilot:
+        screen = ThemesScreen(["one", "two", "three", "four"], "one", worn.append)
+        await app.push_screen(screen)
+        await painted(pilot)
+        worn.clear()
+        for place in (1, 2, 3):
+            screen.query_one(OptionList).highlighted = place
+        await painted(pilot)
+        await pilot.pause()
+        assert worn == ["four"]
+        await pilot.press("escape")
+        assert worn == ["four", "one"]

@@ -1,0 +1,63 @@
+from __future__ import annotations
+
+import asyncio
+import errno
+import io
+import os
+import signal
+from types import SimpleNamespace
+
+import pytest
+
+from tui.terminal.driver import TerminalOutput, TerminalOutputDriver
+
+
+class Closed(io.StringIO):
+    """A terminal that is closed after so many writes."""
+
+    def __init__(self, writes: int) -> None:
+        super().__init__()
+        self._left = writes
+
+    def write(self, text: str) -> int:
+        self._left -= 1
+        if self._left < 0:
+            raise OSError(errno.EIO, "Input/output error")
+        return super().write(text)
+
+
+def test_what_is_written_reaches_the_terminal() -> None:
+    told: list[str] = []
+    file = io.StringIO()
+    outlet = TerminalOutput(file, lambda: told.append("gone"))
+    assert outlet.write("frame") == 5
+    outlet.flush()
+    assert (file.getvalue(), told) == ("frame", [])
+
+
+def test_a_terminal_that_is_gone_is_told_once_and_swallows_the_rest() -> None:
+    told: list[str] = []
+    file = Closed(writes=1)
+    outlet = TerminalOutput(file, lambda: told.append("gone"))
+    for _ in range(4):
+        outlet.write("frame")
+        outlet.flush()
+    assert (file.getvalue(), told) == ("frame", ["gone"])
+
+
+@pytest.mark.parametrize("signum", [signal.SIGCONT, signal.SIGTSTP])
+async def test_a_signal_waits_for_whoever_writes(signum: signal.Signals, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A terminal that is closed sends one, and at any moment: who writes then holds the lock of what is to be written."""
+    writes, heard, answered = False, [], asyncio.Event()
+
+    def answer(driver: TerminalOutputDriver, *signalled: object) -> None:
+        heard.append("while somebody writes" if writes else "afterwards")
+        answered.set()
+
+    monkeypatch.setattr(TerminalOutputDriver, f"_{signum.name.lower()}_application", answer)
+    TerminalOutputDriver(SimpleNamespace(ground=None, exit=None, titled=False, store=None))
+    writes = True
+    os.kill(os.getpid(), signum)
+    writes = False
+    await answered.wait()
+    assert heard == ["afterwards"]

@@ -1,0 +1,29 @@
+"""To the shell only where one waits; the way there and back is tried in a real terminal (`tests/e2e/test_dashboard.py`)."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+
+import pytest
+
+from tests.tui.running_app import dashboard, painted, toasts
+
+
+async def test_without_a_way_back_nobody_goes() -> None:
+    async with dashboard() as (app, _, pilot):
+        await pilot.press("ctrl+z")
+        await painted(pilot)
+        assert "cannot suspend" in toasts(app)[-1]
+
+
+@pytest.mark.processes
+@pytest.mark.parametrize(
+    ("settings", "waits"),
+    [({"start_new_session": True}, False), ({"process_group": 0}, True)],
+    ids=["a session of its own", "a job"],
+)
+def test_who_could_bring_it_back(settings: dict[str, object], waits: bool) -> None:
+    code = "from tui.terminal.suspend import shell_waits; print(shell_waits())"
+    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True, **settings)  # type: ignore[call-overload]
+    assert done.stdout == f"{waits}\n"

@@ -1,0 +1,21 @@
+"""The real dashboard before one view."""
+
+from __future__ import annotations
+
+from tests.tui import sample_raft_gossip as sample
+from tui.state import UiState
+from tui.tools.screenshots.capture import picture_of_dashboard
+
+
+async def test_what_is_pictured_is_the_screen_at_that_size_after_those_keys() -> None:
+    picture = await picture_of_dashboard(sample.mock_up(), (120, 36), ("2",))
+    lines = picture.text.splitlines()
+    assert len(lines) == 36
+    assert max(len(line) for line in lines) <= 120
+    assert "RAFT LOGS" in picture.text
+    assert "QUORUM" in picture.svg
+
+
+async def test_the_same_view_makes_the_same_picture() -> None:
+    first, second = [await picture_of_dashboard(sample.mock_up(), (80, 24), ui=UiState(cursor="n4")) for _ in range(2)]
+    assert first == second

@@ -1,0 +1,105 @@
+"""The line of a recording's time, and the row of its chapter."""
+
+from __future__ import annotations
+
+import pytest
+from msgspec.structs import replace
+
+from cluster.core.types import SECOND
+from cluster.telemetry.chapters import Chapter, Hits, LeaderSpan, Outline, Position
+from tests.tui.reading import lines, style_of
+from tui.state import StatusText, UiState
+from tui.widgets.drawing.spans import width_of
+from tui.widgets.replay_bar import chapter_rows, line_rows
+
+PAUSED = UiState(mode="REPLAY", paused=True)
+CHAPTERS = (
+    Chapter(0, 1, ("5 nodes start", "n1 leads term 1")),
+    Chapter(20 * SECOND, 50, ("n1 is killed", "n2 leads term 2 after 2.0 s without a leader")),
+    Chapter(40 * SECOND, 90, ("acked is violated",), harm=True),
+)
+LED = (LeaderSpan(0, 0), LeaderSpan(2 * SECOND, 1), LeaderSpan(20 * SECOND, 0), LeaderSpan(22 * SECOND, 2))
+
+
+def at(
+    seconds: float, chapter: int = 1, *, chapters: tuple[Chapter, ...] = CHAPTERS, led: tuple[LeaderSpan, ...] = LED
+) -> Position:
+    return Position(round(seconds * SECOND), 50 * SECOND, chapter, Outline(chapters, led))
+
+
+def line(position: Position, ui: UiState = PAUSED, cells: int = 51) -> str:
+    """Only the line itself."""
+    times = " 0:00.0 / 0:50.0 "
+    (row,) = lines(line_rows(position, ui, cells + len(" ‖ 1× ") + len(times)))
+    return row[len(" ‖ 1× ") :][:cells]
+
+
+def test_it_tells_who_led_when_and_where_chapters_begin() -> None:
+    assert line(at(30)) == "▒▒1━━━━━━━━━━━━━━━━━┼▒2━━━━━━━●╌╌╌╌╌╌╌╌╌✖╌╌╌╌╌╌╌╌╌╌"
+    assert style_of(line_rows(at(30), PAUSED, 80), "✖") == "bad"
+
+
+def test_ascii_has_a_sign_for_each() -> None:
+    shown = lines(line_rows(at(30), UiState(mode="REPLAY", paused=True, ascii=True), 74))
+    assert shown == [" = 1x %%1=================+%2=======O---------x---------- 0:30.0 / 0:50.0"]
+
+
+def test_the_knob_goes_from_end_to_end() -> None:
+    knobs = [line(at(seconds)).index("●") for seconds in (0, 25, 50)]
+    assert knobs == [0, 25, 50]
+    empty = Position(0, 0, 1, Outline(CHAPTERS[:1]))
+    assert "●" in lines(line_rows(empty, PAUSED, 60))[0], "an empty recording has a line, too"
+
+
+def test_a_moment_without_a_leader_is_never_rounded_away() -> None:
+    led = (LeaderSpan(0, 1), LeaderSpan(30 * SECOND, 0), LeaderSpan(30 * SECOND + 1_000, 2))
+    assert line(at(0, led=led))[30:32] == "▒2"
+    crowded = tuple(Chapter(place * SECOND // 10, place, ("a fault",)) for place in range(500))
+    assert "▒" in line(at(0, led=led, chapters=crowded))[30:33]
+
+
+@pytest.mark.parametrize("width", [60, 80, 200])
+def test_it_takes_the_whole_width(width: int) -> None:
+    assert [width_of(row) for row in line_rows(at(30), PAUSED, width)] == [width]
+
+
+def test_the_chapter_says_what_happened_and_what_comes_next() -> None:
+    assert lines(chapter_rows(at(0), PAUSED, 120)) == [
+        " 1 of 3  5 nodes start; n1 leads term 1   n  n1 is killed; n2 leads term 2 after 2.0 s without a leader"
+    ]
+    assert lines(chapter_rows(at(0), PAUSED, 80)) == [" 1 of 3  5 nodes start; n1 leads term 1   n  n1 is killed"]
+    assert lines(chapter_rows(at(25, 2), PAUSED, 60)) == [" 2 of 3  n1 is killed   n  acked is violated"]
+    assert lines(chapter_rows(at(50, 3), PAUSED, 60)) == [" 3 of 3  acked is violated"]
+
+
+def test_what_was_stepped_to_takes_the_place_of_the_chapter() -> None:
+    ui = UiState(mode="REPLAY", paused=True, last=StatusText("event 3 of 99: vote given, n3"), filter="vote")
+    assert lines(chapter_rows(at(25, 2), ui, 80)) == [" 2 of 3  filter vote  event 3 of 99: vote given, n3"]
+
+
+def test_a_recording_in_which_nothing_was_done_says_so() -> None:
+    calm = Position(0, 50 * SECOND, 1, Outline(CHAPTERS[:1], LED, calm=True))
+    assert lines(chapter_rows(calm, PAUSED, 80)) == [
+        " 1 of 1  5 nodes start; n1 leads term 1   no faults were injected"
+    ]
+
+
+def test_during_a_search_the_line_shows_where_something_is_found() -> None:
+    """Also where a leader changes; a broken law stays, and chapters do not."""
+    hits = Hits((10 * SECOND, 22 * SECOND, 45 * SECOND), 7, whole=True)
+    assert line(replace(at(30), hits=hits)) == "▒▒1━━━━━━━┼━━━━━━━━━▒▒┼2━━━━━━●╌╌╌╌╌╌╌╌╌✖╌╌╌╌┼╌╌╌╌╌"
+
+
+@pytest.mark.parametrize(
+    ("hits", "said"),
+    [
+        (None, "vote  "),
+        (Hits(), "vote  "),
+        (Hits((1,), 3), "vote, 3 matches so far  "),
+        (Hits((1,), 1, whole=True), "vote, 1 match  "),
+        (Hits(whole=True), "vote, no matches  "),
+    ],
+)
+def test_it_is_said_how_often_the_filter_finds_something(hits: Hits | None, said: str) -> None:
+    ui = UiState(mode="REPLAY", paused=True, filter="vote")
+    assert f"filter {said}n1 is killed" in lines(chapter_rows(replace(at(25, 2), hits=hits), ui, 120))[0]

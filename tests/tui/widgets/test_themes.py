@@ -1,0 +1,152 @@
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from functools import cache
+
+import pytest
+from rich.style import Style
+from textual.color import Color
+from textual.theme import BUILTIN_THEMES, Theme
+
+from cluster.telemetry.view import ClusterView
+from tests.tui import sample_raft_gossip as sample
+from tests.tui.stand_ins import PANES
+from tui.shell.footer import key_rows, prompt_rows, status_rows
+from tui.shell.painter import selector
+from tui.state import PreviewLine, Prompt, Row, StatusText, UiState
+from tui.widgets.drawing.glyphs import STYLES
+from tui.widgets.themes import CIVIDIS, THEMES, ThemeStyles, contrast
+
+ALL_THEMES = [*(BUILTIN_THEMES | {theme.name: theme for theme in THEMES}).values()]
+VIEWS: dict[str, ClusterView] = {
+    "fresh": sample.fresh(),
+    "healthy": sample.healthy(),
+    "mock-up": sample.mock_up(),
+    "no leader": sample.no_leader(),
+    "fifty split": sample.fifty(split=True),
+    "wave": sample.stopped_wave(),
+}
+SIGNS = (
+    "leader",
+    "follower",
+    "candidate",
+    "stale",
+    "paused",
+    "dead",
+    "side.a",
+    "side.b",
+    "side.c",
+    "good",
+    "bad",
+    "warn",
+)
+
+
+def styles_of(rows: list[Row]) -> set[str]:
+    return {style for row in rows for _, style in row}
+
+
+def painted(view: ClusterView) -> Iterator[tuple[str, str]]:
+    """(pane, style name) of everything that the panes paint of a view, at two sizes, in colour and without."""
+    for name in PANES:
+        rows_of = selector(name)
+        for width, height in ((48, 14), (118, 40)):
+            for ui in (
+                UiState(cursor="n3", marked=("n4",)),
+                UiState(colour=False, ascii=True, order="commit", armed=False),
+            ):
+                for style in sorted(styles_of(rows_of(view, ui, width, height))):
+                    yield name, style
+
+
+@pytest.mark.parametrize("view", VIEWS.values(), ids=VIEWS.keys())
+def test_every_name_that_a_pane_uses_is_a_style(view: ClusterView) -> None:
+    sheet = ThemeStyles(THEMES[0])
+    assert sorted({(pane, style) for pane, style in painted(view) if not sheet.known(style)}) == []
+
+
+@pytest.mark.parametrize("name", STYLES)
+def test_every_name_of_the_panes_alphabet_is_a_style(name: str) -> None:
+    assert ThemeStyles(THEMES[0]).known(name)
+
+
+def test_every_name_of_the_frame_is_a_style() -> None:
+    sheet = ThemeStyles(THEMES[0])
+    ui = UiState(marked=("n1",), filter="x", last=StatusText("heal"), undo=StatusText("cut"))
+    rows = [*key_rows(ui, 120), *status_rows(VIEWS["mock-up"], ui, 120)]
+    for verb in (":", "/", "cut", "degrade"):
+        rows += prompt_rows(Prompt(verb, "?", "n1", (PreviewLine("a"), PreviewLine("b", "warning"))), 80, 3)
+    assert [name for name in sorted(styles_of(rows)) if not sheet.known(name)] == []
+
+
+@pytest.mark.parametrize("theme", ALL_THEMES, ids=lambda theme: theme.name)
+def test_every_theme_has_every_style(theme: Theme) -> None:
+    sheet = ThemeStyles(theme)
+    for name in (*SIGNS, "phi.0", "phi.9", "phi.3/7", "prompt+caret", "cursor"):
+        assert sheet.known(name)
+        assert sheet.style(name).bgcolor is not None, "a style brings its ground: the pane's own is not lent"
+
+
+def contrast_of(style: Style) -> float:
+    assert style.color is not None
+    assert style.bgcolor is not None
+    return contrast(*(Color.parse(colour.get_truecolor().hex) for colour in (style.color, style.bgcolor)))
+
+
+def too_pale(style_of: Callable[[str], Style], names: Iterable[str]) -> list[str]:
+    """Names whose letters or signs do not stand out from their own ground; lines may have less, and grey keys and hatches need 3."""
+    least = {"line": 1.0, "frame": 1.0, "frame.lit": 3.0, "nodata": 3.0, "disabled": 3.0}
+    return [
+        name for name in names if not name.startswith("phi.") and contrast_of(style_of(name)) < least.get(name, 4.5)
+    ]
+
+
+@cache
+def written() -> frozenset[str]:
+    """Every style that the panes and the frame write with, and each of them under the cursor."""
+    ui = UiState(marked=("n1",), filter="x", last=StatusText("heal"), undo=StatusText("cut"))
+    names = {style for view in VIEWS.values() for _, style in painted(view)}
+    names |= styles_of(
+        [*key_rows(ui, 120), *key_rows(UiState(armed=False), 120), *status_rows(VIEWS["mock-up"], ui, 120)]
+    )
+    for verb in (":", "/", "cut", "degrade"):
+        names |= styles_of(prompt_rows(Prompt(verb, "?", "n1", (PreviewLine("a"), PreviewLine("b", "warning"))), 80, 3))
+    names |= set(STYLES)
+    return frozenset(names | {f"{name}+cursor" for name in names if not name.startswith("phi.")})
+
+
+@pytest.mark.parametrize("theme", ALL_THEMES, ids=lambda theme: theme.name)
+def test_letters_and_signs_stand_out_from_the_ground_they_stand_on(theme: Theme) -> None:
+    assert too_pale(ThemeStyles(theme).style, written()) == []
+
+
+def test_a_pale_style_would_be_found() -> None:
+    assert too_pale(
+        lambda name: Style.parse("#666666 on #000000" if name == "dim" else "white on black"), ("dim", "text")
+    ) == ["dim"]
+
+
+@pytest.mark.parametrize("theme", ALL_THEMES, ids=lambda theme: theme.name)
+def test_suspicion_rises_from_the_ground_and_a_conviction_reads_like_a_word(theme: Theme) -> None:
+    levels = [contrast_of(ThemeStyles(theme).style(f"phi.{level}")) for level in range(len(CIVIDIS))]
+    assert levels == sorted(levels)
+    assert min(levels[7:]) >= 4.5
+
+
+def test_contrast_is_that_of_the_standard() -> None:
+    assert contrast(Color.parse("#ffffff"), Color.parse("#000000")) == pytest.approx(21.0)
+    assert contrast(Color.parse("#767676"), Color.parse("#ffffff")) == pytest.approx(4.54, abs=0.01)
+
+
+@pytest.mark.parametrize("theme", THEMES, ids=lambda theme: theme.name)
+def test_good_and_bad_differ_in_brightness_or_blue(theme: Theme) -> None:
+    sheet = ThemeStyles(theme)
+    good, bad = (Color.parse(sheet.style(name).color.get_truecolor().hex) for name in ("good", "bad"))  # type: ignore[union-attr]
+    assert abs(good.b - bad.b) > 60 or contrast(good, bad) > 1.5
+
+
+@pytest.mark.parametrize("name", ["phi.10", "phi.x", "phi.3/", "phi./3", "no-such-name"])
+def test_an_unknown_name_is_plain_and_can_be_found(name: str) -> None:
+    sheet = ThemeStyles(THEMES[0])
+    assert not sheet.known(name)
+    assert sheet.style(name) == sheet.base

@@ -1,0 +1,1 @@
+"""The dashboard's features, one package each. `registry` lists the built-in ones."""

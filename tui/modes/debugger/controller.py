@@ -1,0 +1,380 @@
+"""The keys of the debugger: where one stands in a run, why, and what could have happened instead.
+
+Law 1: whatever changes a run is a line of `faultline debug --do`, and so are its answers; moving about costs no line.
+Law 2: a key that can do nothing says why, below the picture and until the next key: nothing is hidden by it, and nothing piles up.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from typing import Protocol
+
+from msgspec.structs import replace
+
+from cluster.causes.diagram import FAULT, FOLD, DiagramRow, is_broken_law
+from cluster.causes.lines import command_name
+from cluster.core.errors import FaultlineError
+from tui.modes.debugger import commands
+from tui.modes.debugger.panes import related, selection, shown_nodes
+from tui.modes.debugger.panes.aligned import sides
+from tui.modes.debugger.panes.diagram import row_at
+from tui.modes.debugger.panes.reasons import without_causes
+from tui.modes.debugger.search import SearchKeys
+from tui.modes.debugger.view import DebugView
+from tui.shell import reducer as r
+from tui.shell.action import Action
+from tui.shell.dashboard import Dashboard
+from tui.shell.prompts import CommandLine, PromptHandler
+from tui.shell.store import Store
+from tui.state import Moment
+
+DIAGRAM, MESSAGE, WHY = 1, 2, 3  # panes
+ASKING = "run a debugger command"  # a line that is being answered
+
+
+class Place(Protocol):
+    """Where a line led."""
+
+    @property
+    def step(self) -> int: ...
+    @property
+    def message(self) -> int: ...
+    @property
+    def newest(self) -> bool: ...
+
+
+class DebuggedRun(Protocol):
+    """What it needs of whoever plays the run (`tui.modes.debugger.run`)."""
+
+    view: DebugView
+    changed: Callable[[DebugView], None]  # after every change of it
+    began: int  # the step at which one stands first
+
+    async def play(self) -> None: ...
+    async def ask(self, line: str, step: int) -> Place | None: ...
+    def end(self) -> bool: ...
+    def forget(self) -> None: ...
+
+
+class DebugKeys:
+    """`enter()` once, then `do(action)`; `move`, `turn` and `back` for what all panes share."""
+
+    def __init__(self, store: Store, dashboard: Dashboard, run: DebuggedRun) -> None:
+        self._store = store
+        self._dashboard = dashboard
+        self._run = run
+        self._search = SearchKeys(store, self)
+        run.changed = self._watch
+        store.watch(run.view)
+        self._line = CommandLine(
+            store,
+            dashboard,
+            "debug:",
+            label=lambda: ":",
+            offers=lambda text: commands.offers(text, store.debug.future.nodes, living=store.debug.living),
+            explained=lambda text: commands.explained(text, living=store.debug.living),
+            give=lambda line: self.ask(line, read=True),
+        )
+        self.answers: dict[str, PromptHandler] = {"debug:": self._line.answer, "find:": self._search.answer}
+        self._handlers: dict[str, Callable[[], None]] = {
+            "time-back": partial(self._go_by_message, -1),
+            "time-on": partial(self._go_by_message, 1),
+            "time-begin": lambda: self._choose(row=0, message=0),
+            "time-end": lambda: self._choose(row=len(self._rows) - 1, message=0, step=self._view.future.steps),
+            "open-row": self._open,
+            "to-cause": self._to_cause,
+            "to-effect": self._to_effect,
+            "why-this": self._ask_why,
+            "next-hit": partial(self._search.to_hit, 1),
+            "last-hit": partial(self._search.to_hit, -1),
+            "search-run": self._search.open,
+            "columns-by-side": self._order_by_side,
+            "columns-of-voters": self._show_voters,
+            "drop-message": self._drop,
+            "compare-futures": self._compare,
+            "leave-future": self._undo,
+            "go-on": self._go_on,
+            "debug-command": self._line.open,
+        }
+
+    def enter(self) -> None:
+        """The run is played, and one stands where it was opened: at a broken law, with what led there."""
+        self._dashboard.begin(self._run.play(), "play")
+        if self._view.living:
+            self._handlers["time-end"]()
+        elif self._run.began:
+            self.go(self._run.began)
+            if self._view.future.violation:
+                self.ask("why violation")
+
+    def do(self, action: Action) -> None:
+        self._handlers[action.name]()
+
+    def clear_notice(self) -> None:
+        """Another key is pressed: what the last one could not do is said no more, and not done later."""
+        self._search.end_wait()
+        self.show_notice("")
+
+    def show_notice(self, text: str) -> None:
+        if text != self._moment.notice:
+            self._store.act(r.MomentChanged(replace(self._moment, notice=text)))
+
+    def _watch(self, view: DebugView) -> None:
+        self._store.watch(view)
+        self._search.go_on()
+
+    # ---- where one stands ---------------------------------------------------------------------------------------
+
+    @property
+    def _view(self) -> DebugView:
+        return self._store.debug
+
+    @property
+    def _moment(self) -> Moment:
+        return selection.moment(self._store.ui)
+
+    @property
+    def _rows(self) -> tuple[DiagramRow, ...]:
+        return selection.rows_of(self._view, self._store.ui)
+
+    def _choose(self, **fields: object) -> None:
+        """Another moment."""
+        self._search.end_wait()
+        self._store.act(
+            r.MomentChanged(
+                replace(self._moment, **{"reason": self._kept_reason, "hit": 0, "step": 0, "notice": "", **fields})
+            )
+        )
+
+    @property
+    def _kept_reason(self) -> int:
+        """The chosen line of an answer stays chosen, wherever one goes; causes are those of the chosen row."""
+        return self._moment.reason if self._view.asked else 0
+
+    def go(self, step: int, message: int = 0, hit: int = 0, hits: int = 0) -> None:
+        """To a step that is played."""
+        there = selection.moment_at_step(self._view.future, self._moment, step, message)
+        self._store.act(r.MomentChanged(replace(there, reason=self._kept_reason, hit=hit, hits=hits)))
+
+    def move(self, by: int) -> None:
+        """The chosen row; in WHY the chosen cause, or line of an answer. Where nothing stands there, the picture has the arrows again."""
+        view = self._view
+        ui = self._store.ui
+        if self._dashboard.pane() == "reasons":
+            if count := len(related.listed(view, ui)) or len(view.answer):
+                self._store.act(
+                    r.MomentChanged(replace(self._moment, reason=min(max(0, self._moment.reason + by), count - 1)))
+                )
+                return
+            self._choose_pane(DIAGRAM)
+        self._choose(row=min(max(0, selection.place(view, ui) + by), max(0, len(self._rows) - 1)), message=0)
+
+    def point(self, line: int, height: int) -> None:
+        """To the row in a line of the diagram, which is so high."""
+        row = row_at(self._view, self._store.ui, height, line)
+        if row is not None:
+            self._choose(row=row, message=0)
+
+    def turn(self, by: int) -> None:
+        self._store.act(r.PaneChosen(self._dashboard.panes(), by=by))
+
+    def _choose_pane(self, pane: int) -> None:
+        self._store.act(r.PaneChosen(self._dashboard.panes(), to=pane))
+
+    def back(self) -> bool:
+        """Escape: a long question, a message in full, an answer, the causes, the other future, an open fold, the search. Whether it meant
+        anything."""
+        if self._run.end():
+            self.show_notice("canceled before a result was found")
+        elif self._store.ui.zoom:
+            self._store.act(r.SwitchTurned("zoom"))
+            self._choose_pane(DIAGRAM)
+        elif self._view.asked:
+            self._run.forget()
+            self._choose_pane(DIAGRAM)
+        elif self._store.ui.pane != DIAGRAM:
+            self._choose_pane(DIAGRAM)
+        elif sides(self._view, self._store.ui) is not None:
+            self._compare()
+        elif (fold := self._fold_here()) is not None:
+            opened = tuple(step for step in self._moment.opened if step != fold)
+            self._store.act(
+                r.MomentChanged(
+                    selection.moment_at_step(self._view.future, replace(self._moment, opened=opened), fold, -1)
+                )
+            )
+        elif self._store.ui.filter:
+            self._store.act(r.FilterChanged(""))
+        else:
+            return False
+        return True
+
+    def _fold_here(self) -> int | None:
+        """The open fold in which the chosen row is, by its first step."""
+        row = selection.row(self._view, self._store.ui)
+        folds = (fold for fold in self._view.future.rows if fold.kind == FOLD and fold.step in self._moment.opened)
+        return next((fold.step for fold in folds if any(one is row for one in fold.inside)), None)
+
+    def _go_by_message(self, by: int) -> None:
+        """Within the row first."""
+        view = self._view
+        ui = self._store.ui
+        row = selection.row(view, ui)
+        if row is None:
+            return
+        at = row.messages.index(selection.message(view, ui)) + by if row.messages else -1
+        if 0 <= at < len(row.messages):
+            self._choose(message=row.messages[at])
+            return
+        place = selection.place(view, ui) + by
+        if 0 <= place < len(self._rows):
+            other = self._rows[place].messages
+            self._choose(row=place, message=(other[0] if by > 0 else other[-1]) if other else 0)
+
+    def _open(self) -> None:
+        view = self._view
+        ui = self._store.ui
+        row = selection.row(view, ui)
+        reads = self._dashboard.pane() == "reasons"
+        if reads and (view.asked or row is None or row.kind != FOLD):
+            if reasons := related.listed(view, ui):
+                reason = reasons[min(self._moment.reason, len(reasons) - 1)]
+                self._choose_pane(DIAGRAM)
+                self.go(reason.step, reason.message)
+        elif row is not None and row.kind == FOLD:
+            self._choose(opened=(*self._moment.opened, row.step), message=0)
+        elif not ui.zoom:
+            self._choose_pane(MESSAGE)
+            self._store.act(r.SwitchTurned("zoom"))
+
+    def _order_by_side(self) -> None:
+        if shown_nodes.cuts(self._view.future):
+            self._store.act(r.MomentChanged(replace(self._moment, by_side=not self._moment.by_side)))
+        else:
+            self.show_notice("this run has no partition to sort the nodes by")
+
+    def _show_voters(self) -> None:
+        view = self._view
+        ui = self._store.ui
+        if len(shown_nodes.voters(view.future)) < len(view.future.nodes):
+            self._store.act(r.MomentChanged(replace(self._moment, voters=not shown_nodes.only_voters(view, ui))))
+        else:
+            self.show_notice("all nodes are voters: there are none to hide")
+
+    # ---- causes -------------------------------------------------------------------------------------------------
+
+    def _to_cause(self) -> None:
+        row = selection.row(self._view, self._store.ui)
+        if row is not None and row.kind == FOLD:
+            led = related.effect_beyond_fold(self._view, self._store.ui)
+            if led is None:
+                self.show_notice("this row is collapsed: press enter to expand it, select a message, then press c")
+            else:
+                self.go(led.step, led.message)
+            return
+        older = related.cause(self._view, self._store.ui)
+        if older is None:
+            self.show_notice("no earlier cause: triggered by a timer, a client, a fault or the start of the run")
+        else:
+            self.go(older.step, older.message)
+
+    def _to_effect(self) -> None:
+        view = self._view
+        ui = self._store.ui
+        row = selection.row(self._view, self._store.ui)
+        places = related.effects(view, ui) - {selection.place(view, ui)}
+        if places:
+            self._choose(row=min(places), message=0)
+        elif row is not None and row.kind == FOLD:
+            self.show_notice("this row is collapsed: press enter to expand it, select a message, then press e")
+        elif row is not None and row.kind == FAULT:
+            self.show_notice("no effect found: this fault caused no election or leader step-down")
+        else:
+            self.show_notice("no effect found: this event caused no further messages")
+
+    def _ask_why(self) -> None:
+        """An answer that stands there is gone to first; asked from there, it makes room for the causes of the chosen row."""
+        future = self._view.future
+        row = selection.row(self._view, self._store.ui)
+        if self._view.asked and self._dashboard.pane() != "reasons":
+            pass
+        elif row is not None and is_broken_law(row):
+            self.ask("why violation", read=True)
+            return
+        elif future.violation and selection.step(self._view, self._store.ui) >= future.steps:
+            self.ask("why violation")
+        else:
+            self._run.forget()
+            if not related.listed(self._view, self._store.ui):
+                self.show_notice(without_causes(self._view, self._store.ui))
+                return
+        self._choose_pane(WHY)
+
+    # ---- lines and futures --------------------------------------------------------------------------------------
+
+    def ask(self, line: str, *, read: bool = False) -> None:
+        """A line of words, in the background. A message that is not named is the chosen one. `read`: the answer is gone to."""
+        verb, _, rest = line.partition(" ")
+        number = selection.message(self._view, self._store.ui)
+        if command_name(line) in ("drop", "delay") and number and not rest.lstrip().startswith("m"):
+            line = f"{verb} m{number} {rest}".strip()
+        self._dashboard.begin(self._ask_and_go_there(line, read=read), ASKING)
+
+    async def _ask_and_go_there(self, line: str, *, read: bool) -> None:
+        before = self._view.now
+        answer = self._view.answer
+        try:
+            place = await self._run.ask(line, selection.step(self._view, self._store.ui))
+        except FaultlineError as error:
+            self.show_notice(str(error))
+            return
+        if place is not None and place.newest:
+            self._handlers["time-end"]()
+        elif place is not None:
+            self.go(place.step, place.message)
+        if self._view.answer is not answer:
+            self._store.act(r.MomentChanged(replace(self._moment, reason=0)))
+            if read and self._view.asked:
+                self._choose_pane(WHY)
+        if place is not None and not self._view.asked and self._dashboard.pane() == "reasons":
+            self._choose_pane(DIAGRAM)  # the answer is the place where one stands now
+        if self._view.now != before:
+            await self._run.play()
+
+    def _go_on(self) -> None:
+        """Or stand, where it goes on."""
+        if not self._run.end():
+            self.ask("continue")
+
+    def _drop(self) -> None:
+        number = selection.message(self._view, self._store.ui)
+        row = selection.row(self._view, self._store.ui)
+        if row is not None and row.kind == "loss":
+            self.show_notice(f"m{number} is already lost")
+        elif number:
+            self.ask(f"drop m{number}")
+        else:
+            self.show_notice("no message in this row: select one with ↑ ↓, or expand a collapsed row with enter")
+
+    def _compare(self) -> None:
+        other = self._view.other
+        if other is None:
+            living = "a live cluster has no branches to compare"
+            self.show_notice(
+                living
+                if self._view.living
+                else "no branch to compare with: press d to drop the selected message in a new branch"
+            )
+            return
+        self._store.act(r.MomentChanged(replace(self._moment, compares=not self._moment.compares)))
+        if self._moment.compares:
+            self.ask(f"compare {other.name}")
+        else:
+            self._run.forget()
+
+    def _undo(self) -> None:
+        if self._view.future.parent or self._view.living:
+            self.ask("undo")
+        else:
+            self.show_notice("nothing to undo: this is the original run")

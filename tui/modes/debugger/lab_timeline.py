@@ -1,0 +1,192 @@
+"""The runs behind the dashboard's timeline tab: the message trace of the running lab, or of a recording.
+
+The trace only listens. It never freezes the lab, and it passes lab commands to the dashboard, which applies its usual checks.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable, Iterable
+from itertools import takewhile
+from typing import Final
+
+from msgspec.structs import replace
+
+from cluster.causes import lines
+from cluster.causes.diagram import Diagram, DiagramRow, starts
+from cluster.causes.reader import Reader
+from cluster.causes.recorded_run import RecordedRun
+from cluster.core.errors import UsageError
+from cluster.core.types import MS, Micros
+from cluster.session.recording import Recording
+from cluster.session.reported import ALL, run_of
+from cluster.telemetry.control import Caught, Turns
+from cluster.telemetry.events import Event, ProcessChanged
+from cluster.telemetry.turn_reports import TurnReport, decode_turn_reports
+from cluster.telemetry.turns import RECORD
+from cluster.telemetry.view import ClusterView
+from tui.modes.debugger.run import DebugRun, Destination, drawn
+
+REDRAW_S = 0.5
+FIRST_DRAW_S = 0.05
+# Redrawing takes at most one part in this many of the dashboard's time.
+_TIME_SHARE: Final = 8
+# On a busy machine, one node's reports can arrive this much later than another's.
+_LATE_US: Final[Micros] = 200 * MS
+# Reports are merged in slices of this length, so that keys are handled in between.
+_SLICE_US: Final[Micros] = 100 * MS
+# A running node reports far more often than this while tracing is on.
+_SILENT_US: Final[Micros] = 1_000 * MS
+_BEFORE_TRACE: Final = "before the trace"
+
+
+def _reject_export(name: str, data: bytes) -> None:
+    raise UsageError(f"cannot write {name} from the dashboard: export a recording with faultline debug")
+
+
+class _TraceReader(Reader[RecordedRun]):
+    def refusal(self, asked: lines.Asked) -> str:
+        if isinstance(asked, lines.Break | lines.Drop):
+            return "breakpoints and dropped messages need faultline debug --live; here, f freezes and resumes the lab"
+        return "this command needs a simulated run: faultline debug SEED"
+
+
+class LabTimeline(DebugRun):
+    """A trace of the running lab, from its first message report.
+
+    `lab()` returns the current cluster view, `is_shown()` whether the timeline is on screen, and `send(text)` submits a lab command.
+    """
+
+    def __init__(
+        self, lab: Callable[[], ClusterView], is_shown: Callable[[], bool], send: Callable[[str], None]
+    ) -> None:
+        self._lab = lab
+        self._is_shown = is_shown
+        self._send = send
+        self._merged_us = lab().heard_us
+        self._last_report_us: Micros | None = None
+        self._reader = _TraceReader(_run_from(lab(), self._merged_us), _reject_export)
+        self._diagram = Diagram(self._reader.run.story)
+        super().__init__(self._reader, "")
+        self.view = replace(self.view, living=True)
+
+    def restart(self) -> None:
+        """Start a new trace with the next report. A suspended dashboard receives neither events nor messages."""
+        self._last_report_us = None
+
+    @property
+    def has_messages(self) -> bool:
+        return self._last_report_us is not None
+
+    @property
+    def is_receiving(self) -> bool:
+        """Return whether nodes have reported messages recently."""
+        return self._last_report_us is not None and self._lab().now_us - self._last_report_us < _SILENT_US
+
+    def add_reports(self, reports: Turns | Caught) -> None:
+        if not isinstance(reports, Turns):
+            return
+        missed = reports.missed
+        if not self.has_messages:
+            first = next(iter(decode_turn_reports(reports.body)), None)
+            if first is None:
+                return
+            self._reader.run = _run_from(self._lab(), first.at_us)
+            self._reader.step = 0
+            self._merged_us = first.at_us
+            # If tracing was already on, the nodes' initial state was missed: mark the gap.
+            missed += not (isinstance(first, TurnReport) and first.input == RECORD)
+        self._reader.run.reports(reports.node, reports.body, missed)
+        self._last_report_us = self._lab().heard_us
+
+    def add_events(self, events: Iterable[Event]) -> None:
+        for event in events if self.has_messages else ():
+            self._reader.run.event(event)
+
+    async def play(self) -> None:
+        """Merge the reports until cancelled, and redraw while the timeline is shown."""
+        while True:
+            began_s = time.monotonic()
+            await self.refresh()
+            waits_for_first = self._is_shown() and not self.view.future.rows
+            busy_s = time.monotonic() - began_s
+            await asyncio.sleep(
+                FIRST_DRAW_S if waits_for_first else max(REDRAW_S, _TIME_SHARE * busy_s if self._is_shown() else 0)
+            )
+
+    async def refresh(self) -> None:
+        """Merge the reports received so far, and redraw if the timeline is shown."""
+        async with self._debugger_lock:
+            view = self._lab()
+            while self.has_messages and self._merged_us < view.heard_us - _LATE_US:
+                self._merged_us = min(self._merged_us + _SLICE_US, view.heard_us - _LATE_US)
+                self._reader.run.settle(self._merged_us)
+                await asyncio.sleep(0)
+            run = self._reader.run
+            shown = self.view.future
+            if view.closed:
+                run.settle(ALL)
+            if not self._is_shown():
+                return
+            if run.played != shown.steps or run.story is not shown.story:
+                self._update_view(**await asyncio.to_thread(self._draw_futures))
+            if (state := self._describe_state()) != self.view.source:
+                self._update_view(source=state)
+
+    def _describe_state(self) -> str:
+        view = self._lab()
+        if view.closed:
+            return "lab stopped"
+        if view.frozen:
+            return "lab frozen"
+        return "lab running" if self.is_receiving or not self.has_messages else "tracing off"
+
+    def _draw_futures(self) -> dict[str, object]:
+        run = self._reader.run
+        if self._diagram.story is not run.story:  # the trace was restarted, or its older half was discarded
+            self._diagram = Diagram(run.story)
+        future = drawn(run, picture=self._diagram)
+        return {"futures": (replace(future, rows=_without_initial_starts(future.rows)),)}
+
+    async def ask(self, line: str, step: int) -> Destination | None:
+        """Answer a query about the trace, or pass a lab command on. Raise `UsageError` for anything else."""
+        if isinstance(lines.read(line), lines.LabCommand | lines.Undo):
+            self._send(line)
+            return None
+        return await super().ask(line, step)
+
+
+def _run_from(view: ClusterView, began_us: Micros) -> RecordedRun:
+    """Create a run that starts at `began_us`, with the processes, faults and violations that the lab already has."""
+    assert view.lab is not None, "the timeline opens only after the lab has started"
+    run = RecordedRun(replace(view.lab, at_us=began_us, nodes=tuple(view.nodes)), over=False)
+    earlier_us = view.lab.at_us
+    # In a frozen lab every process is reported as paused.
+    paused = {node for one in view.faults.values() if one.fault.kind == "pause" for node in one.fault.targets}
+    for node in view.nodes.values():
+        state = "up" if node.process == "paused" and view.frozen and node.node not in paused else node.process
+        run.event(ProcessChanged(earlier_us, node.node, state, 0, 0, _BEFORE_TRACE))
+    for active in view.faults.values():
+        run.event(replace(active.fault, at_us=earlier_us))
+    for check in view.lights.values():
+        run.event(replace(check, at_us=earlier_us))
+    if view.group is not None:
+        run.event(view.group)
+    return run
+
+
+def _without_initial_starts(rows: tuple[DiagramRow, ...]) -> tuple[DiagramRow, ...]:
+    """Hide the process states that `_run_from` made up for running nodes, which would read as restarts."""
+    initial = list(takewhile(lambda row: row.happenings and not row.at_us, rows))
+    cleaned = (replace(row, happenings=tuple(one for one in row.happenings if not starts(one))) for row in initial)
+    return (*(row for row in cleaned if row.happenings), *rows[len(initial) :])
+
+
+def load_recorded_timeline(path: str) -> DebugRun:
+    """Read the messages of a recording. The file is opened again, so that this can run in a thread during playback."""
+    recording = Recording(path)
+    try:
+        return DebugRun(Reader(run_of(recording), _reject_export), "replay")
+    finally:
+        recording.close()

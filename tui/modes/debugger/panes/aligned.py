@@ -1,0 +1,56 @@
+"""Two futures beside each other: rows that tell of the same stand at the same height, and nothing is left out."""
+
+from __future__ import annotations
+
+from functools import lru_cache
+
+from cluster.causes.diagram import FOLD, NOTE, TOGETHER_US, DiagramRow
+from tui.modes.debugger.panes import selection
+from tui.modes.debugger.view import DebugView, Future
+from tui.state import UiState
+
+Line = tuple[DiagramRow | None, DiagramRow | None]
+
+
+def sides(view: DebugView, ui: UiState) -> tuple[Future, Future] | None:
+    """The older future is on the left. None: only one is looked at."""
+    other = view.other if selection.moment(ui).compares else None
+    if other is None:
+        return None
+    left, right = sorted((view.future, other), key=lambda future: future.name)
+    return left, right
+
+
+@lru_cache(maxsize=4)
+def lines(left: Future, right: Future, opened: selection.Opened) -> tuple[Line, ...]:
+    """Both from top to bottom, by time."""
+    ours = list(selection.shown(left, opened))
+    theirs = list(selection.shown(right, opened))
+    found: list[Line] = []
+    i = j = 0
+    while i < len(ours) or j < len(theirs):
+        one = ours[i] if i < len(ours) else None
+        other = theirs[j] if j < len(theirs) else None
+        if one is not None and other is not None and _is_same_event(one, other):
+            found.append((one, other))
+            i = i + 1
+            j = j + 1
+        elif other is None or (one is not None and one.at_us <= other.at_us):
+            found.append((one, None))
+            i += 1
+        else:
+            found.append((None, other))
+            j += 1
+    return tuple(found)
+
+
+def _is_same_event(one: DiagramRow, other: DiagramRow) -> bool:
+    """Whether both tell of the same, a little sooner or later: the same question, answers to the same node."""
+    return abs(one.at_us - other.at_us) <= TOGETHER_US and _identity_of_row(one) == _identity_of_row(other)
+
+
+def _identity_of_row(row: DiagramRow) -> tuple[object, ...]:
+    if not row.turns or row.kind in (FOLD, NOTE):
+        return row.kind, row.turns[0].node if row.turns else len(row.messages)
+    first = row.turns[0]
+    return first.took, first.node if first.took.endswith("Response") else first.sender

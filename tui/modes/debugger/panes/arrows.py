@@ -1,0 +1,64 @@
+"""One line of the diagram as cells: lifelines, and arrows between them.
+
+Law 1: the last to write wins, and a lifeline that an arrow only passes is crossed by it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import pairwise
+
+from tui.modes.debugger.panes.labels import fitting
+from tui.state import Row
+
+
+class Line:
+    """`put` text at a cell; `row()` when it is whole."""
+
+    def __init__(self, width: int) -> None:
+        self._width = width
+        self._text = [" "] * width
+        self._styles = [""] * width
+
+    def put(self, x: int, text: str, style: str) -> None:
+        shown = text[max(0, -x) : max(0, self._width - x)]
+        first = max(0, x)
+        self._text[first : first + len(shown)] = shown
+        self._styles[first : first + len(shown)] = [style] * len(shown)
+
+    def arrow(
+        self,
+        start: int,
+        end: int,
+        names: Sequence[str],
+        style: str,
+        *,
+        passed: Sequence[int],
+        crossed: Sequence[int],
+        stroke: str,
+    ) -> None:
+        """From lifeline to lifeline. The name stands beside the sender, in the first gap. `passed`: lifelines in between; those of them
+        that have no part in the row are `crossed`."""
+        step = 1 if end > start else -1
+        for left, right in pairwise(sorted((start, end, *passed))):
+            self.put(left + 1, stroke * (right - left - 1), style)
+        for x in crossed:
+            self.put(x, "┼", "line")
+        self.put(end - step, "▶" if step > 0 else "◀", style)
+        gap = min([abs(x - start) for x in (*passed, end)]) - 1
+        room = gap - (not passed)  # the head is in this gap
+        *long, short = names
+        name = (
+            fitting((f" {one} " for one in long), room - 1)
+            or fitting((*long, f" {short} "), room - 1)
+            or fitting((short,), room)
+        )
+        if name:
+            first = start + step * (2 if name[0] == " " else 1)
+            self.put(first if step > 0 else first - len(name) + 1, name, style)
+
+    def row(self, first: int = 0) -> Row:
+        """From cell `first` on."""
+        styles = self._styles
+        starts = [first, *[x for x in range(first + 1, self._width) if styles[x] != styles[x - 1]], self._width]
+        return tuple([("".join(self._text[x:end]), styles[x]) for x, end in pairwise(starts) if x < end])

@@ -1,0 +1,162 @@
+"""What stands on arrows, folds and faults of the diagram: the names of the Raft paper, shorter where there is little room.
+
+Law 1: of several texts the longest that fits stands there; the message's own pane has all of it.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from functools import lru_cache
+
+from cluster.causes.diagram import DiagramRow, counted
+from cluster.causes.observations import effects_of
+from cluster.causes.rendering import violation_text
+from cluster.causes.sentences import changes_in_words, entries_carried
+from cluster.causes.story import Story
+from cluster.causes.why import turn_that_decided
+from cluster.commands import display_command
+from cluster.core.raft.descriptions import describe_role_change, describe_vote
+from cluster.core.raft.messages import Append, Appended, Vote
+from cluster.core.raft.ready import RoleChanged
+from cluster.core.types import MS, NodeId
+from cluster.telemetry.events import FaultBegan, FaultEnded, LightChanged, ProcessChanged
+from cluster.telemetry.turns import (
+    APPEND,
+    APPEND_RESPONSE,
+    GOSSIP,
+    HEARTBEAT,
+    HEARTBEAT_RESPONSE,
+    PRE_VOTE,
+    REQUEST_VOTE,
+    SNAPSHOT,
+    Happening,
+    SentMessage,
+    Turn,
+)
+from tui.widgets.drawing.spans import duration, listed
+
+_SHORT = {
+    REQUEST_VOTE: "vote?",
+    PRE_VOTE: "pre?",
+    SNAPSHOT: "snapshot",
+    HEARTBEAT: "HB",
+    HEARTBEAT_RESPONSE: "ok",
+    GOSSIP: "gossip",
+}
+_PROCESSES = {
+    "up": ("starts", "start"),
+    "down": ("is down", "are down"),
+    "paused": ("is paused", "are paused"),
+    "resumed": ("resumes", "resume"),
+}
+
+
+def fitting(texts: Iterable[str], room: int) -> str:
+    """The first that fits; "" when none does."""
+    return next((text for text in texts if len(text) <= room), "")
+
+
+def names(sent: SentMessage, *, late: bool = False) -> tuple[str, ...]:
+    """What a message is called on its arrow, the longest first. `late`: a vote that decides nothing any more."""
+    kind = sent.kind
+    short = _SHORT.get(sent.kind, sent.kind)
+    match sent.message:
+        case Vote(granted=granted, pre=True):
+            named: tuple[str, ...] = (
+                ("pre-vote: yes", "pre: yes", "yes") if granted else ("pre-vote: no", "pre: no", "no")
+            )
+            return (f"{named[0]}, late", f"{named[1]}, late", *named) if late else named
+        case Vote(granted=granted):
+            named = ("vote: yes", "yes") if granted else ("vote: no", "no")
+            return (f"{named[0]}, late", f"{named[1]}, late", *named) if late else named
+        case Append(prev_index=last, entries=entries) if entries:
+            held = entries_carried(sent)
+            assert held is not None, "it has entries"
+            which = str(held[0]) if len(entries) == 1 else f"{held[0]}–{last + len(entries)}"
+            return f"{APPEND} {which}", f"Append {which}", f"AE {which}"
+        case Appended(accepted=accepted, match_index=index) if kind == APPEND_RESPONSE:
+            return (f"ack up to {index}", f"ack {index}", "ack") if accepted else (f"reject {index}", "nack")
+    with_term = (f"{kind} term {sent.term}", f"{kind} t{sent.term}") if kind in (REQUEST_VOTE, PRE_VOTE) else ()
+    return *with_term, kind, short
+
+
+@lru_cache(maxsize=256)
+def folded(row: DiagramRow) -> tuple[str, ...]:
+    """What a fold hides: `68 heartbeats, 76 AppendEntries, 144 responses, 45 gossip in 840 ms`."""
+    kinds, lost = counted(row)
+    whole = _amounts(kinds)
+    span_us = row.inside[-1].at_us - (row.inside[0].at_us if kinds.keys() == {GOSSIP} else row.at_us)
+    span = f" in {duration(span_us)}" if span_us >= MS else ""
+    missing = f", {lost:,} lost" if lost else ""
+    return (
+        f"{', '.join(whole)}{missing}{span}",
+        f"{kinds.total():,} messages{missing}{span}",
+        f"{kinds.total():,} messages",
+    )
+
+
+def _amounts(kinds: Counter[str]) -> list[str]:
+    told = ((HEARTBEAT, "heartbeat"), (APPEND, APPEND), (GOSSIP, GOSSIP.lower()))
+    found = [
+        f"{kinds[kind]:,} {name}{'s' * (name == 'heartbeat' and kinds[kind] > 1)}" for kind, name in told if kinds[kind]
+    ]
+    others = kinds.total() - sum(kinds[kind] for kind, _ in told)
+    answers = sum(number for kind, number in kinds.items() if kind.endswith("Response"))
+    found += [f"{answers:,} response{'s' * (answers > 1)}"] if answers else []
+    return found + ([f"{others - answers} others"] if others > answers else [])
+
+
+def faults_and_changes(happenings: Sequence[Happening]) -> str:
+    """What was done to the cluster in one step: `#1 crash n3 for 1s: n3 is down`."""
+    faults = []
+    processes: dict[str, list[NodeId]] = {}
+    for happening in happenings:
+        match happening.event:
+            case FaultBegan(id=number, text=text):
+                faults.append(f"#{number} {display_command(text)}")
+            case FaultEnded(id=number, why=why):
+                faults.append(f"#{number} ended ({why})")
+            case LightChanged(light=light, evidence=evidence):
+                faults.append(f"✖ {violation_text(light, evidence)}")
+            case ProcessChanged(node=node, state=state):
+                processes.setdefault(
+                    "resumed" if state == "up" and happening.previous_state == "paused" else state, []
+                ).append(node)
+    changes = [
+        f"{listed(nodes)} {_PROCESSES.get(state, _PROCESSES['up'])[len(nodes) > 1]}"
+        for state, nodes in processes.items()
+    ]
+    return ": ".join(part for part in ("; ".join(faults), "; ".join(changes)) if part)
+
+
+def outcome(turn: Turn) -> tuple[str, ...]:
+    """Return labels for the effects of a message on its receiver, longest first."""
+    role = effects_of(turn).role
+    if role is not None and role.after == "leader":
+        return changes_in_words(turn), f"leads term {role.term}"
+    return (changes_in_words(turn),)
+
+
+def own_change(turn: Turn) -> tuple[str, ...]:
+    """What a node does by itself, with its own reason where there is room."""
+    change = changes_in_words(turn) or "resumes"
+    role = turn.change("role")
+    steps_down = role is not None and role.before == "leader"  # that text already has the reason
+    reason = role_change_reason(turn)
+    return (f"{reason}: {change}", change) if reason and not steps_down else (change,)
+
+
+def role_change_reason(turn: Turn) -> str:
+    """Describe why a node changed its role or leader in a turn, or return "" if it did not."""
+    reports = [report for report in turn.reports if isinstance(report, RoleChanged)]
+    return "; ".join([report.why if report.cause is None else describe_role_change(report.cause) for report in reports])
+
+
+def vote_reason(story: Story, sent: SentMessage) -> str:
+    """Describe the rule by which the sender of a vote response granted or rejected the request."""
+    assert isinstance(sent.message, Vote), "only a vote response has a vote reason"
+    sender = story.sender_of(sent.number)
+    votes = () if sender is None else effects_of(turn_that_decided(story, sent, sender)).votes
+    causes = (vote.cause for vote in votes if vote.candidate == sent.receiver and vote.granted == sent.message.granted)
+    return next((describe_vote(cause) for cause in causes if cause is not None), "reason not traced")

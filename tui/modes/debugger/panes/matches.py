@@ -1,0 +1,35 @@
+"""What a search finds in a run, as far as it is played: the patterns are those of `find`."""
+
+from __future__ import annotations
+
+from functools import lru_cache
+
+from cluster.causes import lines
+from cluster.causes.patterns import Hit, hits
+from cluster.core.errors import UsageError
+from cluster.core.types import Micros
+from tui.modes.debugger.view import Future
+
+
+@lru_cache(maxsize=8)
+def found(future: Future, text: str) -> tuple[Hit, ...]:
+    """The first one first. Raises `UsageError` for what cannot be searched for."""
+    return tuple(hits(future.story, lines.pattern(text), 0))
+
+
+def times(future: Future, text: str) -> frozenset[Micros]:
+    """When; nothing for what cannot be searched for."""
+    try:
+        return frozenset([_time_of_hit(future, hit) for hit in found(future, text)])
+    except UsageError:
+        return frozenset()
+
+
+def _time_of_hit(future: Future, hit: Hit) -> Micros:
+    story = future.story
+    message_record = story.message(hit.message)
+    end = None if message_record is None else message_record.taken or message_record.lost
+    if end is not None:
+        return end.at_us
+    turns = story.at(hit.step)
+    return turns[0].at_us if turns else story.done_at(hit.step)[0].event.at_us

@@ -1,0 +1,122 @@
+"""MESSAGE: the chosen one with its way, and what it made of its receiver; of a node's own deed, that; of a fold, how many of each kind."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from cluster.causes.diagram import FAULT, FOLD, counted
+from cluster.causes.sentences import (
+    message_content,
+    reason_of_loss,
+    seconds,
+    sentence_of_happening,
+    sentences_of_sent,
+    taken,
+)
+from cluster.causes.story import Message, Story
+from cluster.core.raft.messages import Vote
+from cluster.core.types import MS
+from cluster.telemetry.turns import DISK, FIELDS, FieldChange, Turn, Value
+from tui.modes.debugger.panes import labels, selection
+from tui.modes.debugger.view import DebugView
+from tui.state import Row, UiState
+from tui.widgets.drawing.spans import fit, wrapped
+
+_LEAD = 10
+_FIELDS = {
+    "last_index": "last index",
+    "last_term": "last term",
+    "durable_index": "synced",
+    "commit": "commit index",
+    "first_index": "first index",
+    "election_due_us": "timer",
+    "leader_heard_us": "heard",
+}
+
+
+def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
+    """What matters most first: the pane may be low."""
+    return fit([*_message_rows(view, ui, width)], width, height, ascii=ui.ascii)
+
+
+def _message_rows(view: DebugView, ui: UiState, width: int) -> Iterator[Row]:
+    row = selection.row(view, ui)
+    story = view.future.story
+    if row is None:
+        return
+    if row.kind == FAULT:
+        for happening in row.happenings:
+            yield from wrapped(sentence_of_happening(happening), width, "text")
+        return
+    if row.kind == FOLD:
+        kinds, lost = counted(row)
+        yield from wrapped(f"expands these {len(row.inside):,} rows; esc collapses them", width, "dim", "enter ", "key")
+        yield from [((f"{number:>8,}  ", "text"), (kind, "dim")) for kind, number in kinds.most_common()]
+        yield from [((f"{lost:>8,}  ", "bad"), ("lost", "dim"))] if lost else []
+        return
+    number = selection.message(view, ui)
+    message_record = story.message(number)
+    turn = selection.turn(row, number)
+    if message_record is not None:
+        yield from _sent_and_taken(story, message_record, width)
+    elif turn is not None:
+        yield ((taken(turn, None), "title"),)
+    if turn is not None:
+        yield from _changes_of_receiver(turn, width)
+        yield from _unchanged_fields(story, turn)
+
+
+def _sent_and_taken(story: Story, message_record: Message, width: int) -> Iterator[Row]:
+    sent = message_record.sent
+    maker = story.sender_of(sent.number)
+    yield ((f"{sent.kind} ", "title"), (f"m{sent.number}  ", "dim"), (f"{sent.sender} → {sent.receiver}", "accent"))
+    reason = f": “{labels.vote_reason(story, sent)}”" if isinstance(sent.message, Vote) else ""
+    yield from wrapped(message_content(sent) + reason, width, "text", lines_max=3)
+    promised = "  after a disk write" if maker is not None and maker.took == DISK else ""
+    yield from wrapped(f"{seconds(sent.at_us)}  step {sent.step}{promised}", width, "text", "sent".ljust(_LEAD))
+    if message_record.taken is not None:
+        after = (message_record.taken.at_us - sent.at_us) / MS
+        said = f"{seconds(message_record.taken.at_us)}  step {message_record.taken.step}  {after:.2f} ms later"
+        yield from wrapped(said, width, "text", "received".ljust(_LEAD))
+    elif message_record.lost is not None:
+        yield from wrapped(
+            f"{seconds(message_record.lost.at_us)}  {reason_of_loss(message_record.lost)}",
+            width,
+            "bad",
+            "lost".ljust(_LEAD),
+        )
+    else:
+        yield from wrapped(f"{sent.receiver} has not read this message yet", width, "warn", "unread".ljust(_LEAD))
+
+
+def _changes_of_receiver(turn: Turn, width: int) -> Iterator[Row]:
+    """The receiver before and after."""
+    changes = [changed for changed in turn.changed if not changed.field.endswith("_us")]
+    if not changes:
+        yield (("", ""), (f"{turn.node}: no state change", "dim"))
+    for changed in changes:
+        yield _change(turn, changed)
+    for said in sentences_of_sent(turn):
+        yield from wrapped(said, width, "text", lines_max=2)
+
+
+def _unchanged_fields(story: Story, turn: Turn) -> Iterator[Row]:
+    """What the turn left as it was, for whoever has opened the message in full."""
+    yield ()
+    for field in FIELDS:
+        if turn.change(field) is None and not field.endswith("_us"):
+            value = _value(story.value(turn.node, field, turn.step))
+            yield ((f"{turn.node} {_FIELDS.get(field, field)}".ljust(_LEAD + 7), "dim"), (value, "text"))
+
+
+def _change(turn: Turn, changed: FieldChange) -> Row:
+    name = _FIELDS.get(changed.field, changed.field)
+    return (
+        (f"{turn.node} {name}".ljust(_LEAD + 7), "dim"),
+        (f"{_value(changed.before)} → ", "dim"),
+        (_value(changed.after), "title"),
+    )
+
+
+def _value(value: Value) -> str:
+    return "none" if value is None else str(value)

@@ -1,0 +1,13 @@
+"""The newer of two futures that are compared."""
+
+from __future__ import annotations
+
+from tui.modes.debugger.panes import aligned, diagram
+from tui.modes.debugger.view import DebugView
+from tui.state import Row, UiState
+
+
+def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
+    """Beside the older one (`diagram`)."""
+    both = aligned.sides(view, ui)
+    return diagram.side(view, ui, both, 1, width, height) if both is not None else []

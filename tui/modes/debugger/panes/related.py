@@ -1,0 +1,140 @@
+"""What led to the chosen row, and what came of it: by recorded causes alone."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import lru_cache
+from itertools import islice
+
+from cluster.causes.diagram import FAULT, FOLD, LOSS, NOTE, DiagramRow
+from cluster.causes.reasons import Reason, reasons_of
+from cluster.causes.story import Story
+from cluster.causes.why import cause as one_step_back
+from cluster.causes.why import turn_that_caused, why_message, why_turn
+from cluster.core.raft.ready import Persisted
+from cluster.telemetry.turns import PRE_VOTE_RESPONSE, VOTE_RESPONSE, Turn
+from tui.modes.debugger.panes import selection
+from tui.modes.debugger.view import DebugView, Future
+from tui.state import UiState
+
+_ROWS_MAX = 40  # behind a fold, among which something may have come of it
+_TURNS_MAX = 400  # of one node, within which its disk has finished a write
+
+
+def reasons(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
+    """Why the chosen message, or what a node did, came about: itself first, then what led there."""
+    row = selection.row(view, ui)
+    return () if row is None else _causes_of_row(view.future, row, selection.message(view, ui))
+
+
+def listed(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
+    """What the pane WHY names: steps of the last answer, else what led to the chosen row."""
+    return view.reasons or (reasons(view, ui) if not view.asked else ())
+
+
+@lru_cache(maxsize=8)
+def _causes_of_message(story: Story, message: int, step: int, node: str) -> tuple[Reason, ...]:
+    turn = next((turn for turn in story.at(step) if turn.node == node and message in (0, turn.trigger)), None)
+    return reasons_of(why_turn(story, turn) if turn is not None else why_message(story, message))
+
+
+def _causes_of_row(future: Future, row: DiagramRow, message: int) -> tuple[Reason, ...]:
+    if row.kind in (FAULT, FOLD):
+        return ()  # what is done to the cluster has no cause in it
+    turn = selection.turn(row, message)
+    if row.kind == LOSS or turn is None:
+        return _causes_of_message(future.story, message, 0, "")
+    return _causes_of_message(future.story, message, turn.step, turn.node)
+
+
+def effect_beyond_fold(view: DebugView, ui: UiState) -> Reason | None:
+    """What of a fold led to something behind it: the newest cause there of the next row that has one."""
+    fold = selection.row(view, ui)
+    here = selection.place(view, ui)
+    assert fold is not None, "it is asked of a fold"
+    held = {number for one in fold.inside for number in one.messages}
+    for row in selection.rows_of(view, ui)[here + 1 : here + 1 + _ROWS_MAX]:
+        taken = selection.turn(row, 0)
+        known = _causes_of_row(
+            view.future,
+            row,
+            row.messages[0] if taken is None and row.messages else 0 if taken is None else taken.trigger,
+        )
+        found = [one for one in known[1:] if one.message in held]
+        if found:
+            return max(found, key=lambda one: one.step)
+    return None
+
+
+def cause(view: DebugView, ui: UiState) -> Reason | None:
+    """One step back: of a vote the request for it, although the chain in words tells other votes before that."""
+    row = selection.row(view, ui)
+    turn = None if row is None or row.kind in (FAULT, FOLD, LOSS) else selection.turn(row, selection.message(view, ui))
+    if turn is not None:
+        claim = one_step_back(view.future.story, turn)
+        return None if claim is None else reasons_of([claim])[0]
+    here = selection.step(view, ui)
+    message = selection.message(view, ui)
+    return next((reason for reason in reasons(view, ui)[1:] if reason.step < here and reason.message != message), None)
+
+
+def causes(view: DebugView, ui: UiState) -> frozenset[int]:
+    """The rows in which the causes stand."""
+    future = view.future
+    opened = selection.moment(ui).opened
+    told = reasons(view, ui)
+    places = [selection.place_of_message(future, opened, _request_for_vote(future.story, one.message)) for one in told]
+    for one in told[1:]:
+        place = selection.place_of_message(future, opened, one.message)
+        places.append(selection.place_of_step(future, opened, one.step) if place is None else place)
+    return frozenset([place for place in places if place is not None]) - {selection.place(view, ui)}
+
+
+def _request_for_vote(story: Story, message: int) -> int:
+    """The message that a vote answers, which a chain in words leaves out; 0: `message` is no vote."""
+    turn = story.taken(message) if message else None
+    if turn is None or turn.took not in (VOTE_RESPONSE, PRE_VOTE_RESPONSE):
+        return 0
+    voter = turn_that_caused(story, turn)
+    return 0 if voter is None else voter.trigger
+
+
+def effects(view: DebugView, ui: UiState) -> frozenset[int]:
+    """The rows in which somebody took, or should have taken, what was sent because of it; of a fault, those in which a node did something
+    by itself because of it: it asked for votes, or gave up."""
+    row = selection.row(view, ui)
+    if row is not None and row.kind == FAULT:
+        return _effects_of_fault(view.future, selection.moment(ui).opened, selection.place(view, ui))
+    turn = None if row is None or row.kind == FOLD else selection.turn(row, selection.message(view, ui))
+    if turn is None:
+        return frozenset()
+    places = [
+        selection.place_of_message(view.future, selection.moment(ui).opened, number)
+        for number in sent_because(view.future.story, turn)
+    ]
+    return frozenset([place for place in places if place is not None])
+
+
+@lru_cache(maxsize=8)
+def _effects_of_fault(future: Future, opened: selection.Opened, place: int) -> frozenset[int]:
+    rows = selection.shown(future, opened)
+    later = enumerate(rows[place + 1 : place + 1 + _ROWS_MAX], place + 1)
+    steps = range(rows[place].step, rows[place].last + 1)
+    return frozenset(
+        [
+            at
+            for at, one in later
+            if one.kind == NOTE and any(why.step in steps for why in _causes_of_row(future, one, 0)[1:])
+        ]
+    )
+
+
+def sent_because(story: Story, turn: Turn) -> Iterator[int]:
+    """The numbers of the messages that a turn sent at once, or as soon as its disk had what they promise."""
+    yield from [sent.number for sent in turn.sent]
+    if turn.writes:
+        later = islice((one for one in story.since(turn.step) if one.node == turn.node), _TURNS_MAX)
+        for one in later:
+            if isinstance(one.input, Persisted) and one.input.token >= turn.writes[-1]:
+                yield from [sent.number for sent in one.sent]
+                return

@@ -1,0 +1,173 @@
+"""Which rows of a diagram are shown, which of them is chosen, and which message in it.
+
+Law 1: what somebody goes to is never hidden: its fold opens.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Callable
+from functools import lru_cache
+from itertools import takewhile
+from operator import attrgetter
+
+import msgspec
+
+from cluster.causes.diagram import FOLD, TOGETHER_US, DiagramRow
+from cluster.causes.sentences import changes_in_words
+from cluster.core.types import Micros
+from cluster.telemetry.turns import Turn
+from tui.modes.debugger.view import DebugView, Future
+from tui.state import Moment, UiState
+
+Opened = tuple[int, ...]
+
+
+class Places(msgspec.Struct, frozen=True, eq=False):
+    """In which of the rows shown a message was taken or lost, and which turns a step had; and the rows that are folds."""
+
+    of_message: dict[int, int]
+    of_step: dict[int, int]
+    folds: dict[int, DiagramRow]
+
+
+@lru_cache(maxsize=8)
+def shown(future: Future, opened: Opened) -> tuple[DiagramRow, ...]:
+    """The rows, with those of open folds in the place of these. A fold is known by its first step."""
+    return tuple(
+        [one for row in future.rows for one in (row.inside if row.kind == FOLD and row.step in opened else (row,))]
+    )
+
+
+@lru_cache(maxsize=8)
+def places(future: Future, opened: Opened) -> Places:
+    """What folds hide is not looked through: a living cluster adds to the last one all the time."""
+    found = Places({}, {}, {})
+    for place, row in enumerate(shown(future, opened)):
+        if row.kind == FOLD:
+            found.folds[place] = row
+            continue
+        for number in row.messages:
+            found.of_message[number] = place
+        for turn in row.turns:
+            found.of_step[turn.step] = place
+        found.of_step.setdefault(row.step, place)
+    return found
+
+
+def place_of_message(future: Future, opened: Opened, message: int) -> int | None:
+    """Of the row in which it was taken or lost. None: it is under way, or there is none of that number."""
+    known = places(future, opened)
+    record = future.story.message(message)
+    if record is None or message in known.of_message:
+        return known.of_message.get(message)
+    end = record.taken or record.lost
+    return None if end is None else _place_of_fold(known, end.step, lambda row: message in row.messages)
+
+
+def place_of_step(future: Future, opened: Opened, step: int) -> int | None:
+    """Of the row that shows what happened in it. None: none does."""
+    known = places(future, opened)
+    if step in known.of_step:
+        return known.of_step[step]
+    return _place_of_fold(known, step, lambda row: step in (row.step, *[turn.step for turn in row.turns]))
+
+
+def _place_of_fold(known: Places, step: int, shows: Callable[[DiagramRow], bool]) -> int | None:
+    """Of the one that hides a row which `shows` what happened in a step. Rows have begun shortly before what they show."""
+    for place, fold in known.folds.items():
+        begun = fold.inside[: bisect_right(fold.inside, step, key=attrgetter("step"))]
+        near = takewhile(lambda row: begun[-1].at_us - row.at_us <= TOGETHER_US, reversed(begun))  # noqa: B023 - used up at once
+        if any(map(shows, near)):
+            return place
+    return None
+
+
+def moment(ui: UiState) -> Moment:
+    return ui.moment or Moment()
+
+
+def rows_of(view: DebugView, ui: UiState) -> tuple[DiagramRow, ...]:
+    return shown(view.future, moment(ui).opened)
+
+
+def place(view: DebugView, ui: UiState) -> int:
+    """Of the chosen row; there is always one."""
+    return min(max(0, moment(ui).row), max(0, len(rows_of(view, ui)) - 1))
+
+
+def row(view: DebugView, ui: UiState) -> DiagramRow | None:
+    """None: nothing is played yet."""
+    rows = rows_of(view, ui)
+    return rows[place(view, ui)] if rows else None
+
+
+def turn(found: DiagramRow, message: int) -> Turn | None:
+    """The one that took the chosen message; where none is chosen, the one that mattered most: a role, a log that was cut, a leader."""
+    if message in found.messages and found.turns:
+        return found.turns[found.messages.index(message)]
+    return max(found.turns, key=_importance_of_turn, default=None)
+
+
+def _importance_of_turn(one: Turn) -> int:
+    return 3 * (one.change("role") is not None) + 2 * (one.cut is not None) + bool(changes_in_words(one))
+
+
+def message(view: DebugView, ui: UiState) -> int:
+    """The number of the chosen one; 0: the row has none, or hides them."""
+    found = row(view, ui)
+    if found is None or not found.messages:
+        return 0
+    if moment(ui).message in found.messages:
+        return moment(ui).message
+    taken = turn(found, 0)
+    return found.messages[0] if taken is None else taken.trigger
+
+
+def step(view: DebugView, ui: UiState) -> int:
+    """Where the debugger stands: all up to here has happened."""
+    found = row(view, ui)
+    if found is None or moment(ui).step:
+        return moment(ui).step
+    taken = turn(found, message(view, ui))
+    return found.last if taken is None or found.kind == FOLD else taken.step
+
+
+def at_us(view: DebugView, ui: UiState) -> Micros:
+    """When that was."""
+    return view.future.at_us(min(step(view, ui), view.future.steps))
+
+
+def moment_at_step(future: Future, now: Moment, to_step: int, to_message: int = 0) -> Moment:
+    """The moment at which somebody stands who goes there (law 1)."""
+    opened = now.opened
+    exact = to_step
+    if not to_message:
+        to_step = _last_shown(future, to_step)
+    for row in future.rows:
+        if row.kind == FOLD and row.step not in opened and _fold_contains(row, to_step, to_message):
+            opened = (*opened, row.step)
+            break
+    place = place_of_message(future, opened, to_message)
+    if place is None:
+        place = place_of_step(future, opened, to_step) or 0
+    rows = shown(future, opened)
+    taken = [turn.trigger for turn in rows[place].turns if turn.step == to_step] if rows and not to_message else []
+    return msgspec.structs.replace(
+        now, row=place, message=taken[0] if taken else to_message, opened=opened, step=exact * (exact != to_step)
+    )
+
+
+def _last_shown(future: Future, step: int) -> int:
+    """The last one up to there of which something is shown: in others a client, a timer or a disk was at work."""
+    last = 0
+    for row in future.rows:
+        for one in row.inside or (row,):
+            last = max([last, *(shown for shown in (one.step, *(turn.step for turn in one.turns)) if shown <= step)])
+    return last
+
+
+def _fold_contains(row: DiagramRow, step: int, message: int) -> bool:
+    if message:
+        return any(message in one.messages for one in row.inside)
+    return any(step == turn.step for one in row.inside for turn in one.turns)

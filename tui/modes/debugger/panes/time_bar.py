@@ -1,0 +1,68 @@
+"""The line of time: the whole run across, with who led when, what was done to it, and where one stands.
+
+Law 1: during a search the line shows what is found in place of what was done.
+"""
+
+from __future__ import annotations
+
+from functools import lru_cache
+from itertools import pairwise
+
+from cluster.telemetry.events import FaultBegan, ProcessChanged
+from tui.modes.debugger.panes import lifelines, matches, selection
+from tui.modes.debugger.view import DebugView, Future
+from tui.state import Row, Span, UiState
+from tui.widgets.drawing.spans import fit
+from tui.widgets.log_cells import term_style
+
+
+def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
+    """` ▒1━━━┼▒2━●━━ 1.1880 of 16.2 s`: digits are terms, `▒` nobody leads, `┼` a fault begins, or something is found, `●` here."""
+    future = view.future
+    at_us = selection.at_us(view, ui)
+    times = f" {at_us / 1e6:.3f} of {future.length_us / 1e6:.1f} s "
+    cells = max(1, width - len(times) - 1)
+    line = list(_line_of_leaders(future, cells, ui.filter))
+    line[_cell(at_us, future.length_us, cells)] = ("●", "marked")
+    return fit([((" ", ""), *line, (times, "text"))], width, height, ascii=ui.ascii)
+
+
+def _cell(at_us: int, length_us: int, cells: int) -> int:
+    return min(cells - 1, at_us * cells // length_us) if length_us else 0
+
+
+@lru_cache(maxsize=8)
+def _line_of_leaders(future: Future, cells: int, search: str) -> tuple[Span, ...]:
+    """A time without a leader is never rounded away."""
+    story = future.story
+    steps = {turn.step: turn.at_us for turn in story.changes("role")}
+    steps |= {one.step: one.event.at_us for one in story.happenings if isinstance(one.event, ProcessChanged)}
+    leads = [(steps[step], _highest_term_led(future, step)) for step in sorted(steps)]
+    line: list[Span] = [("▒", "warn")] * cells
+    spans = [(began, until, term) for (began, term), (until, _) in pairwise([*leads, (future.length_us, 0)])]
+    for began_us, until_us, term in sorted(spans, key=lambda span: not span[2]):
+        first = _cell(began_us, future.length_us, cells)
+        last = _cell(until_us, future.length_us, cells)
+        for cell in range(first, last + 1):
+            line[cell] = ("━", term_style(term)) if term else ("▒", "warn")
+    for (_, before), (at_us, term) in pairwise([(0, 0), *leads]):
+        if term and term != before:
+            line[min(cells - 1, _cell(at_us, future.length_us, cells) + 1)] = (str(term % 10), term_style(term))
+    begun = [one.event.at_us for one in story.happenings if isinstance(one.event, FaultBegan)]
+    for at_us in matches.times(future, search) if search else begun:
+        line[_cell(at_us, future.length_us, cells)] = ("┼", "title")
+    return tuple(line)
+
+
+def _highest_term_led(future: Future, step: int) -> int:
+    """The highest term that somebody leads; 0: nobody does."""
+    return max(
+        [
+            0,
+            *(
+                one.term
+                for node in future.nodes
+                if (one := lifelines.node_at_step(future.story, node, step)).state == "leader"
+            ),
+        ]
+    )

@@ -1,0 +1,41 @@
+"""Row 1: what is debugged, and where it stands."""
+
+from __future__ import annotations
+
+from cluster.causes.sentences import seconds
+from tui.modes.debugger.panes import selection
+from tui.modes.debugger.view import DebugView
+from tui.modes.lab.panes.title import screens
+from tui.state import Row, Span, UiState
+from tui.widgets.drawing.spans import count, fit, width_of
+
+# Beside the tabs, the program name and the node count are shown from this width.
+_NAME_FROM = 140
+
+
+def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
+    """One row; what does not fit is left out from the right."""
+    future = view.future
+    at = seconds(selection.at_us(view, ui)) if future.rows else ""
+    parts: list[list[Span]] = [
+        [("TIMELINE" if ui.on_timeline_tab else "DEBUG", "badge"), (f" {view.source}", "title")],
+        [(f"step {selection.step(view, ui):,}", "title"), (f" of {future.steps:,}" if future.over else " …", "dim")],
+        [(at, "text")],
+        *(
+            []
+            if view.living or ui.on_timeline_tab
+            else [[("branch ", "dim"), (future.name, "title" if future.parent else "text")]]
+        ),
+        *([] if ui.on_timeline_tab and width < _NAME_FROM else [[(count(len(future.nodes), "node"), "dim")]]),
+    ]
+    tabs = screens(ui, width) if ui.on_timeline_tab else []
+    room = width - width_of(tabs) - bool(tabs)
+    if not tabs or width >= _NAME_FROM:
+        parts.insert(0, [("faultline", "title")])
+    spans: list[Span] = [(" ╱╱ ", "accent"), *parts[0]]
+    for part in parts[1:]:
+        if width_of([*spans, *part]) + 3 <= room:
+            spans += [(" │ ", "line"), *part]
+    if tabs:
+        spans += [(" " * max(1, width - width_of(spans) - width_of(tabs)), ""), *tabs]
+    return fit([spans], width, height, ascii=ui.ascii)

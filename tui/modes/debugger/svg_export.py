@@ -1,0 +1,72 @@
+"""The picture of a run, as the debugger draws it, as an SVG: for a page, a slide or a report.
+
+Law 1: every span has its place and its length, so that columns stand in whatever font somebody has.
+Law 2: it says how large it is: a browser would shrink a long one until all of it fits into the window.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from rich.cells import cell_len
+from rich.style import Style
+
+from cluster.causes.diagram import diagram, rows_between
+from cluster.causes.export import Export
+from cluster.causes.story import Story
+from cluster.core.types import sorted_by_number
+from cluster.text.escaping import escape_xml
+from tui.modes.debugger.panes.diagram import whole
+from tui.modes.debugger.view import Future
+from tui.state import Row
+from tui.widgets.themes import THEMES, ThemeStyles
+
+WIDTH: Final = 120  # cells
+ROWS_MAX: Final = 2_000
+_CELL, _LINE, _EDGE = 8.4, 18.0, 12.0  # units; the letters are 14 high
+
+
+def export_svg(story: Story, first: int, last: int) -> Export:
+    """Export steps `first` to `last` as an SVG image. Rows beyond `ROWS_MAX` are omitted, and the last line gives their number."""
+    found = rows_between(diagram(story), first, last)
+    nodes = tuple(sorted_by_number({turn.node for turn in story.turns}))
+    lines = whole(Future(name="a", story=story, nodes=nodes, rows=tuple(found[:ROWS_MAX]), steps=last), WIDTH)
+    omitted = max(0, len(found) - ROWS_MAX)
+    if omitted:
+        lines.append(((f"… and {omitted:,} more rows: use 'from' and 'to' to select fewer steps", "dim"),))
+    return Export(_document(lines, ThemeStyles(THEMES[0])), rows_omitted=omitted)
+
+
+def _document(lines: list[Row], sheet: ThemeStyles) -> str:
+    width = WIDTH * _CELL + 2 * _EDGE
+    height = len(lines) * _LINE + 2 * _EDGE
+    rows = [_row(line, _EDGE + (place + 0.75) * _LINE, sheet) for place, line in enumerate(lines)]
+    size = f'width="{width:.0f}" height="{height:.0f}" viewBox="0 0 {width:.0f} {height:.0f}"'
+    return "\n".join(
+        (
+            f'<svg xmlns="http://www.w3.org/2000/svg" {size} font-family="monospace" font-size="14">',
+            f'<rect width="100%" height="100%" fill="{_hex(sheet.base, ground=True)}"/>',
+            *rows,
+            "</svg>\n",
+        )
+    )
+
+
+def _row(line: Row, y: float, sheet: ThemeStyles) -> str:
+    """One group, also when it is blank."""
+    texts = []
+    x = _EDGE
+    for text, name in line:
+        length = cell_len(text) * _CELL
+        if text.strip():
+            colour = _hex(sheet.style(name))
+            place = f'x="{x:.1f}" y="{y:.1f}" textLength="{length:.1f}"'
+            texts.append(f'<text {place} fill="{colour}" xml:space="preserve">{escape_xml(text)}</text>')
+        x += length
+    return f"<g>{''.join(texts)}</g>"
+
+
+def _hex(style: Style, *, ground: bool = False) -> str:
+    colour = style.bgcolor if ground else style.color
+    assert colour is not None, "every style of a sheet has both"
+    return colour.get_truecolor().hex

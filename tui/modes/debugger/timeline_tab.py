@@ -1,0 +1,172 @@
+"""Key 4: open the message timeline of the running lab or of a replay, or say in one line why there is none.
+
+Message tracing starts with the first use and stays on while other tabs are shown, so that faults injected there appear in the timeline.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Coroutine
+from typing import Any, Protocol, runtime_checkable
+
+from msgspec.structs import replace
+
+from cluster.session.playback import Playback
+from cluster.session.protocol import Session
+from cluster.telemetry.control import Caught, Turns
+from tui.modes.debugger.lab_timeline import FIRST_DRAW_S, LabTimeline, load_recorded_timeline
+from tui.modes.debugger.panes import selection
+from tui.modes.debugger.view import DebugView
+from tui.shell import reducer as r
+from tui.shell.keyboard import Keyboard
+from tui.shell.store import Store
+from tui.state import Moment
+
+# An observer cannot turn tracing on, and waits this long to find out whether it is on.
+OBSERVER_WAIT_S = 1.0
+LOADING = "loading messages …"
+TRACING_STARTED = (
+    "Message tracing started. The lab is still running. Press p to partition, f to freeze, or 1 to go back."
+)
+
+
+@runtime_checkable
+class TracedSession(Protocol):
+    """A session that can deliver the nodes' message reports."""
+
+    def hear_turns(self, hear: Callable[[Turns | Caught], None]) -> None: ...
+
+
+class Dashboard(Protocol):
+    """The parts of the app that the tab uses."""
+
+    store: Store
+    keyboard: Keyboard
+
+    def submit(self, text: str) -> None: ...
+    def say(self, text: str, *, bad: bool = False) -> None: ...
+    def begin(self, deed: Coroutine[Any, Any, None], name: str) -> None: ...
+    def panes(self) -> int: ...
+
+
+class TimelineTab:
+    """Connects a session's messages to the debugger screen."""
+
+    def __init__(self, dashboard: Dashboard, session: Session) -> None:
+        self._dashboard = dashboard
+        self._store = dashboard.store
+        self._session = session
+        self._trace: LabTimeline | None = None
+        self._is_opening = False
+
+    def open(self) -> None:
+        if self._is_opening:
+            self._dashboard.say(LOADING)
+        elif isinstance(self._session, Playback):
+            self._open_replay(self._session)
+        elif isinstance(self._session, TracedSession) and self._store.view.lab is not None:
+            self._open_lab(self._session)
+        else:
+            self._dashboard.say("no timeline: this session has no messages", bad=True)
+
+    def restart_trace(self) -> None:
+        """Start a new trace after the dashboard was suspended."""
+        if self._trace is not None:
+            self._trace.restart()
+
+    def _show(self) -> None:
+        self._store.act(r.ScreenChosen("time", self._dashboard.panes()))
+
+    def _show_when_ready(self, prepare: Callable[[], Coroutine[Any, Any, bool]]) -> None:
+        """Show the timeline if `prepare` succeeds, unless the user has moved on in the meantime."""
+        screen = self._store.ui.screen
+        self._is_opening = True
+
+        async def show() -> None:
+            try:
+                if await prepare() and self._store.ui.screen == screen and self._store.ui.prompt is None:
+                    self._show()
+            finally:
+                self._is_opening = False
+
+        self._dashboard.begin(show(), "timeline")
+
+    # ---- a replay ---------------------------------------------------------------------------------------------------
+
+    def _open_replay(self, playback: Playback) -> None:
+        async def load() -> bool:
+            run = await asyncio.to_thread(load_recorded_timeline, playback.recording.path)
+            self._store.note(moment=Moment(), debugged="replay")
+            self._dashboard.keyboard.attach_debugger(run)
+            return True
+
+        if not playback.recording.has_turns:
+            self._dashboard.say("no timeline: this lab was recorded without :messages on", bad=True)
+        elif self._dashboard.keyboard.debug is None:
+            self._dashboard.say(LOADING)
+            self._show_when_ready(load)
+        else:
+            self._show()
+
+    # ---- a running lab ----------------------------------------------------------------------------------------------
+
+    def _open_lab(self, session: TracedSession) -> None:
+        view = self._store.view
+        trace = self._trace or self._start_trace(session)
+        if not (trace.is_receiving or view.closed or self._store.ui.observer):
+            self._dashboard.submit("messages on")
+        if trace.has_messages:
+            self._show()
+        elif view.closed:
+            self._dashboard.say("no timeline: the lab stopped before tracing started", bad=True)
+        elif view.frozen:
+            self._dashboard.say("no messages traced yet: resume the frozen lab, then press 4", bad=True)
+        elif self._store.ui.observer:
+            self._show_when_ready(lambda: self._wait_for_messages(trace))
+        else:
+            self._show()
+            self._store.act(r.MomentChanged(Moment(notice=TRACING_STARTED)))
+        self._dashboard.begin(trace.refresh(), "timeline")
+
+    async def _wait_for_messages(self, trace: LabTimeline) -> bool:
+        for _ in range(round(OBSERVER_WAIT_S / FIRST_DRAW_S)):
+            if trace.has_messages:
+                return True
+            await asyncio.sleep(FIRST_DRAW_S)
+        self._dashboard.say("no timeline: tracing is off; an operator can start it by pressing 4", bad=True)
+        return False
+
+    def _start_trace(self, session: TracedSession) -> LabTimeline:
+        store = self._store
+        keyboard = self._dashboard.keyboard
+        trace = self._trace = LabTimeline(lambda: store.view, lambda: store.ui.screen == "time", keyboard.lab.ask)
+        store.note(moment=Moment(), debugged="lab")
+        keyboard.attach_debugger(trace)
+        update_screen = trace.changed
+
+        def changed(view: DebugView) -> None:
+            moment = self._moment_after(view)
+            update_screen(view)
+            if moment != store.ui.moment:
+                store.act(r.MomentChanged(moment))
+
+        trace.changed = changed
+        store.listen_to_events(trace.add_events)
+        session.hear_turns(trace.add_reports)
+        self._dashboard.begin(trace.play(), "timeline")
+        return trace
+
+    def _moment_after(self, new: DebugView) -> Moment:
+        """Return the selection for a redrawn timeline: the newest row if that was selected, else the same step as before."""
+        old = self._store.debug
+        ui = self._store.ui
+        moment = selection.moment(ui)
+        if new.future is old.future:
+            return moment
+        at_end = selection.place(old, ui) >= len(selection.rows_of(old, ui)) - 1
+        if at_end and not (ui.zoom or new.asked or new.busy or moment.hit):
+            return replace(moment, row=max(0, len(selection.rows_of(new, ui)) - 1), message=0, step=new.future.steps)
+        if new.future.story is not old.future.story:
+            step = min(selection.step(old, ui), new.future.steps)
+            return selection.moment_at_step(new.future, replace(moment, opened=(), hit=0), step)
+        return moment

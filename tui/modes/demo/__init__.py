@@ -1,0 +1,1 @@
+"""The demo mode: a presentation of incidents, step by step."""

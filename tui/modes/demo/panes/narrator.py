@@ -1,0 +1,88 @@
+"""The sentence below the stage: one thing at a time of what its runs tell, and what to do where one came to nothing.
+
+Law 1: it says what the records and the verdict say: a run that proves nothing is called that, before the whole room.
+"""
+
+from __future__ import annotations
+
+from scenarios.records.outcome import variant_name
+from scenarios.watch.demo import sentence_of
+from tui.modes.demo.panes.steps import after_broken, on_stage
+from tui.modes.incidents.panes.narrator import Sentence, going
+from tui.modes.incidents.view import EXPECTED, SIDES, IncidentView
+from tui.state import Row, UiState
+from tui.widgets.drawing.spans import count, fit, wrapped
+
+RETRY_HINT = "Press A to run it again, or V to show the recording."
+_LINES_MAX = 2
+
+
+def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
+    """At most two rows."""
+    text, style = _sentence(on_stage(view, ui), ui)
+    return fit(
+        wrapped(text, width - 4, style, "   ", lines_max=max(1, min(_LINES_MAX, height))), width, height, ascii=ui.ascii
+    )
+
+
+def _sentence(view: IncidentView, ui: UiState) -> Sentence:
+    demo = ui.demo
+    if demo is None or demo.chosen >= 0 or view.card is None or view.card.slug != demo.slug:
+        return "", ""
+    match demo.step:
+        case "question":
+            run = view.runs.get("broken")
+            return (
+                _sentence_of_side(view, "broken")
+                if run is not None and run.lost
+                else ("Ask the audience, then press n.", "dim")
+            )
+        case "remedies":
+            return "Ask the audience, then press n.", "dim"
+        case "lesson":
+            return _sentence_of_lesson(view)
+        case side:
+            return _sentence_of_side(view, side)
+
+
+def _sentence_of_side(view: IncidentView, side: str) -> Sentence:
+    run = view.runs.get(side)
+    if side in view.waiting:
+        return (
+            f"The run starts {after_broken(view)}: this incident is too timing-sensitive to run both variants at once.",
+            "dim",
+        )
+    if run is None:
+        return "The run is starting.", "dim"
+    told = (
+        sentence_of(run, view.card.demo, view.card.rule) if view.card is not None and view.card.demo is not None else ""
+    )
+    if told and (run.outcome is None or run.outcome.verdict == EXPECTED[side]) and not run.lost:
+        return told, "title"
+    if not run.over:
+        calm = side == "canonical" and run.phase == "running" and all(fault.ended_ns for fault in run.faults)
+        return ("The same scenario, with the fix applied.", "text") if calm else going(view, side, run)
+    if run.outcome is None:
+        return f"The {variant_name(side)} run ended without a verdict: {run.lost}. {RETRY_HINT}", "warn"
+    verdict = run.outcome.verdict
+    found = run.outcome.violations
+    if verdict == "FAIL" and found.evidence:
+        return f"{count(found.count, 'violation')}. First: {found.evidence[0].text}", "bad"
+    if verdict == "PASS":
+        return "The run passed the same test with no violations.", "good"
+    return f"The {variant_name(side)} run is inconclusive ({verdict}). {RETRY_HINT}", "warn"
+
+
+def _sentence_of_lesson(view: IncidentView) -> Sentence:
+    if view.pair is not None and [outcome.verdict for outcome in view.pair] == ["FAIL", "PASS"]:
+        same = "faults" if view.runs["broken"].faults else "load"
+        return (
+            f"Same {same}: {count(view.pair[0].violations.count, 'violation')} in the broken run, none in the fixed run.",
+            "good",
+        )
+    for side in SIDES:
+        run = view.runs.get(side)
+        if run is None or not run.over:
+            return f"The {variant_name(side)} run has not finished yet.", "dim"
+    broken, canonical = (_sentence_of_side(view, side) for side in SIDES)
+    return broken if broken[1] == "warn" else canonical

@@ -1,0 +1,109 @@
+"""Row 2 of the stage, the steps with the present one; and what the next key brings, for whoever speaks."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from tui.modes.demo.panes.impact import recorded
+from tui.modes.incidents.view import SIDES, IncidentView
+from tui.state import Demo, Row, Span, UiState
+from tui.widgets.drawing.spans import fit, width_of
+
+NAMES = {
+    "question": "question",
+    "broken": "broken run",
+    "remedies": "fixes",
+    "canonical": "fixed run",
+    "lesson": "lesson",
+}
+MARGIN = 3
+_NEXT_STEP_TEXTS = {
+    "question": "the broken run",
+    "broken": "possible fixes",
+    "remedies": "the fixed run",
+    "canonical": "the lesson",
+    "lesson": "the next incident",
+}
+
+
+def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
+    """One row."""
+    view = on_stage(view, ui)
+    now = ui.demo.step if ui.demo is not None else ""
+    steps: list[Span] = [(f"{NAMES[step]}   ", "title" if step == now else "faint") for step in Demo.STEPS]
+    old = "" if now == Demo.STEPS[0] else _date_if_recorded(view)
+    if MARGIN + width_of(steps) + len(old) >= width:  # that it is recorded is never left out
+        steps = [step for step in steps if step[1] == "title"]
+    gap = max(0, width - MARGIN - width_of(steps) - len(old) - 1)
+    return fit([[(" " * MARGIN, ""), *steps, (" " * gap, ""), (old, "warn")]], width, height, ascii=ui.ascii)
+
+
+def on_stage(view: IncidentView, ui: UiState) -> IncidentView:
+    """Without runs that are being ended: nobody wants to hear what became of them."""
+    return replace(view, runs={}) if ui.demo is not None and ui.demo.clears else view
+
+
+def _date_if_recorded(view: IncidentView) -> str:
+    """When, where a run is shown that is not of this talk."""
+    return next(
+        (
+            recorded(run.opened.run_dir)
+            for side, run in view.runs.items()
+            if run.opened is not None and view.earlier(side)
+        ),
+        "",
+    )
+
+
+def next_row(view: IncidentView, ui: UiState) -> Row:
+    """What `n` does now, and whether what it shows is up: whoever speaks may talk a little longer."""
+    view = on_stage(view, ui)
+    demo = ui.demo
+    if demo is None:
+        return ()
+    if demo.leaving:
+        return ((" press q again to quit, or any other key to stay", "warn"),)
+    if demo.chosen >= 0:
+        return ((" ↑ ↓ select an incident, enter opens it; any other key closes the list", "dim"),)
+    if demo.stands:
+        return ((" the runs and their clocks are frozen: press space to resume", "warn"),)
+    if demo.step == Demo.STEPS[-1] and demo.at + 1 == len(demo.stops):
+        return ((" this is the last incident: press q to quit", "dim"),)
+    return ((f" next: {_NEXT_STEP_TEXTS[demo.step]}", "dim"), _readiness(view, demo))
+
+
+def _readiness(view: IncidentView, demo: Demo) -> Span:
+    if demo.step in SIDES:
+        return _end_of_present_run(view, demo.step)
+    coming = next((side for side in SIDES if Demo.STEPS.index(side) == Demo.STEPS.index(demo.step) + 1), "")
+    run = view.runs.get(coming)
+    if not coming or (run is not None and run.went_ns and not view.earlier(coming)):
+        return "", ""
+    if run is not None and run.phase == "waiting":
+        return " · ready", "good"
+    if not (coming in view.waiting and view.going):
+        return " · starting", "warn"
+    return f" · {after_broken(view, brief=True)}", "warn"
+
+
+def _end_of_present_run(view: IncidentView, side: str) -> Span:
+    """Whether the room has seen all of the run that it looks at."""
+    run = view.runs.get(side)
+    if run is None or not run.went_ns:
+        return "", ""
+    if run.over:
+        return " · this run has finished", "good"
+    if run.phase == "ending":
+        return " · checking this run's records", "warn"
+    left_s = view.left_s(side) if side in view.going else 0
+    return f" · this run is in progress{f', about {left_s:.0f} s left' if left_s >= 1 else ''}", "warn"
+
+
+def after_broken(view: IncidentView, *, brief: bool = False) -> str:
+    """When a side can begin that must not run beside the broken one."""
+    if (broken := view.runs.get("broken")) is not None and broken.over and "broken" not in view.waiting:
+        return "in a moment" if brief else "in a moment, after the broken run's servers stop"
+    left_s = view.left_s("broken")
+    if left_s < 1:
+        return "after the broken run"
+    return f"in about {left_s:.0f} s{'' if brief else ', after the broken run'}"

@@ -1,0 +1,36 @@
+"""Row 1 of the stage: which incident of how many, and the time that is left for it.
+
+Law 1: the incident's name gives its answer away: it is told once the room has seen what happened.
+"""
+
+from __future__ import annotations
+
+from tui.modes.incidents.view import IncidentView
+from tui.state import Demo, Row, Span, UiState
+from tui.widgets.drawing.spans import fit, width_of
+
+SOON_S = 30
+
+
+def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
+    """One row."""
+    demo = ui.demo
+    if demo is None:
+        return []
+    left: list[Span] = [
+        (" ╱╱ ", "accent"),
+        ("faultline", "title"),
+        (" │ ", "faint"),
+        (f"{demo.at + 1} of {len(demo.stops)}", "title"),
+    ]
+    minutes, seconds = divmod(abs(demo.left_s), 60)
+    over = demo.left_s < 0
+    right: list[Span] = [
+        (f"{minutes}:{seconds:02} {'over' if over else 'left'} ", "warn" if demo.left_s <= SOON_S else "dim")
+    ]
+    known = Demo.STEPS.index(demo.step) >= Demo.STEPS.index("remedies")
+    if known and view.card is not None and view.card.slug == demo.slug:
+        name: list[Span] = [(" │ ", "faint"), (view.card.title, "text")]
+        left += name if width_of(left) + width_of(name) + width_of(right) < width else []
+    gap = max(1, width - width_of(left) - width_of(right))
+    return fit([[*left, (" " * gap, ""), *right]], width, height, ascii=ui.ascii)

@@ -1,0 +1,26 @@
+"""The stage of `faultline demo`: one picture for a whole room, a sentence, and the keys of whoever speaks."""
+
+from __future__ import annotations
+
+from textual.app import ComposeResult
+
+from tui.modes.demo.panes.steps import next_row
+from tui.modes.incidents.view import IncidentView
+from tui.shell.painter import Pane, View
+from tui.shell.screen import LabScreen
+from tui.state import Row, UiState
+
+
+class DemoScreen(LabScreen):
+    PANES = (Pane("stage", ""),)
+    STORE_FIELD = "incidents"
+    TITLE = "stage_title"
+    PULSE = "stage_steps"
+    NARRATOR = "stage_sentence"
+
+    def body(self) -> ComposeResult:
+        yield self._pane("stage")
+
+    def status(self, view: View, ui: UiState, width: int) -> list[Row]:
+        assert isinstance(view, IncidentView)
+        return [next_row(view, ui)]

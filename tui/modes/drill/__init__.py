@@ -1,0 +1,1 @@
+"""The drill mode: the on-call console and the debrief."""

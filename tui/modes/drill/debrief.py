@@ -1,0 +1,125 @@
+"""What the debrief of a drill shows, from its log, its score and the records of its batches."""
+
+from __future__ import annotations
+
+from scenarios.card.model import Card
+from scenarios.drill.debrief import effects, events, evidence, faults_of_batch, harm_in_words, notes, why_not
+from scenarios.drill.effects import Effects
+from scenarios.drill.history import Saved
+from scenarios.drill.lab.troubles import LAB
+from scenarios.drill.scoring import HINT_COSTS, PART_NAMES, WORTH, Log, Played, violations
+from tui.modes.drill.view import Debrief, DebriefedBatch, Mitigation, ScorePart, SettingEffect
+
+# A letter for each deed, as the time line of the batches shows them.
+LETTERS_BY_DEED = {
+    "take": "a",
+    "pin": "e",
+    "diagnose": "d",
+    "note": "w",
+    "set": "m",
+    "restart": "r",
+    "hint": "h",
+    "over": "D",
+}
+
+
+def debrief_view(drill: Saved, card: Card, measured: Effects | None) -> Debrief:
+    """`measured`: what each mitigation alone came to here."""
+    log = drill.log
+    score = drill.score
+    helps = {toggle.name: " ".join(toggle.help.split()) for toggle in card.toggle}
+    changed = tuple(
+        Mitigation(
+            ", ".join(one.settings),
+            helps.get(one.settings[0].partition("=")[0], "") if len(one.settings) == 1 else "",
+            one.told,
+            one.helped,
+        )
+        for one in effects(log)
+    )
+    left = (
+        f"outstanding for {violations(score.harm.count)}; a setting change does not undo past impact"
+        if score.harm.count
+        else ""
+    )
+    return Debrief(
+        slug=card.slug,
+        title=card.scenario.title,
+        seed=log.plan.seed,
+        total=score.total,
+        unscored=score.unscored,
+        recovered=score.recovered,
+        parts=_score_parts(drill, card),
+        batches=_batches(log),
+        events=tuple(events(log)),
+        right=log.plan.right,
+        diagnosis=score.diagnosis,
+        is_diagnosis_right=score.right,
+        why_not=why_not(card, score.diagnosis_id),
+        evidence=evidence(log),
+        told_by=" ".join(card.drill.telltale.split()),
+        mitigations=changed,
+        lesson=" ".join(card.drill.lesson.split()),
+        to_repair=left,
+        actions=card.drill.right_actions,
+        alone=_effects_of_single_settings(log, measured),
+        untouched=measured.untouched.violations if measured is not None else 0,
+        cure=measured.cure if measured is not None else (),
+        here=measured is not None and measured.here,
+        measurable=card.slug != LAB,
+        words=notes(log),
+        hints_cost=HINT_COSTS * score.hints,
+    )
+
+
+def _effects_of_single_settings(log: Log, measured: Effects | None) -> tuple[SettingEffect, ...]:
+    if measured is None:
+        return ()
+    own = {done.deed.what for done in log.deeds if done.deed.verb == "set"}
+    return tuple(
+        SettingEffect(one.settings[0], measured.of(one), one.violations, one.settings[0] in own, measured.why(one))
+        for one in measured.alone
+    )
+
+
+def _score_parts(drill: Saved, card: Card) -> tuple[ScorePart, ...]:
+    score = drill.score
+    pars = drill.log.pars
+    why = {
+        "harm": harm_in_words(drill.log, score, card.drill),
+        "recovered": _time_taken_and_par(score.times.recover, 4 * card.drill.par_recover_s * pars)
+        if score.recovered
+        else "needs two consecutive clean batches",
+        "diagnosis": "correct" if score.right else "incorrect" if score.diagnosis else "none submitted",
+        "evidence": "relevant log pinned" if score.parts["evidence"] else "no relevant log pinned",
+        "taken": _time_taken_and_par(score.times.take, card.drill.par_detect_s * pars),
+    }
+    return tuple(ScorePart(PART_NAMES[name], score.parts[name], worth, why[name]) for name, worth in WORTH.items())
+
+
+def _time_taken_and_par(took_s: float | None, par_s: float) -> str:
+    return "never" if took_s is None else f"{took_s:.0f} s (target {par_s:.0f} s)"
+
+
+def _batches(log: Log) -> tuple[DebriefedBatch, ...]:
+    """With the letters of what was done from the beginning of each to that of the next."""
+    found = []
+    for place, played in enumerate(log.batches):
+        next_s = log.batches[place + 1].began_s if place + 1 < len(log.batches) else float("inf")
+        paged = ["P" for alert in log.alerts[:1] if played.began_s <= alert.at_s < next_s]
+        done = [LETTERS_BY_DEED.get(done.deed.verb, "") for done in log.deeds if played.began_s <= done.at_s < next_s]
+        found.append(
+            DebriefedBatch(
+                played.number,
+                _batch_state(played),
+                played.violations,
+                faults_of_batch(played),
+                "".join(dict.fromkeys(paged + done)),
+                played.served,
+            )
+        )
+    return tuple(found)
+
+
+def _batch_state(played: Played) -> str:
+    return "strained" if played.strained else "clean" if played.clean else "harmed"

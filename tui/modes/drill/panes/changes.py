@@ -1,0 +1,41 @@
+"""CHANGES: what was changed in the service, by whom and when; the newest last."""
+
+from __future__ import annotations
+
+from scenarios.drill.seen import Change
+from tui.modes.drill.panes.marks import is_chosen, key_to_more, minutes
+from tui.modes.drill.view import DrillView
+from tui.state import Row, UiState
+from tui.widgets.drawing.blocks import blocks_around
+from tui.widgets.drawing.spans import fit, wrapped
+
+
+def names(view: DrillView) -> list[str]:
+    """By which each of them is chosen."""
+    return [f"{one.at_s} {one.text}" for one in view.changes]
+
+
+def place(view: DrillView, ui: UiState) -> int:
+    """Of the chosen one; the newest, unless another was chosen."""
+    known = names(view)
+    return known.index(ui.desk.name) if ui.desk is not None and ui.desk.name in known else len(known) - 1
+
+
+def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
+    """The chosen one among its neighbours."""
+    if not view.changes:
+        return fit([((" No changes. Press m to change a setting.", "dim"),)], width, height, ascii=ui.ascii)
+    at = place(view, ui)
+    lit = is_chosen(ui, "changes")
+    each = [_lines(change, width, marked=lit and i == at) for i, change in enumerate(view.changes)]
+    return fit(blocks_around(each, at, height, key_to_more(ui, "changes")), width, height, ascii=ui.ascii)
+
+
+def _lines(one: Change, width: int, *, marked: bool) -> list[Row]:
+    when = f"{'▸' if marked else ' '}{minutes(one.at_s):>5}  "
+    who = f"{one.who}  "
+    first, *more = wrapped(one.text, width - 1, "text+cursor" if marked else "text", when + who)
+    return [
+        ((when, "cursor" if marked else "dim"), (who, "accent" if one.author == "trainee" else "warn"), first[1]),
+        *more,
+    ]

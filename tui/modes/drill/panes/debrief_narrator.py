@@ -1,0 +1,45 @@
+"""How it went, in one sentence, and what can be done now."""
+
+from __future__ import annotations
+
+from tui.modes.drill.view import Debrief, DrillView
+from tui.state import Row, UiState
+from tui.widgets.drawing.spans import fit, wrapped
+
+NEXT_KEYS_HINT = "Press W to write the post-mortem, or A to repeat the drill with a new seed."
+NEXT_DRILL_HINT = "Press A to start again or q to quit."
+
+
+def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
+    """At most two rows."""
+    text, style = (
+        _sentence(view.debrief) if view.debrief is not None else (f"The drill ended early: {view.lost}.", "warn")
+    )
+    return fit(
+        wrapped(
+            f"{text} {NEXT_KEYS_HINT if view.debrief is not None else NEXT_DRILL_HINT}",
+            width - 2,
+            style,
+            " ",
+            lines_max=max(1, min(2, height)),
+        ),
+        width,
+        height,
+        ascii=ui.ascii,
+    )
+
+
+def _sentence(debrief: Debrief) -> tuple[str, str]:
+    if debrief.unscored:
+        return "This drill was not scored.", "warn"
+    if debrief.recovered and debrief.is_diagnosis_right:
+        return "Service recovered, root cause identified.", "good"
+    if debrief.recovered and not debrief.diagnosis:
+        return "Service recovered, but you submitted no diagnosis.", "warn"
+    if debrief.recovered:
+        return "Service recovered, but your diagnosis was incorrect.", "warn"
+    return (
+        "Correct diagnosis, but the service did not recover."
+        if debrief.is_diagnosis_right
+        else "The service did not recover."
+    ), "warn"

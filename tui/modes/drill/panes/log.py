@@ -1,0 +1,125 @@
+"""LOG: what the processes have written in one batch, by time; of one process, or with a text in it, where that is asked for."""
+
+from __future__ import annotations
+
+import re
+from itertools import chain
+
+from scenarios.drill.seen import SeenBatch, SeenLine
+from tui.modes.drill.panes.marks import is_chosen, minutes
+from tui.modes.drill.view import DrillView
+from tui.state import Row, UiState
+from tui.widgets.drawing.spans import fit, width_of, window_around, wrapped
+
+NAME_CELLS = 11
+TEXT_CELL = 23  # where the text of a line begins
+CHOSEN_LINES_MAX = 5
+THREAD_SHARE_MAX = 0.3  # of the lines of a batch
+_VALUE = re.compile(r"=([^\s=]*\d[^\s=]*)")
+
+
+def lines(view: DrillView, ui: UiState) -> tuple[SeenLine, ...]:
+    """Those that are asked for."""
+    seen = _batch_lines(view, ui)
+    return seen.matching(ui.filter, ui.desk.process if ui.desk is not None else "")
+
+
+def _batch_lines(view: DrillView, ui: UiState) -> SeenBatch:
+    batch = view.shown_batch(ui.desk.batch if ui.desk is not None else 0)
+    return batch.seen if batch is not None else SeenBatch()
+
+
+def place(view: DrillView, ui: UiState) -> int:
+    """Of the chosen line; the newest, unless another was chosen; -1: there is none."""
+    count = len(lines(view, ui))
+    return min(ui.desk.row, count - 1) if ui.desk is not None and ui.desk.row >= 0 else count - 1
+
+
+def line(view: DrillView, ui: UiState) -> SeenLine | None:
+    """The chosen one."""
+    found = lines(view, ui)
+    return found[place(view, ui)] if found else None
+
+
+def thread(view: DrillView, ui: UiState) -> str:
+    """What of the chosen line occurs with other processes as well: an order, a key, a request; "": nothing does.
+
+    A name comes before a number, and of several what most lines have; but not what nearly all have: that is whom one talks to. So is
+    another process: it is followed only where the line has no other name. Nor what the log shows already: it would lead nowhere.
+    """
+    picked = line(view, ui)
+    if picked is None:
+        return ""
+    seen = _batch_lines(view, ui)
+    processes = {one.name for one in seen.processes} | {one.process for one in seen.lines}
+    names: list[tuple[bool, bool, int, str]] = []
+    for value in dict.fromkeys(part for found in _VALUE.findall(picked.text) for part in (found, *found.split("/"))):
+        others = seen.matching(value)
+        told_by = {one.process for one in others}
+        if (
+            len(value) > 1
+            and value != ui.filter
+            and len(told_by) > 1
+            and len(others) <= len(seen.lines) * THREAD_SHARE_MAX
+        ):
+            names.append((bool(re.search("[a-z]", value, re.IGNORECASE)), value not in processes, len(others), value))
+    return max(names)[-1] if names else ""
+
+
+def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
+    """The chosen line among its neighbours, and all of it, however narrow the pane is."""
+    found = lines(view, ui)
+    seen = _batch_lines(view, ui)
+    if not found:
+        return fit([((_why_log_is_empty(view, ui, seen), "dim"),)], width, height, ascii=ui.ascii)
+    at = place(view, ui)
+    picked = _chosen_rows(seen, found[at], width) if is_chosen(ui, "log") else [_row(seen, found[at], marked=False)]
+    shown = window_around(len(found), at, max(1, height + 1 - len(picked)))
+    return fit(
+        [*chain(*(picked if i == at else [_row(seen, found[i], marked=False)] for i in shown))],
+        width,
+        height,
+        ascii=ui.ascii,
+    )
+
+
+def _chosen_rows(seen: SeenBatch, one: SeenLine, width: int) -> list[Row]:
+    """Folded under itself where it is too long."""
+    row = _row(seen, one, marked=True)
+    if width_of(row) <= width:
+        return [row]
+    first, *more = wrapped(one.text, width, "text+cursor", " " * TEXT_CELL, "", CHOSEN_LINES_MAX)
+    lead, (verb, style), text = row[:-2], row[-2], first[-1][0]
+    return [(*lead, (text[: len(verb)], style), (text[len(verb) :], "text+cursor")), *more]
+
+
+def _row(seen: SeenBatch, one: SeenLine, *, marked: bool) -> Row:
+    over = "+cursor" if marked else ""
+    verb, _, rest = one.text.partition("=")
+    verb, _, name = verb.rpartition(" ") if rest else (one.text, "", "")
+    fields = f" {name}={rest}" if rest else ""
+    return (
+        ("▸" if marked else " ", "cursor" if marked else ""),
+        (f"{_clock(seen.at_s(one)):>9}  ", "dim"),
+        (f"{one.process:<{NAME_CELLS}}", f"accent{over}"),
+        (verb, f"title{over}"),
+        (fields, f"text{over}"),
+    )
+
+
+def _clock(at_s: float) -> str:
+    """`1:05.32`: as pages and changes have their times, to the hundredth."""
+    hundredths = max(0, int(at_s * 100))
+    return f"{minutes(hundredths // 100)}.{hundredths % 100:02}"
+
+
+def _why_log_is_empty(view: DrillView, ui: UiState, seen: SeenBatch) -> str:
+    if not seen.lines:
+        return (
+            " No log lines yet."
+            if not view.batches or not view.over
+            else " No log lines in this batch yet. Press ← for the previous batch."
+        )
+    process = ui.desk.process if ui.desk is not None else ""
+    whose = f" No lines from {process}" if process else " No lines"
+    return f"{whose}{f' match {ui.filter!r}' if ui.filter else ' in this batch'}. Press esc to show all lines."

@@ -1,0 +1,41 @@
+"""The row above the keys: what the log shows, of which batch, and what enter and e do with the chosen line."""
+
+from __future__ import annotations
+
+from tui.modes.drill.panes import log
+from tui.modes.drill.panes.marks import is_chosen, log_is_narrowed, older_batch
+from tui.modes.drill.view import LOG_PANE, DrillView
+from tui.state import Row, Span, UiState
+from tui.widgets.drawing.spans import fit, width_of
+
+
+def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
+    """One row."""
+    if view.debrief is not None or ui.desk is None:
+        return fit([((f" {ui.last.text}" if ui.last else "", "dim"),)], width, height, ascii=ui.ascii)
+    batch = view.shown_batch(ui.desk.batch)
+    if batch is None:
+        return [()]
+    found = len(log.lines(view, ui))
+    spans: list[Span] = [(" batch ", "dim"), (str(batch.number), "text"), (" log", "dim")]
+    if ui.desk.process:
+        spans += [(", ", "dim"), (ui.desk.process, "accent")]
+    if ui.filter:
+        spans += [(", matching ", "dim"), (ui.filter, "accent")]
+    spans.append((f": {found} {'line' if found == 1 else 'lines'}", "dim"))
+    if ui.desk.asks:
+        return fit([spans], width, height, ascii=ui.ascii)
+    keys: list[tuple[str, str]] = []
+    if log_is_narrowed(ui) and not is_chosen(ui, "processes"):
+        keys.append(("esc", "all lines"))
+    elif older_batch(view, ui):
+        keys.append(("esc", f"batch {view.batches[-1].number}"))
+    picked = log.line(view, ui)
+    if picked is not None and ui.pane == LOG_PANE:
+        keys.append(("e", f"pin {picked.file}"))
+    for key, does in keys:  # half a name would be another one
+        more: list[Span] = [(f"   {key} ", "key"), (does, "dim")]
+        spans += more if width_of([*spans, *more]) <= width else []
+    if ui.last:
+        spans += [("   last: ", "dim"), (ui.last.text, "text")]
+    return fit([spans], width, height, ascii=ui.ascii)

@@ -1,0 +1,43 @@
+"""Row 1 of the desk: that it is a drill, which batch it is at, and whether somebody was paged. Never which incident."""
+
+from __future__ import annotations
+
+from tui.modes.drill.panes.marks import minutes
+from tui.modes.drill.view import DrillView
+from tui.state import Row, Span, UiState
+from tui.widgets.drawing.spans import fit, width_of
+
+
+def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
+    """One row; what does not fit is left out from the right."""
+    spans: list[Span] = [(" ╱╱ ", "accent"), ("faultline", "title")]
+    right: Span = (f"{minutes(view.now_s)} ", "dim")
+    for part in _parts(view):
+        if width_of([*spans, *part, right]) + 4 > width:
+            break
+        spans += [(" │ ", "line"), *part]
+    gap = max(1, width - width_of([*spans, right]))
+    return fit([[*spans, (" " * gap, ""), right]], width, height, ascii=ui.ascii)
+
+
+def _parts(view: DrillView) -> list[list[Span]]:
+    if view.debrief is not None:
+        score = f"{view.debrief.total} of 100" if not view.debrief.unscored else "not scored"
+        told = view.debrief
+        return [
+            [("DEBRIEF", "badge")],
+            [(told.slug, "title")],
+            [(score, "title")],
+            [(f"seed {told.seed}", "dim")],
+            [(f"level {view.level}", "dim")],
+        ]
+    parts: list[list[Span]] = [[("DRILL", "badge")]]
+    if view.lost:
+        return [*parts, [("ended early", "warn")]]
+    if view.pages:
+        ago = minutes(view.now_s - view.pages[0].at_s)
+        untaken = view.taken_s is None
+        parts.append([(f"PAGED {ago} ago" if untaken else f"paged {ago} ago", "badge.bad" if untaken else "warn")])
+    if view.batches:
+        parts.append([(f"batch {view.batches[-1].number} of {view.batches_max}", "text")])
+    return [*parts, [(f"level {view.level}", "dim")]]

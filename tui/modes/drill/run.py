@@ -1,0 +1,268 @@
+"""One drill after another at a desk: played, followed, acted in, and told afterwards.
+
+Law 1: it is the drill of `faultline drill --lines` (`scenarios.drill`); here is only what its desk shows of it.
+Law 2: what is looked at is read from the batches' own records, and never from the plan.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+
+import msgspec
+from msgspec.structs import replace
+
+from cluster.core.errors import FaultlineError, UsageError
+from scenarios.card.model import Card
+from scenarios.drill.completing import explained, offers
+from scenarios.drill.debrief import postmortem
+from scenarios.drill.deeds import read_deed
+from scenarios.drill.effects import known
+from scenarios.drill.history import Saved, TakenUp, score_and_save
+from scenarios.drill.kinds import card_of, new_shift, planned
+from scenarios.drill.lab.troubles import LAB
+from scenarios.drill.plan import LEVELS, Plan
+from scenarios.drill.scoring import HINT_COSTS, Log, Played, last_diagnosis, recovered_since
+from scenarios.drill.seats import seats_at
+from scenarios.drill.shift import Shift
+from scenarios.drill.unfinished import kept_meanwhile
+from scenarios.run.runner import drawn_seed
+from tui.modes.drill.debrief import debrief_view
+from tui.modes.drill.view import NO_DRILL, Batch, Debrief, DrillView, Hint, Page, ServiceSetting
+from tui.modes.incidents.time_scale import scale_needed_here
+
+REPORT_PERIOD_S = 0.5  # so often the desk is told how a batch goes on
+
+
+class DrillOptions(msgspec.Struct, frozen=True):
+    """What drill it is to be. `kept`: where drills are kept, `effects`: what was measured of
+    mitigations; None: nowhere. `blind`: nobody has said which incident it is. `taken_up`: where it goes on."""
+
+    card: Card
+    level: int
+    batches: int
+    seed: int
+    scale: float
+    backends: dict[str, tuple[str, ...]]
+    runs: Path
+    kept: Path | None
+    effects: Path | None
+    blind: bool
+    taken_up: TakenUp | None = None
+
+
+class DrillRun:
+    """`play()` until it is over; `changed(view)` is called after every change, once somebody listens."""
+
+    def __init__(self, asked: DrillOptions) -> None:
+        self._options = asked
+        self._task: asyncio.Task[None] | None = None  # that plays
+        self._plan = self._new_plan()
+        self._shift = self._new_shift()
+        self._began_s = time.monotonic()
+        self._older_batch: Batch | None = None
+        self._failure = ""
+        self._file: Path | None = None  # in which it is kept as long as it goes on
+        self._ended = asyncio.Event()
+        self.changed: Callable[[DrillView], None] = lambda view: None
+        self.view = NO_DRILL
+        self.last: Saved | None = None  # the last drill that came to its end
+
+    def _new_plan(self) -> Plan:
+        if self._options.taken_up is not None:
+            return self._options.taken_up.log.plan
+        return planned(self._options.card, self._options.seed, self._options.level, self._options.batches)
+
+    def _new_shift(self) -> Shift:
+        asked = self._options
+        shift = new_shift(asked.card, self._plan, (), asked.runs, asked.scale, asked.backends, lambda text: None)
+        shift.by_hand, shift.pace = True, partial(scale_needed_here, asked.card.scenario.core_share)
+        return shift
+
+    # ---- life -------------------------------------------------------------------------------------------------------
+
+    async def play(self) -> None:
+        """A drill, from its first batch to its debrief. The next one is of the same incident, with another seed."""
+        if self._task is not None:
+            seed = drawn_seed(None)
+            self._options = replace(
+                self._options, seed=seed, card=card_of(self._options.card.slug, seed), blind=False, taken_up=None
+            )
+            self._plan = self._new_plan()
+            self._older_batch = None
+            self._failure = ""
+        self._task = asyncio.current_task()
+        self._ended.clear()
+        self._shift = self._new_shift()
+        self._began_s = time.monotonic()
+        self.view = NO_DRILL
+        asked = self._options
+        try:
+            if asked.taken_up is not None:
+                await asyncio.to_thread(self._shift.go_on, asked.taken_up)
+                self._began_s -= asked.taken_up.log.lasted_s
+            with kept_meanwhile(
+                asked.kept, self._shift, asked.card, blind=asked.blind, before=asked.taken_up
+            ) as self._file:
+                async with seats_at(self._shift, asked.card, self._plan) as seats:
+                    log = await self._play_shift()
+                    seats.end(f"drill finished; root cause: {self._plan.right}")
+        except* FaultlineError as errors:
+            self._failure = str(_first_error(errors))
+            self._file = None
+        else:
+            self.last = await asyncio.to_thread(score_and_save, log, asked.card, asked.kept, blind=asked.blind)
+            self.view = replace(self._current_view(), debrief=await asyncio.to_thread(self._build_debrief, self.last))
+        finally:
+            if self.view.debrief is None:
+                self._failure = self._failure or "interrupted"
+            self._ended.set()
+            self._update_view()
+
+    def _build_debrief(self, drill: Saved) -> Debrief:
+        slug = self._options.card.slug
+        warnings: list[str] = []
+        measured = known(self._options.effects, slug, warnings.append) if slug != LAB else None
+        return replace(debrief_view(drill, self._options.card, measured), warnings=tuple(warnings))
+
+    async def _play_shift(self) -> Log:
+        """The shift, with a look at it every now and then."""
+        async with asyncio.TaskGroup() as tasks:
+            looking = tasks.create_task(self._report_progress())
+            try:
+                return await self._shift.play()
+            finally:
+                looking.cancel()
+
+    async def _report_progress(self) -> None:
+        while True:
+            self._update_view()
+            await asyncio.sleep(REPORT_PERIOD_S)
+
+    async def close(self, *, rests: bool = False) -> None:
+        """End what runs, and wait until nothing of it is left. `rests`: but its file, with which somebody can go on."""
+        if self._task is not None and not self._ended.is_set():
+            if not self._task.cancelling():  # the dashboard may have done so
+                self._task.cancel()
+            await self._ended.wait()
+        if self._file is not None and not rests:
+            self._file.unlink(missing_ok=True)
+
+    # ---- what is done -----------------------------------------------------------------------------------------------
+
+    def give(self, line: str) -> str:
+        """A deed, in the words of the line mode; returns what came of it, if that can be said. Raises `UsageError`."""
+        if self._ended.is_set():
+            raise UsageError("the drill has ended")
+        result = self._shift.do(read_deed(line, self._options.card, self._plan.choices))
+        self._update_view()
+        return result
+
+    def offers(self, text: str) -> tuple[str, ...]:
+        processes = dict.fromkeys(file.partition("/")[2] for file in self._shift.files)
+        return offers(text, self._options.card, self._plan, tuple(processes), self._shift.files)
+
+    def explained(self, text: str) -> tuple[str, ...]:
+        return explained(text, self._options.card, self._plan)
+
+    async def read(self, batch: int) -> None:
+        """The lines of an older batch, from its files."""
+        played = next((one for one in reversed(self._shift.batches) if one.number == batch), None)
+        if played is not None:
+            seen = await asyncio.to_thread(self._shift.earlier, played)
+            self._older_batch = replace(_batch_view(played), seen=seen)
+            self._update_view()
+
+    def write_post_mortem(self) -> str:
+        """Into the present folder; returns its name. Raises `OSError`, also where it was written before: somebody may have gone on."""
+        assert self.last is not None, "a debrief is of a drill that is over"
+        name = f"postmortem-{self._options.card.slug}-{time.strftime('%Y%m%d-%H%M', time.localtime(self.last.at_s))}.md"
+        with Path(name).open("x", encoding="utf-8") as file:
+            file.write(postmortem(self.last, self._options.card))
+        return name
+
+    # ---- what is seen -----------------------------------------------------------------------------------------------
+
+    def _update_view(self) -> None:
+        if self.view.debrief is None:
+            self.view = self._current_view()
+        self.changed(self.view)
+
+    def _current_view(self) -> DrillView:
+        shift = self._shift
+        card = self._options.card
+        now_s = time.monotonic() - self._began_s
+        beat_s = LEVELS[self._plan.level].beat_s * self._options.scale
+        last = {done.deed.verb: done.deed.what for done in shift.deeds}
+        levers = (toggle for toggle in card.toggle if not toggle.staged)
+        struck = [batch for batch in shift.batches if batch.struck and not batch.strained]
+        return DrillView(
+            task=card.seed.task,
+            level=self._plan.level,
+            beat_s=beat_s,
+            batches_max=len(self._plan.batches),
+            now_s=now_s,
+            next_s=max(0.0, shift.now_began_s + beat_s - time.monotonic()),
+            batches=self._batches(),
+            earlier=self._older_batch,
+            pages=tuple(Page(alert.at_s, alert.name, alert.says, self._batch_at(alert.at_s)) for alert in shift.alerts),
+            hints=self._hints(),
+            hint_costs=HINT_COSTS,
+            held=shift.held,
+            taken_s=next((done.at_s for done in shift.deeds if done.deed.verb == "take"), None),
+            levers=tuple(
+                ServiceSetting(one.name, one.help, shift.toggles[one.name], one.values, one.hot) for one in levers
+            ),
+            answers=self._plan.answers,
+            diagnosed=self._diagnosed(),
+            words=last.get("note", ""),
+            pinned=tuple(dict.fromkeys(done.deed.what for done in shift.deeds if done.deed.verb == "pin")),
+            changes=shift.changes,
+            recovered=recovered_since(struck) is not None,
+            declared=shift.declared_over,
+            compares=shift.needs_comparison,
+            measuring=shift.measuring,
+            lost=self._failure,
+        )
+
+    def _diagnosed(self) -> int | None:
+        last = last_diagnosis(self._shift.deeds)
+        given = last.deed.answer_id if last is not None else None
+        return next((place for place, choice in enumerate(self._plan.choices) if choice.id == given), None)
+
+    def _hints(self) -> tuple[Hint, ...]:
+        """An instructor's, and those that were asked for."""
+        found = [
+            (remark.at_s, Hint(remark.text, "instructor")) for remark in self._shift.remarks if remark.kind == "hint"
+        ]
+        found += [(done.at_s, Hint(done.deed.what)) for done in self._shift.deeds if done.deed.verb == "hint"]
+        return tuple(hint for _, hint in sorted(found, key=lambda one: one[0]))
+
+    def _batches(self) -> tuple[Batch, ...]:
+        shift = self._shift
+        found = [
+            replace(_batch_view(played), seen=seen) for played, seen in zip(shift.batches, shift.seen, strict=True)
+        ]
+        if (at_work := shift.at_work) is not None and shift.now is not None:
+            found.append(Batch(shift.now.number, "work", began_s=shift.now_began_s - self._began_s, seen=at_work))
+        return tuple(found)
+
+    def _batch_at(self, at_s: float) -> int:
+        """Which batch was at work."""
+        over = next((batch.number for batch in self._shift.batches if batch.began_s <= at_s <= batch.ended_s), 0)
+        return over or (self._shift.now.number if self._shift.now is not None else 0)
+
+
+def _batch_view(played: Played) -> Batch:
+    state = "strained" if played.strained else "clean" if played.clean else "harmed"
+    return Batch(played.number, state, played.violations, played.began_s, served=played.served)
+
+
+def _first_error(group: BaseExceptionGroup[FaultlineError]) -> BaseException:
+    first: BaseException = group
+    while isinstance(first, BaseExceptionGroup):
+        first = first.exceptions[0]
+    return first

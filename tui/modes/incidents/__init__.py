@@ -1,0 +1,1 @@
+"""The incidents mode: the incident catalog, and the broken and fixed runs of one incident."""

@@ -1,0 +1,81 @@
+"""The list of incidents by family, with the last verdicts of those that are built.
+
+Law 1: a run that came to no verdict does not hide the last one that was given: both stand there.
+Law 2: the one that runs now is marked, wherever the cursor is.
+"""
+
+from __future__ import annotations
+
+from tui.modes.incidents.panes.run_status import NAMES, VERDICT_STYLES
+from tui.modes.incidents.view import SIDES, IncidentView, Listed
+from tui.state import Row, Span, UiState
+from tui.widgets.drawing.spans import fit, pad, window_around
+
+NAME_CELLS = 30
+VERDICT_CELLS = 15  # "VACUOUS, ERROR"
+
+
+def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
+    """A heading, then families and their incidents, the chosen one always among those that are shown."""
+    if not view.listed:
+        return fit([[(" loading incidents", "dim")]], width, height)
+    lines, place = _lines(view, ui, width)
+    room = max(0, height - 1)
+    shown = window_around(len(lines), place, room)
+    return fit([_heading(width), *(lines[i] for i in shown)], width, height, ascii=ui.ascii)
+
+
+def _heading(width: int) -> list[Span]:
+    spans: list[Span] = [("    incident", "axis")]
+    if width >= NAME_CELLS + 2 * VERDICT_CELLS:
+        for i, side in enumerate(SIDES):
+            pad(spans, NAME_CELLS + i * VERDICT_CELLS)
+            spans.append((NAMES[side].lower(), "axis"))
+    return spans
+
+
+def _lines(view: IncidentView, ui: UiState, width: int) -> tuple[list[list[Span]], int]:
+    lines: list[list[Span]] = []
+    family = ""
+    place = 0
+    now = view.running
+    for listed in view.listed:
+        if listed.family != family:
+            family = listed.family
+            lines.append([(f" {family}", "heading")])
+        chosen = listed.slug == ui.slug
+        if chosen:
+            place = len(lines)
+        running = _state_by_side(now) if now is not None and now.slug == listed.slug else {}
+        lines.append(_line(listed, width, running, chosen=chosen))
+    return lines, place
+
+
+def _state_by_side(now: IncidentView) -> dict[str, str]:
+    asking = {side for side, run in now.runs.items() if run.asks}
+    return {
+        side: "needs input" if side in asking else "running" if side in now.going else "queued"
+        for side in (*now.going, *now.waiting)
+    }
+
+
+def _line(listed: Listed, width: int, running: dict[str, str], *, chosen: bool) -> list[Span]:
+    over = "+cursor" if chosen else ""
+    mark = ("▸", "cursor") if chosen else ("▶", "accent") if running else (" ", "")
+    spans: list[Span] = [mark, (f"{listed.n:02} ", f"axis{over}")]
+    spans.append((listed.slug, f"{'title' if listed.built else 'dim'}{over}"))
+    if width < NAME_CELLS + 2 * VERDICT_CELLS:
+        return spans
+    if not listed.built:
+        pad(spans, NAME_CELLS)
+        return [*spans, ("invalid spec", "bad") if listed.wrong else ("not implemented", "faint")]
+    for i, side in enumerate(SIDES):
+        pad(spans, NAME_CELLS + i * VERDICT_CELLS)
+        if side in running:
+            spans.append((running[side], "accent"))
+            continue
+        verdict = listed.last.get(side, "")
+        spans.append((verdict or "–", VERDICT_STYLES.get(verdict, "faint")))
+        if side in listed.errors and verdict != "ERROR":
+            spans.append((", ERROR", VERDICT_STYLES["ERROR"]))  # what came after it was no run
+    return spans

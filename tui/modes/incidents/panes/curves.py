@@ -1,0 +1,126 @@
+"""Values of a run over its time, as high as there is room: what rises slowly and falls at once is seen at one look.
+
+Law 1: both sides have one scale of time and of height, so that the curves can be compared.
+Law 2: a value stands until the next one; where several fall into one cell, the greatest is shown: a peak is not lost.
+Law 3: what may fall below zero has a line at zero, and hangs from it: as high and as deep in one measure, as far as rows allow.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import accumulate, groupby
+
+from scenarios.card.view import Curve, holds
+from scenarios.watch.run_view import Cell, RunView
+from tui.state import Span
+from tui.widgets.drawing.glyphs import BARS, BARS_ASCII
+from tui.widgets.drawing.spans import duration
+
+ROWS_MAX = 8
+ROWS_LEAST = 2  # a title, and one row of the curve
+# From the top of a cell down: nothing but the line at zero, half of the cell, all of it.
+HANGING = "▔▀█"
+HANGING_ASCII = "-*#"
+
+
+def rows_of(run: RunView, both: Sequence[RunView], width: int, room: int, *, ascii: bool) -> list[list[Span]]:
+    """All curves of a run below one another, or as many as there is room for."""
+    curves = run.view.curve
+    shown = curves[: room // (ROWS_LEAST + any(curve.depth for curve in curves))]
+    if not shown or not run.went_ns:
+        return []
+    height = min(ROWS_MAX, room // len(shown) - 1)
+    length_ns = max((one.ended_ns or one.now_ns) - one.went_ns for one in both if one.went_ns)
+    own_us = ((run.ended_ns or run.now_ns) - run.went_ns) // 1_000
+    lines: list[list[Span]] = []
+    for curve, told in zip(shown, run.curves, strict=False):
+        cells = _running_totals(told) if curve.show == "count" else told
+        lines.append([(f" {curve.title} ", "axis"), _range_of_values(curve, cells), (f" in {duration(own_us)}", "dim")])
+        lines += _curve_rows(curve, _values_by_cell(run, cells, width - 2, length_ns), height, ascii=ascii)
+    return lines
+
+
+def _range_of_values(curve: Curve, cells: Sequence[Cell]) -> Span:
+    """The highest value; of what may fall below zero also the newest one."""
+    values = [cell.value for cell in cells] or [0]
+    if curve.depth:
+        return f"peak {max(values):g}, last {values[-1]:g}{_sign(curve, values[-1])}", _style(curve, values[-1])
+    return f"peak {max(values):g}{_sign(curve, max(values))}", _style(curve, max(values))
+
+
+def _running_totals(cells: Sequence[Cell]) -> tuple[Cell, ...]:
+    return tuple(
+        Cell(total, cell.at_ns) for total, cell in zip(accumulate(cell.value for cell in cells), cells, strict=True)
+    )
+
+
+def _sign(curve: Curve, value: float) -> str:
+    """Where there is no colour."""
+    return " ✖" if holds(curve.bad, value) else ""
+
+
+def _style(curve: Curve, value: float) -> str:
+    return "bad" if holds(curve.bad, value) else "accent"
+
+
+def _values_by_cell(run: RunView, cells: Sequence[Cell], width: int, length_ns: int) -> list[float]:
+    """Law 2. A run that is shorter than the other, or goes on, leaves the rest of the width blank."""
+    now_ns = run.ended_ns or run.now_ns
+    cell_ns = max(1, length_ns // max(1, width))
+    values = list[float]()
+    last = 0.0
+    at = 0
+    for begin_ns in range(run.went_ns, now_ns, cell_ns):
+        here = list[float]()
+        while at < len(cells) and cells[at].at_ns < begin_ns + cell_ns:
+            here.append(float(cells[at].value))
+            at += 1
+        values.append(max(here, default=last))
+        last = here[-1] if here else last
+    return values[:width]
+
+
+def _curve_rows(curve: Curve, values: Sequence[float], height: int, *, ascii: bool) -> list[list[Span]]:
+    """From the top row down."""
+    bars, hanging = (BARS_ASCII, HANGING_ASCII) if ascii else (BARS, HANGING)
+    below = min(height - 1, max(1, round(height * curve.depth / (curve.full + curve.depth)))) if curve.depth else 0
+    above = height - below
+    eighths = [min(8 * above, max(1 if value > 0 else 0, round(8 * above * value / curve.full))) for value in values]
+    lines = [
+        _row(
+            [
+                (bars[min(8, max(0, high - 8 * row))], _style(curve, value))
+                for high, value in zip(eighths, values, strict=True)
+            ]
+        )
+        for row in range(above - 1, -1, -1)
+    ]
+    halves = (
+        [min(2 * below, max(1, round(2 * below * -value / curve.depth))) if value < 0 else 0 for value in values]
+        if below
+        else []
+    )
+    for row in range(below):
+        signs = [hanging[min(2, max(0, deep - 2 * row))] if deep > 2 * row or not row else " " for deep in halves]
+        cells = [
+            (sign, _style(curve, value) if value < 0 else "dim") for sign, value in zip(signs, values, strict=True)
+        ]
+        lines.append(_row(_with_error_signs(cells)))
+    return lines
+
+
+def _with_error_signs(cells: Sequence[Span]) -> list[Span]:
+    """Where something goes wrong, a sign says so: not its colour alone."""
+    before = ["", *(style for _, style in cells)]
+    return [
+        ("✖" if style == "bad" != last and sign != " " else sign, style)
+        for (sign, style), last in zip(cells, before, strict=False)
+    ]
+
+
+def _row(cells: Sequence[Span]) -> list[Span]:
+    """Neighbours of one style are one span."""
+    return [
+        (" ", ""),
+        *(("".join(sign for sign, _ in group), style) for style, group in groupby(cells, key=lambda cell: cell[1])),
+    ]

@@ -1,0 +1,198 @@
+"""The faults of a run in a few words: "paused w1 for 2.5 s, inside the window".
+
+Law 1: what is alike is said once, with whom it struck; of a cut the smaller side is named.
+Law 2: of faults that come together the one that the card has first matters most: the others only add to it.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Sequence
+from typing import Literal, NamedTuple
+
+from scenarios.card.faults import ON_ANSWERS, ON_LINKS
+from scenarios.records.outcome import fault_name
+from scenarios.watch.run_view import FaultSeen, RunView, position_to_window, window_position
+from tui.modes.incidents.panes.run_status import whom
+from tui.widgets.drawing.spans import listed
+
+PAST_TENSE = {
+    "pause": "paused",
+    "kill": "killed",
+    "term": "terminated",
+    "restart": "restarted",
+    "delay": "delayed",
+    "skew": "skewed the clock of",
+    "cut": "partitioned",
+    "slow": "added latency to",
+    "loss": "dropped messages on",
+    "reset": "reset connections on",
+    "drop_response": "dropped",
+    "hold_response": "delayed",
+}
+# The same while it lasts, of one and of several.
+NOW = {
+    "pause": ("is paused", "are paused"),
+    "kill": ("is down", "are down"),
+    "term": ("is down", "are down"),
+    "delay": ("delays requests", "delay requests"),
+    "skew": ("has a skewed clock", "have skewed clocks"),
+    "cut": ("is partitioned", "are partitioned"),
+    "slow": ("has added latency", "have added latency"),
+    "loss": ("drops messages", "drop messages"),
+    "reset": ("has its connections reset", "have their connections reset"),
+}
+ENDS = ("kill", "term")  # whoever comes back is another process
+SHORT = {"drop_response": "drop", "hold_response": "hold"}
+NAMES_MAX = 3
+LEADER = ".leader"
+TOGETHER_NS = 100_000_000
+RACK = re.compile(r"\w+\.r(\d+)")
+_NUMBERED_NAME = re.compile(r"(\D+)(\d+)")
+
+
+class Target(NamedTuple):
+    """What a fault affects. `names`: the isolated nodes, the process or role, or the two ends of the links."""
+
+    kind: Literal["isolated", "all_links", "responses", "between", "one_way", "process"]
+    names: tuple[str, ...] = ()
+
+
+def faults_in_words(run: RunView, *, position: bool = True, length: bool = True) -> list[str]:
+    """Describe each kind of fault once, in the order of landing, omitting a fault that lies within a longer one of its kind.
+
+    `position` and `length` select whether the position in the window and the duration are included.
+    """
+    alike: dict[tuple[str, bool, str], list[FaultSeen]] = {}
+    for fault in _as_they_came(run.faults):
+        if any(_is_within(fault, other) for other in run.faults):
+            continue
+        landed = window_position(run, fault)
+        inside = landed is not None and landed.relation == "inside"
+        alike.setdefault((fault.do, inside, f"{fault.ms / 1_000:g} s" if fault.ms else ""), []).append(fault)
+    texts = []
+    for (do, inside, time), faults in alike.items():
+        when = f", {position_to_window(run, faults[0])}" if inside and position else ""
+        if time and length:
+            when = f"{when}, restarted after {time}" if do in ENDS else f" for {time}{when}"
+        targets = _counted_names([fault_targets_in_words(run, fault) for fault in faults])
+        texts.append(f"{PAST_TENSE.get(do, do)} {targets}{when}")
+    return texts
+
+
+def _as_they_came(faults: Sequence[FaultSeen]) -> list[FaultSeen]:
+    """Law 2."""
+    together: list[list[FaultSeen]] = []
+    for fault in faults:
+        if together and fault.landed_ns - together[-1][0].landed_ns <= TOGETHER_NS:
+            together[-1].append(fault)
+        else:
+            together.append([fault])
+    return [fault for some in together for fault in sorted(some, key=lambda fault: fault.step)]
+
+
+def _is_within(fault: FaultSeen, other: FaultSeen) -> bool:
+    """Whether the other one did the same to the same at that time, and for longer: "slow" at the beginning of a bad time of all links."""
+    same = (fault.do, fault.target) == (other.do, other.target) and fault.do in ON_LINKS
+    return same and other.landed_ns <= fault.landed_ns and 0 < fault.ended_ns < other.ended_ns
+
+
+def standing_now(run: RunView, fault: FaultSeen) -> str:
+    """What a fault is while it lasts: "w1 is paused", "all links have added latency"."""
+    target = target_of(run, fault)
+    one, several = NOW.get(fault.do, (f"has {fault.do}", f"have {fault.do}"))
+    if target.kind == "isolated":
+        return f"{listed(target.names, NAMES_MAX)} {several if len(target.names) > 1 else one}"
+    return f"{fault_targets_in_words(run, fault)} {several if target.kind in ('all_links', 'between') else one}"
+
+
+def fault_as_order(run: RunView, fault: FaultSeen, *, compact: bool = False) -> str:
+    """Describe a fault as a command: "pause w1", "latency all links", "drop checkout>payd". `compact` shortens a list of nodes."""
+    target = target_of(run, fault)
+    if target.kind == "between":
+        affected = " | ".join(target.names)
+    elif target.kind == "isolated" and compact:
+        affected = _compact_names(target.names)
+    elif " | " in fault.target:
+        affected = fault_targets_in_words(run, fault)
+    else:
+        affected = whom(run, fault).replace(" > ", ">")
+    return f"{short_fault_name(fault.do)} {affected}"
+
+
+def short_fault_name(do: str) -> str:
+    return SHORT.get(do, fault_name(do))
+
+
+def _compact_names(names: Sequence[str]) -> str:
+    if len(names) <= NAMES_MAX:
+        return ",".join(names)
+    return f"{','.join(names[: NAMES_MAX - 1])} +{len(names) - NAMES_MAX + 1}"
+
+
+def texts_that_fit(said: Sequence[str], room: int) -> str:
+    """As many of them as there is room for, and how many more there are."""
+    for kept in range(len(said), 0, -1):
+        more = f"; and {len(said) - kept} more" if kept < len(said) else ""
+        if len(text := "; ".join(said[:kept]) + more) <= room:
+            return text
+    return said[0] if said else ""
+
+
+def target_of(run: RunView, fault: FaultSeen) -> Target:
+    """Classify the target of a fault. Of a partition into two sides, the smaller side counts as isolated."""
+    target = whom(run, fault)
+    sides = [side.split() for side in target.split(" | ")]
+    if len(sides) == 2 and fault.do == "cut":
+        smaller = min(sides, key=len)
+        return Target("isolated", tuple(smaller))
+    if len(sides) > 2:
+        return Target("all_links")
+    caller, _, called = target.partition(" > ")
+    if fault.do in ON_ANSWERS:
+        return Target("responses", (caller, called))
+    if len(sides) > 1:
+        return Target("between", tuple(map(_side_in_words, sides)))
+    if fault.do in ON_LINKS and called:
+        return Target("one_way", (caller, called))
+    return Target("process", (target,))
+
+
+def fault_targets_in_words(run: RunView, fault: FaultSeen) -> str:
+    """Describe the target: "w1", "the leader of kv", the smaller side of a partition, "all links"."""
+    kind, names = target_of(run, fault)
+    match kind:
+        case "isolated":
+            return listed(names, NAMES_MAX)
+        case "all_links":
+            return "all links"
+        case "responses":
+            return f"{fault.hits or 'the'} responses from {names[1]} to {names[0]}"
+        case "between":
+            return f"links between {names[0]} and {names[1]}"
+        case "one_way":
+            return f"the link from {names[0]} to {names[1]}"
+        case "process":
+            return role_in_words(names[0])
+
+
+def _side_in_words(names: Sequence[str]) -> str:
+    """`db4 db5 db6` is "db4–6": each side is told from the other, and has room in a lane."""
+    found = [_NUMBERED_NAME.fullmatch(name) for name in names]
+    numbers = [int(one[2]) for one in found if one is not None]
+    in_a_row = len(numbers) == len(names) > 1 and numbers == list(range(numbers[0], numbers[0] + len(names)))
+    if in_a_row and len({one[1] for one in found if one is not None}) == 1:
+        return f"{names[0]}–{numbers[-1]}"
+    return ",".join(names) if len(names) <= NAMES_MAX else f"{names[0]} +{len(names) - 1}"
+
+
+def role_in_words(name: str) -> str:
+    """`kv.leader` is "the leader of kv", and `db.r3` "rack 3"; a process has its name."""
+    if rack := RACK.fullmatch(name):
+        return f"rack {rack[1]}"
+    return f"the leader of {name.removesuffix(LEADER)}" if name.endswith(LEADER) else name
+
+
+def _counted_names(names: list[str]) -> str:
+    return listed([f"{name} ×{times}" if times > 1 else name for name, times in Counter(names).items()], NAMES_MAX)

@@ -1,0 +1,12 @@
+"""The canonical run's own picture."""
+
+from __future__ import annotations
+
+from tui.modes.incidents.panes.run_panel import rows_of
+from tui.modes.incidents.view import IncidentView
+from tui.state import Row, UiState
+
+
+def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
+    """See `picture`."""
+    return rows_of(view, "canonical", ui, width, height)

@@ -1,0 +1,129 @@
+"""What a run by hand asks while it stands still: who stands where, what happened then, and which key answers what.
+
+Law 1: two rows, whole at every width: what finds no room there stands among the keys below.
+"""
+
+from __future__ import annotations
+
+import re
+
+from msgspec.structs import replace
+
+from scenarios.card.faults import ON_LINKS
+from scenarios.watch.run_view import AskedFault, FaultSeen, RunView
+from tui.modes.incidents.panes.fault_text import (
+    ENDS,
+    PAST_TENSE,
+    fault_targets_in_words,
+    faults_in_words,
+    role_in_words,
+)
+from tui.modes.incidents.view import IncidentView
+from tui.state import Row
+from tui.widgets.drawing.spans import count, width_of, wrapped
+
+# The verb that offers each fault: "enter: pause w1 for 2.5 s".
+PROCESS_FAULT_WORDS = {
+    "pause": "pause",
+    "kill": "kill",
+    "term": "terminate",
+    "restart": "restart",
+    "delay": "delay",
+    "skew": "skew the clock of",
+}
+LINK_FAULT_WORDS = {
+    "cut": "partition",
+    "slow": "add latency to",
+    "loss": "drop messages on",
+    "reset": "reset connections on",
+    "drop_response": "drop",
+    "hold_response": "delay",
+}
+DONE_MAX = 2
+ON_PROCESSES = ("pause", "kill", "term")
+
+
+def rows(view: IncidentView, run: RunView, width: int) -> list[Row]:
+    """The question, and its answers."""
+    first = run.asks[0]
+    on_links = first.do in ON_LINKS
+    whom = "the network" if on_links else role_in_words(first.target)
+    asked = "Inject a network fault?" if on_links else f"Inject a fault into {whom}?"
+    window = _window_description(view, run, first.target)
+    where = window or f"The original fault hit {whom} here"
+    why = first.why.removesuffix(".")
+    reasons = [
+        said for said in (why.replace(": ", "; "), re.split("[:;.] ", why)[0]) if said
+    ]  # a colon stands before it
+    moment = (f"{where}. The run and its clocks are frozen. {asked}", f"{where}. {asked}")
+    in_short = tuple(f"Original fault: {said}. Inject it?" for said in reasons)
+    if not window:
+        questions = (*(f"{where}: {said}. {asked}" for said in reasons), *in_short, *moment)
+    else:  # the card's window says what this moment is
+        questions = (*moment, *in_short)
+    setting, late = view.set_late(run)
+    if late:
+        questions = (
+            f"{setting} is set, but {late}. {asked}",
+            f"{setting} is set, but {late}. Inject a fault?",
+            *questions,
+        )
+    questions = (*questions, f"{where}. Inject a fault?", f"The run is frozen. {asked}")
+    happened = offered_fault(run)
+    each = _each(run)
+    by_hand = " · g: pause 1–9 s · x: kill" if first.do in ON_PROCESSES else ""
+    in_words = ", g to pause 1–9 s, x to kill" if by_hand else ""
+    answers = (
+        f"Press enter to {each} (original fault){in_words}, : for a command, or space to skip.",
+        f"enter: {each} (original){by_hand} · space: skip",
+        f"enter: {each} (original) · space: skip",
+        f"enter: {each} · space: skip",
+        f"enter: {happened} (original){by_hand} · space: skip",
+        f"enter: {happened} · space: skip",
+        "enter: original fault · space: skip",
+    )
+    return [_longest_that_fits(questions, width, "warn"), _longest_that_fits(answers, width, "text")]
+
+
+def offered_fault(run: RunView) -> str:
+    """Describe the first offered fault, such as "pause w1 for 2.5 s", and count the others."""
+    more = len(run.asks) - 1
+    return _fault_in_words(run, run.asks[0]) + (f" (and {more} more)" if more else "")
+
+
+def _each(run: RunView) -> str:
+    """Describe all offered faults: "partition kv5 for 10 s, and kill kv1"."""
+    return ", and ".join(dict.fromkeys(_fault_in_words(run, ask) for ask in run.asks))
+
+
+def _fault_in_words(run: RunView, ask: AskedFault) -> str:
+    length = f"{', restart after' if ask.do in ENDS else ' for'} {ask.ms / 1_000:g} s" if ask.ms else ""
+    if ask.do in LINK_FAULT_WORDS:
+        target = fault_targets_in_words(run, FaultSeen(0, ask.do, ask.target, "", ask.ms, 0))
+        return f"{LINK_FAULT_WORDS[ask.do]} {target}{length}"
+    return f"{PROCESS_FAULT_WORDS[ask.do]} {role_in_words(ask.target)}{length}"
+
+
+def done(run: RunView) -> str:
+    """ "You paused w1 for 2.5 s, inside the window"; "" where nobody was asked, or something else was done than faults and settings."""
+    faults = tuple(fault for fault in run.faults if fault.do != "set")
+    if not (run.answers and faults) or any(fault.do not in PAST_TENSE for fault in faults):
+        return ""
+    told = faults_in_words(replace(run, faults=faults))
+    more = [f"injected {count(len(told) - DONE_MAX, 'more fault')}"] if len(told) > DONE_MAX else []
+    said = [*told[:DONE_MAX], *more]
+    return f"You {', and '.join(part for part in (', '.join(said[:-1]), said[-1]) if part)}"
+
+
+def _window_description(view: IncidentView, run: RunView, target: str) -> str:
+    """Return the spec's description of the window if it concerns `target`, else ""."""
+    window = run.opened.window if run.opened is not None else None
+    if window is not None and window.process == target and view.card is not None:
+        what = view.card.window
+        return what if what.split()[0] in run.processes else what[0].upper() + what[1:]
+    return ""
+
+
+def _longest_that_fits(texts: tuple[str, ...], width: int, style: str) -> Row:
+    text = next((text for text in texts if width_of([(text, "")]) + 2 <= width), texts[-1])
+    return wrapped(text, width - 1, style, " ", lines_max=1)[0]

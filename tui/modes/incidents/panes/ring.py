@@ -1,0 +1,115 @@
+"""Servers on the ring that they share: each with the keys before it, who has another's keys, and inside what has become of whom.
+
+Law 1: the figures on the ring name who owns the keys there now: whoever comes next where their own server is out.
+Law 2: a server is out of the ring while the first column says something of it. The second one counts the rows that it was sent.
+"""
+
+from __future__ import annotations
+
+import math
+
+from scenarios.watch.run_view import ProcessSeen, RunView
+from tui.modes.incidents.panes.run_status import sign_of
+from tui.modes.incidents.panes.servers import current_activity, server_label, values_of_server
+from tui.state import Span, UiState
+from tui.widgets.drawing.canvas import Canvas, Place
+from tui.widgets.drawing.spans import width_of
+
+WIDTH_LEAST = 44
+HEIGHT_LEAST = 6
+LABEL_CELLS = 10  # "●db3 +1200"
+BETWEEN = " · "
+STEPS = 720  # more than there are cells on any ring
+
+
+def rows(run: RunView, ui: UiState, width: int, height: int) -> list[list[Span]]:
+    """For a room of at least `WIDTH_LEAST` × `HEIGHT_LEAST`."""
+    canvas = Canvas(width, height)
+    servers = run.view.ring
+    middle_x = (width - 1) / 2
+    middle_y = (height - 1) / 2
+    radius_x = width / 2 - LABEL_CELLS - 1
+    radius_y = middle_y
+
+    def place(turn: float) -> Place:
+        """Of a share of the way round, from the top and clockwise."""
+        angle = 2 * math.pi * turn - math.pi / 2
+        return round(middle_x + radius_x * math.cos(angle)), round(middle_y + radius_y * math.sin(angle))
+
+    for (x, y), step in _thin_line([(place(step / STEPS), step) for step in range(STEPS)]):
+        natural = math.ceil(step * len(servers) / STEPS) % len(servers)
+        owner = _owner(run, natural)
+        canvas.put(x, y, servers[owner][-1], "dim" if owner == natural else "warn")
+    for number, name in enumerate(servers):
+        _draw_server(run, ui, canvas, name, place(number / len(servers)))
+    _draw_texts_inside(run, ui, canvas, round(2 * radius_x * 0.8) - 1)
+    return [list(row) for row in canvas.rows()]
+
+
+def _thin_line(steps: list[tuple[Place, int]]) -> list[tuple[Place, int]]:
+    """Each cell once, and none that only fills a corner between its neighbours."""
+    line: list[tuple[Place, int]] = []
+    for place, step in steps:
+        if line and line[-1][0] == place:
+            continue
+        if len(line) > 1 and max(abs(place[0] - line[-2][0][0]), abs(place[1] - line[-2][0][1])) == 1:
+            line.pop()
+        line.append((place, step))
+    return line
+
+
+def _owner(run: RunView, natural: int) -> int:
+    """Law 1. If all are out, nobody has taken it."""
+    servers = run.view.ring
+    after = [(natural + turn) % len(servers) for turn in range(len(servers))]
+    return next((number for number in after if not _is_out(run, servers[number])), natural)
+
+
+def _is_out(run: RunView, name: str) -> bool:
+    """Law 2."""
+    cell = run.rows.get(name, {}).get(0)
+    return cell is not None and bool(cell.value)
+
+
+def _draw_server(run: RunView, ui: UiState, canvas: Canvas, name: str, place: tuple[int, int]) -> None:
+    """Its sign on the ring; the name outside, and the rows that it was sent."""
+    x, y = place
+    sign, style = sign_of(run.processes.get(name, ProcessSeen(name)), run, ascii=ui.ascii)
+    sent = run.rows.get(name, {}).get(1)
+    gained = f" +{sent.value} " if sent is not None else ""
+    left = x < canvas.width // 2 - 1
+    canvas.put(x, y, sign, style)
+    canvas.put(
+        x - len(name) - 1 if left else x + len(name) + 1, y, " ", ""
+    )  # else a figure of the ring reads as one of its name
+    canvas.put(x - len(name) if left else x + 1, y, name, "title+cursor" if name == ui.process else "title")
+    canvas.put(x - len(name) - len(gained) if left else x + len(name) + 1, y, gained, "warn")
+
+
+def _draw_texts_inside(run: RunView, ui: UiState, canvas: Canvas, width: int) -> None:
+    """Of whom there is something to tell, in the order of the ring. Where there is no room, the first ones are told in short."""
+    stories = [story for name in run.view.ring if (story := _text_of_server(run, ui, name, width))]
+    room = canvas.height - 4 if canvas.height > 7 else canvas.height - 2
+    while sum(map(len, stories)) > room and (long := next((story for story in stories if len(story) > 1), None)):
+        long.pop()
+    lines = [line for story in stories for line in story][-room:]
+    for number, spans in enumerate(lines):
+        x = (canvas.width - width) // 2 + 1
+        y = (canvas.height - len(lines) + 1) // 2 + number
+        for text, style in spans:
+            canvas.put(x, y, text, style)
+            x += len(text)
+
+
+def _text_of_server(run: RunView, ui: UiState, name: str, width: int) -> list[list[Span]]:
+    """In one line, or folded under its name."""
+    parts = values_of_server(run, name, first=2)
+    if not parts and not current_activity(run, name)[0]:
+        return []
+    lines = [server_label(run, name, ui)]
+    for part in parts:
+        if width_of(lines[-1]) + len(BETWEEN) + width_of(part) > width:
+            lines.append([(" " * (2 + len(name)), ""), *part])
+        else:
+            lines[-1] += [(BETWEEN if len(lines[-1]) > 2 else " ", "dim"), *part]
+    return lines

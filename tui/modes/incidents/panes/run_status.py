@@ -1,0 +1,128 @@
+"""How a run of an incident stands, in words and signs that all its panes share.
+
+Law 1: while a run goes on there is no verdict: what is shown is that it runs, and for how long.
+"""
+
+from __future__ import annotations
+
+import re
+
+from scenarios.watch.run_view import FaultSeen, ProcessSeen, RunView
+from tui.modes.incidents.view import IncidentView
+from tui.state import Span
+from tui.widgets.drawing.node_glyphs import SHAPES
+from tui.widgets.drawing.spans import count, grouped
+
+VERDICT_STYLES = {"FAIL": "bad", "PASS": "good", "VACUOUS": "warn", "ERROR": "bad"}
+PHASES = {
+    "": "starting",
+    "servers": "starting servers",
+    "processes": "starting processes",
+    "waiting": "ready",
+    "ending": "checking records",
+}
+CHANGED = "*"  # behind the value of a toggle that is not the card's
+# How the sides are called on the screen.
+NAMES = {"broken": "BROKEN", "canonical": "FIXED"}
+_NUMBERED = re.compile(r"[a-z]+\d+")
+# state -> whose shape and style it borrows
+_NODE_STATE_SHOWN = {"waiting": "starting", "up": "follower", "paused": "paused", "gone": "dead", "left": "learner"}
+
+
+def run_state_text(view: IncidentView, side: str, verb: str = "running", *, compact: bool = False) -> Span:
+    """ "FAIL  10 violations", "running 9 of about 21 s", "not run yet" …"""
+    run = view.runs.get(side)
+    if side in view.waiting:
+        return "queued", "dim"
+    if run is None:
+        return ("starting", "dim") if side in view.going else ("not run yet", "dim")
+    if run.outcome is not None:
+        return _verdict_text(run)
+    if run.lost:
+        return "ended without a verdict", "bad"
+    if run.asks:
+        return f"FROZEN {run.stood_ns // 1_000_000_000} s", "warn"
+    return (
+        _progress_text(view, side, verb, compact=compact) if run.phase == "running" else PHASES[run.phase]
+    ), "accent"
+
+
+def _progress_text(view: IncidentView, side: str, verb: str = "running", *, compact: bool = False) -> str:
+    """Describe progress, "running 9 of about 21 s", against the previous run's duration or, failing that, the spec's limit."""
+    run = view.runs[side]
+    assert run.opened is not None
+    about = view.expected_s.get(side, 0.0)
+    if run.worked_s < about:
+        total = f"{'/~' if compact else ' of about '}{max(1.0, about):.0f}"
+    else:
+        total = f"{'/' if compact else ' of at most '}{run.opened.duration_s:.0f}"
+    return f"{verb} {run.worked_s:.0f}{total} s".lstrip()
+
+
+def short_run_state(view: IncidentView, side: str, verb: str = "running", *, compact: bool = False) -> Span:
+    """Describe a run's state in a few cells: "FAIL 10", "PASS". `verb` and `compact` are passed to `_progress_text`."""
+    said, style = run_state_text(view, side, verb, compact=compact)
+    run = view.runs.get(side)
+    if run is not None and run.outcome is not None:
+        found = run.outcome.violations.count
+        return f"{run.outcome.verdict}{f' {grouped(found)}' if found else ''}", style
+    return said, style
+
+
+def differing_toggles(view: IncidentView, side: str) -> list[tuple[str, str, str]]:
+    """(toggle, value, style) of those in which the sides differ, and of those that the shown run had otherwise than the card."""
+    now = view.shown_settings(side)
+    found: list[tuple[str, str, str]] = []
+    for toggle in view.toggles:
+        changed = now.get(toggle.name) != getattr(toggle, side)
+        if changed or toggle.broken != toggle.canonical:
+            found.append(
+                (toggle.name, f"{now.get(toggle.name, '')}{CHANGED if changed else ''}", "warn" if changed else "dim")
+            )
+    return found
+
+
+def _verdict_text(run: RunView) -> Span:
+    assert run.outcome is not None
+    verdict = run.outcome.verdict
+    said = f"{verdict}  {count(run.outcome.violations.count, 'violation')}" if verdict in ("FAIL", "PASS") else verdict
+    return said, VERDICT_STYLES[verdict]
+
+
+def elapsed_us(run: RunView) -> int:
+    """Since the workload began, until it ended or now."""
+    return int(run.worked_s * 1e6)
+
+
+def state_of(process: ProcessSeen, run: RunView) -> str:
+    """ "left" is a process that ended by itself, or with the run."""
+    if process.state != "gone":
+        return "left" if run.lost else process.state  # a run without a verdict has taken along whoever still worked
+    with_the_run = bool(run.ended_ns and process.spans and process.spans[-1].from_ns >= run.ended_ns)
+    return "left" if process.status >= 0 or with_the_run else "gone"
+
+
+def sign_of(process: ProcessSeen, run: RunView, *, ascii: bool) -> Span:
+    """Its shape."""
+    like = _NODE_STATE_SHOWN[state_of(process, run)]
+    shape, plain, _ = SHAPES[like]
+    return plain if ascii else shape, like
+
+
+def letter_of(process: ProcessSeen, run: RunView) -> str:
+    return {"waiting": "…", "up": "", "paused": "Z", "gone": "X", "left": "."}[state_of(process, run)]
+
+
+def proxied_processes(process: ProcessSeen) -> str:
+    """ "checkout and payd": the two whose link a proxy stands on; "" of all others."""
+    return " and ".join(process.between)
+
+
+def whom(run: RunView, fault: FaultSeen) -> str:
+    """To whom a fault is done, in the card's words; without members of a group that only runs with other toggles have."""
+    words = [word for word in fault.target.split() if word in run.processes or not _NUMBERED.fullmatch(word)]
+    return " ".join(words) if any(word in run.processes for word in words) else fault.target
+
+
+def changed_by_hand(run: RunView) -> bool:
+    return any(fault.step < 0 for fault in run.faults)

@@ -1,0 +1,104 @@
+"""Rows of many cells, each as a strip of shades: where a table is full, and where it is empty, is seen at one look.
+
+Law 1: all strips have one scale: one that is half as long has half as many cells.
+Law 2: where there are more cells than places, a place is the fullest of several cells; a marked cell has its place for itself.
+Law 3: a strip is folded over as many lines as there is room for, the same number in each row.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import groupby
+
+import msgspec
+
+from scenarios.card.view import Column, Strip, holds
+from scenarios.watch.differences import text_of
+from scenarios.watch.run_view import RunView
+from tui.modes.incidents.panes.values import sign_and_style
+from tui.state import Span
+from tui.widgets.drawing.spans import pad, width_of
+
+SHADES = "·░░░▒▒▒▓▓█"
+MARK = "◆"
+GAP = 2
+PLACES_LEAST = 8
+
+
+def rows(run: RunView, width: int, room: int) -> list[list[Span]]:
+    """A heading, and for each row its other columns with the strip beside them."""
+    known = sorted(run.rows, key=lambda name: (len(name), name))
+    hidden = len(known) - room + 2 if len(known) > room - 1 else 0
+    names = known[: max(0, len(known) - hidden)]
+    if not names:
+        return []
+    column = run.view.column[-1]
+    last = len(run.view.column) - 1
+    found = {name: _strip(run, name, last) for name in names}
+    texts = {name: [_text(run, name, i) for i in range(last)] for name in names}
+    starts = [1 + GAP + max(len(run.view.title), *map(len, names))]
+    for i in range(last):
+        starts.append(
+            starts[-1] + GAP + max(len(run.view.column[i].title), *(len(texts[name][i][0]) for name in names))
+        )
+    places = max(PLACES_LEAST, width - starts[-1] - 1)
+    longest = max([1, *(len(strip.levels) for strip in found.values())])
+    folds = min((room - 1 - (hidden > 0)) // len(names), -(-longest // places))
+    pooled = -(-longest // (places * folds))
+    places = -(-longest // (pooled * folds))  # the longest strip fills all its lines alike
+    lines = [_in_columns(starts, [(run.view.title, "axis"), *((one.title, "axis") for one in run.view.column)])]
+    if pooled > 1:
+        long = f", max of {pooled}"
+        short = f" 1:{pooled}"
+        lines[0].append((long if width_of(lines[0]) + len(long) <= width else short, "dim"))
+    for name in names:
+        cells = _strip_cells(column, found[name], pooled)
+        lines.append([*_in_columns(starts, [(name, ""), *texts[name], ("", "")]), *_merge_spans(cells[:places])])
+        lines += [
+            [(" " * starts[-1], ""), *_merge_spans(cells[at : at + places])]
+            for at in range(places, places * folds, places)
+        ]
+    return [*lines, [(f" … {hidden} more", "dim")]] if hidden else lines
+
+
+def _strip(run: RunView, name: str, i: int) -> Strip:
+    """An empty one where there is none."""
+    cell = run.rows.get(name, {}).get(i)
+    try:
+        return msgspec.convert(cell.value if cell is not None else {"levels": ""}, Strip)
+    except msgspec.ValidationError:
+        return Strip("")
+
+
+def _text(run: RunView, name: str, i: int) -> Span:
+    cell = run.rows.get(name, {}).get(i)
+    sign, style = sign_and_style(run, name, i)
+    return (f"{text_of(cell.value)} {sign}".rstrip(), style) if cell is not None else ("·", "faint")
+
+
+def _in_columns(starts: Sequence[int], spans: Sequence[Span]) -> list[Span]:
+    line: list[Span] = [(" ", ""), spans[0]]
+    for start, span in zip(starts, spans[1:], strict=True):
+        pad(line, start)
+        line.append(span)
+    return line
+
+
+def _strip_cells(column: Column, strip: Strip, pooled: int) -> list[Span]:
+    """Law 2."""
+    marked = {at // pooled for at in strip.marked}
+    used = len(strip.levels) if strip.used is None else strip.used
+    cells: list[Span] = []
+    for place, at in enumerate(range(0, len(strip.levels), pooled)):
+        level = max(strip.levels[at : at + pooled])
+        if place in marked:
+            cells.append((MARK, "marked+cursor"))
+        elif at >= used:
+            cells.append((SHADES[0], "faint"))
+        else:
+            cells.append((SHADES[int(level)], "bad" if holds(column.bad, level) else "accent"))
+    return cells
+
+
+def _merge_spans(cells: Sequence[Span]) -> list[Span]:
+    return [("".join(sign for sign, _ in group), style) for style, group in groupby(cells, key=lambda cell: cell[1])]

@@ -1,0 +1,125 @@
+"""What each of several editors shows, one below the other, and where their texts differ.
+
+Law 1: a character that some other editor does not have there is inverted. Differences are those of words first: a word that came in moves
+the rest along, and the rest is the same.
+Law 2: where there is no room for whole texts, all are shown from the line on in which they part: what stands below each other belongs
+together.
+"""
+
+from __future__ import annotations
+
+import re
+from difflib import SequenceMatcher
+from functools import lru_cache
+
+from scenarios.card.view import read_measure
+from scenarios.watch.differences import text_of
+from scenarios.watch.run_view import RunView
+from tui.modes.incidents.panes.run_status import sign_of
+from tui.state import Span, UiState
+from tui.widgets.drawing.spans import width_of
+
+WIDTH_LEAST, LINES_LEAST = 30, 2  # of an editor, its title included
+_WORD = re.compile(r"\S*\s*")
+Range = tuple[int, int]
+
+
+def rows(run: RunView, ui: UiState, width: int, room: int) -> list[list[Span]]:
+    """For room for `LINES_LEAST` lines of each."""
+    column = [column.title for column in run.view.column].index(run.view.texts)
+    cells = {name: run.rows[name].get(column) for name in run.processes if name in run.rows}
+    texts = {name: str(cell.value) for name, cell in cells.items() if cell is not None}
+    each, left = divmod(room, max(1, len(texts)))
+    folded = {name: _line_ranges(text, width - 3) for name, text in texts.items()}
+    first = _parting_line(texts, folded, each - 1) if len({*texts.values()}) > 1 else 0
+    lines: list[list[Span]] = []
+    for number, (name, text) in enumerate(texts.items()):
+        others = [other for one, other in texts.items() if one != name]
+        high = each + (number < left) - 1
+        lines += [_title(run, ui, name, column, width, alike=all(other == text for other in others))]
+        lines += _lines_of_text(text, differing_characters(text, others), folded[name][first:], high)
+    return lines
+
+
+def _title(run: RunView, ui: UiState, name: str, column: int, width: int, *, alike: bool) -> list[Span]:
+    """What matters stands first: half a pane has no room for all, and half a figure says nothing."""
+    spans: list[Span] = [sign_of(run.processes[name], run, ascii=ui.ascii), (name, "title"), ("  ", "")]
+    spans.append(("✓ in sync", "good") if alike else ("differs", "warn"))
+    for i, cell in sorted(run.rows[name].items()):
+        figure = [("  ", ""), (f"{run.view.column[i].title} ", "dim"), (text_of(cell.value), "")]
+        is_text = i == column or read_measure(run.view.column[i])[0] == "words"
+        if not is_text and cell.value is not None and width_of(spans) + width_of(figure) <= width:
+            spans += figure
+    return spans
+
+
+def _parting_line(texts: dict[str, str], folded: dict[str, list[Range]], high: int) -> int:
+    """Law 2. Up to there all are folded alike: which one is asked does not matter."""
+    parting, _ = same_ends(min(texts.values()), max(texts.values()))
+    within = sum(end <= parting for _, end in next(iter(folded.values())))
+    return max(0, min(within, max(map(len, folded.values())) - high))
+
+
+def _lines_of_text(text: str, different: list[bool], folded: list[Range], high: int) -> list[list[Span]]:
+    """Always so many lines: what is below must not jump."""
+    lines: list[list[Span]] = [
+        [(" ", ""), *spans_with_differences(text, different, begin, end)] for begin, end in folded[:high]
+    ]
+    if lines and high < len(folded):
+        lines[-1].append(("…", "dim"))
+    return [*lines, *([] for _ in range(high - len(lines)))]
+
+
+def _line_ranges(text: str, width: int) -> list[Range]:
+    """Lines of whole words, as far as a word fits into one."""
+    lines = []
+    begin = 0
+    while len(text) - begin > width:
+        blank = text.rfind(" ", begin, begin + width + 1)
+        end = blank + 1 if blank > begin else begin + width
+        lines.append((begin, end))
+        begin = end
+    return [*lines, (begin, len(text))]
+
+
+def spans_with_differences(text: str, different: list[bool], begin: int, end: int) -> list[Span]:
+    spans: list[Span] = []
+    at = begin
+    while at < end:
+        until = next((i for i in range(at, end) if different[i] != different[at]), end)
+        spans.append((text[at:until], "caret" if different[at] else ""))
+        at = until
+    return spans
+
+
+def differing_characters(text: str, others: list[str]) -> list[bool]:
+    """Law 1, by character."""
+    found = [False] * len(text)
+    for other in others:
+        for begin, end in _parts_missing_in_other(text, other):
+            found[begin:end] = [True] * (end - begin)
+    return found
+
+
+@lru_cache(maxsize=64)
+def _parts_missing_in_other(text: str, other: str) -> tuple[Range, ...]:
+    """The parts that the other text does not have there."""
+    mine = _WORD.findall(text)
+    theirs = _WORD.findall(other)
+    starts = [0]
+    for word in mine:
+        starts.append(starts[-1] + len(word))
+    found = []
+    for what, first, last, other_first, other_last in SequenceMatcher(None, mine, theirs, autojunk=False).get_opcodes():
+        if what in ("replace", "delete"):
+            before, after = same_ends("".join(mine[first:last]), "".join(theirs[other_first:other_last]))
+            found.append((starts[first] + before, starts[last] - after))
+    return tuple(found)
+
+
+def same_ends(one: str, other: str) -> tuple[int, int]:
+    """How many characters are the same at the beginning, and at the end of the rest."""
+    least = min(len(one), len(other))
+    before = next((i for i in range(least) if one[i] != other[i]), least)
+    after = next((i for i in range(least - before) if one[-1 - i] != other[-1 - i]), least - before)
+    return before, after

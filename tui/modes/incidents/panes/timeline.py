@@ -1,0 +1,326 @@
+"""The course of the runs: faults and the window above, one lane for each process below, both sides on one scale of time.
+
+Law 1: a lane shows what the parent's word says of the process: it runs, it stands still, it is gone.
+Law 2: broken and canonical have the same scale, so that what is above one another happened after the same time.
+Law 3: a mark is a record that the picture above is made of. Where there is no room for all lanes, those that are quiet on both sides are
+       counted first, and last those of whom the picture above says something bad.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from functools import partial
+from operator import attrgetter
+
+from msgspec.structs import replace
+
+from scenarios.watch.differences import rank_of_cell
+from scenarios.watch.run_view import BEAT_NS, FaultSeen, ProcessSeen, RunView, position_to_window, windows_of
+from tui.modes.incidents.panes.fault_text import fault_as_order
+from tui.modes.incidents.panes.run_status import NAMES, elapsed_us, letter_of, sign_of
+from tui.modes.incidents.process_order import ordered_processes
+from tui.modes.incidents.view import SIDES, IncidentView
+from tui.state import Row, Span, UiState
+from tui.widgets.drawing.spans import count, duration, fit, pad, width_of
+
+LABEL_CELLS = 23
+NAME_CELLS = 10
+PID_CELLS = LABEL_CELLS - NAME_CELLS - 5
+BOTH_SIDES_CELLS_MIN = 104  # cells; below that only the chosen side
+HORIZON_NS = 4_000_000_000  # a lane is at least so long
+FAULT_LANES_MAX = 3
+STEPS_S = (0.5, 1, 2, 5, 10, 20, 60, 120)
+TICK_CELLS = 8
+YOURS = " (you)"
+HAND_CELLS = LABEL_CELLS - 1 - len(YOURS)
+LAST_WORDS_LEAST = 3  # rows
+LANES_LEAST = 3  # before there is room for the window
+# Symbol, style and meaning. A narrow legend drops entries from the end; the window has a labelled lane of its own.
+LEGEND = (
+    ("─", "follower", "up"),
+    ("‖", "paused", "paused"),
+    ("✖", "dead", "down"),
+    ("▒", "warn", "fault"),
+    ("•", "accent", "event"),
+    ("┃", "title", "ledger write"),
+    ("━", "accent", "vulnerable window"),
+    ("○", "learner", "exited"),
+    ("◌", "starting", "not started"),
+)
+LANE_SYMBOLS = 6  # the leading entries, which also occur in the demo's timeline
+
+
+def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
+    """Side by side where there is room, else the chosen side."""
+    sides = [side for side in SIDES if side in view.runs and view.runs[side].opened is not None]
+    if not sides:
+        return fit([[(" no runs yet", "dim")]], width, height)
+    runs = [view.runs[side] for side in sides]
+    horizon = horizon_ns(runs)
+    places = _places(runs)
+    if len(sides) == 1 or width < BOTH_SIDES_CELLS_MIN:
+        side = ui.side if ui.side in sides else sides[0]
+        return fit(
+            _lines_of_side(view.runs[side], side, ui, width, height, horizon, places), width, height, ascii=ui.ascii
+        )
+    half = (width - 1) // 2
+    left, right = (_lines_of_side(view.runs[side], side, ui, half, height, horizon, places) for side in SIDES)
+    lines: list[list[Span]] = []
+    for i in range(min(height, max(len(left), len(right)))):
+        spans = list(fit([left[i]], half, 1)[0]) if i < len(left) else []
+        spans.append((" " * (half - width_of(spans)), ""))
+        lines.append([*spans, ("│", "frame"), *(right[i] if i < len(right) else [])])
+    return fit(lines, width, height, ascii=ui.ascii)
+
+
+def legend(width: int, entries: int = len(LEGEND), *, ascii: bool = False) -> Row:
+    """Explain the timeline's symbols in one row, with as many whole entries as fit."""
+    spans: list[Span] = []
+    for symbol, style, meaning in LEGEND[:entries]:
+        entry = [(f"  {symbol}", style), (f" {meaning}", "dim")]
+        if width_of([*spans, *entry]) > width:
+            break
+        spans += entry
+    return fit([spans], width, 1, ascii=ascii)[0]
+
+
+def _places(runs: list[RunView]) -> dict[str, int]:
+    """Whose lanes stay: 0 for whom the picture says something bad, 1 for whose lane has anything to tell. The others are not in it."""
+    found = {process.name: 1 for run in runs for process in run.processes.values() if has_events(run, process)}
+    bad = (
+        name for run in runs for name, cells in run.rows.items() if any(rank_of_cell(run, name, i) < 0 for i in cells)
+    )
+    return found | dict.fromkeys(bad, 0)
+
+
+def horizon_ns(runs: Iterable[RunView]) -> int:
+    """How much time the lanes of these runs show (Law 2)."""
+    return max([HORIZON_NS, *(elapsed_us(run) * 1_000 * (105 if run.over else 120) // 100 for run in runs)])
+
+
+class Scale:
+    """Cells of a lane and the time they stand for."""
+
+    def __init__(self, run: RunView, cells: int, horizon_ns: int) -> None:
+        self.zero_ns = run.went_ns or min(
+            (span.from_ns for process in run.processes.values() for span in process.spans), default=0
+        )
+        self.cells = max(1, cells)
+        self.cell_ns = max(1, horizon_ns // self.cells)
+        self.now_ns = max(run.ended_ns or run.now_ns, self.zero_ns)
+
+    def place(self, at_ns: int) -> int:
+        return min(max(0, (at_ns - self.zero_ns) // self.cell_ns), self.cells - 1)
+
+
+def has_events(run: RunView, process: ProcessSeen) -> bool:
+    """Whether its lane has anything to tell: marks, or that it was struck. The end of the run itself is nobody's fate."""
+    struck = any(span.state != "up" and (not run.ended_ns or span.from_ns < run.ended_ns) for span in process.spans)
+    return (
+        struck
+        or process.lives > 1
+        or any(key.partition("/")[2].startswith(f"{process.name}.jsonl:") for key in run.beats)
+    )
+
+
+def _lines_of_side(
+    run: RunView, side: str, ui: UiState, width: int, height: int, horizon_ns: int, places: dict[str, int]
+) -> list[list[Span]]:
+    scale = Scale(run, width - LABEL_CELLS - 1, horizon_ns)
+    processes = ordered_processes(run)
+    lines = [_axis(side, scale, horizon_ns), *_fault_lanes(run, scale)]
+    window = _window_lane(run, scale)
+    if height - len(lines) - len(window) >= min(LANES_LEAST, len(processes)):
+        lines += window
+    room = height - len(lines)
+    first = sorted(
+        (process.name for process in processes), key=lambda name: -1 if name == ui.process else places.get(name, 2)
+    )
+    kept = frozenset(first if len(first) <= room else first[: max(0, room - 1)])
+    chosen = ui.process if side == ui.side else ""
+    lines += [
+        _lane(run, process, scale, ui, chosen=process.name == chosen) for process in processes if process.name in kept
+    ]
+    if rest := first[len(kept) :]:
+        kind = "more" if places.keys() & set(rest) else "quiet"
+        way = "↑ ↓ to scroll" if ui.zoom else "z to show"
+        lines.append([(f" … {count(len(rest), f'{kind} process', f'{kind} processes')}: {way}", "dim")])
+    elif side == ui.side and ui.process in run.processes:
+        lines += _last_traces(run, ui.process, scale, height - len(lines))
+    return lines
+
+
+def _last_traces(run: RunView, name: str, scale: Scale, room: int) -> list[list[Span]]:
+    """What the chosen process traced last, where the lanes leave room: a gap in its own words is the tell-tale of a pause."""
+    said = [mark for mark in run.marks if mark.process == name]
+    if room < LAST_WORDS_LEAST or not said:
+        return []
+    lines: list[list[Span]] = [[(f" {name} trace", "axis")]]
+    for mark in said[-(room - 1) :]:
+        at_ms = (mark.at_ns - scale.zero_ns) // 1_000_000
+        lines.append([(f" {at_ms / 1_000:8.3f} s  ", "axis"), (f"{mark.event:<22} ", ""), (mark.text, "dim")])
+    return lines
+
+
+def _label(text: str, style: str) -> list[Span]:
+    return [(f" {text}"[:LABEL_CELLS].ljust(LABEL_CELLS), style)]
+
+
+def _clipped(text: str, cells: int) -> str:
+    return text if len(text) <= cells else text[: cells - 1] + "…"
+
+
+def _axis(side: str, scale: Scale, horizon_ns: int) -> list[Span]:
+    spans = _label(NAMES[side], "heading")
+    step_s = next((step for step in STEPS_S if step * 1e9 / scale.cell_ns >= TICK_CELLS), STEPS_S[-1])
+    ticks = int(horizon_ns / (step_s * 1e9))
+    for tick in range(ticks + 1):
+        at = LABEL_CELLS + round(tick * step_s * 1e9 / scale.cell_ns)
+        text = f"{tick * step_s:g} s" if tick else "0"
+        if at + len(text) <= LABEL_CELLS + scale.cells and at >= width_of(spans):
+            if at > width_of(spans):
+                pad(spans, at)
+            spans.append((text, "axis"))
+    return spans
+
+
+def _fault_lanes(run: RunView, scale: Scale) -> list[list[Span]]:
+    lanes = _faults_by_lane(run)
+    shown = lanes[-FAULT_LANES_MAX:]
+    lines = [_fault_lane(run, faults, scale) for faults in shown]
+    if len(lanes) > len(shown):
+        before = sum(len(faults) for faults in lanes[: len(lanes) - len(shown) + 1])
+        lines[0] = _label(f"… {before} earlier faults", "dim")
+    return lines
+
+
+def _faults_by_lane(run: RunView) -> list[list[FaultSeen]]:
+    """Those that share a lane: done to the same ones; where these are too many lanes, all of one kind."""
+    # In the order of the card, which is the same on both sides.
+    faults = sorted(merge_typed_words(run.faults), key=lambda fault: (fault.step < 0, max(0, fault.step)))
+    lanes: dict[tuple[bool, str], list[FaultSeen]] = {}
+    for kind in (partial(fault_as_order, run), attrgetter("do")):
+        lanes = {}
+        for fault in faults:
+            lanes.setdefault((fault.step < 0, kind(fault)), []).append(fault)
+        if len(lanes) <= FAULT_LANES_MAX:
+            break
+    return list(lanes.values())
+
+
+def merge_typed_words(faults: Iterable[FaultSeen]) -> list[FaultSeen]:
+    """The words that somebody writes one after the other are one deed: each with a lane of its own, they would hide the faults."""
+    found: list[FaultSeen] = []
+    for fault in faults:
+        if fault.do == "type" and found and (found[-1].do, found[-1].target) == (fault.do, fault.target):
+            found[-1] = replace(fault, landed_ns=found[-1].landed_ns)
+        else:
+            found.append(fault)
+    return found
+
+
+def _lane_name(run: RunView, faults: list[FaultSeen], cells: int) -> str:
+    """Name a lane's first fault and count the others. Use the compact form before truncating."""
+    more = len({fault_as_order(run, fault) for fault in faults}) - 1
+    full = fault_as_order(run, faults[0]) + (f" and {more} more" if more else "")
+    compact = fault_as_order(run, faults[0], compact=True) + (f" +{more}" if more else "")
+    return full if len(full) <= cells else _clipped(compact, cells)
+
+
+def _fault_lane(run: RunView, faults: list[FaultSeen], scale: Scale) -> list[Span]:
+    hand = faults[0].step < 0
+    # Whose it is must not be told by its colour alone.
+    said = f"{_lane_name(run, faults, HAND_CELLS)}{YOURS}" if hand else _lane_name(run, faults, LABEL_CELLS - 1)
+    spans = _label(said, "accent" if hand else "warn")
+    cells = [" "] * scale.cells
+    for fault in faults:
+        begin = scale.place(fault.landed_ns)
+        end = scale.place(fault.ended_ns or scale.now_ns)
+        cells[begin : end + 1] = "▒" * (end - begin + 1)
+    bars = "".join(cells).rstrip()
+    begin = len(bars) - len(bars.lstrip())
+    told = _hits_and_duration(run, faults[0]) if len(faults) == 1 else f"×{len(faults)}"
+    if told and len(told) + 1 <= scale.cells - len(bars):
+        return [*spans, (bars, "warn"), (f" {told}", "dim")]
+    if told and len(told) + 1 <= begin:  # before the bar
+        return [*spans, (f"{told.rjust(begin - 1)} ", "dim"), (bars.lstrip(), "warn")]
+    return [*spans, (bars, "warn")]
+
+
+def _hits_and_duration(run: RunView, fault: FaultSeen) -> str:
+    """How often it struck, for how long, and where it fell."""
+    lasted = (
+        duration(((fault.ended_ns or run.ended_ns or run.now_ns) - fault.landed_ns) // 1_000)
+        if fault.ended_ns != fault.landed_ns
+        else ""
+    )
+    return " · ".join(filter(None, (f"×{fault.hits}" if fault.hits else "", lasted, position_to_window(run, fault))))
+
+
+def _window_lane(run: RunView, scale: Scale) -> list[list[Span]]:
+    window = run.opened.window if run.opened is not None else None
+    if window is None:
+        return []
+    spans = _label("vulnerable window", "accent")
+    windows = windows_of(run)
+    if not windows:
+        return [[*spans, ("never opened" if run.over else "not open yet", "faint")]]
+    cells = [" "] * scale.cells
+    for opened, closed in windows:
+        begin = scale.place(opened)
+        end = scale.place(closed or scale.now_ns)
+        cells[begin : end + 1] = "━" * (end - begin + 1)
+    return [[*spans, ("".join(cells).rstrip(), "accent")]]
+
+
+def _lane(run: RunView, process: ProcessSeen, scale: Scale, ui: UiState, *, chosen: bool) -> list[Span]:
+    sign, style = sign_of(process, run, ascii=ui.ascii)
+    over = "+cursor" if chosen else ""
+    said = str(process.pid) if process.pid and not ui.presenting else ""
+    name = f"{process.name[:NAME_CELLS]:<{NAME_CELLS}} "
+    state = (f"{sign}{letter_of(process, run):<1} ", style)
+    spans: list[Span] = [("▸" if chosen else " ", "cursor" if chosen else "")]
+    if process.between:  # what it is called says nothing: its link stands where others have their PID
+        room = LABEL_CELLS - 1 - len(process.name) - 1 - len(state[0])
+        link = _clipped(">".join(process.between), room - 1)
+        spans += [(f"{process.name} ", f"title{over}"), state, (f"{link:<{room}}", "dim")]
+    else:
+        spans += [(name, f"title{over}"), state, (f"{said:<{PID_CELLS}}"[:PID_CELLS], "dim")]
+    assert width_of(spans) == LABEL_CELLS, "lanes begin where faults do"
+    return [*spans, *course_cells(run, process, scale)]
+
+
+def course_cells(run: RunView, process: ProcessSeen, scale: Scale) -> list[Span]:
+    """A lane without its label."""
+    cells = [(" ", "")] * scale.cells
+    for i, span in enumerate(process.spans):
+        if span.state == "gone" and run.phase == "ending" and process.status >= 0:
+            continue
+        until_ns = process.spans[i + 1].from_ns if i + 1 < len(process.spans) else scale.now_ns
+        if span.from_ns > scale.now_ns:
+            continue
+        begin = scale.place(span.from_ns)
+        end = scale.place(until_ns)
+        mark = {"up": ("─", "follower"), "paused": ("‖", "paused"), "gone": (" ", "")}[span.state]
+        for place in range(begin, end + 1):
+            cells[place] = mark
+        if span.state == "gone":
+            cells[begin] = ("✖", "dead")
+    for folder, sign, style in (("trace", "•", "follower"), ("history", "•", "accent"), ("ledger", "┃", "title")):
+        for key, beats in run.beats.items():
+            if key.startswith(f"{folder}/{process.name}.jsonl:"):
+                for beat in beats:
+                    if scale.zero_ns <= (beat + 1) * BEAT_NS and beat * BEAT_NS <= scale.now_ns:
+                        cells[scale.place(beat * BEAT_NS)] = (sign, style)
+    return _merge_spans(cells)
+
+
+def _merge_spans(cells: list[Span]) -> list[Span]:
+    """Neighbours of one style as one span."""
+    spans: list[Span] = []
+    for text, style in cells:
+        if spans and spans[-1][1] == style:
+            spans[-1] = (spans[-1][0] + text, style)
+        else:
+            spans.append((text, style))
+    return spans

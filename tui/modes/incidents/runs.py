@@ -1,0 +1,461 @@
+"""The incident runs of a dashboard: loaded, started, heard, touched and ended; what is known of them is a `IncidentView`.
+
+Law 1: a run is another process's: here is a seat at it, and leaving it ends it.
+Law 2: two runs go on at once unless the card says that its timers are too tight for that; then one follows the other.
+Law 3: both sides have the same seed, also when one of them is run again, or after the other.
+Law 4: whatever is asked names its incident, and what comes of it is kept with that one, whichever is looked at meanwhile.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import secrets
+from collections.abc import Callable, Iterable
+from pathlib import Path
+
+import msgspec
+from msgspec.structs import replace
+
+from cluster.core.errors import FaultlineError, UsageError
+from scenarios.card.model import Card, choose, holds, setting
+from scenarios.card.questions import questions
+from scenarios.catalog import Entry, entries, entry, errors_of_unlisted, read_all
+from scenarios.drill.effects import least_cure
+from scenarios.records import Records, RecordsBroken
+from scenarios.records.outcome import variant_name
+from scenarios.seed_rows import rows
+from scenarios.verdict.judging import expected_s, last_good_pair, last_runs, other_side, raw_line
+from scenarios.verdict.report import parts_of_card, parts_of_row
+from scenarios.watch.client import RunSession
+from scenarios.watch.fold import fold_all
+from scenarios.watch.messages import GO, GO_ON, STAND, Answered, Judged, News
+from scenarios.watch.opening import told_of
+from scenarios.watch.request import RunOptions, RunRequest
+from scenarios.watch.run_view import RunView
+from tui.modes.incidents.time_scale import busier_since, scale_here, slower, stretched_times_notice
+from tui.modes.incidents.view import SIDES, IncidentCard, IncidentView, Listed, Toggle, with_differences
+
+SEED_BITS = 16
+ENDED = "it was stopped early"
+
+
+class Settings(msgspec.Struct, frozen=True):
+    """What goes to every run."""
+
+    seed: int | None = None  # None: drawn for each pair
+    scale: float | None = None  # None: what this machine wants when a run begins
+    backends: dict[str, tuple[str, ...]] = {}
+
+
+class IncidentRuns:
+    """`view` is the incident that is looked at. `changed(view)` after every change of it; `say(text, bad)` for what is told once."""
+
+    def __init__(
+        self, runs: Path, changed: Callable[[IncidentView], None], say: Callable[[str, bool], None], settings: Settings
+    ) -> None:
+        self.view = IncidentView()
+        self._runs = runs
+        self._changed = changed
+        self._say = say
+        self._settings = settings
+        self.newest: dict[tuple[str, str], RunView] = {}  # (slug, side) -> its newest run of this session
+        self._sessions: dict[str, RunSession] = {}
+        self._unanswered_commands: dict[tuple[str, int], str] = {}
+        self._closing = self._is_cancelled = False
+        self._released_sides: set[str] = set()
+        self._other_views: dict[str, IncidentView] = {}  # slug -> what is known of it, while another one is looked at
+        self._slug_read = ""  # the incident whose last runs were read since it is looked at
+        self._reading = asyncio.Lock()
+        self._left = asyncio.Event()  # nothing is left of the last run
+        self._loaded = False
+
+    def know(self, view: IncidentView) -> None:
+        """From now on this is known."""
+        self.view = view
+        self._changed(view)
+
+    def _view_of(self, slug: str) -> IncidentView:
+        """What is known of an incident, looked at or not."""
+        if slug == self.view.slug:
+            return self.view
+        return self._other_views[slug] if slug in self._other_views else self._first_view(entry(slug))
+
+    def _first_view(self, found: Entry) -> IncidentView:
+        """Of an incident that nobody has looked at yet."""
+        return IncidentView(
+            card=card_of(found),
+            expected_s=usual_s(found.card, self._settings.scale or 1.0) if found.card is not None else {},
+        )
+
+    def _update_view(self, slug: str, **fields: object) -> None:
+        view = replace(self._view_of(slug), **fields)
+        if "runs" in fields:
+            view = with_differences(view)
+        if slug == self.view.slug:
+            self.know(view)
+        else:
+            self._other_views[slug] = view
+            self.know(replace(self.view, elsewhere=view if view.busy else None))
+
+    # ---- what there is ----------------------------------------------------------------------------------------------
+
+    def list_reported(self) -> None:
+        """The list as the report has it, until `load` has read cards and verdicts."""
+        if not self.view.listed:
+            self.know(
+                replace(self.view, listed=tuple(listed_of(Entry(row, None), self._runs, read=False) for row in rows()))
+            )
+
+    async def load(self) -> None:
+        """The list, with the last verdicts."""
+        if not self._loaded:
+            self._loaded = True
+            listed = await asyncio.to_thread(self._read_list)
+            self.know(replace(self.view, listed=listed))
+
+    def _read_list(self) -> tuple[Listed, ...]:
+        known = read_all()
+        for why in errors_of_unlisted(known):
+            self._say(why, True)
+        return tuple(listed_of(one, self._runs) for one in entries(known))
+
+    def turn_to(self, slug: str) -> None:
+        """The incident that the screens are about from now on, at once; `look` has its last runs, too."""
+        left = self.view
+        if slug == left.slug:
+            return
+        if left.slug:
+            self._other_views[left.slug] = replace(left, listed=(), elsewhere=None)
+        view = self._view_of(slug)
+        elsewhere = left if left.busy else left.elsewhere if not view.busy else None
+        self._slug_read = ""
+        self.know(replace(view, listed=left.listed, elsewhere=elsewhere))
+
+    async def look(self, slug: str) -> None:
+        self.turn_to(slug)
+        await self.read(slug)
+
+    async def read(self, slug: str) -> None:
+        """The last runs of an incident that is looked at; those of this session stay. Of many in a row only the last is read."""
+        async with self._reading:
+            if slug != self.view.slug or slug == self._slug_read:
+                return
+            self._slug_read = slug
+            found = await asyncio.to_thread(self._last, slug)
+            now = self._view_of(slug)
+            own = {side: run for side, run in now.runs.items() if not now.earlier(side)}
+            self._update_view(
+                slug,
+                runs={side: run for side, run in found.items() if side not in (*now.going, *now.waiting)} | own,
+                read=True,
+            )
+
+    def _last(self, slug: str) -> dict[str, RunView]:
+        found = entry(slug)
+        runs: dict[str, RunView] = {}
+        if found.card is not None:
+            for side, last in last_runs(self._runs, slug).items():
+                try:
+                    runs[side] = fold_all(RunView(), told_of(found.card, last.run_dir))
+                except FaultlineError as error:
+                    self._say(f"{last.run_dir}: {error}", True)
+        return runs
+
+    async def show(self, *run_dirs: Path) -> None:
+        """Finished runs of one incident, wherever they lie. Raises `UsageError` for a directory that is none."""
+        found = [await asyncio.to_thread(_finished_run, run_dir) for run_dir in run_dirs]
+        slug = found[0][0].slug
+        self.turn_to(slug)
+        self._slug_read = slug
+        ours = self.view.ours - {str(run_dir) for run_dir in run_dirs}
+        self._update_view(slug, runs={side: run for _, side, run in found}, chosen={}, by_hand=(), ours=ours)
+
+    async def open(self, run_dir: Path) -> None:
+        """A finished run, and beside it the one to compare it with. Raises `UsageError` for a directory that is none."""
+        other = await asyncio.to_thread(other_side, run_dir)
+        await self.show(run_dir, *([] if other is None else [other]))
+
+    async def recorded(self, slug: str) -> tuple[Path, Path]:
+        """The newest pair that came out as it should. Raises `UsageError` where none is kept."""
+        pair = await asyncio.to_thread(last_good_pair, self._runs, slug)
+        if pair is None:
+            raise UsageError(f"no recorded runs of {slug}: record them with faultline demo --rehearse")
+        return pair
+
+    # ---- runs -------------------------------------------------------------------------------------------------------
+
+    def choose(self, slug: str, side: str, toggle: str, value: str) -> None:
+        """For the next run of a side. Raises `UsageError` for what makes no sense."""
+        card = _built_card(slug)
+        view = self._view_of(slug)
+        name, wanted = setting(card, f"{toggle}={value}")
+        chosen = {**view.cure_begun(side, name), **view.chosen.get(side, {}), name: wanted}
+        choose(card, side, (f"{name}={wanted}" for name, wanted in chosen.items()))
+        self._update_view(slug, chosen={**view.chosen, side: chosen})
+
+    async def run(
+        self,
+        slug: str,
+        sides: Iterable[str],
+        *,
+        by_hand: bool = False,
+        waits: bool = False,
+        without: tuple[str, ...] = (),
+    ) -> None:
+        """Run these sides, at once if they may; returns when they are over. `by_hand`: it asks where a fault would land.
+
+        `waits`: for a room: until `go`, and no quicker than can be followed there. `without`: see `RunOptions`.
+        """
+        wanted = [side for side in SIDES if side in sides]
+        if self.view.running is not None and self.view.running.leaves:
+            await self._left.wait()  # whoever has read a verdict is not refused for that
+        if (running := self.view.running) is not None:
+            if running.slug == slug:
+                raise UsageError("a run is in progress: press s to stop it")
+            raise UsageError(f"{running.slug} is still running: select it and press s to stop it")
+        card = _built_card(slug)
+        chosen = self._view_of(slug).chosen
+        if by_hand or len(wanted) == len(SIDES):
+            self._forget_what_was_tried(slug)
+        answers = None if by_hand or len(wanted) < len(SIDES) else self._view_of(slug).deeds_to_repeat
+        if by_hand and not self._has_faults(slug, wanted[0], card):
+            self._update_view(slug, chosen=chosen)  # nothing runs: what was tried stays
+            raise UsageError("no fault to inject: press t to change a setting, or v to run both")
+        self._is_cancelled = False
+        before = self._view_of(slug)
+        least = max(
+            (slower(run.opened.scale) for run in before.runs.values() if run.ran_out and run.opened is not None),
+            default=0.0,
+        )
+        left = {side: run for side, run in before.runs.items() if side not in wanted}
+        self._update_view(slug, runs=left, waiting=tuple(wanted), by_hand=tuple(wanted) if by_hand else ())
+        seed = (
+            self._settings.seed
+            if self._settings.seed is not None
+            else before.seed_to_keep(wanted) or 1 + secrets.randbits(SEED_BITS)
+        )
+        groups = [[side] for side in wanted] if card.scenario.alone else [wanted]
+        self._left.clear()
+        try:
+            scale = max(await self._scale(card, least), card.demo.scale if waits and card.demo is not None else 0.0)
+            measured = {side: await asyncio.to_thread(expected_s, self._runs, slug, side, scale) for side in wanted}
+            self._update_view(
+                slug, expected_s=usual_s(card, scale) | {side: about_s for side, about_s in measured.items() if about_s}
+            )
+            asked = RunOptions(
+                seed=seed,
+                scale=scale,
+                backends=self._settings.backends,
+                without=without,
+                waits=waits,
+                by_hand=by_hand or answers is not None,
+                answers=answers,
+            )
+            for group in groups:
+                async with asyncio.TaskGroup() as tasks:
+                    for side in group:
+                        settings = tuple(
+                            f"{name}={value}" for name, value in self._view_of(slug).chosen.get(side, {}).items()
+                        )
+                        own = replace(asked, variant=side, settings=settings)
+                        tasks.create_task(self._run_side(side, RunRequest(slug, own, str(self._runs))))
+            await self._tell_if_busy(slug, card, scale)
+        finally:
+            self._update_view(slug, going=(), waiting=())
+            self._left.set()
+
+    def _forget_what_was_tried(self, slug: str) -> None:
+        """What one setting alone comes to was seen: it does not stay in the way of who wants to see the incident again."""
+        known = self._view_of(slug)
+        self._update_view(slug, chosen={side: chosen for side, chosen in known.chosen.items() if not known.tried(side)})
+
+    def _has_faults(self, slug: str, side: str, card: Card) -> bool:
+        """Whether any fault of the card would land in the next run of a side."""
+        settings = (f"{name}={value}" for name, value in self._view_of(slug).chosen.get(side, {}).items())
+        return any(holds(fault.when, choose(card, side, settings)) for fault in card.fault)
+
+    async def _scale(self, card: Card, least: float) -> float:
+        """The same for both sides of a pair; `least`: what the last ones have shown to be needed."""
+        if self._settings.scale is not None:
+            return self._settings.scale
+        scale = max(least, float(await asyncio.to_thread(scale_here, card.scenario.core_share)))
+        if scale > 1:
+            self._say(stretched_times_notice(scale), False)
+        return scale
+
+    async def _tell_if_busy(self, slug: str, card: Card, scale: float) -> None:
+        """Of a pair that did not come out as it should."""
+        found = self._view_of(slug).pair
+        if found is None or [outcome.verdict for outcome in found] == ["FAIL", "PASS"]:
+            return
+        if why := await asyncio.to_thread(busier_since, scale, card.scenario.core_share):
+            self._say(why, True)
+
+    async def _run_side(self, side: str, request: RunRequest) -> None:
+        known = self._view_of(request.slug)
+        if self._closing or side not in known.waiting:  # it was called off
+            return
+        self._update_view(
+            request.slug, waiting=tuple(one for one in known.waiting if one != side), going=(*known.going, side)
+        )
+        run = RunView()
+        self.newest[request.slug, side] = run
+        try:
+            session = self._sessions[side] = await RunSession.open(request)
+            if self._is_cancelled:
+                await self._close_session(side)
+            elif side in self._released_sides:
+                session.ask(GO)
+            async for batch in session.news():
+                run = fold_all(run, batch)
+                self._handle_news(side, batch)
+                self._store_run(request.slug, side, run)
+            if run.outcome is None:
+                self._store_run(request.slug, side, replace(run, lost=ENDED, asks=()))
+        except FaultlineError as error:
+            self._store_run(request.slug, side, replace(run, lost=str(error), asks=()))
+            self._say(f"{variant_name(side)}: {error}", True)
+        finally:
+            await self._close_session(side)
+            self._update_view(
+                request.slug, going=tuple(one for one in self._view_of(request.slug).going if one != side)
+            )
+
+    def _store_run(self, slug: str, side: str, run: RunView) -> None:
+        self.newest[slug, side] = run
+        known = self._view_of(slug)
+        ours = known.ours if run.opened is None else known.ours | {run.opened.run_dir}
+        self._update_view(slug, runs={**known.runs, side: run}, ours=ours)
+
+    async def _close_session(self, side: str) -> None:
+        session = self._sessions.get(side)
+        if session is not None:
+            await session.close()
+            self._sessions.pop(side, None)
+
+    def _handle_news(self, side: str, batch: tuple[News, ...]) -> None:
+        for one in batch:
+            match one:
+                case Answered(request=request, ok=ok, text=text) if (side, request) in self._unanswered_commands:
+                    asked = self._unanswered_commands.pop((side, request))
+                    self._say(text if ok or text.startswith(asked) else f"{asked}: {text}", not ok)
+                case Judged(outcome=outcome):
+                    again = listed_of(entry(outcome.slug), self._runs)
+                    self.know(
+                        replace(
+                            self.view,
+                            listed=tuple(again if line.slug == again.slug else line for line in self.view.listed),
+                        )
+                    )
+
+    def ask(self, slug: str, side: str, text: str) -> None:
+        """One line of the grammar for a run that goes on. Raises `UsageError` when there is none."""
+        known = self._view_of(slug)
+        if side not in self._sessions and side in (*known.going, *known.waiting):
+            raise UsageError(f"the {variant_name(side)} run is still starting")
+        if side not in known.going:
+            raise UsageError(f"no {variant_name(side)} run is in progress: press b, c or v to start one")
+        self._unanswered_commands[side, self._sessions[side].ask(text)] = text
+
+    def go(self, side: str) -> None:
+        """The workload of a run that waits begins: now, or as soon as everything of it is up."""
+        self._released_sides.add(side)
+        if side in self._sessions:
+            self._sessions[side].ask(GO)
+
+    def stand(self, *, still: bool) -> None:
+        """Whatever of a talk goes on stands still as a whole, or goes on."""
+        for side, run in self.view.runs.items():
+            if side in self._sessions and run.phase == "running":
+                self._sessions[side].ask(STAND if still else GO_ON)
+
+    def raw(self, side: str, finding: int) -> list[tuple[str, str]]:
+        """(where it stands, the line) of every record behind a violation, as they lie in the files."""
+        outcome = self.view.runs[side].outcome if side in self.view.runs else None
+        if outcome is None or not outcome.violations.evidence:
+            return []
+        evidence = outcome.violations.evidence[min(finding, len(outcome.violations.evidence) - 1)]
+        return [(where, raw_line(Path(outcome.run_dir), where)) for where in evidence.records]
+
+    async def end(self) -> None:
+        """End what runs, or is just being started; what was to follow does not."""
+        self._is_cancelled = True
+        self._released_sides = set()
+        if (running := self.view.running) is not None:
+            self._update_view(running.slug, waiting=())
+        for side in [*self._sessions]:
+            await self._close_session(side)
+
+    async def close(self) -> None:
+        self._closing = True
+        await self.end()
+
+
+def usual_s(card: Card, scale: float) -> dict[str, float]:
+    """For how long each side usually works, where that was measured."""
+    return {side: about_s * scale for side, about_s in zip(SIDES, card.scenario.usual_s, strict=True) if about_s}
+
+
+def _built_card(slug: str) -> Card:
+    found = entry(slug)
+    if found.card is None:
+        raise UsageError(found.wrong or "this incident is not implemented yet")
+    return found.card
+
+
+def _finished_run(run_dir: Path) -> tuple[IncidentCard, str, RunView]:
+    try:
+        params = Records(run_dir).params()
+        found = entry(params.slug)
+        if found.card is None:
+            raise UsageError(f"{run_dir} is a run of {params.slug}, which is not implemented in this version")
+        return card_of(found), params.variant, fold_all(RunView(), told_of(found.card, run_dir))
+    except RecordsBroken as broken:
+        raise UsageError(f"{run_dir} is not a run directory: {broken}") from None
+
+
+def listed_of(found: Entry, runs: Path, *, read: bool = True) -> Listed:
+    """A line of the list. `read`: its card and its runs were looked for."""
+    row = found.row
+    last = last_runs(runs, found.row.slug) if found.card is not None else {}
+    return Listed(
+        row.n,
+        row.slug,
+        row.family,
+        row.mechanism,
+        found.title,
+        found.card is not None or not read,
+        last={side: one.verdict for side, one in last.items()},
+        errors={side: one.error for side, one in last.items() if one.error},
+        wrong=found.wrong,
+    )
+
+
+def card_of(found: Entry) -> IncidentCard:
+    row = found.row
+    card = found.card
+    if card is None:
+        return IncidentCard(row.slug, row.n, found.title, False, parts_of_row(row), wrong=found.wrong)
+    toggles = tuple(
+        Toggle(one.name, one.values, one.broken, one.canonical, one.hot, one.help, one.formerly, one.late)
+        for one in card.toggle
+    )
+    return IncidentCard(
+        row.slug,
+        row.n,
+        found.title,
+        True,
+        parts_of_card(card),
+        toggles,
+        lesson=" ".join(card.drill.lesson.split()),
+        mistake=card.drill.right,
+        window=card.window.what if card.window is not None else "",
+        alone=card.scenario.alone,
+        watch=tuple(seen.what for seen in card.observable),
+        deeds=tuple(dict.fromkeys(step.do for step in card.fault if holds(step.when, card.toggles("broken")))),
+        questions=questions(card),
+        happened=card.seed.real_world,
+        demo=card.demo,
+        rule=card.verdict.bad,
+        cure=least_cure(row.slug),
+    )

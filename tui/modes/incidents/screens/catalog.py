@@ -1,0 +1,29 @@
+"""Screen 5: all incidents by family with their last verdicts, and the card of the chosen one."""
+
+from __future__ import annotations
+
+from textual.app import ComposeResult
+from textual.containers import Horizontal
+
+from tui.modes.incidents.view import IncidentView
+from tui.shell.footer import incident_status_rows
+from tui.shell.painter import Pane, View
+from tui.shell.screen import LabScreen
+from tui.state import Row, UiState
+
+
+class IncidentsScreen(LabScreen):
+    PANES = (Pane("incidents", "INCIDENTS"), Pane("incident_card", "DETAILS"))
+    STORE_FIELD = "incidents"
+    TITLE = "incident_title"
+    PULSE = "incident_pulse"
+    NARRATOR = "incident_narrator"
+
+    def body(self) -> ComposeResult:
+        with Horizontal(id="above"):
+            yield self.framed("incidents")
+            yield self.framed("incident_card")
+
+    def status(self, view: View, ui: UiState, width: int) -> list[Row]:
+        assert isinstance(view, IncidentView)
+        return incident_status_rows(view, ui, width)

@@ -1,0 +1,1 @@
+"""The lab's panes, as pure functions: `rows(view, ui, width, height) -> list[Row]`."""

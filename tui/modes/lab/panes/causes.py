@@ -1,0 +1,87 @@
+"""Why one node does not hear, answer or store: the nearest cause that the supervisor or the node itself has reported.
+
+Law 1: truth first (process, cut, disk and link faults), then what the nodes say; "" when nothing is known to be wrong.
+"""
+
+from __future__ import annotations
+
+from cluster.commands.roster import Pair
+from cluster.core.types import Micros, NodeId
+from cluster.faults.plan import LinkFault
+from cluster.telemetry.events import NodeState, PeerProgress
+from cluster.telemetry.view import ClusterView
+from tui.modes.lab.connectivity import time_in_process_state
+from tui.widgets.drawing.spans import duration
+
+# A write this old says that the disk is the cause: a healthy one takes tens of microseconds to a few milliseconds.
+DISK_BUSY_US: Micros = 50_000
+LOSS_WORTH_TELLING = 0.05
+# Fewer missing entries than this are simply on their way.
+CATCHING_UP = 50
+
+
+def process_cause(view: ClusterView, name: NodeId) -> str:
+    """Why the process itself does nothing."""
+    node = view.nodes.get(name)
+    if node is None:
+        return "unknown"
+    since = duration(time_in_process_state(view, node))
+    words = {"down": f"down for {since}", "paused": f"paused for {since}", "starting": "still starting"}
+    return words.get(node.process, "")
+
+
+def link_cause(links: dict[Pair, LinkFault], source: NodeId, target: NodeId) -> str:
+    """Why nothing, or little, gets from `source` to `target` and back."""
+    there = links.get((source, target))
+    back = links.get((target, source))
+    if there is not None and there.cut:
+        both = back is not None and back.cut
+        return f"partitioned (#{there.lease})" if both else f"cannot receive from {source} (partition #{there.lease})"
+    if back is not None and back.cut:
+        return f"cannot send to {source} (partition #{back.lease})"
+    return next((cause for link in (there, back) if link is not None and (cause := _link_trouble(link))), "")
+
+
+def _link_trouble(link: LinkFault) -> str:
+    where = f"link {link.source}→{link.target}"
+    if link.delay_us or link.jitter_us:
+        return f"{where} delayed by {duration(link.delay_us)} (#{link.lease})"
+    if link.loss >= LOSS_WORTH_TELLING:
+        return f"{where} drops {link.loss:.0%} (#{link.lease})"
+    if link.bytes_per_s:
+        return f"{where} throttled to {link.bytes_per_s} B/s (#{link.lease})"
+    return ""
+
+
+def disk_cause(view: ClusterView, name: NodeId) -> str:
+    """Why the node stores slowly or not at all."""
+    for fault in view.plan.nodes:
+        if fault.node == name and fault.disk != "ok":
+            return (
+                f"disk {fault.disk}s"
+                if fault.disk != "slow"
+                else f"disk adds {duration(fault.disk_delay_us)} of latency"
+            )
+    node = view.nodes.get(name)
+    state = node.state if node is not None else None
+    if state is not None and state.disk_busy_us > DISK_BUSY_US:
+        return f"disk has had a write pending for {duration(state.disk_busy_us)}"
+    return ""
+
+
+def why_silent(view: ClusterView, links: dict[Pair, LinkFault], leader: NodeState, peer: PeerProgress) -> str:
+    """Why a follower is behind, as far as anyone knows; "" when it is not, or the entries are simply on their way."""
+    known = (
+        process_cause(view, peer.node)
+        or link_cause(links, leader.node, peer.node)
+        or process_cause(view, leader.node)  # a paused leader sends nothing
+        or disk_cause(view, peer.node)
+    )
+    if known == process_cause(view, leader.node) and known:
+        return f"leader {leader.node} is {known}"
+    if known:
+        return known
+    if peer.state == "probe":
+        return "probing for the last matching log entry"
+    behind = leader.commit - peer.match_index
+    return f"catching up: {behind} committed entries behind" if behind > CATCHING_UP else ""

@@ -1,0 +1,141 @@
+"""The faults in force, each with its targets, its age, the time it has left and how it ends; then those of the past.
+
+Law 1: every fault is a lease: a row, a number, an end. Nothing in force is left out without saying how many are hidden.
+Law 2: `ui.fault` is the number of the chosen fault; 0, or one that is over, means the newest (`chosen` resolves it for the keys).
+"""
+
+from __future__ import annotations
+
+from cluster.commands import display_command
+from cluster.telemetry.events import FaultBegan
+from cluster.telemetry.standstill import lab_us
+from cluster.telemetry.view import ClusterView, PastFault
+from tui.modes.lab.connectivity import left_us
+from tui.state import Row, Span, UiState
+from tui.widgets.drawing.spans import bar, clock, count, duration, fit, window_around, wrapped
+
+# kind -> (shape, ASCII shape, style)
+KINDS = {
+    "cut": ("╳", "/", "warn"),
+    "isolate": ("╳", "/", "warn"),
+    "pause": ("‖", "=", "paused"),
+    "crash": ("✖", "x", "dead"),
+    "slow": ("»", ">", "warn"),
+    "loss": ("∴", ":", "warn"),
+    "dup": ("∷", ":", "warn"),
+    "reorder": ("↕", "%", "warn"),
+    "throttle": ("▾", "v", "warn"),
+    "skew": ("◷", "c", "warn"),
+    "drift": ("◷", "c", "warn"),
+    "disk": ("▤", "d", "warn"),
+}
+BAR_CELLS = 12
+DETAIL_ROWS_MAX = 3
+PAST_TAIL_CELLS = 36  # ends of one width begin in one column
+INVITATION: Row = (
+    ("Inject one: ", "dim"),
+    *(("p", "key"), (" partition, ", "dim"), ("g", "key"), (" pause, ", "dim"), ("x", "key"), (" crash.", "dim")),
+)
+
+
+def chosen(view: ClusterView, ui: UiState) -> int:
+    """The number of the fault that the keys act upon; 0 when none is in force."""
+    if ui.fault in view.faults:
+        return ui.fault
+    return max(view.faults, default=0)
+
+
+def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
+    """In force, newest first, the chosen one with its details; then the past, newest first, as far as there is room."""
+    drawn: list[Row] = [_heading(view)]
+    if not view.faults and not ui.observer:
+        drawn.append(INVITATION)
+    picked = chosen(view, ui)
+    details = _details(view, picked, width) if picked and height >= 8 else []
+    numbers = sorted(view.faults, reverse=True)
+    past_least = min(3, len(view.past_faults)) if height >= 10 else 0
+    room = max(1, height - len(drawn) - len(details) - past_least)
+    shown = window_around(len(numbers), numbers.index(picked) if picked else 0, room)
+    for place in shown:
+        drawn.append(_row(view, ui, view.faults[numbers[place]].fault, numbers[place] == picked, width))
+        if numbers[place] == picked:
+            drawn += details
+    if len(shown) < len(numbers):
+        drawn[0] = (*drawn[0], (f" · {len(numbers) - len(shown)} not shown", "warn"))
+    drawn += _past_fault_rows(view, ui, height - len(drawn), width)
+    return fit(drawn, width, height, ascii=ui.ascii)
+
+
+def _heading(view: ClusterView) -> Row:
+    if not view.faults:
+        return (("No active faults.", "title"),)
+    return ((count(len(view.faults), "active fault"), "title"),)
+
+
+def _row(view: ClusterView, ui: UiState, fault: FaultBegan, picked: bool, width: int) -> Row:
+    shape, plain, style = KINDS.get(fault.kind, ("!", "!", "warn"))
+    right: list[Span] = []
+    left = left_us(view, fault)
+    if fault.until_us and width >= 100:
+        whole = max(1, round((fault.until_us - fault.at_us) * view.plan.pace))
+        right.append((bar(left / whole, BAR_CELLS, ascii=ui.ascii) + " ", style))
+    elif width >= 100:
+        right.append((" " * (BAR_CELLS + 1), ""))
+    right.append(
+        ((f"{duration(left)} left" if fault.until_us else "until healed").ljust(13), "" if fault.until_us else "warn")
+    )
+    right.append((f"{duration(lab_us(view, view.now_us) - lab_us(view, fault.at_us))} old".ljust(12), "dim"))
+    right.append((fault.by[:10], "dim"))
+    spans: list[Span] = [
+        ("▸" if picked else " ", "cursor"),
+        (f"#{fault.id:<4}", "key"),
+        ((plain if ui.ascii else shape) + " ", style),
+    ]
+    room = max(8, width - 8 - sum(len(text) for text, _ in right))
+    text = _command_text(fault, room)
+    spans.append((text.ljust(room), "title" if picked else ""))
+    return (*spans, *right)
+
+
+def _command_text(fault: FaultBegan, room: int) -> str:
+    text = display_command(fault.text)
+    return text if len(text) < room else text[: room - 2] + "…"
+
+
+def _details(view: ClusterView, number: int, width: int) -> list[Row]:
+    """What the chosen fault is, whom it touches, who asked for it and how it ends."""
+    fault = view.faults[number].fault
+    asked = f", entered as “{fault.asked}”" if display_command(fault.asked) != display_command(fault.text) else ""
+    whom = f"Affects {' '.join(fault.targets)}" if fault.targets else "Affects no specific node"
+    text = f"{whom}{asked}. {_how_it_ends(view, fault)}"
+    return wrapped(text, width, "dim", lead="        ", lines_max=DETAIL_ROWS_MAX)
+
+
+def _how_it_ends(view: ClusterView, fault: FaultBegan) -> str:
+    memory = " In-memory state is not restored." if fault.kind == "crash" else ""
+    if fault.until_us:
+        return f"Expires in {duration(left_us(view, fault))}; press h to heal it now.{memory}"
+    return f"Active until you heal it (h), undo it (u) or stop the lab.{memory}"
+
+
+def _past_fault_rows(view: ClusterView, ui: UiState, room: int, width: int) -> list[Row]:
+    if not view.past_faults or room < 2:
+        return []
+    newest = list(reversed(view.past_faults))
+    hidden = len(newest) - (room - 1)
+    note = f" · {hidden} older not shown" if hidden > 0 else ""
+    heading: Row = ((f"{count(len(newest), 'past fault')}{note}", "axis"),)
+    return [heading, *(_past_row(view, ui, past, width) for past in newest[: room - 1])]
+
+
+def _past_row(view: ClusterView, ui: UiState, past: PastFault, width: int) -> Row:
+    fault = past.fault
+    shape, plain, _ = KINDS.get(fault.kind, ("!", "!", "warn"))
+    zero = view.lab.at_us if view.lab is not None else 0
+    tail = f"{past.why} at {clock(past.ended_us, zero)} after {duration(past.ended_us - fault.at_us)}"
+    residue = f", {past.residue}" if past.residue else ""
+    # How it ended is read first; the text of the fault gives way, as its number leads to the whole of it.
+    room = max(8, width - 8 - max(PAST_TAIL_CELLS, len(tail + residue)))
+    text = _command_text(fault, room)
+    sign = plain if ui.ascii else shape
+    return ((f" #{fault.id:<4}{sign} {text.ljust(room)}{tail}", "dim"), (residue, "warn"))

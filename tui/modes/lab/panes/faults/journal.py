@@ -1,0 +1,128 @@
+"""The journal: every line of the lab's log that is still kept, whole.
+
+Law 1: a line is wrapped, not cut: this is the place where the full text can be read.
+Law 2: alike lines are one, and it says how many, by whom and for how long.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from cluster.commands import display_command
+from cluster.telemetry.view import ClusterView, display_tag
+from tui.modes.lab.panes.events import KIND_STYLES
+from tui.modes.lab.panes.folding import Folded
+from tui.modes.lab.panes.log_lines import chosen, shown
+from tui.state import Row, UiState
+from tui.widgets.drawing.spans import clip, clock, count, fit, grouped, listed, width_of, wrapped
+
+LINES_PER_ENTRY_MAX = 3
+NAMES_MAX = 6
+
+
+def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
+    """The newest lines at the bottom, or the chosen one among its neighbours; above them a heading, below the last command's answer."""
+    answer = _answer(view, width) if height >= 6 else []
+    heading = 1 if height >= 4 else 0
+    room = height - len(answer)
+    room -= heading
+    folds = shown(view, ui)
+    below, body = _rows_around(folds, chosen(folds, ui), view, ui, width, room) if folds else (0, [])
+    if not body:
+        nothing = f"No events match “{ui.filter}”." if view.log and ui.filter.split() else "No events yet."
+        body = [((f" {nothing}", "dim"),)]
+    head = [_heading(view, ui, below, len(folds), width)] if heading else []
+    return fit([*head, *body, *answer], width, height, ascii=ui.ascii)
+
+
+def _rows_around(
+    folds: Sequence[Folded], here: int, view: ClusterView, ui: UiState, width: int, room: int
+) -> tuple[int, list[Row]]:
+    """How many entries are left below, and the rows around entry `here`, which keeps to the middle where it can."""
+    zero = view.lab.at_us if view.lab is not None else 0
+    entry = _entry(folds[here], zero, width)
+    middle = entry if ui.follow else _with_cursor(entry)
+    before: list[Row] = []
+    after: list[Row] = []
+    low = here
+    high = here + 1
+    while len(before) + len(middle) + len(after) < room and (low > 0 or high < len(folds)):
+        if high < len(folds) and (len(after) < len(before) or low == 0):
+            after += _entry(folds[high], zero, width)
+            high += 1
+        else:
+            low -= 1
+            before[:0] = _entry(folds[low], zero, width)
+    over = max(0, len(before) + len(middle) + len(after) - room)
+    above = min(over, len(before))
+    return len(folds) - high, [*_without_end_of_first(before, above), *middle, *after][: max(0, room)]
+
+
+def _without_end_of_first(rows: list[Row], missing: int) -> list[Row]:
+    """So many rows fewer: of the uppermost entry those that come last, for the first ones say whose line it is and when it came."""
+    entry = next((place for place, row in enumerate(rows[1:], 1) if row[0][0] == " "), len(rows))
+    if not missing or entry <= missing:
+        return rows[missing:]
+    *kept, last = rows[: entry - missing]
+    text, style = last[-1]
+    return [*kept, (*last[:-1], (f"{text.rstrip()[:-1]}…", style)), *rows[entry:]]
+
+
+def _with_cursor(entry: Sequence[Row]) -> list[Row]:
+    """Its blank edge holds the sign."""
+    (_, *first), *others = entry
+    rows = [(("▸", ""), *first), *others]
+    return [tuple((text, f"{style}+cursor" if style else "cursor") for text, style in row) for row in rows]
+
+
+def _entry(fold: Folded, zero: int, width: int) -> list[Row]:
+    style = KIND_STYLES.get(fold.kind, "dim")
+    lead = f"{clock(fold.first_us, zero)} {fold.who or '–':<6} "
+    edge = (" ", "")
+    kind = f"{display_tag(fold.kind):<8}"
+    whole = fold.text + fold.tail
+    room = width - 1 - len(lead) - len(kind)
+    if room < 20:
+        return [clip((edge, (lead, "dim"), (kind, style), (whole, "")), width)]
+    names = _other_speakers(fold)
+    if len(whole) + len(names) <= room:  # who else says it is told where it costs no line
+        whole += names
+    text = wrapped(whole, room, "bad" if style == "bad" else "", lines_max=LINES_PER_ENTRY_MAX)
+    first: Row = (edge, (lead, "dim"), (kind, style), text[0][1])
+    blank = " " * (1 + len(lead) + len(kind))
+    return [first, *(((blank, ""), row[1]) for row in text[1:])]
+
+
+def _other_speakers(fold: Folded) -> str:
+    return f" (also {listed(fold.nodes[1:], NAMES_MAX)})" if len(fold.nodes) > 1 else ""
+
+
+def _heading(view: ClusterView, ui: UiState, below: int, entries: int, width: int) -> Row:
+    """How much there is of it. Where there is no room for all that, what it says of the rows below stays whole."""
+    told: Row = ()
+    if ui.filter.split():
+        told += ((f" · filter “{ui.filter}”", "warn"),)
+    if below:
+        told += ((f" · {count(below, 'newer entry', 'newer entries')} below: ", "warn"), ("end", "key"))
+    texts = [count(view.log_total, "event")]
+    if view.log_total > len(view.log):
+        kept = f"{texts[0]}, {grouped(len(view.log))} retained"
+        texts += [kept, f"{kept} (recent and key events)"]
+    if not ui.filter.split() and entries < len(view.log):
+        texts.append(f"{texts[-1]}, similar events grouped")
+    room = width - 1 - width_of(told)
+    return (" ", ""), (next((text for text in reversed(texts) if len(text) <= room), texts[0]), "axis"), *told
+
+
+def _answer(view: ClusterView, width: int) -> list[Row]:
+    if not view.last_command:
+        return []
+    style = "good" if view.last_ok else "bad"
+    return wrapped(
+        f"{display_command(view.last_command)} → {view.last_answer or 'done'}",
+        width,
+        style,
+        lead=" : ",
+        lead_style="key",
+        lines_max=2,
+    )

@@ -1,0 +1,248 @@
+"""Version lag: how far each observer's knowledge of each subject is behind the newest that anyone reports.
+
+Law 1: observers report at different moments; what can be explained by the age of a report is not called lag.
+Law 2: an observer that cannot report (paused, dead, silent) is hatched, never zero.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import lru_cache
+
+from cluster.core.types import NodeId
+from cluster.telemetry.events import NodeState
+from cluster.telemetry.last_answer import keeps_last_answer_per_node
+from cluster.telemetry.roster import STALE_OBSERVER_US
+from cluster.telemetry.view import ClusterView
+from tui.modes.lab.connectivity import by_side, side_letter, split
+from tui.modes.lab.panes.gossip.columns import SEAM, Columns, cell_text, columns, heading, merge_spans, nodes_by_column
+from tui.state import Row, Span, UiState
+from tui.widgets.drawing.spans import count, duration, fit, packed, wrapped
+
+# Lags from here on are coloured as a warning, and as bad: at the usual 100 ms interval, half a second and two seconds.
+WARN = 5
+BAD = 20
+# Reports are up to a quarter of a second apart; more than this much age is not forgiven.
+REPORT_AGE_MAX_US = 500_000
+# What a cell can hold besides a number of heartbeats; the larger, the worse.
+OLD_KEYS = 1_000_000
+OLD_GENERATION = 1_000_001
+NEVER = 1_000_002
+NO_DATA = -2
+SELF = -1
+FOOTER_ROWS_MAX = 7
+FOOTER_ROWS_POOLED = 3
+SIGNS = {OLD_KEYS: "v", OLD_GENERATION: "G", NEVER: "?", NO_DATA: "╱", SELF: "\\"}
+
+
+# Of one subject: generation, heartbeat and key version, and when that was reported. A plain tuple: there are n² comparisons a frame.
+Newest = tuple[int, int, int, int]
+_UNHEARD = (-1, -1, 0)
+
+
+def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
+    """The matrix; rows and columns are pooled to their worst cell when the pane is too small, and the legend says so."""
+    nodes = by_side(view, view.nodes)
+    if not nodes:
+        return fit([[("No nodes yet.", "dim")]], width, height, ascii=ui.ascii)
+    label = max(len(node) for node in nodes) + (5 if split(view) else 3)
+    found = columns(view, nodes, max(4, width - label))
+    head = heading(found, label) if height >= 5 else []
+    seams = len(found.groups) - 1 if height >= 12 else 0
+    table = _lag_by_observer(view)
+    room = height - len(head) - seams
+    # The words below give way to the matrix as long as that saves it from being pooled.
+    spare = room - len(nodes)
+    feet = 0 if height < 4 else min(FOOTER_ROWS_MAX, spare) if spare >= 1 else min(FOOTER_ROWS_POOLED, room - 1)
+    groups = _row_groups(found, max(1, room - feet))
+    if feet:  # pooled, the matrix may need fewer rows than it was left
+        feet = max(feet, min(FOOTER_ROWS_MAX, room - len(groups)))
+    pooled_by = (max(len(group) for group in groups), found.pool)
+    foot = _footer(view, table, found, pooled_by, width, feet)
+    body: list[list[Span]] = []
+    for place, group in enumerate(groups):
+        if seams and place and view.nodes[group[0]].side != view.nodes[groups[place - 1][0]].side:
+            body.append([(" " * label + "┄" * found.width, "warn")])
+        body.append(_line(view, ui, table, group, found, label))
+    return fit([*head, *body, *foot], width, height, ascii=ui.ascii)
+
+
+def _row_groups(found: Columns, room: int) -> list[tuple[NodeId, ...]]:
+    """Observers per row, never across a side."""
+    pool = 1
+    while True:
+        groups = [side[i : i + pool] for side in found.groups for i in range(0, len(side), pool)]
+        if len(groups) <= room or pool >= max(len(side) for side in found.groups):
+            return groups
+        pool += 1
+
+
+def _lag_by_observer(view: ClusterView) -> dict[NodeId, dict[NodeId, int]]:
+    """observer -> subject -> heartbeats behind, or one of `SIGNS`. No row: no data."""
+    newest = _newest_reports(view)
+    interval = max(1, view.lab.gossip_interval_us) if view.lab is not None else 1
+    table: dict[NodeId, dict[NodeId, int]] = {}
+    for name, node in view.nodes.items():
+        state = node.state
+        if state is None or node.process != "up" or view.now_us - state.at_us > STALE_OBSERVER_US:
+            continue
+        row: dict[NodeId, int] = {}
+        for belief in state.beliefs:
+            subject = belief.node
+            generation, heartbeat, version, at_us = newest[subject]
+            if belief.generation != generation:
+                row[subject] = OLD_GENERATION if belief.generation else NEVER
+                continue
+            behind = heartbeat - belief.heartbeat
+            if behind and at_us > state.at_us:
+                behind = max(0, behind - min(at_us - state.at_us, REPORT_AGE_MAX_US) // interval - 1)
+            row[subject] = OLD_KEYS if behind <= 1 and belief.version < version else behind
+        table[name] = row
+    return table
+
+
+def _newest_reports(view: ClusterView) -> dict[NodeId, Newest]:
+    """Subject -> the newest knowledge of it that any report holds, and the earliest report that holds it."""
+    reports = [node.state for node in view.nodes.values() if node.state is not None]
+    nodes = tuple(view.nodes)
+    heartbeats = zip(*(_heartbeats(state, nodes) for state in reports), strict=True)
+    # Within one life the newest heartbeat and the newest keys need not be in the same report.
+    versions = zip(*(_versions(state, nodes) for state in reports), strict=True)
+    found = zip(nodes, map(max, heartbeats), map(max, versions), strict=False)
+    return {
+        node: (generation, heartbeat, version, -at_us) for node, (generation, heartbeat, at_us), (_, version) in found
+    }
+
+
+@keeps_last_answer_per_node
+def _heartbeats(state: NodeState, nodes: tuple[NodeId, ...]) -> tuple[tuple[int, int, int], ...]:
+    """Of each node: generation, heartbeat, and when that was reported, negative: of equal ones the earliest is the highest."""
+    known = {belief.node: (belief.generation, belief.heartbeat, -state.at_us) for belief in state.beliefs}
+    return tuple([known.get(node, _UNHEARD) for node in nodes])
+
+
+@keeps_last_answer_per_node
+def _versions(state: NodeState, nodes: tuple[NodeId, ...]) -> tuple[tuple[int, int], ...]:
+    known = {belief.node: (belief.generation, belief.version) for belief in state.beliefs}
+    return tuple([known.get(node, _UNHEARD[:2]) for node in nodes])
+
+
+def _line(
+    view: ClusterView,
+    ui: UiState,
+    table: dict[NodeId, dict[NodeId, int]],
+    group: Sequence[NodeId],
+    found: Columns,
+    label: int,
+) -> list[Span]:
+    picked = ui.cursor in group
+    name = group[0] if len(group) == 1 else f"{group[0]}+"
+    letter = side_letter(view.nodes[group[0]].side)
+    spans: list[Span] = [("▸" if picked else " ", "cursor")]
+    if split(view):
+        spans.append((letter + " ", f"side.{letter.lower()}"))
+    spans.append((name.ljust(label - 1 - (2 if split(view) else 0)), "title" if picked else ""))
+    cells: list[Span] = []
+    for place, side in enumerate(nodes_by_column(found)):
+        if place:
+            cells.append((SEAM, "warn"))
+        cells += [_cell(lag, found.cells) for lag in _lags(table, group, side)]
+    return spans + merge_spans(cells)
+
+
+def _lags(
+    table: dict[NodeId, dict[NodeId, int]], group: Sequence[NodeId], side: Sequence[Sequence[NodeId]]
+) -> list[int]:
+    """One value per column: the worst of all its pairs."""
+    known = [table[node] for node in group if node in table]
+    if not known:
+        return [SELF if tuple(group) == tuple(subjects) else NO_DATA for subjects in side]
+    if len(known) == 1 and all(len(subjects) == 1 for subjects in side):
+        row = known[0]
+        return [row.get(subjects[0], SELF) for subjects in side]
+    return [max([row.get(subject, SELF) for row in known for subject in subjects]) for subjects in side]
+
+
+@lru_cache(maxsize=4096)
+def _cell(lag: int, cells: int) -> Span:
+    if lag in SIGNS:
+        style = {OLD_KEYS: "warn", OLD_GENERATION: "bad", NEVER: "warn", NO_DATA: "nodata", SELF: "dim"}[lag]
+        return (SIGNS[lag] * cells if lag == NO_DATA else cell_text(SIGNS[lag], cells)), style
+    style = "bad" if lag >= BAD else "warn" if lag >= WARN else "" if lag > 1 else "dim"
+    text = "·" if lag <= 1 else str(lag)
+    return cell_text(text if len(text) < max(2, cells) else "+", cells), style
+
+
+def _footer(
+    view: ClusterView,
+    table: dict[NodeId, dict[NodeId, int]],
+    found: Columns,
+    pooled_by: tuple[int, int],
+    width: int,
+    feet: int,
+) -> list[Row]:
+    """`feet` rows: whether cells are pooled, the largest lag in words, and what the signs mean, as far as there is room."""
+    rows: list[Row] = []
+    if feet > 1 and max(pooled_by) > 1:
+        rows.append(((f"Each cell: worst of {pooled_by[0]}×{pooled_by[1]}.", "dim"),))
+    left = feet - len(rows)
+    if left > 0:
+        text, style = _describe_largest_lag(view, table, width)
+        rows += wrapped(text, width, style, lines_max=max(1, min(2, left - 1)))
+    left = feet - len(rows)
+    if left > 0:
+        rows += [((line, "dim"),) for line in _legend(found, width)[:left]]
+    return rows
+
+
+def largest_lag(view: ClusterView) -> tuple[int, NodeId, NodeId]:
+    """Return the largest lag in heartbeats, with its observer and subject. The lag is 0 if all nodes are up to date."""
+    return _largest_in_table(_lag_by_observer(view))
+
+
+def _largest_in_table(table: dict[NodeId, dict[NodeId, int]]) -> tuple[int, NodeId, NodeId]:
+    worst = 0
+    observer = ""
+    subject = ""
+    for name, row in table.items():
+        numbers = [behind for behind in row.values() if behind < OLD_KEYS]
+        most = max(numbers, default=0)
+        if most > worst:
+            worst = most
+            observer = name
+            subject = next(other for other, behind in row.items() if behind == most)
+    return worst, observer, subject
+
+
+def _describe_largest_lag(view: ClusterView, table: dict[NodeId, dict[NodeId, int]], width: int) -> tuple[str, str]:
+    """Return a sentence about the largest lag, and its style."""
+    worst, observer, subject = _largest_in_table(table)
+    if worst < WARN:
+        roomy = "All nodes are up to date, allowing for the age of their reports."
+        return roomy if width >= len(roomy) else "All nodes are up to date.", "good"
+    interval = view.lab.gossip_interval_us if view.lab is not None else 0
+    beats = count(worst, "heartbeat")
+    age = duration(worst * interval)
+    said = (
+        f"Largest lag: {observer}'s view of {subject} is {beats} old ({age}).",
+        f"{observer}'s view of {subject} is {beats} old ({age}).",
+        f"{observer}'s view of {subject} is {age} old.",
+    )
+    text = next((text for text in said if len(text) <= width), said[-1])
+    return text, "bad" if worst >= BAD else "warn"
+
+
+def _legend(found: Columns, width: int) -> list[str]:
+    """Return the legend as lines that break only between entries."""
+    signs = [
+        "· up to date",
+        "numbers: heartbeat lag",
+        "v stale keys",
+        "G old generation",
+        "? never seen",
+        "╱ no report",
+    ]
+    if found.cells <= 2:
+        signs.insert(2, "+ 10 or more")
+    axes = "rows: observers, columns: peers"
+    return packed([axes, *signs] if len("  ".join([axes, *signs])) <= width else signs, width)

@@ -1,0 +1,244 @@
+"""The infection wave of one rumour: a row per gossip round, a column per node, against the curve to be expected.
+
+Law 1: a round is an interval of gossip counted from the rumour's birth; who told whom is what the learner itself reported.
+Law 2: `ui.rumour` picks the rumour, 0 is the newest.
+Law 3: a node that could not hear in a round (paused, dead, cut off) is drawn so, never as one that was merely not told yet.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from cluster.core.types import Micros, NodeId
+from cluster.telemetry.view import ClusterView, Rumour
+from tui.modes.lab.connectivity import by_side, side_letter, split
+from tui.modes.lab.panes.gossip.columns import SEAM, Columns, cell_text, columns, heading, merge_spans, nodes_by_column
+from tui.modes.lab.panes.gossip.epidemic import expected, floor_rounds
+from tui.state import Row, Span, UiState
+from tui.widgets.drawing.spans import bar, count, duration, fit, listed, wrapped
+
+LEAD = 7
+# state of a cell -> (shape, ASCII shape, style)
+CELLS = {
+    "origin": ("◉", "@", "leader"),
+    "new": ("◐", "+", "candidate"),
+    "knows": ("●", "o", "follower"),
+    "not": ("·", ".", "dim"),
+    "cut": ("╳", "/", "warn"),
+    "paused": ("‖", "=", "paused"),
+    "dead": ("✖", "x", "dead"),
+}
+WORDS = {"new": "received", "knows": "has it", "not": "not yet", "cut": "partitioned", "dead": "down"}
+# From this width, the summary has room for the comparison with push-only gossip.
+PUSH_ONLY_WIDTH_MIN = 105
+# Of several nodes that share a column, the one that is behind decides: nothing is drawn as known that is not.
+STATE_PRIORITY = ("not", "cut", "paused", "dead", "new", "knows", "origin")
+
+
+class Wave(NamedTuple):
+    """One rumour, read: `learned` maps node -> (round, teller)."""
+
+    rumour: Rumour
+    interval_us: Micros
+    learned: dict[NodeId, tuple[int, NodeId]]
+    cut_since_us: Micros
+    last_round: int
+
+
+def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
+    """The pane; without any rumour, how to start one and what to expect of it."""
+    if view.lab is None or not view.rumours:
+        return fit(_invitation(view, ui, width), width, height, ascii=ui.ascii)
+    wave = wave_of_rumour(view, view.rumours[-1 - min(max(0, ui.rumour), len(view.rumours) - 1)])
+    nodes = by_side(view, view.nodes)
+    # Wide columns are pleasant; who told whom is worth more.
+    tail = 56 if width >= 140 else 20 if width >= 70 else 8
+    found = columns(view, nodes, max(4, width - LEAD - tail))
+    head = [_title(view, ui, wave, width)] if height >= 5 else []
+    head += _header(found, wave, width) if height >= 4 else []
+    foot = _summary(view, wave, width) if height >= 4 else []
+    foot += [_legend(ui)] if height >= 10 else []
+    shown = _rounds(wave, height - len(head) - len(foot))
+    body = [_round_row(view, ui, wave, found, number, width) for number in shown]
+    return fit([*head, *body, *foot], width, height, ascii=ui.ascii)
+
+
+def _invitation(view: ClusterView, ui: UiState, width: int) -> list[Row]:
+    how: list[Span] = [(": press ", ""), ("n", "key"), (" to start one", "")] if not ui.observer else []
+    lines: list[Row] = [(("No rumor yet", ""), *how, (".", ""))]
+    if view.lab is not None and len(view.nodes) > 1:
+        nodes = len(view.nodes)
+        fanout = view.lab.fanout
+        rounds = len(expected(nodes, fanout)) - 1
+        text = (
+            f"Every {duration(view.lab.gossip_interval_us)} each node gossips with {count(fanout, 'peer')}, "
+            f"so a rumor should reach all {nodes} nodes in about {count(rounds, 'round')}."
+        )
+        lines += wrapped(text, width, "dim")
+    return lines
+
+
+def wave_of_rumour(view: ClusterView, rumour: Rumour) -> Wave:
+    """Group the nodes that received a rumor by gossip round."""
+    assert view.lab is not None, "asked only of an opened lab"
+    interval = max(1, view.lab.gossip_interval_us)
+    learned: dict[NodeId, tuple[int, NodeId]] = {}
+    for news in rumour.learned:
+        late = news.at_us - rumour.began_us
+        number = 0 if news.node == rumour.origin else max(1, -(-late // interval))
+        learned.setdefault(news.node, (number, news.teller))
+    cuts = {link.lease for link in view.plan.links if link.cut}
+    began = [fault.fault.at_us for number, fault in view.faults.items() if number in cuts]
+    newest = max((number for number, _ in learned.values()), default=0)
+    so_far = max(0, (view.now_us - rumour.began_us) // interval)
+    last = newest if len(learned) >= len(view.nodes) else max(newest, so_far)
+    return Wave(rumour, interval, learned, min(began, default=view.now_us + 1), last)
+
+
+def _rounds(wave: Wave, room: int) -> list[int]:
+    """The rounds to draw: those with news, then the present one; what is left out is a stretch in which nobody learned anything."""
+    newest = max((number for number, _ in wave.learned.values()), default=0)
+    after = [newest + 1] if wave.last_round > newest else []
+    after += [wave.last_round] if wave.last_round > newest + 1 else []
+    if newest + 1 + len(after) <= room:
+        return [*range(newest + 1), *after]
+    # A node may learn after days: what is drawn goes by who learned, never by how many rounds have passed.
+    kept = sorted({number for number, _ in wave.learned.values()} | {*after[-1:]})
+    return kept[-room:] if room > 0 else []
+
+
+def _title(view: ClusterView, ui: UiState, wave: Wave, width: int) -> list[Span]:
+    rumour = wave.rumour
+    text = f"“{rumour.text}”" if rumour.text else rumour.key
+    spans: list[Span] = [("rumor ", "dim"), (text[: max(8, width // 3)], "title")]
+    spans.append((f" from {rumour.origin}, {duration(view.now_us - rumour.began_us)} old", "dim"))
+    if len(view.rumours) > 1:
+        place = min(max(0, ui.rumour), len(view.rumours) - 1) + 1
+        spans += [
+            (f" · {place} of {len(view.rumours)}  ", "dim"),
+            ("{ }" if ui.mode == "REPLAY" else "[ ]", "key"),
+            (" select", "dim"),
+        ]
+    return spans
+
+
+def _header(found: Columns, wave: Wave, width: int) -> list[list[Span]]:
+    lines = heading(found, LEAD)
+    lines[-1][0] = ("round".ljust(LEAD), "axis")
+    lines[-1].append(("  nodes", "axis"))
+    if width - LEAD - found.width >= 20:
+        lines[-1].append(("   ┆ expected", "axis"))
+    return lines
+
+
+def _round_row(view: ClusterView, ui: UiState, wave: Wave, found: Columns, number: int, width: int) -> list[Span]:
+    end_us = wave.rumour.began_us + number * wave.interval_us
+    cells: list[Span] = []
+    for place, side in enumerate(nodes_by_column(found)):
+        if place:
+            cells.append((SEAM, "warn"))
+        for nodes in side:
+            states = {_cell(view, wave, node, number, end_us) for node in nodes}
+            shape, plain, style = CELLS[next(state for state in STATE_PRIORITY if state in states)]
+            cells.append((cell_text(plain if ui.ascii else shape, found.cells), style))
+    know = sum(learnt <= number for learnt, _ in wave.learned.values())
+    spans: list[Span] = [(f"{number:>4}".ljust(LEAD), "axis"), *merge_spans(cells)]
+    spans += [(f"  {know:>2}/{len(view.nodes):<2}", "title")]
+    return spans + _bar_with_expectation(view, ui, wave, number, know, width - LEAD - found.width - 8)
+
+
+def _cell(view: ClusterView, wave: Wave, name: NodeId, number: int, end_us: Micros) -> str:
+    if name == wave.rumour.origin:
+        return "origin"
+    learned = wave.learned.get(name)
+    if learned is not None and learned[0] <= number:
+        return "new" if learned[0] == number else "knows"
+    node = view.nodes[name]
+    origin = view.nodes.get(wave.rumour.origin)
+    if node.process in ("paused", "down") and node.since_us <= end_us:
+        return "dead" if node.process == "down" else "paused"
+    apart = origin is not None and node.side != origin.side
+    return "cut" if apart and wave.cut_since_us <= end_us else "not"
+
+
+def _bar_with_expectation(view: ClusterView, ui: UiState, wave: Wave, number: int, know: int, room: int) -> list[Span]:
+    """A bar of who knows with the expected number marked on it, then who told whom."""
+    if room < 8 or view.lab is None:
+        return []
+    nodes = len(view.nodes)
+    curve = expected(nodes, view.lab.fanout)
+    wanted = curve[min(number, len(curve) - 1)]
+    cells = min(20, room - 2)
+    text = bar(know / nodes, cells, ascii=ui.ascii)
+    mark = min(cells - 1, round(wanted / nodes * cells))
+    style = "good" if know >= int(wanted) else "warn"
+    spans: list[Span] = [("  ", ""), (text[:mark], style)]
+    spans.append(
+        ("|" if ui.ascii else "┆", "axis")
+    )  # also over the bar: who is ahead of the curve wants to see by how much
+    spans.append((text[mark + 1 :], style))
+    if room - cells >= 12:
+        spans.append(("  " + _who_told_whom(wave, number), "dim"))
+    return spans
+
+
+def _who_told_whom(wave: Wave, number: int) -> str:
+    """Who told whom in this round: `n3→n1 n2, n5→n6`."""
+    told: dict[NodeId, list[NodeId]] = {}
+    for learner, (learnt, teller) in wave.learned.items():
+        if learnt == number and learner != wave.rumour.origin:
+            told.setdefault(teller, []).append(learner)
+    if not told:
+        return f"starts at {wave.rumour.origin}" if number == 0 else "no new nodes"
+    return ", ".join(f"{teller}→{' '.join(learners)}" for teller, learners in told.items())
+
+
+def _summary(view: ClusterView, wave: Wave, width: int) -> list[list[Span]]:
+    assert view.lab is not None, "asked only of an opened lab"
+    nodes = len(view.nodes)
+    know = len(wave.learned)
+    fanout = view.lab.fanout
+    rounds = len(expected(nodes, fanout)) - 1
+    model = f"expected {count(rounds, 'round')}"
+    if width >= PUSH_ONLY_WIDTH_MIN:
+        model += f". Push-only gossip would need at least {floor_rounds(nodes, fanout)}"
+    newest = max((number for number, _ in wave.learned.values()), default=0)
+    if know >= nodes:
+        took = max(news.at_us for news in wave.rumour.learned) - wave.rumour.began_us
+        late = newest > rounds * 1.5
+        return [
+            [
+                (
+                    f"Reached all {nodes} nodes in {count(newest, 'round')} ({duration(took)}); {model}.",
+                    "warn" if late else "good",
+                )
+            ]
+        ]
+    missing = [node for node in by_side(view, view.nodes) if node not in wave.learned]
+    return [
+        [(f"Reached {know} of {nodes} nodes in {count(wave.last_round, 'round')}; {model}.", "")],
+        [(f"Not reached: {_reasons_not_told(view, wave, missing)}.", "warn")],
+    ]
+
+
+def _reasons_not_told(view: ClusterView, wave: Wave, missing: list[NodeId]) -> str:
+    """Why the rest does not know."""
+    groups: dict[str, list[NodeId]] = {}
+    origin = view.nodes.get(wave.rumour.origin)
+    for name in missing:
+        node = view.nodes[name]
+        if node.process in ("paused", "down"):
+            reason = node.process
+        elif split(view) and origin is not None and node.side != origin.side:
+            reason = f"partitioned, side {side_letter(node.side)}"
+        else:
+            reason = "still spreading"
+        groups.setdefault(reason, []).append(name)
+    return "; ".join(f"{listed(names, 5)} ({reason})" for reason, names in groups.items())
+
+
+def _legend(ui: UiState) -> list[Span]:
+    spans: list[Span] = []
+    for state, (shape, plain, style) in CELLS.items():
+        spans += [(plain if ui.ascii else shape, style), (f" {WORDS.get(state, state)}  ", "dim")]
+    return spans

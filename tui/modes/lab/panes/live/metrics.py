@@ -1,0 +1,170 @@
+"""Curves, the faults in force, and the judges' lights.
+
+Law 1: a curve's last cell is now; every curve of the pane covers the same time.
+Law 2: a red light stands before green ones, with its evidence; lost writes before all others, since a customer would notice them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+
+from cluster.commands import display_command
+from cluster.telemetry.check_names import display_check
+from cluster.telemetry.events import LightChanged
+from cluster.telemetry.view import ClusterView, FaultView, Sample
+from cluster.telemetry.violation_text import describe_check
+from tui.modes.lab.connectivity import left_us
+from tui.modes.lab.panes.pulse import phi_text
+from tui.state import Row, Span, UiState
+from tui.widgets.drawing.glyphs import BARS, BARS_ASCII
+from tui.widgets.drawing.spans import clip, count, duration, fit, packed, wrapped
+
+LABEL_CELLS = 9
+VALUE_CELLS = 7
+# So many curves stay when many faults are in force; the last ones go first.
+CURVES_MIN = 4
+# A fault's end is near: say it louder.
+SOON_US = 3_000_000
+_NOTICED_BY_CLIENTS = ("acked", "linearizable")
+
+
+def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
+    """Curves first, then faults, then lights: red ones always."""
+    lights = _lights(view, ui, width, height - CURVES_MIN - (2 if view.faults else 1))
+    faults = _faults(view, ui, width, max(2, height - CURVES_MIN - len(lights)))
+    curves = _curves(view, ui, width)[: max(CURVES_MIN, height - len(faults) - len(lights))]
+    blank: list[Row] = [()] if height - len(curves) - len(faults) - len(lights) >= 2 else []
+    return fit([*curves, *blank, *faults, *blank, *lights], width, height)
+
+
+def _curves(view: ClusterView, ui: UiState, width: int) -> list[Row]:
+    room = max(4, width - LABEL_CELLS - VALUE_CELLS - 2)
+    series = view.series[-room:]
+    if not series:
+        return [((" waiting for the first sample", "dim"),)]
+    last = series[-1]
+    tenths = 10 * (view.lab.threshold if view.lab else 8.0)
+    phi_label = "phi max" if ui.ascii else "φ max"
+    phi_top = max(1.25 * tenths, 1.0)
+    return [
+        _curve(ui, "writes/s", series, lambda s: s.commit_per_s, f"{last.commit_per_s:.0f}", room, "good"),
+        _curve(ui, "ops/s", series, lambda s: s.ops_per_s, f"{last.ops_per_s:.0f}", room, "accent"),
+        _leader_curve(view, ui, series, room),
+        _curve(ui, phi_label, series, lambda s: s.phi_max_tenths, phi_text(last.phi_max_tenths), room, "warn", phi_top),
+        _curve(ui, "drops/s", series, lambda s: s.dropped_per_s, f"{last.dropped_per_s:.0f}", room, "bad"),
+        _curve(ui, "gossip/s", series, lambda s: s.gossip_per_s, f"{last.gossip_per_s:.0f}", room, "dim"),
+    ]
+
+
+def _curve(
+    ui: UiState,
+    label: str,
+    series: Sequence[Sample],
+    of: Callable[[Sample], float],
+    value: str,
+    room: int,
+    style: str,
+    top: float = 0.0,
+) -> Row:
+    bars = BARS_ASCII if ui.ascii else BARS
+    values = [of(sample) for sample in series]
+    scale = top or max(*values, 1.0)
+    text = "".join(bars[min(8, max(1 if v > 0 else 0, round(8 * v / scale)))] for v in values)
+    return ((f" {label:<{LABEL_CELLS}}", "dim"), (text.rjust(room), style), (value.rjust(VALUE_CELLS), ""))
+
+
+def _leader_curve(view: ClusterView, ui: UiState, series: Sequence[Sample], room: int) -> Row:
+    """The leader ribbon: a line while somebody leads, gaps while nobody does."""
+    there, gone = ("=", " ") if ui.ascii else ("━", "╍")
+    text = "".join(there if sample.has_leader else gone for sample in series)
+    reign = next((r for r in reversed(view.reigns) if not r.ended_us), None)
+    value = f"{reign.node}/{reign.term}" if reign is not None else "none"
+    spans: list[Span] = [(f" {'leader':<{LABEL_CELLS}}", "dim"), (" " * (room - len(text)), "")]
+    run = ""
+    for cell in text:
+        if run and cell != run[-1]:
+            spans.append((run, "leader" if run[0] == there else "bad"))
+            run = ""
+        run += cell
+    spans.append((run, "leader" if run and run[0] == there else "bad"))
+    return (*spans, (value.rjust(VALUE_CELLS), "" if reign is not None else "bad"))
+
+
+def _faults(view: ClusterView, ui: UiState, width: int, room: int) -> list[Row]:
+    active = sorted(view.faults.values(), key=lambda fault: fault.fault.id)
+    if not active:
+        return [((" no active faults", "dim"),)]
+    keys = "  u undo last, H heal all" if width >= 42 else "  u undo, H heal all"
+    head: Row = ((" FAULTS", "heading"), ("" if ui.observer else keys, "dim"))
+    shown = active[-max(1, room - 1) :]
+    lines = [clip(_fault(view, fault, width), width) for fault in shown]
+    if len(shown) < len(active):
+        lines[0] = ((f" and {len(active) - len(shown) + 1} more (press 6 to list)", "dim"),)
+    return [head, *lines]
+
+
+def _fault(view: ClusterView, fault: FaultView, width: int) -> Row:
+    its = fault.fault
+    left = left_us(view, its)
+    number = f" #{its.id:<2} "
+    text = display_command(its.text)
+    ends = f"{duration(left)} left" if its.until_us else f"for {duration(view.now_us - its.at_us)}"
+    if its.until_us and len(number + text + ends) + 1 > width:
+        ends = duration(left)
+    room = max(8, width - len(number) - len(ends) - 1)
+    text = text if len(text) <= room else text[: room - 1] + "…"
+    return (
+        (number, "dim"),
+        (text.ljust(room), "warn"),
+        (f" {ends}", "bad" if its.until_us and left < SOON_US else "dim"),
+    )
+
+
+def _lights(view: ClusterView, ui: UiState, width: int, room: int) -> list[Row]:
+    """Every red and unknown light with its evidence, the first in two rows while there is room; then the green ones."""
+    marks = {"violated": ("x" if ui.ascii else "✖", "bad"), "unknown": ("?", "warn")}
+    noted = [light for state in marks for light in _by_weight(view.lights.values()) if light.state == state]
+    if not noted:
+        return _passing_checks(view, ui, width, max(1, room)) or [((" not checked yet", "dim"),)]
+    spare = max(0, room - len(noted))
+    lines: list[Row] = []
+    for place, light in enumerate(noted):
+        mark, style = marks[light.state]
+        if len(lines) >= room - 1 > 0 and place < len(noted) - 1:
+            return [*lines, ((f" {mark} and {len(noted) - place} more (press 6 to list)", style),)]
+        status = f"{display_check(light.light)} {light.state}"
+        told = f"{status}: {describe_check(light)}"
+        rows_max = 2 if spare > 0 or not place else 1
+        if rows_max == 1 and len(told) > width - 4:
+            told = status  # the beginning of its evidence says nothing
+        rows = wrapped(told, width - 1, style, f" {mark} ", style, lines_max=rows_max)
+        spare -= len(rows) - 1
+        lines += rows
+    return [*lines, *_passing_checks(view, ui, width, room - len(lines))]
+
+
+def _by_weight(lights: Iterable[LightChanged]) -> list[LightChanged]:
+    """What clients notice first, then the rules of Raft as they were told."""
+    return sorted(
+        lights, key=lambda light: _NOTICED_BY_CLIENTS.index(light.light) if light.light in _NOTICED_BY_CLIENTS else 9
+    )
+
+
+def _passing_checks(view: ClusterView, ui: UiState, width: int, room: int) -> list[Row]:
+    """Return the number of passing checks, as in the pulse line, and what they consist of if all of that fits in `room` rows."""
+    passing = {light.light for light in view.lights.values() if light.state == "ok"}
+    if not passing or room < 1:
+        return []
+    invariants = len(passing - {*_NOTICED_BY_CLIENTS})
+    parts = [count(invariants, "invariant")] if invariants else []
+    parts += ["linearizable"] if "linearizable" in passing else []
+    if "acked" in passing:
+        parts.append(f"{view.acked.acked} writes kept" if view.acked is not None else "no lost writes")
+    mark = "ok" if ui.ascii else "✓"
+    total = f"{len(passing)}/{len(view.lights)} checks pass"
+    lines = packed([f"{total}:", *(f"{part}," for part in parts[:-1]), parts[-1]], width - len(mark) - 2, " ")
+    if len(lines) > room:
+        lines = [total]
+    return [
+        ((f" {mark if not place else ' ' * len(mark)} ", "good"), (text, "good")) for place, text in enumerate(lines)
+    ]

@@ -1,0 +1,295 @@
+"""The node table: one row per node, grouped by side, truth and belief in one line.
+
+Law 1: columns are dropped from the right of their importance as the pane narrows; node, shape and letter always stand.
+Law 2: the cursor is always among the rows shown.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from cluster.core.types import NodeId, sorted_by_number
+from cluster.telemetry.last_answer import keeps_last_answer_per_node
+from cluster.telemetry.quorum import present_leader, quorums, voters_of
+from cluster.telemetry.view import ClusterView, FaultView, NodeView
+from tui.modes.lab.connectivity import by_side, left_us, side_letter, split
+from tui.modes.lab.panes.pulse import VERDICTS, phi_text, side_style
+from tui.modes.lab.panes.suspicion import NO_EVIDENCE, phi_tenths, reports
+from tui.state import Row, Span, UiState
+from tui.widgets.drawing.node_glyphs import SHAPES, shape, state_name, states_of
+from tui.widgets.drawing.spans import clip, duration, fit, width_of, window_around
+
+# name, width, importance (1 stays longest)
+COLUMNS = (
+    ("term", 5, 1),
+    ("commit", 8, 2),
+    ("lag", 5, 4),
+    ("φ", 6, 3),
+    ("rtt", 7, 6),
+    ("cpu", 5, 7),
+    ("side", 5, 8),
+)
+NAME_CELLS = 7
+ROLE_CELLS = 4
+ROLE_CELLS_SPELLED = 12
+FAULT_CELLS = 14
+FAULT_CELLS_SPELLED = 16
+# Roles are spelled out if that leaves room for the term and commit columns, and the cluster is small.
+SPELLED_WIDTH_MIN = 48
+SPELLED_NODES_MAX = 16
+# Names that do not fit the role column. The fault column says "stale leader" in full.
+SHORT_ROLES = {"stale leader": "leader?", "pre-candidate": "pre-cand."}
+# Kinds that act on links or clocks, as they read in the fault column.
+SHORT = {
+    "pause": "‖ pause",
+    "crash": "✖ crash",
+    "isolate": "╳ isolated",
+    "cut": "╳ partition",
+    "slow": "~ latency",
+    "loss": "~ loss",
+}
+
+
+def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
+    """A heading, then as many nodes as fit, the cursor's among them."""
+    shown = order(view, ui)
+    if not shown:
+        return fit([[(" waiting for the first node …", "dim")]], width, height)
+    spelled = width >= SPELLED_WIDTH_MIN and len(view.nodes) <= SPELLED_NODES_MAX
+    columns = _columns(width, spelled=spelled)
+    heading = _heading(columns, ui, spelled=spelled)
+    body = _body(view, ui, shown, columns, width, spelled=spelled)
+    focus = next((y for y, (node, _) in enumerate(body) if node == ui.cursor), 0)
+    room = max(1, height - 1)
+    if len(body) <= room or room == 1:
+        return fit([heading, *(body[y][1] for y in window_around(len(body), focus, room))], width, height)
+    visible = [body[y] for y in window_around(len(body), focus, room - 1)]
+    hidden = len(shown) - sum(bool(node) for node, _ in visible)
+    return fit([heading, *(row for _, row in visible), ((f"   … {hidden} more", "dim"),)], width, height)
+
+
+def order(view: ClusterView, ui: UiState) -> list[NodeId]:
+    """The nodes in the order in which they stand on the screen (the cursor moves along it).
+
+    A filter that means none of them is about the lines of the log.
+    """
+    every = sorted_by_number(view.nodes)
+    wanted = [
+        node for node in every if ui.filter in node or any(ui.filter in word for word in _filter_words(view, node))
+    ] or every
+    if ui.order == "commit":
+        return sorted(wanted, key=lambda node: -_commit(view.nodes[node]))
+    return by_side(view, wanted) if ui.order == "side" else wanted
+
+
+def _filter_words(view: ClusterView, node: NodeId) -> tuple[str, ...]:
+    known = view.nodes[node]
+    return (known.process, known.state.role if known.state else "")
+
+
+def _commit(node: NodeView) -> int:
+    return node.state.commit if node.state is not None else -1
+
+
+def _columns(width: int, *, spelled: bool) -> list[tuple[str, int]]:
+    room = width - NAME_CELLS - (ROLE_CELLS_SPELLED + FAULT_CELLS_SPELLED if spelled else ROLE_CELLS + FAULT_CELLS)
+    kept: list[str] = []
+    for name, cells, _ in sorted(COLUMNS, key=lambda column: column[2]):
+        if cells <= room:
+            kept.append(name)
+            room -= cells
+    return [(name, cells) for name, cells, _ in COLUMNS if name in kept]
+
+
+def _heading(columns: Sequence[tuple[str, int]], ui: UiState, *, spelled: bool) -> list[Span]:
+    names = "".join(("phi" if name == "φ" and ui.ascii else name).rjust(cells) for name, cells in columns)
+    role = "role".ljust(ROLE_CELLS_SPELLED - 1) if spelled else "st "
+    return [(f"   {'node':<5}{role}", "axis"), (names, "axis"), ("  fault", "axis")]
+
+
+class _Looks(NamedTuple):
+    """All that a node's row is drawn from besides the node itself.
+
+    `lag`: entries behind the highest commit index; None for the current leader, which trails only if its report is older.
+    """
+
+    state: str
+    phi_tenths: int
+    threshold: float
+    lag: int | None
+    pointed: bool
+    marked: bool
+    name_style: str
+    ascii: bool
+    spelled: bool
+    note: tuple[Span, ...]
+
+
+def _body(
+    view: ClusterView,
+    ui: UiState,
+    shown: list[NodeId],
+    columns: Sequence[tuple[str, int]],
+    width: int,
+    *,
+    spelled: bool,
+) -> list[tuple[NodeId, Row]]:
+    states = states_of(view)
+    suspicion = suspicions(view)
+    top = max((_commit(node) for node in view.nodes.values()), default=0)
+    leader = present_leader(view)
+    threshold = 10 * (view.lab.threshold if view.lab else 8.0)
+    faults = _faults_by_node(view)
+    body: list[tuple[NodeId, Row]] = []
+    grouped = ui.order == "side" and split(view)
+    side = -1
+    for name in shown:
+        node = view.nodes[name]
+        if grouped and node.side != side:
+            side = node.side
+            body.append(("", _side_heading(view, ui, states, side, width)))
+        here = name == ui.cursor
+        marked = name in ui.marked
+        style = "cursor" if here else "marked" if marked else side_style(node.side) if split(view) else ""
+        lag = None if leader is not None and leader.node == name else top - _commit(node)
+        note = tuple(_trouble_of_node(view, ui, node, states[name], faults.get(name, ())))
+        looks = _Looks(
+            states[name], suspicion.get(name, NO_EVIDENCE), threshold, lag, here, marked, style, ui.ascii, spelled, note
+        )
+        body.append((name, _row(node, looks, tuple(columns), width)))
+    return body
+
+
+def _side_heading(view: ClusterView, ui: UiState, states: dict[NodeId, str], side: int, width: int) -> Row:
+    quorum = quorums(view)[side]
+    line = "─" if not ui.ascii else "-"
+    letter = side_letter(side)
+    count = f" {quorum.count}/{len(voters_of(view))} "
+    head = [
+        (f" {line} ", "line"),
+        (letter, f"{side_style(side)}+bold"),
+        (count, "dim"),
+        (quorum.word, VERDICTS[quorum.word]),
+    ]
+    used = sum(len(text) for text, _ in head)
+    return clip([*head, (" " + line * max(0, width - used - 2), "line")], width)
+
+
+def suspicions(view: ClusterView) -> dict[NodeId, int]:
+    """The highest φ (tenths) that any running node holds about each."""
+    nodes = tuple(view.nodes)
+    columns = zip(*(phi_tenths(state, nodes) for state in reports(view)), strict=True)
+    return {node: highest for node, highest in zip(nodes, map(max, columns), strict=False) if highest != NO_EVIDENCE}
+
+
+def _cells(node: NodeView, looks: _Looks) -> dict[str, Span]:
+    state = node.state
+    hot = "bad" if looks.phi_tenths >= looks.threshold else "warn" if looks.phi_tenths >= looks.threshold / 2 else ""
+    cells = {
+        "φ": (phi_text(looks.phi_tenths), hot),
+        "side": (side_letter(node.side), side_style(node.side)),
+    }
+    if state is None:
+        return cells | dict.fromkeys(("term", "commit", "lag", "rtt", "cpu"), ("-", "faint"))
+    if state.role == "observer":
+        return cells | dict.fromkeys(("term", "commit", "lag"), ("", "")) | _rtt_and_cpu(node)
+    return (
+        cells
+        | {
+            "term": (str(state.term), ""),
+            "commit": (str(state.commit), ""),
+            "lag": ("-", "faint")
+            if looks.lag is None
+            else (str(looks.lag), "warn" if looks.lag > 8 else "dim" if not looks.lag else ""),
+        }
+        | _rtt_and_cpu(node)
+    )
+
+
+def _rtt_and_cpu(node: NodeView) -> dict[str, Span]:
+    assert node.state is not None
+    times = sorted(rtt for _, rtt in node.state.rtt)
+    median = times[len(times) // 2] / 1000 if times else None
+    rtt = "-" if median is None else f"{median:.1f}ms" if median < 10 else f"{median:.0f}ms"
+    return {
+        "rtt": (rtt, "dim" if median is None or median < 20 else "warn"),
+        "cpu": (f"{node.cpu_percent:.0f}%", "dim"),
+    }
+
+
+@keeps_last_answer_per_node
+def _row(node: NodeView, looks: _Looks, columns: tuple[tuple[str, int], ...], width: int) -> Row:
+    pointer = (">" if looks.ascii else "▸") if looks.pointed else " "
+    tick = ("+" if looks.ascii else "•") if looks.marked else " "
+    pale = node.process != "up"
+    cells = _cells(node, looks)
+    glyph = shape(looks.state, looks.ascii)
+    full_name = state_name(node, looks.state)
+    role = f" {glyph} {SHORT_ROLES.get(full_name, full_name)}" if looks.spelled else f"{glyph}{SHAPES[looks.state][2]}"
+    spans: list[Span] = [
+        (pointer, "cursor" if looks.pointed else ""),
+        (tick, "marked"),
+        (f" {node.node:<4}", looks.name_style),
+        (role.ljust(ROLE_CELLS_SPELLED if looks.spelled else ROLE_CELLS), looks.state),
+    ]
+    for name, cells_wide in columns:
+        text, style = cells[name]
+        spans.append((text.rjust(cells_wide), "faint" if pale and style in ("", "dim") else style))
+    spans.append(("  ", ""))
+    return clip([*spans, *_fitting(looks.note, width - width_of(spans))], width)
+
+
+def _fitting(note: Sequence[Span], room: int) -> Row:
+    """As many whole parts as there is room for: half a duration would be another one. The first in any case."""
+    kept = [*note]
+    while len(kept) > 1 and width_of(kept) - 1 > room:  # the blank behind the last one needs none
+        kept.pop()
+    return (*kept[:-1], *((text.rstrip(), style) for text, style in kept[-1:]))
+
+
+def _trouble_of_node(
+    view: ClusterView, ui: UiState, node: NodeView, state: str, faults: Sequence[FaultView]
+) -> list[Span]:
+    """What is wrong with it, worst first: the fault and how long it still lasts, or what it believes wrongly."""
+    spans: list[Span] = []
+    if state == "stale":
+        spans.append(("stale leader ", "stale"))
+    elif node.state is not None and node.process == "up" and node.state.disk_busy_us > 300_000:
+        spans += [("disk stuck ", "warn"), (f"{duration(node.state.disk_busy_us)} ", "warn")]
+    for view_of in faults[:2]:
+        fault = view_of.fault
+        left = [(f"{duration(left_us(view, fault))} ", "warn")] if fault.until_us else []
+        label = SHORT.get(fault.kind, fault.kind)
+        name = label.split()[-1] if ui.ascii else label
+        spans += [(f"{name} ", "warn"), *left, (f"#{fault.id} ", "warn")]
+    if node.process == "down" and not faults:
+        spans.append((node.why, "dead"))
+    if step := pending_step(view, node.node):
+        spans.append((f"{step} ", "warn"))
+    return spans
+
+
+def pending_step(view: ClusterView, node: NodeId) -> str:
+    """What a change of the group that is under way has in store for a node; "" when nothing."""
+    if view.group is None:
+        return ""
+    group = view.group.membership
+    stays = group.goal or group.voters
+    if node in stays and not group.votes(node):
+        return "catching up"
+    if group.votes(node) and node not in stays:
+        return "leaving" if group.outgoing else "will leave"
+    if not view.group.committed and node in group.learners:
+        return "joining"
+    return ""
+
+
+def _faults_by_node(view: ClusterView) -> dict[NodeId, list[FaultView]]:
+    by_node: dict[NodeId, list[FaultView]] = {}
+    for fault in view.faults.values():
+        if fault.fault.kind == "cut" and split(view):
+            continue  # told by the side's heading
+        for target in fault.fault.targets:
+            by_node.setdefault(target, []).append(fault)
+    return by_node

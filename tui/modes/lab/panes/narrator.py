@@ -1,0 +1,441 @@
+"""One plain sentence or two: what is happening, and why.
+
+Law 1: the most important thing that is true now is said, and nothing else: the rules stand in the order of what matters.
+Law 2: a rule computes its reason from the view; it never repeats what a command promised.
+Law 3: where there is no room for all of it whole statements are left out, the last ones first.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Container, Hashable
+from typing import NamedTuple
+
+from cluster.commands import display_command
+from cluster.core.types import NodeId
+from cluster.telemetry.check_names import display_check
+from cluster.telemetry.events import NodeState
+from cluster.telemetry.quorum import (
+    NO_WRITES,
+    best_reach,
+    can_store,
+    cut_links,
+    present_leader,
+    quorum_of,
+    quorums,
+    reach,
+    running,
+    unable_to_store,
+    voters_of,
+)
+from cluster.telemetry.view import ClusterView
+from cluster.telemetry.violation_text import describe_check
+from tui.modes.lab.connectivity import side_letter, split
+from tui.modes.lab.panes.recent_events import just_now
+from tui.state import Row, UiState
+from tui.widgets.drawing.node_glyphs import states_of
+from tui.widgets.drawing.spans import count, fit, listed, wrapped
+
+# (what is said, how loud it is)
+Sentence = tuple[str, str]
+
+
+class Hint(NamedTuple):
+    """What helps: the key in the dashboard ("": the keys say it), and the command for whoever has no screen.
+
+    `looks`: it changes nothing in the lab.
+    """
+
+    key: str
+    command: str
+    looks: bool = False
+
+
+ROWS_MAX = 2
+ROWS_MAX_PRESENTING = 4
+DISK_STUCK_US = 300_000
+CATCHING_UP_ENTRIES = 10
+
+VIOLATED = {
+    "linearizable": "The client history is not linearizable",
+    "acked": "Data loss",
+    "expectations": "Expectation failed",
+}
+
+# What a fault that only spoils does to the protocols, by its kind: what to watch while it lasts.
+EFFECT_OF_FAULT = {
+    "slow": "writes wait for the fastest majority, and the leader is stable while latency stays below the election timeout",
+    "loss": "Raft retries until it gets a response, and gossip spreads through other peers",
+    "dup": "receivers must not apply a duplicate message twice",
+    "reorder": "receivers must ignore stale messages that arrive late",
+    "throttle": "messages queue on the throttled link, so the follower on that link lags",
+    "skew": "Raft and φ measure intervals, not wall-clock time, so only a forward jump affects them",
+    "drift": "the node's timeouts fire earlier or later than those of its peers",
+    "disk": "a node acknowledges only durable writes, so it responds late or not at all",
+}
+
+
+def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
+    """At most two rows, or four."""
+    (text, style), hint = sentence_and_hint(view)
+    if hint is not None and hint.key and (hint.looks or not ui.observer):
+        text = f"{text} {hint.key}"
+    rows = wrapped_sentence(text, style, ui, width, height)
+    if ui.presenting and (past := just_now(view)):  # the row where it stands at work has the keys
+        forms = [
+            wrapped_sentence(f"Just now: {text}.", "accent", ui, width, height)
+            for text in (past, just_now(view, brief=True))
+        ]
+        rows += next((form for form in forms if len(rows) + len(form) <= height), [])
+    return fit(rows, width, height)
+
+
+def wrapped_sentence(text: str, style: str, ui: UiState, width: int, height: int) -> list[Row]:
+    """On two rows, or for a whole room on four, and bold. Law 3."""
+    lines_max = max(1, min(ROWS_MAX_PRESENTING if ui.presenting else ROWS_MAX, height))
+    return wrapped(
+        _statements_that_fit(text, width, lines_max),
+        width - 1,
+        f"{style}+bold" if ui.presenting else style,
+        " ",
+        lines_max=lines_max,
+    )
+
+
+def _statements_that_fit(text: str, width: int, lines_max: int) -> str:
+    """As many whole statements as there is room for; the first one in any case."""
+    statements = re.split(r"(?<=[.;]) ", text)
+    for kept in range(len(statements), 0, -1):
+        said = " ".join(statements[:kept])
+        said = f"{said[:-1]}." if said.endswith(";") else said
+        if len(wrapped(said, width - 1, "", " ", lines_max=lines_max + 1)) <= lines_max:
+            return said
+    return text
+
+
+def sentence(view: ClusterView) -> Sentence:
+    """The most important thing that is true now, and how loud it is."""
+    return sentence_and_hint(view)[0]
+
+
+def sentence_and_hint(view: ClusterView) -> tuple[Sentence, Hint | None]:
+    """The sentence, and what helps."""
+    rule, said = _first_matching_rule(view)
+    return said, HINTS.get(rule)
+
+
+def situation(view: ClusterView) -> Hashable:
+    """Identify what the sentence describes. The result stays equal while only a backlog or an elapsed time changes."""
+    rule, (text, _) = _first_matching_rule(view)
+    if rule is _no_write_commits:
+        stalled = [(quorum.leader, quorum.count) for quorum in quorums(view) if quorum.word == NO_WRITES]
+        return rule, stalled[0], tuple(sorted(unable_to_store(view).items()))
+    if rule is _catching_up:
+        leader = _leader(view)
+        return rule, _furthest_behind(view)[0], leader.node, leader.term
+    return rule, text
+
+
+def sentence_for_listener(view: ClusterView, announced: Container[int]) -> str:
+    """Return the sentence without repeating the name of a fault whose id is in `announced`."""
+    rule, (text, _) = _first_matching_rule(view)
+    return _effect_of_newest_fault(view) if rule is _fault_in_force and max(view.faults) in announced else text
+
+
+def _first_matching_rule(view: ClusterView) -> tuple[Callable[[ClusterView], Sentence | None], Sentence]:
+    for rule in RULES:
+        said = rule(view)
+        if said is not None:
+            return rule, said
+    raise AssertionError("the last rule always matches")
+
+
+# ---- rules, the most important first ---------------------------------------------------------------------------------
+
+
+def _law_violated(view: ClusterView) -> Sentence | None:
+    """Lost writes before all else: they are what a customer would notice."""
+    red = sorted(
+        (light for light in view.lights.values() if light.state == "violated"), key=lambda light: light.light != "acked"
+    )
+    if not red:
+        return None
+    headline = VIOLATED.get(red[0].light, f"Invariant violated ({display_check(red[0].light)})")
+    return f"{headline}: {describe_check(red[0])}", "bad"
+
+
+def _lab_ended(view: ClusterView) -> Sentence | None:
+    return (f"The lab has stopped: {view.closed}.", "dim") if view.closed else None
+
+
+def _stands_still(view: ClusterView) -> Sentence | None:
+    return (f"The lab is frozen. {_who_leads(view)}", "warn") if view.frozen else None
+
+
+def _starting(view: ClusterView) -> Sentence | None:
+    begun = view.lab is not None and any(node.state for node in view.nodes.values())
+    return None if begun else ("The nodes are starting.", "dim")
+
+
+def _too_few_voters(view: ClusterView) -> Sentence | None:
+    voters = voters_of(view)
+    needed = quorum_of(view)
+    up = sum(1 for voter in voters if running(view.nodes[voter]))
+    if up >= needed:
+        return None
+    missing = needed - up
+    more = "1 more voter recovers" if missing == 1 else f"{missing} more voters recover"
+    return (
+        f"Quorum lost: {up} of {len(voters)} voters running, {needed} needed. Writes cannot commit until {more}.",
+        "bad",
+    )
+
+
+def _leaderless(view: ClusterView) -> Sentence | None:
+    if present_leader(view) is not None:
+        return None
+    together = len(best_reach(view, cut_links(view)))
+    needed = quorum_of(view)
+    if together < needed:
+        return (
+            f"No leader can be elected: the largest connected group has {count(together, 'voter')}, and quorum is {needed}.",
+            "bad",
+        )
+    storing = sum(can_store(view, voter) for voter in best_reach(view, cut_links(view)))
+    if storing < needed:
+        able = f"only {storing}" if storing else "none"
+        return (
+            f"No leader can be elected: {able} of {together} voters can write their vote to disk, and quorum is {needed}.",
+            "bad",
+        )
+    return "No leader. The first voter whose election timeout expires starts an election.", "warn"
+
+
+def _no_write_commits(view: ClusterView) -> Sentence | None:
+    """Somebody leads and is answered, and yet nothing is stored."""
+    stuck = next((quorum for quorum in quorums(view) if quorum.word == NO_WRITES), None)
+    if stuck is None:
+        return None
+    leader = view.nodes[stuck.leader].state
+    waits = leader.last_index - leader.commit if leader is not None else 0
+    wait = f" {count(waits, 'write')} pending, none lost." if waits > 0 else ""
+    stalled = f"Writes are stalled under leader {stuck.leader}: {stuck.why}."
+    if stuck.count < quorum_of(view):
+        return (
+            f"{stalled} {stuck.count} of {len(voters_of(view))} voters can write to disk, {quorum_of(view)} needed.{wait}",
+            "bad",
+        )
+    return f"{stalled}{wait}", "bad"
+
+
+def _stale_leader(view: ClusterView) -> Sentence | None:
+    """A deposed leader that does not know it yet."""
+    stale = [node for node, state in states_of(view).items() if state == "stale"]
+    if not stale:
+        return None
+    node = view.nodes[stale[0]]
+    assert node.state is not None
+    met = len(reach(view, cut_links(view), node.node))
+    where = f" (side {side_letter(node.side)})" if split(view) else ""
+    return (
+        f"{node.node}{where} is a stale leader from term {node.state.term}. It reaches {met} of {len(voters_of(view))} voters and "
+        f"needs {quorum_of(view)}, so writes sent to it cannot commit.",
+        "warn",
+    )
+
+
+def _leader_troubled(view: ClusterView) -> Sentence | None:
+    """The leader is paused, has lost its majority, or its disk does not answer."""
+    leader = _leader(view)
+    node = view.nodes[leader.node]
+    needed = quorum_of(view)
+    if node.process == "paused":
+        return (
+            f"Leader {leader.node} (term {leader.term}) is paused. Without its heartbeats, the followers elect a new leader.",
+            "warn",
+        )
+    met = len(reach(view, cut_links(view), leader.node))
+    if met < needed:
+        return (
+            f"Leader {leader.node} (term {leader.term}) reaches only {met} of {len(voters_of(view))} voters and cannot commit. "
+            "It steps down after one election timeout without a quorum.",
+            "warn",
+        )
+    if leader.disk_busy_us > DISK_STUCK_US:
+        return f"Leader {leader.node} has a stalled disk. It cannot persist writes and will step down.", "warn"
+    return None
+
+
+def _network_cut(view: ClusterView) -> Sentence | None:
+    cuts = cut_links(view)
+    if not cuts:
+        return None
+    leader = _leader(view)
+    if not split(view):
+        return _cut_without_sides(view, leader, len(cuts))
+    met = len(reach(view, cuts, leader.node))
+    others = [node for node in voters_of(view) if view.nodes[node].side != view.nodes[leader.node].side]
+    tail = f"{listed(others)} cannot elect a leader or commit." if others else "All voters are on the leader's side."
+    return (
+        f"Network partition. Leader {leader.node} (term {leader.term}) reaches {count(met, 'voter')} and can commit. {tail}",
+        "warn",
+    )
+
+
+def _cut_without_sides(view: ClusterView, leader: NodeState, links: int) -> Sentence:
+    what = f"{links} one-way links are blocked"
+    if links == 1:
+        ((source, target),) = cut_links(view)
+        what = f"messages from {source} to {target} are dropped"
+    return (
+        f"Partial partition: {what}, but no node is isolated. {leader.node} is the leader in term {leader.term}.",
+        "warn",
+    )
+
+
+def _nodes_paused(view: ClusterView) -> Sentence | None:
+    paused = [name for name, node in view.nodes.items() if node.process == "paused"]
+    if not paused:
+        return None
+    verb = "is" if len(paused) == 1 else "are"
+    return f"{listed(paused)} {verb} paused, which peers cannot distinguish from a crash. {_losses_left(view)}", "warn"
+
+
+def _nodes_down(view: ClusterView) -> Sentence | None:
+    down = [name for name, node in view.nodes.items() if node.process == "down"]
+    if not down:
+        return None
+    return (
+        f"{listed(down)} {'is' if len(down) == 1 else 'are'} down{_cause_from_outside(view, down)}. {_losses_left(view)}",
+        "warn",
+    )
+
+
+def _cause_from_outside(view: ClusterView, down: list[NodeId]) -> str:
+    """What ended the one that is down, if nobody here did: " (SIGKILL from outside)"."""
+    node = view.nodes[down[0]]
+    exit = next((exit for exit in reversed(view.exits) if (exit.process, exit.how) == (node.node, node.why)), None)
+    if len(down) > 1 or exit is None:
+        return ""
+    if not exit.by_itself:
+        return f" ({exit.how})"
+    if exit.exit_code is not None:  # `how` would add the last line of its standard error
+        return f" (exit code {exit.exit_code})"
+    return f" ({exit.signal or 'not started'})"
+
+
+def _fault_in_force(view: ClusterView) -> Sentence | None:
+    if not view.faults:
+        return None
+    return (
+        f"Active fault: {display_command(view.faults[max(view.faults)].fault.text)}. {_effect_of_newest_fault(view)}",
+        "warn",
+    )
+
+
+def _effect_of_newest_fault(view: ClusterView) -> str:
+    said = EFFECT_OF_FAULT.get(view.faults[max(view.faults)].fault.kind, "the fault stays active until healed")
+    more = f" {len(view.faults)} faults are active." if len(view.faults) > 1 else ""
+    return f"{said[:1].upper()}{said[1:]}.{more}"
+
+
+def _catching_up(view: ClusterView) -> Sentence | None:
+    """Nothing is broken any more, and somebody still lacks what the others have."""
+    leader = _leader(view)
+    worst, lag = _furthest_behind(view)
+    a_second = (
+        view.series[-1].commit_per_s if view.series else 0.0
+    )  # of writes: what nodes say of themselves may be as old as that
+    if lag < max(CATCHING_UP_ENTRIES, a_second):
+        return None
+    return (
+        f"No active faults. {worst} is catching up: {lag} entries behind leader {leader.node} (term {leader.term}).",
+        "good",
+    )
+
+
+def _furthest_behind(view: ClusterView) -> tuple[NodeId, int]:
+    """Return the voter with the lowest commit index, and its distance from the leader's."""
+    commit = _leader(view).commit
+    lags = [
+        (n.node, commit - n.state.commit)
+        for n in view.nodes.values()
+        if n.state is not None and n.node in voters_of(view)
+    ]
+    return max(lags, key=lambda lag: lag[1], default=("", 0))
+
+
+def _all_well(view: ClusterView) -> Sentence | None:
+    leader = _leader(view)
+    if view.lab is not None and view.lab.mistakes:
+        bugs = f"Injected bug{'s' if len(view.lab.mistakes) > 1 else ''}: {listed(view.lab.mistakes)}"
+        return f"{leader.node} is the leader in term {leader.term}. {bugs}. Inject faults and watch the checks.", "warn"
+    durable = f"Every acknowledged write is on at least {count(quorum_of(view), 'disk')}."
+    return f"Healthy: {leader.node} is the leader in term {leader.term}. {durable}", "good"
+
+
+RULES: tuple[Callable[[ClusterView], Sentence | None], ...] = (
+    _law_violated,
+    _lab_ended,
+    _stands_still,
+    _starting,
+    _too_few_voters,
+    _leaderless,
+    _no_write_commits,
+    _stale_leader,
+    _leader_troubled,
+    _network_cut,
+    _nodes_paused,
+    _nodes_down,
+    _fault_in_force,
+    _catching_up,
+    _all_well,
+)
+HINTS: dict[Callable[[ClusterView], Sentence | None], Hint] = {
+    _stands_still: Hint("Press f to resume.", "Type resume to continue."),
+    _no_write_commits: Hint("Press 2 for details.", "Type why for details.", looks=True),
+    _too_few_voters: Hint("", "Type nodes to list the nodes, or restart all to restart those that are down."),
+    _leaderless: Hint("", "Type why for details.", looks=True),
+    _network_cut: Hint("", "Type heal to end the partition."),
+    _nodes_paused: Hint("", "Type heal to end the pause."),
+    _nodes_down: Hint("Press r to restart.", "Type restart all to restart the nodes that are down."),
+    _fault_in_force: Hint("Press H to heal.", "Type heal to end the fault."),
+}
+
+
+# ---- words -----------------------------------------------------------------------------------------------------------
+
+
+def _leader(view: ClusterView) -> NodeState:
+    leader = present_leader(view)
+    assert leader is not None, "the rules before have spoken when nobody leads"
+    return leader
+
+
+def _who_leads(view: ClusterView) -> str:
+    """At this very moment: who leads, and who merely believes it."""
+    leader = present_leader(view)
+    if leader is None:
+        asking = [node for node, state in states_of(view).items() if state == "candidate"]
+        return f"No leader{f': {listed(asking)} is requesting votes' if len(asking) == 1 else ''}."
+    node = leader.node
+    term = leader.term
+    if view.nodes[node].process == "paused":
+        return f"Leader {node} (term {term}) is paused."
+    stale = [name for name, state in states_of(view).items() if state == "stale"]
+    if stale:
+        unaware = f"{listed(stale)} {'has' if len(stale) == 1 else 'have'} not seen term {term} and cannot commit"
+        return f"{listed([node, *stale])} {'both' if len(stale) == 1 else 'all'} act as leader: {unaware}."
+    met = len(reach(view, cut_links(view), node))
+    return f"Leader {node} (term {term}) reaches {met} of {len(voters_of(view))} voters."
+
+
+def _losses_left(view: ClusterView) -> str:
+    """How many more voters may be lost."""
+    voters = voters_of(view)
+    up = sum(1 for voter in voters if running(view.nodes[voter]))
+    spare = up - quorum_of(view)
+    left = (
+        "one more failure stops all writes" if spare == 0 else f"the cluster tolerates {count(spare, 'more failure')}"
+    )
+    return f"{up} of {len(voters)} voters are running: {left}."

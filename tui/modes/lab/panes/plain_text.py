@@ -1,0 +1,159 @@
+"""The lab in sentences for ears and braille: no sign, no column, a line each.
+
+Law 1: what the screen says in a sentence is said with the same one (`narrator`, `justnow`, `why`); here it only loses its signs.
+Law 2: what is asked for by a word is answered whole; nothing is cut to a width.
+"""
+
+from __future__ import annotations
+
+import re
+
+from msgspec.structs import replace
+
+from cluster.commands import display_command
+from cluster.core.types import NodeId
+from cluster.telemetry.check_names import display_check
+from cluster.telemetry.quorum import present_leader, voters_of
+from cluster.telemetry.view import ClusterView, display_tag
+from cluster.telemetry.violation_text import describe_check
+from tui.modes.lab.connectivity import left_us, side_letter, split
+from tui.modes.lab.panes import why
+from tui.modes.lab.panes.causes import disk_cause, process_cause
+from tui.modes.lab.panes.folding import CROWD_LEAST, Folded, folded
+from tui.modes.lab.panes.narrator import sentence_and_hint
+from tui.widgets.drawing.node_glyphs import state_name, states_of
+from tui.widgets.drawing.spans import count, duration, listed
+
+EVENTS_TOLD = 12
+
+_UNITS = {"ms": "millisecond", "s": "second", "min": "minute", "h": "hour"}
+_CLOCK = re.compile(r"\b(?:(\d+):)?(\d+):(\d\d)\b")
+_AMOUNT = re.compile(r"\b(\d+(?:\.\d+)?) ?(ms|s|min|h)\b")
+# What is drawn, and how it is said; a screen reader leaves out most of these, and reads the others by name.
+_SIGNS = (
+    (re.compile(r"(?<!pace )(?<!at )\b(\d+)/(?=\d)"), r"\1 of "),
+    (re.compile(r"(?:\bfault )?#(\d+)"), r"fault \1"),
+    (re.compile(r"(\b(?:cut|partition)\b[^|]*?) ?\| ?"), r"\1 from "),
+    (re.compile(r" ?\| ?"), ", "),
+    (re.compile(r"[▲✖●★◆‖] ?"), ""),
+    (re.compile(r" ?(?:>|→) ?"), " to "),
+    (re.compile(r"(?<=\d)–(?=\d)"), " to "),
+    (re.compile(r",(?=n\d)"), ", "),
+    (re.compile(r" ?± ?"), " plus or minus "),
+    (re.compile(r" ?×(\d+)"), r", \1 times"),
+    (re.compile(r"(?<=\d) × "), " times "),
+    (re.compile(r"✓ "), "met: "),
+    (re.compile(r"✗ "), "not met: "),
+    (re.compile(r" ?[·–—] ?"), ", "),
+    (re.compile(r"φ"), "phi"),
+    (re.compile(r"[“”]"), '"'),
+    (re.compile(r" ?…"), ""),
+)
+
+
+def plain(text: str) -> str:
+    """`cut n1 | n2 for 3s` -> `cut n1 from n2 for 3 seconds`."""
+    for sign, words in _SIGNS:
+        text = sign.sub(words, text)
+    text = _CLOCK.sub(
+        lambda found: f"{f'{int(found[1])} h ' if found[1] else ''}{int(found[2])} min {int(found[3])} s", text
+    )
+    return _AMOUNT.sub(lambda found: f"{found[1]} {_UNITS[found[2]]}{'' if found[1] == '1' else 's'}", text).strip()
+
+
+def ended(text: str) -> str:
+    """With a stop, at which a voice falls."""
+    return text if text.endswith((".", "?", "!")) else f"{text}."
+
+
+def standing(view: ClusterView) -> list[str]:
+    """How things stand: the sentence, who runs, what is in force, and what the judges say."""
+    (text, _), hint = sentence_and_hint(view)
+    lines = [f"{ended(text)} {hint.command}" if hint is not None else ended(text)]
+    if view.lab is None or view.closed:
+        return lines
+    running = sum(node.process == "up" for node in view.nodes.values())
+    commit = max((node.state.commit for node in view.nodes.values() if node.state is not None), default=0)
+    lines.append(f"{running} of {count(len(view.nodes), 'node')} running. The commit index is {commit}.")
+    return [plain(line) for line in [*lines, *_in_force(view), _verdict_sentence(view)]]
+
+
+def _in_force(view: ClusterView) -> list[str]:
+    return [f"{count(len(view.faults), 'active fault')}. Type faults for details."] if view.faults else []
+
+
+def _verdict_sentence(view: ClusterView) -> str:
+    states = [light.state for light in view.lights.values()]
+    if not states:
+        return "No check results yet."
+    red = [
+        f"{display_check(light.light)}: {describe_check(light)}"
+        for light in view.lights.values()
+        if light.state == "violated"
+    ]
+    if red:
+        return f"{len(red)} of {len(states)} checks failed. {' '.join(map(ended, red))}"
+    unknown = states.count("unknown")
+    return f"{unknown} of {len(states)} checks are inconclusive." if unknown else f"All {len(states)} checks pass."
+
+
+def reasons(view: ClusterView) -> list[str]:
+    """Why nobody leads, why nothing commits, who is left behind; refused votes only while they keep somebody from leading."""
+    refused: list[why.Line] = []
+    if present_leader(view) is not None:
+        refused = why.refusals(view)
+    elif view.reigns:
+        view = replace(view, votes=tuple(vote for vote in view.votes if vote.at_us >= view.reigns[-1].ended_us))
+    return [plain(ended(text)) for block in why.blocks(view) if block != refused for text, _ in block]
+
+
+def nodes(view: ClusterView) -> list[str]:
+    """A sentence for each."""
+    return [plain(node(view, name)) for name in view.nodes]
+
+
+def node(view: ClusterView, name: NodeId) -> str:
+    """What it is and does, and what keeps it from it."""
+    known = view.nodes[name]
+    state = states_of(view)[name]
+    own = known.state
+    side = f", on side {side_letter(known.side)}" if split(view) else ""
+    voter = "" if name in voters_of(view) else ", non-voting"
+    if known.process != "up" or own is None:
+        verb = "has been" if known.process in ("down", "paused") else "is"
+        reason = f": {known.why}" if known.process == "down" and known.why else ""
+        return f"{name} {verb} {process_cause(view, name) or 'starting'}{side}{voter}{reason}."
+    does = {
+        "leader": f"is the leader in term {own.term}",
+        "stale": f"is a stale leader from term {own.term}",
+        "candidate": f"is a {state_name(known, state)} in term {own.term}",
+    }.get(
+        state, f"follows {own.leader} in term {own.term}" if own.leader else f"has no known leader in term {own.term}"
+    )
+    suspects = [belief.node for belief in own.beliefs if not belief.alive]
+    more = [f"has committed up to entry {own.commit}"] if not voter else []
+    more += [f"suspects {listed(suspects)}"] if suspects else []
+    disk = disk_cause(view, name)
+    return f"{listed([f'{name} {does}{side}{voter}', *more])}.{f' Its {disk}.' if disk else ''}"
+
+
+def faults(view: ClusterView) -> list[str]:
+    """Those in force, with their numbers, which `heal` takes."""
+    if not view.faults:
+        return ["No active faults."]
+    told = []
+    for number, held in sorted(view.faults.items()):
+        left = f"{duration(left_us(view, held.fault))} left" if held.fault.until_us else "until healed"
+        told.append(plain(f"Fault {number}: {display_command(held.fault.text)}, {left}."))
+    return told
+
+
+def happened(view: ClusterView) -> list[str]:
+    """The newest events, oldest first, alike ones as one."""
+    zero_us = view.lab.at_us if view.lab is not None else 0
+    lines = folded(view.log, crowd=len(view.nodes) >= CROWD_LEAST)[-EVENTS_TOLD:]
+    return [plain(f"At {duration(line.first_us - zero_us)}, {_describe_event(line)}.") for line in lines]
+
+
+def _describe_event(line: Folded) -> str:
+    return f"{listed(line.nodes) or 'the lab'}, {display_tag(line.kind).lower()}: {line.text}{line.tail}"

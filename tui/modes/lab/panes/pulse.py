@@ -1,0 +1,102 @@
+"""Row 2 of every screen, the pulse strip: one glyph per node, bracketed by side, and the quorum's verdict in words.
+
+Law 1: a quorum counts voters, wherever they are; a node without a vote changes no verdict.
+Law 2: fifty nodes fit in 80 columns; what stands to the right of them is left out first.
+"""
+
+from __future__ import annotations
+
+from cluster.core.types import NodeId
+from cluster.telemetry.quorum import NO_LEADER, NO_QUORUM, NO_WRITES, QUORUM, Quorum, quorums, voters_of
+from cluster.telemetry.view import ClusterView
+from tui.modes.lab.connectivity import highest_term, side_letter, split
+from tui.modes.lab.panes.suspicion import most_suspected, reports
+from tui.state import Row, Span, UiState
+from tui.widgets.drawing.node_glyphs import shape, states_of
+from tui.widgets.drawing.spans import fit, width_of
+
+# How loud each word for a side's quorum is.
+VERDICTS = {QUORUM: "good", NO_WRITES: "bad", NO_LEADER: "warn", NO_QUORUM: "bad"}
+SIDE_STYLES = ("side.a", "side.b", "side.c", "side.d")
+
+
+def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
+    """One row."""
+    states = states_of(view)
+    spans: list[Span] = [(" ", "")]
+    for number, (side, quorum) in enumerate(zip(view.sides or (tuple(view.nodes),), quorums(view), strict=True)):
+        if number:
+            spans.append((" ╳╳ " if not ui.ascii else " XX ", "bad"))
+        spans += _side(view, ui, states, number, side, quorum)
+    for forms in _facts(view, ui):
+        part = next((form for form in forms if width_of(spans) + 3 + width_of(form) <= width), None)
+        if part:
+            spans += [(" · " if not ui.ascii else " - ", "faint"), *part]
+    return fit([spans], width, height)
+
+
+def _side(
+    view: ClusterView, ui: UiState, states: dict[NodeId, str], number: int, side: tuple[NodeId, ...], quorum: Quorum
+) -> list[Span]:
+    voters = voters_of(view)
+    spans: list[Span] = []
+    if split(view):
+        spans.append((f"{side_letter(number)} ", f"{side_style(number)}+bold"))
+    spans += [(f"{quorum.count}/{len(voters)} ", "dim"), (quorum.word, VERDICTS[quorum.word])]
+    spans += [(f", {quorum.why}", VERDICTS[quorum.word])] if quorum.why and not split(view) else []
+    spans.append((" [", "faint"))
+    order = [n for n in side if n in voters] + [n for n in side if n not in voters]
+    spans += [(shape(states[node], ui.ascii), states[node]) for node in order if node in states]
+    return [*spans, ("]", "faint")]
+
+
+def side_style(side: int) -> str:
+    return SIDE_STYLES[min(side, len(SIDE_STYLES) - 1)]
+
+
+def most_suspect(view: ClusterView) -> tuple[int, NodeId, NodeId]:
+    """(φ in tenths, observer, subject) of the highest suspicion that a running node holds; (0, "", "") if none."""
+    best = (0, "", "")
+    for state in reports(view):
+        tenths, subject = most_suspected(state)
+        if tenths > best[0]:
+            best = (tenths, state.node, subject)
+    return best
+
+
+def phi_text(tenths: int) -> str:
+    """`0.3`, `12`, `99+`; a dash when there is no evidence."""
+    if tenths < 0:
+        return "-"
+    return f"{tenths / 10:.1f}" if tenths < 100 else f"{tenths // 10}" if tenths < 990 else "99+"
+
+
+def _facts(view: ClusterView, ui: UiState) -> list[list[list[Span]]]:
+    """Each whole, and then as it is told where that does not fit."""
+    commit = max((n.state.commit for n in view.nodes.values() if n.state is not None), default=0)
+    rate = view.series[-1].commit_per_s if view.series else 0.0
+    tenths, observer, subject = most_suspect(view)
+    threshold = view.lab.threshold if view.lab else 8.0
+    arrow = "→" if not ui.ascii else ">"
+    phi = f"{'φ' if not ui.ascii else 'phi'} {phi_text(tenths)}"
+    loud = "warn" if tenths >= 10 * threshold else "dim"
+    return [
+        [lights(view, ui)],
+        [[(f"term {highest_term(view)}", "")]],
+        [[(f"commit {commit} ", ""), (f"+{rate:.0f}/s", "dim")]],
+        [[(f"{phi} {observer}{arrow}{subject}" if tenths >= 10 else phi, loud)], [(phi, loud)]],
+    ]
+
+
+def lights(view: ClusterView, ui: UiState) -> list[Span]:
+    """The judges in one word: red before unknown before green."""
+    states = [light.state for light in view.lights.values()]
+    red = states.count("violated")
+    unknown = states.count("unknown")
+    if red:
+        return [(f"{'✖' if not ui.ascii else 'x'} {red} VIOLATED", "badge.bad")]
+    if unknown:
+        return [(f"? {unknown}/{len(states)} checks unknown", "warn")]
+    if not states:
+        return [("not checked yet", "dim")]
+    return [(f"{'✓' if not ui.ascii else 'ok'} {len(states)}/{len(states)} checks", "good")]

@@ -1,0 +1,64 @@
+"""What was over before anybody could see it, told for a few seconds afterwards: two leaders at once, or none.
+
+Law 1: how long it took is told by the lab's own time, which is said where that is not the time of whoever looks.
+"""
+
+from __future__ import annotations
+
+from itertools import pairwise
+
+from cluster.core.types import SECOND, Micros
+from cluster.telemetry.leader_terms import was_paused
+from cluster.telemetry.standstill import lab_us
+from cluster.telemetry.view import ClusterView, LeaderTerm
+from tui.widgets.drawing.spans import duration
+
+SHOWN_FOR_US: Micros = 5 * SECOND
+
+
+def just_now(view: ClusterView, *, brief: bool = False) -> str:
+    """Describe a recent gap or overlap of leaders, or return "". `brief` omits how it ended.
+
+    Example: `n4 and n5 were both leader for 160 ms; n5 stepped down: no majority answered for 300 ms`.
+    """
+    if view.closed:
+        return ""
+    moments = [moment for old, new in pairwise(view.reigns[-8:]) for moment in _gap_or_overlap(view, old, new)]
+    at_us, event, ending = max(moments, default=(0, "", ""))
+    if not (event and 0 <= view.now_us - at_us < SHOWN_FOR_US):
+        return ""
+    return event if brief else f"{event}; {ending}"
+
+
+def _gap_or_overlap(view: ClusterView, old: LeaderTerm, new: LeaderTerm) -> list[tuple[Micros, str, str]]:
+    """Describe a gap or overlap between two leader terms: when it ended, what it was, and how it ended."""
+    if old.ended_us < new.began_us:
+        return [
+            (
+                new.began_us,
+                f"no leader for {_time_in_lab(view, old.ended_us, new.began_us)}",
+                f"{new.node} elected in term {new.term}",
+            )
+        ]
+    if old.resigned_us > new.began_us and old.node != new.node:
+        if was_paused(view, old.node, new.began_us):
+            return [
+                (
+                    old.resigned_us,
+                    f"{old.node} was paused while {new.node} took over",
+                    f"{old.node} resumed and stepped down: {old.why}",
+                )
+            ]
+        took = _time_in_lab(view, new.began_us, old.resigned_us)
+        return [
+            (
+                old.resigned_us,
+                f"{new.node} and {old.node} were both leader for {took}",
+                f"{old.node} stepped down: {old.why}",
+            )
+        ]
+    return []
+
+
+def _time_in_lab(view: ClusterView, since_us: Micros, until_us: Micros) -> str:
+    return duration(lab_us(view, until_us) - lab_us(view, since_us)) + (" of lab time" if view.plan.pace < 1 else "")

@@ -1,0 +1,120 @@
+"""Row 1 of every screen: what this is, which time it is, and what is switched on.
+
+Law 1: what does not fit is left out from the least important, and nothing less important takes its place; the mode, the clock and the
+faults always stand.
+"""
+
+from __future__ import annotations
+
+from cluster.commands.verbs.lab_time import pace_text
+from cluster.core.types import SECOND, Micros
+from cluster.telemetry.view import ClusterView
+from tui.state import SCREENS, Row, Span, UiState
+from tui.widgets.drawing.spans import clock, count, duration, fit, width_of
+
+LABELLED_FROM = 120
+_SPACED_FROM = 160
+_TAB_LABELS = {"time": "timeline"}
+
+
+def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
+    """One row."""
+    left = [(" ", ""), ("╱╱ " if not ui.ascii else "// ", "accent")]
+    right = screens(ui, width)
+    between = " │ " if not ui.ascii else " | "
+    room = width - width_of(right) - 1 + len(between)  # no line stands before the first part
+    shown = _fitting(_parts(view, ui), room - width_of(left), len(between))
+    for number, (_, spans) in enumerate(sorted(shown, key=lambda part: part[0])):
+        left += [(between, "line"), *spans] if number else spans
+    gap = max(1, width - width_of(left) - width_of(right))
+    return fit([[*left, (" " * gap, ""), *right]], width, height)
+
+
+# (priority: lower numbers are placed first; place; its forms, the longest first)
+Part = tuple[int, int, *tuple[list[Span], ...]]
+SWITCHED_ON = 3  # the last priority of what must not be overlooked
+
+
+def _fitting(parts: list[Part], free: int, between: int) -> list[tuple[int, list[Span]]]:
+    """(place, spans) of the parts that have room. No long form costs another one its place that is about what is switched on."""
+    ordered = [(part[0], part[1], part[2:]) for part in sorted(parts, key=lambda part: part[0])]
+    owed = sum(between + width_of(forms[-1]) for priority, _, forms in ordered if priority <= SWITCHED_ON)
+    shown: list[tuple[int, list[Span]]] = []
+    for priority, place, forms in ordered:
+        owed -= between + width_of(forms[-1]) if priority <= SWITCHED_ON else 0
+        form = next((form for form in forms if between + width_of(form) + owed <= free), forms[-1])
+        if between + width_of(form) > free:
+            break
+        shown.append((place, form))
+        free -= between + width_of(form)
+    return shown
+
+
+def _parts(view: ClusterView, ui: UiState) -> list[Part]:
+    lab = view.lab
+    faults = len(view.faults)
+    parts: list[Part] = [
+        (0, 0, _mode(view, ui)),
+        (1, 4, [(count(faults, "fault") if faults else "no faults", "warn" if faults else "dim")]),
+        (4, -1, [("faultline", "title")]),
+        (5, 5, [(count(len(view.nodes), "node"), "dim")]),
+    ]
+    if lab is not None:
+        parts += [] if ui.presenting else [(6, 1, [(f"seed {lab.seed}", "dim")])]
+        parts.append((7, 6, [(lab.profile, "dim")]))
+        if lab.mistakes:
+            said = count(len(lab.mistakes), "bug")
+            parts.append((2, 7, [("injected bug: " + ", ".join(lab.mistakes), "badge.bad")], [(said, "badge.bad")]))
+    if view.plan.pace < 1:
+        pace = pace_text(view.plan.pace)
+        parts.append((1, 1, [(f"PACE {pace}", "badge.warn")], [(pace, "badge.warn")]))
+    if ui.asking:
+        parts.append((1, 1, [*asking(ui), (" press 5", "dim")], asking(ui)))
+    if ui.recording:
+        parts.append((3, 2, [("● REC" if not ui.ascii else "REC", "bad")]))
+    if ui.observer and ui.mode == "LIVE":
+        parts.append((2, 3, [("OBSERVER", "dim")]))
+    elif ui.mode == "LIVE":
+        parts.append((2, 3, [("ARMED", "warn")] if ui.armed else [("disarmed", "good")]))
+    return parts
+
+
+def _mode(view: ClusterView, ui: UiState) -> list[Span]:
+    zero = view.lab.at_us if view.lab else 0
+    at = f"t+{clock(view.now_us, zero)}"
+    if ui.mode == "REPLAY":  # its clock stands or runs, whatever the lab did then
+        speed = f" {ui.speed:g}×" if not ui.ascii else f" {ui.speed:g}x"
+        then = ", lab stopped" if view.closed else f", frozen {_whole_seconds(view.stood_us)}" if view.frozen else ""
+        return [("REPLAY", "badge"), (f" {at}{' paused' if ui.paused else speed}", ""), (then, "warn")]
+    if view.closed:
+        return [("STOPPED", "badge.bad"), (f" {at}", "")]
+    if view.frozen:
+        return [("FROZEN", "badge.warn"), (f" {_whole_seconds(view.stood_us)} at {at}", "")]
+    if view.until:
+        return [(f"UNTIL {view.until.rpartition(' ')[2].upper()}", "badge.warn"), (f" {at}", "")]
+    return [("LIVE", "badge"), (f" {at}", "")]
+
+
+def asking(ui: UiState) -> list[Span]:
+    """An incident that stands still and waits for its answer, while one looks at something else."""
+    return [(f"{ui.asking} WAITING", "badge.warn")]
+
+
+def _whole_seconds(span_us: Micros) -> str:
+    """In seconds, beside a clock that does not move: `14 s`, `2:05`."""
+    return f"{span_us // SECOND} s" if span_us < 100 * SECOND else duration(span_us)
+
+
+def screens(ui: UiState, width: int = 0) -> list[Span]:
+    """Return the tabs for a title bar of `width` cells. In a narrow one, only the current tab has a label."""
+    current = "incidents" if ui.screen == "run" else ui.screen
+    labelled = width >= LABELLED_FROM
+    spans: list[Span] = []
+    for digit, screen in SCREENS.items():
+        label = _TAB_LABELS.get(screen, screen)
+        if screen == current:
+            spans += [("[", "heading"), (digit, "key"), (f" {label}]", "heading")]
+        else:
+            spans += [(digit, "key"), *([(f" {label}", "dim")] if labelled else [])]
+        spans.append(("  " if width >= _SPACED_FROM else " ", ""))
+    return [*spans, ("?", "key"), (" ", "")]

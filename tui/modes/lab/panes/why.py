@@ -1,0 +1,326 @@
+"""Computed answers: why there is no leader, why an entry is not committed, who is left behind, why a vote was refused.
+
+Law 1: every sentence is arithmetic on what nodes and supervisor reported; where they reported nothing, it says so.
+Law 2: when all is well the pane says that in one line, and is never empty.
+"""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from cluster.core.raft.reasons import VoteReason
+from cluster.core.types import NodeId
+from cluster.telemetry.events import NodeState, PeerProgress, VoteGiven
+from cluster.telemetry.quorum import (
+    best_reach,
+    can_store,
+    cut_links,
+    present_leader,
+    quorum_of,
+    reach,
+    running,
+    voters_of,
+)
+from cluster.telemetry.view import ClusterView
+from tui.modes.lab.connectivity import faulty_links, has_quorum_contact, highest_term, side_letter, split
+from tui.modes.lab.panes.causes import disk_cause, process_cause, why_silent
+from tui.state import Row, UiState
+from tui.widgets.drawing.spans import count, duration, fit, listed, whole_paragraphs, wrapped
+
+# A refusal older than this explains nothing that is on the screen now.
+REFUSAL_AGE_MAX_US = 60_000_000
+REFUSALS_MAX = 6
+Line = tuple[str, str]  # text, style
+# A measure within a reason: the same refusal a moment later.
+
+
+def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
+    """The pane: a question per block, its answer below; each block folded to the width."""
+    if not voters_of(view):
+        return fit([[("The cluster is starting.", "dim")]], width, height, ascii=ui.ascii)
+    paragraphs: list[list[Row]] = []
+    for question, *answers in blocks(view):
+        gap: list[Row] = [(("", ""),)] if paragraphs and height > 12 else []
+        paragraphs.append([*gap, *wrapped(question[0], width, question[1], lines_max=3 if answers else 5)])
+        paragraphs += [wrapped(text, width, style, lead="  ", lines_max=4) for text, style in answers]
+    return fit(whole_paragraphs(paragraphs, height, "  … more"), width, height, ascii=ui.ascii)
+
+
+def blocks(view: ClusterView) -> list[list[Line]]:
+    """A question and its answers, or that nothing stands in the way; then the votes that were refused."""
+    troubles = [
+        block for block in (leadership(view), stale_leaders(view), *(commitment(view) or [left_behind(view)])) if block
+    ]
+    refused = refusals(view)
+    first = troubles or [[(_all_well(view, refused=bool(refused)), "good")]]
+    return [*first, refused] if refused else first
+
+
+def _all_well(view: ClusterView, *, refused: bool) -> str:
+    leader = present_leader(view)
+    assert leader is not None, "without a leader there is a block to show"
+    voters = voters_of(view)
+    fine = [v for v in voters if not process_cause(view, v)]
+    waiting = leader.last_index - leader.commit
+    coming = f" ({waiting} more in flight)" if waiting > 0 else ""
+    ending = "." if refused else ". No votes were rejected in the last minute."
+    return (
+        f"No problems: {leader.node} is the leader in term {leader.term}, {len(fine)} of {len(voters)} voters are running, "
+        f"and the commit index is {leader.commit}{coming}{ending}"
+    )
+
+
+# ---- why is there no leader ---------------------------------------------------------------------------------------
+
+
+def leadership(view: ClusterView) -> list[Line]:
+    """Empty when a leader leads and hears a quorum."""
+    leader = present_leader(view)
+    cuts = cut_links(view)
+    if leader is not None and has_quorum_contact(view, leader):
+        return []
+    lines: list[Line] = [(_question(view, leader), "bad")]
+    lines += [(text, "") for text in _voters_out_of_action(view)]
+    best = best_reach(view, cuts)
+    quorum = quorum_of(view)
+    total = len(voters_of(view))
+    if len(best) < quorum:
+        lines.append((_short_of_quorum(view, best, quorum, total), "bad"))
+        return lines
+    storing = [voter for voter in best if can_store(view, voter)]
+    if len(storing) < quorum:
+        who = f"only {listed(storing)} can write to disk" if storing else "no reachable voter can write to disk"
+        lines.append((f"Votes must be persisted, but {who}, and {quorum} of {total} are needed.", "bad"))
+        return lines
+    names = listed(best)
+    if leader is not None and leader.node not in best:
+        lines.append(
+            (f"{names} form a quorum ({len(best)} of {total}) and will elect a leader after an election timeout.", "")
+        )
+    else:
+        lines.append((f"{names} can elect a leader: {len(best)} of {total} voters are connected, {quorum} needed.", ""))
+    lines += _campaign(view, best)
+    return lines
+
+
+def _question(view: ClusterView, leader: NodeState | None) -> str:
+    if leader is None and not view.reigns:
+        since = view.now_us - (view.lab.at_us if view.lab else view.now_us)
+        return f"Why is there no leader yet? The lab started {duration(since)} ago."
+    if leader is None:
+        ended = view.reigns[-1].ended_us
+        told = (
+            f"The last leader was lost {duration(view.now_us - ended)} ago."
+            if ended
+            else "No node reports the leader role."
+        )
+        return f"Why is there no leader? {told}"
+    process = view.nodes[leader.node].process
+    state = "is paused" if process == "paused" else "has lost contact with a quorum"
+    return f"Why is there no working leader? Leader {leader.node} (term {leader.term}) {state}."
+
+
+def _voters_out_of_action(view: ClusterView) -> list[str]:
+    """Voters that cannot take part at all."""
+    voters = voters_of(view)
+    if all(view.nodes[v].process == "starting" for v in voters):
+        return ["All voters are still starting."]
+    gone = [(v, process_cause(view, v)) for v in voters]
+    texts = [
+        f"{v} is {cause}" if view.nodes[v].process == "starting" else f"{v} has been {cause}"
+        for v, cause in gone
+        if cause
+    ]
+    texts += [f"{v}'s {cause}" for v, cause in ((v, disk_cause(view, v)) for v in voters) if cause]
+    return [listed(texts, 8) + "."] if texts else []
+
+
+def _short_of_quorum(view: ClusterView, best: list[NodeId], quorum: int, total: int) -> str:
+    needed = f"{quorum} of {total} are needed"
+    if not best:
+        return f"No voter is running yet; {needed}." if not view.reigns else f"No voter is running; {needed}."
+    if split(view):
+        sides = []
+        for side, members in enumerate(view.sides):
+            here = [v for v in voters_of(view) if v in members and running(view.nodes[v])]
+            sides.append(f"{len(here)} on side {side_letter(side)}")
+        return f"No side has a quorum. Running voters: {listed(sides)}; {needed}."
+    if len(best) == 1:
+        return f"{best[0]} reaches no other running voter, and {needed}: no candidate can win."
+    return f"At most {count(len(best), 'voter')} are connected ({listed(best)}), and {needed}: no candidate can win."
+
+
+def _campaign(view: ClusterView, best: list[NodeId]) -> list[Line]:
+    """Who asks for votes now, what was answered, and whose timer fires next."""
+    states = [view.nodes[v].state for v in best]
+    asking = [s for s in states if s is not None and s.role in ("candidate", "precandidate")]
+    lines: list[Line] = []
+    for state in asking:
+        term = state.term + (state.role == "precandidate")
+        asks = "is requesting pre-votes" if state.role == "precandidate" else "is a candidate"
+        lines.append(
+            (
+                f"{state.node} {asks} for term {term}{_answers(view, state.node, term, state.role == 'precandidate')}.",
+                "candidate",
+            )
+        )
+    waiting = [s for s in states if s is not None and s.role == "follower" and s.election_in_us >= 0]
+    if not asking and waiting:
+        first = min(waiting, key=lambda s: s.election_in_us)
+        lines.append(
+            (
+                f"No candidate yet: {first.node}'s election timeout expires first, in {duration(first.election_in_us)}.",
+                "dim",
+            )
+        )
+    return lines
+
+
+def _answers(view: ClusterView, candidate: NodeId, term: int, pre: bool) -> str:
+    votes = {v.node: v.granted for v in view.votes if v.candidate == candidate and v.term == term and v.pre == pre}
+    yes = [node for node, granted in votes.items() if granted and node != candidate]
+    no = [node for node, granted in votes.items() if not granted]
+    if not votes:
+        return ": no responses yet"
+    parts = [f"granted by {listed(yes)}"] if yes else []
+    parts += [f"rejected by {listed(no)}"] if no else []
+    return ": " + ", ".join(parts) + f" ({quorum_of(view)} needed, including its own)"
+
+
+def stale_leaders(view: ClusterView) -> list[Line]:
+    """Running nodes that believe they lead while a newer term has a leader."""
+    leader = present_leader(view)
+    states = [node.state for node in view.nodes.values() if node.state is not None and node.process == "up"]
+    stale = [s for s in states if s.role == "leader" and leader is not None and s.term < leader.term]
+    if not stale:
+        return []
+    cuts = cut_links(view)
+    quorum = quorum_of(view)
+    lines: list[Line] = [("Which leaders are stale?", "stale")]
+    for state in stale:
+        reached = len(reach(view, cuts, state.node))
+        text = f"{state.node} (term {state.term}) reaches {count(reached, 'voter')} including itself and needs {quorum}"
+        lines.append(
+            (
+                f"{text}. It cannot commit."
+                if reached < quorum
+                else f"{text}. It will see the newer term and step down.",
+                "",
+            )
+        )
+    return lines
+
+
+# ---- why is entry N not committed ---------------------------------------------------------------------------------
+
+
+def commitment(view: ClusterView) -> list[list[Line]]:
+    """Return one block for each leader that cannot commit its next entry, naming the voters that have and lack it."""
+    leaders = [
+        node.state
+        for node in view.nodes.values()
+        if node.state is not None and node.state.role == "leader" and node.process != "down"
+    ]
+    return [
+        block for leader in sorted(leaders, key=lambda state: -state.term) if (block := _why_uncommitted(view, leader))
+    ]
+
+
+def _why_uncommitted(view: ClusterView, leader: NodeState) -> list[Line]:
+    entry = leader.commit + 1
+    if leader.last_index < entry:
+        return []
+    cuts = cut_links(view)
+    quorum = quorum_of(view)
+    own_disk = disk_cause(view, leader.node)
+    have = [leader.node] if not own_disk else []
+    lacking: list[PeerProgress] = []
+    for peer in leader.progress:
+        if peer.match_index >= entry:
+            have.append(peer.node)
+        else:
+            lacking.append(peer)
+    links = faulty_links(view)
+    blamed = [(peer.node, why_silent(view, links, leader, peer)) for peer in lacking]
+    healthy = [node for node, cause in blamed if not cause]
+    if len(have) + len(healthy) >= quorum and has_quorum_contact(view, leader):
+        return []  # on its way: the next answers commit it
+    waiting = leader.last_index - leader.commit
+    more = f" (and {count(waiting - 1, 'more', 'more')} after it)" if waiting > 1 else ""
+    lines: list[Line] = [(f"Why has {leader.node} (term {leader.term}) not committed entry {entry}{more}?", "warn")]
+    held = f"only {listed(have)} {'has' if len(have) == 1 else 'have'} it" if have else "no node has confirmed it yet"
+    lines.append((f"It needs {quorum} of {len(voters_of(view))} voters; {held}.", ""))
+    if own_disk:
+        lines.append((f"{leader.node}'s own {own_disk}, so its copy does not count.", "bad"))
+    for cause, nodes in _grouped(blamed).items():
+        lines.append((f"{listed(nodes)}: {cause or 'sent, not yet acknowledged'}.", ""))
+    if len(reach(view, cuts, leader.node)) < quorum:
+        lines.append((_fate_of_entry(view, leader, cuts), "bad"))
+    return lines
+
+
+def left_behind(view: ClusterView) -> list[Line]:
+    """The followers that a working leader cannot keep up to date, by cause. Empty when there are none."""
+    leader = present_leader(view)
+    if leader is None or not has_quorum_contact(view, leader):
+        return []
+    links = faulty_links(view)
+    causes = _grouped([(peer.node, why_silent(view, links, leader, peer)) for peer in leader.progress])
+    lines = [(f"{listed(nodes)}: {cause}.", "") for cause, nodes in causes.items() if cause]
+    if not lines:
+        return []
+    ends = {peer.node: leader.last_index - peer.match_index for peer in leader.progress}
+    behind = sum(1 for cause, nodes in causes.items() for node in nodes if cause and ends[node])
+    kept = f"Leader {leader.node} (term {leader.term}) has committed up to entry {leader.commit}."
+    question = "Which followers are lagging?" if behind else "Which followers may fall behind?"
+    return [(question, "warn"), *lines, (kept, "good")]
+
+
+def _grouped(blamed: list[tuple[NodeId, str]]) -> dict[str, list[NodeId]]:
+    """cause -> nodes: seven nodes behind one cut are one line."""
+    groups: dict[str, list[NodeId]] = {}
+    for node, cause in blamed:
+        groups.setdefault(cause, []).append(node)
+    return groups
+
+
+def _fate_of_entry(view: ClusterView, leader: NodeState, cuts: dict[tuple[NodeId, NodeId], int]) -> str:
+    can = len(reach(view, cuts, leader.node))
+    if leader.term < highest_term(view):
+        newer = present_leader(view)
+        by = (
+            f", and {newer.node} is now the leader in term {newer.term}"
+            if newer is not None and newer.term > leader.term
+            else ""
+        )
+        return (
+            f"{leader.node} reaches {count(can, 'voter')}{by}. {leader.node}'s uncommitted entries will be overwritten."
+        )
+    return f"{leader.node} reaches {can} of the {quorum_of(view)} voters it needs. The entry is pending, not lost."
+
+
+# ---- why was this vote refused ------------------------------------------------------------------------------------
+
+
+def refusals(view: ClusterView) -> list[Line]:
+    """The newest refusals; those of one candidate for one reason are one line."""
+    told: dict[tuple[NodeId, int, bool, VoteReason | str], list[VoteGiven]] = {}
+    for vote in view.votes:
+        if not vote.granted and view.now_us - vote.at_us <= REFUSAL_AGE_MAX_US:
+            reason = vote.reason if vote.cause is None else replace(vote.cause, age_ms=0)
+            told.setdefault((vote.candidate, vote.term, vote.pre, reason), []).append(vote)
+    if not told:
+        return []
+    newest = sorted(told.values(), key=lambda votes: -votes[-1].at_us)
+    lines: list[Line] = [("Why were votes rejected?", "title")]
+    return lines + [(_refusal(view, votes), "") for votes in newest[:REFUSALS_MAX]]
+
+
+def _refusal(view: ClusterView, votes: list[VoteGiven]) -> str:
+    vote = votes[-1]
+    asked = "pre-vote" if vote.pre else "vote"
+    voters = list(dict.fromkeys(other.node for other in votes))
+    again = f", {len(votes)} times" if len(votes) > len(voters) else ""
+    age = duration(view.now_us - vote.at_us)
+    reason = vote.reason or "no reason given"
+    return f"{age} ago{again}: {listed(voters)} rejected {vote.candidate}'s {asked} request for term {vote.term}: “{reason}”"

@@ -1,0 +1,1 @@
+"""Pane layouts of the lab screens."""

@@ -1,0 +1,104 @@
+"""Screen 1: nodes, suspicion, topology, events, metrics; what happens now, at a glance."""
+
+from __future__ import annotations
+
+from textual.app import ComposeResult
+from textual.containers import Horizontal, Vertical
+
+from cluster.telemetry.chapters import Position
+from cluster.telemetry.view import ClusterView
+from tui.shell.painter import Pane, View
+from tui.shell.screen import ROOMY, LabScreen
+from tui.state import UiState
+
+FRAME_LINES = 6  # of every screen: title, pulse, narrator, status, keys
+EVENTS_LINES_MIN = 6
+PHI_CELLS_MIN = 38  # fits `n12 suspects n11: correct (343 ms)`
+SPREAD_LINES_MIN, SPREAD_LINES_SQUEEZED = 6, 4  # frame included; squeezed when a partition has more than two sides
+SPREAD_WIDTH_MIN = 112  # of the terminal
+
+
+class LiveScreen(LabScreen):
+    PANES = (
+        Pane("nodes", "NODES"),
+        Pane("phi", "PHI SUSPICION  rows: observers"),
+        Pane("topology", "TOPOLOGY"),
+        Pane("events", "EVENTS"),
+        Pane("why", "WHY"),
+        Pane("metrics", "METRICS"),
+        Pane("spread", "GOSSIP"),
+    )
+    WIDE_ONLY = frozenset({"why"})
+    _node_count = 0
+    _extra_sides = 0
+    _node_table_lines = 0  # 0: the table fills its column
+
+    def body(self) -> ComposeResult:
+        with Horizontal(id="above"):
+            with Vertical(id="left"):
+                yield self.framed("nodes")
+                yield self.framed("spread")
+            yield self.framed("phi")
+            yield self.framed("topology")
+        with Horizontal(id="below"):
+            yield self.framed("events")
+            yield self.framed("why")
+            yield self.framed("metrics")
+
+    def shown_panes(self) -> tuple[Pane, ...]:
+        """Leave out the gossip summary unless it fits below the node table."""
+        return tuple(pane for pane in super().shown_panes() if pane.name != "spread" or self._has_room_for_spread())
+
+    def _has_room_for_spread(self) -> bool:
+        width, height = self.size
+        free_lines = self._upper_lines() - _table_lines(self._node_count)
+        return width >= SPREAD_WIDTH_MIN and height >= ROOMY[1] and free_lines >= SPREAD_LINES_MIN
+
+    def _upper_lines(self) -> int:
+        """Return the height of the upper row of panes, which theme.tcss sets to three fifths of the body."""
+        return (self.size.height - FRAME_LINES) * 3 // 5
+
+    def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
+        """Repaint, and give the node table one more line for each side of a partition beyond the second."""
+        assert isinstance(view, ClusterView)
+        self._node_count = len(view.nodes)
+        self._extra_sides = max(0, len(view.sides) - 2)
+        if self.is_mounted and self.size.height:
+            self._fit_node_table()
+        return super().repaint(view, ui, position)
+
+    def _fit_node_table(self) -> None:
+        lines = 0
+        if not self.single and self._has_room_for_spread():
+            lines = min(_table_lines(self._node_count) + self._extra_sides, self._upper_lines() - SPREAD_LINES_SQUEEZED)
+        if lines != self._node_table_lines:
+            self._node_table_lines = lines
+            self.query_one("#nodes").styles.height = lines or "1fr"
+
+    def companions(self, chosen: str, nodes: int) -> tuple[str, ...]:
+        """Five nodes leave half of a small terminal empty: what happens stands there."""
+        room = self.size.height - FRAME_LINES - _table_lines(nodes)
+        return ("events",) if chosen == "nodes" and room >= EVENTS_LINES_MIN else ()
+
+    def fit_panes(self, nodes: int, *, stacked: bool) -> None:
+        """Size the φ matrix and the node table, and show the gossip summary if it fits."""
+        self.query_one("#phi").styles.width = "1fr" if self.single else _phi_cells(nodes, self.size.width)
+        self.set_class(self._has_room_for_spread(), "-spread", update=False)
+        self._fit_node_table()
+        above = self.query_one("#above").styles
+        if stacked:
+            above.height = _table_lines(nodes)
+        else:
+            above.clear_rule("height")
+
+
+def _phi_cells(nodes: int, screen_width: int) -> int:
+    """Return the width of the φ pane: room for numbers if the screen allows, else two cells per node, or one beyond sixteen nodes."""
+    most = max(PHI_CELLS_MIN, screen_width * 3 // 10)
+    widths = (6 * nodes + 8, 4 * nodes + 8, 2 * nodes + 12) if nodes <= 16 else (nodes + 10,)
+    return max(PHI_CELLS_MIN, next((width for width in widths if width <= most), most))
+
+
+def _table_lines(nodes: int) -> int:
+    """What the node table takes: its frame, its heading, and the headings of two sides."""
+    return nodes + 5

@@ -1,0 +1,48 @@
+"""Actions found by their names: the lines of the command palette."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from functools import partial
+from typing import Protocol, cast
+
+from textual.command import DiscoveryHit, Hit, Hits, Provider
+
+from tui.shell.action import Action
+from tui.shell.keyboard import Keyboard
+from tui.shell.keys import offered
+from tui.shell.store import Store
+
+
+class HasKeyboard(Protocol):
+    """The app, as far as the palette needs it."""
+
+    store: Store
+    keyboard: Keyboard
+
+
+class Actions(Provider):
+    """Every action of the table of keys that this seat has."""
+
+    def _offered_actions(self) -> Iterable[tuple[Action, Callable[[], None]]]:
+        app = cast("HasKeyboard", self.app)
+        return (
+            (action, partial(app.keyboard.do, action.name))
+            for action in offered(app.store.ui)
+            if action.name != "palette"
+        )
+
+    async def discover(self) -> Hits:
+        for action, deed in self._offered_actions():
+            yield DiscoveryHit(_title_of_action(action), deed, help=action.help)
+
+    async def search(self, query: str) -> Hits:
+        matcher = self.matcher(query)
+        for action, deed in self._offered_actions():
+            score = max(matcher.match(_title_of_action(action)), 0.7 * matcher.match(action.help))
+            if score > 0:
+                yield Hit(score, matcher.highlight(_title_of_action(action)), deed, help=action.help)
+
+
+def _title_of_action(action: Action) -> str:
+    return f"{action.label}  ({action.shown})"

@@ -1,0 +1,93 @@
+"""The entries of the help screen: the keys of the current screen by topic, and the search over keys and commands."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from cluster.commands.verb import Verb
+from cluster.commands.verbs import BY_NAME, VERBS
+from tui.shell.action import IDLE_IN_DEBUGGER, SAFE, Action
+from tui.shell.keys import offered
+from tui.state import UiState
+
+# Topic titles by `Action.group`, in display order. The topics of a single screen come first.
+TOPICS = {
+    "incidents": "Incidents",
+    "stage": "Demo",
+    "drill": "Drill",
+    "debugger": "Timeline",
+    "recording": "Replay",
+    "break": "Inject faults",
+    "repair": "Recover",
+    "steer": "Control the lab",
+    "screens": "Screens",
+    "target": "Select",
+    "look": "View",
+    "tool": "General",
+}
+COMMANDS = "Commands"
+_WARNINGS = {"residue": " In-memory state is lost.", "data": " This can lose data."}
+
+
+class HelpEntry(NamedTuple):
+    """`action` is an action's name, or a colon and a verb. `keywords` are searched but not shown."""
+
+    action: str
+    topic: str
+    keys: str
+    label: str
+    text: str
+    allowed: bool = True
+    keywords: str = ""
+
+
+def help_entries(ui: UiState, query: str = "") -> list[HelpEntry]:
+    """Return the entries that contain every word of `query`, grouped by topic, with the best match first.
+
+    Commands without a key are listed only in search results.
+    """
+    actions = [action for action in offered(ui) if action.name not in IDLE_IN_DEBUGGER[ui.debugged]]
+    actions.sort(key=lambda action: list(TOPICS).index(action.group))
+    entries = [_entry_for_action(action, ui) for action in actions]
+    words = query.lower().split()
+    if not words:
+        return entries
+    if ui.place == "lab" and not ui.observer:
+        with_key = {action.verb for action in actions}
+        entries += [_entry_for_verb(verb, ui) for verb in VERBS if verb.verb not in with_key]
+    ranked = [(rank, entry) for entry in entries if (rank := _rank(entry, query.strip(), words)) is not None]
+    matches = [entry for _, entry in sorted(ranked, key=lambda pair: pair[0])]
+    topics = list(dict.fromkeys(entry.topic for entry in matches))
+    return sorted(matches, key=lambda entry: topics.index(entry.topic))
+
+
+def _entry_for_action(action: Action, ui: UiState) -> HelpEntry:
+    text = action.help + _WARNINGS.get(action.danger, "")
+    keywords = " ".join((action.keywords, action.name, *(BY_NAME[action.verb].spellings if action.verb else ())))
+    return HelpEntry(action.name, TOPICS[action.group], action.shown, action.label, text, action.allowed(ui), keywords)
+
+
+def _entry_for_verb(verb: Verb, ui: UiState) -> HelpEntry:
+    keywords = " ".join((verb.usage, *verb.spellings))
+    return HelpEntry(f":{verb.name}", COMMANDS, ":", verb.name, verb.help, ui.armed or verb.danger == SAFE, keywords)
+
+
+def _rank(entry: HelpEntry, query: str, words: list[str]) -> int | None:
+    """Return the rank of a match, lowest first, or None if the entry does not match. A key ranks before a label, a label before text."""
+    if query in entry.keys.split():
+        return 0
+    searched = ""
+    fields = (
+        f"{entry.label} {entry.keywords}" if entry.topic != COMMANDS else "",
+        entry.label,
+        entry.text,
+        entry.keywords,
+        entry.topic,
+    )
+    if entry.topic != COMMANDS and entry.label.lower() == query.lower():
+        return 1
+    for rank, field in enumerate(fields, 2):
+        searched += f" {field.lower()}"
+        if all(word in searched for word in words):
+            return rank
+    return None

@@ -1,0 +1,107 @@
+"""The help overlay: searchable keys by topic, and the legend of the current screen."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from textual import events
+
+from tui.shell import help_layout as layout
+from tui.shell.help_entries import HelpEntry, help_entries
+from tui.shell.keys import for_key
+from tui.shell.overlays import Overlay
+from tui.shell.painter import Painter, View
+from tui.state import Row, UiState
+from tui.widgets.rows import RowPane
+from tui.widgets.themes import ThemeStyles
+
+QUERY_MAX = 60
+
+
+class HelpScreen(Overlay):
+    """Typing searches, and tab switches between keys and legend. Dismissed with the selected entry's action, or with ""."""
+
+    def __init__(self, sheet: ThemeStyles, painter: Painter, ui: Callable[[], UiState]) -> None:
+        super().__init__(sheet, painter)
+        self._ui = ui
+        self._query = ""
+        self._selected = 0
+        self._shows_legend = False
+        self._follows_selection = True
+        # In a demo, its keys close the help, which a speaker may have opened by mistake. There, / starts the search.
+        self._is_searching = ui().place != "demo"
+
+    def _entries(self) -> list[HelpEntry]:
+        return help_entries(self._ui(), self._query)
+
+    def head(self, ui: UiState) -> Row:
+        title = ("HELP: LEGEND  " if self._shows_legend else "HELP: KEYS  ", "title")
+        if self._query:
+            return (title, ("search ", "dim"), (self._query, "accent"), (" ", "caret"))
+        return (title, ("type to search" if self._is_searching else "/ to search", "dim"))
+
+    def foot(self, below: int) -> Row:
+        more: Row = (("↑↓ ", "key"), (f"{below} more  ", "dim")) if below > 0 else ()
+        run: Row = (("enter ", "key"), ("run  ", "dim")) if self._is_searching and not self._shows_legend else ()
+        return (
+            *more,
+            *run,
+            ("tab ", "key"),
+            ("keys  " if self._shows_legend else "legend  ", "dim"),
+            ("esc ", "key"),
+            ("close", "dim"),
+        )
+
+    def text(self, view: View, ui: UiState, width: int) -> list[Row]:
+        if self._shows_legend:
+            return layout.legend_rows(ui, self._query, width)
+        height = self.query_one(RowPane).lines_free
+        rows, selected = layout.key_rows(self._entries(), self._selected, ui, self._query, width)
+        if self._follows_selection:
+            self._top = min(max(self._top, selected.stop - height), selected.start)
+        self._top = min(self._top, max(0, len(rows) - height))
+        return layout.with_legend(rows, ui, self._query, width, range(self._top, self._top + height))
+
+    def on_row_pane_wheeled(self, message: RowPane.Wheeled) -> None:
+        self._follows_selection = False
+
+    def on_key(self, event: events.Key) -> None:
+        event.stop()
+        event.prevent_default()  # letters are search text here, not the keys of `Overlay`
+        match event.key:
+            case "escape" | "question_mark":
+                self.dismiss("")
+            case "tab" | "shift+tab":
+                self._shows_legend = not self._shows_legend
+                self._top = 0
+            case "slash" if not self._is_searching:
+                self._is_searching = True
+            case key if not self._is_searching and key not in ("up", "down", "home", "end"):
+                if for_key(key, self._ui()) is not None:
+                    self.dismiss("")
+            case "enter":
+                if not self._shows_legend and (entries := self._entries()):
+                    self.dismiss(entries[min(self._selected, len(entries) - 1)].action)
+            case "up" | "down" | "pageup" | "pagedown" | "home" | "end":
+                self._move(event.key)
+            case "backspace":
+                self._search(self._query[:-1])
+            case _ if event.is_printable and event.character and "+" not in event.key:  # alt+q is not a letter
+                self._search(self._query + event.character)
+        self.post_message(self.Turned())
+
+    def _search(self, query: str) -> None:
+        """Set the query. A / typed first out of habit is dropped as soon as a word follows it."""
+        self._query = (query.removeprefix("/") if len(query) > 1 else query).lstrip()[:QUERY_MAX]
+        self._selected = self._top = 0
+        self._follows_selection = True
+
+    def _move(self, key: str) -> None:
+        page = max(1, self.query_one(RowPane).lines_free // 2)
+        far = 1_000
+        by = {"up": -1, "down": 1, "pageup": -page, "pagedown": page, "home": -far, "end": far}[key]
+        if self._shows_legend:
+            self._top = max(0, self._top + by)
+        else:
+            self._selected = max(0, min(self._selected + by, len(self._entries()) - 1))
+            self._follows_selection = True

@@ -1,0 +1,1 @@
+"""Developer tools behind `faultline bench`, `screenshots` and `compile`."""

@@ -1,0 +1,108 @@
+"""etcd, as its packagers ship it, with its defaults."""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+import urllib.request
+from typing import Final
+
+from cluster.core.errors import EnvironmentFailed
+from tui.tools.bench.baselines.grpc_load import GrpcLoad
+from tui.tools.bench.baselines.interface import LoadResult, Slots, shares
+from tui.tools.bench.baselines.measure import measure_load
+from tui.tools.bench.baselines.sandbox import ServerProcesses
+
+LEADER_WITHIN_S: Final = 20.0
+LOOK_EVERY_S: Final = 0.1
+PUT: Final = b"/etcdserverpb.KV/Put"
+
+
+class Etcd:
+    """The `etcd` on the path (Debian: `etcd-server`)."""
+
+    name = "etcd"
+
+    def __init__(self) -> None:
+        self._servers: ServerProcesses | None = None
+        self._leader_port = 0
+
+    async def start(self, nodes: int) -> None:
+        program = shutil.which("etcd")
+        if program is None:
+            raise EnvironmentFailed("etcd not found on PATH (Debian, Ubuntu: apt-get install etcd-server)")
+        self._servers = house = ServerProcesses(self.name, 2 * nodes)
+        clients = house.ports[:nodes]
+        peers = house.ports[nodes:]
+        names = [f"n{number}" for number in range(1, nodes + 1)]
+        urls = [f"http://127.0.0.1:{port}" for port in peers]
+        cluster = ",".join(f"{name}={url}" for name, url in zip(names, urls, strict=True))
+        for name, port, url in zip(names, clients, urls, strict=True):
+            client = f"http://127.0.0.1:{port}"
+            house.spawn(
+                name,
+                [
+                    program,
+                    "--name",
+                    name,
+                    "--data-dir",
+                    str(house.path / name),
+                    "--initial-cluster",
+                    cluster,
+                    "--log-level",
+                    "error",
+                    "--listen-client-urls",
+                    client,
+                    "--advertise-client-urls",
+                    client,
+                    "--listen-peer-urls",
+                    url,
+                    "--initial-advertise-peer-urls",
+                    url,
+                ],
+                isolated=True,
+            )
+        self._leader_port = await self._wait_for_leader(clients)
+
+    async def _wait_for_leader(self, ports: tuple[int, ...]) -> int:
+        try:
+            async with asyncio.timeout(LEADER_WITHIN_S):
+                while True:
+                    for port in ports:
+                        if await asyncio.to_thread(_leads, port):
+                            return port
+                    await asyncio.sleep(LOOK_EVERY_S)
+        except TimeoutError:
+            assert self._servers is not None, "it was started"
+            raise EnvironmentFailed(
+                f"etcd elected no leader within {LEADER_WITHIN_S:g} s: {self._servers.last_words('n1')}"
+            ) from None
+
+    async def load(self, inflight: int, for_s: float) -> LoadResult:
+        assert self._servers is not None, "it was started"
+        slots = Slots()
+        loop = asyncio.get_running_loop()
+        loads = [GrpcLoad(PUT, share, slots) for share in shares(inflight)]
+        for load in loads:
+            await loop.create_connection(lambda load=load: load, "127.0.0.1", self._leader_port)  # type: ignore[misc]
+            load.begin()
+        found = await measure_load(slots, self._servers.pids, for_s)
+        for load in loads:
+            load.close()
+        return found
+
+    async def stop(self) -> None:
+        if self._servers is not None:
+            self._servers.close()
+
+
+def _leads(port: int) -> bool:
+    """Return whether the member's own metrics say that it is the leader."""
+    direct = urllib.request.build_opener(
+        urllib.request.ProxyHandler({})
+    )  # urlopen would send this request to http_proxy
+    try:
+        with direct.open(f"http://127.0.0.1:{port}/metrics", timeout=2) as answer:
+            return b"\netcd_server_is_leader 1\n" in answer.read()
+    except OSError:
+        return False

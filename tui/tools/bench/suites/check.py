@@ -1,0 +1,179 @@
+"""Linearizability checker time and memory.
+
+Each history is generated from a correct store and checked. Then one read in the middle is corrupted to return a value that was never
+written, and the history is checked again. Times are median CPU times over the rounds; parsing is timed separately.
+"""
+
+from __future__ import annotations
+
+import os
+import statistics
+import sys
+import time
+import tracemalloc
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any
+
+import click
+import msgspec
+
+from cluster.check.formats import read
+from cluster.check.formats.entry import HistoryEntry
+from cluster.check.judge import judge
+from cluster.check.operations import operations_of_entries
+from cluster.runtime import native
+from cluster.runtime.platform import max_rss_bytes
+from tui.tools.bench.histories import GROWING, REGISTER, Load, concurrent_history, drawn, with_late_false_read
+from tui.tools.bench.report import Report, Target, Tell, table
+
+PARAMETERS: list[click.Parameter] = [
+    click.Option(
+        ["--rounds"],
+        type=click.IntRange(1, 100),
+        default=5,
+        show_default=True,
+        help="Number of histories of each type.",
+    ),
+    click.Option(
+        ["--long"],
+        type=click.IntRange(0, 10_000_000),
+        default=0,
+        metavar="N",
+        help="Also time `faultline check` on N operations on one key, with and without a corrupted read.",
+    ),
+]
+
+AT_ONCE = 150
+AT_ONCE_MS = 50.0
+LONG_CLIENTS = 8
+LOADS = (
+    Load("register, 10k ops, 5 clients a key, 100 keys", 10_000, 5, 100, REGISTER, unknown=0.01),
+    Load("register, 10k ops, 20 clients, 1 key", 10_000, 20, 1, REGISTER),
+    Load("put/append/get, 10k ops, 10 clients a key, 10 keys", 10_000, 10, 10, GROWING, unknown=0.01),
+    Load("put/append/get, 10k ops, 10 clients, 1 key", 10_000, 10, 1, GROWING),
+    Load("put/append/get, 2k ops, 50 clients, 1 key", 2_000, 50, 1, GROWING),
+)
+
+
+class JudgeTimes(msgspec.Struct, frozen=True):
+    """Of one history: milliseconds of CPU, steps, and the verdicts as it was and with a read falsified."""
+
+    read_ms: float
+    judge_ms: float
+    steps: int
+    verdict: str
+    falsified_ms: float
+    falsified: str
+
+
+def measure(tell: Tell, *, rounds: int, long: int = 0) -> Report:
+    """Judge `rounds` histories of each sort, and one of `long` operations."""
+    sorts = {f"register, {AT_ONCE} operations at once": [concurrent_history(AT_ONCE, seed) for seed in range(rounds)]}
+    rows: dict[str, dict[str, float | int | list[str]]] = {}
+    for load in LOADS:
+        sorts[load.what] = [drawn(load, seed) for seed in range(rounds)]
+    for what, texts in sorts.items():
+        tell(what)
+        rows[what] = _row([_judge_twice(text) for text in texts], _memory_mb(texts[0]))
+    lines = table(
+        ["history", "parse ms", "check ms", "max ms", "corrupted ms", "steps", "MB"],
+        [_cells(what, row) for what, row in rows.items()],
+    )
+    verdicts = sorted({str(row["verdicts"]) for row in rows.values()})
+    lines += ["", f"verdicts (original, corrupted): {'; '.join(verdicts)}", ""]
+    first = next(iter(rows.values()))
+    target = Target(
+        f"{AT_ONCE} concurrent register operations, median", AT_ONCE_MS, float(str(first["judge_ms"])), "ms"
+    )
+    document: dict[str, Any] = {"rounds": rounds, "histories": rows}
+    if long:
+        document["long"] = found = _long(tell, long)
+        lines += [f"{long} operations on one key, {LONG_CLIENTS} clients, with `faultline check`:"]
+        lines += [
+            f"  {one['verdict']}: {one['verdict_s']} s to the verdict, {one['whole_s']} s total, {one['memory_mb']} MB"
+            for one in found
+        ]
+    return Report(document, tuple(lines), (target,))
+
+
+def _long(tell: Tell, operations: int) -> list[dict[str, Any]]:
+    """Judged as it is drawn, and with a lie."""
+    tell(f"generating {operations} operations on one key")
+    history = drawn(Load("long", operations, LONG_CLIENTS, 1, REGISTER, unknown=0.001), seed=1)
+    found = []
+    with TemporaryDirectory() as folder:
+        for what in ("original", "with a corrupted read near the end"):
+            path = Path(folder, "history.jsonl")
+            path.write_text(history if what == "original" else with_late_false_read(history), encoding="utf-8")
+            tell(f"{operations} operations on one key, {what}")
+            found.append(_check_in_process(path))
+    return found
+
+
+def _check_in_process(path: Path) -> dict[str, Any]:
+    """By a process of its own, so that its memory is its own; the times are those of a clock on the wall."""
+    answer = path.with_suffix(".answer")
+    command = [sys.executable, "-P", "-m", "tui", "check", "--json", str(path)]
+    to_file = (os.POSIX_SPAWN_OPEN, 1, str(answer), os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
+    began = time.perf_counter()
+    pid = os.posix_spawn(
+        sys.executable, command, {**os.environ, "PYTHONPATH": str(native.ROOT)}, file_actions=[to_file]
+    )
+    _, _, used = os.wait4(pid, 0)
+    whole_s = round(time.perf_counter() - began, 3)
+    said = msgspec.json.decode(answer.read_bytes())
+    memory_mb = round(max_rss_bytes(used.ru_maxrss) / 1e6)
+    return {
+        "verdict": said["verdict"],
+        "verdict_s": round(said["ms"] / 1e3, 3),
+        "whole_s": whole_s,
+        "memory_mb": memory_mb,
+    }
+
+
+def _judge_twice(text: str) -> JudgeTimes:
+    began = time.process_time()
+    entries = read(text)
+    was_read = time.process_time()
+    judgement = judge(operations_of_entries(entries))
+    ended = time.process_time()
+    falsified = judge(operations_of_entries(_with_false_read(entries)))
+    last = time.process_time()
+    times = [
+        round((after - before) * 1_000, 1) for before, after in ((began, was_read), (was_read, ended), (ended, last))
+    ]
+    return JudgeTimes(times[0], times[1], judgement.steps, judgement.verdict, times[2], falsified.verdict)
+
+
+def _with_false_read(entries: list[HistoryEntry]) -> list[HistoryEntry]:
+    reads = [n for n, entry in enumerate(entries) if entry.kind == "ok" and entry.f in ("read", "get")]
+    middle = reads[len(reads) // 2]
+    return [*entries[:middle], msgspec.structs.replace(entries[middle], value="<never>"), *entries[middle + 1 :]]
+
+
+def _memory_mb(text: str) -> float:
+    """The most that judging holds at a time, the history itself included."""
+    tracemalloc.start()
+    try:
+        judge(operations_of_entries(read(text)))
+        return round(tracemalloc.get_traced_memory()[1] / 1e6, 1)
+    finally:
+        tracemalloc.stop()
+
+
+def _row(found: list[JudgeTimes], memory_mb: float) -> dict[str, float | int | list[str]]:
+    return {
+        "read_ms": statistics.median(one.read_ms for one in found),
+        "judge_ms": statistics.median(one.judge_ms for one in found),
+        "judge_ms_max": max(one.judge_ms for one in found),
+        "falsified_ms": statistics.median(one.falsified_ms for one in found),
+        "steps_max": max(one.steps for one in found),
+        "memory_mb": memory_mb,
+        "verdicts": sorted({f"{one.verdict}, {one.falsified}" for one in found}),
+    }
+
+
+def _cells(what: str, row: dict[str, float | int | list[str]]) -> list[str]:
+    columns = ("read_ms", "judge_ms", "judge_ms_max", "falsified_ms", "steps_max", "memory_mb")
+    return [what, *(str(row[column]) for column in columns)]

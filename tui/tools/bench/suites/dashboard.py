@@ -1,0 +1,250 @@
+"""Dashboard startup time, CPU use and input latency.
+
+Runs a real lab in a pseudo-terminal and measures the time to the first frame, the first leader and the last node; the CPU use of every
+process on each screen; and the latency from a key press to its visible effect. "screen" keys only change the view. "cluster" keys
+inject a fault, whose effect returns as telemetry. "time" keys move through the message timeline of `debug --live` (five nodes or fewer).
+"""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Iterator
+from typing import Any
+
+import click
+import msgspec
+
+from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.core.types import NODES_MAX, SECOND, Micros
+from tui.option_types import Duration
+from tui.tools.bench.debugger_pilot import KEY_HELD, measure_time_screen
+from tui.tools.bench.parameters import Size
+from tui.tools.bench.pilot import EFFECT_WITHIN_S, Latencies, Pilot, Start, cursor, pulse
+from tui.tools.bench.process_tree import ROLES, DashboardProcesses, percent
+from tui.tools.bench.report import Report, Summary, Target, Tell, summarise, table
+from tui.tools.bench.screen import Screen
+from tui.tools.bench.terminal import Sight
+
+PARAMETERS: list[click.Parameter] = [
+    click.Option(
+        ["-n", "--nodes"], type=click.IntRange(1, NODES_MAX), default=50, show_default=True, help="Number of nodes."
+    ),
+    click.Option(
+        ["--voters"], type=click.IntRange(1, NODES_MAX), default=5, show_default=True, help="Number of voting nodes."
+    ),
+    click.Option(["--size"], type=Size(), default="200x50", show_default=True, help="Terminal size, as COLUMNSxROWS."),
+    click.Option(
+        ["--for", "for_us"], type=Duration(), default="20s", show_default=True, help="CPU measurement time per screen."
+    ),
+    click.Option(
+        ["--starts"], type=click.IntRange(1, 100), default=5, show_default=True, help="Number of startups to time."
+    ),
+    click.Option(
+        ["--presses"],
+        type=click.IntRange(0, 1_000),
+        default=50,
+        show_default=True,
+        help="Number of presses of each key.",
+    ),
+]
+
+SCREENS = {"1": "live", "2": "raft", "3": "gossip", "6": "faults"}
+# A heading far down on each: when it stands there, so does most of the screen.
+HEADINGS = {"1": "METRICS", "2": "REPLICATION", "3": "LIVENESS", "6": "JOURNAL"}
+_COLUMN_LABELS = {"front": "UI", "kB_per_s": "output kB/s"}
+SETTLE_S = 2.0
+# Between two presses, so that they fall anywhere between two frames.
+THINK_S = (0.15, 0.45)
+# Targets: for five nodes or fewer, and for more.
+LEADER_MS = 1_500.0
+READY_MS = 3_000.0
+FRONT_PERCENT_FEW = 10.0
+FRONT_PERCENT_MANY = 25.0
+FRONT_PERCENT_KEY_HELD = 15.0
+KEY_P50_MS = 60.0
+KEY_P99_MS = 150.0
+FEW_NODES = 5
+
+
+def measure(
+    tell: Tell, *, nodes: int, voters: int, size: tuple[int, int], for_us: Micros, starts: int, presses: int
+) -> Report:
+    """Start it `starts` times; the last one stays for everything else."""
+    if voters > nodes:
+        raise UsageError(f"--voters {voters} exceeds --nodes {nodes}")
+    begun: list[Start] = []
+    for number in range(1, starts):
+        pilot, start = _start_dashboard(tell, number, nodes, voters, size)
+        begun.append(start)
+        pilot.leave()
+    pilot, start = _start_dashboard(tell, starts, nodes, voters, size)
+    begun.append(start)
+    try:
+        family = DashboardProcesses(pilot.terminal.pid)
+        cpu = _cpu(tell, pilot, family, for_us / SECOND)
+        before = family.usage()
+        keys = _keys(tell, pilot, nodes, presses)
+        if keys:
+            cpu["keys"] = percent(before, family.usage())
+    finally:
+        pilot.leave()
+    if nodes <= FEW_NODES:
+        tell("message timeline (screen 4)")
+        of_time, keys_there = measure_time_screen(nodes, size, for_us / SECOND, presses)
+        cpu = {**cpu, **of_time}
+        keys = {**keys, **keys_there}
+    return _report(nodes, voters, size, begun, cpu, keys)
+
+
+def _start_dashboard(tell: Tell, number: int, nodes: int, voters: int, size: tuple[int, int]) -> tuple[Pilot, Start]:
+    tell(f"start {number}: {nodes} nodes, {voters} voters, {size[0]}x{size[1]}")
+    pilot = Pilot(nodes, voters, *size)
+    return pilot, pilot.start()
+
+
+# ---- CPU ----------------------------------------------------------------------------------------------------------
+
+
+def _cpu(tell: Tell, pilot: Pilot, family: DashboardProcesses, for_s: float) -> dict[str, dict[str, float]]:
+    """Percent of a core by screen and role; and how much was written to the terminal."""
+    found: dict[str, dict[str, float]] = {}
+    for digit, name in (*list(SCREENS.items())[1:], ("1", "live")):
+        tell(f"CPU on screen {digit} for {for_s:g} s")
+        if pilot.press(digit, _on_screen(digit)) is None:
+            raise EnvironmentFailed(f"screen {digit} did not appear within {EFFECT_WITHIN_S:g} s")
+        pilot.terminal.rest(SETTLE_S)
+        before = family.usage()
+        bytes_before = pilot.terminal.received_bytes
+        pilot.terminal.rest(for_s)
+        after = family.usage()
+        written = (pilot.terminal.received_bytes - bytes_before) / 1_000 / (after.at_s - before.at_s)
+        found[f"{digit} {name}"] = {**percent(before, after), "kB_per_s": round(written, 1)}
+    return {name: found[name] for name in sorted(found)}
+
+
+def _on_screen(digit: str) -> Sight:
+    heading = HEADINGS[digit]
+    return lambda screen: f"[{digit} {SCREENS[digit]}]" in screen.row(0) and any(heading in row for row in screen.rows)
+
+
+# ---- keys ---------------------------------------------------------------------------------------------------------
+
+
+def _keys(tell: Tell, pilot: Pilot, nodes: int, presses: int) -> Latencies:
+    """The live screen is up."""
+    found: Latencies = {}
+    dice = random.Random(presses)
+    for number in range(presses):
+        if number % 10 == 0:
+            tell(f"input latency: round {number + 1} of {presses}")
+        for name, keys, sight in _key_presses(cursor(pilot.terminal.look()), nodes, number):
+            found.setdefault(name, []).append(pilot.press(keys, sight))
+            pilot.terminal.rest(dice.uniform(*THINK_S))
+    return found
+
+
+def _key_presses(here: str, nodes: int, number: int) -> Iterator[tuple[str, str, Sight]]:
+    """(what, keys, what should be seen), from the node under the cursor. Every fault is taken back by the press that follows it."""
+    down = number // max(1, nodes - 1) % 2 == 0  # along the table and back
+    if nodes > 1:
+        yield "screen: cursor", "j" if down else "J", lambda now: cursor(now) not in ("", here)
+    yield "screen: raft", "2", _on_screen("2")
+    yield "screen: live", "1", _on_screen("1")
+    yield "screen: prompt", "g", lambda now: "for how long?" in _last_rows(now)
+    yield "cluster: pause", "9", lambda now: "‖" in pulse(now)
+    yield "cluster: undo pause", "u", lambda now: "‖" not in pulse(now)
+    if nodes > 1:
+        yield "cluster: isolate", "i", lambda now: "╳╳" in now.row(1)
+        yield "cluster: undo isolate", "u", lambda now: "╳╳" not in now.row(1)
+    rumour = f"round{number}."
+    yield "cluster: rumour", f":rumor {rumour}\r", lambda now: any("RUMOR" in row and rumour in row for row in now.rows)
+
+
+def _last_rows(screen: Screen) -> str:
+    """The last rows, where prompts stand."""
+    return " ".join(screen.rows[-5:])
+
+
+# ---- what is said of it ---------------------------------------------------------------------------------------------
+
+
+def _report(
+    nodes: int,
+    voters: int,
+    size: tuple[int, int],
+    begun: list[Start],
+    cpu: dict[str, dict[str, float]],
+    keys: Latencies,
+) -> Report:
+    start = {name: summarise([getattr(each, name) for each in begun]) for name in Start.__struct_fields__}
+    latencies = {name: _summary(values) for name, values in keys.items()}
+    for group in ("screen", "cluster", "time"):
+        together = [value for name, values in keys.items() if name.startswith(group) for value in values]
+        if together:
+            latencies[f"all {group} keys"] = _summary(together)
+    document: dict[str, Any] = {
+        "nodes": nodes,
+        "voters": voters,
+        "size": "x".join(map(str, size)),
+        "start_ms": msgspec.to_builtins(start),
+        "cpu_percent_of_a_core": cpu,
+        "key_ms": msgspec.to_builtins(latencies),
+    }
+    return Report(document, tuple(_lines(start, cpu, latencies)), tuple(_targets(nodes, start, cpu, latencies)))
+
+
+def _summary(values: list[float | None]) -> Summary:
+    late = sum(value is None for value in values)
+    return summarise([1_000 * EFFECT_WITHIN_S if value is None else value for value in values], late)
+
+
+def _lines(start: dict[str, Summary], cpu: dict[str, dict[str, float]], latencies: dict[str, Summary]) -> Iterator[str]:
+    heading = ("", "n", "p50", "p90", "p99", "max", "timeouts")
+    yield "Startup time, ms"
+    yield from table(heading, [_cells(name.removesuffix("_ms"), each) for name, each in start.items()])
+    yield "CPU, % of a core"
+    columns = (*ROLES, "bench", "others", "kB_per_s")
+    yield from table(
+        ("screen", *(_COLUMN_LABELS.get(column, column) for column in columns)),
+        [(name, *(_shown(of.get(column)) for column in columns)) for name, of in cpu.items()],
+    )
+    if latencies:
+        yield "Input latency (key press to visible effect), ms"
+        yield from table(heading, [_cells(name, each) for name, each in latencies.items()])
+
+
+def _shown(value: float | None) -> str:
+    return "" if value is None else f"{value:.1f}"
+
+
+def _cells(name: str, each: Summary) -> tuple[str, ...]:
+    return (
+        name,
+        str(each.count),
+        f"{each.p50:.1f}",
+        f"{each.p90:.1f}",
+        f"{each.p99:.1f}",
+        f"{each.max:.1f}",
+        str(each.late),
+    )
+
+
+def _targets(
+    nodes: int, start: dict[str, Summary], cpu: dict[str, dict[str, float]], latencies: dict[str, Summary]
+) -> Iterator[Target]:
+    few = nodes <= FEW_NODES
+    if few:
+        yield Target("first leader on screen, median", LEADER_MS, start["leader_ms"].p50, "ms")
+    yield Target("all nodes up and a leader on screen, median", READY_MS, start["ready_ms"].p50, "ms")
+    limit = FRONT_PERCENT_FEW if few else FRONT_PERCENT_MANY
+    for screen, of in cpu.items():
+        if screen != "keys":
+            yield Target(
+                f"dashboard process on screen {screen}",
+                FRONT_PERCENT_KEY_HELD if screen == KEY_HELD else limit,
+                of["front"],
+                "%",
+            )
+    for name in (name for name in latencies if name.startswith("all ")):
+        yield Target(f"key to visible effect, {name}, median", KEY_P50_MS, latencies[name].p50, "ms")
+        yield Target(f"key to visible effect, {name}, p99", KEY_P99_MS, latencies[name].p99, "ms")
