@@ -1,6 +1,6 @@
 """The dashboard: one session's events on the screen, one person's keys to the session.
 
-Law 1: data flows one way: session → store → frame clock → selectors → panes; keys flow back as commands (`tui.keys`).
+Law 1: data flows one way: session → store → frame clock → selectors → panes; keys flow back as commands.
 Law 2: whatever fails here fails on this side only: the cluster goes on, the terminal is restored, and the complaint is told at the end.
 Law 3: only what can be seen is computed.
 """
@@ -10,78 +10,70 @@ from __future__ import annotations
 import asyncio
 import os
 import time
-from functools import cached_property
+from collections.abc import Callable, Coroutine, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple, cast
+from typing import Any, ClassVar, NamedTuple
 
 from msgspec.structs import replace
 from textual import events
 from textual.app import App
 
 from cluster.core.errors import FaultlineError
-from cluster.core.types import NodeId
 from cluster.session.protocol import Session
 from cluster.telemetry.view import ClusterView
-from tui.modes.demo.controller import DemoKeys
-from tui.modes.incidents.controller import IncidentKeys
-from tui.modes.lab.panes.live.nodes import order
-from tui.modes.lab.playback import Playback
-from tui.shell import reducer as r
+from tui.modes.registry import load_modes
 from tui.shell.command_palette import Actions
-from tui.shell.config import GAVE_A_COMMAND, Config, choose
+from tui.shell.config import GAVE_A_COMMAND, OSC52, Config, choose
+from tui.shell.controller import Context
 from tui.shell.copying import Copying
 from tui.shell.frame_clock import FPS, FPS_REDUCED, FrameClock
 from tui.shell.keyboard import Keyboard
-from tui.shell.lazy import WhenNeeded, made_incident_runs
+from tui.shell.mode import Mode
+from tui.shell.mode_set import Selector
 from tui.shell.motion import Motion, ReducedMotion
 from tui.shell.mouse import handle_click
-from tui.shell.overlays import ConfirmScreen, InspectorScreen, Overlay, RecordsScreen, taken_by_overlay
-from tui.shell.painter import Painter, Selector
+from tui.shell.overlays import ConfirmScreen, Overlay, taken_by_overlay
+from tui.shell.painter import Painter
 from tui.shell.privacy import public_text
 from tui.shell.quitting import Leaving
-from tui.shell.screen import LabScreen
-from tui.shell.screen_table import made_screen
+from tui.shell.screen import ModeScreen
 from tui.shell.store import Store
 from tui.shell.theming import Theming
 from tui.shell.urgent_events import awaited, takes_lead
 from tui.state import UiState
+from tui.terminal.clipboard import Clipboard
 from tui.terminal.complete_frames import CompleteFrames
-from tui.terminal.suspend import Shell
+from tui.terminal.suspend import Suspender
+from tui.terminal.title import TerminalTitle
 from tui.widgets.rows import RowPane, legible
 from tui.widgets.themes import ThemeStyles
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
-
-    from tui.modes.debugger.controller import DebuggedRun
-    from tui.modes.debugger.timeline_tab import TimelineTab
-    from tui.modes.drill.controller import Drill
-    from tui.modes.incidents.runs import IncidentRuns, Settings
-
-PLAYBACK_PERIOD_S = 0.25
 TOAST_S = 4.0
 TOAST_S_PRESENTING = 8.0
 
 
 class DashboardOptions(NamedTuple):
-    """Where incident runs are kept, and its own files (`kept`); what goes to each run; `begin(app)`: called when the dashboard is up."""
+    """How to set up a dashboard.
 
-    runs: Path = Path(".")
-    settings: Settings | None = None
+    Attributes:
+        modes: Additional modes, and configured instances of built-in ones.
+        begin: Called with the app once its first screen is shown.
+        kept: The directory for the dashboard's own files, or None to write none.
+        config: The user's settings.
+    """
+
+    modes: Sequence[Mode[Any]] = ()
     begin: Callable[[FaultlineApp], None] | None = None
     kept: Path | None = None
     config: Config = Config()
-    drill: Drill | None = None
-    debugged: DebuggedRun | None = None
 
 
 class FaultlineApp(App[None]):
     """`FaultlineApp(session, initial, ui).run()`: until the person leaves. The session is closed by whoever opened it.
 
-    `selectors`: rows of panes by name, instead of those of `tui.select`. `complaints`: what failed on our side, to be told afterwards.
+    `selectors`: rows of panes by name, instead of the modes' own. `complaints`: what failed on our side, to be told afterwards.
     """
 
-    CSS_PATH = "theme.tcss"
     TITLE = "faultline"
     ENABLE_COMMAND_PALETTE = True
     COMMANDS: ClassVar = {Actions}
@@ -98,35 +90,33 @@ class FaultlineApp(App[None]):
         selectors: dict[str, Selector] | None = None,
         staging: DashboardOptions | None = None,
     ) -> None:
-        super().__init__()
+        self._options = options = staging or DashboardOptions()
+        self.modes = load_modes(*options.modes)
+        stylesheets = [mode.stylesheet for mode in self.modes.modes if mode.stylesheet is not None]
+        super().__init__(css_path=["shell/styles.tcss", *stylesheets])
         if "NO_COLOR" in os.environ:
             ui = replace(ui, colour=False)
         if session.observer and not ui.observer:
             ui = replace(ui, observer=True)
         self._session = session
-        self._playback: Playback | None = session if hasattr(session, "seek") else None  # type: ignore[assignment]
         self.store = Store(initial, ui, seat=getattr(session, "name", ""))
-        self._options = staging = staging or DashboardOptions()
-        self._motion = (ReducedMotion if self._options.config.of("motion") == "reduced" else Motion)(time.monotonic)
-        self.painter = Painter(selectors, self._motion)
-        runs = cast("IncidentRuns", WhenNeeded(lambda: self.incident_runs))
-        self.incident_keys = IncidentKeys(self.store, self, runs)
-        self.demo_keys = DemoKeys(self.store, self, runs)
-        self.keyboard = Keyboard(
-            self.store, self, self._playback, self.incident_keys, self.demo_keys, staging.drill, staging.debugged
-        )
-        config = self._options.config
-        self._shell = Shell(self, session, self._playback)
+        config = options.config
+        self._clock: FrameClock | None = None
+        self._screens: dict[str, ModeScreen] = {}
+        self._motion = (ReducedMotion if config.of("motion") == "reduced" else Motion)(time.monotonic, self.modes)
+        self.painter = Painter(self.modes, selectors, self._motion)
+        self.context = Context(self.store, self, session, self.modes)
+        self.keyboard = Keyboard(self.context)
+        self._suspender = Suspender(self, session, self._resync)
         self._leaving = Leaving(self, at_once=config.of("leave") == "at-once")
-        self.takes_mouse, self.titled = (config.of(name) == "on" for name in ("mouse", "title"))
-        self._copying = Copying(self, self._options.kept, config.of("clipboard"))
+        self.takes_mouse = config.of("mouse") == "on"
+        command = config.of("clipboard")
+        self._system_clipboard = Clipboard(self, options.kept, None if command == OSC52 else command)
+        self._copying = Copying(self, self._system_clipboard)
         self.lost = ""  # why the session ended, when it should not have
         self._theming = Theming(self, theme, config, self._options.kept)
         self.ground = self._theming.fit
         self._sheet = ThemeStyles(self.current_theme)
-        self._clock: FrameClock | None = None
-        self._screens: dict[str, LabScreen] = {}
-        self._timeline: TimelineTab | None = None
 
     @property
     def complaints(self) -> list[str]:
@@ -145,9 +135,9 @@ class FaultlineApp(App[None]):
         self._clock = FrameClock(self.paint, loop, FPS_REDUCED if isinstance(self._motion, ReducedMotion) else FPS)
         if isinstance(self._motion, ReducedMotion):
             self.animation_level = "none"
-        self.store.listen(self._request_frame)
+        self.store.listen(self.request_frame)
         self.store.listen(self._leaving.look)
-        self.app_resume_signal.subscribe(self, lambda _: self._shell.back())
+        self.app_resume_signal.subscribe(self, lambda _: self._suspender.back())
         self.theme_changed_signal.subscribe(self, lambda _: self._restyle())
         await self._show_screen()
         self.run_worker(self._follow_session(), name="session", exit_on_error=False)
@@ -155,8 +145,7 @@ class FaultlineApp(App[None]):
             self.say(complaint, bad=True)
         if self._options.begin is not None:
             self._options.begin(self)
-        if self.keyboard.playback is not None:
-            self.set_interval(PLAYBACK_PERIOD_S, self._follow_playback)
+        self.context.start()
 
     def on_unmount(self) -> None:
         if self._clock is not None:
@@ -183,19 +172,21 @@ class FaultlineApp(App[None]):
         closed = self.store.view.closed
         self.say(self.lost or (f"lab stopped: {closed}" if closed else "lab stopped"), bad=bool(self.lost))
 
-    @cached_property
-    def incident_runs(self) -> IncidentRuns:
-        """The runs of incidents."""
-        return made_incident_runs(
-            self._options.runs, self.store.learn, lambda text, bad: self.say(text, bad=bad), self._options.settings
-        )
+    def _resync(self, view: ClusterView) -> None:
+        self.store.jump(view)
+        for controller in self.context.running:
+            controller.resync()
 
-    def _follow_playback(self) -> None:
-        """A recording moves on between its events, too, and is searched."""
-        if self.keyboard.playback is not None and self.keyboard.playback.follow():
-            self._request_frame()
+    def create_terminal_title(self, write: Callable[[str], object]) -> TerminalTitle | None:
+        """Return the title for the driver to manage, or None if the user has turned it off."""
+        if self._options.config.of("title") != "on":
+            return None
+        title = TerminalTitle(self.context.terminal_title, write)
+        self.store.listen(title.refresh)
+        return title
 
-    def _request_frame(self) -> None:
+    def request_frame(self) -> None:
+        """Repaint with the next frame."""
         if self._clock is not None:
             self._clock.request(counting=self.store.counting)
 
@@ -210,19 +201,18 @@ class FaultlineApp(App[None]):
         if ui.screen != self._current_name() and self._can_switch_screen:
             self.run_worker(self._show_screen(), name="screen", exclusive=True, group="screen")
             return
-        position = self.keyboard.playback.position if self.keyboard.playback is not None else None
         for screen in self.screen_stack:
-            if isinstance(screen, LabScreen):
-                screen.repaint(
-                    getattr(self.store, screen.STORE_FIELD), ui, position if screen.STORE_FIELD == "view" else None
-                )
+            if isinstance(screen, ModeScreen):
+                shown = view if screen.VIEW is None else self.store.get(screen.VIEW)
+                controller = self.context.controller_of(self.modes.screen_owner(self._current_name()))
+                screen.repaint(shown, ui, controller.position())
             elif isinstance(screen, Overlay):
                 screen.repaint(view, ui)
             if isinstance(screen, CompleteFrames):
                 screen.write_delayed_frame()
         if self._motion.behind:
             self._motion.behind = False
-            self._request_frame()
+            self.request_frame()
         # Magnifiers follow the terminal's cursor: to the line that is typed, else to what is chosen.
         named = ("narrator",) if ui.prompt is not None else (self.pane(), "overlay")
         chosen = (pane.chosen_cell() for name in named for pane in self.row_panes(name))
@@ -234,7 +224,7 @@ class FaultlineApp(App[None]):
     @property
     def _can_switch_screen(self) -> bool:
         """Whether another screen may come up: it would take the place of a question that lies over this one."""
-        return not self._current_name() or isinstance(self.screen, LabScreen)
+        return not self._current_name() or isinstance(self.screen, ModeScreen)
 
     async def _show_screen(self) -> None:
         """Bring the chosen screen up; screens are made when first seen and kept."""
@@ -242,7 +232,7 @@ class FaultlineApp(App[None]):
             return  # the next frame asks again
         name = self.store.ui.screen
         if name not in self._screens:
-            self._screens[name] = made_screen(name, self._sheet, self.painter)
+            self._screens[name] = self.modes.load_screen(name)(self._sheet, self.painter)
             self.install_screen(self._screens[name], name)
         if self._current_name():
             await self.switch_screen(name)
@@ -257,7 +247,7 @@ class FaultlineApp(App[None]):
     def _restyle(self) -> None:
         self._sheet = ThemeStyles(self.current_theme)
         for screen in {*self._screens.values(), *(s for s in self.screen_stack if isinstance(s, Overlay))}:
-            if isinstance(screen, LabScreen | Overlay) and screen.is_mounted:
+            if isinstance(screen, ModeScreen | Overlay) and screen.is_mounted:
                 screen.restyle(self._sheet)
         self._request_frame_at_once()
 
@@ -271,7 +261,7 @@ class FaultlineApp(App[None]):
 
     # ---- what screens tell ------------------------------------------------------------------------------------------
 
-    def on_lab_screen_pressed(self, message: LabScreen.Pressed) -> None:
+    def on_mode_screen_pressed(self, message: ModeScreen.Pressed) -> None:
         if message.key == "ctrl+c":
             self.action_help_quit()
         elif not taken_by_overlay(self.screen, message):
@@ -285,11 +275,11 @@ class FaultlineApp(App[None]):
     def on_row_pane_clicked(self, message: RowPane.Clicked) -> None:
         screen = self._screens.get(self.store.ui.screen)
         if screen is not None and self.screen is screen:
-            handle_click(message, screen, self.store, self.keyboard)
+            handle_click(message, screen, self.context, self.keyboard)
         self._request_frame_at_once()
 
     def on_overlay_copied(self, message: Overlay.Copied) -> None:
-        self._copying.take(message.text)
+        self._system_clipboard.copy(message.text)
 
     def on_row_pane_selected(self, message: RowPane.Selected) -> None:
         self._copying.select(message.text)
@@ -300,7 +290,7 @@ class FaultlineApp(App[None]):
 
     def on_overlay_turned(self, message: Overlay.Turned) -> None:
         if message.by:
-            self.store.act(r.CursorMoved(message.by, self.nodes_in_order()))
+            self.context.current.turn_overlay(message.by)
         self._request_frame_at_once()
 
     # ---- what keys ask of the dashboard -------------------------------------------------------------------------------
@@ -319,57 +309,40 @@ class FaultlineApp(App[None]):
                 choose(self._options.config, self._options.kept, GAVE_A_COMMAND, "yes")
             self.store.asked(request, text)
 
-    def confirm(self, text: str, sentence: str, typed: str) -> None:
+    def confirm(self, text: str, sentence: str, typed: str, on_confirm: Callable[[], None]) -> None:
         """The dialog of a grave command."""
 
         def answered(yes: bool | None) -> None:
             if yes:
-                self.keyboard.lab.send(text)
+                on_confirm()
 
         self.push_screen(ConfirmScreen(text, sentence, typed), answered)
 
     def say(self, text: str, *, bad: bool = False) -> None:
         """One line over the screen, for a few seconds."""
-        to_a_room = self.store.ui.presenting or self.store.ui.demo is not None
+        to_a_room = self.store.ui.presenting or self.modes.current(self.store.ui).for_audience
         text, timeout = (public_text(text), TOAST_S_PRESENTING) if to_a_room else (text, TOAST_S)
         self.notify(legible(text), severity="error" if bad else "information", markup=False, timeout=timeout)
 
-    def open(self, what: str) -> None:
+    def open(self, what: str, *arguments: object) -> None:
         """Something over the screen."""
         match what:
             case "palette":
                 self.action_command_palette()
             case "help":
-                from tui.shell.help_screen import HelpScreen  # it imports the glyph tables of every screen
+                from tui.shell.help_screen import HelpScreen  # not needed for the first frame
 
                 self.push_screen(
-                    HelpScreen(self._sheet, self.painter, lambda: self.store.ui), self.keyboard.run_help_entry
+                    HelpScreen(self._sheet, self.painter, self.modes, lambda: self.store.ui),
+                    self.keyboard.run_help_entry,
                 )
-            case "timeline":
-                self._open_timeline()
-            case "inspect":
-                self.push_screen(InspectorScreen(self._sheet, self.painter))
             case "shell":
-                self._shell.go()
+                self._suspender.go()
             case "themes":
                 self._theming.ask()
-            case "records":
-                self._show_records()
-
-    def _open_timeline(self) -> None:
-        from tui.modes.debugger.timeline_tab import TimelineTab  # it imports the debugger
-
-        if self._timeline is None:
-            self._timeline = TimelineTab(self, self._session)
-            self._shell.on_resync = self._timeline.restart_trace
-        self._timeline.open()
-
-    def _show_records(self) -> None:
-        if records := self.records():
-            self.push_screen(RecordsScreen(self._sheet, self.painter, records))
-            self._request_frame_at_once()
-        else:
-            self.say("no records to show: this run has no violations", bad=True)
+            case _:
+                self.push_screen(self.modes.load_overlay(what)(self._sheet, self.painter, *arguments))
+                self._request_frame_at_once()
 
     def begin(self, deed: Coroutine[Any, Any, None], name: str) -> None:
         """In the background; what it raises of ours is said."""
@@ -380,16 +353,12 @@ class FaultlineApp(App[None]):
             except FaultlineError as error:
                 self.say(str(error), bad=True)
 
-        self.run_worker(guarded(), name=name, group="incidents", exit_on_error=False)
+        self.run_worker(guarded(), name=name, group="background", exit_on_error=False)
 
     def pane(self) -> str:
         screen = self._screens.get(self.store.ui.screen)
         panes = screen.shown_panes() if screen is not None else ()
         return panes[(self.store.ui.pane - 1) % len(panes)].name if panes else ""
-
-    def records(self) -> list[tuple[str, str]]:
-        """The raw records behind the chosen violation."""
-        return self.incident_runs.raw(self.store.ui.side, self.store.ui.finding)
 
     def copy(self, what: str) -> None:
         self._copying.copy(what)
@@ -411,11 +380,3 @@ class FaultlineApp(App[None]):
     def panes(self) -> int:
         screen = self._screens.get(self.store.ui.screen)
         return len(screen.shown_panes()) if screen is not None else 1
-
-    def nodes_in_order(self) -> tuple[NodeId, ...]:
-        """As the node table lists them."""
-        return tuple(order(self.store.view, self.store.ui))
-
-    def faults_in_order(self) -> tuple[int, ...]:
-        listed = self.store.ui.screen == "faults" and self.store.ui.pane == 1
-        return tuple(sorted(self.store.view.faults, reverse=True)) if listed else ()

@@ -74,6 +74,9 @@ MODULES: Final[dict[str, str]] = {
     "scenarios.kit.undoer": "scenarios.transactions.saga_no_compensation.undoer",
     "scenarios.kit.urlfilter": "scenarios.suppression.bloom_skips_urls.urlfilter",
     "scenarios.viewing": "scenarios.card.view",
+    "tui.screens": "tui.modes.lab.screens",
+    "tui.screens.lab": "tui.modes.lab.screens.base",
+    "tui.screens.painting": "tui.shell.painter",
 }
 
 # "module:old name" -> the new name in the same module (or where that module went), or "module:name".

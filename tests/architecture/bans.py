@@ -10,7 +10,7 @@ import re
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import PurePosixPath
 
-from tests.architecture.source import Finding, Source
+from tests.architecture.source import CHECKOUT, Finding, Source
 
 # Code that is `(input, now, rng) -> work`: the same inputs give the same bytes on every machine.
 PURE = (
@@ -25,10 +25,16 @@ PURE = (
     "cluster/causes/",
     "tui/state.py",
     "tui/shell/line_editor.py",
-    "tui/modes/incidents/reducer.py",
     "tui/modes/incidents/process_order.py",
     "tui/shell/reducer.py",
-    "tui/select",
+    "tui/widgets/drawing/",
+    *(f"tui/widgets/{name}.py" for name in ("legend", "log_cells", "narration", "replay_bar", "tabs")),
+    *(f"tui/shell/{name}.py" for name in ("help_layout", "privacy")),
+    *(
+        f"tui/modes/{mode.name}/{part}"
+        for mode in (CHECKOUT / "tui" / "modes").iterdir()
+        for part in ("panes/", "state.py", "reducer.py", "legend.py", "copy_text.py")
+    ),
 )
 # The simulator's trace must be the same for the same seed, too; it may read and write files.
 REPEATABLE = (*PURE, "cluster/sim/")

@@ -34,14 +34,15 @@ from tui.cli import input_lines
 from tui.cli import run as command_line
 from tui.modes.debugger.panes import diagram
 from tui.modes.debugger.run import DebugRun
-from tui.shell.help_entries import TOPICS
-from tui.shell.help_layout import STATES
-from tui.shell.keys import ACTIONS
-from tui.state import Moment, UiState
+from tui.modes.debugger.state import DebuggerState
+from tui.modes.registry import load_modes
+from tui.state import UiState
 from tui.widgets.drawing.node_glyphs import SHAPES
+from tui.widgets.legend import STATES
 
 DOCS = Path(__file__).parents[2] / "docs"
 _TABLE = re.compile(r"<!-- ([a-z ]+) -->\n.*?<!-- end -->", re.DOTALL)
+MODES = load_modes()
 _LAB_GROUPS = ("break", "repair", "steer", "screens", "target", "look", "tool")
 
 
@@ -56,10 +57,10 @@ def _table(head: Iterable[str], rows: Iterable[Iterable[str]]) -> Iterator[str]:
 
 def _keys() -> Iterator[str]:
     """List the keys under the topics of the `?` help, with the lab's topics first."""
-    for group in dict.fromkeys((*_LAB_GROUPS, *TOPICS)):
-        yield f"\n### {TOPICS[group]}\n"
+    for group in dict.fromkeys((*_LAB_GROUPS, *MODES.topics)):
+        yield f"\n### {MODES.topics[group]}\n"
         yield from _table(
-            ("Key", "Action"), ((f"`{action.shown}`", action.help) for action in ACTIONS if action.group == group)
+            ("Key", "Action"), ((f"`{action.shown}`", action.help) for action in MODES.actions if action.group == group)
         )
     yield ""
 
@@ -170,7 +171,7 @@ def _election() -> Iterator[str]:
     """Render the first election of a fault-free run as the debugger's timeline."""
     run = DebugRun(Debugger(Setup(seed=4, calm=True, faults=(), steps=1_000), lambda name, data: None), "")
     asyncio.run(run.play())
-    ui = UiState(screen="time", moment=Moment(row=6))
+    ui = UiState(screen="time").updated(DebuggerState(row=6))
     yield from (
         "```",
         *("".join(text for text, _ in row).rstrip() for row in diagram.rows(run.view, ui, 112, 9)),

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import ast
+import tomllib
+from collections.abc import Iterable, Iterator
+from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
 
 import pytest
 
 from tests.architecture import layers
-from tests.architecture.source import CHECKOUT
+from tests.architecture.source import CHECKOUT, Source, sources
 
 CONTRACTS = (CHECKOUT / "pyproject.toml").read_text()
 # The smallest tree in which every layer that is not optional exists.
@@ -23,9 +27,14 @@ SKELETON = (
     "cluster/sim/__init__.py",
     "scenarios/__init__.py",
     "tui/__init__.py",
-    "tui/screens/__init__.py",
-    "tui/select/__init__.py",
+    "tui/app.py",
+    "tui/shell/__init__.py",
     "tui/shell/store.py",
+    "tui/modes/__init__.py",
+    "tui/modes/lab/__init__.py",
+    "tui/modes/lab/controller.py",
+    "tui/modes/lab/panes/__init__.py",
+    "tui/modes/drill/__init__.py",
     "tui/widgets/__init__.py",
 )
 
@@ -53,9 +62,19 @@ def skeleton(tree: Path) -> Path:
         ("cluster/core/errors.py", "import asyncio", "pure code"),
         ("cluster/telemetry/__init__.py", "def now():\n    import time", "pure code"),
         ("cluster/sim/__init__.py", "import datetime", "virtual time"),
-        ("tui/widgets/__init__.py", "import cluster.core.types", "views never reach"),
-        ("tui/widgets/__init__.py", "import tui.screens", "tui layers"),
-        ("tui/screens/__init__.py", "import tui.shell.store", "what paints"),
+        ("cluster/text/plaintext.py", "import cluster.telemetry", "one direction"),
+        ("tui/modes/lab/screens/live.py", "import cluster.core.types", "views never reach"),
+        ("tui/widgets/__init__.py", "import tui.shell", "tui layers"),
+        ("tui/stray.py", "", "tui layers"),
+        ("tui/shell/store.py", "def f():\n    import tui.modes.lab", "tui layers"),
+        ("tui/shell/stray.py", "", "shell layers"),
+        ("tui/app.py", "import tui.modes.lab", "only through the registry"),
+        ("tui/modes/incidents/__init__.py", "import tui.modes.lab", "modes are independent"),
+        ("tui/modes/lab/controller.py", "import tui.modes.drill", "modes are independent"),
+        ("tui/modes/stray/__init__.py", "", "modes are independent"),
+        ("tui/modes/lab/state.py", "import tui.modes.lab.panes", "parts of a mode"),
+        ("tui/modes/lab/panes/__init__.py", "import time", "pure code"),
+        ("tui/modes/lab/panes/__init__.py", "import tui.shell.store", "what paints"),
         ("cluster/node/__init__.py", "import rich.text", "no terminal"),
         ("cluster/supervisor/__init__.py", "def f():\n    import redis.asyncio", "start light"),
         ("cluster/processes/zygote.py", "import threading", "the zygote"),
@@ -74,3 +93,40 @@ def test_a_planted_import_breaks_its_contract(tmp_path: Path, path: str, text: s
 
 def test_the_skeleton_itself_breaks_nothing(tmp_path: Path) -> None:
     assert layers.broken(skeleton(tmp_path / "tree"), CONTRACTS, tmp_path) == ""
+
+
+def test_direction_contract_covers_all_of_cluster() -> None:
+    contracts = tomllib.loads(CONTRACTS)["tool"]["importlinter"]["contracts"]
+    direction = next(contract for contract in contracts if contract["id"] == "direction")
+    covered = {name.strip(" ()") for layer in direction["layers"] for name in layer.split("|")}
+    children = {"cluster." + source.path.split("/")[1].removesuffix(".py") for source in sources("cluster/")}
+    assert children - covered == {"cluster.__init__"}
+
+
+def imported_names(node: ast.AST) -> Iterator[str]:
+    """Yield what a module imports at run time, also inside functions."""
+    if isinstance(node, ast.Import):
+        yield from (alias.name for alias in node.names)
+    elif isinstance(node, ast.ImportFrom):
+        yield from (f"{node.module}", *(f"{node.module}.{alias.name}" for alias in node.names))
+    elif not isinstance(node, ast.expr) and not (
+        isinstance(node, ast.If) and ast.unparse(node.test) == "TYPE_CHECKING"
+    ):
+        for child in ast.iter_child_nodes(node):
+            yield from imported_names(child)
+
+
+def check_for_cycles(modules: Iterable[Source]) -> None:
+    """Raise `CycleError` if the modules import each other in a cycle. Packages themselves are not considered."""
+    graph = {source.path.removesuffix(".py").replace("/", "."): set(imported_names(source.tree)) for source in modules}
+    TopologicalSorter(graph).prepare()
+
+
+def test_tui_has_no_import_cycle() -> None:
+    check_for_cycles(sources("tui/"))
+
+
+def test_cycle_through_a_lazy_import_is_found() -> None:
+    planted = [Source.of("tui/a.py", "def f():\n    from tui import b"), Source.of("tui/b.py", "from tui.a import f")]
+    with pytest.raises(CycleError):
+        check_for_cycles(planted)

@@ -10,7 +10,7 @@ import pytest
 from scenarios.catalog import cards
 from tests.architecture.manual import DOCS, TABLES, filled
 from tui.cli import Commands
-from tui.shell.keys import ACTIONS
+from tui.modes.registry import load_modes
 
 ROOT = Path(__file__).parents[2]
 PAGES = [ROOT / "README.md", *sorted(DOCS.glob("*.md"))]
@@ -73,4 +73,4 @@ def test_catalog_lists_every_incident_once_with_no_empty_cell() -> None:
 
 def test_key_reference_lists_every_key() -> None:
     text = (DOCS / "keys.md").read_text(encoding="utf-8").replace("\\|", "|")
-    assert [action.name for action in ACTIONS if f"| `{action.shown}` | {action.help} |" not in text] == []
+    assert [action.name for action in load_modes().actions if f"| `{action.shown}` | {action.help} |" not in text] == []

@@ -8,19 +8,19 @@ from contextlib import closing
 
 from cluster.session.playback import Playback
 from cluster.telemetry.view import ClusterView
+from tests.tui.builders import running_context, ui_state
 from tests.tui.modes.lab.panes.test_every_pane import pane_of
+from tui.modes.lab.panes.status import status_rows
 from tui.modes.lab.screens.faults import FaultsScreen
 from tui.modes.lab.screens.gossip import GossipScreen
 from tui.modes.lab.screens.live import LiveScreen
 from tui.modes.lab.screens.raft import RaftScreen
-from tui.shell.footer import status_rows
-from tui.shell.store import Store
 from tui.state import UiState
 from tui.widgets.replay_bar import chapter_rows, line_rows
 
 SIZES = ((80, 24), (120, 36), (200, 50))
 SCREENS = (LiveScreen, RaftScreen, GossipScreen, FaultsScreen)
-PLAIN = UiState()
+PLAIN = ui_state()
 BARS = ("title", "pulse", "narrator", "inspector")
 PANES = sorted({pane.name for screen in SCREENS for pane in screen.PANES} | set(BARS))
 
@@ -36,7 +36,7 @@ def drawn(view: ClusterView, *sizes: tuple[int, int], ui: UiState = PLAIN) -> No
 def played(playback: Playback, size: tuple[int, int]) -> None:
     """A recording from its beginning to its end, as the dashboard shows it, and a line back. Closes it."""
     with closing(playback.recording):
-        store = Store(playback.initial, UiState(mode="REPLAY", observer=True))
+        store = running_context(playback.initial, ui_state(mode="REPLAY", observer=True)).store
         for part in (0.0, 0.5, 1.0):
             store.jump(playback.seek(round(part * playback.length_us)))
             drawn(store.view, size, ui=store.ui)

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from cluster.telemetry.view import ClusterView
-from tui.shell.painter import Selector
+from tui.modes.lab.state import LabState
+from tui.shell.mode_set import Selector
 from tui.state import Row, UiState
 
 PANES = (
@@ -34,7 +35,12 @@ def stand_in(name: str) -> Selector:
     """Rows: the pane's name and size, the cursor, and the number of faults."""
 
     def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-        lines = [f"{name} {width}x{height}", f"cursor {ui.cursor}", f"faults {len(view.faults)}", f"scroll {ui.scroll}"]
+        lines = [
+            f"{name} {width}x{height}",
+            f"cursor {ui.of(LabState).cursor}",
+            f"faults {len(view.faults)}",
+            f"scroll {ui.scroll}",
+        ]
         return [((line[:width], "text"),) for line in lines[:height]]
 
     return rows

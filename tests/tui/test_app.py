@@ -8,11 +8,13 @@ from textual.geometry import Offset
 from cluster.core.errors import FaultlineError
 from cluster.telemetry import events as e
 from cluster.telemetry.view import ClusterView
+from tests.tui.builders import ui_state
 from tests.tui.fake_session import FakePlayback, FakeSession
 from tests.tui.running_app import dashboard, painted, text_of, toasts, visible
 from tests.tui.sample_raft_gossip import ZERO, cut, healthy, lab, up
 from tui.app import FaultlineApp
-from tui.shell.mouse import node_near
+from tui.modes.lab.controller import node_near
+from tui.modes.lab.state import LabState
 from tui.state import Row, UiState
 from tui.widgets.rows import RowPane
 from tui.widgets.themes import THEMES
@@ -112,7 +114,7 @@ async def test_each_size_has_its_panes(size: tuple[int, int], panes: set[str]) -
 
 
 async def test_a_terminal_that_grows_and_shrinks_keeps_its_state() -> None:
-    async with dashboard(UiState(cursor="n2"), size=(40, 10)) as (app, _, pilot):
+    async with dashboard(ui_state(cursor="n2"), size=(40, 10)) as (app, _, pilot):
         for size, panes in (
             ((120, 36), LIVE_PANES),
             ((80, 24), {"nodes", "events"}),
@@ -275,7 +277,7 @@ async def test_a_click_chooses_pane_and_node() -> None:
     async with dashboard(selectors={"phi": lambda *_: nodes}) as (app, _, pilot):
         await pilot.click("#phi", offset=(4, 2))
         await painted(pilot)
-        assert (app.store.ui.pane, app.store.ui.cursor) == (2, "n4")
+        assert (app.store.ui.pane, app.store.ui.of(LabState).cursor) == (2, "n4")
 
 
 async def test_a_click_on_a_key_is_the_key() -> None:

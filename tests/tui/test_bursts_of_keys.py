@@ -15,14 +15,17 @@ from msgspec.structs import replace
 from scenarios.watch.messages import Judged, News
 from scenarios.watch.request import RunRequest
 from scenarios.watch.run_view import RunView
+from tests.tui.builders import ui_state
 from tests.tui.fake_session import FakeSession
 from tests.tui.golden.kept_runs import kept
 from tests.tui.running_app import painted, text_of
 from tests.tui.sample_raft_gossip import healthy
 from tui.app import DashboardOptions, FaultlineApp
 from tui.modes.incidents import runs as runs_module
+from tui.modes.incidents.mode import IncidentsMode
 from tui.modes.incidents.runs import IncidentRuns, Settings
-from tui.state import UiState
+from tui.modes.incidents.state import IncidentState
+from tui.modes.incidents.view import IncidentView
 
 KEYS = ("down", "down", "down", "up", "enter", "escape", "5", "v", "b", "c")
 
@@ -68,7 +71,9 @@ async def test_a_burst_runs_what_the_cursor_stood_on(
     monkeypatch.setattr(IncidentRuns, "_last", slowly)
     monkeypatch.setattr(runs_module, "RunSession", Judge)
     monkeypatch.setattr(Judge, "asked", [])
-    app = FaultlineApp(FakeSession(), healthy(), UiState(), staging=DashboardOptions(tmp_path, Settings(scale=1.0)))
+    app = FaultlineApp(
+        FakeSession(), healthy(), ui_state(), staging=DashboardOptions([IncidentsMode(tmp_path, Settings(scale=1.0))])
+    )
     async with app.run_test(size=(120, 36)) as pilot:
         for burst in range(3):
             Judge.asked.clear()
@@ -78,20 +83,20 @@ async def test_a_burst_runs_what_the_cursor_stood_on(
                 if key == "enter" and app.store.ui.screen == "run":
                     continue  # it opens records, over which these keys mean nothing
                 if key in "vbc" and app.store.ui.screen in ("incidents", "run"):
-                    meant = meant or app.store.ui.slug  # while one runs no other is begun
+                    meant = meant or app.store.ui.of(IncidentState).slug  # while one runs no other is begun
                 with app._context():
                     app.keyboard.press(key, key if len(key) == 1 else "")
-                assert app.store.incidents.slug == app.store.ui.slug
+                assert app.store.get(IncidentView).slug == app.store.ui.of(IncidentState).slug
             answers.set()
             await at_rest(app)
             await painted(pilot)
             await at_rest(app)  # a frame may have brought up another screen
             assert set(Judge.asked) == ({meant} if meant else set())
             if meant:
-                app.incident_runs.turn_to(meant)
-                assert {run.outcome.slug for run in app.store.incidents.runs.values() if run.outcome is not None} == {
-                    meant
-                }
-                app.incident_runs.turn_to(app.store.ui.slug)
+                app.context.controller(IncidentsMode).runs.turn_to(meant)
+                assert {
+                    run.outcome.slug for run in app.store.get(IncidentView).runs.values() if run.outcome is not None
+                } == {meant}
+                app.context.controller(IncidentsMode).runs.turn_to(app.store.ui.of(IncidentState).slug)
             if app.store.ui.screen == "run":
-                assert app.store.ui.slug in text_of(app, "title")
+                assert app.store.ui.of(IncidentState).slug in text_of(app, "title")

@@ -19,10 +19,10 @@ from scenarios.watch.run_view import RunView
 from tests.scenarios.rewording import reword, reworded_card, scramble
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run
 from tests.tui import incident_views
+from tests.tui.builders import MODES
 from tui.modes.incidents.panes.values import counter_sign_and_style, sign_and_style
 from tui.modes.incidents.runs import card_of
 from tui.modes.incidents.view import IncidentView
-from tui.shell.painter import selector
 from tui.state import UiState
 
 SLUG = "stale-lock-holder"
@@ -50,7 +50,7 @@ def styles(run):
 def marked_rows(card, run_dir):
     """Return the names of the table's rows that are marked as part of a violation."""
     run = fold_all(RunView(), told_of(card, run_dir))
-    rows = selector("broken")(IncidentView(card=card_of(entry(SLUG)), runs={"broken": run}), UI, 100, 30)
+    rows = MODES.load_selector("broken")(IncidentView(card=card_of(entry(SLUG)), runs={"broken": run}), UI, 100, 30)
     lines = ["".join(text for text, _ in row) for row in rows]
     return [name for name in run.rows if any(line.startswith(f"✖{name} ") for line in lines)]
 

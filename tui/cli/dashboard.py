@@ -30,6 +30,9 @@ from tui.cli.garbage import collect_while_quiet
 from tui.cli.places import config_file, runs_home, state_home
 from tui.cli.script_player import Steps, derive_interactive_verdict, play_once_ready
 from tui.cli.typed_commands import as_typed
+from tui.modes.incidents.mode import IncidentsMode
+from tui.modes.lab.state import LabState
+from tui.modes.registry import load_modes
 from tui.state import UiState
 
 if TYPE_CHECKING:
@@ -93,8 +96,8 @@ async def _open_and_show(spec: LabSpec, steps: Steps, theme: str, ascii_only: bo
     sys.setswitchinterval(SWITCH_INTERVAL_S)
     loading = asyncio.get_running_loop().run_in_executor(None, importlib.import_module, "tui.app")
     session = await LiveSession.open(spec)
-    ui = UiState(ascii=ascii_only, recording=bool(spec.record))
-    with FirstRows(session.initial, replace(ui, ascii=_draws_ascii(ui))) as first_rows:
+    ui = UiState(ascii=ascii_only).changed(LabState, recording=bool(spec.record))
+    with FirstRows(session.initial, replace(ui, ascii=_draws_ascii(ui), tabs=load_modes().tabs)) as first_rows:
         session.peek(first_rows.hear)
         await loading
         code = await _show(session, session.initial, ui, theme, ScriptTracker(steps, session.name), first_rows)
@@ -128,7 +131,7 @@ async def _show(
 ) -> int:
     from tui.app import DashboardOptions
 
-    app = configured_app(session, initial, ui, theme, DashboardOptions(runs_home()))
+    app = configured_app(session, initial, ui, theme, DashboardOptions([IncidentsMode(runs_home())]))
     script = script or ScriptTracker()
     signalled = await run_app(app, session, script, first_rows)
     if ui.mode != "REPLAY":
@@ -200,8 +203,7 @@ async def run_app(
         finally:
             conductor.cancel()
             keep_lines(state_home(), before, app.store.ui.past)
-            if "incident_runs" in vars(app):
-                await app.incident_runs.close()
+            await app.context.close()
             await session.close()
     for complaint in app.complaints:
         _tell(complaint)

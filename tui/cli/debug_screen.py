@@ -69,13 +69,14 @@ async def _run_debugger_screen(run: DebuggedRun, debugged: str) -> None:
     from cluster.telemetry.view import EMPTY
     from tui.app import DashboardOptions, FaultlineApp
     from tui.cli.dashboard import configured_app, run_app
-    from tui.state import Moment, UiState
+    from tui.modes.debugger.mode import DebuggerMode
+    from tui.modes.debugger.state import DebuggerState
+    from tui.state import UiState
 
     def begin(app: FaultlineApp) -> None:
-        assert app.keyboard.debug is not None, "it was given one"
-        app.keyboard.debug.enter()
+        app.context.controller(DebuggerMode).enter()
 
     session = IdleSession()
-    ui = UiState(screen="time", moment=Moment(), lab=False, debugged=debugged)
-    app = configured_app(session, EMPTY, ui, "", DashboardOptions(debugged=run, begin=begin))
+    ui = UiState(screen="time", lab=False).updated(DebuggerState(source=debugged))
+    app = configured_app(session, EMPTY, ui, "", DashboardOptions([DebuggerMode(run)], begin))
     await run_app(app, session)

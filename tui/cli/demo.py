@@ -81,7 +81,8 @@ def command(
     Press n to step through each incident: question, broken run, fixes, fixed run, lesson. Press A to restart the current incident.
     """
     from tui.cli.dashboard import need_terminal
-    from tui.state import Demo, UiState
+    from tui.modes.demo.state import DemoState
+    from tui.state import UiState
 
     stops, each_s = playlist(only, minutes)
     if at > len(stops):
@@ -93,10 +94,10 @@ def command(
         return _rehearse(stops, runs_dir(runs))
     if recorded:
         _need_pairs(stops, runs_dir(runs))
-    demo = Demo(stops, at=at - 1, each_s=each_s, left_s=each_s, headlines=_headlines(stops), recorded=recorded)
+    demo = DemoState(stops, at=at - 1, each_s=each_s, left_s=each_s, headlines=_headlines(stops), recorded=recorded)
     need_terminal()
     return asyncio.run(
-        _run_stage(UiState(screen="demo", demo=demo, ascii=ascii_only, lab=False), runs_dir(runs), theme)
+        _run_stage(UiState(screen="demo", ascii=ascii_only, lab=False).updated(demo), runs_dir(runs), theme)
     )
 
 
@@ -185,7 +186,10 @@ async def _run_stage(ui: UiState, runs: Path, theme: str) -> int:
     from cluster.telemetry.view import EMPTY
     from tui.app import DashboardOptions
     from tui.cli.dashboard import configured_app, run_app
+    from tui.modes.demo.mode import DemoMode
+    from tui.modes.incidents.mode import IncidentsMode
 
     session = IdleSession()
-    app = configured_app(session, EMPTY, ui, theme, DashboardOptions(runs, begin=lambda app: app.demo_keys.enter()))
+    options = DashboardOptions([IncidentsMode(runs)], lambda app: app.context.controller(DemoMode).enter())
+    app = configured_app(session, EMPTY, ui, theme, options)
     return INTERRUPTED if await run_app(app, session) else GOOD

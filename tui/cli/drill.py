@@ -15,7 +15,7 @@ import click
 from cluster.core.errors import UsageError
 from cluster.text.input_files import read_script
 from cluster.text.input_limits import DRILL_LINE_CHARS_MAX
-from tui.cli.drill_choice import chosen_card
+from tui.cli.drill_choice import DEFAULT_LEVEL, chosen_card
 from tui.cli.exits import GOOD, INTERRUPTED, UNKNOWN, VIOLATION
 from tui.cli.incident import SLUG_IF_ANY, progress, put, read_backends, run_options, runs_dir
 from tui.cli.places import drills_home, effects_home
@@ -33,7 +33,6 @@ if TYPE_CHECKING:
     from tui.state import UiState
 
 Seat = Literal["trainee", "instructor", "observer"]
-LEVEL = 2
 _STDIN_DESCRIPTOR = 0
 
 _LEVELS = "Difficulty. Level 1 allows more time and lists fewer root causes."
@@ -66,7 +65,7 @@ Exit codes: 0 recovered and correctly diagnosed, 1 not recovered or not correctl
 @click.option(
     "--family", default="", metavar="WORD", help="Choose from one incident family, such as locks, quorum or saga."
 )
-@click.option("--level", type=click.IntRange(1, 3), default=LEVEL, show_default=True, help=_LEVELS)
+@click.option("--level", type=click.IntRange(1, 3), default=DEFAULT_LEVEL, show_default=True, help=_LEVELS)
 @click.option(
     "--batches", type=click.IntRange(1, 100), help="Maximum number of batches.  [default: 16, 24 or 30, by level]"
 )
@@ -216,11 +215,11 @@ def _drill_on_screen(asked: DrillOptions) -> int:
     from tui.cli.dashboard import need_terminal
     from tui.cli.drill_report import told
     from tui.modes.drill.run import DrillRun
-    from tui.state import Desk, UiState
+    from tui.state import UiState
 
     need_terminal()
     drill = DrillRun(asked)
-    if asyncio.run(_run_desk(drill, UiState(screen="desk", desk=Desk(), lab=False))):
+    if asyncio.run(_run_desk(drill, UiState(screen="desk", lab=False))):
         return INTERRUPTED
     if drill.last is None:
         progress("drill not scored: you quit before it finished")
@@ -236,15 +235,15 @@ async def _run_desk(drill: DrillRun, ui: UiState) -> bool:
     from scenarios.drill.history import resting
     from tui.app import DashboardOptions, FaultlineApp
     from tui.cli.dashboard import configured_app, run_app
+    from tui.modes.drill.mode import DrillMode
 
     def begin(app: FaultlineApp) -> None:
-        assert app.keyboard.drill is not None, "it was given one"
-        app.keyboard.drill.enter()
+        app.context.controller(DrillMode).enter()
         if resting(drills_home()):
             app.say(as_typed("An earlier drill was disconnected. Resume it with `faultline drill --join`."))
 
     session = IdleSession()
-    app = configured_app(session, EMPTY, ui, "", DashboardOptions(drill=drill, begin=begin))
+    app = configured_app(session, EMPTY, ui, "", DashboardOptions([DrillMode(drill)], begin))
     lost = True
     try:
         lost = bool(await run_app(app, session)) or _terminal_is_gone()
@@ -258,8 +257,8 @@ async def _play_shift(shift: Shift, card: Card, plan: Plan, *, by_hand: bool) ->
     from cluster.core.errors import FaultlineError
     from scenarios.drill.looking import HELP
     from scenarios.drill.seats import seats_at
-    from tui.cli.drill_report import folded
     from tui.cli.input_lines import InputWatcher
+    from tui.cli.wrapping import wrap_labelled
 
     def heard() -> None:
         line = sys.stdin.readline(DRILL_LINE_CHARS_MAX)
@@ -274,14 +273,14 @@ async def _play_shift(shift: Shift, card: Card, plan: Plan, *, by_hand: bool) ->
         except FaultlineError as error:
             answer = [f"  {error}"]
         for said in answer:
-            print(folded(said), flush=True)
+            print(wrap_labelled(said), flush=True)
 
     watcher = InputWatcher(_STDIN_DESCRIPTOR, heard)
     if by_hand:
         shift.by_hand = True
-        print(folded(f"Service objective: {card.seed.task}."))
+        print(wrap_labelled(f"Service objective: {card.seed.task}."))
         print("You are on call. Study the baseline until you are paged.")
-        print("\n".join(map(folded, HELP.splitlines())), flush=True)
+        print("\n".join(map(wrap_labelled, HELP.splitlines())), flush=True)
         if shift.batches:  # it goes on, and what was told before stands in a terminal that is lost
             for alert in shift.alerts[-1:]:
                 _tell(alert.at_s, f"PAGE  {alert.name}: {alert.says}")
@@ -315,6 +314,6 @@ def _execute_command(line: str, shift: Shift, card: Card, plan: Plan) -> list[st
 
 
 def _tell(at_s: float, text: str) -> None:
-    from tui.cli.drill_report import folded
+    from tui.cli.wrapping import wrap_labelled
 
-    click.echo(folded(f"{at_s:6.1f} s  {text}"), err=True)
+    click.echo(wrap_labelled(f"{at_s:6.1f} s  {text}"), err=True)

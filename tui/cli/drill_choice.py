@@ -14,6 +14,8 @@ from tui.cli.places import drills_home
 if TYPE_CHECKING:
     from scenarios.card.model import Card
 
+DEFAULT_LEVEL = 2
+
 
 def chosen_card(slug: str, family: str, seed: int | None, drawn: int, *, anything: bool, lab: bool) -> Card:
     """`seed`: as it was asked for; `drawn`: that, or one that was drawn. Raises `UsageError` for two choices at once."""

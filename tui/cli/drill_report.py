@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import re
-import textwrap
 from collections.abc import Iterator
 from functools import cache
 from typing import Any
@@ -18,20 +16,9 @@ from scenarios.drill.impact import Impact
 from scenarios.drill.lab.troubles import LAB
 from scenarios.drill.scoring import Log
 from tui.cli.exits import GOOD, complain
-from tui.cli.incident import columns
 from tui.cli.places import effects_home
+from tui.cli.wrapping import wrap_labelled
 from tui.widgets.drawing.spans import listed
-
-_HEAD_MAX = 20
-_HEAD = re.compile(r"\s*\S.*?\s{2,}")
-
-
-def folded(text: str) -> str:
-    """Between words, as wide as the terminal, and hanging under the text behind the first gap."""
-    head = _HEAD.match(text)
-    indent = " " * (len(head[0]) if head is not None and len(head[0]) < _HEAD_MAX else 5)
-    width = max(2 * _HEAD_MAX, columns())
-    return "\n".join(textwrap.wrap(text, width, subsequent_indent=indent)) or text
 
 
 def told(card: Card, drill: Saved) -> str:
@@ -57,7 +44,15 @@ def told(card: Card, drill: Saved) -> str:
         f"  times      page {_after(times.page)} · ack {_after(times.take)} · recovery {_after(times.recover)}"
     )
     lesson = " ".join(card.drill.lesson.split())
-    return "\n".join([*(folded(line) for line in lines), "", folded(telltale_sentence(card)), "", folded(lesson)])
+    return "\n".join(
+        [
+            *(wrap_labelled(line) for line in lines),
+            "",
+            wrap_labelled(telltale_sentence(card)),
+            "",
+            wrap_labelled(lesson),
+        ]
+    )
 
 
 def _changes_and_cure(log: Log) -> Iterator[str]:

@@ -18,13 +18,13 @@ from scenarios.drill.history import RESTS_S, TakenUp, missed, state_of
 from scenarios.drill.invitation import Invitation, invitations, invited
 from scenarios.drill.seats import OpenDrill, Role, Visit, open_drills, visit
 from scenarios.drill.unfinished import take_up
-from tui.cli.drill import LEVEL
-from tui.cli.drill_report import folded
+from tui.cli.drill_choice import DEFAULT_LEVEL
 from tui.cli.exits import GOOD
 from tui.cli.incident import progress
 from tui.cli.input_lines import InputLines
 from tui.cli.places import drills_home
 from tui.cli.typed_commands import as_typed
+from tui.cli.wrapping import wrap_labelled
 
 LOOK_EVERY_S = 0.3
 
@@ -55,7 +55,7 @@ def invite(slug: str, first_seed: int, level: int, batches: int) -> int:
     """Wait for whoever is to be on call, and sit down as the instructor. Nothing there names the incident: its seed draws it."""
     load(slug)
     seed = seed_for(slug, cards(), first_seed)
-    options = f" --level {level}" * (level != LEVEL) + f" --batches {batches}" * bool(batches)
+    options = f" --level {level}" * (level != DEFAULT_LEVEL) + f" --batches {batches}" * bool(batches)
     there = f"On another machine:\n  faultline drill --seed {seed}{options}"
     here = (
         "Waiting for a trainee, who will not see the incident's name.\nIn another terminal:\n  faultline drill --join"
@@ -125,7 +125,7 @@ async def _sit_at(drill: OpenDrill, role: Role) -> bool:
     lines = _forward_input(visited, sys.stdin.fileno())
     try:
         while (told := await visited.heard.get()) is not None:
-            print(folded(seen(f"{told.at_s:6.1f} s  {told.text}")), flush=True)
+            print(wrap_labelled(seen(f"{told.at_s:6.1f} s  {told.text}")), flush=True)
     finally:
         lines.stop()
     return not visited.left

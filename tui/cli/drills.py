@@ -13,8 +13,9 @@ import click
 from cluster.core.errors import UsageError
 from cluster.text.plaintext import seen
 from tui.cli.exits import GOOD, USAGE, complain
-from tui.cli.incident import JSON, columns, put
+from tui.cli.incident import JSON, put
 from tui.cli.places import drills_home
+from tui.cli.wrapping import columns
 
 if TYPE_CHECKING:
     from scenarios.drill.history import Saved

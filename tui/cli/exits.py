@@ -62,6 +62,6 @@ def with_whole_words(line: str) -> str:
         return line
     if not 0 < columns < len(line):
         return line
-    from textwrap import wrap
+    from tui.cli.wrapping import wrap_words
 
-    return "\n".join(wrap(line, columns, subsequent_indent="  ", break_long_words=False, break_on_hyphens=False))
+    return "\n".join(wrap_words(line, columns, rest="  "))

@@ -7,9 +7,10 @@ from __future__ import annotations
 import re
 import shutil
 from collections.abc import Iterator
-from textwrap import wrap
 
 import click
+
+from tui.cli.wrapping import wrap_words
 
 COLUMNS_OF_A_FILE = 200  # where nobody looks, lines stay as they are
 _EXPLAINED_CELLS_MIN = 20  # less room beside what is explained, and it is explained below
@@ -55,19 +56,13 @@ def _folded_block(block: list[str], columns: int) -> list[str]:
     if max(map(len, block)) <= columns or (two is None and _COMMAND.match(line)):
         return block
     if two is None:
-        return _wrapped(line.strip(), columns, _indent(line))
+        indent = " " * _indent(line)
+        return wrap_words(line.strip(), columns, first=indent, rest=indent)
     if columns - two.end() < _EXPLAINED_CELLS_MIN:
-        return [two[0].rstrip(), *_wrapped(line[two.end() :], columns, len(two[1]) + 4)]
-    first, *others = _wrapped(line[two.end() :], columns, two.end())
-    return [two[0] + first.lstrip(), *others]
+        indent = " " * (len(two[1]) + 4)
+        return [two[0].rstrip(), *wrap_words(line[two.end() :], columns, first=indent, rest=indent)]
+    return wrap_words(line[two.end() :], columns, first=two[0], rest=" " * two.end())
 
 
 def _indent(line: str) -> int:
     return len(line) - len(line.lstrip(" "))
-
-
-def _wrapped(text: str, columns: int, indent: int) -> list[str]:
-    blank = " " * indent
-    return wrap(
-        text, columns, initial_indent=blank, subsequent_indent=blank, break_long_words=False, break_on_hyphens=False
-    )

@@ -5,10 +5,8 @@ Law 1: a verdict is an exit code: PASS 0, FAIL 1, VACUOUS 3, ERROR 4. Of several
 
 from __future__ import annotations
 
-import shutil
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
-from textwrap import wrap
 from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
@@ -125,29 +123,6 @@ def read_backends(
             f"{card.slug}: this etcd's minimum lease TTL is too long for --scale {scale:g}; using --scale {possible:g}"
         )
     return checked, possible
-
-
-COLUMNS_MAX = 100  # longer lines are read slowly, however wide the terminal
-
-
-def columns() -> int:
-    """As wide as the terminal."""
-    return min(COLUMNS_MAX, shutil.get_terminal_size((COLUMNS_MAX, 0)).columns)
-
-
-def fitted(text: str) -> str:
-    """Lines that the terminal has room for: what is longer goes on below itself."""
-    lines = []
-    for line in text.splitlines():
-        begun = line.lstrip()
-        below = " " * (len(line) - len(begun) + 2 * begun.startswith("- "))
-        whole = len(line) <= columns()
-        lines += (
-            [line]
-            if whole
-            else wrap(line, columns(), subsequent_indent=below, break_long_words=False, break_on_hyphens=False)
-        )
-    return "\n".join(lines)
 
 
 def put(document: Any, words: Callable[[], str], *, as_json: bool) -> None:

@@ -5,7 +5,8 @@ from __future__ import annotations
 import click
 
 from tui.cli.exits import GOOD, USAGE
-from tui.cli.incident import JSON, RUNS, fitted, progress, put, runs_dir
+from tui.cli.incident import JSON, RUNS, progress, put, runs_dir
+from tui.cli.wrapping import wrap_report
 
 
 @click.command("incidents")
@@ -24,7 +25,7 @@ def command(runs: str, as_json: bool) -> int:
     found = entries(known)
     kept = runs_dir(runs)
     last = {entry.row.slug: last_runs(kept, entry.row.slug) for entry in found if entry.card is not None}
-    put(document_of_list(found, last), lambda: fitted(words_of_list(found, last)), as_json=as_json)
+    put(document_of_list(found, last), lambda: wrap_report(words_of_list(found, last)), as_json=as_json)
     for why in errors_of_unlisted(known):
         progress(why)
     return USAGE if known.wrong else GOOD

@@ -31,11 +31,10 @@ from tui.cli.script_player import Steps, derive_interactive_verdict, play_once_r
 from tui.cli.script_report import script_rows
 from tui.cli.summary import farewell
 from tui.cli.typed_commands import as_typed
-from tui.modes.incidents.view import NOTHING_KNOWN
 from tui.modes.lab.controller import CheckedCommand, weighed
 from tui.modes.lab.panes import plain_text
+from tui.modes.lab.summary import quit_sentence
 from tui.shell.config import merged_config
-from tui.shell.quitting import told
 from tui.shell.store import Store
 from tui.state import UiState
 from tui.terminal.suspend import SEND_BEFORE_SUSPEND_S, shell_waits
@@ -267,14 +266,14 @@ class Seat:
     def leave(self) -> None:
         """At once where nothing ends with it; else the second time."""
         store = self.store
-        ends = told(store.view, NOTHING_KNOWN, store.ui, store.seat)
+        ends = quit_sentence(store.view, store.ui, store.seat)
         if self._leaving or self._leaves_at_once or not ends:
             self.left.set()
             return
         self._leaving = True
         say(
             plain_text.plain(
-                f"{' '.join(ends)} Type quit again to confirm, or type keep to leave the lab running after you quit."
+                f"{ends} Type quit again to confirm, or type keep to leave the lab running after you quit."
             )
         )
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sys
-import textwrap
 from pathlib import Path
 
 import click
@@ -19,6 +18,7 @@ from cluster.text.input_files import read_script
 from tui.cli.damaged_log import left_out
 from tui.cli.exits import GOOD, complain
 from tui.cli.mistakes import list_if_asked
+from tui.cli.wrapping import wrap_words
 from tui.option_types import Duration, OperationsPerSecond, corrected_spelling
 
 _TIED = "\0"  # a space at which no line may end
@@ -33,9 +33,7 @@ def _verbs() -> str:
     lines: list[str] = []
     for group, forms in groups.items():
         text = " · ".join(form.replace(" ", _TIED) for form in forms)
-        lines += textwrap.wrap(
-            text, 76, initial_indent=f"  {group:<10}", subsequent_indent=" " * 12, break_on_hyphens=False
-        )
+        lines += wrap_words(text, 76, first=f"  {group:<10}", rest=" " * 12, split_long=True)
     return "\n".join(lines).replace(_TIED, " ")
 
 

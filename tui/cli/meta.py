@@ -8,19 +8,9 @@ from typing import TYPE_CHECKING
 import click
 
 from tui.cli.exits import GOOD, VIOLATION
-from tui.cli.incident import (
-    SLUG,
-    SLUG_HELP,
-    fitted,
-    named_backends,
-    progress,
-    put,
-    read_backends,
-    run_options,
-    runs_dir,
-    worst,
-)
+from tui.cli.incident import SLUG, SLUG_HELP, named_backends, progress, put, read_backends, run_options, runs_dir, worst
 from tui.cli.run_in_series import run_one, run_stretched
+from tui.cli.wrapping import wrap_report
 
 if TYPE_CHECKING:
     from scenarios.verdict.report import Case
@@ -66,7 +56,7 @@ def command(
         progress(f"{slug}: {wanted.name} …")
         cases.append(case(wanted, run_here(RunOptions(wanted.base, settings, seed, scale, urls), first=not cases)))
     document = {"slug": slug, "seed": seed, "cases": cases, "left_out": left_out}
-    put(document, lambda: fitted(words_of_cases(cases)), as_json=as_json)
+    put(document, lambda: wrap_report(words_of_cases(cases)), as_json=as_json)
     if all(found.good for found in cases):
         return GOOD
     return worst(found.outcome for found in cases) or VIOLATION

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from textwrap import wrap
 
 import click
 
 from cluster.commands.mistakes import MISTAKES
 from tui.cli.typed_commands import as_typed
+from tui.cli.wrapping import wrap_words
 
 LIST = "?"
 
@@ -20,7 +20,7 @@ def listed(live: bool) -> str:
         how = ", then ".join(mistake.shown_by) or f"faultline sim --break {name}"
         lines += [
             name,
-            *wrap(mistake.does, 80, initial_indent="  ", subsequent_indent="  "),
+            *wrap_words(mistake.does, 80, first="  ", rest="  "),
             *([f"  to trigger: {how}"] if live else []),
         ]
     return "\n".join(lines)

@@ -11,9 +11,7 @@ from cluster.core.errors import FaultlineError
 from tui.cli.incident import (
     SLUG,
     SLUG_HELP,
-    columns,
     exit_of_pair,
-    fitted,
     progress,
     put,
     read_backends,
@@ -22,6 +20,7 @@ from tui.cli.incident import (
     tell_exits,
 )
 from tui.cli.run_in_series import run_one
+from tui.cli.wrapping import columns, wrap_report
 from tui.modes.incidents.time_scale import busier_since
 
 if TYPE_CHECKING:
@@ -65,7 +64,7 @@ def command(
         )
         drill = incident.card.drill
         learnt = ["", f"Root cause: {drill.right.rstrip('.')}.", " ".join(drill.lesson.split())] if found.good else []
-        return "\n".join([fitted(words_of_pair(found)), *compared, *map(fitted, learnt)])
+        return "\n".join([wrap_report(words_of_pair(found)), *compared, *map(wrap_report, learnt)])
 
     if not found.good and (why := busier_since(scale, incident.card.scenario.core_share)):
         progress(f"{slug}: {why}")

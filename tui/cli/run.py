@@ -10,7 +10,6 @@ from tui.cli.incident import (
     SLUG_HELP,
     VariantChoice,
     exit_code,
-    fitted,
     progress,
     put,
     read_backends,
@@ -18,6 +17,7 @@ from tui.cli.incident import (
     runs_dir,
     tell_exits,
 )
+from tui.cli.wrapping import wrap_report
 
 
 @click.command("run", epilog=SLUG_HELP)
@@ -102,7 +102,7 @@ def command(
     if not as_json:
         progress(f"{slug}: {variant_name(variant)} …")
     outcome = run(incident, asked, runs_dir(runs))
-    put(outcome, lambda: fitted(words_of_run(outcome)), as_json=as_json)
+    put(outcome, lambda: wrap_report(words_of_run(outcome)), as_json=as_json)
     if as_json:
         tell_exits([outcome])
     return exit_code(outcome.verdict)

@@ -17,8 +17,9 @@ from cluster.core.types import SECOND
 from cluster.telemetry.control import LabSpec
 from cluster.telemetry.view import EMPTY, ClusterView
 from tui.cli.exits import GOOD
+from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import SIDES, IncidentView
-from tui.state import Desk, UiState
+from tui.state import UiState
 from tui.tools.screenshots.catalog import (
     DEBUG_SHOT,
     DRILL_SHOT,
@@ -98,7 +99,7 @@ def _photograph_incident(shot: IncidentShot, runs: Path, out: Path) -> None:
     from tui.tools.screenshots.svg import write
 
     view = asyncio.run(_judged_pair(shot, runs))
-    ui = UiState(screen=shot.screen, slug=shot.slug)
+    ui = UiState(screen=shot.screen).updated(IncidentState(slug=shot.slug))
     write(
         asyncio.run(picture_of_dashboard(EMPTY, shot.size, shot.keys, ui, incidents=view)).svg,
         shot.size[0],
@@ -135,9 +136,7 @@ async def _photograph_drill(runs: Path, out: Path) -> None:
         while not running.done() and not any(batch.state in ("harmed", "strained") for batch in drill.view.batches):
             await asyncio.wait([running], timeout=REPORT_PERIOD_S)
         if drill.view.pages and not running.done():
-            picture = await picture_of_dashboard(
-                EMPTY, shot.size, (), UiState(screen="desk", desk=Desk(), lab=False), drill=drill
-            )
+            picture = await picture_of_dashboard(EMPTY, shot.size, (), UiState(screen="desk", lab=False), drill=drill)
         await drill.close()
     if picture is None:
         raise EnvironmentFailed(f"the drill of {shot.slug} did not page: retry when the host is idle")

@@ -5,7 +5,8 @@ from __future__ import annotations
 import click
 
 from cluster.core.errors import UsageError
-from tui.cli.incident import JSON, SLUG, SLUG_HELP, fitted, put
+from tui.cli.incident import JSON, SLUG, SLUG_HELP, put
+from tui.cli.wrapping import wrap_report
 
 
 @click.command("show", epilog=SLUG_HELP)
@@ -20,7 +21,7 @@ def command(slug: str, as_json: bool) -> int:
     if found.wrong:
         raise UsageError(found.wrong)
     if (card := found.card) is None:
-        put(document_of_row(found.row), lambda: fitted(words_of_row(found.row)), as_json=as_json)
+        put(document_of_row(found.row), lambda: wrap_report(words_of_row(found.row)), as_json=as_json)
     else:
-        put(document_of_card(card), lambda: fitted(words_of_card(card)), as_json=as_json)
+        put(document_of_card(card), lambda: wrap_report(words_of_card(card)), as_json=as_json)
     return 0

@@ -6,7 +6,8 @@ from pathlib import Path
 
 import click
 
-from tui.cli.incident import JSON, exit_code, fitted, put
+from tui.cli.incident import JSON, exit_code, put
+from tui.cli.wrapping import wrap_report
 
 
 @click.command("verify")
@@ -22,5 +23,5 @@ def command(run_dir: Path, as_json: bool) -> int:
     from scenarios.verdict.report import words_of_run
 
     outcome = verify(absolute(run_dir))
-    put(outcome, lambda: fitted(words_of_run(outcome)), as_json=as_json)
+    put(outcome, lambda: wrap_report(words_of_run(outcome)), as_json=as_json)
     return exit_code(outcome.verdict)

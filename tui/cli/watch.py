@@ -12,6 +12,8 @@ from cluster.session.idle import IdleSession
 from cluster.telemetry.view import EMPTY
 from scenarios.watch.request import RunOptions
 from tui.cli.exits import GOOD, INTERRUPTED
+from tui.modes.incidents.mode import IncidentsMode
+from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import SIDES
 from tui.state import UiState
 
@@ -25,7 +27,8 @@ def watch_run(slug: str, asked: RunOptions, runs: Path, *, theme: str, ascii_onl
 
     need_terminal()
     pane = 1 + SIDES.index(asked.variant)
-    ui = UiState(screen="run", slug=slug, side=asked.variant, pane=pane, ascii=ascii_only, lab=False)
+    ui = UiState(screen="run", pane=pane, ascii=ascii_only, lab=False)
+    ui = ui.updated(IncidentState(slug=slug, side=asked.variant))
     return asyncio.run(_watch(slug, asked, runs, theme, ui))
 
 
@@ -39,8 +42,10 @@ def look_at(run_dir: Path, *, theme: str, ascii_only: bool) -> int:
     except RecordsBroken as broken:
         raise UsageError(f"{run_dir} is not a run directory: {broken}") from None
     need_terminal()
-    ui = UiState(screen="run", slug=slug, ascii=ascii_only, lab=False)
-    return asyncio.run(_run_dashboard(ui, theme, run_dir.parent, lambda app: app.incident_keys.visit(run_dir)))
+    ui = UiState(screen="run", ascii=ascii_only, lab=False).updated(IncidentState(slug=slug))
+    return asyncio.run(
+        _run_dashboard(ui, theme, run_dir.parent, lambda app: app.context.controller(IncidentsMode).visit(run_dir))
+    )
 
 
 async def _run_dashboard(ui: UiState, theme: str, runs: Path, begin: Callable[[FaultlineApp], None]) -> int:
@@ -48,7 +53,7 @@ async def _run_dashboard(ui: UiState, theme: str, runs: Path, begin: Callable[[F
     from tui.cli.dashboard import configured_app, run_app
 
     session = IdleSession()
-    app = configured_app(session, EMPTY, ui, theme, DashboardOptions(runs, begin=begin))
+    app = configured_app(session, EMPTY, ui, theme, DashboardOptions([IncidentsMode(runs)], begin))
     return INTERRUPTED if await run_app(app, session) else GOOD
 
 
@@ -59,13 +64,13 @@ async def _watch(slug: str, asked: RunOptions, runs: Path, theme: str, ui: UiSta
     from tui.modes.incidents.runs import Settings
 
     def begin(app: FaultlineApp) -> None:
-        app.incident_keys.watch(asked.variant, asked.settings, without=asked.without)
+        app.context.controller(IncidentsMode).watch(asked.variant, asked.settings, without=asked.without)
 
     settings = Settings(asked.seed, asked.scale, asked.backends)
     session = IdleSession()
-    app = configured_app(session, EMPTY, ui, theme, DashboardOptions(runs, settings, begin))
+    app = configured_app(session, EMPTY, ui, theme, DashboardOptions([IncidentsMode(runs, settings)], begin))
     signalled = await run_app(app, session)
-    lines, code = leaving(slug, app.incident_runs.newest)
+    lines, code = leaving(slug, app.context.controller(IncidentsMode).runs.newest)
     for line in lines:
         print(line)
     return INTERRUPTED if signalled else code

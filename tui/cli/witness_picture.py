@@ -8,11 +8,11 @@ many lines as it needs. Of a very long one the middle is left out, and it is sai
 
 from __future__ import annotations
 
-import textwrap
 from collections.abc import Iterable, Sequence
 
 from cluster.check.models import State
 from cluster.check.witness import Shown, Witness
+from tui.cli.wrapping import wrap_words
 
 WIDTH = 80
 LANES_MAX = 12
@@ -188,4 +188,4 @@ def either(values: Iterable[State], more: bool = False) -> str:
 
 def wrapped(text: str, width: int = WIDTH) -> list[str]:
     """Lines of at most `width` characters; what has no blanks is broken anywhere."""
-    return textwrap.wrap(text, width, break_on_hyphens=False) or [""]
+    return wrap_words(text, width, split_long=True)

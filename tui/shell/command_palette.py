@@ -10,7 +10,7 @@ from textual.command import DiscoveryHit, Hit, Hits, Provider
 
 from tui.shell.action import Action
 from tui.shell.keyboard import Keyboard
-from tui.shell.keys import offered
+from tui.shell.mode_set import ModeSet
 from tui.shell.store import Store
 
 
@@ -18,6 +18,7 @@ class HasKeyboard(Protocol):
     """The app, as far as the palette needs it."""
 
     store: Store
+    modes: ModeSet
     keyboard: Keyboard
 
 
@@ -28,7 +29,7 @@ class Actions(Provider):
         app = cast("HasKeyboard", self.app)
         return (
             (action, partial(app.keyboard.do, action.name))
-            for action in offered(app.store.ui)
+            for action in app.modes.offered(app.store.ui)
             if action.name != "palette"
         )
 

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Coroutine, Sequence
+from collections.abc import Callable, Coroutine, Sequence
 from typing import Any, Protocol
-
-from cluster.core.types import NodeId
 
 
 class Room(Protocol):
@@ -23,8 +21,8 @@ class Dashboard(Protocol):
     def submit(self, text: str) -> None:
         """Send a command; its answer will be heard."""
 
-    def confirm(self, text: str, sentence: str, typed: str) -> None:
-        """Ask whether it is really meant; `typed`: what must be written out ("": a button is enough)."""
+    def confirm(self, text: str, sentence: str, typed: str, on_confirm: Callable[[], None]) -> None:
+        """Ask for confirmation of a command. The user must type `typed`, unless it is empty."""
 
     def say(self, text: str, *, bad: bool = False) -> None: ...
 
@@ -33,8 +31,14 @@ class Dashboard(Protocol):
     def begin(self, deed: Coroutine[Any, Any, None], name: str) -> None:
         """In the background; what it raises of ours is said."""
 
-    def open(self, what: str) -> None:
-        """ "help" | "timeline" | "inspect" | "palette" | "records" | "shell" | "themes"."""
+    def open(self, what: str, *arguments: object) -> None:
+        """Open "help", "palette", "shell", "themes" or a mode's overlay, whose constructor receives `arguments`."""
+
+    def set_interval(self, interval: float, callback: Callable[[], None], /) -> object:
+        """Call `callback` every `interval` seconds."""
+
+    def request_frame(self) -> None:
+        """Repaint soon, after a change outside the store."""
 
     def copy(self, what: str) -> None:
         """ "row" | "pane" | "screen"."""
@@ -49,8 +53,3 @@ class Dashboard(Protocol):
 
     def row_panes(self, name: str) -> Sequence[Room]:
         """The pane of that name, if it can be seen."""
-
-    def nodes_in_order(self) -> tuple[NodeId, ...]: ...
-
-    def faults_in_order(self) -> tuple[int, ...]:
-        """The faults in force as listed, when the list is what the arrows move in; else empty."""

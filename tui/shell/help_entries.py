@@ -6,25 +6,10 @@ from typing import NamedTuple
 
 from cluster.commands.verb import Verb
 from cluster.commands.verbs import BY_NAME, VERBS
-from tui.shell.action import IDLE_IN_DEBUGGER, SAFE, Action
-from tui.shell.keys import offered
+from tui.shell.action import SAFE, Action
+from tui.shell.mode_set import ModeSet
 from tui.state import UiState
 
-# Topic titles by `Action.group`, in display order. The topics of a single screen come first.
-TOPICS = {
-    "incidents": "Incidents",
-    "stage": "Demo",
-    "drill": "Drill",
-    "debugger": "Timeline",
-    "recording": "Replay",
-    "break": "Inject faults",
-    "repair": "Recover",
-    "steer": "Control the lab",
-    "screens": "Screens",
-    "target": "Select",
-    "look": "View",
-    "tool": "General",
-}
 COMMANDS = "Commands"
 _WARNINGS = {"residue": " In-memory state is lost.", "data": " This can lose data."}
 
@@ -41,18 +26,18 @@ class HelpEntry(NamedTuple):
     keywords: str = ""
 
 
-def help_entries(ui: UiState, query: str = "") -> list[HelpEntry]:
+def help_entries(modes: ModeSet, ui: UiState, query: str = "") -> list[HelpEntry]:
     """Return the entries that contain every word of `query`, grouped by topic, with the best match first.
 
     Commands without a key are listed only in search results.
     """
-    actions = [action for action in offered(ui) if action.name not in IDLE_IN_DEBUGGER[ui.debugged]]
-    actions.sort(key=lambda action: list(TOPICS).index(action.group))
-    entries = [_entry_for_action(action, ui) for action in actions]
+    additions = modes.current(ui).help(ui)
+    actions = [action for action in modes.offered(ui) if action.name not in additions.hidden]
+    entries = [_entry_for_action(action, modes.topics[action.group], ui) for action in actions]
     words = query.lower().split()
     if not words:
         return entries
-    if ui.place == "lab" and not ui.observer:
+    if additions.lists_commands:
         with_key = {action.verb for action in actions}
         entries += [_entry_for_verb(verb, ui) for verb in VERBS if verb.verb not in with_key]
     ranked = [(rank, entry) for entry in entries if (rank := _rank(entry, query.strip(), words)) is not None]
@@ -61,10 +46,10 @@ def help_entries(ui: UiState, query: str = "") -> list[HelpEntry]:
     return sorted(matches, key=lambda entry: topics.index(entry.topic))
 
 
-def _entry_for_action(action: Action, ui: UiState) -> HelpEntry:
+def _entry_for_action(action: Action, topic: str, ui: UiState) -> HelpEntry:
     text = action.help + _WARNINGS.get(action.danger, "")
     keywords = " ".join((action.keywords, action.name, *(BY_NAME[action.verb].spellings if action.verb else ())))
-    return HelpEntry(action.name, TOPICS[action.group], action.shown, action.label, text, action.allowed(ui), keywords)
+    return HelpEntry(action.name, topic, action.shown, action.label, text, action.allowed(ui), keywords)
 
 
 def _entry_for_verb(verb: Verb, ui: UiState) -> HelpEntry:

@@ -8,9 +8,10 @@ from textual import events
 
 from tui.shell import help_layout as layout
 from tui.shell.help_entries import HelpEntry, help_entries
-from tui.shell.keys import for_key
+from tui.shell.mode import View
+from tui.shell.mode_set import ModeSet
 from tui.shell.overlays import Overlay
-from tui.shell.painter import Painter, View
+from tui.shell.painter import Painter
 from tui.state import Row, UiState
 from tui.widgets.rows import RowPane
 from tui.widgets.themes import ThemeStyles
@@ -21,18 +22,19 @@ QUERY_MAX = 60
 class HelpScreen(Overlay):
     """Typing searches, and tab switches between keys and legend. Dismissed with the selected entry's action, or with ""."""
 
-    def __init__(self, sheet: ThemeStyles, painter: Painter, ui: Callable[[], UiState]) -> None:
+    def __init__(self, sheet: ThemeStyles, painter: Painter, modes: ModeSet, ui: Callable[[], UiState]) -> None:
         super().__init__(sheet, painter)
+        self._mode_set = modes
         self._ui = ui
         self._query = ""
         self._selected = 0
         self._shows_legend = False
         self._follows_selection = True
-        # In a demo, its keys close the help, which a speaker may have opened by mistake. There, / starts the search.
-        self._is_searching = ui().place != "demo"
+        # Before an audience, the mode's keys close the help, which may have been opened by mistake; / starts a search.
+        self._is_searching = not modes.current(ui()).for_audience
 
     def _entries(self) -> list[HelpEntry]:
-        return help_entries(self._ui(), self._query)
+        return help_entries(self._mode_set, self._ui(), self._query)
 
     def head(self, ui: UiState) -> Row:
         title = ("HELP: LEGEND  " if self._shows_legend else "HELP: KEYS  ", "title")
@@ -53,14 +55,15 @@ class HelpScreen(Overlay):
         )
 
     def text(self, view: View, ui: UiState, width: int) -> list[Row]:
+        legend = self._mode_set.current(ui).help(ui).legend
         if self._shows_legend:
-            return layout.legend_rows(ui, self._query, width)
+            return layout.legend_rows(legend, ui, self._query, width)
         height = self.query_one(RowPane).lines_free
-        rows, selected = layout.key_rows(self._entries(), self._selected, ui, self._query, width)
+        rows, selected = layout.key_rows(self._entries(), self._selected, legend, ui, self._query, width)
         if self._follows_selection:
             self._top = min(max(self._top, selected.stop - height), selected.start)
         self._top = min(self._top, max(0, len(rows) - height))
-        return layout.with_legend(rows, ui, self._query, width, range(self._top, self._top + height))
+        return layout.with_legend(rows, legend, ui, self._query, width, range(self._top, self._top + height))
 
     def on_row_pane_wheeled(self, message: RowPane.Wheeled) -> None:
         self._follows_selection = False
@@ -77,7 +80,7 @@ class HelpScreen(Overlay):
             case "slash" if not self._is_searching:
                 self._is_searching = True
             case key if not self._is_searching and key not in ("up", "down", "home", "end"):
-                if for_key(key, self._ui()) is not None:
+                if self._mode_set.for_key(key, self._ui()) is not None:
                     self.dismiss("")
             case "enter":
                 if not self._shows_legend and (entries := self._entries()):

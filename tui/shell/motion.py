@@ -10,18 +10,13 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from cluster.telemetry.view import ClusterView
-from tui.modes.debugger.view import DebugView
-from tui.modes.drill.view import DrillView
-from tui.modes.incidents.view import IncidentView
+from tui.shell.mode import View
+from tui.shell.mode_set import ModeSet
 
-View = ClusterView | IncidentView | DrillView | DebugView
 FIGURES_S = 0.25
 CURVES_S = 1.0
 SLACK_S = 0.01  # timers come a little early or late, and a period must not be missed for it
-# Panes whose drawing moves with time alone.
-CURVES = frozenset({"metrics", "ribbon", "course", "broken", "canonical", "stage"})
-# Panes with a cell for every pair of nodes. Of many nodes each reports twice a second: its cells have nothing new to say in between.
-MATRICES = frozenset({"phi", "lag", "beliefs", "bands"})
+# Nodes of a large cluster report twice a second, so a matrix has nothing new in between.
 MATRICES_S = 0.5
 MANY_NODES = 20
 
@@ -29,7 +24,8 @@ MANY_NODES = 20
 class Motion:
     """`shown(pane, view)`: what the pane is painted from. `now()` in seconds."""
 
-    def __init__(self, now: Callable[[], float]) -> None:
+    def __init__(self, now: Callable[[], float], modes: ModeSet) -> None:
+        self._modes = modes
         self._now = now
         self._shown: dict[tuple[float, type], tuple[float, View]] = {}
         self.behind = False
@@ -50,7 +46,7 @@ class Motion:
 
     def period_s(self, pane: str, view: View) -> float:
         """How long a pane stays as it is; 0: never."""
-        many = pane in MATRICES and isinstance(view, ClusterView) and len(view.nodes) >= MANY_NODES
+        many = pane in self._modes.matrices and isinstance(view, ClusterView) and len(view.nodes) >= MANY_NODES
         return MATRICES_S if many else 0.0
 
     def differ(self, last: View, view: View) -> bool:
@@ -63,7 +59,7 @@ class ReducedMotion(Motion):
     """For whom motion is a burden: figures change four times a second at most, curves once, however many keys are pressed."""
 
     def period_s(self, pane: str, view: View) -> float:
-        return CURVES_S if pane in CURVES else FIGURES_S
+        return CURVES_S if pane in self._modes.curves else FIGURES_S
 
     def differ(self, last: View, view: View) -> bool:
         return _parts_shown_at_once(last) != _parts_shown_at_once(view)
@@ -73,9 +69,4 @@ def _parts_shown_at_once(view: View) -> tuple[object, ...]:
     """Whoever is there, and whether the world stands."""
     if isinstance(view, ClusterView):
         return tuple(view.nodes), view.frozen, view.closed
-    if isinstance(view, DrillView):
-        return len(view.batches), view.pages, view.taken_s, view.changes, view.debrief
-    if isinstance(view, DebugView):
-        return (view,)  # it stands still until somebody moves it
-    runs = tuple((side, tuple(run.processes)) for side, run in view.runs.items())
-    return view.card, runs, view.differences is None
+    return view.urgent_parts()

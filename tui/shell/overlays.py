@@ -1,4 +1,4 @@
-"""What lies over a screen and goes again: inspector, records, and the question before something grave.
+"""What lies over a screen and goes again: scrollable overlays, and the question before something grave.
 
 Law 1: what is below goes on living and being painted.
 Law 2: the way back is Esc, and a grave question stands on "Cancel". It names its keys, and says so to any other.
@@ -16,8 +16,9 @@ from textual.message import Message
 from textual.screen import ModalScreen, Screen
 from textual.widgets import Button, Input, Static
 
-from tui.shell.painter import Painter, View
-from tui.shell.screen import LabScreen
+from tui.shell.mode import View
+from tui.shell.painter import Painter
+from tui.shell.screen import ModeScreen
 from tui.state import Row, UiState
 from tui.terminal.complete_frames import CompleteFrames
 from tui.widgets.drawing.spans import text_of
@@ -131,7 +132,7 @@ class Overlay(CompleteFrames, ModalScreen[str]):
         elif self.LETS_KEYS_THROUGH and (event.is_printable or event.key in KEYS_WITHOUT_A_SIGN):
             event.stop()
             self.dismiss()  # what it asks is asked on the screen below
-            self.app.post_message(LabScreen.Pressed(event.key, event.character or ""))
+            self.app.post_message(ModeScreen.Pressed(event.key, event.character or ""))
 
     def closes(self) -> tuple[str, ...]:
         """Keys besides Esc that close it: the one that opened it."""
@@ -147,54 +148,12 @@ class Overlay(CompleteFrames, ModalScreen[str]):
         self.post_message(self.Turned())
 
 
-def taken_by_overlay(top: Screen[Any], pressed: LabScreen.Pressed) -> bool:
+def taken_by_overlay(top: Screen[Any], pressed: ModeScreen.Pressed) -> bool:
     """Whoever types `?disk` means the list, also when the `d` was on its way to the screen below before the list was there."""
     if not isinstance(top, Overlay):
         return False
     top.call_later(top.on_key, events.Key(pressed.key, pressed.character or None))
     return True
-
-
-class InspectorScreen(Overlay):
-    """Everything known of the cursor's node; left and right go to its neighbours. Other keys do there what they do without it."""
-
-    LETS_KEYS_THROUGH = True
-
-    def head(self, ui: UiState) -> Row:
-        return ((f"INSPECTOR  {ui.cursor}", "title"), ("   ← → other nodes", "dim"))
-
-    def text(self, view: View, ui: UiState, width: int) -> list[Row]:
-        return list(self._painter.rows("inspector", view, ui, width, ROWS_MAX))
-
-    def closes(self) -> tuple[str, ...]:
-        return ("enter",)
-
-    def turns(self) -> dict[str, int]:
-        return {"left": -1, "right": 1}
-
-
-class RecordsScreen(Overlay):
-    """Raw records, each under the place where it stands. The row of keys stays in sight below it: they do what they do without it."""
-
-    TITLE_TEXT = "RAW RECORDS"
-    LETS_KEYS_THROUGH = True
-
-    def __init__(self, sheet: ThemeStyles, painter: Painter, records: list[tuple[str, str]]) -> None:
-        super().__init__(sheet, painter)
-        self._records = records
-
-    def text(self, view: View, ui: UiState, width: int) -> list[Row]:
-        lines: list[Row] = []
-        for where, record in self._records:
-            lines.append(((where, "heading"),))
-            room = max(20, width - 2)
-            for line in record.splitlines() or [""]:
-                lines += [((f"  {line[i : i + room]}", ""),) for i in range(0, max(1, len(line)), room)]
-            lines.append(())
-        return lines[:ROWS_MAX]
-
-    def closes(self) -> tuple[str, ...]:
-        return ("enter",)
 
 
 class ConfirmScreen(ModalScreen[bool]):

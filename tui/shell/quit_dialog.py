@@ -6,6 +6,7 @@ Law 1: `q` or `ctrl+c` once more leaves: nobody is held back by a question.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import NamedTuple
 
 from textual import events
 from textual.app import ComposeResult
@@ -13,32 +14,37 @@ from textual.containers import Horizontal, Vertical
 from textual.screen import ModalScreen
 from textual.widgets import Button, Static
 
-# What each key answers; the first of them is written on the button.
-KEYS = {"q": "leave", "ctrl+c": "leave", "k": "keep", "w": "wait", "escape": "stay"}
-_DOES = {"leave": "q to quit", "keep": "k to keep the lab", "wait": "w to wait", "stay": "esc to cancel"}
-_SHORT_LABELS = {"leave": "q Quit", "keep": "k Keep", "wait": "w Wait", "stay": "esc Cancel"}
+from tui.shell.controller import QuitOption
+
+
+class _Answer(NamedTuple):
+    """A button of the dialog. See `QuitOption`."""
+
+    key: str
+    label: str
+    short_label: str
+    hint: str
+
 
 LINES_NEEDED = 18
 
 
 class LeaveScreen(ModalScreen[str]):
-    """Answers "leave", "keep" (the lab goes on), "wait" (for the verdict, then leave) or "stay"."""
+    """Dismissed with "leave", "stay" or the name of an option."""
 
     AUTO_FOCUS = "#stay"
 
-    def __init__(self, sentences: Sequence[str], *, lab: bool, runs: bool) -> None:
+    def __init__(self, sentences: Sequence[str], options: Sequence[QuitOption] = ()) -> None:
         super().__init__()
         self._sentences = sentences
+        self._explanations = [option.explanation for option in options]
         self._answers = {
-            "leave": "q  Quit",
-            "keep": "k  Keep running",
-            "wait": "w  Wait, then quit",
-            "stay": "esc  Cancel",
+            "leave": _Answer("q", "Quit", "Quit", "quit"),
+            **{option.name: _Answer(option.key, option.label, option.short_label, option.hint) for option in options},
+            "stay": _Answer("esc", "Cancel", "Cancel", "cancel"),
         }
-        if not lab:
-            del self._answers["keep"]
-        if not runs:
-            del self._answers["wait"]
+        self._by_key = {"q": "leave", "ctrl+c": "leave", "escape": "stay"}
+        self._by_key |= {option.key: option.name for option in options}
 
     def compose(self) -> ComposeResult:
         small = self.app.size.height < LINES_NEEDED  # the buttons must be there, whatever else is not
@@ -46,32 +52,26 @@ class LeaveScreen(ModalScreen[str]):
         with Vertical(id="dialog"):
             yield Static("Quit?", id="what", markup=False)
             yield Static(
-                "\n".join((*self._sentences, *(self._explained() if not small else ()))), id="sentence", markup=False
+                "\n".join((*self._sentences, *(self._explanations if not small else ()))), id="sentence", markup=False
             )
             with Horizontal(id="buttons"):
-                for answer, label in self._answers.items():
-                    variant = {"stay": "primary", "leave": "error"}.get(answer, "default")
-                    yield Button(_SHORT_LABELS[answer] if small else label, id=answer, variant=variant, compact=small)  # type: ignore[arg-type]
+                for name, answer in self._answers.items():
+                    label = f"{answer.key} {answer.short_label}" if small else f"{answer.key}  {answer.label}"
+                    variant = {"stay": "primary", "leave": "error"}.get(name, "default")
+                    yield Button(label, id=name, variant=variant, compact=small)  # type: ignore[arg-type]
             yield Static("", id="other", markup=False)
-
-    def _explained(self) -> list[str]:
-        told = {
-            "keep": "k keeps the lab running; reconnect with faultline attach.",
-            "wait": "w waits for the verdict, then quits.",
-        }
-        return [text for answer, text in told.items() if answer in self._answers]
 
     def on_button_pressed(self, event: Button.Pressed) -> None:
         self.dismiss(event.button.id)
 
     def on_key(self, event: events.Key) -> None:
-        if (answer := KEYS.get(event.key)) in self._answers:
+        if event.key in self._by_key:
             event.stop()
-            self.dismiss(answer)
+            self.dismiss(self._by_key[event.key])
         elif event.key in ("left", "right"):
             event.stop()
             self.focus_next(Button) if event.key == "right" else self.focus_previous(Button)
         elif event.is_printable:
             event.stop()
-            keys = ", ".join(_DOES[answer] for answer in self._answers)
+            keys = ", ".join(f"{answer.key} to {answer.hint}" for answer in self._answers.values())
             self.query_one("#other", Static).update(f"Unknown key {event.character}. Press {keys}.")

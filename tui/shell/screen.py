@@ -1,4 +1,4 @@
-"""What every screen of the lab has: title and pulse above, its panes, narrator, status and keys below.
+"""`ModeScreen`, the base of every screen: title and pulse above, its panes, narrator, status and keys below.
 
 Law 1: the frame is the same on every screen and every size; only the panes between differ.
 Law 2: where there is no room for all panes there is one, and tab goes through them; below that, a card says what is missing.
@@ -16,9 +16,10 @@ from textual.message import Message
 
 from cluster.telemetry.chapters import Position
 from cluster.telemetry.view import ClusterView
-from tui.shell.footer import key_rows, pressed_rows, prompt_rows, status_rows
-from tui.shell.painter import Painter, Pane, View
-from tui.state import Row, UiState
+from tui.shell.footer import key_rows, pressed_rows, prompt_rows
+from tui.shell.mode import View
+from tui.shell.painter import Painter, Pane
+from tui.state import ModeView, Row, UiState
 from tui.terminal.complete_frames import CompleteFrames
 from tui.widgets.drawing.spans import width_of
 from tui.widgets.replay_bar import chapter_rows, line_rows
@@ -35,15 +36,15 @@ HEAD_EDGES = 6  # of a frame's upper line, what is no heading
 NOT_OURS = frozenset({"ctrl+q", "ctrl+p"})
 
 
-class LabScreen(CompleteFrames):
+class ModeScreen(CompleteFrames):
     """A screen with `PANES`; `body` arranges them."""
 
     PANES: ClassVar[tuple[Pane, ...]] = ()
     # Whose rows the bars around the panes show.
-    TITLE = "title"
-    PULSE = "pulse"
-    NARRATOR = "narrator"
-    STORE_FIELD: ClassVar[str] = "view"  # what of the store it shows: "view" (of the lab) | "incidents" | "drill"
+    TITLE = ""
+    PULSE = ""
+    NARRATOR = ""
+    VIEW: ClassVar[type[ModeView] | None] = None  # what its panes receive; None: the cluster view
     WIDE_ONLY: ClassVar[frozenset[str]] = frozenset()
     ALLOW_SELECT = False
     AUTO_FOCUS = None
@@ -116,7 +117,7 @@ class LabScreen(CompleteFrames):
         self.set_class(width < LEAST[0] or height < LEAST[1], "-tiny", update=False)
         self.set_class(single, "-single", update=False)
         self.set_class(width >= WIDE[0] and height >= WIDE[1], "-wide", update=False)
-        self.set_class(ui.mode == "REPLAY" and self.STORE_FIELD == "view", "-replay", update=False)
+        self.set_class(ui.mode == "REPLAY" and self.VIEW is None, "-replay", update=False)
         self.app.set_class(ui.presenting, "-presents")  # dialogs, too, leave the sentence free
         self._bar("narrator").frame(ui.presenting)
         for pane in self.query(RowPane):
@@ -171,8 +172,7 @@ class LabScreen(CompleteFrames):
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
         """The row above the keys."""
-        assert isinstance(view, ClusterView)
-        return status_rows(view, ui, width)
+        return []
 
     def _frame_footer(self, ui: UiState, panes: int) -> Row:
         if not self.single:
@@ -198,7 +198,7 @@ class LabScreen(CompleteFrames):
             changed += narrator.show(self._painter.rows(self.NARRATOR, view, ui, narrator.cells, narrator.lines_free))
             changed += status.show(self._status(view, ui, position, status.cells))
         keys = self._bar("keys")
-        changed += keys.show(key_rows(ui, keys.cells))
+        changed += keys.show(key_rows(self._painter.modes, ui, keys.cells))
         if position is not None:
             timeline = self._bar("timeline")
             changed += timeline.show(line_rows(position, ui, timeline.cells))

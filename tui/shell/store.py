@@ -1,33 +1,35 @@
-"""The dashboard's values, what is known (of the lab, of the incidents) and what is chosen, and who is told when one changes.
+"""The dashboard's store: the cluster view, the modes' views, the UI state, and their listeners.
 
-Law 1: `view` changes only by folding events (or by a recording's seek), `incidents`, `drill` and `debug` only by what runs tell, `ui`
-       only by `reduce` and by what commands answered; what is chosen exists (`tui.modes.incidents.reducer`).
-Law 2: whoever listens is told once per change, and asks for what it needs; nothing is pushed.
-Law 3: an answer belongs to the seat and the request that asked; what other seats do is seen only in the view.
+Invariants:
+- `view` changes only by folding events or by seeking in a recording. A mode's view changes only through `publish`.
+- Reconcilers run after every action and every change of a view, so that painting never has to repair a selection.
+- Listeners are called once per change and read what they need.
+- A command response belongs to the client and request that sent it. Other clients' commands appear only in the view.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import TypeVar, cast
 
 import msgspec
 from msgspec.structs import replace
 
-from cluster.commands import BY_NAME, display_command, verb_at
+from cluster.commands import verb_at
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.events import CommandDone, Event
 from cluster.telemetry.fold import fold_all
-from cluster.telemetry.view import ClusterView, FaultView
-from tui.modes.debugger.view import NO_RUN, DebugView
-from tui.modes.drill.view import NO_DRILL, DrillView
-from tui.modes.incidents.reducer import with_existing_batch, with_existing_nodes, with_existing_run_choices
-from tui.modes.incidents.view import COMPARISON_PANE, NOTHING_KNOWN, SIDES, IncidentView
-from tui.shell.reducer import Action, LineChosen, reduce
+from cluster.telemetry.view import ClusterView
+from tui.shell.reducer import Change, reduce
 from tui.shell.urgent_events import COUNTERS
-from tui.state import DRILL, StatusText, UiState
+from tui.state import ModeView, StatusText, UiState
 
 # Commands whose answer has not come: more than this and the supervisor has a different trouble.
 UNANSWERED_COMMANDS_MAX = 64
+
+# Given the UI state before and after a change, returns the state to keep.
+Reconciler = Callable[[UiState, UiState], UiState]
+_V = TypeVar("_V", bound=ModeView)
 
 
 class CommandAnswer(msgspec.Struct, frozen=True):
@@ -48,19 +50,27 @@ class CommandAnswer(msgspec.Struct, frozen=True):
 class Store:
     """`listener()` is called after every change."""
 
-    def __init__(self, view: ClusterView, ui: UiState, seat: str = "", incidents: IncidentView = NOTHING_KNOWN) -> None:
+    def __init__(self, view: ClusterView, ui: UiState, seat: str = "") -> None:
         self.view = view
         self.ui = ui
-        self.incidents = incidents
-        self.drill = NO_DRILL
-        self.debug = NO_RUN
         self.seat = seat
+        self.counting = False  # whether the last change affected only counters
+        self._mode_views: dict[type[ModeView], ModeView] = {}
         self._unanswered_commands: dict[int, str] = {}
+        self._reconcilers: list[Reconciler] = []
         self._listeners: list[Callable[[], None]] = []
         self._event_listeners: list[Callable[[tuple[Event, ...]], None]] = []
-        self.counting = False  # by the last change nothing but counters moved
-        self._adjust_to_lab()
-        self.ui = self._with_existing_choices(self.ui)
+
+    def get(self, kind: type[_V]) -> _V:
+        """Return a mode's view, which is empty until the mode publishes one."""
+        if kind not in self._mode_views:
+            self._mode_views[kind] = kind()
+        return cast("_V", self._mode_views[kind])
+
+    def add_reconciler(self, reconciler: Reconciler) -> None:
+        """Apply `reconciler(before, ui)` to the UI state now and after every change."""
+        self._reconcilers.append(reconciler)
+        self.ui = reconciler(self.ui, self.ui)
 
     def listen(self, listener: Callable[[], None]) -> None:
         self._listeners.append(listener)
@@ -69,9 +79,9 @@ class Store:
         """Pass every batch of events to `listener`."""
         self._event_listeners.append(listener)
 
-    def act(self, action: Action) -> None:
+    def act(self, action: Change) -> None:
         """What the person at the keyboard did to the screen."""
-        ui = self._with_existing_choices(reduce(self.ui, action))
+        ui = self._reconcile(reduce(self.ui, action))
         if ui is not self.ui:
             self.ui = ui
             self._notify_listeners()
@@ -88,40 +98,21 @@ class Store:
         ]
         for answer in answers:
             self.ui = replace(self.ui, last=StatusText(answer.line, failed=not answer.ok))
-        if self.ui.recording and any(_ends_recording(event) for event in batch):
-            self.ui = replace(self.ui, recording=False)  # the sign must not outlive the recording
-        self._adjust_to_lab()
+        self.ui = self._reconcile(self.ui)
         self._notify_listeners(counting=all(isinstance(event, COUNTERS) for event in batch))
         return answers
 
     def jump(self, view: ClusterView) -> None:
         """A recording stands somewhere else: its log ends there, and is followed again."""
         self.view = view
-        self.ui = reduce(self.ui, LineChosen(None))
-        self._adjust_to_lab()
+        self.ui = replace(self.ui, follow=True)
+        self.ui = self._reconcile(self.ui)
         self._notify_listeners()
 
-    def learn(self, incidents: IncidentView) -> None:
-        """What is known of the incidents and their runs changed."""
-        compared = self.incidents.differences is None and incidents.differences is not None
-        self.incidents = incidents
-        if compared and self.ui.screen == "run" and self.ui.pane <= len(SIDES):
-            # What both runs came to is what one waited for; the side to try a cure on is the broken one, whichever ran last.
-            self.ui = replace(self.ui, pane=COMPARISON_PANE, side="broken")
-        running = incidents.running
-        asking = f"{running.card.n:02}" if running is not None and running.card is not None and running.asks else ""
-        self.ui = self._with_existing_choices(self.ui if asking == self.ui.asking else replace(self.ui, asking=asking))
-        self._notify_listeners()
-
-    def hear(self, drill: DrillView) -> None:
-        """What is known at the desk of a drill changed."""
-        self.drill = drill
-        self.ui = self._with_existing_choices(self.ui)
-        self._notify_listeners()
-
-    def watch(self, debug: DebugView) -> None:
-        """What is known on the screen of the debugger changed."""
-        self.debug = debug
+    def publish(self, view: ModeView, ui: UiState | None = None) -> None:
+        """Replace a mode's view and, optionally, the UI state in the same change."""
+        self._mode_views[type(view)] = view
+        self.ui = self._reconcile(ui or self.ui)
         self._notify_listeners()
 
     def note(self, **fields: object) -> None:
@@ -149,41 +140,12 @@ class Store:
         asked = asked or event.outcome is CommandOutcome.NEEDLESS
         return CommandAnswer(text, event.ok, event.answer, undoable, asked)
 
-    def _adjust_to_lab(self) -> None:
-        """After a change of the lab."""
-        ui = with_existing_nodes(self.ui, self.view)
-        undo = undo_text(self.view, self.seat)
-        self.ui = replace(ui, undo=undo) if undo != ui.undo else ui
-
-    def _with_existing_choices(self, ui: UiState) -> UiState:
-        """With what is chosen on the screens of the incidents, or at the desk of a drill, while one is shown."""
-        if ui.place in DRILL:
-            return with_existing_batch(ui, self.drill)
-        return with_existing_run_choices(ui, self.incidents) if ui.place not in ("lab", "time") else ui
+    def _reconcile(self, ui: UiState) -> UiState:
+        for reconciler in self._reconcilers:
+            ui = reconciler(self.ui, ui)
+        return ui
 
     def _notify_listeners(self, *, counting: bool = False) -> None:
         self.counting = counting
         for listener in self._listeners:
             listener()
-
-
-def newest_own_fault(view: ClusterView, seat: str) -> FaultView | None:
-    """The fault that `undo` would end: the newest in force that this seat began."""
-    own = [fault for fault in view.faults.values() if not seat or fault.fault.by == seat]
-    return max(own, key=lambda fault: fault.fault.id, default=None)
-
-
-def undo_text(view: ClusterView, seat: str) -> StatusText:
-    """Describe the fault that `u` would undo; the short form omits the effect of undoing it."""
-    newest = newest_own_fault(view, seat)
-    if newest is None:
-        return StatusText()
-    verb = BY_NAME.get(newest.fault.kind)
-    back = verb.undo if verb is not None else ""
-    lost = "; in-memory state is lost" if verb is not None and verb.danger == "residue" else ""
-    text = display_command(newest.fault.text)
-    return StatusText(text + (f" ({back}{lost})" if back else ""), text)
-
-
-def _ends_recording(event: Event) -> bool:
-    return isinstance(event, CommandDone) and event.outcome is CommandOutcome.RECORDING_STOPPED

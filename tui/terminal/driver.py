@@ -20,7 +20,6 @@ from textual.drivers import linux_driver
 from textual.drivers.linux_driver import LinuxDriver
 
 from tui.terminal.background import QUESTION, GroundParser
-from tui.terminal.title import TerminalTitle
 
 
 class TerminalOutput:
@@ -73,7 +72,7 @@ class TerminalOutputDriver(LinuxDriver):
         self._ground = lambda light: loop.call_soon_threadsafe(app.ground, light)  # type: ignore[attr-defined]
         assert sys.__stdout__ is not None, "the dashboard requires a terminal"
         self._file = TerminalOutput(sys.__stdout__, lambda: loop.call_soon_threadsafe(app.exit))  # type: ignore[assignment]
-        self._title = TerminalTitle(app.store, self.write) if app.titled and _modern() else None  # type: ignore[attr-defined]
+        self._title = app.create_terminal_title(self.write) if _modern() else None  # type: ignore[attr-defined]
         self._taken = taken or (lambda write: None)
         self._has_terminal = self._is_away = False
         # Textual answers these in the signal's own frame. That may stand in the middle of a write, and would wait for the lock it holds.

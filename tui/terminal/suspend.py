@@ -10,15 +10,13 @@ from __future__ import annotations
 import os
 import signal
 from collections.abc import Callable
-from typing import Protocol
+from typing import Protocol, runtime_checkable
 
 from textual.timer import Timer
 
 from cluster.session.live import LiveSession
 from cluster.session.protocol import Session
 from cluster.telemetry.view import ClusterView
-from tui.modes.lab.playback import Playback
-from tui.shell.store import Store
 
 # So long the last words to the lab take to leave this process.
 SEND_BEFORE_SUSPEND_S = 0.05
@@ -27,8 +25,6 @@ SEND_BEFORE_SUSPEND_S = 0.05
 class Dashboard(Protocol):
     """What goes away (`tui.app`)."""
 
-    store: Store
-
     @property
     def is_headless(self) -> bool: ...
     def set_timer(self, delay: float, callback: Callable[[], None]) -> Timer: ...
@@ -36,15 +32,25 @@ class Dashboard(Protocol):
     def refresh(self, *, layout: bool) -> object: ...
 
 
-class Shell:
-    """`go()`: the shell has the terminal until `fg`."""
+@runtime_checkable
+class _Pausable(Protocol):
+    """A session that replays a recording."""
 
-    def __init__(self, dashboard: Dashboard, session: Session, playback: Playback | None) -> None:
+    @property
+    def playing(self) -> bool: ...
+    def pause(self) -> None: ...
+    def resume(self) -> None: ...
+
+
+class Suspender:
+    """`go()`: the shell has the terminal until `fg`. `resync` receives the view after a gap in the events."""
+
+    def __init__(self, dashboard: Dashboard, session: Session, resync: Callable[[ClusterView], None]) -> None:
         self._dashboard = dashboard
         self._session = session
-        self._playback = playback
+        self._playback = session if isinstance(session, _Pausable) else None
+        self._resync = resync
         self._was_playing = self._away = False
-        self.on_resync: Callable[[], None] = lambda: None
 
     def go(self) -> None:
         if self._away:
@@ -68,10 +74,6 @@ class Shell:
         if self._playback is not None and self._was_playing:
             self._playback.resume()
         self._dashboard.refresh(layout=True)
-
-    def _resync(self, view: ClusterView) -> None:
-        self._dashboard.store.jump(view)
-        self.on_resync()
 
 
 def _suspend_process_group() -> None:

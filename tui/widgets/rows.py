@@ -176,7 +176,7 @@ class RowPane(Widget):
             if key not in self._strips or self._strips[key].cell_length != width
         }
         if missing:
-            filters = self._filters()
+            filters = self._colour_filters()
             for key, y in missing.items():
                 strip = self.render_line(y)
                 for line_filter in filters:
@@ -184,13 +184,13 @@ class RowPane(Widget):
                 self._strips[key] = strip
         return [self._strips[key] for key in keys]
 
-    def _filters(self) -> list[LineFilter]:
+    def _colour_filters(self) -> list[LineFilter]:
         """Every colour of ours is a true one already."""
         return [each for each in self.get_line_filters() if not isinstance(each, ANSIToTruecolor)]
 
     def written(self, lines: Collection[int], console: Console) -> list[str]:
         """Whole lines as the terminal gets them. Most are rows in a frame, and need no strip to be made for them."""
-        if not self.framed or self.plain or self._selection is not None or self._filters():
+        if not self.framed or self.plain or self._selection is not None or self._colour_filters():
             return [strip.render(console) for strip in self.strips(lines)]
         texts = []
         for y in lines:

@@ -14,6 +14,7 @@ from tui.app import FaultlineApp
 from tui.cli import run
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION
 from tui.cli.watch_summary import leaving
+from tui.modes.incidents.mode import IncidentsMode
 from tui.modes.incidents.runs import ENDED
 from tui.modes.incidents.view import SIDES
 
@@ -111,10 +112,10 @@ def test_verdicts_that_lay_there_before_are_nobodys_answer(
     """The dashboard is left in the middle of its run, an older one of the other side beside it."""
 
     async def quit_early(app: FaultlineApp, session: object) -> list[object]:
-        app.incident_runs.view = replace(
-            app.incident_runs.view, runs={"broken": CUT_SHORT, "canonical": OVER["canonical"]}
+        app.context.controller(IncidentsMode).runs.view = replace(
+            app.context.controller(IncidentsMode).runs.view, runs={"broken": CUT_SHORT, "canonical": OVER["canonical"]}
         )
-        app.incident_runs.newest[SLUG, "broken"] = CUT_SHORT
+        app.context.controller(IncidentsMode).runs.newest[SLUG, "broken"] = CUT_SHORT
         return []
 
     monkeypatch.setattr("tui.cli.dashboard.need_terminal", lambda: None)

@@ -6,7 +6,7 @@ import pytest
 
 from tui.cli import Commands, run
 from tui.cli.help_lines import folded
-from tui.cli.incident import COLUMNS_MAX, fitted
+from tui.cli.wrapping import COLUMNS_MAX, wrap_report
 
 
 @pytest.mark.parametrize("columns", [60, 80, 200])
@@ -24,7 +24,7 @@ def test_it_fits_the_terminal(
 def test_what_is_short_enough_stays_as_it_is_and_what_is_not_goes_on_below(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("COLUMNS", "20")
     table = "  a     b     c"
-    assert fitted(f"{table}\n\n  - one two three four") == f"{table}\n\n  - one two three\n    four"
+    assert wrap_report(f"{table}\n\n  - one two three four") == f"{table}\n\n  - one two three\n    four"
 
 
 @pytest.mark.parametrize("command", ["", *Commands.HELP])

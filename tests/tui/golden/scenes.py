@@ -10,11 +10,13 @@ from cluster.core.types import SECOND
 from cluster.session.playback import Playback, Recording
 from cluster.telemetry.view import EMPTY, ClusterView
 from scenarios.catalog import load
+from tests.tui.builders import ui_state
 from tests.tui.debug_runs import opened
 from tests.tui.drill_views import MOMENTS, StandingDrill
 from tests.tui.golden.kept_runs import incidents_at
+from tui.modes.demo.state import DemoState
 from tui.modes.incidents.view import SIDES
-from tui.state import Demo, Desk, UiState
+from tui.state import UiState
 from tui.tools.screenshots.capture import Picture, picture_of_dashboard
 from tui.tools.screenshots.moments import view_when
 
@@ -124,7 +126,7 @@ def _headlines() -> tuple[str, ...]:
 async def shown(scene: Scene, size: tuple[int, int]) -> Picture:
     """What the dashboard shows of a scene."""
     if scene.drill:
-        ui = UiState(screen="desk", desk=Desk(), lab=False)
+        ui = ui_state(screen="desk", lab=False)
         return await picture_of_dashboard(EMPTY, size, scene.keys, ui, drill=StandingDrill(MOMENTS[scene.drill]))
     if scene.debug:
         run = opened()
@@ -133,8 +135,8 @@ async def shown(scene: Scene, size: tuple[int, int]) -> Picture:
             EMPTY, size, scene.keys, UiState(screen="time", lab=False, ascii=scene.ascii), debugged=run
         )
     if scene.screen:
-        demo = Demo(STOPS, step=scene.step, headlines=_headlines()) if scene.screen == "demo" else None
-        ui = UiState(screen=scene.screen, slug="stale-lock-holder", ascii=scene.ascii, demo=demo)
+        demo = DemoState(STOPS, step=scene.step, headlines=_headlines()) if scene.screen == "demo" else None
+        ui = ui_state(demo, screen=scene.screen, slug="stale-lock-holder", ascii=scene.ascii)
         return await picture_of_dashboard(EMPTY, size, scene.keys, ui, incidents=incidents_at(scene.at_s, scene.sides))
     if not scene.replay:
         return await picture_of_dashboard(view_at(scene.at_s), size, scene.keys, UiState(ascii=scene.ascii))

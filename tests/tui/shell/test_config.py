@@ -10,12 +10,13 @@ from pathlib import Path
 
 import pytest
 
+from tests.tui.builders import ui_state
 from tests.tui.fake_session import FakeSession
 from tests.tui.running_app import painted, toasts
 from tests.tui.sample_raft_gossip import healthy
 from tui.app import DashboardOptions, FaultlineApp
+from tui.modes.incidents.mode import IncidentsMode
 from tui.shell.config import COMPLAINTS_MAX, SETTINGS, choose, keep_lines, merged_config
-from tui.state import UiState
 
 
 def settled(path: Path, text: str | bytes) -> Path:
@@ -127,7 +128,10 @@ async def test_the_dashboard_opens_with_a_word_on_what_is_wrong_and_leaves_as_se
     file = settled(tmp_path, 'leave = "at-once"\nsigns = 3\nclipboard = "no-such-command"\nmotion = "reduced"')
     config = merged_config({}, {}, file, tmp_path)
     app = FaultlineApp(
-        FakeSession(), healthy(), UiState(), staging=DashboardOptions(tmp_path, kept=tmp_path, config=config)
+        FakeSession(),
+        healthy(),
+        ui_state(),
+        staging=DashboardOptions([IncidentsMode(tmp_path)], kept=tmp_path, config=config),
     )
     async with app.run_test(size=(120, 36), notifications=True) as pilot:
         await painted(pilot)
@@ -145,7 +149,10 @@ async def test_the_dashboard_opens_with_a_word_on_what_is_wrong_and_leaves_as_se
 async def test_a_command_gets_the_text(tmp_path: Path) -> None:
     config = merged_config({}, {"FAULTLINE_CLIPBOARD": f"dd of={tmp_path}/taken"}, None, None)
     app = FaultlineApp(
-        FakeSession(), healthy(), UiState(screen="raft"), staging=DashboardOptions(tmp_path, config=config)
+        FakeSession(),
+        healthy(),
+        ui_state(screen="raft"),
+        staging=DashboardOptions([IncidentsMode(tmp_path)], config=config),
     )
     async with app.run_test(size=(120, 36), notifications=True) as pilot:
         await painted(pilot)
@@ -159,7 +166,7 @@ async def test_a_command_gets_the_text(tmp_path: Path) -> None:
 def test_the_mouse_can_be_left_to_the_terminal(said: str, takes: bool) -> None:
     config = merged_config({}, {"FAULTLINE_MOUSE": said}, None, None)
     assert (
-        FaultlineApp(FakeSession(), healthy(), UiState(), staging=DashboardOptions(config=config)).takes_mouse is takes
+        FaultlineApp(FakeSession(), healthy(), ui_state(), staging=DashboardOptions(config=config)).takes_mouse is takes
     )
 
 

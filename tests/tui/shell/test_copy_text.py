@@ -8,33 +8,35 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.commands import parse
+from tests.tui.builders import ui_state, with_fields
 from tests.tui.golden.kept_runs import incidents_at
 from tests.tui.golden.scenes import view_at
 from tests.tui.modes.lab.panes.test_log_lines import chosen
 from tui.cli import faultline
-from tui.shell import copy_text
+from tui.modes.incidents.copy_text import text_of_incident_row
+from tui.modes.lab.copy_text import text_of_lab_row
 from tui.state import UiState
 
-RUN = UiState(screen="run", slug="stale-lock-holder", toggle="fencing")
+RUN = ui_state(screen="run", slug="stale-lock-holder", toggle="fencing")
 
 
 def test_an_event_is_whole_with_its_time_and_everybody_who_says_it() -> None:
     view = view_at(4.0)
     ui = chosen(view, -4)
-    line = copy_text.text_of_lab_row("journal", view, ui)
-    assert line == copy_text.text_of_lab_row("events", view, ui)
+    line = text_of_lab_row("journal", view, ui)
+    assert line == text_of_lab_row("events", view, ui)
     assert line.startswith("00:0")
     assert "…" not in line
 
 
 def test_a_fault_is_a_command() -> None:
-    text = copy_text.text_of_lab_row("faultlist", view_at(4.0), UiState())
+    text = text_of_lab_row("faultlist", view_at(4.0), UiState())
     assert parse(text).canonical() == text
 
 
 def test_a_filter_that_nothing_contains_leaves_nothing() -> None:
-    assert copy_text.text_of_lab_row("events", view_at(4.0), UiState(filter="zzz")) == ""
-    assert copy_text.text_of_lab_row("journal", view_at(4.0), UiState(filter="zzz")) == ""
+    assert text_of_lab_row("events", view_at(4.0), UiState(filter="zzz")) == ""
+    assert text_of_lab_row("journal", view_at(4.0), UiState(filter="zzz")) == ""
 
 
 @pytest.mark.parametrize("side", ["broken", "canonical"])
@@ -44,8 +46,8 @@ def test_a_run_is_the_command_that_repeats_it_changed_toggles_included(side: str
     assert run.opened is not None
     opened = replace(run.opened, toggles={**run.opened.toggles, "fencing": "on"})
     words = shlex.split(
-        copy_text.text_of_incident_row(
-            "course", replace(view, runs={side: replace(run, opened=opened)}), replace(RUN, side=side)
+        text_of_incident_row(
+            "course", replace(view, runs={side: replace(run, opened=opened)}), with_fields(RUN, side=side)
         )
     )
     assert words[:4] == ["faultline", "run", "stale-lock-holder", "--variant"]
@@ -57,6 +59,6 @@ def test_a_run_is_the_command_that_repeats_it_changed_toggles_included(side: str
 
 def test_on_the_incident_screens_a_toggle_a_comparison_and_a_card_are_copied() -> None:
     view = incidents_at()
-    assert copy_text.text_of_incident_row("toggles", view, RUN) == "fencing=off"
-    assert "charges" in copy_text.text_of_incident_row("differences", view, RUN)
-    assert view.card.title in copy_text.text_of_incident_row("incidents", view, replace(RUN, screen="incidents"))
+    assert text_of_incident_row("toggles", view, RUN) == "fencing=off"
+    assert "charges" in text_of_incident_row("differences", view, RUN)
+    assert view.card.title in text_of_incident_row("incidents", view, replace(RUN, screen="incidents"))

@@ -13,9 +13,9 @@ from cluster.telemetry import events as e
 from tests.tui.running_app import dashboard, painted, toasts
 from tests.tui.sample_raft_gossip import ZERO
 from tui.app import FaultlineApp
-from tui.shell.config import merged_config
-from tui.shell.copying import CLIPBOARD_BYTES_MAX, Copying
+from tui.shell.config import OSC52, merged_config
 from tui.state import Row, UiState
+from tui.terminal.clipboard import CLIPBOARD_BYTES_MAX, Clipboard
 
 EVENTS: list[Row] = [
     ((" 00:01 n1 LEADER term 1", ""),),
@@ -25,7 +25,7 @@ EVENTS: list[Row] = [
 
 
 def at_home(app: FaultlineApp, home: Path) -> None:
-    app._copying = Copying(app, home)
+    app._system_clipboard._home = home
 
 
 async def test_an_event_is_copied_whole_to_the_clipboard_and_into_a_file(tmp_path: Path) -> None:
@@ -109,8 +109,8 @@ async def test_what_no_clipboard_takes_is_in_the_file(
     tmp_path: Path, home: Callable[[Path], Path | None], told: str
 ) -> None:
     async with dashboard() as (app, _, pilot):
-        copying = Copying(app, home(tmp_path))
-        copying.take("a line\n" * CLIPBOARD_BYTES_MAX)
+        clipboard = Clipboard(app, home(tmp_path))
+        clipboard.copy("a line\n" * CLIPBOARD_BYTES_MAX)
         await painted(pilot)
         assert app.clipboard == ""
         assert told in toasts(app)[-1]
@@ -123,7 +123,7 @@ async def test_default_clipboard_is_pbcopy_only_on_macos(tmp_path: Path, monkeyp
     monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
     command = merged_config({}, {}, None, None).of("clipboard")
     async with dashboard() as (app, _, pilot):
-        Copying(app, tmp_path, command).take("φ ★")
+        Clipboard(app, tmp_path, None if command == OSC52 else command).copy("φ ★")
         while not toasts(app):
             await pilot.pause()
         if sys.platform == "darwin" and "SSH_CONNECTION" not in os.environ:
@@ -138,7 +138,7 @@ async def test_default_clipboard_is_pbcopy_only_on_macos(tmp_path: Path, monkeyp
 
 async def test_control_characters_are_escaped_in_copied_text(tmp_path: Path) -> None:
     async with dashboard() as (app, _, _pilot):
-        Copying(app, tmp_path).take("a\x1b[201~\tb\nc")
+        Clipboard(app, tmp_path).copy("a\x1b[201~\tb\nc")
         assert app.clipboard == "a\\u001b[201~\tb\nc"
         assert (tmp_path / "copied.txt").read_text() == f"{app.clipboard}\n"
 

@@ -5,10 +5,9 @@ from __future__ import annotations
 import pytest
 from textual.color import Color
 
+from tests.tui.builders import MODES, ui_state
 from tests.tui.running_app import dashboard, painted
 from tui.app import FaultlineApp
-from tui.shell.keys import BY_ACTION
-from tui.state import UiState
 from tui.widgets.themes import contrast
 
 
@@ -45,7 +44,7 @@ def contrasts(app: FaultlineApp) -> dict[str, float]:
     ],
 )
 async def test_what_lies_over_the_screen_can_be_read(theme: str) -> None:
-    async with dashboard(UiState(marked=("n1", "n2", "n3"))) as (app, _, pilot):
+    async with dashboard(ui_state(marked=("n1", "n2", "n3"))) as (app, _, pilot):
         app.theme = theme
         app.say("a word")
         app.say("a bad word", bad=True)
@@ -69,7 +68,7 @@ async def test_the_palette_of_actions_can_be_read(theme: str) -> None:
         await painted(pilot)
         below = contrasts(app)
         await pilot.press("ctrl+p", *"crash")
-        while not any(BY_ACTION["crash"].help in text for text in contrasts(app)):
+        while not any(MODES.by_name["crash"].help in text for text in contrasts(app)):
             await pilot.pause()
         over = {text: found for text, found in contrasts(app).items() if text not in below}
         assert {text: found for text, found in over.items() if found < 4.5} == {}

@@ -1,5 +1,7 @@
 """Questions before something grave."""
 
+from __future__ import annotations
+
 from pathlib import Path
 
 import pytest
@@ -8,15 +10,19 @@ from textual.command import CommandList
 from textual.widgets import Button, Input
 
 from cluster.telemetry import events as e
+from tests.tui.builders import ui_state
 from tests.tui.fake_session import FakeSession
 from tests.tui.running_app import dashboard, painted, text_of
 from tests.tui.sample_raft_gossip import ZERO, healthy
 from tui.app import DashboardOptions, FaultlineApp
+from tui.modes.demo.state import DemoState
+from tui.modes.lab.screens.inspector import InspectorScreen
+from tui.modes.lab.state import LabState
 from tui.shell.config import merged_config
 from tui.shell.help_screen import HelpScreen
-from tui.shell.overlays import ConfirmScreen, InspectorScreen
-from tui.shell.screen import LabScreen
-from tui.state import Demo, Row, UiState
+from tui.shell.overlays import ConfirmScreen
+from tui.shell.screen import ModeScreen
+from tui.state import Row, UiState
 from tui.widgets.rows import RowPane
 
 
@@ -34,7 +40,7 @@ from tui.widgets.rows import RowPane
     ids=["enter keeps it", "escape", "n", "tab, enter", "right, enter", "y", "another key, then y"],
 )
 async def test_what_loses_the_quorum_is_asked_first(keys: list[str], asked: list[str]) -> None:
-    async with dashboard(UiState(marked=("n1", "n2", "n3"))) as (app, session, pilot):
+    async with dashboard(ui_state(marked=("n1", "n2", "n3"))) as (app, session, pilot):
         await pilot.press("x")
         await pilot.pause()
         assert isinstance(app.screen, ConfirmScreen)
@@ -42,7 +48,7 @@ async def test_what_loses_the_quorum_is_asked_first(keys: list[str], asked: list
         assert app.focused.id == "cancel"
         await pilot.press(*keys)
         await painted(pilot)
-        assert isinstance(app.screen, LabScreen)
+        assert isinstance(app.screen, ModeScreen)
         assert session.asked == asked
 
 
@@ -64,7 +70,7 @@ async def test_a_wipe_wants_the_name_written_out() -> None:
 
 
 async def test_what_lies_below_a_dialog_goes_on() -> None:
-    async with dashboard(UiState(marked=("n1", "n2", "n3"))) as (app, session, pilot):
+    async with dashboard(ui_state(marked=("n1", "n2", "n3"))) as (app, session, pilot):
         await pilot.press("x")
         session.tell(e.FaultBegan(ZERO, 1, "isolate", "isolate n5", "isolate n5", ("n5",), 0, "you"))
         await painted(pilot)
@@ -85,14 +91,14 @@ async def test_help_and_inspector_open_scroll_and_close() -> None:
         assert "line 0 " not in text_of(app, "overlay")
         await pilot.press("right")
         await painted(pilot)
-        assert app.store.ui.cursor == "n2"
+        assert app.store.ui.of(LabState).cursor == "n2"
         await pilot.press("escape", "question_mark")
         await painted(pilot)
         assert isinstance(app.screen, HelpScreen)
         assert "Isolate" in text_of(app, "overlay")
         await pilot.press("question_mark")
         await painted(pilot)
-        assert isinstance(app.screen, LabScreen)
+        assert isinstance(app.screen, ModeScreen)
 
 
 async def test_help_search_finds_an_action_and_enter_runs_it() -> None:
@@ -109,7 +115,7 @@ async def test_help_search_finds_an_action_and_enter_runs_it() -> None:
         await pilot.press("enter")
         await painted(pilot)
         assert session.asked == ["crash n1"]
-        assert isinstance(app.screen, LabScreen)
+        assert isinstance(app.screen, ModeScreen)
 
 
 async def test_a_word_typed_right_after_the_question_mark_is_a_word_of_the_list_and_no_keys() -> None:
@@ -138,7 +144,7 @@ async def test_tab_switches_between_keys_and_the_legend_of_the_current_screen(si
 
 
 async def test_slash_starts_the_help_search_in_a_demo() -> None:
-    async with dashboard(UiState(screen="demo", demo=Demo(("stale-lock-holder",)), lab=False)) as (app, _, pilot):
+    async with dashboard(ui_state(DemoState(("stale-lock-holder",)), screen="demo", lab=False)) as (app, _, pilot):
         await pilot.press("question_mark", "slash", *"next")
         await painted(pilot)
         assert "search next" in text_of(app, "overlay")
@@ -154,7 +160,7 @@ async def test_help_keeps_the_selection_in_view_and_treats_letters_as_search_tex
         assert "No key matches “qyx”" in text_of(app, "overlay")
         await pilot.press("enter", "escape")
         await painted(pilot)
-        assert isinstance(app.screen, LabScreen)
+        assert isinstance(app.screen, ModeScreen)
         assert session.asked == []
 
 
@@ -201,5 +207,5 @@ async def test_whoever_looks_at_a_node_can_act_at_once(keys: str | list[str], as
         assert isinstance(app.screen, InspectorScreen)
         await pilot.press(*keys)
         await painted(pilot)
-        assert isinstance(app.screen, LabScreen)
+        assert isinstance(app.screen, ModeScreen)
         assert session.asked == asked

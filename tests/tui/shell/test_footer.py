@@ -8,12 +8,16 @@ from cluster.commands.verbs import VERBS
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
 from scenarios.catalog import entry
+from tests.tui.builders import MODES, ui_state
 from tests.tui.sample_raft_gossip import healthy
+from tui.modes.debugger.state import DebuggerState
+from tui.modes.incidents.panes.status import incident_status_rows
 from tui.modes.incidents.reducer import with_existing_run_choices
 from tui.modes.incidents.runs import card_of
 from tui.modes.incidents.view import IncidentView
-from tui.shell.footer import GROUPS, action_at, incident_status_rows, key_rows, prompt_rows, status_rows
-from tui.shell.keys import BY_ACTION
+from tui.modes.lab.panes.status import status_rows
+from tui.modes.lab.state import LabState
+from tui.shell.footer import action_at, key_rows, prompt_rows
 from tui.state import PreviewLine, Prompt, Row, StatusText, UiState, hints
 
 
@@ -26,18 +30,18 @@ def text(row: Row) -> str:
     "ui", [UiState(), UiState(observer=True), UiState(mode="REPLAY", observer=True)], ids=["live", "look", "tape"]
 )
 def test_the_row_of_keys_fits(width: int, ui: UiState) -> None:
-    (row,) = key_rows(ui, width)
+    (row,) = key_rows(MODES, ui, width)
     assert len(text(row).rstrip()) <= width
     assert "? Help" in text(row)
 
 
 def test_more_room_shows_more_keys() -> None:
-    shown = [len(text(key_rows(UiState(), width)[0]).rstrip()) for width in (60, 80, 120, 200)]
+    shown = [len(text(key_rows(MODES, UiState(), width)[0]).rstrip()) for width in (60, 80, 120, 200)]
     assert shown == sorted(set(shown))
 
 
 def test_disarmed_keys_are_grey_and_repairs_are_not() -> None:
-    (row,) = key_rows(UiState(armed=False), 200)
+    (row,) = key_rows(MODES, UiState(armed=False), 200)
     grey = "".join(part for part, style in row if style == "disabled")
     assert "Crash" in grey
     assert "Partition" in grey
@@ -45,21 +49,21 @@ def test_disarmed_keys_are_grey_and_repairs_are_not() -> None:
 
 
 def test_an_observer_sees_no_key_that_asks() -> None:
-    written = text(key_rows(UiState(observer=True), 200)[0])
+    written = text(key_rows(MODES, UiState(observer=True), 200)[0])
     assert "Crash" not in written
     assert "Zoom" in written
 
 
 @pytest.mark.parametrize(("debugged", "keys"), [("", "dvu"), ("living", "␣du"), ("recorded", "")])
 def test_in_the_debugger_stand_the_keys_that_can_do_something_with_this_run(debugged: str, keys: str) -> None:
-    written = text(key_rows(UiState(screen="time", lab=False, debugged=debugged), 80)[0])
+    written = text(key_rows(MODES, ui_state(DebuggerState(source=debugged), screen="time", lab=False), 80)[0])
     shown = {"␣": "space Resume", "d": "d Drop", "v": "v Compare", "u": "u Undo"}
     assert "".join(key for key, label in shown.items() if f" {label} " in written) == keys
 
 
 def test_the_key_of_toggles_is_there_only_where_one_can_be_turned() -> None:
-    assert "t Setting" in text(key_rows(UiState(screen="run"), 200)[0])
-    assert "t Setting" not in text(key_rows(UiState(screen="run", cold=True), 200)[0])
+    assert "t Setting" in text(key_rows(MODES, UiState(screen="run"), 200)[0])
+    assert "t Setting" not in text(key_rows(MODES, ui_state(screen="run", cold=True), 200)[0])
 
 
 @pytest.mark.parametrize(
@@ -73,7 +77,8 @@ def test_the_key_of_toggles_is_there_only_where_one_can_be_turned() -> None:
 def test_a_small_terminal_shows_what_t_would_set(turn: str, said: str) -> None:
     name, value = turn.split(" → ")
     shown = re.split(
-        "  +", text(key_rows(UiState(screen="run", toggle=name, turn=(turn, f"→ {value}", name)), 80)[0]).strip()
+        "  +",
+        text(key_rows(MODES, ui_state(screen="run", toggle=name, turn=(turn, f"→ {value}", name)), 80)[0]).strip(),
     )
     assert said in shown
     assert {"m Manual", "? Help", "q Quit"} <= set(shown)
@@ -84,42 +89,44 @@ def test_a_small_terminal_shows_what_t_would_set(turn: str, said: str) -> None:
     [
         (UiState(screen="incidents"), "enter Open|b Broken|c Fixed|v Both|m Manual|tab Pane|? Help|q Quit"),
         (UiState(screen="run"), "b Broken|c Fixed|v Both|m Manual|←→ Side|t Setting|z Zoom|? Help|q Quit"),
-        (UiState(screen="run", going=True), "s Stop|t Setting|g Pause|x Crash|r Restart|h Resume|: Cmd|? Help|q Quit"),
+        (ui_state(screen="run", going=True), "s Stop|t Setting|g Pause|x Crash|r Restart|h Resume|: Cmd|? Help|q Quit"),
     ],
     ids=["list", "over", "going"],
 )
 def test_on_a_small_terminal_the_keys_are_those_that_do_something_now(ui: UiState, keys: str) -> None:
-    assert [key.strip() for key in re.split("  +", text(key_rows(ui, 80)[0]).strip())] == keys.split("|")
+    assert [key.strip() for key in re.split("  +", text(key_rows(MODES, ui, 80)[0]).strip())] == keys.split("|")
 
 
 def test_a_click_on_a_key_finds_its_action() -> None:
     ui = UiState()
-    (row,) = key_rows(ui, 200)
+    (row,) = key_rows(MODES, ui, 200)
     written = text(row)
     for name in ("cut", "crash", "undo", "help"):
-        action = BY_ACTION[name]
-        assert action_at(ui, 200, written.index(f"{action.shown} {action.label}")) == name
-    assert action_at(ui, 200, 0) == ""
-    assert action_at(ui, 200, written.index("│")) == ""
+        action = MODES.by_name[name]
+        assert action_at(MODES, ui, 200, written.index(f"{action.shown} {action.label}")) == name
+    assert action_at(MODES, ui, 200, 0) == ""
+    assert action_at(MODES, ui, 200, written.index("│")) == ""
 
 
 def test_every_key_of_the_row_has_a_label() -> None:
-    assert [name for group in GROUPS for name, _ in group if not BY_ACTION[name].label] == []
+    footers = [mode.footer(UiState(screen=screen)) for mode in MODES.modes for screen in mode.screens]
+    names = {name for footer in footers for group in footer.groups for name in group}
+    assert [name for name in names if not MODES.by_name[name].label] == []
 
 
 def test_the_status_names_target_last_and_undo() -> None:
     view = healthy()
-    ui = UiState(cursor="n2", last=StatusText("crash n1"), undo=StatusText("crash n1 (the processes start again)"))
+    ui = ui_state(cursor="n2", last=StatusText("crash n1"), undo=StatusText("crash n1 (the processes start again)"))
     written = text(status_rows(view, ui, 120)[0])
     assert "target n2" in written
     assert "last crash n1" in written
     assert "undo crash n1" in written
-    assert "n4 n5 (2 marked)" in text(status_rows(view, UiState(marked=("n5", "n4")), 120)[0])
+    assert "n4 n5 (2 marked)" in text(status_rows(view, ui_state(marked=("n5", "n4")), 120)[0])
 
 
 @pytest.mark.parametrize("width", [20, 60, 80])
 def test_the_status_never_wraps(width: int) -> None:
-    ui = UiState(last=StatusText("x" * 100), undo=StatusText("y" * 100), filter="z" * 100)
+    ui = ui_state(last=StatusText("x" * 100), undo=StatusText("y" * 100), filter="z" * 100)
     assert len(text(status_rows(healthy(), ui, width)[0])) <= width
 
 
@@ -191,8 +198,8 @@ def test_what_was_just_over_stands_beside_the_target_as_much_of_it_as_fits() -> 
     ("slug", "offered"), [("stale-lock-holder", True), ("bloom-skips-urls", False), ("rate-limit-bypass", False)]
 )
 def test_by_hand_is_offered_only_where_something_would_strike(slug: str, offered: bool) -> None:
-    ui = with_existing_run_choices(UiState(screen="incidents", slug=slug), IncidentView(card=card_of(entry(slug))))
-    assert ("Manual" in "".join(text for text, _ in key_rows(ui, 120)[0])) is offered
+    ui = with_existing_run_choices(ui_state(screen="incidents", slug=slug), IncidentView(card=card_of(entry(slug))))
+    assert ("Manual" in "".join(text for text, _ in key_rows(MODES, ui, 120)[0])) is offered
 
 
 def test_all_commands_are_offered_in_whole_words() -> None:
@@ -216,13 +223,13 @@ def test_a_list_that_has_no_room_ends_with_a_whole_word() -> None:
     [("as it happened (broken)", "as it happened"), ("idempotency=on for the next broken run", "idempotency=on")],
 )
 def test_what_was_done_last_in_a_run_is_whole_at_every_width(last: str, short: str) -> None:
-    ui = UiState(screen="run", process="refund-worker", toggle="idempotency", last=StatusText(last, short))
+    ui = ui_state(screen="run", process="refund-worker", toggle="idempotency", last=StatusText(last, short))
     told = [text(incident_status_rows(IncidentView(), ui, width)[0]) for width in (80, 120)]
     assert [row.partition("last ")[2] for row in told] == [short, last]
 
 
 def test_beside_a_long_setting_what_was_done_last_is_whole_and_the_key_t_names_the_setting() -> None:
-    ui = UiState(
+    ui = ui_state(
         screen="run",
         process="auditor-1",
         toggle="inconsistency_metric",
@@ -243,9 +250,9 @@ def test_in_little_room_a_warning_is_whole_and_the_usage_makes_room() -> None:
 
 
 def test_what_undo_would_end_is_told_without_its_effect_where_both_do_not_fit() -> None:
-    ui = UiState(
+    ui = ui_state(
         last=StatusText("cut n1,n2 | rest"),
         undo=StatusText("cut n1,n2 | n3,n4,n5 (the links carry messages again)", "cut n1,n2 | n3,n4,n5"),
     )
     told = [text(status_rows(healthy(), ui, width)[0]).partition("undo ")[2] for width in (80, 120)]
-    assert told == ["cut n1,n2 | n3,n4,n5", ui.undo.text]
+    assert told == ["cut n1,n2 | n3,n4,n5", ui.of(LabState).undo.text]

@@ -6,27 +6,28 @@ from itertools import groupby
 
 import pytest
 
+from tests.tui.builders import MODES, ui_state
 from tests.tui.modes.lab.test_controller import Bench
-from tui.shell.help_entries import TOPICS, help_entries
+from tui.modes.debugger.state import DebuggerState
+from tui.shell.help_entries import help_entries
 from tui.shell.help_layout import KEY_CELLS, LABEL_CELLS
-from tui.shell.keys import ACTIONS, offered
 from tui.state import UiState
 
 REPLAY = UiState(mode="REPLAY", observer=True)
 
 
 def actions(ui: UiState, query: str = "") -> list[str]:
-    return [entry.action for entry in help_entries(ui, query)]
+    return [entry.action for entry in help_entries(MODES, ui, query)]
 
 
 def test_lab_lists_every_key_once_starting_with_partition() -> None:
-    assert sorted(actions(UiState())) == sorted(action.name for action in offered(UiState()))
+    assert sorted(actions(UiState())) == sorted(action.name for action in MODES.offered(UiState()))
     assert actions(UiState())[0] == "cut"
 
 
 @pytest.mark.parametrize("query", ["", "node", "the"])
 def test_entries_of_a_topic_are_adjacent(query: str) -> None:
-    topics = [topic for topic, _ in groupby(entry.topic for entry in help_entries(UiState(), query))]
+    topics = [topic for topic, _ in groupby(entry.topic for entry in help_entries(MODES, UiState(), query))]
     assert len(topics) == len(set(topics)) > 1
 
 
@@ -39,13 +40,13 @@ def test_entries_of_a_topic_are_adjacent(query: str) -> None:
         (UiState(screen="demo"), "stage", "cut"),
         (UiState(screen="desk"), "drill", "cut"),
         (UiState(observer=True), "screens", "crash"),
-        (UiState(screen="time", debugged="living"), "debugger", "compare-futures"),
-        (UiState(screen="time", debugged="recorded"), "debugger", "go-on"),
-        (UiState(screen="time", debugged="lab"), "debugger", "drop-message"),
+        (ui_state(DebuggerState(source="living"), screen="time"), "debugger", "compare-futures"),
+        (ui_state(DebuggerState(source="recorded"), screen="time"), "debugger", "go-on"),
+        (ui_state(DebuggerState(source="lab"), screen="time"), "debugger", "drop-message"),
     ],
 )
 def test_keys_of_the_current_screen_come_first(ui: UiState, first_group: str, absent: str) -> None:
-    assert help_entries(ui)[0].topic == TOPICS[first_group]
+    assert help_entries(MODES, ui)[0].topic == MODES.topics[first_group]
     assert absent not in actions(ui)
 
 
@@ -82,19 +83,19 @@ def test_search_finds_only_what_is_available() -> None:
 
 
 def test_disarmed_keyboard_marks_fault_keys_as_not_allowed() -> None:
-    allowed = {entry.action: entry.allowed for entry in help_entries(UiState(armed=False))}
+    allowed = {entry.action: entry.allowed for entry in help_entries(MODES, UiState(armed=False))}
     assert (allowed["crash"], allowed["undo"], allowed["raft"]) == (False, True, True)
 
 
 def test_destructive_actions_carry_a_warning() -> None:
-    texts = {entry.action: entry.text for entry in help_entries(UiState())}
+    texts = {entry.action: entry.text for entry in help_entries(MODES, UiState())}
     assert texts["reset"].endswith("This can lose data.")
     assert texts["crash"].endswith("In-memory state is lost.")
 
 
 def test_every_action_has_a_topic_a_description_and_a_label_that_fits() -> None:
-    for action in ACTIONS:
-        assert action.group in TOPICS, action.name
+    for action in MODES.actions:
+        assert action.group in MODES.topics, action.name
         assert action.help, action.name
         assert 0 < len(action.label) < LABEL_CELLS, action.name
         assert len(action.shown) < KEY_CELLS, action.name

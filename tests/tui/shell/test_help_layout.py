@@ -7,24 +7,34 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from tests.tui.builders import MODES
 from tests.tui.reading import line_with, lines, whole
 from tui.modes.lab.panes.faults.fault_list import KINDS
 from tui.modes.lab.panes.gossip.wave import CELLS
 from tui.shell import help_layout as help_pane
 from tui.shell.help_entries import help_entries
-from tui.state import PLACES, SCREENS, Row, UiState
+from tui.state import Row, UiState
 from tui.widgets.drawing.node_glyphs import SHAPES
+from tui.widgets.legend import Legend
 from tui.widgets.themes import THEMES, ThemeStyles
 
 GOLDEN = Path(__file__).parents[1] / "golden"
-ALL_SCREENS = sorted({*SCREENS.values(), *PLACES})
+ALL_SCREENS = sorted(screen for mode in MODES.modes for screen in mode.screens)
 # Frames, punctuation, arrows in text, and bar charts.
 SELF_EXPLANATORY = set("╭╮╰╯─│╷┄╱·…–—“”×±≥≤µ←→↑↓⇧◀▁▂▃▄▅▆▇█▀▔▏▎▍▌▋▊▉")
 
 
+def legend_of(ui: UiState) -> Legend:
+    return MODES.current(ui).help(ui).legend
+
+
+def legend_rows(ui: UiState, query: str, width: int) -> list[Row]:
+    return help_pane.legend_rows(legend_of(ui), ui, query, width)
+
+
 def page(ui: UiState, width: int, query: str = "") -> list[Row]:
-    rows, _ = help_pane.key_rows(help_entries(ui, query), 0, ui, query, width)
-    return help_pane.with_legend(rows, ui, query, width, range(400))
+    rows, _ = help_pane.key_rows(help_entries(MODES, ui, query), 0, legend_of(ui), ui, query, width)
+    return help_pane.with_legend(rows, legend_of(ui), ui, query, width, range(400))
 
 
 @pytest.mark.parametrize("ascii", [False, True], ids=["unicode", "ascii"])
@@ -32,7 +42,7 @@ def page(ui: UiState, width: int, query: str = "") -> list[Row]:
 @pytest.mark.parametrize("screen", ALL_SCREENS)
 def test_help_fits_without_truncation(screen: str, width: int, ascii: bool) -> None:
     ui, sheet = UiState(screen=screen, ascii=ascii), ThemeStyles(THEMES[0])
-    rows = [*page(ui, width), *help_pane.legend_rows(ui, "", width)]
+    rows = [*page(ui, width), *legend_rows(ui, "", width)]
     for line in lines(rows):
         assert len(line) <= width
         assert not line.endswith("…")
@@ -43,7 +53,7 @@ def test_help_fits_without_truncation(screen: str, width: int, ascii: bool) -> N
 
 def test_every_key_is_listed_with_its_full_description_under_its_topic() -> None:
     text = " ".join(whole(page(UiState(), 72)).replace("▸", "").split())
-    for entry in help_entries(UiState()):
+    for entry in help_entries(MODES, UiState()):
         assert text.index(entry.topic.upper()) < text.index(f"{entry.keys} {entry.label} {entry.text}")
 
 
@@ -52,9 +62,7 @@ def test_every_key_is_listed_with_its_full_description_under_its_topic() -> None
 )
 def test_legend_has_every_glyph_of_the_pane_tables(screen: str, table: dict[str, tuple[str, str, str]]) -> None:
     for ascii in (False, True):
-        symbols = {
-            line.split()[0] for line in lines(help_pane.legend_rows(UiState(screen=screen, ascii=ascii), "", 72))
-        }
+        symbols = {line.split()[0] for line in lines(legend_rows(UiState(screen=screen, ascii=ascii), "", 72))}
         assert {glyphs[ascii] for glyphs in table.values()} <= symbols
 
 
@@ -70,18 +78,16 @@ def test_legend_explains_every_symbol_on_the_golden_screens(scenes: str, ui: UiS
     files = [file for file in GOLDEN.glob(f"{scenes}.txt") if "help" not in file.name]
     assert files
     shown = {character for file in files for character in file.read_text(encoding="utf-8") if not character.isascii()}
-    explained = {
-        character for symbols in help_pane.legend(ui).values() for symbol in symbols for character in symbol.glyph
-    }
+    explained = {character for symbols in legend_of(ui).values() for symbol in symbols for character in symbol.glyph}
     assert shown - explained - SELF_EXPLANATORY == set()
 
 
 def test_legend_belongs_to_the_current_screen() -> None:
     raft, run = UiState(screen="raft"), UiState(screen="run")
-    assert line_with(help_pane.legend_rows(raft, "", 72), "commit index").startswith("┃")
-    assert line_with(help_pane.legend_rows(run, "", 72), "ledger").startswith("┃")
-    assert line_with(help_pane.legend_rows(replace(run, ascii=True), "", 72), "ledger").startswith("|")
-    assert "commit index" not in whole(help_pane.legend_rows(run, "", 72))
+    assert line_with(legend_rows(raft, "", 72), "commit index").startswith("┃")
+    assert line_with(legend_rows(run, "", 72), "ledger").startswith("┃")
+    assert line_with(legend_rows(replace(run, ascii=True), "", 72), "ledger").startswith("|")
+    assert "commit index" not in whole(legend_rows(run, "", 72))
 
 
 def test_wide_help_shows_the_legend_beside_the_keys() -> None:

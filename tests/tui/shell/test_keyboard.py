@@ -2,23 +2,21 @@
 
 from __future__ import annotations
 
+from tests.tui.builders import SCREENS
 from tests.tui.modes.lab.test_controller import Bench
-from tui.state import SCREENS
 
 
-def test_each_digit_opens_its_screen() -> None:
+def test_digit_opens_its_lab_screen() -> None:
     bench = Bench(screen="raft")
-    seen = {}
-    for digit in SCREENS:
+    for digit in "1236":
         bench.press(digit)
-        seen[digit] = bench.store.ui.screen
-    assert seen == {
-        **SCREENS,
-        "4": "gossip",
-        "5": "gossip",
-    }  # the app opens the timeline, and this bench has no incidents
-    assert bench.dashboard.opened == ["timeline"]
-    assert bench.dashboard.said == ["incidents are not available in this session"]
+        assert bench.store.ui.screen == SCREENS[digit]
+
+
+def test_timeline_digit_reports_a_session_without_messages() -> None:
+    bench = Bench(screen="raft")
+    assert bench.press("4").said == ["no timeline: this session has no messages"]
+    assert bench.store.ui.screen == "raft"
 
 
 def test_a_key_that_means_nothing_says_so_to_its_caller() -> None:

@@ -11,10 +11,12 @@ from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold
 from cluster.telemetry.view import ClusterView
 from tests.tui import sample_views as views
+from tests.tui.builders import MODES
 from tests.tui.fake_session import FakeSession
 from tests.tui.running_app import painted
 from tests.tui.sample_raft_gossip import fifty
 from tui.app import DashboardOptions, FaultlineApp
+from tui.modes.incidents.mode import IncidentsMode
 from tui.shell.config import merged_config
 from tui.shell.motion import Motion, ReducedMotion
 from tui.state import UiState
@@ -23,7 +25,7 @@ from tui.state import UiState
 def changes(pane: str, frames_per_s: int, kind: type[Motion] = ReducedMotion, view: ClusterView | None = None) -> int:
     """How often a pane changes in ten seconds in which every frame has news."""
     now_s, view, seen = 0.0, view or views.healthy(), list[ClusterView]()
-    reduced = kind(lambda: now_s)
+    reduced = kind(lambda: now_s, MODES)
     for frame in range(10 * frames_per_s):
         now_s, view = frame / frames_per_s, replace(view, now_us=view.now_us + 1)
         shown = reduced.shown(pane, view)
@@ -46,7 +48,7 @@ def test_pairs_of_many_nodes_change_as_often_as_those_report() -> None:
 
 
 def test_what_happened_among_many_nodes_is_shown_at_once() -> None:
-    motion, view = Motion(lambda: 0.0), fifty()
+    motion, view = Motion(lambda: 0.0, MODES), fifty()
     assert motion.shown("phi", view) is view
     told = fold(view, e.Verdict("n1", view.now_us, "n2", True, 80, "phi", 900_000))
     assert motion.shown("phi", told) is told
@@ -56,7 +58,7 @@ def test_what_happened_among_many_nodes_is_shown_at_once() -> None:
 
 
 def test_a_world_that_stands_is_shown_at_once() -> None:
-    reduced = ReducedMotion(lambda: 0.0)
+    reduced = ReducedMotion(lambda: 0.0, MODES)
     moving = views.healthy()
     assert reduced.shown("ribbon", moving) is moving
     still = replace(moving, frozen=True)
@@ -66,7 +68,9 @@ def test_a_world_that_stands_is_shown_at_once() -> None:
 async def test_what_was_held_back_is_there_in_the_end(tmp_path: Path) -> None:
     session = FakeSession()
     config = merged_config({}, {"FAULTLINE_MOTION": "reduced"}, None, None)
-    app = FaultlineApp(session, views.healthy(), UiState(), staging=DashboardOptions(tmp_path, config=config))
+    app = FaultlineApp(
+        session, views.healthy(), UiState(), staging=DashboardOptions([IncidentsMode(tmp_path)], config=config)
+    )
     async with app.run_test(size=(120, 36)) as pilot:
         await painted(pilot)
         for number in range(1, 6):

@@ -5,25 +5,31 @@ from __future__ import annotations
 import pytest
 
 from cluster.telemetry.view import EMPTY
+from tests.tui.builders import SCREENS, ui_state
 from tests.tui.fake_session import FakePlayback, FakeSession
 from tests.tui.golden.kept_runs import incidents_at
 from tests.tui.running_app import dashboard, painted
 from tests.tui.sample_raft_gossip import healthy, lab, up
 from tui.app import FaultlineApp
-from tui.state import SCREENS, UiState
+from tui.modes.incidents.mode import IncidentsMode
+from tui.modes.incidents.state import IncidentState
+from tui.modes.incidents.view import IncidentView
+from tui.modes.lab.mode import LabMode
+from tui.state import UiState
 
 
 @pytest.mark.parametrize("screen", [*SCREENS.values(), "run"])
 async def test_painting_changes_nothing(screen: str) -> None:
     app = FaultlineApp(FakeSession(), healthy(), UiState(screen=screen))
-    app.incident_runs.know(incidents_at(1.6))
-    before = (app.store.ui, app.store.view, app.store.incidents)
+    app.context.controller(IncidentsMode).runs.know(incidents_at(1.6))
+    before = (app.store.ui, app.store.view, app.store.get(IncidentView))
     async with app.run_test(size=(120, 36)) as pilot:
         for _ in range(3):  # the first frame brings the screen up, the next ones fill it
             await pilot.pause()
             app.paint()
         assert all(
-            now is was for now, was in zip((app.store.ui, app.store.view, app.store.incidents), before, strict=True)
+            now is was
+            for now, was in zip((app.store.ui, app.store.view, app.store.get(IncidentView)), before, strict=True)
         )
 
 
@@ -36,15 +42,19 @@ async def test_a_frame_does_not_stop_a_recording_at_its_end_but_its_keys_do() ->
         playback.resume()
         app.paint()
         assert playback.playing
-        assert app.keyboard.playback is not None
-        app.keyboard.playback.rest_at_end()
+        assert app.context.controller(LabMode).playback is not None
+        app.context.controller(LabMode).playback.rest_at_end()
         assert not playback.playing
 
 
 def test_what_is_chosen_exists_before_anything_is_painted() -> None:
-    app = FaultlineApp(FakeSession(), EMPTY, UiState(screen="run", pane=2, process="n1"))
-    app.incident_runs.know(incidents_at(1.6))
-    assert (app.store.ui.side, app.store.ui.process, app.store.ui.going) == ("canonical", "w1", True)
+    app = FaultlineApp(FakeSession(), EMPTY, ui_state(screen="run", pane=2, process="n1"))
+    app.context.controller(IncidentsMode).runs.know(incidents_at(1.6))
+    assert (
+        app.store.ui.of(IncidentState).side,
+        app.store.ui.of(IncidentState).process,
+        app.store.ui.of(IncidentState).going,
+    ) == ("canonical", "w1", True)
 
 
 async def test_whoever_leaves_gets_no_screen_again() -> None:

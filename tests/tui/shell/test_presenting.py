@@ -6,9 +6,9 @@ import pytest
 from textual.widgets._toast import Toast
 
 from tests.tui import sample_views as views
+from tests.tui.builders import MODES
 from tests.tui.running_app import dashboard, painted, text_of
 from tui.app import FaultlineApp
-from tui.shell.painter import selector
 from tui.widgets.rows import RowPane
 
 
@@ -17,7 +17,7 @@ def shown(app: FaultlineApp) -> str:
 
 
 async def test_one_pane_the_sentence_in_a_frame_and_the_keys_with_their_words() -> None:
-    real = {name: selector(name) for name in ("narrator", "nodes")}
+    real = {name: MODES.load_selector(name) for name in ("narrator", "nodes")}
     async with dashboard(view=views.healthy(), selectors=real) as (app, session, pilot):
         at_work = shown(app)
         await pilot.press("B")

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
 from tests.tui import sample_views as views
+from tests.tui.builders import MODES, ui_state
 from tests.tui.stand_ins import PANES
 from tui.shell.painter import Painter
 from tui.shell.privacy import public_text
@@ -29,7 +30,9 @@ VIEW = fold_all(
 
 
 def shown(ui: UiState) -> str:
-    painter = Painter()
+    painter = Painter(
+        MODES,
+    )
     rows = [row for pane in (*PANES, "title", "inspector") for row in painter.rows(pane, VIEW, ui, 200, 60)]
     assert painter.complaints == {}
     return "\n".join("".join(text for text, _ in row) for row in rows)
@@ -37,7 +40,7 @@ def shown(ui: UiState) -> str:
 
 def test_no_user_process_or_seed_is_shown_to_a_room() -> None:
     private = (USER[:10], str(PID), f"seed {VIEW.lab.seed}" if VIEW.lab else "")
-    at_work, to_a_room = shown(UiState()), shown(UiState(presenting=True))
+    at_work, to_a_room = shown(ui_state()), shown(ui_state(presenting=True))
     assert [word for word in private if word not in at_work] == [], "they are there to be left out"
     assert [word for word in private if word in to_a_room] == []
     assert "pause n2" in to_a_room

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.tui.modes.lab.test_controller import Bench
-from tui.shell.action import MENUS
+from tui.modes.lab.keys import MENUS
 
 
 def test_tab_completes_the_only_offer_and_shares_what_several_share() -> None:

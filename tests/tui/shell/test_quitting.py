@@ -1,5 +1,7 @@
 """Leaving: nothing is lost without a question, and the same key once more always leaves."""
 
+from __future__ import annotations
+
 import pytest
 from msgspec.structs import replace
 from textual.widgets import Button, Static
@@ -10,8 +12,9 @@ from tests.tui.incident_views import seedless, view_of
 from tests.tui.running_app import dashboard, painted, toasts
 from tests.tui.sample_raft_gossip import ZERO, healthy, lab, up
 from tui.app import FaultlineApp
+from tui.modes.incidents.mode import IncidentsMode
 from tui.shell.quit_dialog import LeaveScreen
-from tui.shell.screen import LabScreen
+from tui.shell.screen import ModeScreen
 from tui.state import UiState
 
 
@@ -39,7 +42,7 @@ async def test_escape_stays() -> None:
     async with dashboard() as (app, session, pilot):
         await pilot.press("q", "escape")
         await painted(pilot)
-        assert isinstance(app.screen, LabScreen)
+        assert isinstance(app.screen, ModeScreen)
         assert (app._exit, session.asked) == (False, [])
 
 
@@ -98,12 +101,14 @@ async def test_a_recording_is_left_at_once() -> None:
 async def test_w_waits_for_the_verdict_of_the_run() -> None:
     async with dashboard(UiState(lab=False), view=healthy()) as (app, _, pilot):
         going = view_of("seed-bootstrap", seedless())
-        app.store.learn(going)
+        app.context.controller(IncidentsMode).publish(going)
         await pilot.press("q")
         await painted(pilot)
         assert "The broken run of seed-bootstrap will stop without a verdict." in question(app)
         await pilot.press("escape")
-        app.store.learn(replace(going, expected_s={"broken": going.runs["broken"].worked_s + 6}))
+        app.context.controller(IncidentsMode).publish(
+            replace(going, expected_s={"broken": going.runs["broken"].worked_s + 6})
+        )
         await pilot.press("q")
         await painted(pilot)
         assert "The broken run of seed-bootstrap will stop without a verdict (6 s remaining)." in question(app)
@@ -112,7 +117,7 @@ async def test_w_waits_for_the_verdict_of_the_run() -> None:
         await painted(pilot)
         assert not app._exit
         assert "waiting for the verdict" in toasts(app)[0]
-        app.store.learn(replace(going, going=()))
+        app.context.controller(IncidentsMode).publish(replace(going, going=()))
         assert app._exit
 
 

@@ -2,6 +2,10 @@ from __future__ import annotations
 
 import pytest
 
+from tests.tui.builders import ui_state
+from tests.tui.modes.lab.test_controller import Bench
+from tui.modes.lab.reducer import LAYOUTS, ORDERS, CursorMoved, LineChosen, NodeMarked, OptionCycled
+from tui.modes.lab.state import LabState
 from tui.shell import reducer as r
 from tui.state import HISTORY_MAX, Prompt, UiState
 
@@ -14,17 +18,17 @@ AMONG = ("n3", "n1", "n2")
     ids=["down", "up", "at the end", "at the top", "from nowhere"],
 )
 def test_the_cursor_walks_along_the_rows_of_the_screen(start: str, by: int, end: str) -> None:
-    assert r.reduce(UiState(cursor=start), r.CursorMoved(by, AMONG)).cursor == end
+    assert r.reduce(ui_state(cursor=start), CursorMoved(by, AMONG)).of(LabState).cursor == end
 
 
 def test_the_cursor_stays_where_there_are_no_rows() -> None:
-    assert r.reduce(UiState(cursor="n1"), r.CursorMoved(1, ())).cursor == "n1"
+    assert r.reduce(ui_state(cursor="n1"), CursorMoved(1, ())).of(LabState).cursor == "n1"
 
 
 def test_a_mark_is_set_and_taken_away() -> None:
-    ui = r.reduce(UiState(cursor="n2"), r.NodeMarked())
-    assert ui.marked == ("n2",)
-    assert r.reduce(ui, r.NodeMarked()).marked == ()
+    ui = r.reduce(ui_state(cursor="n2"), NodeMarked())
+    assert ui.of(LabState).marked == ("n2",)
+    assert r.reduce(ui, NodeMarked()).of(LabState).marked == ()
 
 
 def test_another_screen_begins_at_its_first_pane_and_newest_line() -> None:
@@ -45,10 +49,16 @@ def test_panes_go_round_both_ways() -> None:
 
 
 def test_every_switch_comes_back() -> None:
-    for what, times in (("zoom", 2), ("armed", 2), ("order", len(r.ORDERS)), ("layout", len(r.LAYOUTS))):
+    switches = (
+        (r.SwitchTurned("zoom"), 2),
+        (r.SwitchTurned("armed"), 2),
+        (OptionCycled("order"), len(ORDERS)),
+        (OptionCycled("layout"), len(LAYOUTS)),
+    )
+    for switch, times in switches:
         ui = UiState()
         for _ in range(times):
-            before, ui = ui, r.reduce(ui, r.SwitchTurned(what))
+            before, ui = ui, r.reduce(ui, switch)
             assert ui != before
         assert ui == UiState()
 
@@ -61,9 +71,9 @@ def test_what_is_scrolled_goes_back_and_to_its_end_again() -> None:
 
 
 def test_a_chosen_line_stays_until_the_newest_is_followed_again() -> None:
-    ui = r.reduce(UiState(), r.LineChosen((5, 0)))
-    assert (ui.line, ui.follow) == ((5, 0), False)
-    for back in (r.LineChosen(None), r.Scrolled(end=True), r.EscapePressed()):
+    ui = r.reduce(UiState(), LineChosen((5, 0)))
+    assert (ui.of(LabState).line, ui.follow) == ((5, 0), False)
+    for back in (LineChosen(None), r.Scrolled(end=True), r.EscapePressed()):
         assert r.reduce(ui, back).follow
 
 
@@ -84,11 +94,12 @@ def test_lines_given_are_remembered_once_and_not_for_ever() -> None:
 
 
 def test_escape_takes_one_thing_at_a_time() -> None:
-    ui = UiState(prompt=Prompt(":", ":"), zoom=True, filter="n1", marked=("n1",), scroll=5, follow=False)
+    bench = Bench(prompt=Prompt(":", ":"), zoom=True, filter="n1", marked=("n1",), scroll=5, follow=False)
     seen = []
-    while ui != (after := r.reduce(ui, r.EscapePressed())):
-        seen.append((after.prompt is None, after.zoom, after.filter, after.marked, after.scroll))
-        ui = after
+    for _ in range(5):
+        bench.press("escape")
+        ui = bench.store.ui
+        seen.append((ui.prompt is None, ui.zoom, ui.filter, ui.of(LabState).marked, ui.scroll))
     assert seen == [
         (True, True, "n1", ("n1",), 5),
         (True, False, "n1", ("n1",), 5),

@@ -3,14 +3,15 @@ from __future__ import annotations
 from cluster.telemetry import events as e
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.roster import roster_of
+from tests.tui.builders import running_context, ui_state
 from tests.tui.sample_raft_gossip import ZERO, cut, healthy, lab, mock_up
-from tui.shell import reducer as r
-from tui.shell.store import UNANSWERED_COMMANDS_MAX, Store, undo_text
-from tui.state import UiState
+from tui.modes.lab.reducer import CursorMoved, undo_text
+from tui.modes.lab.state import LabState
+from tui.shell.store import UNANSWERED_COMMANDS_MAX, Store
 
 
 def store(**ui: object) -> Store:
-    return Store(healthy(), UiState(**ui), seat="me")  # type: ignore[arg-type]
+    return running_context(healthy(), ui_state(**ui), seat="me").store
 
 
 def fault(number: int, by: str, text: str = "isolate n1", kind: str = "isolate") -> e.FaultBegan:
@@ -21,7 +22,7 @@ def test_whoever_listens_hears_each_change_once() -> None:
     known = store()
     heard: list[int] = []
     known.listen(lambda: heard.append(1))
-    known.act(r.CursorMoved(1, ("n1", "n2")))
+    known.act(CursorMoved(1, ("n1", "n2")))
     known.feed((e.Heartbeat(ZERO, 0), e.Heartbeat(ZERO + 1, 0)))
     assert len(heard) == 2
 
@@ -30,7 +31,7 @@ def test_what_changes_nothing_tells_nobody() -> None:
     known = store()
     heard: list[int] = []
     known.listen(lambda: heard.append(1))
-    known.act(r.CursorMoved(1, ()))
+    known.act(CursorMoved(1, ()))
     known.note(paused=False)
     assert heard == []
 
@@ -79,10 +80,10 @@ def test_commands_that_are_never_answered_do_not_pile_up() -> None:
 def test_undo_names_the_newest_fault_of_this_seat() -> None:
     known = store()
     known.feed((fault(1, "me"), fault(2, "me", "pause n1 for 3s", "pause"), fault(3, "you", "crash n1", "crash")))
-    assert known.ui.undo.text.startswith("pause n1 for 3s (")
-    assert known.ui.undo.short == "pause n1 for 3s"
+    assert known.ui.of(LabState).undo.text.startswith("pause n1 for 3s (")
+    assert known.ui.of(LabState).undo.short == "pause n1 for 3s"
     known.feed((e.FaultEnded(ZERO, 2, "expired", ""), e.FaultEnded(ZERO, 1, "healed", "")))
-    assert known.ui.undo.text == ""
+    assert known.ui.of(LabState).undo.text == ""
 
 
 def test_undo_says_what_it_cannot_bring_back() -> None:
@@ -92,10 +93,10 @@ def test_undo_says_what_it_cannot_bring_back() -> None:
 
 
 def test_cursor_and_marks_are_on_nodes_that_exist() -> None:
-    known = Store(healthy(9), UiState(cursor="n9", marked=("n2", "n9")), seat="me")
+    known = running_context(healthy(9), ui_state(cursor="n9", marked=("n2", "n9")), seat="me").store
     known.feed((lab(5, 5),))
-    assert known.ui.cursor == "n1"
-    assert known.ui.marked == ("n2",)
+    assert known.ui.of(LabState).cursor == "n1"
+    assert known.ui.of(LabState).marked == ("n2",)
 
 
 def test_the_roster_is_the_truth_about_processes() -> None:
@@ -119,7 +120,7 @@ def test_a_cut_puts_a_fault_of_someone_else_on_the_screen_but_not_into_undo() ->
     known = store()
     known.feed(tuple(cut(ZERO, 1, ("n1", "n2"), ("n3", "n4", "n5"))))
     assert 1 in known.view.faults
-    assert known.ui.undo.text == ""
+    assert known.ui.of(LabState).undo.text == ""
 
 
 def test_the_sign_of_a_recording_goes_out_with_it() -> None:
@@ -132,6 +133,6 @@ def test_the_sign_of_a_recording_goes_out_with_it() -> None:
             ),
         )
     )
-    assert known.ui.recording
+    assert known.ui.of(LabState).recording
     known.feed((e.CommandDone(ZERO, e.RECORDER, 0, "record", False, "disk full", CommandOutcome.RECORDING_STOPPED),))
-    assert not known.ui.recording
+    assert not known.ui.of(LabState).recording

@@ -10,6 +10,7 @@ from tests.tui.fake_session import FakeSession
 from tests.tui.running_app import painted
 from tests.tui.sample_raft_gossip import healthy
 from tui.app import DashboardOptions, FaultlineApp
+from tui.modes.incidents.mode import IncidentsMode
 from tui.shell.config import merged_config
 from tui.shell.theme_picker import ThemesScreen
 from tui.state import UiState
@@ -22,7 +23,7 @@ async def test_it_fits_the_ground_until_a_theme_is_chosen(tmp_path: Path) -> Non
         healthy(),
         UiState(),
         theme=config.of("theme"),
-        staging=DashboardOptions(tmp_path, config=config, kept=tmp_path),
+        staging=DashboardOptions([IncidentsMode(tmp_path)], config=config, kept=tmp_path),
     )
     async with app.run_test(size=(120, 36)) as pilot:
         await painted(pilot)

@@ -6,13 +6,13 @@ import pytest
 from textual.strip import Strip
 
 from tests.tui import sample_views as views
+from tests.tui.builders import MODES
 from tests.tui.running_app import dashboard, painted
 from tui.app import FaultlineApp
-from tui.shell.painter import selector
 from tui.terminal.changed_lines import ChangedLines
 from tui.widgets.rows import RowPane
 
-REAL = {name: selector(name) for name in ("nodes", "events", "narrator", "title", "pulse")}
+REAL = {name: MODES.load_selector(name) for name in ("nodes", "events", "narrator", "title", "pulse")}
 
 
 def picture(app: FaultlineApp) -> list[Strip]:

@@ -55,7 +55,7 @@ async def test_a_signal_waits_for_whoever_writes(signum: signal.Signals, monkeyp
         answered.set()
 
     monkeypatch.setattr(TerminalOutputDriver, f"_{signum.name.lower()}_application", answer)
-    TerminalOutputDriver(SimpleNamespace(ground=None, exit=None, titled=False, store=None))
+    TerminalOutputDriver(SimpleNamespace(ground=None, exit=None, create_terminal_title=lambda write: None, store=None))
     writes = True
     os.kill(os.getpid(), signum)
     writes = False

@@ -6,37 +6,44 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.watch.run_view import AskedFault
+from tests.tui.builders import running_context, ui_state
+from tests.tui.drill_views import StandingDrill
 from tests.tui.golden.kept_runs import incidents_at
 from tests.tui.sample_raft_gossip import healthy
-from tui.shell.store import Store
-from tui.state import StatusText, UiState
-from tui.terminal.title import GIVE_BACK, KEEP, TerminalTitle, title_of
+from tui.modes.drill.mode import DrillMode
+from tui.modes.drill.view import NO_DRILL
+from tui.shell.controller import Context
+from tui.state import StatusText
+from tui.terminal.title import GIVE_BACK, KEEP, TerminalTitle
 
 GOING = replace(incidents_at(1.6), going=("broken",))
 ASKS = replace(GOING, runs={"broken": replace(GOING.runs["broken"], asks=(AskedFault("pause", "w1"),))})
-RUN = UiState(screen="run", slug="stale-lock-holder")
+RUN = ui_state(screen="run", slug="stale-lock-holder")
 
 
 @pytest.mark.parametrize(
-    ("store", "said"),
+    ("context", "said"),
     [
-        (Store(healthy(), UiState()), "faultline: leader n3"),
-        (Store(replace(healthy(), frozen=True), UiState()), "faultline: frozen"),
-        (Store(healthy(), UiState(presenting=True)), "faultline"),
-        (Store(healthy(), UiState(screen="desk")), "faultline drill"),
-        (Store(healthy(), UiState(), incidents=GOING), "faultline: 02 running"),
-        (Store(healthy(), UiState(), incidents=ASKS), "faultline: 02 waiting for input"),
-        (Store(healthy(), RUN, incidents=incidents_at()), "faultline: 02 FAIL 10, PASS"),
+        (running_context(healthy(), ui_state()), "faultline: leader n3"),
+        (running_context(replace(healthy(), frozen=True), ui_state()), "faultline: frozen"),
+        (running_context(healthy(), ui_state(presenting=True)), "faultline"),
+        (running_context(healthy(), ui_state(screen="desk"), DrillMode(StandingDrill(NO_DRILL))), "faultline drill"),
+        (running_context(healthy(), ui_state(), incidents=GOING), "faultline: 02 running"),
+        (running_context(healthy(), ui_state(), incidents=ASKS), "faultline: 02 waiting for input"),
+        (running_context(healthy(), RUN, incidents=incidents_at()), "faultline: 02 FAIL 10, PASS"),
     ],
     ids=["lab", "frozen", "room", "drill", "runs", "asks", "judged"],
 )
-def test_it_says_what_one_would_look_for(store: Store, said: str) -> None:
-    assert title_of(store) == said
+def test_it_says_what_one_would_look_for(context: Context, said: str) -> None:
+    assert context.terminal_title() == said
 
 
 def test_it_is_written_when_it_changes_and_given_back() -> None:
-    store, written = Store(healthy(), UiState()), list[str]()
-    title = TerminalTitle(store, written.append)
+    context = running_context(healthy(), ui_state())
+    store = context.store
+    written: list[str] = []
+    title = TerminalTitle(context.terminal_title, written.append)
+    store.listen(title.refresh)
     store.note(last=StatusText("crash n2"))
     assert written == [], "the terminal is not ours yet"
     title.take()

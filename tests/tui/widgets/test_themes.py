@@ -10,9 +10,10 @@ from textual.theme import BUILTIN_THEMES, Theme
 
 from cluster.telemetry.view import ClusterView
 from tests.tui import sample_raft_gossip as sample
+from tests.tui.builders import MODES, ui_state
 from tests.tui.stand_ins import PANES
-from tui.shell.footer import key_rows, prompt_rows, status_rows
-from tui.shell.painter import selector
+from tui.modes.lab.panes.status import status_rows
+from tui.shell.footer import key_rows, prompt_rows
 from tui.state import PreviewLine, Prompt, Row, StatusText, UiState
 from tui.widgets.drawing.glyphs import STYLES
 from tui.widgets.themes import CIVIDIS, THEMES, ThemeStyles, contrast
@@ -49,11 +50,11 @@ def styles_of(rows: list[Row]) -> set[str]:
 def painted(view: ClusterView) -> Iterator[tuple[str, str]]:
     """(pane, style name) of everything that the panes paint of a view, at two sizes, in colour and without."""
     for name in PANES:
-        rows_of = selector(name)
+        rows_of = MODES.load_selector(name)
         for width, height in ((48, 14), (118, 40)):
             for ui in (
-                UiState(cursor="n3", marked=("n4",)),
-                UiState(colour=False, ascii=True, order="commit", armed=False),
+                ui_state(cursor="n3", marked=("n4",)),
+                ui_state(colour=False, ascii=True, order="commit", armed=False),
             ):
                 for style in sorted(styles_of(rows_of(view, ui, width, height))):
                     yield name, style
@@ -72,8 +73,8 @@ def test_every_name_of_the_panes_alphabet_is_a_style(name: str) -> None:
 
 def test_every_name_of_the_frame_is_a_style() -> None:
     sheet = ThemeStyles(THEMES[0])
-    ui = UiState(marked=("n1",), filter="x", last=StatusText("heal"), undo=StatusText("cut"))
-    rows = [*key_rows(ui, 120), *status_rows(VIEWS["mock-up"], ui, 120)]
+    ui = ui_state(marked=("n1",), filter="x", last=StatusText("heal"), undo=StatusText("cut"))
+    rows = [*key_rows(MODES, ui, 120), *status_rows(VIEWS["mock-up"], ui, 120)]
     for verb in (":", "/", "cut", "degrade"):
         rows += prompt_rows(Prompt(verb, "?", "n1", (PreviewLine("a"), PreviewLine("b", "warning"))), 80, 3)
     assert [name for name in sorted(styles_of(rows)) if not sheet.known(name)] == []
@@ -104,10 +105,14 @@ def too_pale(style_of: Callable[[str], Style], names: Iterable[str]) -> list[str
 @cache
 def written() -> frozenset[str]:
     """Every style that the panes and the frame write with, and each of them under the cursor."""
-    ui = UiState(marked=("n1",), filter="x", last=StatusText("heal"), undo=StatusText("cut"))
+    ui = ui_state(marked=("n1",), filter="x", last=StatusText("heal"), undo=StatusText("cut"))
     names = {style for view in VIEWS.values() for _, style in painted(view)}
     names |= styles_of(
-        [*key_rows(ui, 120), *key_rows(UiState(armed=False), 120), *status_rows(VIEWS["mock-up"], ui, 120)]
+        [
+            *key_rows(MODES, ui, 120),
+            *key_rows(MODES, UiState(armed=False), 120),
+            *status_rows(VIEWS["mock-up"], ui, 120),
+        ]
     )
     for verb in (":", "/", "cut", "degrade"):
         names |= styles_of(prompt_rows(Prompt(verb, "?", "n1", (PreviewLine("a"), PreviewLine("b", "warning"))), 80, 3))

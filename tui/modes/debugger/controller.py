@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from typing import Protocol
+from typing import TYPE_CHECKING, Protocol
 
 from msgspec.structs import replace
 
@@ -16,18 +16,24 @@ from cluster.causes.diagram import FAULT, FOLD, DiagramRow, is_broken_law
 from cluster.causes.lines import command_name
 from cluster.core.errors import FaultlineError
 from tui.modes.debugger import commands
+from tui.modes.debugger.copy_text import text_of_message
 from tui.modes.debugger.panes import related, selection, shown_nodes
 from tui.modes.debugger.panes.aligned import sides
 from tui.modes.debugger.panes.diagram import row_at
 from tui.modes.debugger.panes.reasons import without_causes
 from tui.modes.debugger.search import SearchKeys
+from tui.modes.debugger.state import DebuggerState
 from tui.modes.debugger.view import DebugView
+from tui.modes.lab.controller import LabController
+from tui.modes.lab.mode import LabMode
 from tui.shell import reducer as r
 from tui.shell.action import Action
-from tui.shell.dashboard import Dashboard
-from tui.shell.prompts import CommandLine, PromptHandler
-from tui.shell.store import Store
-from tui.state import Moment
+from tui.shell.controller import APP_NAME, Click, Context, Controller
+from tui.shell.prompts import CommandLine
+from tui.state import UiState
+
+if TYPE_CHECKING:
+    from tui.modes.debugger.timeline_tab import TimelineTab
 
 DIAGRAM, MESSAGE, WHY = 1, 2, 3  # panes
 ASKING = "run a debugger command"  # a line that is being answered
@@ -57,26 +63,26 @@ class DebuggedRun(Protocol):
     def forget(self) -> None: ...
 
 
-class DebugKeys:
+class DebuggerController(Controller):
     """`enter()` once, then `do(action)`; `move`, `turn` and `back` for what all panes share."""
 
-    def __init__(self, store: Store, dashboard: Dashboard, run: DebuggedRun) -> None:
-        self._store = store
-        self._dashboard = dashboard
-        self._run = run
+    def __init__(self, context: Context, run: DebuggedRun | None = None) -> None:
+        super().__init__(context)
+        store = context.store
+        dashboard = context.dashboard
+        self._attached: DebuggedRun | None = None
+        self._timeline: TimelineTab | None = None
         self._search = SearchKeys(store, self)
-        run.changed = self._watch
-        store.watch(run.view)
         self._line = CommandLine(
             store,
             dashboard,
             "debug:",
             label=lambda: ":",
-            offers=lambda text: commands.offers(text, store.debug.future.nodes, living=store.debug.living),
-            explained=lambda text: commands.explained(text, living=store.debug.living),
+            offers=lambda text: commands.offers(text, self._view.future.nodes, living=self._view.living),
+            explained=lambda text: commands.explained(text, living=self._view.living),
             give=lambda line: self.ask(line, read=True),
         )
-        self.answers: dict[str, PromptHandler] = {"debug:": self._line.answer, "find:": self._search.answer}
+        self.prompts = {"debug:": self._line.answer, "find:": self._search.answer}
         self._handlers: dict[str, Callable[[], None]] = {
             "time-back": partial(self._go_by_message, -1),
             "time-on": partial(self._go_by_message, 1),
@@ -96,7 +102,10 @@ class DebugKeys:
             "leave-future": self._undo,
             "go-on": self._go_on,
             "debug-command": self._line.open,
+            "time": self._open_tab,
         }
+        if run is not None:
+            self.attach(run)
 
     def enter(self) -> None:
         """The run is played, and one stands where it was opened: at a broken law, with what led there."""
@@ -108,30 +117,83 @@ class DebugKeys:
             if self._view.future.violation:
                 self.ask("why violation")
 
-    def do(self, action: Action) -> None:
+    def attach(self, run: DebuggedRun) -> None:
+        """Show `run`. The timeline tab attaches its run when it is first opened."""
+        self._attached = run
+        run.changed = self._watch
+        self._store.publish(run.view)
+
+    @property
+    def has_run(self) -> bool:
+        return self._attached is not None
+
+    @property
+    def _run(self) -> DebuggedRun:
+        assert self._attached is not None, "the debugger screen is shown only with a run"
+        return self._attached
+
+    @property
+    def _lab(self) -> LabController:
+        return self._context.controller(LabMode)
+
+    def do(self, action: Action, key: str = "") -> None:
         self._handlers[action.name]()
 
-    def clear_notice(self) -> None:
+    def _open_tab(self) -> None:
+        if not self._store.ui.lab or self._store.ui.screen == "time":
+            self._lab.show_screen("time")
+            return
+        if self._timeline is None:
+            from tui.modes.debugger.timeline_tab import TimelineTab
+
+            self._timeline = TimelineTab(self._context, self)
+        self._timeline.open()
+
+    def reconcile(self, before: UiState, ui: UiState) -> UiState:
+        """Clear the filter on entering and leaving the timeline, where it is a search pattern."""
+        if ui.filter and ui.screen != before.screen and "time" in (before.screen, ui.screen):
+            return replace(ui, filter="")
+        return ui
+
+    def resync(self) -> None:
+        if self._timeline is not None:
+            self._timeline.restart_trace()
+
+    def click(self, click: Click) -> None:
+        """Select the clicked row of the diagram, and open it after a double click."""
+        if click.pane == "diagram":
+            for pane in self._dashboard.row_panes("diagram"):
+                self.point(click.line - 1, pane.lines_free)
+            if click.times == 2:
+                self._open()
+
+    def row_text(self) -> str:
+        return text_of_message(self._view, self._store.ui)
+
+    def title(self) -> str:
+        return self._lab.title() if self._moment.is_timeline_tab else APP_NAME
+
+    def before_key(self) -> None:
         """Another key is pressed: what the last one could not do is said no more, and not done later."""
         self._search.end_wait()
         self.show_notice("")
 
     def show_notice(self, text: str) -> None:
         if text != self._moment.notice:
-            self._store.act(r.MomentChanged(replace(self._moment, notice=text)))
+            self._store.act(r.StateChanged(replace(self._moment, notice=text)))
 
     def _watch(self, view: DebugView) -> None:
-        self._store.watch(view)
+        self._store.publish(view)
         self._search.go_on()
 
     # ---- where one stands ---------------------------------------------------------------------------------------
 
     @property
     def _view(self) -> DebugView:
-        return self._store.debug
+        return self._store.get(DebugView)
 
     @property
-    def _moment(self) -> Moment:
+    def _moment(self) -> DebuggerState:
         return selection.moment(self._store.ui)
 
     @property
@@ -142,7 +204,7 @@ class DebugKeys:
         """Another moment."""
         self._search.end_wait()
         self._store.act(
-            r.MomentChanged(
+            r.StateChanged(
                 replace(self._moment, **{"reason": self._kept_reason, "hit": 0, "step": 0, "notice": "", **fields})
             )
         )
@@ -155,7 +217,7 @@ class DebugKeys:
     def go(self, step: int, message: int = 0, hit: int = 0, hits: int = 0) -> None:
         """To a step that is played."""
         there = selection.moment_at_step(self._view.future, self._moment, step, message)
-        self._store.act(r.MomentChanged(replace(there, reason=self._kept_reason, hit=hit, hits=hits)))
+        self._store.act(r.StateChanged(replace(there, reason=self._kept_reason, hit=hit, hits=hits)))
 
     def move(self, by: int) -> None:
         """The chosen row; in WHY the chosen cause, or line of an answer. Where nothing stands there, the picture has the arrows again."""
@@ -164,7 +226,7 @@ class DebugKeys:
         if self._dashboard.pane() == "reasons":
             if count := len(related.listed(view, ui)) or len(view.answer):
                 self._store.act(
-                    r.MomentChanged(replace(self._moment, reason=min(max(0, self._moment.reason + by), count - 1)))
+                    r.StateChanged(replace(self._moment, reason=min(max(0, self._moment.reason + by), count - 1)))
                 )
                 return
             self._choose_pane(DIAGRAM)
@@ -175,9 +237,6 @@ class DebugKeys:
         row = row_at(self._view, self._store.ui, height, line)
         if row is not None:
             self._choose(row=row, message=0)
-
-    def turn(self, by: int) -> None:
-        self._store.act(r.PaneChosen(self._dashboard.panes(), by=by))
 
     def _choose_pane(self, pane: int) -> None:
         self._store.act(r.PaneChosen(self._dashboard.panes(), to=pane))
@@ -200,14 +259,14 @@ class DebugKeys:
         elif (fold := self._fold_here()) is not None:
             opened = tuple(step for step in self._moment.opened if step != fold)
             self._store.act(
-                r.MomentChanged(
+                r.StateChanged(
                     selection.moment_at_step(self._view.future, replace(self._moment, opened=opened), fold, -1)
                 )
             )
         elif self._store.ui.filter:
             self._store.act(r.FilterChanged(""))
         else:
-            return False
+            return self._moment.is_timeline_tab and self._lab.back()
         return True
 
     def _fold_here(self) -> int | None:
@@ -250,7 +309,7 @@ class DebugKeys:
 
     def _order_by_side(self) -> None:
         if shown_nodes.cuts(self._view.future):
-            self._store.act(r.MomentChanged(replace(self._moment, by_side=not self._moment.by_side)))
+            self._store.act(r.StateChanged(replace(self._moment, by_side=not self._moment.by_side)))
         else:
             self.show_notice("this run has no partition to sort the nodes by")
 
@@ -258,7 +317,7 @@ class DebugKeys:
         view = self._view
         ui = self._store.ui
         if len(shown_nodes.voters(view.future)) < len(view.future.nodes):
-            self._store.act(r.MomentChanged(replace(self._moment, voters=not shown_nodes.only_voters(view, ui))))
+            self._store.act(r.StateChanged(replace(self._moment, voters=not shown_nodes.only_voters(view, ui))))
         else:
             self.show_notice("all nodes are voters: there are none to hide")
 
@@ -334,7 +393,7 @@ class DebugKeys:
         elif place is not None:
             self.go(place.step, place.message)
         if self._view.answer is not answer:
-            self._store.act(r.MomentChanged(replace(self._moment, reason=0)))
+            self._store.act(r.StateChanged(replace(self._moment, reason=0)))
             if read and self._view.asked:
                 self._choose_pane(WHY)
         if place is not None and not self._view.asked and self._dashboard.pane() == "reasons":
@@ -367,7 +426,7 @@ class DebugKeys:
                 else "no branch to compare with: press d to drop the selected message in a new branch"
             )
             return
-        self._store.act(r.MomentChanged(replace(self._moment, compares=not self._moment.compares)))
+        self._store.act(r.StateChanged(replace(self._moment, compares=not self._moment.compares)))
         if self._moment.compares:
             self.ask(f"compare {other.name}")
         else:

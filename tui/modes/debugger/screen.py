@@ -10,14 +10,15 @@ from tui.modes.debugger.panes.aligned import sides
 from tui.modes.debugger.panes.reasons import PANE as WHY
 from tui.modes.debugger.panes.related import listed
 from tui.modes.debugger.view import DebugView, Future
-from tui.shell.painter import Pane, View
-from tui.shell.screen import LabScreen
+from tui.shell.mode import View
+from tui.shell.painter import Pane
+from tui.shell.screen import ModeScreen
 from tui.state import Row, UiState
 
 BELOW_LINES, BELOW_LINES_ROOMY = 10, 16  # the second on a large terminal, and while an answer is read
 
 
-class TimeScreen(LabScreen):
+class TimeScreen(ModeScreen):
     """Two futures stand beside each other while they are compared."""
 
     PANES = (
@@ -27,7 +28,7 @@ class TimeScreen(LabScreen):
     )
     ANSWER = Pane("reasons", "ANSWER")  # to a line of words, until one goes on
     OTHER = Pane("other", "TIMELINE")
-    STORE_FIELD = "debug"
+    VIEW = DebugView
     TITLE = "time_title"
     PULSE = "time_state"
     NARRATOR = "time_sentence"

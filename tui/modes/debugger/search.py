@@ -11,6 +11,7 @@ from cluster.causes.diagram import FAULT, starts
 from cluster.core.errors import UsageError
 from tui.modes.debugger import commands
 from tui.modes.debugger.panes import matches, selection
+from tui.modes.debugger.view import DebugView
 from tui.shell import reducer as r
 from tui.shell.store import Store
 from tui.state import Prompt, hints
@@ -68,13 +69,13 @@ class SearchKeys:
         self._awaited = ()
         for place, anew in enumerate(awaited):
             if not self._go_to(1, anew=anew):
-                view = self._store.debug
+                view = self._store.get(DebugView)
                 self._awaited = awaited[place:] if not view.future.over and not view.living else ()
                 return
 
     def _go_to(self, by: int, *, anew: bool = False) -> bool:
         """Whether there is one. Else it is said."""
-        view = self._store.debug
+        view = self._store.get(DebugView)
         text = self._store.ui.filter
         moment = selection.moment(self._store.ui)
         here = selection.step(view, self._store.ui)
@@ -108,7 +109,7 @@ class SearchKeys:
     def _turning_points(self) -> list[tuple[int, int]]:
         """Where somebody leads from, and where something is done to the cluster."""
         found = []
-        for row in self._store.debug.future.rows:
+        for row in self._store.get(DebugView).future.rows:
             leads = [turn for turn in row.turns if (role := turn.change("role")) is not None and role.after == "leader"]
             if row.kind == FAULT and not all(map(starts, row.happenings)):
                 found.append((row.step, 0))

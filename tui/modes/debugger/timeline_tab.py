@@ -12,15 +12,15 @@ from typing import Any, Protocol, runtime_checkable
 from msgspec.structs import replace
 
 from cluster.session.playback import Playback
-from cluster.session.protocol import Session
 from cluster.telemetry.control import Caught, Turns
 from tui.modes.debugger.lab_timeline import FIRST_DRAW_S, LabTimeline, load_recorded_timeline
 from tui.modes.debugger.panes import selection
+from tui.modes.debugger.run import DebugRun
+from tui.modes.debugger.state import DebuggerState
 from tui.modes.debugger.view import DebugView
+from tui.modes.lab.mode import LabMode
 from tui.shell import reducer as r
-from tui.shell.keyboard import Keyboard
-from tui.shell.store import Store
-from tui.state import Moment
+from tui.shell.controller import Context
 
 # An observer cannot turn tracing on, and waits this long to find out whether it is on.
 OBSERVER_WAIT_S = 1.0
@@ -37,25 +37,23 @@ class TracedSession(Protocol):
     def hear_turns(self, hear: Callable[[Turns | Caught], None]) -> None: ...
 
 
-class Dashboard(Protocol):
-    """The parts of the app that the tab uses."""
+class Debugger(Protocol):
+    """The parts of the debugger's controller that the tab uses."""
 
-    store: Store
-    keyboard: Keyboard
-
-    def submit(self, text: str) -> None: ...
-    def say(self, text: str, *, bad: bool = False) -> None: ...
-    def begin(self, deed: Coroutine[Any, Any, None], name: str) -> None: ...
-    def panes(self) -> int: ...
+    @property
+    def has_run(self) -> bool: ...
+    def attach(self, run: DebugRun | LabTimeline) -> None: ...
 
 
 class TimelineTab:
     """Connects a session's messages to the debugger screen."""
 
-    def __init__(self, dashboard: Dashboard, session: Session) -> None:
-        self._dashboard = dashboard
-        self._store = dashboard.store
-        self._session = session
+    def __init__(self, context: Context, debugger: Debugger) -> None:
+        self._dashboard = context.dashboard
+        self._store = context.store
+        self._session = context.session
+        self._lab = context.controller(LabMode)
+        self._debugger = debugger
         self._trace: LabTimeline | None = None
         self._is_opening = False
 
@@ -96,13 +94,13 @@ class TimelineTab:
     def _open_replay(self, playback: Playback) -> None:
         async def load() -> bool:
             run = await asyncio.to_thread(load_recorded_timeline, playback.recording.path)
-            self._store.note(moment=Moment(), debugged="replay")
-            self._dashboard.keyboard.attach_debugger(run)
+            self._store.act(r.StateChanged(DebuggerState(source="replay")))
+            self._debugger.attach(run)
             return True
 
         if not playback.recording.has_turns:
             self._dashboard.say("no timeline: this lab was recorded without :messages on", bad=True)
-        elif self._dashboard.keyboard.debug is None:
+        elif not self._debugger.has_run:
             self._dashboard.say(LOADING)
             self._show_when_ready(load)
         else:
@@ -125,7 +123,7 @@ class TimelineTab:
             self._show_when_ready(lambda: self._wait_for_messages(trace))
         else:
             self._show()
-            self._store.act(r.MomentChanged(Moment(notice=TRACING_STARTED)))
+            self._store.act(r.StateChanged(DebuggerState(source="lab", notice=TRACING_STARTED)))
         self._dashboard.begin(trace.refresh(), "timeline")
 
     async def _wait_for_messages(self, trace: LabTimeline) -> bool:
@@ -138,17 +136,16 @@ class TimelineTab:
 
     def _start_trace(self, session: TracedSession) -> LabTimeline:
         store = self._store
-        keyboard = self._dashboard.keyboard
-        trace = self._trace = LabTimeline(lambda: store.view, lambda: store.ui.screen == "time", keyboard.lab.ask)
-        store.note(moment=Moment(), debugged="lab")
-        keyboard.attach_debugger(trace)
+        trace = self._trace = LabTimeline(lambda: store.view, lambda: store.ui.screen == "time", self._lab.ask)
+        store.act(r.StateChanged(DebuggerState(source="lab")))
+        self._debugger.attach(trace)
         update_screen = trace.changed
 
         def changed(view: DebugView) -> None:
             moment = self._moment_after(view)
             update_screen(view)
-            if moment != store.ui.moment:
-                store.act(r.MomentChanged(moment))
+            if moment != store.ui.of(DebuggerState):
+                store.act(r.StateChanged(moment))
 
         trace.changed = changed
         store.listen_to_events(trace.add_events)
@@ -156,9 +153,9 @@ class TimelineTab:
         self._dashboard.begin(trace.play(), "timeline")
         return trace
 
-    def _moment_after(self, new: DebugView) -> Moment:
+    def _moment_after(self, new: DebugView) -> DebuggerState:
         """Return the selection for a redrawn timeline: the newest row if that was selected, else the same step as before."""
-        old = self._store.debug
+        old = self._store.get(DebugView)
         ui = self._store.ui
         moment = selection.moment(ui)
         if new.future is old.future:

@@ -13,6 +13,7 @@ from cluster.causes.diagram import DiagramRow
 from cluster.causes.reasons import Reason
 from cluster.causes.story import Story
 from cluster.core.types import Micros, NodeId
+from tui.state import ModeView
 
 
 class Future(msgspec.Struct, frozen=True, eq=False, kw_only=True):
@@ -37,7 +38,7 @@ class Future(msgspec.Struct, frozen=True, eq=False, kw_only=True):
     violation: str = ""
 
 
-class DebugView(msgspec.Struct, frozen=True, eq=False, kw_only=True):
+class DebugView(ModeView, frozen=True, eq=False, kw_only=True):
     """`now`: the future that is looked at. `source`: what was opened. `asked`, `answer`: the last line of words, and what it came to.
 
     `reasons`: the answer, where it names steps that one can go to. `busy`: the line that is being answered.

@@ -19,12 +19,13 @@ from msgspec.structs import replace
 from cluster.core.errors import UsageError
 from scenarios.records.outcome import variant_name
 from tui.modes.demo.playback import IncidentViewOwner, PairPlayback
-from tui.modes.incidents.view import EXPECTED, SIDES
+from tui.modes.demo.state import DemoState
+from tui.modes.incidents.reducer import with_existing_run_choices
+from tui.modes.incidents.view import EXPECTED, SIDES, IncidentView
 from tui.shell import reducer as r
 from tui.shell.action import Action
-from tui.shell.dashboard import Dashboard
-from tui.shell.store import Store
-from tui.state import Demo
+from tui.shell.controller import Context, Controller
+from tui.state import UiState
 
 TICK_S = 1.0
 LATE_S = 10  # a run that has not begun by then, though its step has come, is not waited for
@@ -42,12 +43,11 @@ class Runs(IncidentViewOwner, Protocol):
     def stand(self, *, still: bool) -> None: ...
 
 
-class DemoKeys:
+class DemoController(Controller):
     """`enter()` once, then `do(action)`."""
 
-    def __init__(self, store: Store, dashboard: Dashboard, runs: Runs) -> None:
-        self._store = store
-        self._dashboard = dashboard
+    def __init__(self, context: Context, runs: Runs) -> None:
+        super().__init__(context)
         self._runs = runs
         self._stage = asyncio.Lock()  # held by the pair that is on it
         self._playback = PairPlayback(runs)
@@ -70,17 +70,19 @@ class DemoKeys:
         }
 
     @property
-    def _demo(self) -> Demo:
-        demo = self._store.ui.demo
-        assert demo is not None, "the stage was entered"
-        return demo
+    def _demo(self) -> DemoState:
+        return self._store.ui.of(DemoState)
+
+    def reconcile(self, before: UiState, ui: UiState) -> UiState:
+        """Keep the incident selection valid, because the stage reuses the incident panes."""
+        return with_existing_run_choices(ui, self._store.get(IncidentView)) if ui.screen == "demo" else ui
 
     def enter(self) -> None:
         """The talk begins: with the first question, and with the clock."""
         self._go_to_incident(0)
         self._dashboard.begin(self._clock(), "clock")
 
-    def do(self, action: Action) -> None:
+    def do(self, action: Action, key: str = "") -> None:
         """One action of the stage. A question whether to leave is answered by any other key: no. So is an open list."""
         if self._demo.chosen >= 0:
             self._from_list(action.name)
@@ -93,8 +95,8 @@ class DemoKeys:
                 return
         self._handlers[action.name]()
 
-    def _change_stage(self, demo: Demo) -> None:
-        self._store.act(r.StageChanged(demo))
+    def _change_stage(self, demo: DemoState) -> None:
+        self._store.act(r.StateChanged(demo))
 
     async def _clock(self) -> None:
         while True:
@@ -111,10 +113,10 @@ class DemoKeys:
 
     def _why_run_fails(self) -> str:
         """What is wrong with a run whose step has come; "" for nothing."""
-        view = self._store.incidents
+        view = self._store.get(IncidentView)
         if view.card is None or view.card.slug != self._demo.slug:
             return ""
-        if (about_s := view.expected_s.get("broken", 0.0)) > LONG_S and self._demo.step == Demo.STEPS[0]:
+        if (about_s := view.expected_s.get("broken", 0.0)) > LONG_S and self._demo.step == DemoState.STEPS[0]:
             return f"the run would take {about_s:.0f} s on this busy machine"
         late = False
         for side in self._sides_so_far():
@@ -128,7 +130,7 @@ class DemoKeys:
         return "the run did not start" if self._late_s > LATE_S else ""
 
     def _sides_so_far(self) -> list[str]:
-        return [side for side in Demo.STEPS[: Demo.STEPS.index(self._demo.step) + 1] if side in SIDES]
+        return [side for side in DemoState.STEPS[: DemoState.STEPS.index(self._demo.step) + 1] if side in SIDES]
 
     async def _replace_by_recording(self, why: str) -> None:
         try:
@@ -143,15 +145,15 @@ class DemoKeys:
     # ---- steps ------------------------------------------------------------------------------------------------------
 
     def _next(self) -> None:
-        if self._demo.step == Demo.STEPS[-1]:
+        if self._demo.step == DemoState.STEPS[-1]:
             self._go_to_incident(1)
         else:
             self._step(1)
 
     def _step(self, by: int) -> None:
-        place = Demo.STEPS.index(self._demo.step) + by
+        place = DemoState.STEPS.index(self._demo.step) + by
         if place >= 0:
-            self._change_stage(replace(self._demo, step=Demo.STEPS[place]))
+            self._change_stage(replace(self._demo, step=DemoState.STEPS[place]))
             if by > 0 and self._demo.step in SIDES:
                 self._start_side(self._demo.step)
 
@@ -160,7 +162,7 @@ class DemoKeys:
         self._playback.go(side)
 
     def _pause_runs(self, *, still: bool) -> None:
-        if still and not any(run.phase == "running" for run in self._store.incidents.runs.values()):
+        if still and not any(run.phase == "running" for run in self._store.get(IncidentView).runs.values()):
             return  # nothing goes on that could
         self._change_stage(replace(self._demo, stands=still))
         self._playback.stand(still=still)
@@ -193,7 +195,7 @@ class DemoKeys:
                 "this is the last incident: press q to quit" if by > 0 else "this is the first incident"
             )
             return
-        self._change_stage(replace(demo, at=demo.at + by, step=Demo.STEPS[0], left_s=demo.each_s, leaving=False))
+        self._change_stage(replace(demo, at=demo.at + by, step=DemoState.STEPS[0], left_s=demo.each_s, leaving=False))
         self._pairs_requested += 1
         self._dashboard.begin(self._set_up(self._pairs_requested), "pair")
 
@@ -243,7 +245,7 @@ class DemoKeys:
 
     async def _play(self, pair: tuple[Path, Path]) -> None:
         """From the present step on: what the room has seen is there at once."""
-        card = self._store.incidents.card
+        card = self._store.get(IncidentView).card
         scale = card.demo.scale if card is not None and card.demo is not None else 1.0
         for side in self._sides_so_far():
             self._playback.go(side)
@@ -253,7 +255,7 @@ class DemoKeys:
 
     def _leave(self) -> None:
         """A run that would end is asked about as everywhere; else a key that was hit by mistake must not empty the screen."""
-        if self._demo.leaving or self._store.incidents.going or self._store.incidents.waiting:
+        if self._demo.leaving or self._store.get(IncidentView).going or self._store.get(IncidentView).waiting:
             self._dashboard.leave()
         else:
             self._change_stage(replace(self._demo, leaving=True))

@@ -6,14 +6,15 @@ from textual.app import ComposeResult
 
 from tui.modes.demo.panes.steps import next_row
 from tui.modes.incidents.view import IncidentView
-from tui.shell.painter import Pane, View
-from tui.shell.screen import LabScreen
+from tui.shell.mode import View
+from tui.shell.painter import Pane
+from tui.shell.screen import ModeScreen
 from tui.state import Row, UiState
 
 
-class DemoScreen(LabScreen):
+class DemoScreen(ModeScreen):
     PANES = (Pane("stage", ""),)
-    STORE_FIELD = "incidents"
+    VIEW = IncidentView
     TITLE = "stage_title"
     PULSE = "stage_steps"
     NARRATOR = "stage_sentence"

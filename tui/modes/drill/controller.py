@@ -15,16 +15,18 @@ from msgspec.structs import replace
 from cluster.core.errors import UsageError
 from scenarios.drill.deeds import command_name
 from scenarios.drill.looking import split_command
+from tui.modes.drill.copy_text import text_of_drill_row
 from tui.modes.drill.panes import alerts, changes, log, metrics, mitigations, processes, root_cause, score, timeline
 from tui.modes.drill.panes.dialog import LETTERS
 from tui.modes.drill.panes.marks import chosen, log_is_narrowed
+from tui.modes.drill.reducer import with_existing_batch, without_stale_row
+from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import CHANGES_PANE, LOG_PANE, PROCESSES_PANE, DrillView
 from tui.shell import reducer as r
 from tui.shell.action import Action
-from tui.shell.dashboard import Dashboard
-from tui.shell.prompts import CommandLine, PromptHandler
-from tui.shell.store import Store
-from tui.state import Desk, Prompt, hints
+from tui.shell.controller import APP_NAME, Context, Controller, QuitNotice
+from tui.shell.prompts import CommandLine
+from tui.state import Prompt, UiState, hints
 
 SEARCH_HINT = "Filter the log by text, such as an order ID. enter applies, esc cancels."
 ACCOUNT_HINT = "State the root cause and your evidence. enter resolves, esc goes back."
@@ -54,12 +56,13 @@ class Drill(Protocol):
     def write_post_mortem(self) -> str: ...
 
 
-class DrillKeys:
+class DrillController(Controller):
     """`enter()` once, then `do(action, key)`; `move`, `turn` and `back` for what all panes share."""
 
-    def __init__(self, store: Store, dashboard: Dashboard, drill: Drill) -> None:
-        self._store = store
-        self._dashboard = dashboard
+    def __init__(self, context: Context, drill: Drill) -> None:
+        super().__init__(context)
+        store = context.store
+        dashboard = context.dashboard
         self._drill = drill
         drill.changed = self._take_view
         self._reading = 0  # the older batch whose lines were asked for
@@ -72,7 +75,7 @@ class DrillKeys:
             explained=lambda text: hints(*drill.explained(text)),
             give=self._execute_typed_line,
         )
-        self.answers: dict[str, PromptHandler] = {
+        self.prompts = {
             "drill:": self._line.answer,
             "words:": self._write_words,
             "account:": self._tell_first,
@@ -96,7 +99,7 @@ class DrillKeys:
             "value-back": partial(self._turn_value, -1),
             "value-on": partial(self._turn_value, 1),
             "words": lambda: store.act(
-                r.PromptOpened(Prompt("words:", "Summary:", store.drill.words, hints(WORDS_HINT)))
+                r.PromptOpened(Prompt("words:", "Summary:", self._view.words, hints(WORDS_HINT)))
             ),
             "close-question": self._close,
             "post-mortem": self._write_post_mortem,
@@ -104,16 +107,31 @@ class DrillKeys:
         }
 
     @property
-    def _desk(self) -> Desk:
-        desk = self._store.ui.desk
-        assert desk is not None, "a drill has one"
-        return desk
+    def _desk(self) -> DrillState:
+        return self._store.ui.of(DrillState)
+
+    @property
+    def _view(self) -> DrillView:
+        return self._store.get(DrillView)
+
+    def reconcile(self, before: UiState, ui: UiState) -> UiState:
+        return with_existing_batch(without_stale_row(before, ui), self._view)
+
+    def row_text(self) -> str:
+        return text_of_drill_row(self._view, self._store.ui)
+
+    def title(self) -> str:
+        """Return a title that reveals nothing that the trainee has to find out."""
+        return f"{APP_NAME} drill"
+
+    def quit_notice(self) -> QuitNotice:
+        return QuitNotice("The drill will end and will not be scored." if self._view.goes_on else "")
 
     def _take_view(self, view: DrillView) -> None:
         """Whoever is paged may look elsewhere."""
-        if len(view.pages) > len(self._store.drill.pages) and view.taken_s is None:
+        if len(view.pages) > len(self._view.pages) and view.taken_s is None:
             self._dashboard.bell()
-        self._store.hear(view)
+        self._store.publish(view)
         held = view.shown_batch(self._desk.batch) if self._desk.batch else None
         if held is not None and held.state != "work" and not held.seen.lines and self._reading != held.number:
             self._reading = held.number
@@ -130,7 +148,7 @@ class DrillKeys:
             self._choose(LETTERS.index(key[-1].upper()))
 
     def _change_desk(self, **fields: object) -> None:
-        self._store.act(r.DeskChanged(replace(self._desk, **fields)))
+        self._store.act(r.StateChanged(replace(self._desk, **fields)))
 
     def _execute_line(self, line: str) -> bool:
         """Whether it was understood."""
@@ -141,7 +159,7 @@ class DrillKeys:
             return False
         verb, argument = split_command(line)
         if verb == "hint":
-            self._dashboard.say(f"hint shown in the ALERTS pane (−{self._store.drill.hint_costs} points)")
+            self._dashboard.say(f"hint shown in the ALERTS pane (−{self._view.hint_costs} points)")
         elif verb == "diagnose":
             self._dashboard.say("diagnosis submitted; you can change it at any time")
         elif effect:
@@ -162,35 +180,33 @@ class DrillKeys:
         elif self._dashboard.pane() in SCROLLED:
             self._scroll(by)
         elif self._dashboard.pane() == "log":
-            count = len(log.lines(store.drill, store.ui))
-            place = max(0, log.place(store.drill, store.ui) + by)
+            count = len(log.lines(self._view, store.ui))
+            place = max(0, log.place(self._view, store.ui) + by)
             self._stay_at_batch()
             self._change_desk(row=-1 if place >= count - 1 else place)
         elif names := self._names():
-            at = (
-                changes.place(store.drill, store.ui) if self._dashboard.pane() == "changes" else chosen(store.ui, names)
-            )
+            at = changes.place(self._view, store.ui) if self._dashboard.pane() == "changes" else chosen(store.ui, names)
             self._change_desk(name=names[min(max(0, at + by), len(names) - 1)])
 
     def _scroll(self, by: int) -> None:
         """Not beyond the end: the way back would begin with keys that do nothing."""
-        view = self._store.drill
+        view = self._view
         ui = self._store.ui
         name = self._dashboard.pane()
         for room in self._dashboard.row_panes(name):
             lines = SCROLLED[name](view, replace(ui, scroll=0), room.cells, ALL_LINES)
             self._store.act(r.Scrolled(min(by, max(0, len(lines) - room.lines_free) - ui.scroll)))
 
-    def to_last(self) -> None:
+    def to_newest(self) -> None:
         """The last row; in the log of the newest batch also those that are still to come."""
         self.move(ALL_LINES)
-        newest = self._store.drill.batches[-1:]
+        newest = self._view.batches[-1:]
         if self._dashboard.pane() == "log" and newest and self._desk.batch == newest[0].number:
             self._change_desk(batch=0)
 
     def _names(self) -> list[str]:
         """What can be chosen in the chosen pane."""
-        view = self._store.drill
+        view = self._view
         ui = self._store.ui
         match self._dashboard.pane():
             case "figures":
@@ -203,15 +219,14 @@ class DrillKeys:
 
     def _stay_at_batch(self) -> None:
         """The next batch does not take away what somebody looks at: escape goes to the newest."""
-        batch = self._store.drill.shown_batch(self._desk.batch)
+        batch = self._view.shown_batch(self._desk.batch)
         if batch is not None:
             self._change_desk(batch=batch.number)
 
-    def turn(self, by: int) -> None:
-        self._store.act(r.PaneChosen(self._dashboard.panes(), by=by))
-
     def back(self) -> bool:
         """Escape: the log has all lines again, then the newest batch. Returns whether it meant anything."""
+        if self._store.ui.zoom:
+            return False
         if log_is_narrowed(self._store.ui) and self._dashboard.pane() != "processes":
             self._store.act(r.FilterChanged(""))
             self._change_desk(process="", row=-1)
@@ -223,8 +238,8 @@ class DrillKeys:
 
     def _show_other_batch(self, by: int) -> None:
         """Another batch."""
-        numbers = [*dict.fromkeys(batch.number for batch in self._store.drill.batches)]
-        now = self._store.drill.shown_batch(self._desk.batch)
+        numbers = [*dict.fromkeys(batch.number for batch in self._view.batches)]
+        now = self._view.shown_batch(self._desk.batch)
         if now is None:
             return
         place = min(max(0, numbers.index(now.number) + by), len(numbers) - 1)
@@ -240,7 +255,7 @@ class DrillKeys:
 
     def _follow(self) -> None:
         """What belongs to the chosen row, in the log."""
-        view = self._store.drill
+        view = self._view
         ui = self._store.ui
         names = self._names()
         self._stay_at_batch()
@@ -264,7 +279,7 @@ class DrillKeys:
 
     def _pin(self) -> None:
         """The file of the line that is chosen in the log: a look at it comes first."""
-        line = log.line(self._store.drill, self._store.ui)
+        line = log.line(self._view, self._store.ui)
         if self._store.ui.pane != LOG_PANE:
             self._store.act(r.PaneChosen(self._dashboard.panes(), to=LOG_PANE))
             self._dashboard.say("select a log line with ↑ ↓, then press e to pin its file")
@@ -284,7 +299,7 @@ class DrillKeys:
     # ---- questions --------------------------------------------------------------------------------------------------
 
     def _ask(self, what: str) -> None:
-        view = self._store.drill
+        view = self._view
         pane = self._store.ui.pane
         if what in ("hint", "over") and not view.pages:
             self._dashboard.say("you have not been paged yet")
@@ -296,14 +311,14 @@ class DrillKeys:
 
     def _choose(self, place: int) -> None:
         """A line of the open question; of a setting its present value stands ready."""
-        view = self._store.drill
+        view = self._view
         asks = self._desk.asks
         count = len(view.answers) if asks == "diagnose" else len(view.levers) if asks == "act" else 1
         place = min(max(0, place), max(0, count - 1))
         self._change_desk(chosen=place, value=view.levers[place].now if asks == "act" and view.levers else "")
 
     def _turn_value(self, by: int) -> None:
-        levers = self._store.drill.levers
+        levers = self._view.levers
         if self._desk.asks == "act" and levers:
             values = levers[self._desk.chosen].values
             place = values.index(self._desk.value) if self._desk.value in values else 0
@@ -311,7 +326,7 @@ class DrillKeys:
 
     def _answer(self, *, stay: bool = False) -> None:
         """What is chosen is done, and the desk is there again, unless somebody wants to `stay` at the question."""
-        view = self._store.drill
+        view = self._view
         desk = self._desk
         match desk.asks:
             case "diagnose" if view.answers:
@@ -330,9 +345,9 @@ class DrillKeys:
         if self._execute_line(line) and not stay:
             self._close()
 
-    def leave_question(self) -> bool:
+    def dismiss_dialog(self) -> bool:
         """For a key that means nothing in the open question: it is one of the desk, and arms nothing there. Whether one was open."""
-        is_open = self._store.ui.place == "question"
+        is_open = bool(self._desk.asks)
         if is_open:
             self._close()
         return is_open

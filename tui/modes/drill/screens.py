@@ -9,9 +9,11 @@ from cluster.telemetry.chapters import Position
 from tui.modes.drill.panes.dialog import QUESTION_TITLES
 from tui.modes.drill.panes.marks import is_chosen, log_is_narrowed, older_batch
 from tui.modes.drill.panes.status import rows as status_rows
+from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import PANES, DrillView
-from tui.shell.painter import Pane, View
-from tui.shell.screen import LabScreen
+from tui.shell.mode import View
+from tui.shell.painter import Pane
+from tui.shell.screen import ModeScreen
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import width_of
 
@@ -28,11 +30,11 @@ HINT_LINES_MAX = 2
 QUESTION = "desk_question"
 
 
-class DeskScreen(LabScreen):
+class DeskScreen(ModeScreen):
     """A question takes the place of figures and processes; on a small terminal, of all panes."""
 
     PANES = tuple(Pane(name, TITLES[name]) for name in PANES)
-    STORE_FIELD = "drill"
+    VIEW = DrillView
     TITLE = "desk_title"
     PULSE = "batches"
     NARRATOR = "desk_sentence"
@@ -58,7 +60,7 @@ class DeskScreen(LabScreen):
         return (asked,) if self.single else (asked, *self.PANES)
 
     def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
-        asks = ui.desk.asks if ui.desk is not None else ""
+        asks = ui.of(DrillState).asks
         if asks != self._asks:
             self._asks = asks
             self._layout_key = ()
@@ -109,14 +111,14 @@ class DeskScreen(LabScreen):
         return status_rows(view, ui, width, 1)
 
 
-class DebriefScreen(LabScreen):
+class DebriefScreen(ModeScreen):
     PANES = (
         Pane("happened", "TIMELINE"),
         Pane("points", "SCORE"),
         Pane("lesson", "ROOT CAUSE"),
         Pane("mitigations", "MITIGATIONS"),
     )
-    STORE_FIELD = "drill"
+    VIEW = DrillView
     TITLE = "desk_title"
     PULSE = "batches"
     NARRATOR = "debrief_sentence"

@@ -10,6 +10,7 @@ import msgspec
 
 from scenarios.drill.impact import Impact
 from scenarios.drill.seen import Change, SeenBatch
+from tui.state import ModeView
 
 # The panes of the desk, in the order of tab.
 PANES = ("page", "figures", "log", "changes", "processes")
@@ -131,7 +132,7 @@ class Debrief(msgspec.Struct, frozen=True):
     warnings: tuple[str, ...] = ()  # why a file of measured effects could not be used
 
 
-class DrillView(msgspec.Struct, frozen=True):
+class DrillView(ModeView, frozen=True):
     """`next_s`: until the next batch, when none is at work. `earlier`: an older batch that is looked at, with its lines.
 
     `declared`: somebody said that it is over, and nothing spoke against it: it ends once `recovered` is true as well.
@@ -187,6 +188,9 @@ class DrillView(msgspec.Struct, frozen=True):
             return next((batch for batch in reversed(self.batches) if batch.number == number), None)
         written = [batch for batch in self.batches if batch.seen.lines]
         return written[-1] if written else next(reversed(self.batches), None)
+
+    def urgent_parts(self) -> tuple[object, ...]:
+        return len(self.batches), self.pages, self.taken_s, self.changes, self.debrief
 
 
 NO_DRILL = DrillView()

@@ -7,78 +7,139 @@ Law 2: a key asks for the incident that stood under the cursor when it went down
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import partial
+from functools import cached_property, partial
 from pathlib import Path
-from typing import Protocol
+from typing import TYPE_CHECKING
 
 from cluster.commands import parse
 from cluster.core.errors import UsageError
 from scenarios.records.outcome import variant_name
 from scenarios.watch.messages import HAPPENED, NOTHING
 from tui.modes.incidents import commands
+from tui.modes.incidents.copy_text import text_of_incident_row
+from tui.modes.incidents.reducer import IncidentItemChosen, after_new_view, with_existing_run_choices
 from tui.modes.incidents.search import SEARCH_VERB, IncidentSearch
-from tui.modes.incidents.view import COMPARISON_PANE, SIDES
+from tui.modes.incidents.state import IncidentState
+from tui.modes.incidents.summary import quit_sentence, verdicts
+from tui.modes.incidents.view import COMPARISON_PANE, SIDES, IncidentView
 from tui.shell import reducer as r
 from tui.shell.action import Action
-from tui.shell.dashboard import Dashboard
-from tui.shell.prompts import CommandLine, PauseQuestion, PromptHandler
-from tui.shell.store import Store
-from tui.state import Prompt, StatusText, hints
+from tui.shell.controller import APP_NAME, Context, Controller, QuitNotice, QuitOption
+from tui.shell.prompts import CommandLine, PauseQuestion
+from tui.state import HOME_SCREEN, Prompt, StatusText, UiState, hints
 
+if TYPE_CHECKING:
+    from tui.modes.incidents.runs import IncidentRuns, Settings
+
+SCREENS = ("incidents", "run")
 WRITE_VERB = "write:"
 WRITE_HINT = "space or enter sends the word · esc closes"
 
 
-class Runs(Protocol):
-    """What it needs of whoever runs incidents (`tui.modes.incidents.runs`)."""
-
-    def list_reported(self) -> None: ...
-    async def load(self) -> None: ...
-    def turn_to(self, slug: str) -> None: ...
-    async def read(self, slug: str) -> None: ...
-    async def open(self, run_dir: Path) -> None: ...
-    async def run(
-        self, slug: str, sides: tuple[str, ...], *, by_hand: bool = False, without: tuple[str, ...] = ()
-    ) -> None: ...
-    async def end(self) -> None: ...
-    def ask(self, slug: str, side: str, text: str) -> None: ...
-    def choose(self, slug: str, side: str, toggle: str, value: str) -> None: ...
-
-
-class IncidentKeys:
+class IncidentController(Controller):
     """`do(action)` for the actions of the incident screens; `move`, `ask` and prompts for what they share with the lab's."""
 
-    def __init__(self, store: Store, dashboard: Dashboard, incident_runs: Runs) -> None:
-        self._store = store
-        self._dashboard = dashboard
-        self._runs = incident_runs
+    def __init__(self, context: Context, runs_dir: Path, settings: Settings | None) -> None:
+        super().__init__(context)
+        store = context.store
+        dashboard = context.dashboard
+        self._runs_dir = runs_dir
+        self._settings = settings
         self._pause = PauseQuestion(store, "run-pause", self.ask)
         self._line = CommandLine(
             store,
             dashboard,
             "run:",
-            label=lambda: f"{variant_name(store.ui.side)}:",
-            offers=lambda text: commands.offers(self._store.incidents, store.ui.side, text),
-            explained=lambda text: commands.explained(self._store.incidents, store.ui.side, text),
+            label=lambda: f"{variant_name(self._state.side)}:",
+            offers=lambda text: commands.offers(self._view, self._state.side, text),
+            explained=lambda text: commands.explained(self._view, self._state.side, text),
             give=self.ask,
         )
         self._search = IncidentSearch(store, self._go_to)
-        self.answers: dict[str, PromptHandler] = {
+        self.prompts = {
             SEARCH_VERB: self._search.answer,
             "run-pause": self._pause.answer,
             "run:": self._line.answer,
             WRITE_VERB: self._answer_writing,
         }
 
+    @cached_property
+    def runs(self) -> IncidentRuns:
+        """The incident runs. They are loaded on first use, because they need a fifth of all modules."""
+        from tui.modes.incidents.runs import IncidentRuns, Settings
+
+        return IncidentRuns(
+            self._runs_dir,
+            self.publish,
+            lambda text, bad: self._dashboard.say(text, bad=bad),
+            self._settings or Settings(),
+        )
+
+    @property
+    def _view(self) -> IncidentView:
+        return self._store.get(IncidentView)
+
+    @property
+    def _state(self) -> IncidentState:
+        return self._store.ui.of(IncidentState)
+
+    def publish(self, view: IncidentView) -> None:
+        """Show new facts about the incidents and their runs."""
+        self._store.publish(view, after_new_view(self._store.ui, self._view, view))
+
+    def reconcile(self, before: UiState, ui: UiState) -> UiState:
+        return with_existing_run_choices(ui, self._view) if ui.screen in SCREENS else ui
+
+    async def close(self) -> None:
+        if "runs" in vars(self):
+            await self.runs.close()
+
+    # ---- text for the shell -----------------------------------------------------------------------------------------
+
+    def row_text(self) -> str:
+        pane = self._dashboard.pane()
+        if pane == "findings" and (records := self._records()):
+            outcome = self._view.runs[self._state.side].outcome
+            assert outcome is not None, "only a finished run has records"
+            evidence = outcome.violations.evidence
+            violation = evidence[min(self._state.finding, len(evidence) - 1)]
+            return "\n".join((violation.text, *(f"{where} {record}" for where, record in records)))
+        return text_of_incident_row(pane, self._view, self._store.ui)
+
+    def title(self) -> str:
+        text = verdicts(self._view)
+        return f"{APP_NAME}: {text}" if text else APP_NAME
+
+    def background_title(self) -> str:
+        running = self._view.running
+        if running is None or running.card is None:
+            return ""
+        return f"{APP_NAME}: {running.card.n:02} {'waiting for input' if running.asks else 'running'}"
+
+    def quit_notice(self) -> QuitNotice:
+        if self._view.running is None:
+            return QuitNotice()
+        wait = QuitOption(
+            name="wait",
+            key="w",
+            label="Wait, then quit",
+            short_label="Wait",
+            hint="wait",
+            explanation="w waits for the verdict, then quits.",
+            begin=lambda: self._dashboard.say("waiting for the verdict before quitting; press q for other options"),
+            is_done=lambda: self._view.running is None,
+        )
+        return QuitNotice(quit_sentence(self._view), wait)
+
     # ---- coming and going -------------------------------------------------------------------------------------------
 
     def enter(self) -> None:
         """The list; from a run, back to it. Whoever comes from the lab while an incident asks sees what it asks."""
-        running = self._store.incidents.running
-        if self._store.ui.place in ("lab", "time"):
+        running = self._view.running
+        if self._store.ui.screen not in SCREENS:
             self._store.note(last=StatusText())  # it was done to the lab
             if running is not None and running.asks:
-                self._store.act(r.IncidentItemChosen("slug", running.slug))
+                self._store.act(IncidentItemChosen("slug", running.slug))
                 self._load_chosen_incident()
                 self._show_screen("run")
                 return
@@ -90,14 +151,14 @@ class IncidentKeys:
         """The dashboard was opened for this run: it begins at once."""
 
         self._choose_first_incident()
-        slug = self._store.ui.slug
+        slug = self._state.slug
 
         async def begin() -> None:
             await self._load()
             for setting in settings:
                 toggle, _, value = setting.partition("=")
-                self._runs.choose(slug, side, toggle, value)
-            await self._runs.run(slug, (side,), without=without)
+                self.runs.choose(slug, side, toggle, value)
+            await self.runs.run(slug, (side,), without=without)
 
         self._dashboard.begin(begin(), "watch")
 
@@ -105,35 +166,35 @@ class IncidentKeys:
         """The dashboard was opened for a run that is over."""
 
         async def come() -> None:
-            await self._runs.load()
-            await self._runs.open(run_dir)
-            self._store.act(r.IncidentItemChosen("slug", self._store.incidents.slug))
-            first = next(iter(self._store.incidents.runs))
-            self._store.act(
-                r.IncidentItemChosen("side", first if self._store.incidents.differences is None else SIDES[0])
-            )
+            await self.runs.load()
+            await self.runs.open(run_dir)
+            self._store.act(IncidentItemChosen("slug", self._view.slug))
+            first = next(iter(self._view.runs))
+            self._store.act(IncidentItemChosen("side", first if self._view.differences is None else SIDES[0]))
 
         self._dashboard.begin(come(), "visit")
 
     def _choose_first_incident(self) -> None:
         """The cursor stands on a line before anything is read: the next key may be on its way (law 2)."""
-        self._runs.list_reported()
-        listed = self._store.incidents.listed
-        if self._store.ui.slug not in {line.slug for line in listed}:
-            self._store.act(r.IncidentItemChosen("slug", listed[0].slug))
-        self._runs.turn_to(self._store.ui.slug)
+        self.runs.list_reported()
+        listed = self._view.listed
+        if self._state.slug not in {line.slug for line in listed}:
+            self._store.act(IncidentItemChosen("slug", listed[0].slug))
+        self.runs.turn_to(self._state.slug)
 
     async def _load(self) -> None:
-        await self._runs.load()
-        await self._runs.read(self._store.ui.slug)
+        await self.runs.load()
+        await self.runs.read(self._state.slug)
 
     def back(self) -> bool:
         """Escape: from a run to the list, from there to the lab if there is one. Returns whether it meant anything."""
+        if self._store.ui.zoom:
+            return False
         if self._store.ui.screen == "run":
             self.enter()
             return True
         if self._store.ui.screen == "incidents" and self._store.ui.lab:
-            self._show_screen("live")
+            self._show_screen(HOME_SCREEN)
             return True
         return False
 
@@ -146,7 +207,7 @@ class IncidentKeys:
     def move(self, by: int) -> None:
         """The cursor of the list, of the processes, of the toggles or of the violations, whatever pane is chosen."""
         ui = self._store.ui
-        view = self._store.incidents
+        view = self._view
         if ui.screen == "incidents":
             if self._dashboard.pane() == "incident_card":
                 self._store.act(r.Scrolled(by))
@@ -156,11 +217,15 @@ class IncidentKeys:
         elif self._dashboard.pane() == "toggles":
             self._choose("toggle", tuple(toggle.name for toggle in view.toggles), by)
         elif self._dashboard.pane() == "findings":
-            outcome = view.runs[ui.side].outcome if ui.side in view.runs else None
+            outcome = view.runs[self._state.side].outcome if self._state.side in view.runs else None
             count = len(outcome.violations.evidence) if outcome is not None else 0
-            self._store.act(r.IncidentItemChosen("finding", min(max(0, ui.finding + by), max(0, count - 1))))
+            self._store.act(IncidentItemChosen("finding", min(max(0, self._state.finding + by), max(0, count - 1))))
         else:
-            self._choose("process", view.processes(ui.side), by)
+            self._choose("process", view.processes(self._state.side), by)
+
+    def scroll(self, lines: int) -> None:
+        """Scroll the details, whose offset counts from the top."""
+        self._store.act(r.Scrolled(-lines))
 
     def turn(self, by: int) -> None:
         """Another pane; of the two pictures only that of the chosen side is on the way."""
@@ -168,39 +233,40 @@ class IncidentKeys:
         place = self._store.ui.pane
         for _ in range(count):
             place = (place - 1 + by) % max(1, count) + 1
-            if self._store.ui.screen != "run" or place > len(SIDES) or SIDES[place - 1] == self._store.ui.side:
+            if self._store.ui.screen != "run" or place > len(SIDES) or SIDES[place - 1] == self._state.side:
                 break
         self._store.act(r.PaneChosen(count, to=place))
 
     def _go_to(self, slug: str) -> None:
-        self._store.act(r.IncidentItemChosen("slug", slug))
+        self._store.act(IncidentItemChosen("slug", slug))
         self._load_chosen_incident()
 
     def _load_chosen_incident(self) -> None:
-        another = self._store.incidents.slug != self._store.ui.slug
-        self._runs.turn_to(self._store.ui.slug)
+        another = self._view.slug != self._state.slug
+        self.runs.turn_to(self._state.slug)
         for what in (
             ("process", "toggle") if another else ()
         ):  # also one of the same name was that of the other incident
-            self._store.act(r.IncidentItemChosen(what, ""))
+            self._store.act(IncidentItemChosen(what, ""))
         if another:
             self._store.note(last=StatusText())  # it was done to that one
-        self._dashboard.begin(self._runs.read(self._store.ui.slug), "look")
+        self._dashboard.begin(self.runs.read(self._state.slug), "look")
 
     def _choose(self, what: str, among: tuple[str, ...], by: int) -> None:
-        now = getattr(self._store.ui, what)
+        now = getattr(self._state, what)
         if among:
             place = among.index(now) + by if now in among else 0
-            self._store.act(r.IncidentItemChosen(what, among[min(max(0, place), len(among) - 1)]))
+            self._store.act(IncidentItemChosen(what, among[min(max(0, place), len(among) - 1)]))
 
     # ---- doing ------------------------------------------------------------------------------------------------------
 
-    def do(self, action: Action) -> None:
+    def do(self, action: Action, key: str = "") -> None:
         """One action of the group "incidents"."""
         self._handlers()[action.name]()
 
     def _handlers(self) -> dict[str, Callable[[], None]]:
         return {
+            "incidents": self.enter,
             "open": self._open,
             "find-incident": self._search.open,
             "run-broken": partial(self.run, ("broken",)),
@@ -209,13 +275,13 @@ class IncidentKeys:
             "run-first": partial(self.run, SIDES),
             "run-by-hand": partial(self.run, ("broken",), by_hand=True),
             "end-run": self._end,
-            "side-broken": partial(self._store.act, r.IncidentItemChosen("side", "broken")),
-            "side-canonical": partial(self._store.act, r.IncidentItemChosen("side", "canonical")),
+            "side-broken": partial(self._store.act, IncidentItemChosen("side", "broken")),
+            "side-canonical": partial(self._store.act, IncidentItemChosen("side", "canonical")),
             "flip": self._turn_toggle,
             "records": self._look_closer,
             "let-happen": partial(self._answer, HAPPENED, "inject fault"),
             "let-be": partial(self._answer, NOTHING, "skip fault"),
-            "act-pause": lambda: self._pause.open(self._store.ui.process),
+            "act-pause": lambda: self._pause.open(self._state.process),
             "act-crash": partial(self._command_on_process, "crash"),
             "act-restart": partial(self._command_on_process, "restart"),
             "act-heal": partial(self._command_on_process, "heal"),
@@ -225,45 +291,50 @@ class IncidentKeys:
 
     def _open(self) -> None:
         self._show_screen("run")
-        if self._store.incidents.differences is not None:
+        if self._view.differences is not None:
             self._store.act(r.PaneChosen(self._dashboard.panes(), to=COMPARISON_PANE))
         self._load_chosen_incident()
 
     def _look_closer(self) -> None:
         """From what differs to every row, from a violation to its records."""
         if self._dashboard.pane() == "differences":
-            self._store.act(r.PaneChosen(self._dashboard.panes(), to=SIDES.index(self._store.ui.side) + 1))
+            self._store.act(r.PaneChosen(self._dashboard.panes(), to=SIDES.index(self._state.side) + 1))
+        elif records := self._records():
+            self._dashboard.open("records", records)
         else:
-            self._dashboard.open("records")
+            self._dashboard.say("no records to show: this run has no violations", bad=True)
+
+    def _records(self) -> list[tuple[str, str]]:
+        """Return the raw records behind the selected violation."""
+        return self.runs.raw(self._state.side, self._state.finding)
 
     def run(self, sides: tuple[str, ...], *, by_hand: bool = False) -> None:
-        side = self._store.ui.side if self._store.ui.side in sides else sides[0]
+        side = self._state.side if self._state.side in sides else sides[0]
         self._show_screen("run")
-        self._store.act(r.IncidentItemChosen("side", side))
+        self._store.act(IncidentItemChosen("side", side))
         self._store.note(last=StatusText())  # what was set "for the next run" is now that of this one
-        self._dashboard.begin(self._runs.run(self._store.ui.slug, sides, by_hand=by_hand), "run")
+        self._dashboard.begin(self.runs.run(self._state.slug, sides, by_hand=by_hand), "run")
 
     def _end(self) -> None:
-        view = self._store.incidents
+        view = self._view
         if view.elsewhere is not None:
             self._dashboard.say(
                 f"{view.elsewhere.slug} is the running incident: select it and press s to stop it", bad=True
             )
         else:
-            self._dashboard.begin(self._runs.end(), "end")
+            self._dashboard.begin(self.runs.end(), "end")
 
     def _turn_toggle(self) -> None:
-        ui = self._store.ui
-        view = self._store.incidents
-        toggle = next((one for one in view.toggles if one.name == ui.toggle), None)
+        view = self._view
+        toggle = next((one for one in view.toggles if one.name == self._state.toggle), None)
         if toggle is None:
             self._dashboard.say("this incident has no settings", bad=True)
             return
-        if view.goes_on(ui.side) and not toggle.hot:
+        if view.goes_on(self._state.side) and not toggle.hot:
             self._dashboard.say(f"{toggle.name} is not a live setting: change it after the run ends", bad=True)
             return
-        values = view.next_values(toggle, ui.side)
-        if view.goes_on(ui.side):
+        values = view.next_values(toggle, self._state.side)
+        if view.goes_on(self._state.side):
             self.ask(f"set {toggle.name} {values[0]}")
         else:
             self._choose_next(toggle.name, values)
@@ -282,33 +353,30 @@ class IncidentKeys:
             self._dashboard.say(refused, bad=True)
 
     def _set_for_next_run(self, toggle: str, value: str) -> None:
-        side = self._store.ui.side
-        self._runs.choose(self._store.ui.slug, side, toggle, value)
+        side = self._state.side
+        self.runs.choose(self._state.slug, side, toggle, value)
         self._store.note(
-            last=StatusText(
-                f"{toggle}={value} for the next {variant_name(self._store.ui.side)} run", f"{toggle}={value}"
-            )
+            last=StatusText(f"{toggle}={value} for the next {variant_name(self._state.side)} run", f"{toggle}={value}")
         )
 
     def _answer(self, answer: str, text: str) -> None:
-        self._runs.ask(self._store.ui.slug, self._store.ui.side, answer)
-        self._store.note(last=StatusText(f"{text} ({variant_name(self._store.ui.side)})", text))
+        self.runs.ask(self._state.slug, self._state.side, answer)
+        self._store.note(last=StatusText(f"{text} ({variant_name(self._state.side)})", text))
 
     def _command_on_process(self, verb: str) -> None:
-        self.ask(f"{verb} {self._store.ui.process}")
+        self.ask(f"{verb} {self._state.process}")
 
     def ask(self, text: str) -> None:
         """One line of the grammar, for the chosen run; a toggle for the next run where none goes on."""
-        ui = self._store.ui
-        view = self._store.incidents
+        view = self._view
         try:
             words = text.replace("=", " ", 1).split()
-            if not view.goes_on(ui.side) and words[:1] and words[0].lower() == "set" and len(words) == 3:
+            if not view.goes_on(self._state.side) and words[:1] and words[0].lower() == "set" and len(words) == 3:
                 self._set_for_next_run(words[1], words[2])
                 return
-            parse(text, commands.dialect(view, ui.side))
-            self._runs.ask(ui.slug, ui.side, text)
-            self._store.note(last=StatusText(f"{text} ({variant_name(ui.side)})", text))
+            parse(text, commands.dialect(view, self._state.side))
+            self.runs.ask(self._state.slug, self._state.side, text)
+            self._store.note(last=StatusText(f"{text} ({variant_name(self._state.side)})", text))
         except UsageError as error:
             self._dashboard.say(str(error), bad=True)
 
@@ -316,7 +384,7 @@ class IncidentKeys:
 
     def _write(self) -> None:
         """A line from which each word goes on its way as soon as it is whole: others are to see it come."""
-        if name := self._store.ui.editor:
+        if name := self._state.editor:
             self._store.act(r.PromptOpened(Prompt(WRITE_VERB, f"{name} writes:", "", hints(WRITE_HINT))))
         else:
             self._dashboard.say("no editor is running", bad=True)
@@ -326,5 +394,5 @@ class IncidentKeys:
             self._store.act(r.PromptKeyTyped(key, character))
             return
         if word := prompt.value.strip():
-            self.ask(f"type {self._store.ui.editor} {word}")
+            self.ask(f"type {self._state.editor} {word}")
         self._write()

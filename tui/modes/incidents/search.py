@@ -6,7 +6,8 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
-from tui.modes.incidents.view import Listed
+from tui.modes.incidents.state import IncidentState
+from tui.modes.incidents.view import IncidentView, Listed
 from tui.shell import reducer as r
 from tui.shell.store import Store
 from tui.state import Prompt, hints
@@ -35,8 +36,10 @@ class IncidentSearch:
         typed = self._store.ui.prompt
         if typed is None or typed.value == prompt.value:
             return
-        found = [line.slug for line in self._store.incidents.listed if _has_all(line, typed.value.lower().split())]
-        if typed.value.strip() and found and self._store.ui.slug != found[0]:
+        found = [
+            line.slug for line in self._store.get(IncidentView).listed if _has_all(line, typed.value.lower().split())
+        ]
+        if typed.value.strip() and found and self._store.ui.of(IncidentState).slug != found[0]:
             self._go_to(found[0])
         self._store.act(r.PromptOpened(replace(typed, preview=hints(_told(typed.value, found)))))
 

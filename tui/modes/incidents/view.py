@@ -16,6 +16,7 @@ from scenarios.watch.differences import Differences, differences, struck
 from scenarios.watch.messages import HAPPENED, NOTHING
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.process_order import ordered_processes
+from tui.state import ModeView
 
 SIDES = ("broken", "canonical")
 EXPECTED = {"broken": "FAIL", "canonical": "PASS"}  # of a pair that shows what it should
@@ -112,7 +113,7 @@ class IncidentCard(msgspec.Struct, frozen=True):
         return ""
 
 
-class IncidentView(msgspec.Struct, frozen=True):
+class IncidentView(ModeView, frozen=True):
     """`runs`: side -> its newest run. `going`: sides that run now, `waiting`: those that follow. `chosen`: side -> toggles set for the
     next run. `by_hand`: sides whose faults are left to the person at the keyboard. `ours`: directories of the runs of this session.
     `expected_s`: side -> for how long its next run will work, if it is like the last one here, or else as usual. `read`: its earlier runs
@@ -297,6 +298,10 @@ class IncidentView(msgspec.Struct, frozen=True):
     @property
     def toggles(self) -> tuple[Toggle, ...]:
         return self.card.toggles if self.card is not None else ()
+
+    def urgent_parts(self) -> tuple[object, ...]:
+        runs = tuple((side, tuple(run.processes)) for side, run in self.runs.items())
+        return self.card, runs, self.differences is None
 
 
 NOTHING_KNOWN = IncidentView()

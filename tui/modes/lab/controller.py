@@ -7,34 +7,58 @@ Law 3: an error of the person at the keyboard is one line on the screen.
 
 from __future__ import annotations
 
-from typing import NamedTuple
+import re
+from collections.abc import Callable, Container
+from functools import partial
+from typing import NamedTuple, cast
+
+from msgspec.structs import replace
 
 from cluster.commands import BY_NAME, Command, Roster, complete, consequence, display_command, parse, verb_at
 from cluster.commands.model import Wipe
 from cluster.core.errors import UsageError
+from cluster.core.types import NodeId
+from cluster.telemetry.chapters import Position
+from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.telemetry.events import CommandDone, Event
 from cluster.telemetry.roster import roster_of
+from tui.modes.lab.keys import MENUS, choice_for
 from tui.modes.lab.panes.fault_preview import cut_text, preview, targets
+from tui.modes.lab.panes.live.nodes import order
 from tui.modes.lab.panes.log_lines import line_moved_to, shown
+from tui.modes.lab.playback import Playback, PlaybackKeys
+from tui.modes.lab.reducer import (
+    CursorMoved,
+    LineChosen,
+    NodeMarked,
+    OptionCycled,
+    RumourChosen,
+    undo_text,
+    with_existing_nodes,
+)
+from tui.modes.lab.state import LabState
+from tui.modes.lab.summary import lab_status, quit_sentence
 from tui.shell import reducer as r
-from tui.shell.action import MENUS, SAFE, Action
-from tui.shell.dashboard import Dashboard
-from tui.shell.keys import choice_for, refusal
-from tui.shell.prompts import OWN_WORDS, CommandLine, PauseQuestion, PromptHandler
-from tui.shell.store import Store
-from tui.state import PreviewLine, Prompt, hints
+from tui.shell.action import SAFE, TAB_GROUP, Action
+from tui.shell.controller import APP_NAME, Click, Context, Controller, QuitNotice, QuitOption
+from tui.shell.keys import refusal
+from tui.shell.prompts import OWN_WORDS, CommandLine, FilterLine, PauseQuestion
+from tui.state import PreviewLine, Prompt, UiState, hints
 
 # Panes that list the log, and screens on which nothing else is scrolled.
 LOG_PANES = frozenset({"events", "journal"})
 LOG_SCREENS = frozenset({"live", "faults"})
+PLAYBACK_PERIOD_S = 0.25
 MENU_HINT = "Press a key to choose a fault, then edit its command. esc cancels."
 
 
-class LabKeys:
-    """`do(action)` for what is asked of the cluster; `move` for the arrows."""
+class LabController(Controller):
+    """Sends commands to the cluster, controls a replay, and moves the selection on the lab screens."""
 
-    def __init__(self, store: Store, dashboard: Dashboard) -> None:
-        self._store = store
-        self._dashboard = dashboard
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        store = context.store
+        dashboard = context.dashboard
         self._last = ""  # what `.` gives once more
         self._pause = PauseQuestion(store, "pause", self.ask)
         self._line = CommandLine(
@@ -46,12 +70,29 @@ class LabKeys:
             explained=self._explained,
             give=self.ask,
         )
-        self.answers: dict[str, PromptHandler] = {
+        self.prompts = {
             ":": self._line.answer,
             "cut": self._answer_cut,
             "pause": self._pause.answer,
             **dict.fromkeys(MENUS, self._answer_menu),
         }
+        self._display_actions: dict[str, Callable[[], None]] = {
+            "mark": lambda: store.act(NodeMarked()),
+            "filter": FilterLine(store).open,
+            "inspect": self._inspect,
+            "order": lambda: store.act(OptionCycled("order")),
+            "layout": lambda: store.act(OptionCycled("layout")),
+            "older-rumour": lambda: store.act(RumourChosen(1, len(store.view.rumours))),
+            "newer-rumour": lambda: store.act(RumourChosen(-1, len(store.view.rumours))),
+            "look-command": self._line.open,
+        }
+        is_replay = hasattr(context.session, "seek")
+        self.playback = PlaybackKeys(store, cast("Playback", context.session)) if is_replay else None
+        store.listen_to_events(self._watch_recording)
+
+    @property
+    def _state(self) -> LabState:
+        return self._store.ui.of(LabState)
 
     @property
     def _roster(self) -> Roster:
@@ -59,7 +100,32 @@ class LabKeys:
 
     # ---- deeds ------------------------------------------------------------------------------------------------------
 
-    def do(self, action: Action) -> None:
+    def do(self, action: Action, key: str = "") -> None:
+        if action.who == "replay":
+            assert self.playback is not None, "replay keys exist only in a replay"
+            self.playback.do(action.name)
+        elif action.group == TAB_GROUP:
+            self.show_screen(action.name)
+        elif action.who == "operator":
+            self._operate(action)
+        else:
+            self._display_actions[action.name]()
+
+    def show_screen(self, screen: str) -> None:
+        """Switch to a screen that needs a lab, or to its next pane if it is already shown."""
+        if self._store.ui.lab:
+            self._store.act(r.ScreenChosen(screen, self._dashboard.panes()))
+        else:
+            self._dashboard.say("no lab is running: run faultline without arguments to start one", bad=True)
+
+    def _inspect(self) -> None:
+        ui = self._store.ui
+        if self.playback is not None and not ui.follow and self._dashboard.pane() in LOG_PANES:
+            self.playback.to_line(ui.of(LabState).line[0])
+        else:
+            self._dashboard.open("inspect")
+
+    def _operate(self, action: Action) -> None:
         """One action that asks something of the cluster."""
         ui = self._store.ui
         view = self._store.view
@@ -70,13 +136,15 @@ class LabKeys:
             case "pause":
                 self._pause.open(hit)
             case menu if menu in MENUS:
-                self._store.act(r.PromptOpened(Prompt(menu, f"{menu} {hit.replace(',', ' ')}:", hit, hints(MENU_HINT))))
+                choices = tuple((choice.key, choice.label) for choice in MENUS[menu])
+                label = f"{menu} {hit.replace(',', ' ')}:"
+                self._store.act(r.PromptOpened(Prompt(menu, label, hit, hints(MENU_HINT), choices=choices)))
             case "repeat":
                 if self._last:
                     self.ask(self._last)
                 else:
                     self._dashboard.say("no previous command to repeat", bad=True)
-            case "heal" if ui.screen == "faults" and self._dashboard.faults_in_order():
+            case "heal" if ui.screen == "faults" and self._faults_in_order():
                 self.ask(f"heal {self._chosen_fault()}")
             case "command":
                 self._line.open()
@@ -96,14 +164,14 @@ class LabKeys:
 
     def move(self, by: int) -> None:
         """The cursor of the nodes, of the faults, or of the lines of the log."""
-        listed = self._dashboard.faults_in_order()
+        listed = self._faults_in_order()
         if self._dashboard.pane() in LOG_PANES:
             self._choose_line(by)
         elif listed:
             place = listed.index(self._chosen_fault()) + by
-            self._store.act(r.FaultChosen(listed[min(max(0, place), len(listed) - 1)]))
+            self._store.act(r.StateChanged(replace(self._state, fault=listed[min(max(0, place), len(listed) - 1)])))
         else:
-            self._store.act(r.CursorMoved(by, self._dashboard.nodes_in_order()))
+            self._store.act(CursorMoved(by, self._nodes_in_order()))
 
     def scroll(self, lines: int) -> None:
         """So many lines back (negative: on); the log is what is scrolled wherever nothing else can be."""
@@ -114,11 +182,95 @@ class LabKeys:
 
     def _choose_line(self, by: int) -> None:
         ui = self._store.ui
-        self._store.act(r.LineChosen(line_moved_to(shown(self._store.view, ui), ui, by)))
+        self._store.act(LineChosen(line_moved_to(shown(self._store.view, ui), ui, by)))
 
     def _chosen_fault(self) -> int:
-        listed = self._dashboard.faults_in_order()
-        return self._store.ui.fault if self._store.ui.fault in listed else listed[0]
+        listed = self._faults_in_order()
+        return self._state.fault if self._state.fault in listed else listed[0]
+
+    def _nodes_in_order(self) -> tuple[NodeId, ...]:
+        return tuple(order(self._store.view, self._store.ui))
+
+    def _faults_in_order(self) -> tuple[int, ...]:
+        """Return the ids of the active faults as listed, if their list has the focus."""
+        is_focused = self._store.ui.screen == "faults" and self._store.ui.pane == 1
+        return tuple(sorted(self._store.view.faults, reverse=True)) if is_focused else ()
+
+    def turn_overlay(self, by: int) -> None:
+        self._store.act(CursorMoved(by, self._nodes_in_order()))
+
+    def back(self) -> bool:
+        """Clear the marks, once zoom and filter are gone."""
+        if self._store.ui.zoom or self._store.ui.filter or not self._state.marked:
+            return False
+        self._store.act(r.StateChanged(replace(self._state, marked=())))
+        return True
+
+    def click(self, click: Click) -> None:
+        """Select the node nearest to the click, and inspect it after a double click."""
+        if node := node_near(click.text, click.column, self._store.view.nodes):
+            self._store.act(r.StateChanged(replace(self._state, cursor=node)))
+            if click.times == 2:
+                self._inspect()
+
+    def reconcile(self, before: UiState, ui: UiState) -> UiState:
+        view = self._store.view
+        return with_existing_nodes(ui, view).changed(LabState, undo=undo_text(view, self._store.seat))
+
+    # ---- text for the shell -----------------------------------------------------------------------------------------
+
+    def row_text(self) -> str:
+        from tui.modes.lab.copy_text import text_of_lab_row  # not needed for the first frame
+
+        return text_of_lab_row(self._dashboard.pane(), self._store.view, self._store.ui)
+
+    def pane_text(self, lines: int) -> str:
+        """Return the visible events in full, even those that the pane truncates."""
+        from tui.modes.lab.copy_text import text_of_events
+
+        return text_of_events(self._store.view, self._store.ui, lines) if self._dashboard.pane() == "events" else ""
+
+    def title(self) -> str:
+        status = lab_status(self._store.view)
+        return f"{APP_NAME}: {status}" if status else APP_NAME
+
+    def quit_notice(self) -> QuitNotice:
+        store = self._store
+        sentence = quit_sentence(store.view, store.ui, store.seat)
+        if not sentence:
+            return QuitNotice()
+        keep = QuitOption(
+            name="keep",
+            key="k",
+            label="Keep running",
+            short_label="Keep",
+            hint="keep the lab",
+            explanation="k keeps the lab running; reconnect with faultline attach.",
+            begin=lambda: self._dashboard.submit("keep"),
+            is_done=lambda: store.view.kept,
+        )
+        return QuitNotice(sentence, keep)
+
+    # ---- recordings -------------------------------------------------------------------------------------------------
+
+    def start(self) -> None:
+        if self.playback is not None:
+            self._dashboard.set_interval(PLAYBACK_PERIOD_S, self._follow_playback)
+
+    def position(self) -> Position | None:
+        return self.playback.position if self.playback is not None else None
+
+    def _follow_playback(self) -> None:
+        """Repaint between events, because the playback position and the search advance without them."""
+        if self.playback is not None and self.playback.follow():
+            self._dashboard.request_frame()
+
+    def _watch_recording(self, batch: tuple[Event, ...]) -> None:
+        """Remove the recording badge when the recording stops."""
+        if self._state.recording and any(
+            isinstance(event, CommandDone) and event.outcome is CommandOutcome.RECORDING_STOPPED for event in batch
+        ):
+            self._store.act(r.StateChanged(replace(self._state, recording=False)))
 
     # ---- commands ---------------------------------------------------------------------------------------------------
 
@@ -133,7 +285,7 @@ class LabKeys:
         if ui.observer or (not ui.armed and asked.danger != SAFE):
             self._dashboard.say(refusal(ui), bad=True)
         elif asked.sentence:
-            self._dashboard.confirm(asked.text, asked.sentence, asked.typed)
+            self._dashboard.confirm(asked.text, asked.sentence, asked.typed, partial(self.send, asked.text))
         else:
             self.send(text)
 
@@ -168,7 +320,7 @@ class LabKeys:
             self._store.act(r.PromptClosed())
             self.move(-1)
 
-    def open_line(self, text: str = "") -> None:
+    def open_command_line(self, text: str = "") -> None:
         """The line of commands."""
         self._line.open(text)
 
@@ -224,3 +376,10 @@ def _to_be_typed(command: Command) -> str:
 
 def _last_word(text: str) -> str:
     return text.replace(",", " ").rsplit(" ", 1)[-1]
+
+
+def node_near(text: str, column: int, nodes: Container[NodeId]) -> NodeId:
+    """The node named nearest to a column of a row; "" when the row names none."""
+    named = [(abs(match.start() - column), match.group()) for match in re.finditer(r"\bn[1-9]\d*\b", text)]
+    known = [pair for pair in named if pair[1] in nodes]
+    return min(known)[1] if known else ""

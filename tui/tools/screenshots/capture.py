@@ -10,16 +10,19 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from textual.pilot import Pilot
-from textual.widget import Widget
 
 from cluster.session.idle import IdleSession
 from cluster.session.protocol import Session
 from cluster.telemetry.view import ClusterView
 from tui.app import DashboardOptions, FaultlineApp
 from tui.modes.debugger.controller import ASKING, DebuggedRun
+from tui.modes.debugger.mode import DebuggerMode
 from tui.modes.drill.controller import Drill
+from tui.modes.drill.mode import DrillMode
+from tui.modes.incidents.mode import IncidentsMode
 from tui.modes.incidents.view import IncidentView
 from tui.state import UiState
+from tui.terminal.snapshot import has_pending_work, render_frame, render_text
 from tui.tools.screenshots.svg import svg_of
 
 _IDLE_TURNS = 2  # one may stand between a message and what it leads to
@@ -50,9 +53,11 @@ async def picture_of_dashboard(
     its end.
     """
     door = session or IdleSession("this is a picture")
-    app = FaultlineApp(door, view, ui or UiState(), staging=DashboardOptions(drill=drill, debugged=debugged))
+    app = FaultlineApp(
+        door, view, ui or UiState(), staging=DashboardOptions(modes=(DrillMode(drill), DebuggerMode(debugged)))
+    )
     if incidents is not None:
-        app.incident_runs.know(incidents)
+        app.context.controller(IncidentsMode).runs.know(incidents)
     if drill is not None:
         drill.changed(drill.view)
     async with app.run_test(size=size) as pilot:
@@ -60,7 +65,7 @@ async def picture_of_dashboard(
         for key in keys:
             await pilot.press(key)
             await wait_until_painted(app, pilot)
-        picture = Picture(_svg(app, title), _text(app))
+        picture = Picture(_svg(app, title), render_text(app))
         await door.close()
     if app.complaints:
         raise AssertionError(app.complaints[0])
@@ -79,26 +84,13 @@ async def wait_until_painted(app: FaultlineApp, pilot: Pilot[None]) -> None:
 
 
 def _has_work(app: FaultlineApp) -> bool:
-    widgets = (app.screen, *app.screen.walk_children(Widget))
-    return (
-        app.frame_due
-        or bool(app.message_queue_size)
-        or app._resize_event is not None
-        or any(worker.name == ASKING and worker.is_running for worker in app.workers)
-        or any(widget._layout_required or widget._repaint_required or widget.message_queue_size for widget in widgets)
-    )
+    is_answering = any(worker.name == ASKING and worker.is_running for worker in app.workers)
+    return app.frame_due or is_answering or has_pending_work(app)
 
 
 def _svg(app: FaultlineApp, title: str) -> str:
     colours = app.get_css_variables()
-    update = app.screen._compositor.render_update(full=True, screen_stack=app._background_screens)
-    assert update is not None, "a full update of a screen that is up"
+    update = render_frame(app)
     return svg_of(
         update, (app.size.width, app.size.height), title, colours["background"].lower(), colours["foreground"].lower()
     )
-
-
-def _text(app: FaultlineApp) -> str:
-    """What stands on the screen now, as the compositor would send it to a terminal."""
-    strips = app.screen._compositor.render_strips()
-    return "\n".join(strip.text.rstrip() for strip in strips) + "\n"

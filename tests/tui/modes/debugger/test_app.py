@@ -9,19 +9,21 @@ import pytest
 from cluster.session.idle import IdleSession
 from cluster.sim.setup import Setup
 from cluster.telemetry.view import EMPTY
+from tests.tui.builders import ui_state
 from tests.tui.debug_runs import opened
 from tests.tui.running_app import painted, text_of, visible
 from tui.app import DashboardOptions, FaultlineApp
+from tui.modes.debugger.mode import DebuggerMode
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.screen import TimeScreen
-from tui.state import Moment, UiState
+from tui.modes.debugger.view import DebugView
 
 
 async def test_a_click_chooses_a_row_and_a_second_one_opens_it() -> None:
     run = opened()
     await run.play()
     app = FaultlineApp(
-        IdleSession(), EMPTY, UiState(screen="time", moment=Moment(), lab=False), staging=DashboardOptions(debugged=run)
+        IdleSession(), EMPTY, ui_state(screen="time", lab=False), staging=DashboardOptions([DebuggerMode(run)])
     )
     async with app.run_test(size=(120, 36)) as pilot:
         await painted(pilot)
@@ -31,10 +33,10 @@ async def test_a_click_chooses_a_row_and_a_second_one_opens_it() -> None:
         await painted(pilot)
         assert "▸" in text_of(app, "diagram").splitlines()[line]
         fold = next(at for at, text in enumerate(lines) if "heartbeats" in text)
-        count = len(selection.rows_of(app.store.debug, app.store.ui))
+        count = len(selection.rows_of(app.store.get(DebugView), app.store.ui))
         await pilot.click("#diagram", offset=(40, fold), times=2)
         await painted(pilot)
-        assert len(selection.rows_of(app.store.debug, app.store.ui)) > count
+        assert len(selection.rows_of(app.store.get(DebugView), app.store.ui)) > count
 
 
 @pytest.mark.parametrize("size", [(80, 24), (120, 36)])
@@ -42,19 +44,19 @@ async def test_the_whole_answer_can_be_seen_where_it_was_asked_for(size: tuple[i
     run = opened()
     await run.play()
     app = FaultlineApp(
-        IdleSession(), EMPTY, UiState(screen="time", moment=Moment(), lab=False), staging=DashboardOptions(debugged=run)
+        IdleSession(), EMPTY, ui_state(screen="time", lab=False), staging=DashboardOptions([DebuggerMode(run)])
     )
     async with app.run_test(size=size) as pilot:
         await painted(pilot)
         await pilot.press(
             "colon", *("space" if character == " " else character for character in "why commit 21 of n1"), "enter"
         )
-        while not app.store.debug.asked:
+        while not app.store.get(DebugView).asked:
             await pilot.pause()
         await painted(pilot)
         assert "reasons" in visible(app)
         assert "entry 21 (term 2) is committed at n1" in text_of(app, "reasons")
-        await pilot.press(*["down"] * len(app.store.debug.reasons))
+        await pilot.press(*["down"] * len(app.store.get(DebugView).reasons))
         await painted(pilot)
         assert "fault #1 began: partition" in text_of(app, "reasons")
 
@@ -63,7 +65,7 @@ async def test_a_question_that_takes_long_is_ended_with_one_key() -> None:
     run = opened(Setup(seed=0, mistakes=("apply_before_commit",), steps=2_000))
     await run.play()
     app = FaultlineApp(
-        IdleSession(), EMPTY, UiState(screen="time", moment=Moment(), lab=False), staging=DashboardOptions(debugged=run)
+        IdleSession(), EMPTY, ui_state(screen="time", lab=False), staging=DashboardOptions([DebuggerMode(run)])
     )
     async with app.run_test(size=(80, 24)) as pilot:
         await painted(pilot)
@@ -71,11 +73,11 @@ async def test_a_question_that_takes_long_is_ended_with_one_key() -> None:
         while not re.search(r"blame .*\besc\b", text_of(app, "narrator")):
             await pilot.pause()
         await pilot.press("escape")
-        while app.store.debug.busy:
+        while app.store.get(DebugView).busy:
             await pilot.pause()
         await painted(pilot)
         assert "canceled" in text_of(app, "narrator")
-        assert not app.store.debug.asked
+        assert not app.store.get(DebugView).asked
 
 
 async def test_comparing_takes_the_other_pane_along_and_away() -> None:
@@ -84,7 +86,7 @@ async def test_comparing_takes_the_other_pane_along_and_away() -> None:
     await run.ask("drop m260", 0)
     await run.play()
     app = FaultlineApp(
-        IdleSession(), EMPTY, UiState(screen="time", moment=Moment(), lab=False), staging=DashboardOptions(debugged=run)
+        IdleSession(), EMPTY, ui_state(screen="time", lab=False), staging=DashboardOptions([DebuggerMode(run)])
     )
     async with app.run_test(size=(120, 36)) as pilot:
         await painted(pilot)
@@ -105,12 +107,12 @@ async def test_the_pane_of_causes_offers_to_go_there_only_where_it_has_any() -> 
     run = opened(Setup(seed=4, steps=2_000, calm=True))
     await run.play()
     app = FaultlineApp(
-        IdleSession(), EMPTY, UiState(screen="time", moment=Moment(), lab=False), staging=DashboardOptions(debugged=run)
+        IdleSession(), EMPTY, ui_state(screen="time", lab=False), staging=DashboardOptions([DebuggerMode(run)])
     )
     async with app.run_test(size=(120, 36)) as pilot:
         await painted(pilot)
         assert isinstance(app.screen, TimeScreen)
-        assert app.screen.beside("reasons", app.store.debug, 58) == ()
+        assert app.screen.beside("reasons", app.store.get(DebugView), 58) == ()
         await pilot.press("n")
         await painted(pilot)
-        assert any("enter" in text for text, _ in app.screen.beside("reasons", app.store.debug, 58))
+        assert any("enter" in text for text, _ in app.screen.beside("reasons", app.store.get(DebugView), 58))

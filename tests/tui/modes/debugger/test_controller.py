@@ -12,16 +12,17 @@ from cluster.causes.diagram import FAULT, FOLD, LOSS, NOTE
 from cluster.sim.debugger import Debugger
 from cluster.sim.setup import Setup
 from cluster.telemetry.view import EMPTY
+from tests.tui.builders import MODES, build_context, ui_state
 from tests.tui.debug_runs import opened
+from tui.modes.debugger.mode import DebuggerMode
 from tui.modes.debugger.panes import aligned, narrator, selection
 from tui.modes.debugger.panes.narrator import told
 from tui.modes.debugger.run import DebugRun
 from tui.modes.debugger.screen import TimeScreen
+from tui.modes.debugger.view import DebugView
 from tui.shell.action import Action
 from tui.shell.keyboard import Keyboard
-from tui.shell.keys import ACTIONS
 from tui.shell.store import Store
-from tui.state import Moment, UiState
 
 
 class Sitting:
@@ -29,12 +30,12 @@ class Sitting:
 
     def __init__(self, run: DebugRun | None = None) -> None:
         self.run = run or opened()
-        self.store = Store(EMPTY, UiState(screen="time", moment=Moment(), lab=False))
+        self.store = Store(EMPTY, ui_state(screen="time", lab=False))
         self.said: list[str] = []
         self.opened: list[str] = []
-        self.keyboard = Keyboard(self.store, self, debugged=self.run)  # type: ignore[arg-type]
-        assert self.keyboard.debug is not None
-        self.keyboard.debug.enter()
+        context = build_context(self.store, self, DebuggerMode(self.run))
+        self.keyboard = Keyboard(context)
+        context.controller(DebuggerMode).enter()
 
     def press(self, *keys: str) -> None:
         for key in keys:
@@ -47,13 +48,13 @@ class Sitting:
 
     @property
     def row(self) -> selection.DiagramRow:
-        row = selection.row(self.store.debug, self.store.ui)
+        row = selection.row(self.store.get(DebugView), self.store.ui)
         assert row is not None
         return row
 
     @property
     def step(self) -> int:
-        return selection.step(self.store.debug, self.store.ui)
+        return selection.step(self.store.get(DebugView), self.store.ui)
 
     # ---- the dashboard
 
@@ -106,10 +107,10 @@ def test_from_leader_to_leader_and_from_cause_to_cause(sitting: Sitting) -> None
 
 def test_the_cause_of_a_vote_is_the_request_that_its_voter_took(sitting: Sitting) -> None:
     sitting.press("n", "n", "n")
-    won = selection.turn(sitting.row, selection.message(sitting.store.debug, sitting.store.ui))
+    won = selection.turn(sitting.row, selection.message(sitting.store.get(DebugView), sitting.store.ui))
     assert won is not None
     sitting.press("c")
-    request = selection.turn(sitting.row, selection.message(sitting.store.debug, sitting.store.ui))
+    request = selection.turn(sitting.row, selection.message(sitting.store.get(DebugView), sitting.store.ui))
     assert request is not None
     assert (request.node, request.took, request.sender) == (won.sender, "RequestVote", won.node)
 
@@ -134,16 +135,16 @@ def test_a_row_of_many_messages_says_how_to_ask_what_came_of_one(sitting: Sittin
 
 def test_a_lost_vote_is_another_future_and_undo_leaves_it(sitting: Sitting) -> None:
     sitting.press("n")
-    vote = selection.message(sitting.store.debug, sitting.store.ui)
+    vote = selection.message(sitting.store.get(DebugView), sitting.store.ui)
     sitting.press("d")
-    future = sitting.store.debug.future
+    future = sitting.store.get(DebugView).future
     assert (future.name, future.parent, future.deed) == ("b", "a", f"drop m{vote}")
     assert future.over
     assert (sitting.row.kind, sitting.row.messages) == (LOSS, (vote,))
     sitting.press("d")
     assert sitting.said == [f"m{vote} is already lost"]
     sitting.press("u")
-    assert sitting.store.debug.now == "a"
+    assert sitting.store.get(DebugView).now == "a"
     sitting.press("u")
     assert sitting.said[-1] == "nothing to undo: this is the original run"
 
@@ -151,12 +152,12 @@ def test_a_lost_vote_is_another_future_and_undo_leaves_it(sitting: Sitting) -> N
 def test_a_fold_opens_and_closes_where_one_stands(sitting: Sitting) -> None:
     sitting.press("end")
     assert sitting.row.kind == FOLD
-    many, count = sitting.row, len(selection.rows_of(sitting.store.debug, sitting.store.ui))
+    many, count = sitting.row, len(selection.rows_of(sitting.store.get(DebugView), sitting.store.ui))
     sitting.press("enter")
     assert sitting.row is many.inside[0]
     sitting.press("down", "escape")
     assert sitting.row is many
-    assert len(selection.rows_of(sitting.store.debug, sitting.store.ui)) == count
+    assert len(selection.rows_of(sitting.store.get(DebugView), sitting.store.ui)) == count
 
 
 def test_the_cause_of_what_is_folded_is_what_led_on(sitting: Sitting) -> None:
@@ -174,8 +175,11 @@ def test_the_cause_of_what_is_folded_is_what_led_on(sitting: Sitting) -> None:
 
 def test_the_end_is_the_end_of_the_run(sitting: Sitting) -> None:
     sitting.press("end")
-    future = sitting.store.debug.future
-    assert (sitting.step, selection.at_us(sitting.store.debug, sitting.store.ui)) == (future.steps, future.length_us)
+    future = sitting.store.get(DebugView).future
+    assert (sitting.step, selection.at_us(sitting.store.get(DebugView), sitting.store.ui)) == (
+        future.steps,
+        future.length_us,
+    )
 
 
 def test_words_do_what_they_do_without_a_screen(sitting: Sitting) -> None:
@@ -184,15 +188,15 @@ def test_words_do_what_they_do_without_a_screen(sitting: Sitting) -> None:
     assert leader_of(sitting) == "n4"
     sitting.press("colon")
     sitting.type("show leader")
-    assert sitting.store.debug.answer[0].startswith("n4  leader, term 2")
+    assert sitting.store.get(DebugView).answer[0].startswith("n4  leader, term 2")
     sitting.press("colon")
     sitting.type("crash leader for 1s")
-    assert sitting.store.debug.future.deed == "crash leader for 1s"
+    assert sitting.store.get(DebugView).future.deed == "crash leader for 1s"
     sitting.press("home", "n")
-    vote = selection.message(sitting.store.debug, sitting.store.ui)
+    vote = selection.message(sitting.store.get(DebugView), sitting.store.ui)
     sitting.press("colon")
     sitting.type("late 2ms")
-    assert sitting.store.debug.future.deed == f"delay m{vote} 2ms"
+    assert sitting.store.get(DebugView).future.deed == f"delay m{vote} 2ms"
 
 
 def test_causes_in_words_lead_to_their_steps(sitting: Sitting) -> None:
@@ -205,21 +209,21 @@ def test_whoever_asks_is_taken_to_the_answer_which_stays_until_it_is_closed(sitt
     sitting.press("colon")
     sitting.type("why commit 21 of n1")
     assert sitting.pane() == "reasons"
-    answer = sitting.store.debug.reasons
+    answer = sitting.store.get(DebugView).reasons
     assert answer[-1].text.startswith("fault #1 began")
     sitting.press(*["down"] * (len(answer) - 1), "enter")
     assert (sitting.pane(), sitting.row.kind, sitting.step) == ("diagram", FAULT, answer[-1].step)
     sitting.press("down", "c", "n")
-    assert sitting.store.debug.reasons is answer
+    assert sitting.store.get(DebugView).reasons is answer
     sitting.press("w", "up")
     assert (sitting.pane(), selection.moment(sitting.store.ui).reason) == ("reasons", len(answer) - 2)
     sitting.press("escape")
-    assert (sitting.pane(), sitting.store.debug.asked) == ("diagram", "")
+    assert (sitting.pane(), sitting.store.get(DebugView).asked) == ("diagram", "")
 
 
 def test_the_arrows_are_the_picture_s_again_where_nothing_is_left_to_read(sitting: Sitting) -> None:
     sitting.press("n", "w", "home", "down")
-    assert (sitting.pane(), selection.place(sitting.store.debug, sitting.store.ui)) == ("diagram", 1)
+    assert (sitting.pane(), selection.place(sitting.store.get(DebugView), sitting.store.ui)) == ("diagram", 1)
     sitting.press("n", "w", "colon")
     sitting.type("to RequestVote from n4")
     assert sitting.pane() == "diagram"
@@ -227,7 +231,7 @@ def test_the_arrows_are_the_picture_s_again_where_nothing_is_left_to_read(sittin
 
 def test_why_a_key_did_nothing_is_said_until_the_next_one(sitting: Sitting) -> None:
     sitting.press("u")
-    rows = narrator.rows(sitting.store.debug, sitting.store.ui, 80, 2)
+    rows = narrator.rows(sitting.store.get(DebugView), sitting.store.ui, 80, 2)
     assert rows[0][-1] == ("nothing to undo: this is the original run", "warn")
     sitting.press("colon")
     sitting.type("why commit 9999")
@@ -240,30 +244,30 @@ def test_an_answer_about_one_future_is_not_kept_in_the_next(sitting: Sitting) ->
     sitting.press("n", "colon")
     sitting.type("show leader")
     sitting.press("d")
-    assert (sitting.store.debug.now, sitting.store.debug.asked) == ("b", "")
+    assert (sitting.store.get(DebugView).now, sitting.store.get(DebugView).asked) == ("b", "")
 
 
 def test_the_causes_of_another_place_are_read_from_their_beginning(sitting: Sitting) -> None:
     sitting.press("n", "w", "down", "down", "down", "escape", "d")
-    assert sitting.store.debug.now == "b"
+    assert sitting.store.get(DebugView).now == "b"
     assert selection.moment(sitting.store.ui).reason == 0
 
 
 @pytest.mark.parametrize(
-    "action", [action for action in ACTIONS if action.place == "time"], ids=lambda action: action.name
+    "action", [action for action in MODES.actions if action.group == "debugger"], ids=lambda action: action.name
 )
 def test_every_key_does_something_or_says_why_not(sitting: Sitting, action: Action) -> None:
     sitting.press("n")
-    before = sitting.store.ui, sitting.store.debug, len(sitting.said)
+    before = sitting.store.ui, sitting.store.get(DebugView), len(sitting.said)
     sitting.keyboard.do(action.name)
-    assert (sitting.store.ui, sitting.store.debug, len(sitting.said)) != before
+    assert (sitting.store.ui, sitting.store.get(DebugView), len(sitting.said)) != before
 
 
 def test_two_futures_stand_beside_each_other_with_what_differs(sitting: Sitting) -> None:
     sitting.press("v")
     assert sitting.said[0].startswith("no branch to compare with")
     sitting.press("n", "d", "v")
-    view, ui = sitting.store.debug, sitting.store.ui
+    view, ui = sitting.store.get(DebugView), sitting.store.ui
     both = aligned.sides(view, ui)
     assert both is not None
     assert [future.name for future in both] == ["a", "b"]
@@ -273,17 +277,17 @@ def test_two_futures_stand_beside_each_other_with_what_differs(sitting: Sitting)
     assert sum(None in line for line in lines) < 5  # the rest is told at the same height
     assert view.answer[0] == "next leader"
     sitting.press("down")
-    assert sitting.store.debug.answer  # it is about both, and stays
+    assert sitting.store.get(DebugView).answer  # it is about both, and stays
     sitting.press("v")
-    assert aligned.sides(sitting.store.debug, sitting.store.ui) is None
+    assert aligned.sides(sitting.store.get(DebugView), sitting.store.ui) is None
 
 
 def test_escape_closes_the_answer_and_then_the_comparison(sitting: Sitting) -> None:
     sitting.press("n", "d", "v", "escape")
-    assert sitting.store.debug.asked == ""
-    assert aligned.sides(sitting.store.debug, sitting.store.ui) is not None
+    assert sitting.store.get(DebugView).asked == ""
+    assert aligned.sides(sitting.store.get(DebugView), sitting.store.ui) is not None
     sitting.press("escape")
-    assert aligned.sides(sitting.store.debug, sitting.store.ui) is None
+    assert aligned.sides(sitting.store.get(DebugView), sitting.store.ui) is None
 
 
 def test_a_failure_opens_where_the_law_is_broken_and_blame_goes_to_the_step_that_mattered() -> None:
@@ -292,11 +296,11 @@ def test_a_failure_opens_where_the_law_is_broken_and_blame_goes_to_the_step_that
     debugger.to_violation()
     sitting = Sitting(DebugRun(debugger, "repro.json"))
     assert sitting.step == debugger.run.played
-    assert sitting.store.debug.asked == "why violation"
-    assert sitting.store.debug.future.violation in sitting.store.debug.answer[0]
+    assert sitting.store.get(DebugView).asked == "why violation"
+    assert sitting.store.get(DebugView).future.violation in sitting.store.get(DebugView).answer[0]
     sitting.press("colon")
     sitting.type("blame")
-    assert f"step {sitting.step}," in sitting.store.debug.answer[0]
+    assert f"step {sitting.step}," in sitting.store.get(DebugView).answer[0]
 
 
 def test_a_message_in_full_is_closed_with_one_key(sitting: Sitting) -> None:
@@ -314,7 +318,7 @@ def test_a_place_among_routine_is_that_very_place(sitting: Sitting) -> None:
     stands = sitting.step
     sitting.press("colon")
     sitting.type("crash leader for 1s")
-    future = sitting.store.debug.future
+    future = sitting.store.get(DebugView).future
     assert future.began == stands
     assert sitting.step == stands
     sitting.press("n")
@@ -325,7 +329,7 @@ def test_a_place_among_routine_is_that_very_place(sitting: Sitting) -> None:
 def test_the_last_line_of_an_answer_is_where_the_arrows_end(sitting: Sitting) -> None:
     sitting.press("colon")
     sitting.type("show")
-    lines = len(sitting.store.debug.answer)
+    lines = len(sitting.store.get(DebugView).answer)
     assert lines > 2
     sitting.press(*["down"] * 20, "up")
     assert selection.moment(sitting.store.ui).reason == lines - 2
@@ -334,7 +338,7 @@ def test_the_last_line_of_an_answer_is_where_the_arrows_end(sitting: Sitting) ->
 def test_the_time_is_that_of_the_step_also_where_nothing_is_drawn_of_it(sitting: Sitting) -> None:
     sitting.press("colon")
     sitting.type("to 0.5s")
-    at_us = selection.at_us(sitting.store.debug, sitting.store.ui)
+    at_us = selection.at_us(sitting.store.get(DebugView), sitting.store.ui)
     assert at_us > sitting.row.at_us
     assert (
         sitting.run.view.future.at_us(sitting.step)
@@ -353,7 +357,7 @@ def test_why_is_asked_in_vain_where_nothing_led_to_it_and_says_where_to_ask(sitt
 
 
 def test_a_fold_opens_from_the_pane_that_says_so(sitting: Sitting) -> None:
-    fold = next(place for place, row in enumerate(sitting.store.debug.future.rows) if row.kind == FOLD)
+    fold = next(place for place, row in enumerate(sitting.store.get(DebugView).future.rows) if row.kind == FOLD)
     sitting.press(*["down"] * fold, "tab", "tab")
     assert sitting.pane() == "reasons"
     sitting.press("enter")

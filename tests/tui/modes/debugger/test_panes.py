@@ -19,15 +19,15 @@ from cluster.sim.setup import Setup
 from cluster.telemetry.events import ProcessChanged
 from cluster.telemetry.turns import Happening
 from tests.cluster.causes.runs import CUT
+from tests.tui.builders import MODES, ui_state, with_fields
 from tests.tui.debug_runs import opened, played
 from tests.tui.reading import lines
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.panes.labels import faults_and_changes
 from tui.modes.debugger.panes.narrator import told
 from tui.modes.debugger.run import drawn
+from tui.modes.debugger.state import DebuggerState
 from tui.modes.debugger.view import DebugView
-from tui.shell.painter import selector
-from tui.state import Moment, UiState
 from tui.widgets.themes import THEMES, ThemeStyles
 
 PANES = ("diagram", "message", "reasons", "time_title", "time_state", "time_sentence", "time_line", "time_status")
@@ -54,9 +54,9 @@ def test_rows_fit_their_pane_and_can_be_keys(name: str) -> None:
         for row in (0, 4, 6, 10, 10_000):
             opened = (view.future.rows[-1].step,) if view.future.rows and row == 10 else ()
             for ascii in (False, True):
-                ui = UiState(screen="time", moment=Moment(row=row, opened=opened, reason=3), ascii=ascii, pane=3)
+                ui = ui_state(DebuggerState(row=row, opened=opened, reason=3), screen="time", ascii=ascii, pane=3)
                 for width, height in SIZES:
-                    rows = selector(name)(view, ui, width, height)
+                    rows = MODES.load_selector(name)(view, ui, width, height)
                     where = (name, seen, row, width, height)
                     assert len(rows) <= height, where
                     for line in rows:
@@ -137,7 +137,7 @@ def test_what_befalls_one_node_is_told_of_one(setup: Setup, said: str) -> None:
 
 def test_three_nodes_on_a_small_terminal_have_whole_names_and_deeds() -> None:
     view = played(Setup(seed=7, nodes=3, calm=True, steps=1_000)).view
-    shown = lines(selector("diagram")(view, UiState(screen="time", moment=Moment()), 78, 14))
+    shown = lines(MODES.load_selector("diagram")(view, ui_state(screen="time"), 78, 14))
     assert shown[0].split() == ["n1", "●", "t0", "n2", "●", "t0", "n3", "●", "t0"]
     assert any("▲ starts a pre-vote" in line for line in shown)
 
@@ -154,8 +154,8 @@ def test_a_lost_vote_that_was_not_needed_is_told_as_such() -> None:
 def test_who_gives_up_in_one_row_asks_for_no_votes_in_the_next() -> None:
     """n1 hears the second refusal after n3 has got its last vote, and that is drawn below."""
     view = played(Setup(seed=4, steps=1_000)).view
-    ui = UiState(screen="time", moment=selection.moment_at_step(view.future, Moment(), 546))
-    shown = lines(selector("diagram")(view, ui, 78, 14))
+    ui = ui_state(selection.moment_at_step(view.future, DebuggerState(), 546), screen="time")
+    shown = lines(MODES.load_selector("diagram")(view, ui, 78, 14))
     gives_up, leads, *_ = shown[next(at for at, line in enumerate(shown) if "leads term 1" in line) - 1 :]
     assert (gives_up[12], leads[12]) == ("●", "│")
 
@@ -176,12 +176,12 @@ def test_a_lost_vote_is_told_with_what_it_leaves(nodes: int) -> None:
 def test_a_search_makes_room_for_what_made_this_future() -> None:
     run = played()
     asyncio.run(run.ask("drop m906", 876))
-    ui = UiState(
+    ui = ui_state(
+        selection.moment_at_step(run.view.future, DebuggerState(), 877, 906),
         screen="time",
-        moment=selection.moment_at_step(run.view.future, Moment(), 877, 906),
         filter="RequestVote from n4",
     )
-    wide, narrow = (lines(selector("time_status")(run.view, ui, width, 1))[0] for width in (120, 70))
+    wide, narrow = (lines(MODES.load_selector("time_status")(run.view, ui, width, 1))[0] for width in (120, 70))
     assert "search RequestVote from n4" in wide
     assert "search" not in narrow
     assert narrow.endswith("b: drop m906")
@@ -189,18 +189,20 @@ def test_a_search_makes_room_for_what_made_this_future() -> None:
 
 def test_what_has_no_room_in_an_answer_is_counted() -> None:
     view = replace(views()["cut"], asked="show", answer=tuple(f"line {number}" for number in range(9)))
-    ui = UiState(screen="time", moment=Moment(), pane=3)
-    shown = lines(selector("reasons")(view, ui, 40, 6))
+    ui = ui_state(screen="time", pane=3)
+    shown = lines(MODES.load_selector("reasons")(view, ui, 40, 6))
     assert shown[-2:] == [" line 3", "        … 5 more lines: ↓"]
-    assert lines(selector("reasons")(view, replace(ui, moment=Moment(reason=17)), 40, 6))[-1] == "▸line 8"
+    assert (
+        lines(MODES.load_selector("reasons")(view, with_fields(ui, DebuggerState(reason=17)), 40, 6))[-1] == "▸line 8"
+    )
 
 
 def test_a_committed_entry_is_named_with_its_term() -> None:
     view = views()["cut"]
     said = []
     for step in (860, 876, 900, 1010):
-        ui = UiState(screen="time", moment=selection.moment_at_step(view.future, Moment(), step))
-        said.append(lines(selector("time_state")(view, ui, 80, 1))[0])
+        ui = ui_state(selection.moment_at_step(view.future, DebuggerState(), step), screen="time")
+        said.append(lines(MODES.load_selector("time_state")(view, ui, 80, 1))[0])
     assert said == [
         " n1 leads term 1 · committed up to entry 20 (term 1) · all invariants hold",
         " n1 is a stale leader of term 1 · committed up to entry 20 (term 1)",
@@ -211,18 +213,18 @@ def test_a_committed_entry_is_named_with_its_term() -> None:
 
 def test_what_led_here_and_what_came_of_it_is_marked() -> None:
     """Below the timer that fired: PreVote, its answers, RequestVote, the votes, and the first AppendEntries."""
-    ui = UiState(screen="time", moment=Moment(row=6))
-    rows = lines(selector("diagram")(views()["cut"], ui, 118, 20))
+    ui = ui_state(DebuggerState(row=6), screen="time")
+    rows = lines(MODES.load_selector("diagram")(views()["cut"], ui, 118, 20))
     assert "".join(line[8] for line in rows[3:9]) == "↑↑↑↑▸↓"
 
 
 def test_nodes_stand_by_the_sides_of_a_cut_with_a_seam_while_it_lasts() -> None:
     view = played(Setup(seed=4, calm=True, faults=(), steps=3_000, schedule=("at 1 cut n1,n4 | rest for 420ms",))).view
-    assert _names(view, Moment()) == ["n1", "n2", "n3", "n4", "n5"]
-    assert _names(view, Moment(by_side=True)) == ["n1", "n4", "n2", "n3", "n5"]
+    assert _names(view, DebuggerState()) == ["n1", "n2", "n3", "n4", "n5"]
+    assert _names(view, DebuggerState(by_side=True)) == ["n1", "n4", "n2", "n3", "n5"]
     (fault, over) = [place for place, row in enumerate(view.future.rows) if row.kind == FAULT][-2:]
-    ui = UiState(screen="time", moment=Moment(row=fault, by_side=True))
-    rows = lines(selector("diagram")(view, ui, 118, len(view.future.rows) + 1))[1:]
+    ui = ui_state(DebuggerState(row=fault, by_side=True), screen="time")
+    rows = lines(MODES.load_selector("diagram")(view, ui, 118, len(view.future.rows) + 1))[1:]
     seam = rows[fault + 2].index("╎")
     seen = [place for place, row in enumerate(rows) if row[seam : seam + 1] == "╎"]
     assert len(seen) > 3
@@ -232,14 +234,14 @@ def test_nodes_stand_by_the_sides_of_a_cut_with_a_seam_while_it_lasts() -> None:
 def test_of_many_nodes_those_with_a_vote_are_shown_until_all_are_wanted() -> None:
     for nodes, shown_first in ((7, 7), (12, 5)):
         view = played(Setup(seed=4, nodes=nodes, calm=True, faults=(), steps=1_000)).view
-        assert len(_names(view, Moment())) == shown_first
-        assert _names(view, Moment(voters=True)) == ["n1", "n2", "n3", "n4", "n5"]
-        assert len(_names(view, Moment(voters=False))) == nodes
+        assert len(_names(view, DebuggerState())) == shown_first
+        assert _names(view, DebuggerState(voters=True)) == ["n1", "n2", "n3", "n4", "n5"]
+        assert len(_names(view, DebuggerState(voters=False))) == nodes
 
 
-def _names(view: DebugView, moment: Moment) -> list[str]:
+def _names(view: DebugView, moment: DebuggerState) -> list[str]:
     """Above the diagram, from left to right."""
-    heading = lines(selector("diagram")(view, UiState(screen="time", moment=moment), 118, 20))[0]
+    heading = lines(MODES.load_selector("diagram")(view, ui_state(moment, screen="time"), 118, 20))[0]
     return re.findall(r"n[0-9]+(?=[^0-9])", heading)
 
 
@@ -250,9 +252,9 @@ def test_two_futures_begin_with_the_same_row_also_where_one_has_a_line_more(heig
     won = asyncio.run(run.ask("to leader", 0))
     assert won is not None
     asyncio.run(run.ask(f"drop m{won.message}", won.step))
-    ui = UiState(screen="time", moment=Moment(row=place, compares=True))
-    left = lines(selector("diagram")(run.view, ui, 78, height))
-    right = lines(selector("other")(run.view, ui, 78, height + 1))
+    ui = ui_state(DebuggerState(row=place, compares=True), screen="time")
+    left = lines(MODES.load_selector("diagram")(run.view, ui, 78, height))
+    right = lines(MODES.load_selector("other")(run.view, ui, 78, height + 1))
     assert left[1][:6] == right[1][:6]
     assert any("▸" in row for row in right)
 
@@ -264,12 +266,14 @@ def test_status_row_claims_nothing_before_tracing_began() -> None:
     run.story.happenings.insert(0, Happening(1, ProcessChanged(1, "n1", "up", 7, 1, "started")))
     future = drawn(run)
     view = DebugView(source="trace", futures=(future,), now=future.name)
-    (shown,) = lines(selector("time_state")(view, UiState(screen="time", moment=Moment(row=0)), 120, 1))
+    (shown,) = lines(MODES.load_selector("time_state")(view, ui_state(DebuggerState(row=0), screen="time"), 120, 1))
     assert "leader unknown" in shown
     assert "committed" not in shown
-    heading = lines(selector("diagram")(view, UiState(screen="time", moment=Moment(row=0)), 118, 20))[0]
+    heading = lines(MODES.load_selector("diagram")(view, ui_state(DebuggerState(row=0), screen="time"), 118, 20))[0]
     assert re.findall(r"term (\S+)", heading) == ["?"] * 5
-    heading = lines(selector("diagram")(view, UiState(screen="time", moment=Moment(row=len(future.rows))), 118, 20))[0]
+    heading = lines(
+        MODES.load_selector("diagram")(view, ui_state(DebuggerState(row=len(future.rows)), screen="time"), 118, 20)
+    )[0]
     assert re.findall(r"term (\S+)", heading) == ["2"] * 5
 
 
@@ -277,12 +281,14 @@ def test_message_pane_quotes_the_structured_vote_reason() -> None:
     view = played(Setup(seed=19, steps=2_000)).view
     responses = [row for row in view.future.rows if row.took == "PreVoteResponse"]
     moments = [
-        selection.moment_at_step(view.future, Moment(), row.step, number)
+        selection.moment_at_step(view.future, DebuggerState(), row.step, number)
         for row in responses
         for number in row.messages
     ]
     shown = [
-        line for at in moments for line in lines(selector("message")(view, UiState(screen="time", moment=at), 118, 20))
+        line
+        for at in moments
+        for line in lines(MODES.load_selector("message")(view, ui_state(at, screen="time"), 118, 20))
     ]
     assert any(line.startswith("rejected") and line.endswith(f"“{_lease('n2', 4)}”") for line in shown)
 

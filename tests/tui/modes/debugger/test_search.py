@@ -12,6 +12,7 @@ from cluster.causes.diagram import FAULT
 from tests.tui.modes.debugger.test_controller import Sitting, leader_of
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.panes.narrator import told
+from tui.modes.debugger.view import DebugView
 
 
 @pytest.fixture
@@ -110,7 +111,7 @@ def test_a_search_begins_with_an_empty_line_and_enter_alone_repeats_the_last(sit
 def test_a_node_can_be_searched_for_and_an_error_names_the_column_of_what_was_typed(sitting: Sitting) -> None:
     sitting.press("slash")
     sitting.type("n4 candidate")
-    assert "n4 starts term 2" in told(sitting.store.debug.future.story, sitting.row)
+    assert "n4 starts term 2" in told(sitting.store.get(DebugView).future.story, sitting.row)
     sitting.press("slash")
     sitting.type("n4 king")
     assert sitting.said[-1].startswith("column 4: unexpected argument 'king'")
@@ -118,6 +119,6 @@ def test_a_node_can_be_searched_for_and_an_error_names_the_column_of_what_was_ty
 
 def test_processes_that_start_are_no_turning_point(sitting: Sitting) -> None:
     sitting.press("n")
-    assert "leads term 1" in told(sitting.store.debug.future.story, sitting.row)
+    assert "leads term 1" in told(sitting.store.get(DebugView).future.story, sitting.row)
     sitting.press("N")
     assert sitting.said == ["no election or fault before this step"]

@@ -18,6 +18,7 @@ from cluster.telemetry.events import Heartbeat
 from cluster.telemetry.turn_reports import encode_turn_reports, turn_note
 from cluster.telemetry.turns import FIELDS, RECORD
 from tests.cluster.telemetry.happened import fault
+from tests.tui.builders import ui_state
 from tests.tui.fake_session import FakeSession
 from tests.tui.running_app import dashboard, painted, text_of, toasts
 from tests.tui.sample_raft_gossip import healthy, mock_up
@@ -25,7 +26,8 @@ from tui.app import FaultlineApp
 from tui.modes.debugger import lab_timeline, timeline_tab
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.screen import TimeScreen
-from tui.state import UiState
+from tui.modes.debugger.state import DebuggerState
+from tui.modes.debugger.view import DebugView
 
 NOW_US = healthy().heard_us
 
@@ -73,11 +75,11 @@ async def open_timeline(app: FaultlineApp, session: TracedSession, pilot: Pilot[
     await pilot.press("4")
     await until(pilot, lambda: session.hear)
     session.report(NOW_US)
-    await until(pilot, lambda: isinstance(app.screen, TimeScreen) and app.store.debug.future.story.turns)
+    await until(pilot, lambda: isinstance(app.screen, TimeScreen) and app.store.get(DebugView).future.story.turns)
 
 
 def fault_rows(app: FaultlineApp) -> int:
-    return sum(len(row.happenings) for row in app.store.debug.future.rows)
+    return sum(len(row.happenings) for row in app.store.get(DebugView).future.rows)
 
 
 async def test_key_4_starts_tracing_without_freezing_and_another_tab_leads_back() -> None:
@@ -111,7 +113,7 @@ async def test_faults_active_before_tracing_are_shown() -> None:
         await pilot.press("4")
         session.report(view.heard_us)
         await until(pilot, lambda: fault_rows(app))
-        events = [one.event for row in app.store.debug.future.rows for one in row.happenings]
+        events = [one.event for row in app.store.get(DebugView).future.rows for one in row.happenings]
         assert {getattr(event, "id", 0) for event in events} >= set(view.faults) != set()
 
 
@@ -123,7 +125,7 @@ async def test_selection_follows_new_rows_only_while_it_is_on_the_last_one() -> 
             await pilot.press(*keys)
             session.inject(number)
             await until(pilot, lambda: fault_rows(app) == number)  # noqa: B023 - awaited at once
-            assert selection.place(app.store.debug, app.store.ui) == selected
+            assert selection.place(app.store.get(DebugView), app.store.ui) == selected
 
 
 async def test_lab_commands_on_the_timeline_pass_the_dashboard_checks() -> None:
@@ -141,7 +143,7 @@ async def test_lab_commands_on_the_timeline_pass_the_dashboard_checks() -> None:
 
 async def test_event_filter_is_not_carried_into_the_timeline_search() -> None:
     session = TracedSession()
-    async with dashboard(UiState(filter="vote n3"), session=session) as (app, _, pilot):
+    async with dashboard(ui_state(filter="vote n3"), session=session) as (app, _, pilot):
         await open_timeline(app, session, pilot)
         assert app.store.ui.filter == ""
 
@@ -151,8 +153,10 @@ async def test_observer_sees_the_timeline_if_tracing_is_on() -> None:
     async with dashboard(session=session) as (app, _, pilot):
         app.keyboard.do("time")
         session.report(NOW_US, first_input=Tick())
-        await until(pilot, lambda: isinstance(app.screen, TimeScreen) and app.store.debug.future.story.turns)
-        assert not any(turn.change("role") for turn in app.store.debug.future.story.turns if turn.took != RECORD)
+        await until(pilot, lambda: isinstance(app.screen, TimeScreen) and app.store.get(DebugView).future.story.turns)
+        assert not any(
+            turn.change("role") for turn in app.store.get(DebugView).future.story.turns if turn.took != RECORD
+        )
         assert session.asked == []
 
 
@@ -174,7 +178,7 @@ async def test_frozen_lab_stays_frozen() -> None:
 
 async def test_replay_without_messages_says_how_to_record_them() -> None:
     playback = Playback(Recording(str(Path(__file__).parents[2] / "golden" / "drill.flt")))
-    async with dashboard(UiState(mode="REPLAY"), session=playback) as (app, _, pilot):  # type: ignore[arg-type]
+    async with dashboard(ui_state(mode="REPLAY"), session=playback) as (app, _, pilot):  # type: ignore[arg-type]
         await pilot.press("4")
         await until(pilot, lambda: toasts(app))
         assert ":messages on" in toasts(app)[0]
@@ -183,7 +187,7 @@ async def test_replay_without_messages_says_how_to_record_them() -> None:
 
 
 async def test_standalone_debugger_has_no_tabs() -> None:
-    async with dashboard(UiState(screen="time", debugged="living", lab=False)) as (app, _, pilot):
+    async with dashboard(ui_state(DebuggerState(source="living"), screen="time", lab=False)) as (app, _, pilot):
         await pilot.press("1")
         await painted(pilot)
         assert app.store.ui.screen == "time"

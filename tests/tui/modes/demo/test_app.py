@@ -11,17 +11,20 @@ import pytest
 from cluster.session.idle import IdleSession
 from cluster.telemetry.view import EMPTY
 from scenarios.catalog import load
+from tests.tui.builders import ui_state
 from tests.tui.running_app import painted, text_of
 from tui.app import DashboardOptions, FaultlineApp
+from tui.modes.demo.mode import DemoMode
 from tui.modes.demo.screen import DemoScreen
+from tui.modes.demo.state import DemoState
+from tui.modes.incidents.mode import IncidentsMode
 from tui.modes.incidents.view import IncidentView
-from tui.state import Demo, UiState
 
 pytestmark = [pytest.mark.processes, pytest.mark.timeout(180)]
 
 
 async def test_what_was_opened_by_mistake_goes_with_the_next_key() -> None:
-    ui = UiState(screen="demo", demo=Demo(("stale-lock-holder",)), lab=False)
+    ui = ui_state(DemoState(("stale-lock-holder",)), screen="demo", lab=False)
     app = FaultlineApp(IdleSession(), EMPTY, ui)
     async with app.run_test(size=(80, 24)) as pilot:
         await painted(pilot)
@@ -34,19 +37,22 @@ async def test_what_was_opened_by_mistake_goes_with_the_next_key() -> None:
             await painted(pilot)
             assert isinstance(app.screen, DemoScreen)
             assert app.theme == theme
-    assert app.store.ui.demo == ui.demo
+    assert app.store.ui.of(DemoState) == ui.of(DemoState)
 
 
 async def test_one_key_plays_a_real_pair(tmp_path: Path) -> None:
-    ui = UiState(screen="demo", demo=Demo(("stale-lock-holder",)), lab=False)
+    ui = ui_state(DemoState(("stale-lock-holder",)), screen="demo", lab=False)
     app = FaultlineApp(
-        IdleSession(), EMPTY, ui, staging=DashboardOptions(tmp_path, begin=lambda app: app.demo_keys.enter())
+        IdleSession(),
+        EMPTY,
+        ui,
+        staging=DashboardOptions([IncidentsMode(tmp_path)], begin=lambda app: app.context.controller(DemoMode).enter()),
     )
     changed = asyncio.Event()
     app.store.listen(changed.set)
 
     async def until(seen: Callable[[IncidentView], object]) -> None:
-        while not seen(app.store.incidents):
+        while not seen(app.store.get(IncidentView)):
             changed.clear()
             await changed.wait()
 
@@ -58,7 +64,7 @@ async def test_one_key_plays_a_real_pair(tmp_path: Path) -> None:
         assert card.demo.question in text_of(app, "stage")
         await pilot.press("n")
         await until(lambda known: known.runs["broken"].outcome)
-        assert app.store.incidents.runs["canonical"].phase == "waiting"
+        assert app.store.get(IncidentView).runs["canonical"].phase == "waiting"
         await painted(pilot)
         harm = next(sentence.says for sentence in card.demo.say if sentence.on == "counter > 0")
         assert harm.format(number=10) in " ".join(text_of(app, "narrator").split())
@@ -69,4 +75,4 @@ async def test_one_key_plays_a_real_pair(tmp_path: Path) -> None:
         assert " ".join(card.drill.lesson.split()) in " ".join(text_of(app, "stage").split())
         assert "10 violations in the broken run" in text_of(app, "narrator")
         assert not app.complaints
-    await app.incident_runs.close()
+    await app.context.controller(IncidentsMode).runs.close()

@@ -12,16 +12,17 @@ from msgspec.structs import replace
 from cluster.core.errors import UsageError
 from cluster.telemetry.view import EMPTY
 from scenarios.card.questions import letter_of
+from tests.tui.builders import MODES, build_context, ui_state, with_fields
 from tests.tui.golden.kept_runs import incidents_at
 from tests.tui.reading import whole
-from tui.modes.demo.controller import LATE_S, LONG_S, DemoKeys
+from tui.modes.demo.controller import LATE_S, LONG_S
+from tui.modes.demo.mode import DemoMode
 from tui.modes.demo.panes.steps import next_row
+from tui.modes.demo.state import DemoState
+from tui.modes.incidents.mode import IncidentsMode
 from tui.modes.incidents.view import IncidentView
 from tui.shell.keyboard import Keyboard
-from tui.shell.keys import ACTIONS, offered
-from tui.shell.painter import selector
 from tui.shell.store import Store
-from tui.state import Demo, UiState
 
 STOPS = ("stale-lock-holder", "election-storm")
 
@@ -49,7 +50,7 @@ class Stage:
     """The keyboard before a stage, whose runs go on until they are ended."""
 
     def __init__(self) -> None:
-        self.store = Store(EMPTY, UiState(screen="demo", demo=Demo(STOPS), lab=False))
+        self.store = Store(EMPTY, ui_state(DemoState(STOPS), screen="demo", lab=False))
         self.asked: list[str] = []
         self.said: list[str] = []
         self.opened: list[str] = []
@@ -57,16 +58,17 @@ class Stage:
         self._tasks: list[asyncio.Task[None]] = []
         self._over = asyncio.Event()
         self.kept: tuple[Path, ...] = ()
-        self.keys = DemoKeys(self.store, self, self)  # type: ignore[arg-type]
+        context = build_context(self.store, self)
+        context.controller(IncidentsMode).runs = self
+        self.keys = context.controller(DemoMode)
         self.keys._playback = Shown(self.asked)  # type: ignore[assignment]
-        self.keyboard = Keyboard(self.store, self, demo=self.keys)  # type: ignore[arg-type]
+        self.keyboard = Keyboard(context)
 
-    async def press(self, *keys: str) -> Demo:
+    async def press(self, *keys: str) -> DemoState:
         for key in keys:
             self.keyboard.press(key)
             await self.settled()
-        assert self.store.ui.demo is not None
-        return self.store.ui.demo
+        return self.store.ui.of(DemoState)
 
     async def settled(self) -> None:
         for _ in range(10):
@@ -93,10 +95,10 @@ class Stage:
 
     @property
     def view(self) -> IncidentView:
-        return self.store.incidents
+        return self.store.get(IncidentView)
 
     def know(self, view: IncidentView) -> None:
-        self.store.incidents = view
+        self.store.publish(view)
 
     async def end(self) -> None:
         self._over.set()
@@ -141,8 +143,8 @@ async def entered() -> Stage:
 async def test_one_key_plays_the_talk() -> None:
     stage = await entered()
     assert stage.asked == ["stale-lock-holder", "set up"]
-    steps = [(await stage.press("n")).step for _ in Demo.STEPS[1:]]
-    assert steps == [*Demo.STEPS[1:]]
+    steps = [(await stage.press("n")).step for _ in DemoState.STEPS[1:]]
+    assert steps == [*DemoState.STEPS[1:]]
     assert stage.asked[2:] == ["go broken", "go canonical"]
     assert (await stage.press("n")).slug == "election-storm"
     assert stage.asked[4:] == ["election-storm", "set up"]
@@ -170,7 +172,7 @@ async def test_going_back_does_nothing_to_a_run() -> None:
 async def test_a_clean_stage_has_new_runs_and_all_its_time() -> None:
     stage = await entered()
     await stage.press("n", "n", "n")
-    stage.store.ui = replace(stage.store.ui, demo=replace(stage.store.ui.demo, left_s=7))
+    stage.store.ui = with_fields(stage.store.ui, replace(stage.store.ui.of(DemoState), left_s=7))
     demo = await stage.press("A")
     assert (demo.slug, demo.step, demo.left_s) == ("stale-lock-holder", "question", demo.each_s)
     assert stage.asked[-2:] == ["stale-lock-holder", "set up"]
@@ -179,18 +181,21 @@ async def test_a_clean_stage_has_new_runs_and_all_its_time() -> None:
 
 async def test_a_clean_stage_does_not_tell_what_became_of_the_runs_before_it() -> None:
     stage = await entered()
-    stage.store.incidents = over = incidents_at()
+    over = incidents_at()
+    stage.store.publish(over)
     await stage.press("n", "n", "n")
     stage.keyboard.press("A")
     await asyncio.sleep(0)
     broken = replace(over.runs["broken"], outcome=None, lost="it was stopped early")
-    stage.store.incidents = replace(over, runs={"broken": broken})
-    shown = [selector(pane)(stage.store.incidents, stage.store.ui, 80, 18) for pane in ("stage", "stage_sentence")]
+    stage.store.publish(replace(over, runs={"broken": broken}))
+    shown = [
+        MODES.load_selector(pane)(stage.store.get(IncidentView), stage.store.ui, 80, 18)
+        for pane in ("stage", "stage_sentence")
+    ]
     assert "stopped early" not in whole([row for rows in shown for row in rows])
-    assert "starting" in whole([next_row(stage.store.incidents, stage.store.ui)])
+    assert "starting" in whole([next_row(stage.store.get(IncidentView), stage.store.ui)])
     await stage.settled()
-    assert stage.store.ui.demo is not None
-    assert not stage.store.ui.demo.clears
+    assert not stage.store.ui.of(DemoState).clears
     stage.close()
 
 
@@ -220,8 +225,8 @@ async def test_a_recorded_pair_takes_the_place_of_what_runs_only_where_there_is_
 async def test_no_key_of_a_lab_or_a_run_is_there() -> None:
     stage = await entered()
     before = stage.store.ui
-    own = {key for action in offered(before) for key in action.keys}
-    for key in sorted({key for action in ACTIONS for key in action.keys} - own):
+    own = {key for action in MODES.offered(before) for key in action.keys}
+    for key in sorted({key for action in MODES.actions for key in action.keys} - own):
         await stage.press(key)
     assert stage.store.ui == before
     assert (stage.asked, stage.said, stage.opened, stage.left) == (["stale-lock-holder", "set up"], [], [], 0)
@@ -234,7 +239,7 @@ async def test_one_q_does_not_empty_the_screen() -> None:
     assert stage.left == 0
     await stage.press("q")
     assert stage.left == 1
-    stage.store.incidents = IncidentView(going=("broken",))  # then it is asked what ends with it, as everywhere
+    stage.store.publish(IncidentView(going=("broken",)))  # then it is asked what ends with it, as everywhere
     await stage.press("p", "q")
     assert stage.left == 2
     stage.close()
@@ -272,7 +277,7 @@ def _came_to(verdict: str, side: str = "broken") -> IncidentView:
 async def test_a_run_that_proves_nothing_gives_way_to_a_pair_that_did_but_only_once_its_step_has_come() -> None:
     stage = await entered()
     stage.kept = (Path("broken"), Path("canonical"))
-    stage.store.incidents = _came_to("VACUOUS")
+    stage.store.publish(_came_to("VACUOUS"))
     stage.keys.replace_failing_run()
     await stage.settled()
     assert stage.said == []
@@ -290,7 +295,7 @@ async def test_a_run_that_comes_to_what_it_should_stays_and_so_does_one_without_
     for verdict, kept_runs in (("FAIL", (Path("a"), Path("b"))), ("ERROR", ())):
         stage = await entered()
         stage.kept = kept_runs
-        stage.store.incidents = _came_to(verdict)
+        stage.store.publish(_came_to(verdict))
         await stage.press("n")
         stage.keys.replace_failing_run()
         await stage.settled()
@@ -302,7 +307,7 @@ async def test_a_run_that_comes_to_what_it_should_stays_and_so_does_one_without_
 async def test_a_run_that_does_not_begin_is_waited_for_ten_seconds() -> None:
     stage = await entered()
     stage.kept = (Path("broken"), Path("canonical"))
-    stage.store.incidents = replace(incidents_at(0.5, ("broken",)), runs={})
+    stage.store.publish(replace(incidents_at(0.5, ("broken",)), runs={}))
     await stage.press("n")
     for seconds in range(1, LATE_S + 2):
         stage.keys.replace_failing_run()
@@ -315,8 +320,7 @@ async def test_a_run_that_does_not_begin_is_waited_for_ten_seconds() -> None:
 async def test_a_recorded_talk_runs_nothing() -> None:
     stage = Stage()
     stage.kept = (Path("broken"), Path("canonical"))
-    assert stage.store.ui.demo is not None
-    stage.store.ui = replace(stage.store.ui, demo=replace(stage.store.ui.demo, recorded=True))
+    stage.store.ui = with_fields(stage.store.ui, replace(stage.store.ui.of(DemoState), recorded=True))
     stage.keys.enter()
     await stage.settled()
     await stage.press("n", "N")
@@ -332,7 +336,7 @@ async def test_a_recorded_talk_runs_nothing() -> None:
 async def test_what_stands_goes_on_with_the_same_key_or_with_the_next_step() -> None:
     stage = await entered()
     assert not (await stage.press("space")).stands
-    stage.store.incidents = incidents_at(0.5, ("broken",))
+    stage.store.publish(incidents_at(0.5, ("broken",)))
     assert (await stage.press("n", "space")).stands
     assert not (await stage.press("space")).stands
     demo = await stage.press("space", "n")
@@ -348,7 +352,7 @@ async def test_a_run_that_would_take_too_long_gives_way_before_it_begins() -> No
         (LONG_S, []),
         (98.0, ["the run would take 98 s on this busy machine: showing a recording instead"]),
     ):
-        stage.store.incidents = replace(incidents_at(0.5), runs={}, expected_s={"broken": about_s})
+        stage.store.publish(replace(incidents_at(0.5), runs={}, expected_s={"broken": about_s}))
         stage.keys.replace_failing_run()
         await stage.settled()
         assert stage.said == said

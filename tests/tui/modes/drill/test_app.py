@@ -14,11 +14,12 @@ from cluster.telemetry.view import EMPTY
 from scenarios.catalog import cards, load
 from scenarios.drill.plan import planned
 from scenarios.drill.seen import SeenProcess
+from tests.tui.builders import ui_state
 from tests.tui.running_app import painted, text_of
 from tui.app import DashboardOptions, FaultlineApp
+from tui.modes.drill.mode import DrillMode
 from tui.modes.drill.run import DrillOptions, DrillRun
 from tui.modes.drill.view import DrillView
-from tui.state import Desk, UiState
 
 pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(300)]
 
@@ -30,29 +31,28 @@ async def test_a_drill_is_cured_by_keys(tmp_path: Path) -> None:
     drill = DrillRun(DrillOptions(CARD, 2, 0, SEED, 0.5, {}, tmp_path / "runs", tmp_path / "drills", None, blind=True))
 
     def begin(app: FaultlineApp) -> None:
-        assert app.keyboard.drill is not None
-        app.keyboard.drill.enter()
+        app.context.controller(DrillMode).enter()
 
     app = FaultlineApp(
         IdleSession(),
         EMPTY,
-        UiState(screen="desk", desk=Desk(), lab=False),
-        staging=DashboardOptions(drill=drill, begin=begin),
+        ui_state(screen="desk", lab=False),
+        staging=DashboardOptions([DrillMode(drill)], begin=begin),
     )
     changed = asyncio.Event()
     app.store.listen(changed.set)
 
     async def until(seen: Callable[[DrillView], object]) -> None:
-        while not seen(app.store.drill):
+        while not seen(app.store.get(DrillView)):
             changed.clear()
             await changed.wait()
 
     async with app.run_test(size=(120, 36)) as pilot:
         await until(lambda view: view.pages)
         await pilot.press("a", "m")
-        place = next(i for i, lever in enumerate(app.store.drill.levers) if lever.name == "fencing")
+        place = next(i for i, lever in enumerate(app.store.get(DrillView).levers) if lever.name == "fencing")
         await pilot.press(*["down"] * place, "right", "enter")
-        await pilot.press("d", "abcdefgh"[app.store.drill.answers.index(CARD.drill.right)], "enter")
+        await pilot.press("d", "abcdefgh"[app.store.get(DrillView).answers.index(CARD.drill.right)], "enter")
         await until(lambda view: view.recovered)
         assert CARD.slug not in "".join(
             text_of(app, pane) for pane in ("title", "pulse", "page", "changes", "log", "narrator", "status")

@@ -12,16 +12,19 @@ from msgspec.structs import replace
 
 from cluster.telemetry.view import EMPTY
 from scenarios.drill.seen import Change
+from tests.tui.builders import MODES, build_context, keys_in_scope, ui_state
 from tests.tui.drill_views import ACTED, LOST, PAGING, PLAN, QUIET, RECOVERED, STARTING, TAKEN, StandingDrill, debriefed
 from tests.tui.reading import whole
+from tui.modes.drill.mode import DrillMode
 from tui.modes.drill.panes import log, status
 from tui.modes.drill.panes.marks import older_batch
+from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import CHANGES_PANE, DEBRIEF_PANES, LOG_PANE, PANES, PROCESSES_PANE, DrillView
+from tui.shell import reducer as r
 from tui.shell.footer import key_rows
 from tui.shell.keyboard import Keyboard
-from tui.shell.keys import ACTIONS, offered
 from tui.shell.store import Store
-from tui.state import DRILL, Desk, UiState
+from tui.state import UiState
 
 
 class Sitting:
@@ -29,10 +32,10 @@ class Sitting:
 
     def __init__(self, view: DrillView) -> None:
         self.drill = StandingDrill(view)
-        self.store = Store(EMPTY, UiState(screen="desk", desk=Desk(), lab=False))
+        self.store = Store(EMPTY, ui_state(screen="desk", lab=False))
         self.said: list[str] = []
         self.opened: list[str] = []
-        self.keyboard = Keyboard(self.store, self, drill=self.drill)  # type: ignore[arg-type]
+        self.keyboard = Keyboard(build_context(self.store, self, DrillMode(self.drill)))
         self.drill.changed(view)
 
     def press(self, *keys: str) -> UiState:
@@ -45,9 +48,8 @@ class Sitting:
         return self.store.ui
 
     @property
-    def desk(self) -> Desk:
-        assert self.ui.desk is not None
-        return self.ui.desk
+    def desk(self) -> DrillState:
+        return self.ui.of(DrillState)
 
     # ---- the dashboard
 
@@ -73,7 +75,7 @@ class Sitting:
         return len(PANES)
 
     def pane(self) -> str:
-        panes = DEBRIEF_PANES if self.ui.place == "debrief" else PANES
+        panes = DEBRIEF_PANES if self.ui.screen == "debrief" else PANES
         return panes[(self.ui.pane - 1) % len(panes)]
 
     def row_panes(self, name: str) -> list[SimpleNamespace]:
@@ -81,7 +83,7 @@ class Sitting:
 
 
 def keys_of(sitting: Sitting, width: int = 200) -> str:
-    return "".join(text for text, _ in key_rows(sitting.ui, width)[0])
+    return "".join(text for text, _ in key_rows(MODES, sitting.ui, width)[0])
 
 
 def test_a_page_is_taken_with_one_key() -> None:
@@ -113,11 +115,11 @@ def test_what_means_nothing_is_told_and_not_shown() -> None:
 def test_a_diagnosis_is_chosen_by_its_letter_and_kept_by_enter() -> None:
     sitting = Sitting(TAKEN)
     sitting.press("d", "c")
-    assert (sitting.ui.place, sitting.desk.chosen) == ("question", 2)
+    assert (sitting.desk.asks, sitting.desk.chosen) == ("diagnose", 2)
     sitting.press("down", "enter")
     assert sitting.drill.given == ["diagnose D"]
     assert sitting.said == ["diagnosis submitted; you can change it at any time"]
-    assert (sitting.ui.place, sitting.ui.pane) == ("desk", 1)
+    assert (sitting.ui.screen, sitting.desk.asks, sitting.ui.pane) == ("desk", "", 1)
 
 
 def test_the_kept_answer_is_the_first_one_chosen() -> None:
@@ -225,13 +227,15 @@ def test_own_words_are_written_into_the_question() -> None:
 def test_the_log_is_searched_while_it_is_written_and_enter_follows_an_order() -> None:
     sitting = Sitting(TAKEN)
     sitting.press("slash", *"order-1003")
-    found = log.lines(sitting.store.drill, sitting.ui)
+    found = log.lines(sitting.store.get(DrillView), sitting.ui)
     assert found
     assert all("order-1003" in line.text for line in found)
     sitting.press("enter", "escape")
     assert (sitting.ui.filter, sitting.ui.pane) == ("", LOG_PANE)
-    place = next(i for i, line in enumerate(log.lines(sitting.store.drill, sitting.ui)) if "order-1005" in line.text)
-    sitting.store.note(desk=replace(sitting.desk, row=place))
+    place = next(
+        i for i, line in enumerate(log.lines(sitting.store.get(DrillView), sitting.ui)) if "order-1005" in line.text
+    )
+    sitting.store.act(r.StateChanged(replace(sitting.desk, row=place)))
     sitting.press("enter")
     assert sitting.ui.filter == "order-1005"
 
@@ -241,7 +245,7 @@ def test_the_file_of_the_chosen_line_is_pinned() -> None:
     sitting.press("e")
     assert (sitting.drill.given, sitting.ui.pane) == ([], LOG_PANE)
     sitting.press("up", "up", "e")
-    line = log.line(sitting.store.drill, sitting.ui)
+    line = log.line(sitting.store.get(DrillView), sitting.ui)
     assert line is not None
     assert sitting.drill.given == [f"pin {line.file}"]
 
@@ -255,7 +259,7 @@ def test_where_there_is_no_line_none_is_followed() -> None:
 def test_home_and_end_lead_to_the_first_and_the_last_line() -> None:
     sitting = Sitting(TAKEN)
     sitting.press("tab", "tab", "home")
-    assert log.place(sitting.store.drill, sitting.ui) == 0
+    assert log.place(sitting.store.get(DrillView), sitting.ui) == 0
     sitting.press("down", "end")
     assert (sitting.desk.row, sitting.desk.batch) == (-1, 0), "it follows what is still written"
     assert Sitting(STARTING).press("tab", "tab", "home", "end").pane == LOG_PANE, "before anything is written, too"
@@ -266,7 +270,7 @@ def test_a_process_leads_to_its_log() -> None:
     sitting.store.note(pane=PROCESSES_PANE)
     sitting.press("down", "enter")
     assert sitting.desk.process
-    assert {line.process for line in log.lines(sitting.store.drill, sitting.ui)} <= {sitting.desk.process}
+    assert {line.process for line in log.lines(sitting.store.get(DrillView), sitting.ui)} <= {sitting.desk.process}
 
 
 def test_a_process_is_restarted_once_it_was_chosen() -> None:
@@ -291,12 +295,12 @@ def test_an_older_batch_is_named_and_escape_leads_back_from_its_processes() -> N
     sitting.press("tab", "tab", "up", "enter")
     assert (sitting.desk.batch, sitting.ui.filter) == (3, "order-1003")
     sitting.drill.changed(ACTED)
-    assert older_batch(sitting.store.drill, sitting.ui) == 3
-    assert "esc all lines" in whole(status.rows(sitting.store.drill, sitting.ui, 120, 1))
+    assert older_batch(sitting.store.get(DrillView), sitting.ui) == 3
+    assert "esc all lines" in whole(status.rows(sitting.store.get(DrillView), sitting.ui, 120, 1))
     sitting.press("tab", "tab")
-    assert "esc batch 5" in whole(status.rows(sitting.store.drill, sitting.ui, 120, 1))
+    assert "esc batch 5" in whole(status.rows(sitting.store.get(DrillView), sitting.ui, 120, 1))
     sitting.press("escape")
-    assert (older_batch(sitting.store.drill, sitting.ui), sitting.ui.filter) == (0, "order-1003")
+    assert (older_batch(sitting.store.get(DrillView), sitting.ui), sitting.ui.filter) == (0, "order-1003")
 
 
 def test_a_text_is_scrolled_to_its_end_and_the_way_back_begins_at_once() -> None:
@@ -320,9 +324,9 @@ def test_what_came_of_a_deed_is_said_where_no_pane_shows_it() -> None:
 def test_keys_of_the_desk_are_not_promised_while_a_question_is_open() -> None:
     sitting = Sitting(TAKEN)
     sitting.press("tab", "tab", "up", "enter")
-    assert "esc" in whole(status.rows(sitting.store.drill, sitting.ui, 80, 1))
+    assert "esc" in whole(status.rows(sitting.store.get(DrillView), sitting.ui, 80, 1))
     sitting.press("m")
-    assert "esc" not in whole(status.rows(sitting.store.drill, sitting.ui, 80, 1))
+    assert "esc" not in whole(status.rows(sitting.store.get(DrillView), sitting.ui, 80, 1))
 
 
 def test_older_changes_and_pages_are_gone_to() -> None:
@@ -369,7 +373,7 @@ def test_afterwards_there_is_the_debrief_and_another_drill() -> None:
     sitting = Sitting(TAKEN)
     sitting.press("d")
     sitting.drill.changed(debriefed())
-    assert (sitting.ui.screen, sitting.ui.place) == ("debrief", "debrief")
+    assert (sitting.ui.screen, sitting.desk.asks) == ("debrief", "")
     sitting.press("W", "A")
     assert sitting.drill.given == ["post-mortem", "play"]
     assert sitting.said == ["wrote postmortem.md"]
@@ -383,10 +387,10 @@ def test_a_drill_that_could_not_go_on_can_be_begun_again() -> None:
 
 def test_no_key_of_a_drill_means_two_things_or_leads_to_the_incidents() -> None:
     for ui in (Sitting(TAKEN).ui, Sitting(TAKEN).press("d"), Sitting(debriefed()).ui):
-        assert ui.place in DRILL
-        keys = [key for action in ACTIONS if action.offered(ui) for key in action.keys]
+        assert MODES.current(ui).name == "drill"
+        keys = [key for action in keys_in_scope(ui) for key in action.keys]
         assert sorted(keys) == sorted(set(keys))
-        assert not {"incidents", "live", "faults", "raft", "gossip"} & {action.name for action in offered(ui)}
+        assert not {"incidents", "live", "faults", "raft", "gossip"} & {action.name for action in MODES.offered(ui)}
 
 
 def test_the_next_batch_takes_nothing_away_that_somebody_looks_at() -> None:

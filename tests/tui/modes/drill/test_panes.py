@@ -10,31 +10,31 @@ from rich.cells import cell_len
 
 from scenarios.drill.impact import Impact
 from scenarios.drill.seen import Change, SeenBatch, SeenLine, SeenProcess
+from tests.tui.builders import MODES, ui_state, with_fields
 from tests.tui.drill_views import ACTED, CARD, MOMENTS, PAGING, QUIET, RECOVERED, TAKEN, batches, debriefed
 from tests.tui.reading import whole
 from tui.modes.drill.panes import changes, console_narrator, log, metrics, mitigations, timeline
 from tui.modes.drill.panes.dialog import LETTERS
 from tui.modes.drill.screens import DebriefScreen
+from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import LOG_PANE, PANES, Batch, DrillView, Hint, Mitigation, SettingEffect
-from tui.shell.painter import selector
-from tui.state import Desk, UiState
 from tui.widgets.themes import THEMES, ThemeStyles
 
 BARS = ("desk_title", "batches", "desk_sentence", "desk_status", "debrief_sentence")
 AFTERWARDS = tuple(pane.name for pane in DebriefScreen.PANES)
 SIZES = ((200, 50), (118, 12), (78, 16), (40, 3), (7, 2), (1, 1))
-AT_DESK = UiState(screen="desk", desk=Desk(), pane=LOG_PANE)
+AT_DESK = ui_state(screen="desk", pane=LOG_PANE)
 UIS = {
     "plain": AT_DESK,
     "ascii": replace(AT_DESK, ascii=True),
-    "searching": replace(AT_DESK, filter="order-1003", desk=Desk(process="w1", row=3)),
+    "searching": with_fields(AT_DESK, DrillState(process="w1", row=3), filter="order-1003"),
     "nothing found": replace(AT_DESK, filter="no such text"),
-    "figures": replace(AT_DESK, pane=2, desk=Desk(name="payd charged")),
-    "processes": replace(AT_DESK, pane=5, desk=Desk(name="w1", batch=1)),
-    "diagnosing": replace(AT_DESK, desk=Desk(asks="diagnose", chosen=7)),
-    "acting": replace(AT_DESK, desk=Desk(asks="act", chosen=1, value="on")),
-    "hint": replace(AT_DESK, desk=Desk(asks="hint")),
-    "over": replace(AT_DESK, desk=Desk(asks="over")),
+    "figures": with_fields(AT_DESK, DrillState(name="payd charged"), pane=2),
+    "processes": with_fields(AT_DESK, DrillState(name="w1", batch=1), pane=5),
+    "diagnosing": with_fields(AT_DESK, DrillState(asks="diagnose", chosen=7)),
+    "acting": with_fields(AT_DESK, DrillState(asks="act", chosen=1, value="on")),
+    "hint": with_fields(AT_DESK, DrillState(asks="hint")),
+    "over": with_fields(AT_DESK, DrillState(asks="over")),
 }
 
 
@@ -44,7 +44,7 @@ def test_rows_fit_and_have_styles(name: str) -> None:
     for moment, view in MOMENTS.items():
         for kind, ui in UIS.items():
             for width, height in SIZES:
-                rows = selector(name)(view, ui, width, height)
+                rows = MODES.load_selector(name)(view, ui, width, height)
                 where = (name, moment, kind, width, height)
                 assert len(rows) <= height, where
                 for row in rows:
@@ -59,13 +59,13 @@ def test_rows_fit_and_have_styles(name: str) -> None:
 def test_no_pane_is_ever_empty(name: str) -> None:
     for moment, view in MOMENTS.items():
         for kind, ui in UIS.items():
-            assert whole(selector(name)(view, ui, 100, 12)).strip(), (moment, kind)
+            assert whole(MODES.load_selector(name)(view, ui, 100, 12)).strip(), (moment, kind)
 
 
 def test_before_the_debrief_nothing_tells_which_incident_it_is() -> None:
     """What the answers say, one may read; which of them it is, nowhere."""
     told = "\n".join(
-        whole(selector(name)(view, ui, 118, 60))
+        whole(MODES.load_selector(name)(view, ui, 118, 60))
         for name in (*PANES, "desk_question", *BARS)
         for moment, view in MOMENTS.items()
         if view.debrief is None
@@ -73,31 +73,35 @@ def test_before_the_debrief_nothing_tells_which_incident_it_is() -> None:
     )
     for secret in (CARD.slug, CARD.scenario.title, CARD.drill.lesson[:40], "pause w1", "canonical", "broken"):
         assert secret.lower() not in told.lower(), secret
-    assert CARD.slug in whole(selector("desk_title")(debriefed(), AT_DESK, 118, 1))
+    assert CARD.slug in whole(MODES.load_selector("desk_title")(debriefed(), AT_DESK, 118, 1))
 
 
 def test_the_last_hint_stands_above_the_page_and_says_whose_it_is() -> None:
     told = whole(
-        selector("page")(replace(TAKEN, hints=(Hint("who slept?"), Hint("look at w1", "instructor"))), AT_DESK, 78, 9)
+        MODES.load_selector("page")(
+            replace(TAKEN, hints=(Hint("who slept?"), Hint("look at w1", "instructor"))), AT_DESK, 78, 9
+        )
     )
     assert told.index("Instructor: look at w1") < told.index(TAKEN.pages[0].name) < told.index("Hint: who slept?")
 
 
 def test_a_page_is_resolved_by_a_clean_batch_and_comes_back_with_another_page() -> None:
-    assert "▲ DuplicateCharges" in whole(selector("page")(ACTED, AT_DESK, 78, 5))
+    assert "▲ DuplicateCharges" in whole(MODES.load_selector("page")(ACTED, AT_DESK, 78, 5))
     assert "✓ DuplicateCharges 1:20 ago, batch 3 cleared in batch 6" in whole(
-        selector("page")(RECOVERED, AT_DESK, 78, 5)
+        MODES.load_selector("page")(RECOVERED, AT_DESK, 78, 5)
     )
     again = replace(RECOVERED, pages=(*RECOVERED.pages, replace(RECOVERED.pages[0], at_s=122.0, batch=7)))
     assert "▲ DuplicateCharges 0:02 ago, batch 7 first page acked after 0:06" in whole(
-        selector("page")(again, AT_DESK, 78, 5)
+        MODES.load_selector("page")(again, AT_DESK, 78, 5)
     )
 
 
 def test_settings_beyond_the_edge_are_counted() -> None:
     def told(chosen: int, height: int) -> str:
         return whole(
-            selector("desk_question")(TAKEN, replace(AT_DESK, desk=Desk(asks="act", chosen=chosen)), 78, height)
+            MODES.load_selector("desk_question")(
+                TAKEN, with_fields(AT_DESK, DrillState(asks="act", chosen=chosen)), 78, height
+            )
         )
 
     last = len(TAKEN.levers) - 1
@@ -110,9 +114,11 @@ def test_settings_beyond_the_edge_are_counted() -> None:
 def test_the_parts_of_the_score_add_up_with_hints() -> None:
     told = debriefed().debrief
     assert told is not None
-    hinted = whole(selector("points")(replace(debriefed(), debrief=replace(told, hints_cost=8)), AT_DESK, 46, 20))
+    hinted = whole(
+        MODES.load_selector("points")(replace(debriefed(), debrief=replace(told, hints_cost=8)), AT_DESK, 46, 20)
+    )
     assert "hints -8" in hinted
-    assert "hints" not in whole(selector("points")(debriefed(), AT_DESK, 46, 20))
+    assert "hints" not in whole(MODES.load_selector("points")(debriefed(), AT_DESK, 46, 20))
 
 
 def test_a_batch_that_could_not_be_judged_is_no_calm_one() -> None:
@@ -139,7 +145,7 @@ def test_what_came_of_several_settings_is_told_in_a_narrow_pane_too() -> None:
         told, mitigations=(Mitigation("coordinator=raft, coord_log=replicated", "", "7 → 0 violations", True),)
     )
     for width in (30, 46, 100):
-        assert "7 → 0 violations" in whole(mitigations.rows(replace(RECOVERED, debrief=both), UiState(), width, 12))
+        assert "7 → 0 violations" in whole(mitigations.rows(replace(RECOVERED, debrief=both), ui_state(), width, 12))
 
 
 def test_what_is_said_of_a_setting_has_its_reason_in_the_same_row() -> None:
@@ -147,10 +153,10 @@ def test_what_is_said_of_a_setting_has_its_reason_in_the_same_row() -> None:
     assert told is not None
     alone = (SettingEffect("protocol=saga", Impact.MITIGATES, 0, yours=False, why="71% served, 41% unmitigated"),)
     view = replace(RECOVERED, debrief=replace(told, alone=alone, untouched=7))
-    text = whole(mitigations.rows(view, UiState(), 90, 12))
+    text = whole(mitigations.rows(view, ui_state(), 90, 12))
     assert "protocol=saga 0 reduces impact: 71% served, 41% unmitigated" in text
     assert "unmitigated: 7 violations" in text
-    assert "71% served, 41% unmitigated" in whole(mitigations.rows(view, UiState(), 46, 12))
+    assert "71% served, 41% unmitigated" in whole(mitigations.rows(view, ui_state(), 46, 12))
 
 
 def test_equally_unremarkable_figures_stand_in_the_order_of_their_numbers() -> None:
@@ -164,13 +170,13 @@ def test_what_cannot_be_measured_is_not_offered() -> None:
     assert told is not None
     for measurable in (True, False):
         view = replace(RECOVERED, debrief=replace(told, alone=(), measurable=measurable))
-        assert ("matrix" in whole(mitigations.rows(view, UiState(), 90, 12))) is measurable
+        assert ("matrix" in whole(mitigations.rows(view, ui_state(), 90, 12))) is measurable
 
 
 def test_earlier_pages_can_be_read_whole() -> None:
     long = "of 22 requests in 3 s 10 were answered, and nobody has told the clients yet"
     view = replace(TAKEN, pages=(replace(TAKEN.pages[0], says=long), TAKEN.pages[0]))
-    assert long in " ".join(whole(selector("page")(view, AT_DESK, 60, 12)).split())
+    assert long in " ".join(whole(MODES.load_selector("page")(view, AT_DESK, 60, 12)).split())
 
 
 def test_who_has_given_no_answer_is_not_told_that_it_was_wrong() -> None:
@@ -182,7 +188,9 @@ def test_who_has_given_no_answer_is_not_told_that_it_was_wrong() -> None:
         (told.right, "root cause identified"),
     ):
         answered = replace(told, diagnosis=answer, is_diagnosis_right=answer == told.right)
-        assert says in whole(selector("debrief_sentence")(replace(debriefed(), debrief=answered), AT_DESK, 200, 2))
+        assert says in whole(
+            MODES.load_selector("debrief_sentence")(replace(debriefed(), debrief=answered), AT_DESK, 200, 2)
+        )
 
 
 def test_every_letter_of_the_time_line_is_explained() -> None:
@@ -190,7 +198,7 @@ def test_every_letter_of_the_time_line_is_explained() -> None:
     assert view.debrief is not None
     all_done = replace(view.debrief, batches=(replace(view.debrief.batches[0], deeds="".join(timeline.LETTERS)),))
     for width in (46, 70, 118):
-        text = whole(timeline.rows(replace(view, debrief=all_done), UiState(), width, 20))
+        text = whole(timeline.rows(replace(view, debrief=all_done), ui_state(), width, 20))
         assert all(f"{letter} {meant}" in text for letter, meant in timeline.LETTERS.items())
 
 
@@ -207,42 +215,44 @@ OFTEN_PAGED = replace(TAKEN, pages=tuple(replace(TAKEN.pages[0], at_s=44.0 + k, 
 @pytest.mark.parametrize("pane", ["page", "figures", "changes", "processes"])
 def test_what_has_no_room_in_a_pane_is_counted_and_can_be_reached(pane: str) -> None:
     view = replace(OFTEN_PAGED, changes=MANY)
-    ui = replace(AT_DESK, pane=1 + PANES.index(pane), desk=Desk())
+    ui = with_fields(AT_DESK, DrillState(), pane=1 + PANES.index(pane))
     elsewhere = replace(ui, pane=LOG_PANE)
-    room = selector(pane)(view, ui, 70, 40)
+    room = MODES.load_selector(pane)(view, ui, 70, 40)
     assert " more" not in whole(room)
-    cut = selector(pane)(view, ui, 70, 4)
+    cut = MODES.load_selector(pane)(view, ui, 70, 4)
     assert len(cut) == 4
     assert re.search(r"\d+ more|\d of \d+, ↑↓ for more", whole(cut))
-    assert "tab" in whole(selector(pane)(view, elsewhere, 70, 4))
+    assert "tab" in whole(MODES.load_selector(pane)(view, elsewhere, 70, 4))
     last = {"page": "0 charges", "changes": "ttl_ms=0", "processes": "w2", "figures": metrics.figures(view)[-1].name}[
         pane
     ]
     assert last not in whole(cut)
     assert last in whole(
-        selector(pane)(view, replace(ui, scroll=20, desk=Desk(name={"changes": "0.0 ttl_ms=0"}.get(pane, last))), 70, 4)
+        MODES.load_selector(pane)(
+            view, with_fields(ui, DrillState(name={"changes": "0.0 ttl_ms=0"}.get(pane, last)), scroll=20), 70, 4
+        )
     )
 
 
 def test_a_batch_that_does_not_count_says_so_and_shows_no_violations() -> None:
     strained = replace(QUIET, batches=(replace(QUIET.batches[0], state="strained", violations=3), *batches("▸")))
-    assert "1 ? 1 ▸" in whole(selector("batches")(strained, AT_DESK, 78, 1))
+    assert "1 ? 1 ▸" in whole(MODES.load_selector("batches")(strained, AT_DESK, 78, 1))
     for view in (strained, replace(strained, pages=PAGING.pages, taken_s=50.0)):
-        assert console_narrator.sentence(view, Desk())[0] == console_narrator.NOT_COUNTED
+        assert console_narrator.sentence(view, DrillState())[0] == console_narrator.NOT_COUNTED
 
 
 def test_all_of_the_chosen_line_can_be_read_in_a_narrow_pane() -> None:
     found = log.lines(TAKEN, AT_DESK)
     place = max(range(len(found)), key=lambda i: len(found[i].text))
     for height in (4, 11):
-        rows = log.rows(TAKEN, replace(AT_DESK, desk=Desk(row=place)), 60, height)
+        rows = log.rows(TAKEN, with_fields(AT_DESK, DrillState(row=place)), 60, height)
         assert len(rows) <= height
         assert " ".join(found[place].text.split()) in whole(rows)
 
 
 def test_an_order_is_followed_through_all_processes() -> None:
     place = next(i for i, line in enumerate(log.lines(TAKEN, AT_DESK)) if "order-1003" in line.text)
-    ui = replace(AT_DESK, desk=Desk(row=place))
+    ui = with_fields(AT_DESK, DrillState(row=place))
     assert log.thread(TAKEN, ui) == "order-1003"
     assert {line.process for line in log.lines(TAKEN, replace(ui, filter="order-1003"))} >= {"w1", "payd"}
 
@@ -256,7 +266,7 @@ def test_whoever_follows_on_is_led_to_the_next_name_of_the_line() -> None:
     ]
     others = [SeenLine(20 + k, "history/payer", f"asks id=other-{k}") for k in range(40)]
     view = replace(TAKEN, batches=(Batch(1, "harmed", 5, seen=SeenBatch(lines=(*blocked, *asked, *others))),))
-    ui = replace(AT_DESK, desk=Desk(row=3))
+    ui = with_fields(AT_DESK, DrillState(row=3))
     assert log.thread(view, ui) == "B9"
     assert log.thread(view, replace(ui, filter="B9")) == "t31"
     assert log.thread(view, replace(ui, filter="t31")) == "B9"
@@ -273,8 +283,8 @@ def test_a_key_is_followed_and_not_the_process_that_it_was_for() -> None:
     said = SeenLine(40, "trace/db2", "store verdict dead=True of=db5 phi=8.0")
     seen = SeenBatch(lines=(*hints, *others, said), processes=(SeenProcess("db5", True, 1, 1, None),))
     view = replace(TAKEN, batches=(Batch(1, "harmed", 5, seen=seen),))
-    assert log.thread(view, replace(AT_DESK, desk=Desk(row=3))) == "shared-1"
-    assert log.thread(view, replace(AT_DESK, desk=Desk(row=40))) == "db5"
+    assert log.thread(view, with_fields(AT_DESK, DrillState(row=3))) == "shared-1"
+    assert log.thread(view, with_fields(AT_DESK, DrillState(row=40))) == "db5"
 
 
 SENTENCES = [
@@ -295,7 +305,7 @@ SENTENCES = [
 
 @pytest.mark.parametrize(("view", "says"), SENTENCES, ids=[says for _, says in SENTENCES])
 def test_the_sentence_says_what_to_do_next(view: DrillView, says: str) -> None:
-    assert says in console_narrator.sentence(view, Desk())[0]
+    assert says in console_narrator.sentence(view, DrillState())[0]
 
 
 def test_a_chosen_answer_says_that_enter_gives_it() -> None:
@@ -303,15 +313,15 @@ def test_a_chosen_answer_says_that_enter_gives_it() -> None:
     other = (given + 1) % len(ACTED.answers)
     assert (
         f"{LETTERS[other]} is selected. Press enter"
-        in console_narrator.sentence(ACTED, Desk(asks="diagnose", chosen=other))[0]
+        in console_narrator.sentence(ACTED, DrillState(asks="diagnose", chosen=other))[0]
     )
     assert (
         f"{LETTERS[given]} is your current diagnosis"
-        in console_narrator.sentence(ACTED, Desk(asks="diagnose", chosen=given))[0]
+        in console_narrator.sentence(ACTED, DrillState(asks="diagnose", chosen=given))[0]
     )
 
 
 @pytest.mark.parametrize("alone", [(), (SettingEffect("fencing=on", Impact.FIXES, 0, yours=True),)])
 def test_debrief_reports_an_unusable_effects_file(alone):
     view = replace(RECOVERED, debrief=replace(debriefed().debrief, alone=alone, warnings=("effects.json is damaged",)))
-    assert "effects.json is damaged" in whole(mitigations.rows(view, UiState(), 90, 20))
+    assert "effects.json is damaged" in whole(mitigations.rows(view, ui_state(), 90, 20))

@@ -9,12 +9,13 @@ import pytest
 from scenarios.catalog import load
 from scenarios.verdict.judging import judge, seal
 from tests.scenarios.run_dirs import charged, stale_lock_run
+from tests.tui.builders import ui_state
 from tests.tui.fake_session import FakeSession
 from tests.tui.running_app import painted, text_of
 from tests.tui.sample_raft_gossip import healthy
 from tui.app import DashboardOptions, FaultlineApp
-from tui.shell.overlays import RecordsScreen
-from tui.state import UiState
+from tui.modes.incidents.mode import IncidentsMode
+from tui.modes.incidents.screens.records import RecordsScreen
 
 
 async def test_enter_on_a_violation_opens_its_raw_records(tmp_path: Path) -> None:
@@ -22,12 +23,14 @@ async def test_enter_on_a_violation_opens_its_raw_records(tmp_path: Path) -> Non
         tmp_path / "20260101-000000.000-stale-lock-holder-broken", [charged("order-1", who) for who in ("w2", "w1")]
     )
     seal(run_dir, judge(load("stale-lock-holder"), run_dir, 1.0))
-    ui = UiState(screen="run", slug="stale-lock-holder", lab=False)
+    ui = ui_state(screen="run", slug="stale-lock-holder", lab=False)
     app = FaultlineApp(
         FakeSession(),
         healthy(),
         ui,
-        staging=DashboardOptions(tmp_path, begin=lambda app: app.incident_keys.visit(run_dir)),
+        staging=DashboardOptions(
+            [IncidentsMode(tmp_path)], begin=lambda app: app.context.controller(IncidentsMode).visit(run_dir)
+        ),
     )
     async with app.run_test(size=(120, 36)) as pilot:
         while "charged by" not in text_of(app, "findings"):
@@ -51,12 +54,14 @@ async def test_the_keys_below_the_raw_records_do_what_they_say(tmp_path: Path, k
         tmp_path / "20260101-000000.000-stale-lock-holder-broken", [charged("order-1", who) for who in ("w2", "w1")]
     )
     seal(run_dir, judge(load("stale-lock-holder"), run_dir, 1.0))
-    ui = UiState(screen="run", slug="stale-lock-holder")
+    ui = ui_state(screen="run", slug="stale-lock-holder")
     app = FaultlineApp(
         FakeSession(),
         healthy(),
         ui,
-        staging=DashboardOptions(tmp_path, begin=lambda app: app.incident_keys.visit(run_dir)),
+        staging=DashboardOptions(
+            [IncidentsMode(tmp_path)], begin=lambda app: app.context.controller(IncidentsMode).visit(run_dir)
+        ),
     )
     async with app.run_test(size=(120, 36)) as pilot:
         while "charged by" not in text_of(app, "findings"):

@@ -14,17 +14,18 @@ from cluster.core.errors import UsageError
 from cluster.telemetry.view import EMPTY
 from scenarios.catalog import entry
 from scenarios.watch.run_view import AskedFault, ProcessSeen
+from tests.tui.builders import MODES, build_context, ui_state
 from tests.tui.golden.kept_runs import incidents_at
 from tests.tui.incident_views import three_texts, view_of
-from tui.modes.incidents.controller import IncidentKeys
+from tui.modes.incidents.mode import IncidentsMode
 from tui.modes.incidents.runs import card_of
 from tui.modes.incidents.screens.catalog import IncidentsScreen
 from tui.modes.incidents.screens.run import RunScreen
+from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import SIDES, IncidentView
 from tui.modes.lab.screens.live import LiveScreen
 from tui.shell.action import Action
 from tui.shell.keyboard import Keyboard
-from tui.shell.keys import ACTIONS
 from tui.shell.painter import Pane
 from tui.shell.store import Store
 from tui.state import StatusText, UiState
@@ -65,6 +66,9 @@ class FakeRuns:
     def ask(self, slug: str, side: str, text: str) -> None:
         self.asked.append((side, text))
 
+    def raw(self, side: str, finding: int) -> list[tuple[str, str]]:
+        return [("history/w1:1", "{}")]
+
     def choose(self, slug: str, side: str, toggle: str, value: str) -> None:
         if value == "maybe":
             raise UsageError("no such value")
@@ -76,13 +80,16 @@ class Bench:
 
     def __init__(self, view: IncidentView | None = None, **ui: object) -> None:
         chosen = {"screen": "run", "slug": SLUG, **ui}
-        self.store = Store(EMPTY, UiState(**chosen), incidents=view or incidents_at(1.6))  # type: ignore[arg-type]
+        self.store = Store(EMPTY, ui_state(**chosen))
+        self.store.publish(view or incidents_at(1.6))
         self.incident_runs = FakeRuns()
         self.said: list[str] = []
         self.opened: list[str] = []
         self.left = False
-        self.incident_keys = IncidentKeys(self.store, self, self.incident_runs)
-        self.keyboard = Keyboard(self.store, self, None, self.incident_keys)  # type: ignore[arg-type]
+        context = build_context(self.store, self)
+        self.incident_keys = context.controller(IncidentsMode)
+        self.incident_keys.runs = self.incident_runs
+        self.keyboard = Keyboard(context)
 
     def press(self, *keys: str) -> Bench:
         for key in keys:
@@ -101,7 +108,7 @@ class Bench:
     def begin(self, deed: Coroutine[Any, Any, None], name: str) -> None:
         asyncio.run(deed)
 
-    def open(self, what: str) -> None:
+    def open(self, what: str, *arguments: object) -> None:
         self.opened.append(what)
 
     def copy(self, what: str) -> None: ...
@@ -117,7 +124,7 @@ class Bench:
 
     def _finished_run(self) -> tuple[Pane, ...]:
         panes = PANES.get(self.ui.screen, LiveScreen.PANES)
-        return panes if self.ui.screen != "run" or self.store.incidents.differences else panes[:-1]
+        return panes if self.ui.screen != "run" or self.store.get(IncidentView).differences else panes[:-1]
 
 
 @pytest.mark.parametrize(
@@ -138,9 +145,9 @@ def test_a_key_asks_for_runs(key: str, asked: tuple[str, ...]) -> None:
     assert Bench().press(key).incident_runs.asked == [asked]
 
 
-@pytest.mark.parametrize("action", [a for a in ACTIONS if a.group == "incidents"], ids=lambda a: a.name)
+@pytest.mark.parametrize("action", [a for a in MODES.actions if a.group == "incidents"], ids=lambda a: a.name)
 def test_every_action_before_an_incident_is_done_by_something(action: Action) -> None:
-    bench = Bench(screen="incidents" if action.place == "list" else "run")
+    bench = Bench(screen="incidents" if action.scope == "catalog" else "run")
     if action.name == "side-broken":
         bench.press("right")
     before = bench.ui
@@ -165,34 +172,34 @@ def test_a_pause_asks_for_how_long_and_can_be_left() -> None:
 
 def test_arrows_choose_in_the_pane_that_is_chosen() -> None:
     bench = Bench()
-    assert bench.press("down").ui.process == "w2"
-    assert bench.press("tab", "down").ui.process == "fraud"  # the course has the same cursor
-    assert bench.press("tab", "down").ui.toggle == "lock"
+    assert bench.press("down").ui.of(IncidentState).process == "w2"
+    assert bench.press("tab", "down").ui.of(IncidentState).process == "fraud"  # the course has the same cursor
+    assert bench.press("tab", "down").ui.of(IncidentState).toggle == "lock"
     bench = Bench(incidents_at()).press("shift+tab", "shift+tab", "down", "down")
     assert bench.pane() == "findings"
-    assert bench.ui.finding == 2
+    assert bench.ui.of(IncidentState).finding == 2
     assert bench.press("enter").opened == ["records"]
 
 
 def test_what_differs_is_what_one_comes_to_and_enter_shows_every_row() -> None:
     bench = Bench()
-    bench.store.learn(incidents_at())
+    bench.incident_keys.publish(incidents_at())
     assert bench.pane() == "differences"
     assert bench.press("enter").pane() == "broken"
 
 
 def test_beside_what_differs_a_setting_is_turned_on_the_broken_side_whichever_ran_last() -> None:
     bench = Bench(incidents_at(sides=("broken",))).press("right")
-    assert bench.ui.side == "canonical"
-    bench.store.learn(incidents_at())
-    assert bench.ui.side == "broken"
+    assert bench.ui.of(IncidentState).side == "canonical"
+    bench.incident_keys.publish(incidents_at())
+    assert bench.ui.of(IncidentState).side == "broken"
 
 
 def test_only_the_chosen_sides_picture_is_on_the_way_of_tab() -> None:
     bench = Bench()
     assert [bench.press("tab").pane() for _ in range(4)] == ["course", "toggles", "findings", "broken"]
     bench.press("right")
-    assert (bench.ui.side, bench.pane()) == ("canonical", "canonical")
+    assert (bench.ui.of(IncidentState).side, bench.pane()) == ("canonical", "canonical")
     assert [bench.press("shift+tab").pane() for _ in range(4)] == ["findings", "toggles", "course", "canonical"]
 
 
@@ -266,7 +273,7 @@ def test_the_command_line_of_a_run_recalls_what_was_given() -> None:
 
 def test_the_list_is_walked_and_an_incident_opened() -> None:
     bench = Bench(screen="incidents").press("down")
-    assert bench.ui.slug == "lock-leak-crash"
+    assert bench.ui.of(IncidentState).slug == "lock-leak-crash"
     assert bench.incident_runs.asked == [("turn to", "lock-leak-crash")]
     assert bench.press("enter").ui.screen == "run"
     scrolled = Bench(screen="incidents", pane=2).press("pagedown", "down", "up")
@@ -275,13 +282,13 @@ def test_the_list_is_walked_and_an_incident_opened() -> None:
 
 def test_an_incident_is_found_while_its_name_is_written() -> None:
     bench = Bench(screen="incidents").press("slash", *"LEAK")
-    assert bench.ui.slug == "lock-leak-crash"
+    assert bench.ui.of(IncidentState).slug == "lock-leak-crash"
     assert bench.ui.prompt is not None
     assert bench.ui.prompt.preview == (("lock-leak-crash", "hint"),)
-    assert bench.press("x").ui.slug == "lock-leak-crash"
+    assert bench.press("x").ui.of(IncidentState).slug == "lock-leak-crash"
     assert bench.ui.prompt.preview == (("No incident matches “LEAKx”.", "hint"),)
     assert bench.press("enter").ui.prompt is None
-    assert bench.press("slash", *"02", "enter").ui.slug == SLUG
+    assert bench.press("slash", *"02", "enter").ui.of(IncidentState).slug == SLUG
 
 
 def test_what_was_done_to_one_incident_is_not_told_of_the_next() -> None:
@@ -307,7 +314,7 @@ def test_what_runs_elsewhere_is_not_ended_from_here() -> None:
 
 def test_whoever_runs_one_side_from_the_list_is_before_that_side() -> None:
     bench = Bench(screen="incidents").press("c")
-    assert (bench.ui.screen, bench.ui.side, bench.pane()) == ("run", "canonical", "canonical")
+    assert (bench.ui.screen, bench.ui.of(IncidentState).side, bench.pane()) == ("run", "canonical", "canonical")
 
 
 def test_escape_goes_from_a_run_to_the_list_to_the_lab() -> None:
@@ -340,11 +347,11 @@ def test_a_run_that_is_over_is_visited_on_its_side() -> None:
     bench = Bench(replace(incidents_at(), runs={"canonical": incidents_at().runs["canonical"]}, differences=None))
     bench.incident_keys.visit(Path("/runs/one"))
     assert bench.incident_runs.asked == [("load",), ("open", "one")]
-    assert (bench.ui.side, bench.pane()) == ("canonical", "canonical")
+    assert (bench.ui.of(IncidentState).side, bench.pane()) == ("canonical", "canonical")
 
 
 def test_what_is_chosen_exists() -> None:
-    assert Bench(process="n1", toggle="nothing").ui.process == "w1"
+    assert Bench(process="n1", toggle="nothing").ui.of(IncidentState).process == "w1"
     gone = Bench(replace(incidents_at(), runs={}))
     assert gone.press("down", "x").incident_runs.asked == []
     assert gone.said  # nothing runs that could be crashed
@@ -352,11 +359,11 @@ def test_what_is_chosen_exists() -> None:
 
 def test_an_incident_without_toggles_has_none_chosen_and_names_that_nothing_runs() -> None:
     bench = Bench(toggle="fencing", process="w1")
-    view = bench.store.incidents
+    view = bench.store.get(IncidentView)
     assert view.card is not None
-    bench.store.learn(replace(view, card=replace(view.card, toggles=()), runs={}, going=()))
-    assert bench.ui.toggle == ""
-    assert bench.ui.process == "w1"  # the next run has it again
+    bench.incident_keys.publish(replace(view, card=replace(view.card, toggles=()), runs={}, going=()))
+    assert bench.ui.of(IncidentState).toggle == ""
+    assert bench.ui.of(IncidentState).process == "w1"  # the next run has it again
     bench.incident_keys.ask("pause w1 1s")
     assert bench.said == ["column 7: 'w1' is not a process: none is running"]
 
@@ -384,7 +391,7 @@ def test_a_run_that_stands_still_is_answered_with_one_key() -> None:
     asks = (AskedFault("pause", "w1", 2_500.0),)
     view = replace(going, runs={"broken": replace(going.runs["broken"], asks=asks)})
     bench = Bench(view, process="w2")
-    assert bench.ui.process == "w1"  # whom the question is about
+    assert bench.ui.of(IncidentState).process == "w1"  # whom the question is about
     assert bench.press("enter").incident_runs.asked == [("broken", "as it happened")]
     assert Bench(view).press("space").incident_runs.asked == [("broken", "nothing")]
     assert Bench(view).press("g", "3").incident_runs.asked == [("broken", "pause w1 3s")]

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from tests.tui.builders import ui_state
 from tests.tui.golden.kept_runs import incidents_at
 from tui.modes.incidents.reducer import with_existing_run_choices
-from tui.state import UiState
+from tui.modes.incidents.state import IncidentState
 
 
 def test_a_run_that_waits_for_its_start_leads_to_a_toggle_that_can_be_turned_in_it() -> None:
@@ -14,24 +15,27 @@ def test_a_run_that_waits_for_its_start_leads_to_a_toggle_that_can_be_turned_in_
     assert card is not None
     cold_first = tuple(sorted(card.toggles, key=lambda toggle: (toggle.hot, toggle.broken == toggle.canonical)))
     over = replace(over, card=replace(card, toggles=cold_first, cure=()))
-    ui = with_existing_run_choices(UiState(screen="run", slug=card.slug), over)
-    assert ui.toggle == cold_first[0].name
+    ui = with_existing_run_choices(ui_state(screen="run", slug=card.slug), over)
+    assert ui.of(IncidentState).toggle == cold_first[0].name
     assert not cold_first[0].hot
     for now in (replace(over, waiting=("broken",)), replace(over, going=("broken",))):
         ui = with_existing_run_choices(ui, now)
-    assert ui.turn == ("fencing → on", "→ on", "fencing")
+    assert ui.of(IncidentState).turn == ("fencing → on", "→ on", "fencing")
 
 
 def test_a_run_that_is_over_leads_back_from_what_was_not_turned_to_what_cures() -> None:
     over, card = incidents_at(), incidents_at().card
     assert card is not None
     alike = next(toggle for toggle in card.toggles if toggle.broken == toggle.canonical)
-    going = UiState(screen="run", slug=card.slug, toggle=alike.name, going=True)
-    assert with_existing_run_choices(going, over).toggle == "fencing"
+    going = ui_state(screen="run", slug=card.slug, toggle=alike.name, going=True)
+    assert with_existing_run_choices(going, over).of(IncidentState).toggle == "fencing"
     lock = replace(over, card=replace(card, cure=("lock=raft",)))
-    assert with_existing_run_choices(going, lock).toggle == "lock"
+    assert with_existing_run_choices(going, lock).of(IncidentState).toggle == "lock"
     turned = replace(over.runs["broken"], toggles={**over.runs["broken"].toggles, alike.name: "another"})
-    assert with_existing_run_choices(going, replace(over, runs={**over.runs, "broken": turned})).toggle == alike.name
+    assert (
+        with_existing_run_choices(going, replace(over, runs={**over.runs, "broken": turned})).of(IncidentState).toggle
+        == alike.name
+    )
 
 
 def test_who_turned_a_part_of_the_cure_is_led_to_the_rest_of_it() -> None:
@@ -39,5 +43,8 @@ def test_who_turned_a_part_of_the_cure_is_led_to_the_rest_of_it() -> None:
     assert card is not None
     both = replace(card, cure=("lock=raft", "fencing=on"))
     tried = replace(over.runs["broken"], toggles={**over.runs["broken"].toggles, "lock": "raft"})
-    going = UiState(screen="run", slug=card.slug, toggle="lock", going=True)
-    assert with_existing_run_choices(going, replace(over, card=both, runs={"broken": tried})).turn[0] == "fencing → on"
+    going = ui_state(screen="run", slug=card.slug, toggle="lock", going=True)
+    assert (
+        with_existing_run_choices(going, replace(over, card=both, runs={"broken": tried})).of(IncidentState).turn[0]
+        == "fencing → on"
+    )

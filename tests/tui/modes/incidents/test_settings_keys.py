@@ -6,7 +6,9 @@ from msgspec.structs import replace
 
 from tests.tui.golden.kept_runs import incidents_at
 from tests.tui.modes.incidents.test_controller import Bench
-from tui.shell import reducer as r
+from tui.modes.incidents.reducer import IncidentItemChosen
+from tui.modes.incidents.state import IncidentState
+from tui.modes.incidents.view import IncidentView
 
 
 def test_a_toggle_is_turned_at_once_where_it_can_be_else_for_the_next_run() -> None:
@@ -17,16 +19,18 @@ def test_a_toggle_is_turned_at_once_where_it_can_be_else_for_the_next_run() -> N
     assert over.ui.last.short == "fencing=off"
     assert over.press("c").ui.last.text == ""  # it is that run
     judged = Bench()
-    view = judged.store.incidents
-    judged.store.learn(replace(view, runs={side: replace(run, phase="ending") for side, run in view.runs.items()}))
+    view = judged.store.get(IncidentView)
+    judged.incident_keys.publish(
+        replace(view, runs={side: replace(run, phase="ending") for side, run in view.runs.items()})
+    )
     assert judged.press("t").incident_runs.asked == [("choose", "broken", "fencing", "on")]
     cold = Bench(toggle="ttl_ms")
-    assert (cold.ui.toggle, cold.ui.turn[0]) == (
+    assert (cold.ui.of(IncidentState).toggle, cold.ui.of(IncidentState).turn[0]) == (
         "fencing",
         "fencing → on",
     )  # a run that begins leads to what can be turned in it
-    cold.store.act(r.IncidentItemChosen("toggle", "ttl_ms"))
-    assert (cold.ui.turn, cold.press("t").incident_runs.asked) == ((), [])
+    cold.store.act(IncidentItemChosen("toggle", "ttl_ms"))
+    assert (cold.ui.of(IncidentState).turn, cold.press("t").incident_runs.asked) == ((), [])
     assert cold.said == ["ttl_ms is not a live setting: change it after the run ends"]
 
 
@@ -51,7 +55,7 @@ def test_behind_a_value_that_was_tried_in_vain_comes_the_one_that_cures_and_then
     view = replace(view, card=replace(card, toggles=toggles), runs={**view.runs, "broken": ran})
     for now, then in (("maybe", "on"), ("on", "off"), ("off", "maybe")):
         assert (
-            Bench(replace(view, chosen={"broken": {"fencing": now}}), toggle="fencing").ui.turn[0]
+            Bench(replace(view, chosen={"broken": {"fencing": now}}), toggle="fencing").ui.of(IncidentState).turn[0]
             == f"fencing → {then}"
         )
     tried = Bench(replace(view, chosen={"broken": {"fencing": "maybe"}}), toggle="fencing")
@@ -62,7 +66,7 @@ def test_whether_any_toggle_can_be_turned_is_known_to_the_footer() -> None:
     going, card = incidents_at(1.6), incidents_at().card
     assert card is not None
     cold = replace(card, toggles=tuple(replace(toggle, hot=False) for toggle in card.toggles))
-    assert not Bench(going).ui.cold
-    assert Bench(replace(going, card=cold)).ui.cold
-    assert not Bench(replace(incidents_at(), card=cold)).ui.cold
-    assert Bench(replace(incidents_at(), card=replace(card, toggles=()))).ui.cold
+    assert not Bench(going).ui.of(IncidentState).cold
+    assert Bench(replace(going, card=cold)).ui.of(IncidentState).cold
+    assert not Bench(replace(incidents_at(), card=cold)).ui.of(IncidentState).cold
+    assert Bench(replace(incidents_at(), card=replace(card, toggles=()))).ui.of(IncidentState).cold

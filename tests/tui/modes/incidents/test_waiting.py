@@ -7,15 +7,16 @@ from msgspec.structs import replace
 
 from scenarios.catalog import entry
 from scenarios.watch.run_view import AskedFault
+from tests.tui.builders import MODES, ui_state
 from tests.tui.golden.kept_runs import incidents_at
 from tests.tui.modes.incidents.test_controller import SLUG, Bench
 from tests.tui.reading import lines
 from tests.tui.sample_raft_gossip import healthy
 from tui.modes.incidents.panes import title as incident_title
 from tui.modes.incidents.runs import card_of
+from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.modes.lab.panes import title
-from tui.state import UiState
 
 GOING = incidents_at(0.1, ("broken",))
 ASKING = replace(GOING, runs={"broken": replace(GOING.runs["broken"], asks=(AskedFault("pause", "w1", 2_500.0),))})
@@ -23,10 +24,10 @@ ANOTHER = replace(ASKING, card=card_of(entry("lock-leak-crash")), runs={}, going
 
 
 def heading(bench: Bench, width: int) -> str:
-    view = bench.store.incidents
+    view = bench.store.get(IncidentView)
     rows = (
         title.rows(healthy(), bench.ui, width, 1)
-        if bench.ui.place == "lab"
+        if MODES.current(bench.ui).name == "lab"
         else incident_title.rows(view, bench.ui, width, 1)
     )
     return lines(rows)[0]
@@ -44,15 +45,15 @@ def heading(bench: Bench, width: int) -> str:
 def test_every_other_screen_says_so(screen: str, view: IncidentView, width: int) -> None:
     bench = Bench(screen=screen)
     assert "WAITING" not in heading(bench, width)
-    bench.store.learn(view)
+    bench.incident_keys.publish(view)
     assert "02 WAITING" in heading(bench, width)
-    bench.store.learn(GOING)
+    bench.incident_keys.publish(GOING)
     assert "WAITING" not in heading(bench, width)
 
 
 def test_its_own_screen_asks_itself() -> None:
     bench = Bench()
-    bench.store.learn(ASKING)
+    bench.incident_keys.publish(ASKING)
     assert "02 WAITING" not in heading(bench, 120)
     assert "FROZEN" in heading(bench, 120)
 
@@ -60,8 +61,8 @@ def test_its_own_screen_asks_itself() -> None:
 def test_whoever_comes_from_the_lab_sees_what_it_asks() -> None:
     """The title says that 5 shows it. Not whoever walks through the list: there the cursor is where it was left."""
     bench = Bench(screen="live", slug="lock-leak-crash")
-    bench.store.learn(ANOTHER)
-    assert (bench.press("5").ui.slug, bench.ui.screen) == (SLUG, "run")
+    bench.incident_keys.publish(ANOTHER)
+    assert (bench.press("5").ui.of(IncidentState).slug, bench.ui.screen) == (SLUG, "run")
     assert bench.press("5").ui.screen == "incidents"
-    bench.store.ui = UiState(screen="run", slug="lock-leak-crash")
-    assert bench.press("escape").ui.slug == "lock-leak-crash"
+    bench.store.ui = ui_state(screen="run", slug="lock-leak-crash")
+    assert bench.press("escape").ui.of(IncidentState).slug == "lock-leak-crash"

@@ -5,13 +5,14 @@ from msgspec.structs import replace
 
 from cluster.telemetry import events as e
 from cluster.telemetry.view import ClusterView
+from tests.tui.builders import MODES, build_context, ui_state
 from tests.tui.fake_session import FakePlayback
 from tests.tui.sample_raft_gossip import ZERO, cut, healthy, lab, mock_up, no_leader, up
+from tui.modes.lab.mode import LabMode
+from tui.modes.lab.state import LabState
 from tui.shell.action import PAUSE_S_DEFAULT, Action
 from tui.shell.keyboard import Keyboard
-from tui.shell.keys import ACTIONS
 from tui.shell.store import Store
-from tui.state import PLACES_WITHOUT_LAB, UiState
 
 
 class RecordingDashboard:
@@ -23,13 +24,12 @@ class RecordingDashboard:
         self.confirmed: list[tuple[str, str, str]] = []
         self.opened: list[str] = []
         self.left = False
-        self.faults: tuple[int, ...] = ()
         self.lit = "nodes"
 
     def submit(self, text: str) -> None:
         self.sent.append(text)
 
-    def confirm(self, text: str, sentence: str, typed: str) -> None:
+    def confirm(self, text: str, sentence: str, typed: str, on_confirm: object) -> None:
         self.confirmed.append((text, sentence, typed))
 
     def say(self, text: str, *, bad: bool = False) -> None:
@@ -50,20 +50,16 @@ class RecordingDashboard:
     def pane(self) -> str:
         return self.lit
 
-    def nodes_in_order(self) -> tuple[str, ...]:
-        return ("n1", "n2", "n3", "n4", "n5")
-
-    def faults_in_order(self) -> tuple[int, ...]:
-        return self.faults
-
 
 class Bench:
     """A keyboard, its store and its dashboard."""
 
-    def __init__(self, view: ClusterView | None = None, **ui: object) -> None:
-        self.store = Store(view or healthy(), UiState(**ui), seat="me")  # type: ignore[arg-type]
+    def __init__(self, view: ClusterView | None = None, session: object = None, **ui: object) -> None:
+        self.store = Store(view or healthy(), ui_state(**ui), seat="me")  # type: ignore[arg-type]
         self.dashboard = RecordingDashboard()
-        self.keyboard = Keyboard(self.store, self.dashboard)
+        context = build_context(self.store, self.dashboard, session=session)
+        self.keyboard = Keyboard(context)
+        self.lab = context.controller(LabMode)
 
     def press(self, *keys: str) -> RecordingDashboard:
         for key in keys:
@@ -159,18 +155,18 @@ NOWHERE_TO_GO = {
 }
 
 
-# What is done before an incident's run is in `test_incidents.py`, what is done on a stage in `test_demo.py`, in a drill in
-# `test_drill.py`, in the debugger in `test_debugger.py`.
-ELSEWHERE = ("list", "run", "incidents", "asked", "untried", "demo", *PLACES_WITHOUT_LAB)
+# The other modes' actions are tested in their own folders.
+OWN_ACTIONS = [action for action in MODES.actions if isinstance(MODES.action_owner(action), LabMode | None)]
 
 
 @pytest.mark.parametrize(
-    "action", [a for a in ACTIONS if a.name not in NOWHERE_TO_GO and a.place not in ELSEWHERE], ids=lambda a: a.name
+    "action",
+    [a for a in OWN_ACTIONS if a.name not in NOWHERE_TO_GO],
+    ids=lambda a: a.name,
 )
 def test_every_action_of_the_table_is_done_by_something(action: Action) -> None:
     recording = action.who == "replay"
-    bench = Bench(mode="REPLAY" if recording else "LIVE", paused=True)
-    bench.keyboard = Keyboard(bench.store, bench.dashboard, FakePlayback([lab(5, 5), *up(5)]))
+    bench = Bench(session=FakePlayback([lab(5, 5), *up(5)]), mode="REPLAY" if recording else "LIVE", paused=True)
     view, ui = bench.store.view, bench.store.ui
     bench.keyboard.do(action.name)
     dashboard = bench.dashboard
@@ -307,7 +303,6 @@ def test_on_the_list_of_faults_the_arrows_choose_one_and_h_heals_it() -> None:
     bench.store.feed(
         (*cut(ZERO, 1, ("n1",), ("n2", "n3", "n4", "n5")), *cut(ZERO, 2, ("n2",), ("n1", "n3", "n4", "n5")))
     )
-    bench.dashboard.faults = (2, 1)
     assert bench.press("h", "down", "h", "down", "h").sent == ["heal 2", "heal 1", "heal 1"]
 
 
@@ -316,7 +311,7 @@ def test_k_once_more_closes_the_disk_menu_and_goes_up() -> None:
     bench.press("k")
     assert bench.store.ui.prompt is not None
     bench.press("k")
-    assert (bench.store.ui.prompt, bench.store.ui.cursor) == (None, "n2")
+    assert (bench.store.ui.prompt, bench.store.ui.of(LabState).cursor) == (None, "n2")
 
 
 def test_in_the_log_the_arrows_choose_a_line_and_nowhere_else() -> None:

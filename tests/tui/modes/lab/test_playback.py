@@ -5,18 +5,16 @@ from __future__ import annotations
 from cluster.core.types import SECOND
 from cluster.telemetry.chapters import Hits
 from cluster.telemetry.events import Heartbeat
+from tests.tui.builders import MODES
 from tests.tui.fake_session import FakePlayback
 from tests.tui.modes.lab.test_controller import Bench
 from tests.tui.sample_raft_gossip import ZERO, cut, lab, up
-from tui.shell.keyboard import Keyboard
-from tui.shell.keys import for_key
 from tui.state import UiState
 
 
 def replay() -> tuple[Bench, FakePlayback]:
     playback = FakePlayback([lab(5, 5), *up(5)])
-    bench = Bench(playback.initial, mode="REPLAY", observer=True, paused=True)
-    bench.keyboard = Keyboard(bench.store, bench.dashboard, playback)
+    bench = Bench(playback.initial, playback, mode="REPLAY", observer=True, paused=True)
     return bench, playback
 
 
@@ -41,8 +39,7 @@ def test_n_and_capital_n_go_from_chapter_to_chapter_and_to_the_ends() -> None:
         Heartbeat(ZERO + 12 * SECOND, 1),
     ]
     playback = FakePlayback(story)
-    bench = Bench(playback.initial, mode="REPLAY", observer=True, paused=True)
-    bench.keyboard = Keyboard(bench.store, bench.dashboard, playback)
+    bench = Bench(playback.initial, playback, mode="REPLAY", observer=True, paused=True)
     bench.press("space")
     seen = []
     for key in ("n", "n", "N", "N"):
@@ -84,10 +81,10 @@ def test_at_its_end_a_recording_begins_again() -> None:
 def test_a_recording_that_has_run_to_its_end_stands_there() -> None:
     bench, playback = replay()
     bench.press("space")
-    bench.keyboard.playback.rest_at_end()
+    bench.lab.playback.rest_at_end()
     assert playback.playing
     playback.place = 6
-    bench.keyboard.playback.rest_at_end()
+    bench.lab.playback.rest_at_end()
     assert not playback.playing
     assert bench.store.ui.paused
     assert running(bench) == 5, "all that was recorded is told"
@@ -95,7 +92,7 @@ def test_a_recording_that_has_run_to_its_end_stands_there() -> None:
 
 def test_in_a_recording_rumours_are_picked_with_curly_brackets() -> None:
     ui = UiState(mode="REPLAY", observer=True)
-    found = [for_key(key, ui) for key in ("left_square_bracket", "left_curly_bracket")]
+    found = [MODES.for_key(key, ui) for key in ("left_square_bracket", "left_curly_bracket")]
     assert [action.name if action else "" for action in found] == ["slower", "older-rumour"]
 
 
@@ -120,7 +117,7 @@ def test_the_speed_has_an_end_on_both_sides() -> None:
 def test_what_the_filter_lets_through_is_found_in_all_of_the_recording() -> None:
     """Also what comes later than the place where one stands; without a filter nothing is looked for."""
     bench, _ = replay()
-    keys = bench.keyboard.playback
+    keys = bench.lab.playback
     assert keys is not None
     assert not keys.follow()
     bench.press("slash", *"n3 up", "enter")

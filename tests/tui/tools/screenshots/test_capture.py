@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tests.tui import sample_raft_gossip as sample
-from tui.state import UiState
+from tests.tui.builders import ui_state
 from tui.tools.screenshots.capture import picture_of_dashboard
 
 
@@ -17,5 +17,5 @@ async def test_what_is_pictured_is_the_screen_at_that_size_after_those_keys() ->
 
 
 async def test_the_same_view_makes_the_same_picture() -> None:
-    first, second = [await picture_of_dashboard(sample.mock_up(), (80, 24), ui=UiState(cursor="n4")) for _ in range(2)]
+    first, second = [await picture_of_dashboard(sample.mock_up(), (80, 24), ui=ui_state(cursor="n4")) for _ in range(2)]
     assert first == second

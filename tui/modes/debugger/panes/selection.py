@@ -17,8 +17,9 @@ from cluster.causes.diagram import FOLD, TOGETHER_US, DiagramRow
 from cluster.causes.sentences import changes_in_words
 from cluster.core.types import Micros
 from cluster.telemetry.turns import Turn
+from tui.modes.debugger.state import DebuggerState
 from tui.modes.debugger.view import DebugView, Future
-from tui.state import Moment, UiState
+from tui.state import UiState
 
 Opened = tuple[int, ...]
 
@@ -83,8 +84,8 @@ def _place_of_fold(known: Places, step: int, shows: Callable[[DiagramRow], bool]
     return None
 
 
-def moment(ui: UiState) -> Moment:
-    return ui.moment or Moment()
+def moment(ui: UiState) -> DebuggerState:
+    return ui.of(DebuggerState)
 
 
 def rows_of(view: DebugView, ui: UiState) -> tuple[DiagramRow, ...]:
@@ -138,7 +139,7 @@ def at_us(view: DebugView, ui: UiState) -> Micros:
     return view.future.at_us(min(step(view, ui), view.future.steps))
 
 
-def moment_at_step(future: Future, now: Moment, to_step: int, to_message: int = 0) -> Moment:
+def moment_at_step(future: Future, now: DebuggerState, to_step: int, to_message: int = 0) -> DebuggerState:
     """The moment at which somebody stands who goes there (law 1)."""
     opened = now.opened
     exact = to_step

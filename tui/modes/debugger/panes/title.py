@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from cluster.causes.sentences import seconds
 from tui.modes.debugger.panes import selection
+from tui.modes.debugger.state import DebuggerState
 from tui.modes.debugger.view import DebugView
-from tui.modes.lab.panes.title import screens
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, fit, width_of
+from tui.widgets.tabs import tab_spans
 
 # Beside the tabs, the program name and the node count are shown from this width.
 _NAME_FROM = 140
@@ -15,20 +16,21 @@ _NAME_FROM = 140
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """One row; what does not fit is left out from the right."""
+    state = ui.of(DebuggerState)
     future = view.future
     at = seconds(selection.at_us(view, ui)) if future.rows else ""
     parts: list[list[Span]] = [
-        [("TIMELINE" if ui.on_timeline_tab else "DEBUG", "badge"), (f" {view.source}", "title")],
+        [("TIMELINE" if state.is_timeline_tab else "DEBUG", "badge"), (f" {view.source}", "title")],
         [(f"step {selection.step(view, ui):,}", "title"), (f" of {future.steps:,}" if future.over else " …", "dim")],
         [(at, "text")],
         *(
             []
-            if view.living or ui.on_timeline_tab
+            if view.living or state.is_timeline_tab
             else [[("branch ", "dim"), (future.name, "title" if future.parent else "text")]]
         ),
-        *([] if ui.on_timeline_tab and width < _NAME_FROM else [[(count(len(future.nodes), "node"), "dim")]]),
+        *([] if state.is_timeline_tab and width < _NAME_FROM else [[(count(len(future.nodes), "node"), "dim")]]),
     ]
-    tabs = screens(ui, width) if ui.on_timeline_tab else []
+    tabs = tab_spans(ui, width) if state.is_timeline_tab else []
     room = width - width_of(tabs) - bool(tabs)
     if not tabs or width >= _NAME_FROM:
         parts.insert(0, [("faultline", "title")])

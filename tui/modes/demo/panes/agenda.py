@@ -5,13 +5,14 @@ Law 1: a room may read it: it has no names, which give answers away, and no verd
 
 from __future__ import annotations
 
-from tui.state import Demo, Row
+from tui.modes.demo.state import DemoState
+from tui.state import Row
 from tui.widgets.drawing.spans import count, fit
 
 LEAD = "   "
 
 
-def listed(demo: Demo, width: int, height: int) -> list[Row]:
+def listed(demo: DemoState, width: int, height: int) -> list[Row]:
     """For a stage whose list is open: as many as there is room for, around the chosen one."""
     minutes = len(demo.stops) * demo.each_s // 60
     head = f"{count(len(demo.stops), 'incident')} in {count(minutes, 'minute')}; {clock(demo.gone_s)} elapsed"
@@ -25,7 +26,7 @@ def clock(seconds: int) -> str:
     return f"{seconds // 60}:{seconds % 60:02}"
 
 
-def _line(demo: Demo, place: int) -> Row:
+def _line(demo: DemoState, place: int) -> Row:
     told = demo.headlines[place] if place < len(demo.headlines) else demo.stops[place]
     first, dot, _ = told.partition(". ")
     here = place == demo.chosen

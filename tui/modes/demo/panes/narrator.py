@@ -8,6 +8,7 @@ from __future__ import annotations
 from scenarios.records.outcome import variant_name
 from scenarios.watch.demo import sentence_of
 from tui.modes.demo.panes.steps import after_broken, on_stage
+from tui.modes.demo.state import DemoState
 from tui.modes.incidents.panes.narrator import Sentence, going
 from tui.modes.incidents.view import EXPECTED, SIDES, IncidentView
 from tui.state import Row, UiState
@@ -26,8 +27,8 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _sentence(view: IncidentView, ui: UiState) -> Sentence:
-    demo = ui.demo
-    if demo is None or demo.chosen >= 0 or view.card is None or view.card.slug != demo.slug:
+    demo = ui.of(DemoState)
+    if not demo.stops or demo.chosen >= 0 or view.card is None or view.card.slug != demo.slug:
         return "", ""
     match demo.step:
         case "question":

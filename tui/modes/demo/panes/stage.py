@@ -9,17 +9,17 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from itertools import chain, zip_longest
 
-from msgspec.structs import replace
-
 from scenarios.card.questions import Answer, letter_of
 from tui.modes.demo.panes.agenda import listed
 from tui.modes.demo.panes.impact import LINES, side_lines
 from tui.modes.demo.panes.lanes import lanes
 from tui.modes.demo.panes.steps import on_stage
+from tui.modes.demo.state import DemoState
 from tui.modes.incidents.panes.run_panel import drawing
 from tui.modes.incidents.panes.timeline import LANE_SYMBOLS, legend
+from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import SIDES, IncidentCard, IncidentView
-from tui.state import Demo, Row, Span, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of, wrapped
 
 MARGIN = 3  # cells
@@ -31,11 +31,12 @@ Lines = list[Row]
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """The step that the talk has come to, or its list."""
-    if ui.demo is not None and ui.demo.chosen >= 0:
-        return fit(listed(ui.demo, width, height), width, height, ascii=ui.ascii)
-    if ui.demo is None or view.card is None or view.card.slug != ui.demo.slug:
+    state = ui.of(DemoState)
+    if state.chosen >= 0:
+        return fit(listed(state, width, height), width, height, ascii=ui.ascii)
+    if not state.stops or view.card is None or view.card.slug != state.slug:
         return fit([[], [(" " * MARGIN, ""), ("Loading the next incident.", "dim")]], width, height)
-    return fit(_STEPS[ui.demo.step](on_stage(view, ui), view.card, ui, width, height), width, height, ascii=ui.ascii)
+    return fit(_STEPS[state.step](on_stage(view, ui), view.card, ui, width, height), width, height, ascii=ui.ascii)
 
 
 def _question(view: IncidentView, card: IncidentCard, ui: UiState, width: int, height: int) -> Lines:
@@ -97,7 +98,7 @@ _STEPS: dict[str, Callable[[IncidentView, IncidentCard, UiState, int, int], Line
     "canonical": _canonical,
     "lesson": _lesson,
 }
-assert tuple(_STEPS) == Demo.STEPS, "each step has its picture"
+assert tuple(_STEPS) == DemoState.STEPS, "each step has its picture"
 
 
 def _question_texts(card: IncidentCard, width: int) -> list[Lines]:
@@ -178,7 +179,7 @@ def _drawing_by_side(
     """Draw each started run as the incident's own diagram if it fits, or else as a timeline. Also return whether they are timelines."""
     began = {side: view.runs[side] for side in sides if side in view.runs and view.runs[side].went_ns}
     runs = list(began.values())
-    own = [drawing(run, runs, replace(ui, process=""), width, height) for run in runs]
+    own = [drawing(run, runs, ui.changed(IncidentState, process=""), width, height) for run in runs]
     # A row may use the spare cell to the right of its column.
     shown = [drawn for drawn in own if drawn is not None and all(width_of(row) <= width + 1 for row in drawn)]
     if is_timeline := len(shown) < len(runs):

@@ -5,8 +5,9 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from tui.modes.demo.panes.impact import recorded
+from tui.modes.demo.state import DemoState
 from tui.modes.incidents.view import SIDES, IncidentView
-from tui.state import Demo, Row, Span, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of
 
 NAMES = {
@@ -28,10 +29,11 @@ _NEXT_STEP_TEXTS = {
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """One row."""
+    state = ui.of(DemoState)
     view = on_stage(view, ui)
-    now = ui.demo.step if ui.demo is not None else ""
-    steps: list[Span] = [(f"{NAMES[step]}   ", "title" if step == now else "faint") for step in Demo.STEPS]
-    old = "" if now == Demo.STEPS[0] else _date_if_recorded(view)
+    now = state.step if state.stops else ""
+    steps: list[Span] = [(f"{NAMES[step]}   ", "title" if step == now else "faint") for step in DemoState.STEPS]
+    old = "" if now == DemoState.STEPS[0] else _date_if_recorded(view)
     if MARGIN + width_of(steps) + len(old) >= width:  # that it is recorded is never left out
         steps = [step for step in steps if step[1] == "title"]
     gap = max(0, width - MARGIN - width_of(steps) - len(old) - 1)
@@ -40,7 +42,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def on_stage(view: IncidentView, ui: UiState) -> IncidentView:
     """Without runs that are being ended: nobody wants to hear what became of them."""
-    return replace(view, runs={}) if ui.demo is not None and ui.demo.clears else view
+    return replace(view, runs={}) if ui.of(DemoState).clears else view
 
 
 def _date_if_recorded(view: IncidentView) -> str:
@@ -58,8 +60,8 @@ def _date_if_recorded(view: IncidentView) -> str:
 def next_row(view: IncidentView, ui: UiState) -> Row:
     """What `n` does now, and whether what it shows is up: whoever speaks may talk a little longer."""
     view = on_stage(view, ui)
-    demo = ui.demo
-    if demo is None:
+    demo = ui.of(DemoState)
+    if not demo.stops:
         return ()
     if demo.leaving:
         return ((" press q again to quit, or any other key to stay", "warn"),)
@@ -67,15 +69,15 @@ def next_row(view: IncidentView, ui: UiState) -> Row:
         return ((" ↑ ↓ select an incident, enter opens it; any other key closes the list", "dim"),)
     if demo.stands:
         return ((" the runs and their clocks are frozen: press space to resume", "warn"),)
-    if demo.step == Demo.STEPS[-1] and demo.at + 1 == len(demo.stops):
+    if demo.step == DemoState.STEPS[-1] and demo.at + 1 == len(demo.stops):
         return ((" this is the last incident: press q to quit", "dim"),)
     return ((f" next: {_NEXT_STEP_TEXTS[demo.step]}", "dim"), _readiness(view, demo))
 
 
-def _readiness(view: IncidentView, demo: Demo) -> Span:
+def _readiness(view: IncidentView, demo: DemoState) -> Span:
     if demo.step in SIDES:
         return _end_of_present_run(view, demo.step)
-    coming = next((side for side in SIDES if Demo.STEPS.index(side) == Demo.STEPS.index(demo.step) + 1), "")
+    coming = next((side for side in SIDES if DemoState.STEPS.index(side) == DemoState.STEPS.index(demo.step) + 1), "")
     run = view.runs.get(coming)
     if not coming or (run is not None and run.went_ns and not view.earlier(coming)):
         return "", ""

@@ -5,8 +5,9 @@ Law 1: the incident's name gives its answer away: it is told once the room has s
 
 from __future__ import annotations
 
+from tui.modes.demo.state import DemoState
 from tui.modes.incidents.view import IncidentView
-from tui.state import Demo, Row, Span, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of
 
 SOON_S = 30
@@ -14,8 +15,8 @@ SOON_S = 30
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """One row."""
-    demo = ui.demo
-    if demo is None:
+    demo = ui.of(DemoState)
+    if not demo.stops:
         return []
     left: list[Span] = [
         (" ╱╱ ", "accent"),
@@ -28,7 +29,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     right: list[Span] = [
         (f"{minutes}:{seconds:02} {'over' if over else 'left'} ", "warn" if demo.left_s <= SOON_S else "dim")
     ]
-    known = Demo.STEPS.index(demo.step) >= Demo.STEPS.index("remedies")
+    known = DemoState.STEPS.index(demo.step) >= DemoState.STEPS.index("remedies")
     if known and view.card is not None and view.card.slug == demo.slug:
         name: list[Span] = [(" │ ", "faint"), (view.card.title, "text")]
         left += name if width_of(left) + width_of(name) + width_of(right) < width else []

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from tui.modes.drill.panes.marks import sign_of
+from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of
@@ -32,7 +33,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
             if newest.number == view.batches_max or (view.declared and view.recovered)
             else f"next batch in {view.next_s:.0f} s "
         )
-    shown_batch = view.shown_batch(ui.desk.batch) if ui.desk is not None else None
+    shown_batch = view.shown_batch(ui.of(DrillState).batch)
     shown: list[Span] = []
     for batch in reversed(view.batches):
         here = shown_batch is not None and batch.number == shown_batch.number

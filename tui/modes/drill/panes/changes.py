@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from scenarios.drill.seen import Change
 from tui.modes.drill.panes.marks import is_chosen, key_to_more, minutes
+from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView
 from tui.state import Row, UiState
 from tui.widgets.drawing.blocks import blocks_around
@@ -17,8 +18,9 @@ def names(view: DrillView) -> list[str]:
 
 def place(view: DrillView, ui: UiState) -> int:
     """Of the chosen one; the newest, unless another was chosen."""
+    state = ui.of(DrillState)
     known = names(view)
-    return known.index(ui.desk.name) if ui.desk is not None and ui.desk.name in known else len(known) - 1
+    return known.index(state.name) if state.name in known else len(known) - 1
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:

@@ -6,8 +6,9 @@ Law 1: it knows what somebody on call knows, and never the incident.
 from __future__ import annotations
 
 from tui.modes.drill.panes.dialog import LETTERS
+from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView
-from tui.state import Desk, Row, UiState
+from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, wrapped
 
 # After so many batches since the page, and no idea, a hint is offered.
@@ -22,11 +23,11 @@ _QUESTIONS = {
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """At most two rows."""
-    text, style = sentence(view, ui.desk or Desk())
+    text, style = sentence(view, ui.of(DrillState))
     return fit(wrapped(text, width - 2, style, " ", lines_max=max(1, min(2, height))), width, height, ascii=ui.ascii)
 
 
-def sentence(view: DrillView, desk: Desk) -> tuple[str, str]:
+def sentence(view: DrillView, desk: DrillState) -> tuple[str, str]:
     """The sentence and its style."""
     if view.measuring:
         return (
@@ -44,7 +45,7 @@ def sentence(view: DrillView, desk: Desk) -> tuple[str, str]:
     return _sentence_after_page(view)
 
 
-def _sentence_of_answers(view: DrillView, desk: Desk) -> str:
+def _sentence_of_answers(view: DrillView, desk: DrillState) -> str:
     """A letter only chooses, so that a slip costs nothing: what is still to be pressed is said at once."""
     place = min(desk.chosen, len(view.answers) - 1)
     if place == view.diagnosed:

@@ -6,8 +6,9 @@ Law 1: nothing here says whether an answer is right, or what will come of a chan
 from __future__ import annotations
 
 from tui.modes.drill.panes.marks import sign_of
+from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView, ServiceSetting
-from tui.state import Desk, Row, Span, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.blocks import blocks_around
 from tui.widgets.drawing.spans import fit, wrapped
 
@@ -21,7 +22,7 @@ QUESTION_TITLES = {"diagnose": "ROOT CAUSE", "act": "MITIGATIONS", "hint": "HINT
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """The choices, and what belongs to them."""
-    desk = ui.desk or Desk()
+    desk = ui.of(DrillState)
     match desk.asks:
         case "diagnose":
             below = _own_words_and_pins(view, width)
@@ -64,7 +65,7 @@ def _own_words_and_pins(view: DrillView, width: int) -> list[Row]:
     return [(), *words, ((" Evidence  ", "dim"), (pinned, "text" if view.pinned else "dim"))]
 
 
-def _setting_rows(lever: ServiceSetting, desk: Desk, width: int, *, marked: bool) -> list[Row]:
+def _setting_rows(lever: ServiceSetting, desk: DrillState, width: int, *, marked: bool) -> list[Row]:
     """Its values with the present one marked; below, what it does."""
     over = "+cursor" if marked else ""
     spans: list[Span] = [("▸" if marked else " ", "cursor" if marked else ""), (lever.name, f"title{over}"), ("  ", "")]

@@ -7,6 +7,7 @@ from itertools import chain
 
 from scenarios.drill.seen import SeenBatch, SeenLine
 from tui.modes.drill.panes.marks import is_chosen, minutes
+from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, width_of, window_around, wrapped
@@ -21,18 +22,19 @@ _VALUE = re.compile(r"=([^\s=]*\d[^\s=]*)")
 def lines(view: DrillView, ui: UiState) -> tuple[SeenLine, ...]:
     """Those that are asked for."""
     seen = _batch_lines(view, ui)
-    return seen.matching(ui.filter, ui.desk.process if ui.desk is not None else "")
+    return seen.matching(ui.filter, ui.of(DrillState).process)
 
 
 def _batch_lines(view: DrillView, ui: UiState) -> SeenBatch:
-    batch = view.shown_batch(ui.desk.batch if ui.desk is not None else 0)
+    batch = view.shown_batch(ui.of(DrillState).batch)
     return batch.seen if batch is not None else SeenBatch()
 
 
 def place(view: DrillView, ui: UiState) -> int:
     """Of the chosen line; the newest, unless another was chosen; -1: there is none."""
+    state = ui.of(DrillState)
     count = len(lines(view, ui))
-    return min(ui.desk.row, count - 1) if ui.desk is not None and ui.desk.row >= 0 else count - 1
+    return min(state.row, count - 1) if state.row >= 0 else count - 1
 
 
 def line(view: DrillView, ui: UiState) -> SeenLine | None:
@@ -120,6 +122,6 @@ def _why_log_is_empty(view: DrillView, ui: UiState, seen: SeenBatch) -> str:
             if not view.batches or not view.over
             else " No log lines in this batch yet. Press ← for the previous batch."
         )
-    process = ui.desk.process if ui.desk is not None else ""
+    process = ui.of(DrillState).process
     whose = f" No lines from {process}" if process else " No lines"
     return f"{whose}{f' match {ui.filter!r}' if ui.filter else ' in this batch'}. Press esc to show all lines."

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DEBRIEF_PANES, PANES, Batch, DebriefedBatch, DrillView
 from tui.state import Row, Span, UiState
 
@@ -37,17 +38,18 @@ def scrolled(ui: UiState, pane: str, lines: Sequence[Row], room: int) -> list[Ro
 
 def older_batch(view: DrillView, ui: UiState) -> int:
     """The batch that log and processes show, where that is not the newest; else 0."""
-    shown = view.shown_batch(ui.desk.batch) if ui.desk is not None and ui.desk.batch else None
+    state = ui.of(DrillState)
+    shown = view.shown_batch(state.batch) if state.batch else None
     return shown.number if shown is not None and shown.number != view.batches[-1].number else 0
 
 
 def log_is_narrowed(ui: UiState) -> bool:
     """To one process, or to lines with a text in them: escape shows all lines again before it leads to the newest batch."""
-    return bool(ui.filter or (ui.desk is not None and ui.desk.process))
+    return bool(ui.filter or (ui.of(DrillState).process))
 
 
 def is_chosen(ui: UiState, pane: str) -> bool:
-    return ui.desk is not None and not ui.desk.asks and PANES[(ui.pane - 1) % len(PANES)] == pane
+    return not ui.of(DrillState).asks and PANES[(ui.pane - 1) % len(PANES)] == pane
 
 
 def key_to_more(ui: UiState, pane: str) -> str:
@@ -57,4 +59,5 @@ def key_to_more(ui: UiState, pane: str) -> str:
 
 def chosen(ui: UiState, names: Sequence[str]) -> int:
     """The place of the chosen name; the first, where none is chosen or it is gone."""
-    return names.index(ui.desk.name) if ui.desk is not None and ui.desk.name in names else 0
+    state = ui.of(DrillState)
+    return names.index(state.name) if state.name in names else 0

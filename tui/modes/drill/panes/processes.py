@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from scenarios.drill.seen import SeenProcess
 from tui.modes.drill.panes.marks import chosen, is_chosen, key_to_more
+from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.blocks import blocks_around
@@ -18,7 +19,7 @@ SHORT_S = 1.0  # nobody notices less
 
 def processes(view: DrillView, ui: UiState) -> tuple[SeenProcess, ...]:
     """Of the batch that is looked at."""
-    batch = view.shown_batch(ui.desk.batch if ui.desk is not None else 0)
+    batch = view.shown_batch(ui.of(DrillState).batch)
     return batch.seen.processes if batch is not None else ()
 
 
@@ -29,7 +30,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         return fit([((" No processes yet.", "dim"),)], width, height, ascii=ui.ascii)
     at = chosen(ui, [one.name for one in found])
     lit = is_chosen(ui, "processes")
-    batch = view.shown_batch(ui.desk.batch) if ui.desk is not None else None
+    batch = view.shown_batch(ui.of(DrillState).batch)
     at_work = batch is not None and batch.state == "work"
     head: list[Span] = [(" process", "axis")]
     for text, cell in (("state", STATE_CELL), ("pid", PID_CELL), ("longest log gap", SILENCE_CELL)):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from tui.modes.drill.panes import log
 from tui.modes.drill.panes.marks import is_chosen, log_is_narrowed, older_batch
+from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import LOG_PANE, DrillView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of
@@ -11,19 +12,20 @@ from tui.widgets.drawing.spans import fit, width_of
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """One row."""
-    if view.debrief is not None or ui.desk is None:
+    state = ui.of(DrillState)
+    if view.debrief is not None:
         return fit([((f" {ui.last.text}" if ui.last else "", "dim"),)], width, height, ascii=ui.ascii)
-    batch = view.shown_batch(ui.desk.batch)
+    batch = view.shown_batch(state.batch)
     if batch is None:
         return [()]
     found = len(log.lines(view, ui))
     spans: list[Span] = [(" batch ", "dim"), (str(batch.number), "text"), (" log", "dim")]
-    if ui.desk.process:
-        spans += [(", ", "dim"), (ui.desk.process, "accent")]
+    if state.process:
+        spans += [(", ", "dim"), (state.process, "accent")]
     if ui.filter:
         spans += [(", matching ", "dim"), (ui.filter, "accent")]
     spans.append((f": {found} {'line' if found == 1 else 'lines'}", "dim"))
-    if ui.desk.asks:
+    if state.asks:
         return fit([spans], width, height, ascii=ui.ascii)
     keys: list[tuple[str, str]] = []
     if log_is_narrowed(ui) and not is_chosen(ui, "processes"):

@@ -7,6 +7,7 @@ Law 2: the one that runs now is marked, wherever the cursor is.
 from __future__ import annotations
 
 from tui.modes.incidents.panes.run_status import NAMES, VERDICT_STYLES
+from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import SIDES, IncidentView, Listed
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, pad, window_around
@@ -43,7 +44,7 @@ def _lines(view: IncidentView, ui: UiState, width: int) -> tuple[list[list[Span]
         if listed.family != family:
             family = listed.family
             lines.append([(f" {family}", "heading")])
-        chosen = listed.slug == ui.slug
+        chosen = listed.slug == ui.of(IncidentState).slug
         if chosen:
             place = len(lines)
         running = _state_by_side(now) if now is not None and now.slug == listed.slug else {}

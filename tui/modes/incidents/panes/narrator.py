@@ -18,10 +18,11 @@ from scenarios.watch.run_view import FaultSeen, RunView, is_open, position_to_wi
 from tui.modes.incidents.panes import manual_prompt
 from tui.modes.incidents.panes.fault_text import ENDS, TOGETHER_NS, standing_now
 from tui.modes.incidents.panes.run_status import PHASES, differing_toggles
+from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import IncidentCard, IncidentView
-from tui.modes.lab.panes.narrator import wrapped_sentence
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import duration, fit, grouped, listed
+from tui.widgets.narration import wrapped_sentence
 
 Sentence = tuple[str, str]
 MISSED_MAX = 2
@@ -32,7 +33,12 @@ TOO_SHORT_MS = 300.0  # a fault that is over before its sentence is read: fifty 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """At most two rows."""
     asking = next(
-        (view.runs[side] for side in (ui.side, *view.going) if side in view.runs and view.runs[side].asks), None
+        (
+            view.runs[side]
+            for side in (ui.of(IncidentState).side, *view.going)
+            if side in view.runs and view.runs[side].asks
+        ),
+        None,
     )
     if asking is not None and ui.screen == "run":
         return fit(manual_prompt.rows(view, asking, width), width, height, ascii=ui.ascii)
@@ -40,6 +46,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def sentence(view: IncidentView, ui: UiState) -> Sentence:
+    state = ui.of(IncidentState)
     card = view.card
     if ui.screen == "incidents":
         return _sentence_of_list(view, ui)
@@ -50,12 +57,16 @@ def sentence(view: IncidentView, ui: UiState) -> Sentence:
     if not card.built:
         return f"{card.slug} is not implemented yet; only its report is available.", "dim"
     unjudged = [side for side in view.going if side not in view.runs or view.runs[side].outcome is None]
-    for side in sorted(unjudged, key=lambda side: side != ui.side):
+    for side in sorted(unjudged, key=lambda side: side != state.side):
         if side in view.runs and view.runs[side].opened is not None:
             return going(view, side, view.runs[side])
     if unjudged or view.waiting:
         return "The run is starting.", "dim"
-    return (_next(view, card, ui.side), "text") if _is_turned(view, ui.side) else _sentence_after_runs(view, card, ui)
+    return (
+        (_next(view, card, state.side), "text")
+        if _is_turned(view, state.side)
+        else _sentence_after_runs(view, card, ui)
+    )
 
 
 def _is_turned(view: IncidentView, side: str) -> bool:
@@ -85,7 +96,7 @@ def _next(view: IncidentView, card: IncidentCard, side: str) -> str:
 
 
 def _sentence_of_list(view: IncidentView, ui: UiState) -> Sentence:
-    chosen = next((line for line in view.listed if line.slug == ui.slug), None)
+    chosen = next((line for line in view.listed if line.slug == ui.of(IncidentState).slug), None)
     if chosen is not None and view.asks:
         return f"{chosen.title}: frozen, waiting for you to choose a fault. Press enter to open it.", "warn"
     if chosen is not None and view.busy:
@@ -180,6 +191,7 @@ def _what_happens_to_answers(fault: FaultSeen) -> str:
 
 
 def _sentence_after_runs(view: IncidentView, card: IncidentCard, ui: UiState) -> Sentence:
+    state = ui.of(IncidentState)
     outcomes = {side: run.outcome for side, run in view.runs.items() if run.outcome is not None}
     broken = outcomes.get("broken")
     canonical = outcomes.get("canonical")
@@ -188,8 +200,8 @@ def _sentence_after_runs(view: IncidentView, card: IncidentCard, ui: UiState) ->
         for side, run in view.runs.items()
         if run.lost
     }
-    if lost and (ui.side in lost or not outcomes):
-        return lost.get(ui.side, next(iter(lost.values()))), "bad"
+    if lost and (state.side in lost or not outcomes):
+        return lost.get(state.side, next(iter(lost.values()))), "bad"
     if broken is None and canonical is None:
         return _first_run_hint(view, card), "text"
     if view.pair is not None and [outcome.verdict for outcome in view.pair] == ["FAIL", "PASS"]:
@@ -222,11 +234,11 @@ def _sentence_after_runs(view: IncidentView, card: IncidentCard, ui: UiState) ->
     if shown.by_hand:
         return _sentence_by_hand(card, view.runs[shown.variant], shown), "warn"
     if turned := _changed_settings(card, shown):
-        cures = shown.variant == "broken" and ui.toggle in {
+        cures = shown.variant == "broken" and state.toggle in {
             setting.partition("=")[0] for setting in card.missing_cure(shown)
         }
         next_keys = (
-            f"Press t to set {ui.toggle}, then b to run."
+            f"Press t to set {state.toggle}, then b to run."
             if cures
             else "Press tab, ↓ for another setting. Press v to run both."
         )

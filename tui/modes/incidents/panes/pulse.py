@@ -12,6 +12,7 @@ from scenarios.watch.run_view import RunView
 from tui.modes.incidents.panes.fault_text import faults_in_words, texts_that_fit
 from tui.modes.incidents.panes.run_status import NAMES, sign_of
 from tui.modes.incidents.process_order import ordered_processes
+from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import SIDES, IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, fit, grouped, width_of
@@ -44,7 +45,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     spans: list[Span] = []
     shown = {side: view.runs[side] for side in SIDES if side in view.runs and view.runs[side].opened is not None}
     for side, run in shown.items():
-        chosen = side == ui.side
+        chosen = side == ui.of(IncidentState).side
         spans += [
             ("▸" if chosen else " ", "cursor" if chosen else ""),
             (f"{NAMES[side]} ", "title" if chosen else "dim"),
@@ -76,7 +77,7 @@ def _faults_that_fit(run: RunView, room: int) -> str:
 
 def _changed_and_judged(view: IncidentView, ui: UiState, width: int) -> list[Span]:
     """Of the chosen side, else of the other one: "seeds one → each_rack: FAIL 28 → PASS, fixed"."""
-    for side in sorted(SIDES, key=lambda side: side != ui.side):
+    for side in sorted(SIDES, key=lambda side: side != ui.of(IncidentState).side):
         outcome = view.runs[side].outcome if side in view.runs else None
         if outcome is None or outcome.by_hand or outcome.verdict not in ("FAIL", "PASS"):
             continue
@@ -98,19 +99,21 @@ def _changed_and_judged(view: IncidentView, ui: UiState, width: int) -> list[Spa
 
 def _set_late(view: IncidentView, ui: UiState) -> list[Span]:
     """Why a run by hand failed although somebody set what cures it."""
-    run = view.runs.get(ui.side)
+    state = ui.of(IncidentState)
+    run = view.runs.get(state.side)
     setting, late = view.set_late(run) if run is not None else ("", "")
     if not late or run is None or run.outcome is None or run.outcome.verdict != "FAIL":
         return []
-    return [(f" {NAMES[ui.side]} ", "title"), (f"{setting} ", "warn"), (f"was set mid-run: {late}", "text")]
+    return [(f" {NAMES[state.side]} ", "title"), (f"{setting} ", "warn"), (f"was set mid-run: {late}", "text")]
 
 
 def _not_met(view: IncidentView, ui: UiState, width: int) -> list[Span]:
     """Why a run by hand proves nothing although it did harm: the violations leave no room for that in the verdict's pane."""
-    outcome = view.runs[ui.side].outcome if ui.side in view.runs else None
+    state = ui.of(IncidentState)
+    outcome = view.runs[state.side].outcome if state.side in view.runs else None
     if outcome is None or not outcome.by_hand or outcome.verdict != "VACUOUS" or not outcome.violations.count:
         return []
-    whose: list[Span] = [(f" {NAMES[ui.side]} ", "title"), ("inconclusive. Not met: ", "warn")]
+    whose: list[Span] = [(f" {NAMES[state.side]} ", "title"), ("inconclusive. Not met: ", "warn")]
     room = width - width_of(whose) - 1
     missed = sorted((name for name, met in outcome.conditions().items() if not met), key=len)
     told = texts_that_fit(missed, room)

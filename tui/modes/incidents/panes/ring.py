@@ -11,6 +11,7 @@ import math
 from scenarios.watch.run_view import ProcessSeen, RunView
 from tui.modes.incidents.panes.run_status import sign_of
 from tui.modes.incidents.panes.servers import current_activity, server_label, values_of_server
+from tui.modes.incidents.state import IncidentState
 from tui.state import Span, UiState
 from tui.widgets.drawing.canvas import Canvas, Place
 from tui.widgets.drawing.spans import width_of
@@ -82,7 +83,9 @@ def _draw_server(run: RunView, ui: UiState, canvas: Canvas, name: str, place: tu
     canvas.put(
         x - len(name) - 1 if left else x + len(name) + 1, y, " ", ""
     )  # else a figure of the ring reads as one of its name
-    canvas.put(x - len(name) if left else x + 1, y, name, "title+cursor" if name == ui.process else "title")
+    canvas.put(
+        x - len(name) if left else x + 1, y, name, "title+cursor" if name == ui.of(IncidentState).process else "title"
+    )
     canvas.put(x - len(name) - len(gained) if left else x + len(name) + 1, y, gained, "warn")
 
 

@@ -10,6 +10,7 @@ from scenarios.watch.differences import text_of
 from scenarios.watch.run_view import ProcessSeen, RunView
 from tui.modes.incidents.panes.run_status import sign_of, state_of
 from tui.modes.incidents.panes.values import style_of
+from tui.modes.incidents.state import IncidentState
 from tui.state import Span, UiState
 from tui.widgets.drawing.spans import clip, duration, pad
 
@@ -40,7 +41,7 @@ def _values_below_name(run: RunView, name: str) -> list[Span]:
 
 def server_label(run: RunView, name: str, ui: UiState) -> list[Span]:
     process = run.processes.get(name, ProcessSeen(name))
-    chosen = name == ui.process
+    chosen = name == ui.of(IncidentState).process
     said = current_activity(run, name)
     return [
         sign_of(process, run, ascii=ui.ascii),

@@ -7,6 +7,7 @@ it where it is not the card's.
 from __future__ import annotations
 
 from tui.modes.incidents.panes.run_status import CHANGED, NAMES
+from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import SIDES, IncidentView, Toggle
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, pad, window_around, wrapped
@@ -21,7 +22,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """One row a toggle, the chosen one among them; below them what it does."""
     if not view.toggles:
         return fit([[(" no settings", "dim")]], width, height)
-    chosen = next((i for i, toggle in enumerate(view.toggles) if toggle.name == ui.toggle), 0)
+    chosen = next((i for i, toggle in enumerate(view.toggles) if toggle.name == ui.of(IncidentState).toggle), 0)
     said = " ".join(view.toggles[chosen].help.split())
     about = (
         wrapped(said, width - 1, "dim", "  ", lines_max=height - 2) if height >= ABOUT_FROM else []
@@ -76,6 +77,7 @@ def _any_turned(view: IncidentView) -> bool:
 
 
 def _line(view: IncidentView, toggle: Toggle, ui: UiState, at: list[int], *, chosen: bool) -> list[Span]:
+    state = ui.of(IncidentState)
     over = "+cursor" if chosen else ""
     spans: list[Span] = [("▸ " if chosen else "  ", "cursor" if chosen else ""), (toggle.name, f"title{over}")]
     for i, side in enumerate(SIDES):
@@ -84,8 +86,8 @@ def _line(view: IncidentView, toggle: Toggle, ui: UiState, at: list[int], *, cho
         changed = not later and value != getattr(toggle, side)
         value += CHANGED if changed else ""
         style = "warn" if later or changed else "accent" if toggle.broken != toggle.canonical else "dim"
-        spans.append((value, f"{style}{'+cursor' if chosen and side == ui.side else ''}"))
+        spans.append((value, f"{style}{'+cursor' if chosen and side == state.side else ''}"))
     pad(spans, at[-1])
-    live = toggle.hot and view.goes_on(ui.side)
+    live = toggle.hot and view.goes_on(state.side)
     spans.append((LIVE if live else "live" if toggle.hot else "", "key" if live else "warn"))
     return spans

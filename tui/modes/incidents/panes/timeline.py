@@ -19,6 +19,7 @@ from scenarios.watch.run_view import BEAT_NS, FaultSeen, ProcessSeen, RunView, p
 from tui.modes.incidents.panes.fault_text import fault_as_order
 from tui.modes.incidents.panes.run_status import NAMES, elapsed_us, letter_of, sign_of
 from tui.modes.incidents.process_order import ordered_processes
+from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import SIDES, IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, duration, fit, pad, width_of
@@ -52,6 +53,7 @@ LANE_SYMBOLS = 6  # the leading entries, which also occur in the demo's timeline
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Side by side where there is room, else the chosen side."""
+    state = ui.of(IncidentState)
     sides = [side for side in SIDES if side in view.runs and view.runs[side].opened is not None]
     if not sides:
         return fit([[(" no runs yet", "dim")]], width, height)
@@ -59,7 +61,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     horizon = horizon_ns(runs)
     places = _places(runs)
     if len(sides) == 1 or width < BOTH_SIDES_CELLS_MIN:
-        side = ui.side if ui.side in sides else sides[0]
+        side = state.side if state.side in sides else sides[0]
         return fit(
             _lines_of_side(view.runs[side], side, ui, width, height, horizon, places), width, height, ascii=ui.ascii
         )
@@ -126,6 +128,7 @@ def has_events(run: RunView, process: ProcessSeen) -> bool:
 def _lines_of_side(
     run: RunView, side: str, ui: UiState, width: int, height: int, horizon_ns: int, places: dict[str, int]
 ) -> list[list[Span]]:
+    state = ui.of(IncidentState)
     scale = Scale(run, width - LABEL_CELLS - 1, horizon_ns)
     processes = ordered_processes(run)
     lines = [_axis(side, scale, horizon_ns), *_fault_lanes(run, scale)]
@@ -134,10 +137,10 @@ def _lines_of_side(
         lines += window
     room = height - len(lines)
     first = sorted(
-        (process.name for process in processes), key=lambda name: -1 if name == ui.process else places.get(name, 2)
+        (process.name for process in processes), key=lambda name: -1 if name == state.process else places.get(name, 2)
     )
     kept = frozenset(first if len(first) <= room else first[: max(0, room - 1)])
-    chosen = ui.process if side == ui.side else ""
+    chosen = state.process if side == state.side else ""
     lines += [
         _lane(run, process, scale, ui, chosen=process.name == chosen) for process in processes if process.name in kept
     ]
@@ -145,8 +148,8 @@ def _lines_of_side(
         kind = "more" if places.keys() & set(rest) else "quiet"
         way = "↑ ↓ to scroll" if ui.zoom else "z to show"
         lines.append([(f" … {count(len(rest), f'{kind} process', f'{kind} processes')}: {way}", "dim")])
-    elif side == ui.side and ui.process in run.processes:
-        lines += _last_traces(run, ui.process, scale, height - len(lines))
+    elif side == state.side and state.process in run.processes:
+        lines += _last_traces(run, state.process, scale, height - len(lines))
     return lines
 
 

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from tui.modes.incidents.panes.run_status import CHANGED, NAMES, run_state_text, short_run_state
 from tui.modes.incidents.view import SIDES, IncidentView
-from tui.modes.lab.panes.title import asking, screens
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of
+from tui.widgets.tabs import tab_spans, waiting_badge
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """One row; in a small terminal without the words that only explain. What does not fit then is left out from the right."""
-    right = screens(ui, width)
+    right = tab_spans(ui, width)
     room = width - width_of(right) - 1
     full = [[("faultline", "title")], *_parts(view, ui, brief=False)]
     brief = _parts(view, ui, brief=True)
@@ -35,7 +35,7 @@ def _width_needed(parts: list[list[Span]]) -> int:
 def _parts(
     view: IncidentView, ui: UiState, *, brief: bool, compact: bool = False, verb: str = "running"
 ) -> list[list[Span]]:
-    asks = [asking(ui)] if ui.asking and (ui.screen == "incidents" or not view.asks) else []
+    asks = [waiting_badge(ui)] if ui.waiting and (ui.screen == "incidents" or not view.asks) else []
     if ui.screen == "incidents" or view.card is None:
         built = sum(1 for listed in view.listed if listed.built)
         known = len(view.listed)

@@ -8,6 +8,7 @@ from itertools import chain
 from scenarios.card.view import View, rule_in_words
 from scenarios.records.outcome import Outcome
 from tui.modes.incidents.panes.run_status import NAMES, run_state_text
+from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.blocks import whole_ones
@@ -19,9 +20,10 @@ VIOLATIONS_LEAST = 3
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """The verdict stands first; of the violations as many as fit, the chosen one among them."""
-    said, style = run_state_text(view, ui.side)
-    head: list[Span] = [(f" {NAMES[ui.side].lower()} ", "dim"), (said, style)]
-    run = view.runs.get(ui.side)
+    state = ui.of(IncidentState)
+    said, style = run_state_text(view, state.side)
+    head: list[Span] = [(f" {NAMES[state.side].lower()} ", "dim"), (said, style)]
+    run = view.runs.get(state.side)
     if run is None or run.outcome is None:
         why = run.lost if run is not None and run.lost else "the verdict is computed from the records after the run"
         return fit(
@@ -40,7 +42,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
         lines += part
     room = height - len(lines)
     if found:
-        shown = whole_ones(found, min(ui.finding, len(found) - 1), room)
+        shown = whole_ones(found, min(state.finding, len(found) - 1), room)
         lines += chain(*(found[i] for i in shown))
     return fit(lines, width, height, ascii=ui.ascii)
 
@@ -87,7 +89,7 @@ def _violations(outcome: Outcome, ui: UiState, width: int) -> list[list[Row]]:
     """Each in full: folded where it has no room in one row, and with its records where they have room beside it."""
     found: list[list[Row]] = []
     for i, evidence in enumerate(outcome.violations.evidence):
-        chosen = i == min(ui.finding, len(outcome.violations.evidence) - 1)
+        chosen = i == min(ui.of(IncidentState).finding, len(outcome.violations.evidence) - 1)
         first, *more = wrapped(
             evidence.text, width, "text+cursor" if chosen else "text", "   ", lines_max=LINES_MAX if chosen else 3
         )

@@ -5,16 +5,17 @@ from __future__ import annotations
 from textual.app import ComposeResult
 from textual.containers import Horizontal
 
+from tui.modes.incidents.panes.status import incident_status_rows
 from tui.modes.incidents.view import IncidentView
-from tui.shell.footer import incident_status_rows
-from tui.shell.painter import Pane, View
-from tui.shell.screen import LabScreen
+from tui.shell.mode import View
+from tui.shell.painter import Pane
+from tui.shell.screen import ModeScreen
 from tui.state import Row, UiState
 
 
-class IncidentsScreen(LabScreen):
+class IncidentsScreen(ModeScreen):
     PANES = (Pane("incidents", "INCIDENTS"), Pane("incident_card", "DETAILS"))
-    STORE_FIELD = "incidents"
+    VIEW = IncidentView
     TITLE = "incident_title"
     PULSE = "incident_pulse"
     NARRATOR = "incident_narrator"

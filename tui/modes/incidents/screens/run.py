@@ -9,11 +9,12 @@ from cluster.telemetry.chapters import Position
 from tui.modes.incidents.panes.differences import lines_wanted
 from tui.modes.incidents.panes.run_status import differing_toggles
 from tui.modes.incidents.panes.settings import cells_wanted
+from tui.modes.incidents.panes.status import incident_status_rows
 from tui.modes.incidents.panes.timeline import legend
 from tui.modes.incidents.view import SIDES, IncidentView
-from tui.shell.footer import incident_status_rows
-from tui.shell.painter import Pane, View
-from tui.shell.screen import LabScreen
+from tui.shell.mode import View
+from tui.shell.painter import Pane
+from tui.shell.screen import ModeScreen
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import width_of
 
@@ -29,7 +30,7 @@ PICTURE_LINES_MIN = 7
 LEFT_OUT_CELLS = 4  # "  +2"
 
 
-class RunScreen(LabScreen):
+class RunScreen(ModeScreen):
     PANES = (
         Pane("broken", "BROKEN"),
         Pane("canonical", "FIXED"),
@@ -38,7 +39,7 @@ class RunScreen(LabScreen):
         Pane("findings", "VERDICT"),
         Pane("differences", "DIFFERENCES  broken → fixed"),
     )
-    STORE_FIELD = "incidents"
+    VIEW = IncidentView
     TITLE = "incident_title"
     PULSE = "incident_pulse"
     NARRATOR = "incident_narrator"

@@ -13,6 +13,7 @@ from cluster.commands.model import Cut, CutShape, Isolate, Throttle
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.faults.plan import FaultPlan, LinkFault, sides_of
 from cluster.telemetry.view import ClusterView
+from tui.modes.lab.state import LabState
 from tui.state import PreviewLine, UiState, hints
 
 NAMES_MAX = 12
@@ -20,14 +21,16 @@ NAMES_MAX = 12
 
 def targets(view: ClusterView, ui: UiState) -> tuple[NodeId, ...]:
     """In reading order."""
-    marked = [node for node in ui.marked if node in view.nodes]
-    return tuple(sorted_by_number(marked)) or ((ui.cursor,) if ui.cursor in view.nodes else ())
+    state = ui.of(LabState)
+    marked = [node for node in state.marked if node in view.nodes]
+    return tuple(sorted_by_number(marked)) or ((state.cursor,) if state.cursor in view.nodes else ())
 
 
 def cut_text(ui: UiState, roster: Roster) -> str:
     """`partition … | rest`: the marked nodes against the others, or the leader's minority. Raises `UsageError` when there is none."""
-    if ui.marked:
-        side = tuple(sorted_by_number(ui.marked))
+    state = ui.of(LabState)
+    if state.marked:
+        side = tuple(sorted_by_number(state.marked))
     else:
         side = tuple(sorted_by_number(resolve(("minority",), roster))) or roster.nodes[:1]
     return f"partition {','.join(side)} | rest"

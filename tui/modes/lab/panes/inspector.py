@@ -1,4 +1,4 @@
-"""Everything known of one node (`ui.cursor`), the truth beside what it believes, and what the others believe of it.
+"""Everything known of one node (`ui.of(LabState).cursor`), the truth beside what it believes, and what the others believe of it.
 
 Law 1: a figure that its process can no longer renew is given with its age.
 Law 2: `ui.scroll` lines are scrolled past; nothing is left out for lack of room without saying so.
@@ -17,6 +17,7 @@ from tui.modes.lab.connectivity import has_quorum_contact, left_us, side_letter,
 from tui.modes.lab.panes.causes import disk_cause
 from tui.modes.lab.panes.events import KIND_STYLES
 from tui.modes.lab.panes.folding import folded
+from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import shape, state_name, states_of
 from tui.widgets.drawing.spans import clip, clock, count, duration, fit, listed, width_of, wrapped
@@ -32,9 +33,10 @@ STALE_US: Micros = 1_000_000
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Facts and events on the left, the table of peers on the right; one below the other when narrow."""
-    node = view.nodes.get(ui.cursor)
+    state = ui.of(LabState)
+    node = view.nodes.get(state.cursor)
     if node is None:
-        return fit([[(f"Unknown node {ui.cursor}.", "dim")]], width, height, ascii=ui.ascii)
+        return fit([[(f"Unknown node {state.cursor}.", "dim")]], width, height, ascii=ui.ascii)
     head = [_head(view, ui, node)]
     if width >= TWO_COLUMNS_FROM:
         half = (width - GUTTER) // 2

@@ -12,6 +12,7 @@ from collections.abc import Callable, Sequence
 from cluster.core.types import Micros
 from cluster.telemetry.view import ClusterView, LogLine, display_tag
 from tui.modes.lab.panes.folding import CROWD_LEAST, Folded, folded
+from tui.modes.lab.state import LabState
 from tui.state import UiState
 from tui.widgets.drawing.spans import clock
 
@@ -49,12 +50,13 @@ def line_keys(lines: Sequence[Folded]) -> list[Key]:
 
 def chosen(lines: Sequence[Folded], ui: UiState) -> int:
     """The place of the chosen line: the newest while the list follows; the next older one where it is not there any more."""
+    state = ui.of(LabState)
     if ui.follow or not lines:
         return len(lines) - 1
     keys = line_keys(lines)
-    if ui.line in keys:
-        return keys.index(ui.line)
-    return max((place for place, key in enumerate(keys) if key <= ui.line), default=0)
+    if state.line in keys:
+        return keys.index(state.line)
+    return max((place for place, key in enumerate(keys) if key <= state.line), default=0)
 
 
 def line_moved_to(lines: Sequence[Folded], ui: UiState, by: int) -> Key | None:

@@ -7,7 +7,6 @@ Law 3: where there is no room for all of it whole statements are left out, the l
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Container, Hashable
 from typing import NamedTuple
 
@@ -34,7 +33,8 @@ from tui.modes.lab.connectivity import side_letter, split
 from tui.modes.lab.panes.recent_events import just_now
 from tui.state import Row, UiState
 from tui.widgets.drawing.node_glyphs import states_of
-from tui.widgets.drawing.spans import count, fit, listed, wrapped
+from tui.widgets.drawing.spans import count, fit, listed
+from tui.widgets.narration import wrapped_sentence
 
 # (what is said, how loud it is)
 Sentence = tuple[str, str]
@@ -51,8 +51,6 @@ class Hint(NamedTuple):
     looks: bool = False
 
 
-ROWS_MAX = 2
-ROWS_MAX_PRESENTING = 4
 DISK_STUCK_US = 300_000
 CATCHING_UP_ENTRIES = 10
 
@@ -88,29 +86,6 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         ]
         rows += next((form for form in forms if len(rows) + len(form) <= height), [])
     return fit(rows, width, height)
-
-
-def wrapped_sentence(text: str, style: str, ui: UiState, width: int, height: int) -> list[Row]:
-    """On two rows, or for a whole room on four, and bold. Law 3."""
-    lines_max = max(1, min(ROWS_MAX_PRESENTING if ui.presenting else ROWS_MAX, height))
-    return wrapped(
-        _statements_that_fit(text, width, lines_max),
-        width - 1,
-        f"{style}+bold" if ui.presenting else style,
-        " ",
-        lines_max=lines_max,
-    )
-
-
-def _statements_that_fit(text: str, width: int, lines_max: int) -> str:
-    """As many whole statements as there is room for; the first one in any case."""
-    statements = re.split(r"(?<=[.;]) ", text)
-    for kept in range(len(statements), 0, -1):
-        said = " ".join(statements[:kept])
-        said = f"{said[:-1]}." if said.endswith(";") else said
-        if len(wrapped(said, width - 1, "", " ", lines_max=lines_max + 1)) <= lines_max:
-            return said
-    return text
 
 
 def sentence(view: ClusterView) -> Sentence:

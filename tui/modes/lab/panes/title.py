@@ -9,18 +9,16 @@ from __future__ import annotations
 from cluster.commands.verbs.lab_time import pace_text
 from cluster.core.types import SECOND, Micros
 from cluster.telemetry.view import ClusterView
-from tui.state import SCREENS, Row, Span, UiState
+from tui.modes.lab.state import LabState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clock, count, duration, fit, width_of
-
-LABELLED_FROM = 120
-_SPACED_FROM = 160
-_TAB_LABELS = {"time": "timeline"}
+from tui.widgets.tabs import tab_spans, waiting_badge
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """One row."""
     left = [(" ", ""), ("╱╱ " if not ui.ascii else "// ", "accent")]
-    right = screens(ui, width)
+    right = tab_spans(ui, width)
     between = " │ " if not ui.ascii else " | "
     room = width - width_of(right) - 1 + len(between)  # no line stands before the first part
     shown = _fitting(_parts(view, ui), room - width_of(left), len(between))
@@ -68,9 +66,9 @@ def _parts(view: ClusterView, ui: UiState) -> list[Part]:
     if view.plan.pace < 1:
         pace = pace_text(view.plan.pace)
         parts.append((1, 1, [(f"PACE {pace}", "badge.warn")], [(pace, "badge.warn")]))
-    if ui.asking:
-        parts.append((1, 1, [*asking(ui), (" press 5", "dim")], asking(ui)))
-    if ui.recording:
+    if ui.waiting:
+        parts.append((1, 1, [*waiting_badge(ui), (" press 5", "dim")], waiting_badge(ui)))
+    if ui.of(LabState).recording:
         parts.append((3, 2, [("● REC" if not ui.ascii else "REC", "bad")]))
     if ui.observer and ui.mode == "LIVE":
         parts.append((2, 3, [("OBSERVER", "dim")]))
@@ -95,26 +93,6 @@ def _mode(view: ClusterView, ui: UiState) -> list[Span]:
     return [("LIVE", "badge"), (f" {at}", "")]
 
 
-def asking(ui: UiState) -> list[Span]:
-    """An incident that stands still and waits for its answer, while one looks at something else."""
-    return [(f"{ui.asking} WAITING", "badge.warn")]
-
-
 def _whole_seconds(span_us: Micros) -> str:
     """In seconds, beside a clock that does not move: `14 s`, `2:05`."""
     return f"{span_us // SECOND} s" if span_us < 100 * SECOND else duration(span_us)
-
-
-def screens(ui: UiState, width: int = 0) -> list[Span]:
-    """Return the tabs for a title bar of `width` cells. In a narrow one, only the current tab has a label."""
-    current = "incidents" if ui.screen == "run" else ui.screen
-    labelled = width >= LABELLED_FROM
-    spans: list[Span] = []
-    for digit, screen in SCREENS.items():
-        label = _TAB_LABELS.get(screen, screen)
-        if screen == current:
-            spans += [("[", "heading"), (digit, "key"), (f" {label}]", "heading")]
-        else:
-            spans += [(digit, "key"), *([(f" {label}", "dim")] if labelled else [])]
-        spans.append(("  " if width >= _SPACED_FROM else " ", ""))
-    return [*spans, ("?", "key"), (" ", "")]

@@ -5,8 +5,8 @@ from __future__ import annotations
 from textual.app import ComposeResult
 from textual.containers import Horizontal
 
+from tui.modes.lab.screens.base import LabScreen
 from tui.shell.painter import Pane
-from tui.shell.screen import LabScreen
 
 FRAME_LINES = 6  # title, pulse, narrator, status and keys
 WAVE_LINES_STACKED = 12

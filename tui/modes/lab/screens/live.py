@@ -7,8 +7,10 @@ from textual.containers import Horizontal, Vertical
 
 from cluster.telemetry.chapters import Position
 from cluster.telemetry.view import ClusterView
-from tui.shell.painter import Pane, View
-from tui.shell.screen import ROOMY, LabScreen
+from tui.modes.lab.screens.base import LabScreen
+from tui.shell.mode import View
+from tui.shell.painter import Pane
+from tui.shell.screen import ROOMY
 from tui.state import UiState
 
 FRAME_LINES = 6  # of every screen: title, pulse, narrator, status, keys
@@ -55,7 +57,7 @@ class LiveScreen(LabScreen):
         return width >= SPREAD_WIDTH_MIN and height >= ROOMY[1] and free_lines >= SPREAD_LINES_MIN
 
     def _upper_lines(self) -> int:
-        """Return the height of the upper row of panes, which theme.tcss sets to three fifths of the body."""
+        """Return the height of the upper row of panes, which styles.tcss sets to three fifths of the body."""
         return (self.size.height - FRAME_LINES) * 3 // 5
 
     def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:

@@ -10,8 +10,9 @@ from textual.containers import Horizontal
 
 from cluster.telemetry.chapters import Position
 from cluster.telemetry.view import ClusterView
-from tui.shell.painter import Pane, View
-from tui.shell.screen import LabScreen
+from tui.modes.lab.screens.base import LabScreen
+from tui.shell.mode import View
+from tui.shell.painter import Pane
 from tui.state import UiState
 
 LANES_FRAME = 5  # frame, axis and legend around the lanes

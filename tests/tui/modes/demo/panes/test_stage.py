@@ -11,6 +11,7 @@ from rich.cells import cell_len
 from scenarios.card.model import Card
 from scenarios.catalog import cards, entry, load
 from scenarios.watch.run_view import FaultSeen
+from tests.tui.builders import MODES, ui_state
 from tests.tui.golden.kept_runs import incidents_at, kept, kept_view
 from tests.tui.incident_views import DRAWN, run_of, started, storm
 from tui.modes.demo.panes.agenda import listed
@@ -19,11 +20,11 @@ from tui.modes.demo.panes.lanes import LANES_MAX, lanes
 from tui.modes.demo.panes.numerals import HEIGHT, large
 from tui.modes.demo.panes.stage import MARGIN
 from tui.modes.demo.panes.steps import next_row
+from tui.modes.demo.state import DemoState
 from tui.modes.incidents.panes.timeline import LEGEND
 from tui.modes.incidents.runs import card_of
 from tui.modes.incidents.view import IncidentView
-from tui.shell.painter import selector
-from tui.state import Demo, UiState
+from tui.state import UiState
 from tui.widgets.themes import THEMES, ThemeStyles
 
 SIZES = ((114, 30), (80, 18), (60, 12))
@@ -38,13 +39,15 @@ MOMENTS = {
 
 
 def ui_at(step: str, **fields: object) -> UiState:
-    return UiState(screen="demo", demo=replace(Demo((kept().slug,), step=step), **fields), lab=False)
+    return ui_state(replace(DemoState((kept().slug,), step=step), **fields), screen="demo", lab=False)
 
 
 def text_at(
     step: str, view: IncidentView, pane: str = "stage", size: tuple[int, int] = (80, 18), **fields: object
 ) -> str:
-    return "\n".join("".join(text for text, _ in row) for row in selector(pane)(view, ui_at(step, **fields), *size))
+    return "\n".join(
+        "".join(text for text, _ in row) for row in MODES.load_selector(pane)(view, ui_at(step, **fields), *size)
+    )
 
 
 def _without_words(view: IncidentView) -> IncidentView:
@@ -52,14 +55,14 @@ def _without_words(view: IncidentView) -> IncidentView:
     return replace(view, card=replace(view.card, demo=None))
 
 
-@pytest.mark.parametrize("step", Demo.STEPS)
+@pytest.mark.parametrize("step", DemoState.STEPS)
 @pytest.mark.parametrize("pane", ["stage", "stage_title", "stage_steps", "stage_sentence"])
 def test_rows_fit_and_have_styles(pane: str, step: str) -> None:
     sheets = [ThemeStyles(theme) for theme in THEMES]
     for moment, view in MOMENTS.items():
         for width, height in SIZES:
             for ascii_only in (False, True):
-                rows = selector(pane)(view, replace(ui_at(step), ascii=ascii_only), width, height)
+                rows = MODES.load_selector(pane)(view, replace(ui_at(step), ascii=ascii_only), width, height)
                 assert len(rows) <= height, moment
                 for row in rows:
                     text = "".join(part for part, _ in row)
@@ -162,9 +165,10 @@ def test_a_crowd_is_a_few_lanes_and_a_number() -> None:
 def test_no_card_has_more_to_say_than_a_small_terminal_shows(slug: str) -> None:
     view = IncidentView(card=card_of(entry(slug)))
     for step in ("question", "remedies", "lesson"):
-        ui = UiState(screen="demo", demo=Demo((slug,), step=step))
+        ui = ui_state(DemoState((slug,), step=step), screen="demo")
         whole, small = (
-            ["".join(text for text, _ in row) for row in selector("stage")(view, ui, 80, high)] for high in (200, 18)
+            ["".join(text for text, _ in row) for row in MODES.load_selector("stage")(view, ui, 80, high)]
+            for high in (200, 18)
         )
         assert [line for line in small if line.strip()] == [line for line in whole if line.strip()], step
 
@@ -218,8 +222,8 @@ def test_an_incident_with_a_drawing_of_its_own_shows_that(scene: str, sign: str)
     view = DRAWN[scene]
     assert view.card is not None
     for width, height in SIZES[:2]:
-        rows = selector("stage")(
-            view, UiState(screen="demo", demo=Demo((view.card.slug,), step="broken")), width, height
+        rows = MODES.load_selector("stage")(
+            view, ui_state(DemoState((view.card.slug,), step="broken"), screen="demo"), width, height
         )
         text = "\n".join("".join(part for part, _ in row) for row in rows)
         assert len(rows) <= height
@@ -249,14 +253,14 @@ def test_the_clock_warns_before_the_time_is_over_and_goes_on_after_it() -> None:
     assert "0:30 left" in text_at("broken", MOMENTS["over"], "stage_title", left_s=30)
     assert "1:05 over" in text_at("broken", MOMENTS["over"], "stage_title", left_s=-65)
     styles = {
-        left: dict(selector("stage_title")(MOMENTS["over"], ui_at("broken", left_s=left), 80, 1)[0])
+        left: dict(MODES.load_selector("stage_title")(MOMENTS["over"], ui_at("broken", left_s=left), 80, 1)[0])
         for left in (31, 30)
     }
     assert (styles[31]["0:31 left "], styles[30]["0:30 left "]) == ("dim", "warn")
 
 
 def test_whoever_speaks_is_told_what_the_next_key_brings() -> None:
-    said = ["".join(text for text, _ in next_row(MOMENTS["over"], ui_at(step))) for step in Demo.STEPS]
+    said = ["".join(text for text, _ in next_row(MOMENTS["over"], ui_at(step))) for step in DemoState.STEPS]
     assert len({*said}) == len(said)
     assert said[-1] == " this is the last incident: press q to quit"
 
@@ -269,7 +273,7 @@ def test_every_number_has_its_digits() -> None:
 
 def test_the_list_has_a_line_for_each_incident_and_no_name() -> None:
     told = [card.demo.headline if card.demo is not None else card.seed.task for card in cards()]
-    demo = Demo(tuple(card.slug for card in cards()), headlines=tuple(told), at=1, chosen=20, gone_s=754)
+    demo = DemoState(tuple(card.slug for card in cards()), headlines=tuple(told), at=1, chosen=20, gone_s=754)
     for width, height in SIZES:
         lines = ["".join(text for text, _ in row) for row in listed(demo, width, height)]
         assert len(lines) <= height
@@ -283,7 +287,7 @@ def test_the_list_has_a_line_for_each_incident_and_no_name() -> None:
 def test_headline_and_number_have_room_in_a_small_terminal(card: Card) -> None:
     assert card.demo is not None
     assert len(card.demo.counter.title) <= 80 // 2 - MARGIN - 1, "one of two beside each other in a small terminal"
-    (row,) = listed(Demo((card.slug,), headlines=(card.demo.headline,)), 80, 18)[3:]
+    (row,) = listed(DemoState((card.slug,), headlines=(card.demo.headline,)), 80, 18)[3:]
     assert "".join(text for text, _ in row).rstrip(".").endswith(card.demo.headline.partition(". ")[0].rstrip("."))
 
 

@@ -8,12 +8,12 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.watch.run_view import AskedFault
+from tests.tui.builders import ui_state
 from tests.tui.golden.kept_runs import incidents_at
 from tests.tui.modes.incidents.panes.test_panes import LISTED, NO_RUN, OVER, UIS, VIEWS, text_of
 from tui.modes.incidents.panes.catalog import rows
 from tui.modes.incidents.panes.narrator import sentence
 from tui.modes.incidents.panes.run_status import run_state_text
-from tui.state import UiState
 
 
 def test_the_list_says_what_is_built_and_what_came_of_it() -> None:
@@ -38,7 +38,7 @@ def test_a_run_that_came_to_nothing_stands_beside_the_last_verdict(width: int) -
 
 
 def test_a_card_that_cannot_be_used_says_why() -> None:
-    ui = UiState(screen="incidents", slug=LISTED[0].slug)
+    ui = ui_state(screen="incidents", slug=LISTED[0].slug)
     (line,) = [line for line in text_of("incidents", VIEWS["hard list"], ui) if LISTED[0].slug in line]
     assert line.endswith("invalid spec")
     assert LISTED[0].wrong in sentence(VIEWS["hard list"], ui)[0]
@@ -49,7 +49,7 @@ def test_a_card_that_cannot_be_used_says_why() -> None:
 
 def test_the_one_that_runs_is_marked_wherever_the_cursor_is() -> None:
     running = replace(OVER, going=("broken",), waiting=("canonical",))
-    elsewhere = UiState(screen="incidents", slug="lock-leak-crash")
+    elsewhere = ui_state(screen="incidents", slug="lock-leak-crash")
     other = replace(OVER, card=None, runs={}, elsewhere=running)
     lines = ["".join(text for text, _ in row).rstrip() for row in rows(other, elsewhere, 70, 40)]
     assert [line for line in lines if "▶" in line] == ["▶02 stale-lock-holder         running        queued"]

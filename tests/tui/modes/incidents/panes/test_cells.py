@@ -6,13 +6,13 @@ import re
 
 import pytest
 
+from tests.tui.builders import ui_state
 from tests.tui.incident_views import storm, view_of
 from tests.tui.reading import lines, style_of
 from tui.modes.incidents.panes import broken, cells
-from tui.state import UiState
 
 NAMES = [f"n{number}" for number in range(1, 51)]
-UI = UiState(screen="run", slug="gossip-storm")
+UI = ui_state(screen="run", slug="gossip-storm")
 
 
 @pytest.mark.parametrize(("width", "room"), [(98, 20), (78, 8), (58, 9), (58, 6), (40, 9)])

@@ -9,6 +9,7 @@ from scenarios.catalog import Entry, entries
 from scenarios.records.outcome import Violations
 from scenarios.watch.messages import NOTHING
 from scenarios.watch.run_view import FaultSeen
+from tests.tui.builders import with_fields
 from tests.tui.golden.kept_runs import incidents_at
 from tests.tui.modes.incidents.panes.test_panes import UIS, VIEWS
 from tests.tui.reading import lines
@@ -116,7 +117,7 @@ def test_while_nothing_is_done_to_a_broken_run_one_is_told_what_to_watch() -> No
     assert calm.card is not None
     assert sentence(calm, UIS["run"])[0] == f"Watch: {'; '.join(calm.card.watch)}."
     assert calm.card.watch
-    assert "Watch" not in sentence(calm, replace(UIS["run"], side="canonical"))[0]
+    assert "Watch" not in sentence(calm, with_fields(UIS["run"], side="canonical"))[0]
     broken = calm.runs["broken"]
     spared = replace(calm, runs={"broken": replace(broken, answers=("nothing",))})
     assert sentence(spared, UIS["run"])[0].startswith("You skipped the fault in the broken run.")
@@ -178,7 +179,7 @@ def test_a_run_that_was_ended_is_not_passed_over_for_an_earlier_one_of_the_other
     ended = replace(over.runs["broken"], outcome=None, lost="it was stopped early")
     view = replace(over, runs={**over.runs, "broken": ended})
     assert sentence(view, UIS["run"])[0] == "The broken run ended without a verdict: it was stopped early."
-    assert sentence(view, replace(UIS["run"], side="canonical"))[0].startswith("fixed: PASS")
+    assert sentence(view, with_fields(UIS["run"], side="canonical"))[0].startswith("fixed: PASS")
 
 
 def test_by_hand_with_another_setting_that_one_is_named_first() -> None:
@@ -301,7 +302,7 @@ def test_whoever_has_turned_a_setting_is_told_which_key_tries_it() -> None:
     said = "The next broken run uses fencing=on, with no other change: press b to run it, or v for both."
     does = f"fencing: {turned.toggles[0].help}."
     assert sentence(turned, UIS["run"])[0] == f"{said} {does}"
-    assert "the fixed run passed" in sentence(turned, replace(UIS["run"], side="canonical"))[0]
+    assert "the fixed run passed" in sentence(turned, with_fields(UIS["run"], side="canonical"))[0]
     back = replace(turned, chosen={"broken": {"fencing": "off"}})
     assert "the fixed run passed" in sentence(back, UIS["run"])[0]
     run = back.runs["broken"]
@@ -379,7 +380,7 @@ def test_whoever_turned_too_little_is_told_what_it_takes(cure: tuple[str, ...], 
     assert (
         said
         in sentence(
-            replace(view, card=replace(card, cure=cure), runs={"broken": run}), replace(UIS["run"], toggle="lock")
+            replace(view, card=replace(card, cure=cure), runs={"broken": run}), with_fields(UIS["run"], toggle="lock")
         )[0]
     )
 

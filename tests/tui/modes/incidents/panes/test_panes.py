@@ -16,15 +16,16 @@ from scenarios.watch.fold import fold_all
 from scenarios.watch.messages import Clock, RecordLines
 from scenarios.watch.opening import opened
 from scenarios.watch.run_view import Cell, FaultSeen, RunView
+from tests.tui.builders import MODES, ui_state, with_fields
 from tests.tui.golden.kept_runs import incidents_at, kept, kept_view
 from tests.tui.incident_views import DRAWN
 from tui.modes.incidents.panes import run_panel
 from tui.modes.incidents.panes.narrator import sentence
 from tui.modes.incidents.panes.run_status import differing_toggles, run_state_text, short_run_state
+from tui.modes.incidents.panes.status import incident_status_rows
 from tui.modes.incidents.screens.run import RunScreen
 from tui.modes.incidents.view import SIDES, IncidentView
-from tui.shell.footer import incident_status_rows
-from tui.shell.painter import Painter, selector
+from tui.shell.painter import Painter
 from tui.state import Row, UiState
 from tui.widgets.themes import THEMES, ThemeStyles
 
@@ -76,17 +77,17 @@ BARS = ("incident_title", "incident_pulse", "incident_narrator")
 PANES = ("incidents", "incident_card", "broken", "canonical", "course", "toggles", "findings", *BARS)
 SIZES = ((200, 50), (120, 36), (80, 24), (60, 18), (40, 6), (20, 3), (7, 2), (1, 1), (80, 0))
 UIS = {
-    "list": UiState(screen="incidents", slug="stale-lock-holder"),
-    "run": UiState(screen="run", slug="stale-lock-holder", process="w1", toggle="fencing"),
-    "ascii": UiState(screen="run", ascii=True, side="canonical", finding=3),
-    "lost": UiState(
+    "list": ui_state(screen="incidents", slug="stale-lock-holder"),
+    "run": ui_state(screen="run", slug="stale-lock-holder", process="w1", toggle="fencing"),
+    "ascii": ui_state(screen="run", ascii=True, side="canonical", finding=3),
+    "lost": ui_state(
         screen="run", slug="no-such", process="nobody", toggle="none", finding=10_000, scroll=10_000, side="canonical"
     ),
 }
 
 
 def rows_of(name: str, view: IncidentView, ui: UiState, width: int = 120, height: int = 36) -> list[Row]:
-    rows: list[Row] = selector(name)(view, ui, width, height)
+    rows: list[Row] = MODES.load_selector(name)(view, ui, width, height)
     return rows
 
 
@@ -213,7 +214,7 @@ def test_a_proxy_says_between_whom_it_stands() -> None:
         view = replace(incidents_at(1.6), runs={"broken": fold_all(run, order)})
         (lane,) = [line for line in text_of("course", view) if "x1" in line]
         assert lane.startswith(" x1 ●  checkout>payd ")
-        (status,) = incident_status_rows(view, replace(UIS["run"], process="x1"), 80)
+        (status,) = incident_status_rows(view, with_fields(UIS["run"], process="x1"), 80)
         assert "x1 (proxy between checkout and payd)" in "".join(text for text, _ in status)
 
 
@@ -351,7 +352,12 @@ def test_the_sentence_is_about_the_run_of_this_session() -> None:
 
 
 def test_a_run_from_before_is_marked_as_that() -> None:
-    screen = RunScreen(ThemeStyles(next(iter(THEMES))), Painter())
+    screen = RunScreen(
+        ThemeStyles(next(iter(THEMES))),
+        Painter(
+            MODES,
+        ),
+    )
     view = beside("canonical", earlier=True)
     assert ("  earlier run", "warn") in screen.beside("canonical", view, 100)
     assert ("  earlier run", "warn") not in screen.beside("broken", view, 100)
@@ -362,7 +368,12 @@ def test_a_run_from_before_is_marked_as_that() -> None:
 
 
 def test_settings_that_have_no_room_in_the_frame_are_counted() -> None:
-    screen = RunScreen(ThemeStyles(next(iter(THEMES))), Painter())
+    screen = RunScreen(
+        ThemeStyles(next(iter(THEMES))),
+        Painter(
+            MODES,
+        ),
+    )
     assert screen.beside("broken", OVER, 27) == (("  fencing=off", "dim"), ("  lock=redis", "dim"))
     assert screen.beside("broken", OVER, 20) == (("  fencing=off", "dim"), ("  +1", "dim"))
 

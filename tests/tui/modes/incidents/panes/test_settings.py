@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from scenarios.catalog import Entry, entries
+from tests.tui.builders import ui_state
 from tests.tui.reading import lines
 from tui.modes.incidents.panes.settings import cells_wanted, rows
 from tui.modes.incidents.runs import card_of
@@ -31,6 +32,6 @@ def test_no_value_is_cut_nor_what_an_arrow_before_it_means(found: Entry) -> None
 def test_what_a_setting_does_is_whole_on_a_small_terminal(found: Entry) -> None:
     view = IncidentView(card=card_of(found))
     for toggle in view.toggles:
-        told = lines(rows(view, UiState(screen="run", toggle=toggle.name), 78, 6))
+        told = lines(rows(view, ui_state(screen="run", toggle=toggle.name), 78, 6))
         assert " ".join(toggle.help.split()) in " ".join(" ".join(told).split())
         assert any(line.startswith(f"▸ {toggle.name} ") for line in told)

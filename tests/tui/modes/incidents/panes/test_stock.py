@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from tests.tui.builders import ui_state
 from tests.tui.incident_views import oversold, view_of
 from tests.tui.reading import line_with, lines, style_of, whole
 from tui.modes.incidents.panes import broken, narrator, timeline
@@ -29,6 +30,6 @@ def test_both_shops_sell_until_the_merge_is_below_zero(width: int, height: int) 
 def test_members_that_this_run_does_not_have_are_not_named() -> None:
     view = view_of(SLUG, oversold(5_000))
     assert "broken: europe is partitioned for 3.5 s" in whole(
-        narrator.rows(view, UiState(screen="run", slug=SLUG), 120, 3)
+        narrator.rows(view, ui_state(screen="run", slug=SLUG), 120, 3)
     )
     assert not [line for line in lines(timeline.rows(view, UiState(), 120, 12)) if "kv1" in line]

@@ -5,12 +5,13 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
+from tests.tui.builders import ui_state, with_fields
 from tests.tui.incident_views import Lines, run_of, started, view_of
 from tests.tui.reading import lines
 from tui.modes.incidents.panes.timeline import LEGEND, legend, rows
 from tui.modes.incidents.process_order import ordered_processes
 from tui.modes.incidents.reducer import with_existing_run_choices
-from tui.state import UiState
+from tui.modes.incidents.state import IncidentState
 
 MEMBERS = [f"kv{i}" for i in range(1, 6)]
 
@@ -46,7 +47,7 @@ def test_words_written_one_after_the_other_are_one_deed_and_hide_no_fault() -> N
     ]
     run = run_of("ot-divergence", [*started(["alice", "bob", "docs"]), *slowed, *typed], 5_000)
     view = view_of("ot-divergence", run)
-    shown = lines(rows(view, UiState(screen="run", slug="ot-divergence"), 78, 12))
+    shown = lines(rows(view, ui_state(screen="run", slug="ot-divergence"), 78, 12))
     assert sum("type alice (you)" in line for line in shown) == 1
     assert any("latency all links" in line for line in shown)
 
@@ -65,7 +66,7 @@ def test_a_lane_marks_what_the_picture_is_made_of_and_no_state_that_is_told_agai
     other: Lines = [("trace/kv2", {"ms": 100 * i, "event": "raft.sent", "process": "kv2"}) for i in range(40)]
     answered: Lines = [("history/w1", {"ms": 3_000, "type": "ok", "f": "put", "index": 1})]
     run = run_of("election-storm", [*started(["kv1", "kv2", "w1"]), *state, *other, *answered], 4_000)
-    shown = lines(rows(view_of("election-storm", run), UiState(screen="run", process="kv2"), 100, 12))
+    shown = lines(rows(view_of("election-storm", run), ui_state(screen="run", process="kv2"), 100, 12))
     assert [lane(shown, name).count("•") for name in ("kv1", "kv2", "w1")] == [3, 0, 1]
 
 
@@ -81,11 +82,11 @@ def test_where_there_is_no_room_the_quiet_lanes_are_counted() -> None:
     names = [f"kv{i}" for i in range(1, 6)]
     role: Lines = [("trace/kv5", {"ms": 1_000, "event": "raft.role", "process": "kv5", "role": "candidate"})]
     view = view_of("election-storm", run_of("election-storm", [*started(names), *role], 4_000))
-    shown = lines(rows(view, UiState(screen="run", process="kv3"), 100, 4))
+    shown = lines(rows(view, ui_state(screen="run", process="kv3"), 100, 4))
     assert [line.split()[0] for line in shown[1:]] == ["▸kv3", "kv5", "…"]
     assert "quiet processes: z to show" in shown[-1]
-    assert not any("quiet" in line for line in lines(rows(view, UiState(screen="run", process="kv3"), 100, 30)))
-    alone = lines(rows(view, UiState(screen="run", process="kv3", zoom=True), 100, 4))
+    assert not any("quiet" in line for line in lines(rows(view, ui_state(screen="run", process="kv3"), 100, 30)))
+    alone = lines(rows(view, ui_state(screen="run", process="kv3", zoom=True), 100, 4))
     assert "quiet processes: ↑ ↓ to scroll" in alone[-1], "z has done what it can"
 
 
@@ -99,19 +100,19 @@ def test_the_lane_of_whom_the_picture_says_something_bad_goes_last() -> None:
     view = view_of(
         "election-storm", run_of("election-storm", [*started([f"kv{i}" for i in range(1, 6)]), *told], 4_000)
     )
-    shown = lines(rows(view, UiState(screen="run", process="kv3"), 100, 4))
+    shown = lines(rows(view, ui_state(screen="run", process="kv3"), 100, 4))
     assert [line.split()[0] for line in shown[1:]] == ["▸kv3", "kv5", "…"]
     assert "more processes: z to show" in shown[-1]
 
 
 def test_the_cursor_waits_for_the_one_that_a_run_is_about() -> None:
     """Clients are known before servers have started."""
-    ui = UiState(screen="run", slug="gc-false-positive")
+    ui = ui_state(screen="run", slug="gc-false-positive")
     starting = view_of("gc-false-positive", replace(run_of("gc-false-positive", [], 0), went_ns=0))
-    assert with_existing_run_choices(ui, starting).process == ""
+    assert with_existing_run_choices(ui, starting).of(IncidentState).process == ""
     working = view_of("gc-false-positive", run_of("gc-false-positive", started([f"db{i}" for i in range(1, 7)]), 1_000))
-    assert with_existing_run_choices(ui, working).process == "db3"
-    assert with_existing_run_choices(replace(ui, process="w1"), working).process == "w1"
+    assert with_existing_run_choices(ui, working).of(IncidentState).process == "db3"
+    assert with_existing_run_choices(with_fields(ui, process="w1"), working).process == "w1"
 
 
 @pytest.mark.parametrize(
@@ -128,6 +129,6 @@ def test_whom_a_cut_separates_stands_whole_beside_its_bar(target: str, said: str
         4_000,
     )
     shown = lines(
-        rows(view_of("local-quorum-divergence", run), UiState(screen="run", slug="local-quorum-divergence"), 78, 12)
+        rows(view_of("local-quorum-divergence", run), ui_state(screen="run", slug="local-quorum-divergence"), 78, 12)
     )
     assert any(line.startswith(f" {said} ") for line in shown)

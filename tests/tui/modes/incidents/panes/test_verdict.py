@@ -5,11 +5,12 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from scenarios.records.outcome import Violations
+from tests.tui.builders import with_fields
 from tests.tui.modes.incidents.panes.test_panes import OVER, UIS, VIEWS, text_of
 
 
 def test_the_verdict_comes_with_its_records_and_its_coverage() -> None:
-    lines = text_of("findings", OVER, replace(UIS["run"], finding=1))
+    lines = text_of("findings", OVER, with_fields(UIS["run"], finding=1))
     assert lines[0].startswith(" broken FAIL  10 violations   10 × duplicate charge")
     assert sum(line.startswith(" ✓ ") for line in lines) == 2
     assert any(line.startswith("▸✖ ") and "ledger/payd.jsonl:" in line for line in lines)
@@ -82,7 +83,7 @@ def test_violations_are_whole_in_a_narrow_pane() -> None:
     outcome = replace(run.outcome, violations=replace(run.outcome.violations, evidence=evidence))
     view = replace(OVER, runs={**OVER.runs, "broken": replace(run, outcome=outcome)})
     for finding in (0, 1, len(evidence) - 1):
-        told = text_of("findings", view, replace(UIS["run"], finding=finding), width=60, height=4)
+        told = text_of("findings", view, with_fields(UIS["run"], finding=finding), width=60, height=4)
         assert long in " ".join(" ".join(told).split())
         assert len(told) <= 4
     for height in range(5, 12):

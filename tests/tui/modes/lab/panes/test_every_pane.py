@@ -11,8 +11,8 @@ from rich.cells import cell_len
 
 from cluster.telemetry.view import EMPTY, ClusterView
 from tests.tui import sample_raft_gossip as sample
+from tests.tui.builders import MODES, ui_state
 from tests.tui.reading import whole
-from tui.shell.painter import selector
 from tui.state import Row, UiState
 from tui.widgets.themes import THEMES, ThemeStyles
 
@@ -48,16 +48,16 @@ SIZES = ((200, 50), (120, 36), (80, 24), (60, 18), (40, 6), (20, 3), (7, 2), (1,
 UIS = {
     "plain": UiState(),
     "ascii": UiState(ascii=True),
-    "scrolled": UiState(
+    "scrolled": ui_state(
         cursor="n4", order="commit", scroll=9, follow=False, filter="n", rumour=3, fault=17, marked=("n1",)
     ),
-    "lost": UiState(cursor="n99", order="id", scroll=100_000, follow=False, filter="no such line", fault=99),
+    "lost": ui_state(cursor="n99", order="id", scroll=100_000, follow=False, filter="no such line", fault=99),
 }
 Pane = Callable[[ClusterView, UiState, int, int], list[Row]]
 
 
 def pane_of(name: str) -> Pane:
-    rows: Pane = selector(name)
+    rows: Pane = MODES.load_selector(name)
     return rows
 
 

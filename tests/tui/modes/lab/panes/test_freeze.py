@@ -11,10 +11,9 @@ from cluster.telemetry.fold import fold_all
 from cluster.telemetry.quorum import quorums
 from cluster.telemetry.view import ClusterView
 from tests.tui import sample_views as views
+from tests.tui.builders import MODES, ui_state
 from tests.tui.reading import lines
 from tui.modes.lab.panes import narrator, title
-from tui.shell.painter import selector
-from tui.state import UiState
 from tui.widgets.drawing.node_glyphs import states_of
 
 PANES = (
@@ -25,7 +24,7 @@ SAMPLES = [pytest.param(build(), id=name) for name, build in views.ALL.items() i
 
 
 def shown(view: ClusterView) -> dict[str, object]:
-    return {pane: selector(pane)(view, UiState(), 120, 30) for pane in PANES}
+    return {pane: MODES.load_selector(pane)(view, ui_state(), 120, 30) for pane in PANES}
 
 
 @pytest.mark.parametrize("view", SAMPLES)
@@ -46,7 +45,7 @@ def test_when_it_goes_on_nobody_looks_silent_or_paused(view: ClusterView) -> Non
 
 
 def test_the_title_tells_how_long_it_has_stood_and_when() -> None:
-    assert "14 s at t+02:41.3" in lines(title.rows(views.frozen_world(), UiState(), 120, 1))[0]
+    assert "14 s at t+02:41.3" in lines(title.rows(views.frozen_world(), ui_state(), 120, 1))[0]
 
 
 def test_whom_a_fault_pauses_while_all_stand_is_paused_and_whom_it_lets_go_is_not() -> None:
@@ -98,6 +97,6 @@ def test_curves_have_no_dip_where_it_stood() -> None:
     ids=["two leaders", "one", "none", "paused"],
 )
 def test_the_sentence_says_who_leads_and_how_it_goes_on(view: ClusterView, said: str) -> None:
-    rows = lines(narrator.rows(views.stopped(view), UiState(), 80, 2))
+    rows = lines(narrator.rows(views.stopped(view), ui_state(), 80, 2))
     assert " ".join(row.strip() for row in rows) == f"The lab is frozen. {said} Press f to resume."
-    assert "Press f" not in " ".join(lines(narrator.rows(views.stopped(view), UiState(observer=True), 80, 2)))
+    assert "Press f" not in " ".join(lines(narrator.rows(views.stopped(view), ui_state(observer=True), 80, 2)))

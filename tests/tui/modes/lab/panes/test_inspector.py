@@ -8,13 +8,13 @@ from cluster.faults.plan import FaultPlan, NodeFault
 from cluster.telemetry.fold import fold, fold_all
 from cluster.telemetry.view import ClusterView, LogLine
 from tests.tui import sample_raft_gossip as sample
+from tests.tui.builders import ui_state
 from tests.tui.reading import line_with, lines, style_of, whole
 from tui.modes.lab.panes import inspector
-from tui.state import UiState
 
 
 def told(view: ClusterView, node: str, width: int = 100, height: int = 400) -> str:
-    return whole(inspector.rows(view, UiState(cursor=node), width, height))
+    return whole(inspector.rows(view, ui_state(cursor=node), width, height))
 
 
 def test_a_stale_leader_is_contradicted() -> None:
@@ -28,7 +28,7 @@ def test_a_stale_leader_is_contradicted() -> None:
 
 
 def test_a_good_leader_is_believed() -> None:
-    rows = inspector.rows(sample.mock_up(), UiState(cursor="n3"), 100, 400)
+    rows = inspector.rows(sample.mock_up(), ui_state(cursor="n3"), 100, 400)
     assert "leader in term 8, voted for itself" in whole(rows)
     assert style_of(rows, "leader in term 8") == "good"
     assert "2 entries not committed" in whole(rows)
@@ -51,7 +51,7 @@ def test_peers_show_both_directions_of_suspicion() -> None:
     state = view.nodes["n4"].state
     assert state is not None
     about = tuple(sample.replace(b, phi_tenths=15) if b.node == "n9" else b for b in state.beliefs)
-    rows = inspector.rows(fold(view, sample.replace(state, beliefs=about)), UiState(cursor="n4"), 100, 400)
+    rows = inspector.rows(fold(view, sample.replace(state, beliefs=about)), ui_state(cursor="n4"), 100, 400)
     assert line_with(rows, "peer ").split() == [
         "peer",
         "φ",
@@ -89,7 +89,7 @@ def test_disk_clock_and_complaints_are_told_when_wrong() -> None:
 
 
 def test_events_of_it_and_about_it_newest_first() -> None:
-    rows = inspector.rows(sample.mock_up(), UiState(cursor="n4"), 200, 400)
+    rows = inspector.rows(sample.mock_up(), ui_state(cursor="n4"), 200, 400)
     text = lines(rows)
     start = next(place for place, line in enumerate(text) if line.startswith("events, newest first"))
     times, kinds = zip(*(line.split()[:2] for line in text[start + 1 :]), strict=True)
@@ -98,7 +98,9 @@ def test_events_of_it_and_about_it_newest_first() -> None:
 
 
 def event_rows(view: ClusterView, node: str, kind: str) -> list[str]:
-    return [line for line in lines(inspector.rows(view, UiState(cursor=node), 100, 400)) if line.split()[1:2] == [kind]]
+    return [
+        line for line in lines(inspector.rows(view, ui_state(cursor=node), 100, 400)) if line.split()[1:2] == [kind]
+    ]
 
 
 def test_suspicions_by_other_nodes_are_listed_in_one_row() -> None:
@@ -131,9 +133,9 @@ def test_what_happened_has_the_whole_width_below_a_short_table_of_peers() -> Non
 
 def test_what_does_not_fit_can_be_scrolled_to() -> None:
     view = sample.mock_up()
-    rows = lines(inspector.rows(view, UiState(cursor="n4"), 80, 12))
+    rows = lines(inspector.rows(view, ui_state(cursor="n4"), 80, 12))
     assert rows[-1].startswith("… ")
-    below = lines(inspector.rows(view, UiState(cursor="n4", scroll=10**6), 80, 12))
+    below = lines(inspector.rows(view, ui_state(cursor="n4", scroll=10**6), 80, 12))
     assert below[-1].endswith("started")
     assert below[0] == rows[0]
 

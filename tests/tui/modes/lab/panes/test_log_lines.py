@@ -6,20 +6,22 @@ from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold, fold_all
 from cluster.telemetry.view import ClusterView
 from tests.tui import sample_raft_gossip as sample
+from tests.tui.builders import ui_state
 from tests.tui.reading import lines
 from tui.modes.lab.panes import events, log_lines
+from tui.modes.lab.reducer import LineChosen
 from tui.shell import reducer as r
 from tui.state import UiState
 
 
 def chosen(view: ClusterView, place: int) -> UiState:
     """With the line at this place of the unfiltered log chosen."""
-    return UiState(follow=False, line=log_lines.line_keys(log_lines.shown(view, UiState()))[place])
+    return ui_state(follow=False, line=log_lines.line_keys(log_lines.shown(view, UiState()))[place])
 
 
 def moved(view: ClusterView, ui: UiState, *steps: int) -> UiState:
     for by in steps:
-        ui = r.reduce(ui, r.LineChosen(log_lines.line_moved_to(log_lines.shown(view, ui), ui, by)))
+        ui = r.reduce(ui, LineChosen(log_lines.line_moved_to(log_lines.shown(view, ui), ui, by)))
     return ui
 
 

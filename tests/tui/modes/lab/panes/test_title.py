@@ -8,17 +8,18 @@ from msgspec.structs import replace
 from cluster.faults.plan import FaultPlan
 from cluster.telemetry.view import ClusterView
 from tests.tui import sample_raft_gossip as sample
+from tests.tui.builders import MODES, ui_state
 from tests.tui.reading import lines
 from tui.modes.debugger.panes import title as time_title
+from tui.modes.debugger.state import DebuggerState
 from tui.modes.debugger.view import NO_RUN
 from tui.modes.incidents.panes import title as incident_title
 from tui.modes.incidents.view import NOTHING_KNOWN
 from tui.modes.lab.panes import title
-from tui.state import UiState
 
 
 def told(view: ClusterView, **ui: object) -> str:
-    return lines(title.rows(view, UiState(**ui), 200, 1))[0]  # type: ignore[arg-type]
+    return lines(title.rows(view, ui_state(**ui), 200, 1))[0]  # type: ignore[arg-type]
 
 
 def test_a_recording_says_whether_it_runs_whatever_the_lab_did() -> None:
@@ -32,8 +33,8 @@ def test_a_recording_says_whether_it_runs_whatever_the_lab_did() -> None:
 
 def test_a_slow_lab_and_one_that_is_to_stop_say_so_also_on_a_small_terminal() -> None:
     view = replace(sample.healthy(), until="role leader", plan=FaultPlan(pace=0.25))
-    assert {("PACE 1/4", "badge.warn"), ("UNTIL LEADER", "badge.warn")} <= set(title.rows(view, UiState(), 80, 1)[0])
-    assert ("PACE 1/4", "badge.warn") in title.rows(replace(view, until=""), UiState(), 80, 1)[0]
+    assert {("PACE 1/4", "badge.warn"), ("UNTIL LEADER", "badge.warn")} <= set(title.rows(view, ui_state(), 80, 1)[0])
+    assert ("PACE 1/4", "badge.warn") in title.rows(replace(view, until=""), ui_state(), 80, 1)[0]
 
 
 def test_a_living_lab_says_that_it_lives_stands_or_has_ended() -> None:
@@ -46,7 +47,7 @@ def test_a_living_lab_says_that_it_lives_stands_or_has_ended() -> None:
 def test_what_is_left_out_gives_its_place_to_nothing_less_important() -> None:
     view, by_importance = sample.healthy(), ("LIVE", "no faults", "ARMED", "faultline", "5 nodes", "seed", "demo")
     for width in range(60, 201):
-        row = lines(title.rows(view, UiState(), width, 1))[0]
+        row = lines(title.rows(view, ui_state(), width, 1))[0]
         there = [part in row for part in by_importance]
         assert there == sorted(there, reverse=True), row
 
@@ -55,7 +56,7 @@ def test_no_long_form_costs_another_part_its_place() -> None:
     view = sample.healthy()
     assert view.lab is not None
     broken = replace(view, lab=replace(view.lab, mistakes=("ack_before_fsync",)))
-    narrow, wide = (lines(title.rows(broken, UiState(recording=True), width, 1))[0] for width in (80, 160))
+    narrow, wide = (lines(title.rows(broken, ui_state(recording=True), width, 1))[0] for width in (80, 160))
     assert all(part in narrow for part in ("● REC", "ARMED", "no faults", "1 bug"))
     assert "injected bug: ack_before_fsync" in wide
 
@@ -74,13 +75,13 @@ def test_no_long_form_costs_another_part_its_place() -> None:
     ],
 )
 def test_all_tabs_are_labelled_from_120_columns(screen: str, tab: str, width: int) -> None:
-    ui = UiState(screen=screen, debugged="lab")
+    ui = ui_state(DebuggerState(source="lab"), screen=screen)
     if screen == "time":
         rows = time_title.rows(NO_RUN, ui, width, 1)
     else:
         rows = (
             title.rows(sample.healthy(), ui, width, 1)
-            if ui.place == "lab"
+            if MODES.current(ui).name == "lab"
             else incident_title.rows(NOTHING_KNOWN, ui, width, 1)
         )
     (row,) = lines(rows)

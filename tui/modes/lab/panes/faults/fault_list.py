@@ -1,7 +1,7 @@
 """The faults in force, each with its targets, its age, the time it has left and how it ends; then those of the past.
 
 Law 1: every fault is a lease: a row, a number, an end. Nothing in force is left out without saying how many are hidden.
-Law 2: `ui.fault` is the number of the chosen fault; 0, or one that is over, means the newest (`chosen` resolves it for the keys).
+Law 2: `ui.of(LabState).fault` is the number of the chosen fault; 0, or one that is over, means the newest (`chosen` resolves it for the keys).
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.standstill import lab_us
 from cluster.telemetry.view import ClusterView, PastFault
 from tui.modes.lab.connectivity import left_us
+from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import bar, clock, count, duration, fit, window_around, wrapped
 
@@ -40,8 +41,9 @@ INVITATION: Row = (
 
 def chosen(view: ClusterView, ui: UiState) -> int:
     """The number of the fault that the keys act upon; 0 when none is in force."""
-    if ui.fault in view.faults:
-        return ui.fault
+    state = ui.of(LabState)
+    if state.fault in view.faults:
+        return state.fault
     return max(view.faults, default=0)
 
 

@@ -12,6 +12,7 @@ from cluster.core.types import NodeId, node_number
 from cluster.telemetry.roster import observers
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import side_letter, split
+from tui.modes.lab.state import LabState
 from tui.state import Row, UiState
 from tui.widgets.drawing.node_glyphs import shape, states_of
 from tui.widgets.drawing.spans import count, fit, listed, whole_paragraphs, window_around, wrapped
@@ -61,7 +62,9 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     quiet = [o.subject for o in found if not o.suspect and not o.unknown]
     drawn = _heading(view, found, width)
     room = height - len(drawn) - bool(quiet)
-    focus = next((place for place, group in enumerate(groups) if any(o.subject == ui.cursor for o in group)), 0)
+    focus = next(
+        (place for place, group in enumerate(groups) if any(o.subject == ui.of(LabState).cursor for o in group)), 0
+    )
     sentences = [_sentence(view, ui, groups[place], width) for place in window_around(len(groups), focus, room)]
     drawn += whole_paragraphs(sentences, room, "  … more: press z to zoom")
     if quiet:
@@ -94,7 +97,7 @@ def _sentence(view: ClusterView, ui: UiState, group: list[Opinions], width: int)
     if first.alive:
         parts.append(f"seen alive by {listed(first.alive, max(3, width // 16)) if len(group) == 1 else 'the others'}")
     state = states_of(view)[first.subject] if len(group) == 1 else ""
-    lead = ("▸" if ui.cursor in subjects else " ") + (f"{shape(state, ui.ascii)} " if state else "  ")
+    lead = ("▸" if ui.of(LabState).cursor in subjects else " ") + (f"{shape(state, ui.ascii)} " if state else "  ")
     text = f"{who} ({_truth(view, first.subject)}): {', '.join(parts)}"
     return wrapped(text, width, _style(view, first), lead=lead, lead_style=state or "title")
 

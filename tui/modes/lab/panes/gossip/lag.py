@@ -16,6 +16,7 @@ from cluster.telemetry.roster import STALE_OBSERVER_US
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import by_side, side_letter, split
 from tui.modes.lab.panes.gossip.columns import SEAM, Columns, cell_text, columns, heading, merge_spans, nodes_by_column
+from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, duration, fit, packed, wrapped
 
@@ -135,7 +136,7 @@ def _line(
     found: Columns,
     label: int,
 ) -> list[Span]:
-    picked = ui.cursor in group
+    picked = ui.of(LabState).cursor in group
     name = group[0] if len(group) == 1 else f"{group[0]}+"
     letter = side_letter(view.nodes[group[0]].side)
     spans: list[Span] = [("▸" if picked else " ", "cursor")]

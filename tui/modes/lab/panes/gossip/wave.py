@@ -1,7 +1,7 @@
 """The infection wave of one rumour: a row per gossip round, a column per node, against the curve to be expected.
 
 Law 1: a round is an interval of gossip counted from the rumour's birth; who told whom is what the learner itself reported.
-Law 2: `ui.rumour` picks the rumour, 0 is the newest.
+Law 2: `ui.of(LabState).rumour` picks the rumour, 0 is the newest.
 Law 3: a node that could not hear in a round (paused, dead, cut off) is drawn so, never as one that was merely not told yet.
 """
 
@@ -14,6 +14,7 @@ from cluster.telemetry.view import ClusterView, Rumour
 from tui.modes.lab.connectivity import by_side, side_letter, split
 from tui.modes.lab.panes.gossip.columns import SEAM, Columns, cell_text, columns, heading, merge_spans, nodes_by_column
 from tui.modes.lab.panes.gossip.epidemic import expected, floor_rounds
+from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import bar, count, duration, fit, listed, wrapped
 
@@ -49,7 +50,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """The pane; without any rumour, how to start one and what to expect of it."""
     if view.lab is None or not view.rumours:
         return fit(_invitation(view, ui, width), width, height, ascii=ui.ascii)
-    wave = wave_of_rumour(view, view.rumours[-1 - min(max(0, ui.rumour), len(view.rumours) - 1)])
+    wave = wave_of_rumour(view, view.rumours[-1 - min(max(0, ui.of(LabState).rumour), len(view.rumours) - 1)])
     nodes = by_side(view, view.nodes)
     # Wide columns are pleasant; who told whom is worth more.
     tail = 56 if width >= 140 else 20 if width >= 70 else 8
@@ -113,7 +114,7 @@ def _title(view: ClusterView, ui: UiState, wave: Wave, width: int) -> list[Span]
     spans: list[Span] = [("rumor ", "dim"), (text[: max(8, width // 3)], "title")]
     spans.append((f" from {rumour.origin}, {duration(view.now_us - rumour.began_us)} old", "dim"))
     if len(view.rumours) > 1:
-        place = min(max(0, ui.rumour), len(view.rumours) - 1) + 1
+        place = min(max(0, ui.of(LabState).rumour), len(view.rumours) - 1) + 1
         spans += [
             (f" · {place} of {len(view.rumours)}  ", "dim"),
             ("{ }" if ui.mode == "REPLAY" else "[ ]", "key"),

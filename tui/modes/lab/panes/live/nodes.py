@@ -16,6 +16,7 @@ from cluster.telemetry.view import ClusterView, FaultView, NodeView
 from tui.modes.lab.connectivity import by_side, left_us, side_letter, split
 from tui.modes.lab.panes.pulse import VERDICTS, phi_text, side_style
 from tui.modes.lab.panes.suspicion import NO_EVIDENCE, phi_tenths, reports
+from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import SHAPES, shape, state_name, states_of
 from tui.widgets.drawing.spans import clip, duration, fit, width_of, window_around
@@ -60,7 +61,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     columns = _columns(width, spelled=spelled)
     heading = _heading(columns, ui, spelled=spelled)
     body = _body(view, ui, shown, columns, width, spelled=spelled)
-    focus = next((y for y, (node, _) in enumerate(body) if node == ui.cursor), 0)
+    focus = next((y for y, (node, _) in enumerate(body) if node == ui.of(LabState).cursor), 0)
     room = max(1, height - 1)
     if len(body) <= room or room == 1:
         return fit([heading, *(body[y][1] for y in window_around(len(body), focus, room))], width, height)
@@ -74,13 +75,14 @@ def order(view: ClusterView, ui: UiState) -> list[NodeId]:
 
     A filter that means none of them is about the lines of the log.
     """
+    state = ui.of(LabState)
     every = sorted_by_number(view.nodes)
     wanted = [
         node for node in every if ui.filter in node or any(ui.filter in word for word in _filter_words(view, node))
     ] or every
-    if ui.order == "commit":
+    if state.order == "commit":
         return sorted(wanted, key=lambda node: -_commit(view.nodes[node]))
-    return by_side(view, wanted) if ui.order == "side" else wanted
+    return by_side(view, wanted) if state.order == "side" else wanted
 
 
 def _filter_words(view: ClusterView, node: NodeId) -> tuple[str, ...]:
@@ -135,6 +137,7 @@ def _body(
     *,
     spelled: bool,
 ) -> list[tuple[NodeId, Row]]:
+    state = ui.of(LabState)
     states = states_of(view)
     suspicion = suspicions(view)
     top = max((_commit(node) for node in view.nodes.values()), default=0)
@@ -142,15 +145,15 @@ def _body(
     threshold = 10 * (view.lab.threshold if view.lab else 8.0)
     faults = _faults_by_node(view)
     body: list[tuple[NodeId, Row]] = []
-    grouped = ui.order == "side" and split(view)
+    grouped = state.order == "side" and split(view)
     side = -1
     for name in shown:
         node = view.nodes[name]
         if grouped and node.side != side:
             side = node.side
             body.append(("", _side_heading(view, ui, states, side, width)))
-        here = name == ui.cursor
-        marked = name in ui.marked
+        here = name == state.cursor
+        marked = name in state.marked
         style = "cursor" if here else "marked" if marked else side_style(node.side) if split(view) else ""
         lag = None if leader is not None and leader.node == name else top - _commit(node)
         note = tuple(_trouble_of_node(view, ui, node, states[name], faults.get(name, ())))

@@ -17,6 +17,7 @@ from cluster.telemetry.view import ClusterView, VerdictView
 from tui.modes.lab.connectivity import by_side, state_age_us
 from tui.modes.lab.panes.pulse import phi_text
 from tui.modes.lab.panes.suspicion import convicted, phi_tenths, reports, suspected
+from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, duration, fit, width_of
 
@@ -95,7 +96,7 @@ def _number_matrix(view: ClusterView, ui: UiState, order: list[NodeId], cells: i
             spans += [(seam, "bad"), (" " * (cells - 1 - len(text)), ""), (text, style), (" ", "")]
         return tuple(spans)
 
-    names = [(node, "cursor" if node == ui.cursor else "axis") for node in order]
+    names = [(node, "cursor" if node == ui.of(LabState).cursor else "axis") for node in order]
     body = [row(("", ""), names)]
     for name, observer in zip(names, order, strict=True):
         body.append(row(name, _numbers(view, ui, observer, tuple(order))))
@@ -133,15 +134,16 @@ def _numbers(view: ClusterView, ui: UiState, observer: NodeId, subjects: tuple[N
 
 def _two_cell_matrix(view: ClusterView, ui: UiState, order: list[NodeId]) -> list[Row]:
     """Two cells per pair, names on both axes, a line between the sides."""
+    state = ui.of(LabState)
     sides = [view.nodes[node].side for node in order]
     seam = "│" if not ui.ascii else "|"
     head: list[Span] = [(" " * LABEL_CELLS, "")]
     for x, node in enumerate(order):
         head.append((seam if x and sides[x] != sides[x - 1] else "", "bad"))
-        head.append((f"{node[1:]:>2}", "cursor" if node == ui.cursor else "axis"))
+        head.append((f"{node[1:]:>2}", "cursor" if node == state.cursor else "axis"))
     body: list[Row] = [tuple(head)]
     for y, line in enumerate(matrix(view, order)):
-        label = (f"{order[y]:>{LABEL_CELLS - 1}} ", "cursor" if order[y] == ui.cursor else "axis")
+        label = (f"{order[y]:>{LABEL_CELLS - 1}} ", "cursor" if order[y] == state.cursor else "axis")
         spans: list[Span] = [label]
         for x, value in enumerate(line):
             if x and sides[x] != sides[x - 1]:

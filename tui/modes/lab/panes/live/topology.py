@@ -15,6 +15,7 @@ from cluster.telemetry.sides import dropped_between_sides
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import side_letter, split
 from tui.modes.lab.panes.pulse import VERDICTS, side_style
+from tui.modes.lab.state import LabState
 from tui.state import Row, UiState
 from tui.widgets.drawing.canvas import Canvas, Place
 from tui.widgets.drawing.node_glyphs import shape, states_of
@@ -53,7 +54,11 @@ def _places(ui: UiState, sides: Sequence[tuple[NodeId, ...]], canvas: Canvas) ->
     for number, side in enumerate(sides):
         left = _left_edge(number, sides, canvas.width) + (1 if number else 0)
         right = _left_edge(number + 1, sides, canvas.width)
-        lay = _ring if ui.layout == "ring" and len(side) <= 2 * (canvas.height + (right - left) // 6) else _grid
+        lay = (
+            _ring
+            if ui.of(LabState).layout == "ring" and len(side) <= 2 * (canvas.height + (right - left) // 6)
+            else _grid
+        )
         places |= lay(side, left, right - left, canvas.height)
     return places
 
@@ -121,9 +126,16 @@ def _node(
     view: ClusterView, ui: UiState, canvas: Canvas, node: NodeId, state: str, place: Place, *, small: bool
 ) -> None:
     """Its shape stands exactly at its place, its name behind it."""
+    lab_state = ui.of(LabState)
     x = min(place[0], canvas.width - (1 if small else 1 + len(node)))
     canvas.put(x, place[1], shape(state, ui.ascii), state)
-    style = "cursor" if node == ui.cursor else "marked" if node in ui.marked else side_style(view.nodes[node].side)
+    style = (
+        "cursor"
+        if node == lab_state.cursor
+        else "marked"
+        if node in lab_state.marked
+        else side_style(view.nodes[node].side)
+    )
     canvas.put(x + 1, place[1], node[1:] if small else node, style)
 
 

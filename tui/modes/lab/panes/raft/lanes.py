@@ -15,6 +15,7 @@ from cluster.telemetry.events import NodeState, PeerProgress
 from cluster.telemetry.quorum import leader_of_side, present_leader, quorum_of, running, voters_of
 from cluster.telemetry.view import ClusterView, NodeView
 from tui.modes.lab.connectivity import highest_term, side_letter, split, time_in_process_state
+from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import shape, states_of
 from tui.widgets.drawing.spans import count, duration, fit, width_of, window_around
@@ -41,7 +42,8 @@ class _Layout(NamedTuple):
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """The pane. A cut is drawn as a line between the lanes of its sides when `ui.order` is "side"."""
+    """The pane. A cut is drawn as a line between the lanes of its sides when `ui.of(LabState).order` is "side"."""
+    state = ui.of(LabState)
     voters = voters_of(view)
     if not voters:
         return fit([[("No voters yet: the cluster is starting.", "dim")]], width, height, ascii=ui.ascii)
@@ -50,7 +52,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     legend = _legend(view, width, ascii=ui.ascii) if height >= 4 else []
     room = height - len(axis) - len(legend)
     lines = _lanes_in_order(view, ui, voters)
-    focus = lines.index(ui.cursor) if ui.cursor in lines else 0
+    focus = lines.index(state.cursor) if state.cursor in lines else 0
     shown = window_around(len(lines), focus, room)
     drawn = [_line(view, ui, lines[place], frame) for place in shown]
     if len(shown) < len(lines) and legend:
@@ -106,6 +108,7 @@ def _axis(frame: _Layout) -> list[list[Span]]:
 
 def _lanes_in_order(view: ClusterView, ui: UiState, voters: Sequence[NodeId]) -> list[NodeId | int]:
     """The lanes from top to bottom; a number is the line that opens that side of the cut."""
+    lab_state = ui.of(LabState)
     states = {v: view.nodes[v].state for v in voters}
 
     def commit(node: NodeId) -> int:
@@ -118,8 +121,8 @@ def _lanes_in_order(view: ClusterView, ui: UiState, voters: Sequence[NodeId]) ->
 
     nodes = sorted_by_number(voters)
     lines: list[NodeId | int] = []
-    if ui.order != "side":
-        ordered = nodes if ui.order == "id" else sorted(nodes, key=commit, reverse=True)
+    if lab_state.order != "side":
+        ordered = nodes if lab_state.order == "id" else sorted(nodes, key=commit, reverse=True)
         return [*ordered]
     for side in sorted({view.nodes[v].side for v in nodes}):
         if lines:
@@ -184,9 +187,10 @@ def _cell(text: str, cells: int) -> str:
 
 
 def _head(view: ClusterView, ui: UiState, node: NodeView, frame: _Layout) -> list[Span]:
+    lab_state = ui.of(LabState)
     state = frame.states[node.node]
-    picked = node.node == ui.cursor
-    marked = node.node in ui.marked
+    picked = node.node == lab_state.cursor
+    marked = node.node in lab_state.marked
     spans: list[Span] = [(("▸" if picked else "•" if marked else " ") + " ", "cursor" if picked else "marked")]
     if split(view):
         letter = side_letter(node.side)

@@ -12,6 +12,7 @@ from cluster.telemetry.quorum import present_leader, quorum_of, voters_of
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import faulty_links, has_quorum_contact
 from tui.modes.lab.panes.causes import why_silent
+from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import shape, states_of
 from tui.widgets.drawing.spans import bar, count, duration, fit, window_around
@@ -50,7 +51,7 @@ def _table(view: ClusterView, ui: UiState, leader: NodeState, width: int, height
             [(f"     {'':3}{'match':>8}{next_head}{'lag':>6}  {'last ack':<10}{state_head}{bar_head} cause", "axis")]
         )
     room = height - len(lines)
-    focus = next((place for place, peer in enumerate(peers) if peer.node == ui.cursor), 0)
+    focus = next((place for place, peer in enumerate(peers) if peer.node == ui.of(LabState).cursor), 0)
     shown = window_around(len(peers), focus, room)
     worst = max((_lag(leader, peer) or 0 for peer in peers), default=0)
     scale = max(LAG_SCALE_LEAST, worst)
@@ -102,7 +103,7 @@ def _lag(leader: NodeState, peer: PeerProgress) -> int | None:
 def _figures(view: ClusterView, ui: UiState, leader: NodeState, peer: PeerProgress, state: str) -> list[Span]:
     lag = _lag(leader, peer)
     counts = peer.match_index >= leader.commit
-    picked = peer.node == ui.cursor
+    picked = peer.node == ui.of(LabState).cursor
     late = view.lab is not None and peer.ack_age_us > view.lab.election_min_us
     return [
         ("▸" if picked else " ", "cursor"),

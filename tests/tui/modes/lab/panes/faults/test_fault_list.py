@@ -7,6 +7,7 @@ from msgspec.structs import replace
 from cluster.core.types import SECOND
 from cluster.telemetry.view import Speed
 from tests.tui import sample_raft_gossip as sample
+from tests.tui.builders import ui_state
 from tests.tui.reading import line_with, lines, whole
 from tui.modes.lab.panes.faults import fault_list
 from tui.state import UiState
@@ -47,16 +48,16 @@ def test_the_chosen_one_tells_how_it_ends() -> None:
         "Affects n12. Active until you heal it (h), undo it (u) or stop the lab. In-memory state is not restored."
         in crash
     )
-    pause = whole(fault_list.rows(view, UiState(fault=18), 118, 20))
+    pause = whole(fault_list.rows(view, ui_state(fault=18), 118, 20))
     assert "Affects n11, entered as “pause n11 5s”. Expires in 4.5 s" in pause
 
 
 def test_a_fault_that_is_over_leaves_the_choice_to_the_newest() -> None:
     view = sample.mock_up()
     assert fault_list.chosen(view, UiState()) == 19
-    assert fault_list.chosen(view, UiState(fault=17)) == 17
-    assert fault_list.chosen(view, UiState(fault=5)) == 19
-    assert fault_list.chosen(sample.healthy(), UiState(fault=3)) == 0
+    assert fault_list.chosen(view, ui_state(fault=17)) == 17
+    assert fault_list.chosen(view, ui_state(fault=5)) == 19
+    assert fault_list.chosen(sample.healthy(), ui_state(fault=3)) == 0
 
 
 def test_the_past_says_how_it_ended_and_what_is_left_of_it() -> None:
@@ -68,6 +69,6 @@ def test_the_past_says_how_it_ended_and_what_is_left_of_it() -> None:
 
 
 def test_what_does_not_fit_is_counted() -> None:
-    rows = fault_list.rows(sample.mock_up(), UiState(fault=17), 80, 3)
+    rows = fault_list.rows(sample.mock_up(), ui_state(fault=17), 80, 3)
     assert "1 not shown" in lines(rows)[0]
     assert any("#17" in line for line in lines(rows))

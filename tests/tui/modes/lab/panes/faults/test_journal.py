@@ -7,9 +7,9 @@ from cluster.telemetry.view import LOG_LINES_MAX
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.modes.lab.panes.test_log_lines import chosen
 from tests.tui.reading import lines, style_of, whole
+from tui.modes.lab.copy_text import text_of_lab_row
 from tui.modes.lab.panes import log_lines
 from tui.modes.lab.panes.faults import journal
-from tui.shell import copy_text
 from tui.state import UiState
 from tui.widgets.drawing.spans import grouped
 
@@ -50,7 +50,7 @@ def test_a_chosen_entry_stands_among_its_neighbours_and_newer_ones_are_counted()
         for width, height in ((60, 6), (118, 12)):
             rows = journal.rows(view, ui, width, height)
             marked = whole([row for row in rows if any(style.endswith("cursor") for _, style in row)])
-            clock, _, kind, *_ = copy_text.text_of_lab_row("journal", view, ui).split()
+            clock, _, kind, *_ = text_of_lab_row("journal", view, ui).split()
             assert marked.startswith(f"▸{clock[:-1]}"), "it has no hundredths"
             assert kind in marked
             assert len(rows) == height

@@ -5,6 +5,7 @@ from __future__ import annotations
 from cluster.telemetry.fold import fold, fold_all
 from cluster.telemetry.roster import observers
 from tests.tui import sample_raft_gossip as sample
+from tests.tui.builders import ui_state
 from tests.tui.reading import lines, style_of, whole
 from tui.modes.lab.panes.gossip import beliefs
 from tui.state import UiState
@@ -19,7 +20,7 @@ def test_one_truth_is_one_line() -> None:
 
 
 def test_a_cut_is_two_truths_and_few_sentences() -> None:
-    rows = beliefs.rows(sample.mock_up(), UiState(cursor="n4"), 120, 20)
+    rows = beliefs.rows(sample.mock_up(), ui_state(cursor="n4"), 120, 20)
     text = whole(rows)
     assert text.startswith("2 membership views across 10 running nodes, 12 nodes disputed")
     assert "n1, n2, n3, n5, n6, n7 and n8 (up, side A): suspected by n4, n9 and n10, seen alive by the others" in text

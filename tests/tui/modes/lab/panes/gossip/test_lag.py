@@ -8,6 +8,7 @@ from cluster.telemetry.events import Belief
 from cluster.telemetry.fold import fold, fold_all
 from cluster.telemetry.view import ClusterView
 from tests.tui import sample_raft_gossip as sample
+from tests.tui.builders import ui_state
 from tests.tui.reading import line_with, lines, style_of, whole
 from tui.modes.lab.panes.gossip import lag
 from tui.state import UiState
@@ -21,7 +22,7 @@ def row_of(view: ClusterView, observer: str, width: int = 80) -> str:
     """The observer's row; the heading above names it too."""
     found = [
         line
-        for line in lines(lag.rows(view, UiState(cursor=""), width, 20))
+        for line in lines(lag.rows(view, ui_state(cursor=""), width, 20))
         if line.lstrip().startswith(f"{observer} ")
     ]
     return next(line for line in found if not all(word.startswith("n") for word in line.split()))
@@ -60,7 +61,7 @@ def test_the_age_of_a_report_is_forgiven_up_to_a_limit() -> None:
 
 
 def test_an_observer_that_cannot_report_is_hatched() -> None:
-    rows = lag.rows(sample.no_leader(), UiState(cursor=""), 80, 20)
+    rows = lag.rows(sample.no_leader(), ui_state(cursor=""), 80, 20)
     assert "╱╱╱╱" in line_with(rows, " n5 ")
     assert "·" not in line_with(rows, " n5 ")
     assert style_of(rows, "╱╱╱╱") == "nodata"

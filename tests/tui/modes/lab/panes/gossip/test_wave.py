@@ -7,6 +7,7 @@ import itertools
 import pytest
 
 from tests.tui import sample_raft_gossip as sample
+from tests.tui.builders import ui_state
 from tests.tui.reading import line_with, lines, whole
 from tui.modes.lab.panes.gossip import wave
 from tui.modes.lab.panes.gossip.epidemic import expected, floor_rounds
@@ -77,8 +78,8 @@ def test_rounds_without_news_are_folded_when_there_is_no_room() -> None:
 def test_rumours_are_picked_from_the_newest_on() -> None:
     view = sample.spread(sample.spread(sample.healthy(), {}, text="older"), {}, origin="n1", text="newer")
     assert "“newer” from n1" in whole(wave.rows(view, UiState(), 80, 12))
-    assert "“older” from n3" in whole(wave.rows(view, UiState(rumour=1), 80, 12))
-    assert "2 of 2" in whole(wave.rows(view, UiState(rumour=9), 80, 12))
+    assert "“older” from n3" in whole(wave.rows(view, ui_state(rumour=1), 80, 12))
+    assert "2 of 2" in whole(wave.rows(view, ui_state(rumour=9), 80, 12))
 
 
 def test_without_a_rumour_it_says_how_to_start_one() -> None:

@@ -6,6 +6,7 @@ from cluster.core.types import NodeId
 from cluster.telemetry.events import NodeState, TermRun
 from cluster.telemetry.fold import fold
 from tests.tui import sample_raft_gossip as sample
+from tests.tui.builders import ui_state
 from tests.tui.reading import line_with, lines, style_of
 from tui.modes.lab.panes.raft import lanes
 from tui.state import UiState
@@ -104,7 +105,7 @@ def test_scrolling_goes_back_in_the_log() -> None:
 
 def test_orders() -> None:
     def named(order: str) -> list[str]:
-        rows = lines(lanes.rows(sample.mock_up(), UiState(order=order), 118, 20))
+        rows = lines(lanes.rows(sample.mock_up(), ui_state(order=order), 118, 20))
         return [
             line[4:7].strip() for line in rows if line[2:3] in "AB" and "┃" in line[:90] and "entry from" not in line
         ]
@@ -117,7 +118,7 @@ def test_orders() -> None:
 
 def test_the_cursor_is_kept_in_sight_and_the_rest_is_counted() -> None:
     view = sample.fifty(50)
-    rows = lanes.rows(view, UiState(cursor="n41"), 118, 12)
+    rows = lanes.rows(view, ui_state(cursor="n41"), 118, 12)
     assert line_with(rows, "n41").startswith("▸")
     assert "41 voters not shown" in lines(rows)[-1]
 

@@ -7,13 +7,14 @@ from msgspec.structs import replace
 from cluster.faults.plan import FaultPlan, LinkFault, NodeFault
 from cluster.telemetry.fold import fold, fold_all
 from tests.tui import sample_raft_gossip as sample
+from tests.tui.builders import ui_state
 from tests.tui.reading import line_with, lines, style_of, whole
 from tui.modes.lab.panes.raft import progress
 from tui.state import UiState
 
 
 def test_lag_is_counted_from_the_leaders_last_entry() -> None:
-    rows = progress.rows(sample.mock_up(), UiState(cursor="n7"), 118, 20)
+    rows = progress.rows(sample.mock_up(), ui_state(cursor="n7"), 118, 20)
     line = line_with(rows, "▸n7")
     assert line.split()[2:5] == ["1198", "1199", "8"]
     assert "✓" not in line

@@ -1,0 +1,14 @@
+"""The full text of the selected row, for the clipboard. A pane may truncate the row; the copy never does."""
+
+from __future__ import annotations
+
+from tui.modes.debugger.panes import message, reasons
+from tui.modes.debugger.view import DebugView
+from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
+from tui.state import UiState
+from tui.widgets.drawing.spans import text_of
+
+
+def text_of_message(view: DebugView, ui: UiState) -> str:
+    """The chosen message in full, and why it was taken."""
+    return "\n".join(text_of(pane.rows(view, ui, COPY_WIDTH, COPY_LINES_MAX)) for pane in (message, reasons))

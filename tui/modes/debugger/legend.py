@@ -1,0 +1,33 @@
+"""The legend of the debugger screen."""
+
+from __future__ import annotations
+
+from tui.modes.debugger.panes.lifelines import LINES
+from tui.widgets.legend import Legend, Symbol, node_symbol
+
+LEGENDS: dict[str, Legend] = {
+    "time": {
+        "Messages": [
+            Symbol("▸", "marked", "selected row"),
+            Symbol("↑ ↓", "accent", "causes, effects of the selected row"),
+            Symbol("─▶", "text", "message, in the row of its delivery"),
+            Symbol("┄✗", "bad", "lost message"),
+            Symbol("┄‖", "warn", "message held at a breakpoint"),
+            Symbol("· 9 ·", "dim", "routine messages, collapsed"),
+            Symbol("━━", "cut", "fault starts or ends"),
+        ],
+        "Nodes": [
+            *(node_symbol(state) for state in ("leader", "follower", "candidate", "stale", "paused", "dead")),
+            Symbol("○", "observer", "learner or observer"),
+            Symbol("?", "dim", "unknown: gap in the trace"),
+            Symbol(LINES["leader"], "leader", "lifeline of a leader"),
+            Symbol(LINES["candidate"], "candidate", "lifeline of a candidate"),
+            Symbol("!", "bad", "truncates conflicting log entries"),
+        ],
+        "Time bar": [
+            Symbol("2━━", "term.2", "term with a leader"),
+            Symbol("▒▒", "warn", "no leader"),
+            Symbol("┼ ●", "title", "fault, selected row"),
+        ],
+    },
+}

@@ -1,0 +1,54 @@
+"""The declaration of the debugger mode."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from tui.modes.debugger import keys
+from tui.shell.controller import Context
+from tui.shell.mode import Footer, Mode, ModeHelp
+from tui.state import UiState
+
+if TYPE_CHECKING:
+    from tui.modes.debugger.controller import DebuggedRun, DebuggerController
+
+
+class DebuggerMode(Mode["DebuggerController"]):
+    """The message timeline of `run`. Without a run, it is a tab that shows the session's own messages."""
+
+    name = "debugger"
+    screens = {"time": "tui.modes.debugger.screen:TimeScreen"}
+    panes = {
+        "time_state": "tui.modes.debugger.panes.cluster_state",
+        "diagram": "tui.modes.debugger.panes.diagram",
+        "message": "tui.modes.debugger.panes.message",
+        "time_sentence": "tui.modes.debugger.panes.narrator",
+        "other": "tui.modes.debugger.panes.other_branch",
+        "reasons": "tui.modes.debugger.panes.reasons",
+        "time_status": "tui.modes.debugger.panes.status",
+        "time_line": "tui.modes.debugger.panes.time_bar",
+        "time_title": "tui.modes.debugger.panes.title",
+    }
+    stylesheet = Path(__file__).with_name("styles.tcss")
+    actions = keys.ACTIONS
+    topics = keys.TOPICS
+
+    def __init__(self, run: DebuggedRun | None = None) -> None:
+        self._run = run
+
+    def create_controller(self, context: Context) -> DebuggerController:
+        from tui.modes.debugger.controller import DebuggerController
+
+        return DebuggerController(context, self._run)
+
+    def scopes(self, ui: UiState) -> frozenset[str]:
+        return keys.scopes(ui)
+
+    def footer(self, ui: UiState) -> Footer:
+        return keys.footer(ui)
+
+    def help(self, ui: UiState) -> ModeHelp:
+        from tui.modes.debugger.legend import LEGENDS
+
+        return ModeHelp(LEGENDS[ui.screen], hidden=keys.idle_keys(ui))

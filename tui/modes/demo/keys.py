@@ -1,0 +1,136 @@
+"""The keys and footer of the demo mode."""
+
+from __future__ import annotations
+
+from tui.shell.action import Action
+from tui.shell.keys import GENERAL_KEYS
+from tui.shell.mode import Footer
+
+TOPICS = {"stage": "Demo"}
+SCOPES = frozenset({"global", "demo"})
+FOOTER = Footer(
+    (
+        {
+            "next-step": 0,
+            "last-step": 2,
+            "stand": 3,
+            "again": 1,
+            "recorded": 3,
+            "next-incident": 5,
+            "stops": 4,
+            "leave-stage": 2,
+        },
+        GENERAL_KEYS,
+    )
+)
+
+ACTIONS = (
+    Action(
+        name="next-step",
+        scope="demo",
+        keys=("n", "pagedown", "right"),
+        shown="n",
+        group="stage",
+        label="Next",
+        about="Go to the next step, or to the next incident after the lesson. Also →, enter and pgdn.",
+    ),
+    Action(
+        name="stand",
+        scope="demo",
+        keys=("space",),
+        shown="space",
+        group="stage",
+        label="Freeze",
+        about="Freeze the run, including its clocks. Press again or go to the next step to resume.",
+    ),
+    Action(
+        name="enter-stop",
+        scope="demo",
+        keys=("enter",),
+        shown="enter",
+        group="stage",
+        label="Select",
+        about="In the list: go to the selected incident. Otherwise: next step.",
+    ),
+    Action(
+        name="stops",
+        scope="demo",
+        keys=("escape",),
+        shown="esc",
+        group="stage",
+        label="List",
+        about="List the demo's incidents and the elapsed time. ↑ ↓ select, enter opens, other keys close.",
+    ),
+    Action(
+        name="stop-up",
+        scope="demo",
+        keys=("up", "k"),
+        shown="↑",
+        group="stage",
+        label="Up",
+        about="In the list: select the previous incident.",
+    ),
+    Action(
+        name="stop-down",
+        scope="demo",
+        keys=("down", "j"),
+        shown="↓",
+        group="stage",
+        label="Down",
+        about="In the list: select the next incident.",
+    ),
+    Action(
+        name="last-step",
+        scope="demo",
+        keys=("p", "pageup", "left", "backspace"),
+        shown="p",
+        group="stage",
+        label="Back",
+        about="Show the previous step without stopping the run. Also ← and pgup.",
+    ),
+    Action(
+        name="again",
+        scope="demo",
+        keys=("A", "shift+a"),
+        shown="A",
+        group="stage",
+        label="Again",
+        about="Restart this incident from its question, with new runs.",
+    ),
+    Action(
+        name="recorded",
+        scope="demo",
+        keys=("V", "shift+v"),
+        shown="V",
+        group="stage",
+        label="Recorded",
+        about="Show the latest recorded broken and fixed runs that had the expected verdicts.",
+    ),
+    Action(
+        name="next-incident",
+        scope="demo",
+        keys=("N", "shift+n"),
+        shown="N",
+        group="stage",
+        label="Next incident",
+        about="Skip the rest of this incident.",
+    ),
+    Action(
+        name="last-incident",
+        scope="demo",
+        keys=("P", "shift+p"),
+        shown="P",
+        group="stage",
+        label="Previous incident",
+        about="Go to the start of the previous incident.",
+    ),
+    Action(
+        name="leave-stage",
+        scope="demo",
+        keys=("q",),
+        shown="q",
+        group="stage",
+        label="Quit",
+        about="Quit the demo (press twice).",
+    ),
+)

@@ -1,0 +1,14 @@
+"""The legend of the demo screen."""
+
+from __future__ import annotations
+
+from tui.modes.incidents.legend import PROCESS_LANES
+from tui.modes.incidents.panes import timeline
+from tui.widgets.legend import Legend, Symbol
+
+LEGENDS: dict[str, Legend] = {
+    "demo": {
+        "Timeline": PROCESS_LANES[: timeline.LANE_SYMBOLS],
+        "Other": [Symbol("▲", "warn", "alert"), Symbol("▸", "accent", "selected incident in the list")],
+    },
+}

@@ -1,0 +1,47 @@
+"""The declaration of the demo mode."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from tui.modes.demo import keys
+from tui.modes.incidents.mode import IncidentsMode
+from tui.shell.controller import Context
+from tui.shell.mode import Footer, Mode, ModeHelp
+from tui.state import UiState
+
+if TYPE_CHECKING:
+    from tui.modes.demo.controller import DemoController
+
+
+class DemoMode(Mode["DemoController"]):
+    """A presentation of incidents. It runs them through the incidents mode."""
+
+    name = "demo"
+    screens = {"demo": "tui.modes.demo.screen:DemoScreen"}
+    for_audience = True
+    curves = frozenset({"stage"})
+    panes = {
+        "stage_sentence": "tui.modes.demo.panes.narrator",
+        "stage": "tui.modes.demo.panes.stage",
+        "stage_steps": "tui.modes.demo.panes.steps",
+        "stage_title": "tui.modes.demo.panes.title",
+    }
+    actions = keys.ACTIONS
+    topics = keys.TOPICS
+
+    def create_controller(self, context: Context) -> DemoController:
+        from tui.modes.demo.controller import DemoController
+
+        return DemoController(context, context.controller(IncidentsMode).runs)
+
+    def scopes(self, ui: UiState) -> frozenset[str]:
+        return keys.SCOPES
+
+    def footer(self, ui: UiState) -> Footer:
+        return keys.FOOTER
+
+    def help(self, ui: UiState) -> ModeHelp:
+        from tui.modes.demo.legend import LEGENDS
+
+        return ModeHelp(LEGENDS[ui.screen])

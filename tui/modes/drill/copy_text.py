@@ -1,0 +1,17 @@
+"""The full text of the selected row, for the clipboard. A pane may truncate the row; the copy never does."""
+
+from __future__ import annotations
+
+from tui.modes.drill.panes import log, root_cause
+from tui.modes.drill.view import DrillView
+from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
+from tui.state import UiState
+from tui.widgets.drawing.spans import text_of
+
+
+def text_of_drill_row(view: DrillView, ui: UiState) -> str:
+    """The chosen line of the log; afterwards what the drill was about."""
+    if view.debrief is not None:
+        return text_of(root_cause.rows(view, ui, COPY_WIDTH, COPY_LINES_MAX))
+    line = log.line(view, ui)
+    return f"{line.file} {line.text}" if line is not None else ""

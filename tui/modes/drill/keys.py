@@ -1,0 +1,249 @@
+"""The keys and footer of the drill mode."""
+
+from __future__ import annotations
+
+from tui.modes.drill.state import DrillState
+from tui.shell.action import Action
+from tui.shell.keys import GENERAL_KEYS
+from tui.shell.mode import Footer
+from tui.state import UiState
+
+TOPICS = {"drill": "Drill"}
+
+_FOOTER_GROUPS = (
+    {"take": 0, "diagnose": 0, "act": 0, "over": 0},
+    {"search": 2, "pin-line": 2, "restart-process": 6, "follow": 5, "batch-back": 4, "hint": 3, "drill-command": 3},
+    {"answer": 0, "letter": 3, "value-back": 1, "set-and-stay": 1, "words": 1, "close-question": 0},
+    {"post-mortem": 0, "drill-again": 0},
+    GENERAL_KEYS,
+)
+# What enter does in each question at the desk of a drill.
+ENTER_LABELS = {"diagnose": "Submit", "act": "Apply", "hint": "Show hint", "over": "Resolve"}
+# The scopes that only some dialogs have. In the others, these keys close the dialog and act on the console.
+_DIALOG_SCOPES = {"diagnose": {"rows", "diagnosis"}, "act": {"rows", "mitigation"}}
+
+ACTIONS = (
+    Action(
+        name="take",
+        scope="console",
+        keys=("a",),
+        shown="a",
+        group="drill",
+        label="Ack",
+        about="Acknowledge the page.",
+        keywords="acknowledge the page",
+    ),
+    Action(
+        name="diagnose",
+        scope="console",
+        keys=("d",),
+        shown="d",
+        group="drill",
+        label="Diagnose",
+        about="Choose the root cause and add a summary. Only the latest diagnosis is scored.",
+        keywords="choose the root cause",
+    ),
+    Action(
+        name="act",
+        scope="console",
+        keys=("m",),
+        shown="m",
+        group="drill",
+        label="Mitigate",
+        about="Change a service setting. Live settings apply immediately, others from the next batch.",
+        keywords="apply a mitigation",
+    ),
+    Action(
+        name="hint",
+        scope="console",
+        keys=("h",),
+        shown="h",
+        group="drill",
+        label="Hint",
+        about="Show the next hint, which costs points. Asks for confirmation.",
+        keywords="get a hint",
+    ),
+    Action(
+        name="over",
+        scope="console",
+        keys=("D", "shift+d"),
+        shown="D",
+        group="drill",
+        label="Resolve",
+        about="Resolve the incident. Asks for confirmation.",
+        keywords="resolve the incident",
+    ),
+    Action(
+        name="search",
+        scope="console",
+        keys=("slash",),
+        shown="/",
+        group="drill",
+        label="Search",
+        about="Filter the log by text, such as an order ID or a key.",
+        keywords="search the log",
+    ),
+    Action(
+        name="pin-line",
+        scope="console",
+        keys=("e",),
+        shown="e",
+        group="drill",
+        label="Pin",
+        about="Pin the log file of the selected line as evidence.",
+        keywords="pin evidence",
+    ),
+    Action(
+        name="restart-process",
+        scope="console",
+        keys=("r",),
+        shown="r",
+        group="drill",
+        label="Restart",
+        about="Restart the selected process. Affects only the running batch.",
+        keywords="restart a process",
+    ),
+    Action(
+        name="follow",
+        scope="console",
+        keys=("enter",),
+        shown="enter",
+        group="drill",
+        label="Follow",
+        about="Show the log lines of the selected metric or process, or follow a log line's order ID or key across processes.",
+        keywords="follow a request across processes",
+    ),
+    Action(
+        name="batch-back",
+        scope="console",
+        keys=("left",),
+        shown="←→",
+        group="drill",
+        label="Batch",
+        about="Show the log and processes of the previous (←) or next (→) batch.",
+        keywords="view an earlier batch",
+    ),
+    Action(
+        name="batch-on",
+        scope="console",
+        keys=("right",),
+        shown="→",
+        group="drill",
+        label="Next batch",
+        about="Show the next batch.",
+    ),
+    Action(
+        name="first-line",
+        scope="console",
+        keys=("home",),
+        shown="home",
+        group="drill",
+        label="First line",
+        about="Go to the first line of the focused pane (end: the last line).",
+    ),
+    Action(
+        name="drill-command",
+        scope="console",
+        keys=("colon",),
+        shown=":",
+        group="drill",
+        label="Cmd",
+        about="Type a drill command: ack, status, ps, log, find, pin, diagnose, mitigate, resolve. tab completes, ↑ recalls.",
+        keywords="type a drill command",
+    ),
+    Action(
+        name="answer",
+        scope="dialog",
+        keys=("enter",),
+        shown="enter",
+        group="drill",
+        label="Confirm",
+        about="Confirm the selection in the open dialog.",
+    ),
+    Action(
+        name="letter",
+        scope="diagnosis",
+        keys=(*"abcdefgh", *"ABCDEFGH", *(f"shift+{letter}" for letter in "abcdefgh")),
+        shown="A–H",
+        group="drill",
+        label="Select",
+        about="Select the diagnosis with this letter; enter submits it.",
+    ),
+    Action(
+        name="value-back",
+        scope="mitigation",
+        keys=("left",),
+        shown="←→",
+        group="drill",
+        label="Value",
+        about="Select another value for the setting.",
+    ),
+    Action(
+        name="value-on",
+        scope="mitigation",
+        keys=("right",),
+        shown="→",
+        group="drill",
+        label="Next value",
+        about="Select the next value.",
+    ),
+    Action(
+        name="set-and-stay",
+        scope="mitigation",
+        keys=("space",),
+        shown="space",
+        group="drill",
+        label="Apply and stay",
+        about="Apply the selected value and keep the dialog open.",
+    ),
+    Action(
+        name="words",
+        scope="diagnosis",
+        keys=("w",),
+        shown="w",
+        group="drill",
+        label="Summary",
+        about="Write a one-sentence summary for the post-mortem.",
+    ),
+    Action(
+        name="close-question",
+        scope="dialog",
+        keys=("escape",),
+        shown="esc",
+        group="drill",
+        label="Back",
+        about="Close the dialog.",
+    ),
+    Action(
+        name="post-mortem",
+        scope="debrief",
+        keys=("W", "shift+w"),
+        shown="W",
+        group="drill",
+        label="Write post-mortem",
+        about="Write a draft post-mortem (Markdown) to the current directory.",
+        keywords="write the post-mortem",
+    ),
+    Action(
+        name="drill-again",
+        scope="debrief",
+        keys=("A", "shift+a"),
+        shown="A",
+        group="drill",
+        label="Again",
+        about="Repeat this incident with a new seed.",
+        keywords="repeat the drill",
+    ),
+)
+
+
+def scopes(ui: UiState) -> frozenset[str]:
+    if dialog := ui.of(DrillState).asks:
+        return frozenset({"global", "general", "dialog", *_DIALOG_SCOPES.get(dialog, ())})
+    return frozenset({"global", "general", "rows", "panes", "console" if ui.screen == "desk" else "debrief"})
+
+
+def footer(ui: UiState) -> Footer:
+    state = ui.of(DrillState)
+    labels = {"answer": (ENTER_LABELS[state.asks],)} if state.asks in ENTER_LABELS else {}
+    return Footer(_FOOTER_GROUPS, state.idle, labels)

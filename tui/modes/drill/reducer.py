@@ -1,0 +1,45 @@
+"""Pure functions that keep the UI state of a drill consistent with the drill."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from tui.modes.drill.state import DrillState
+from tui.modes.drill.view import DrillView
+from tui.state import UiState
+
+
+def with_existing_batch(ui: UiState, drill: DrillView) -> UiState:
+    """With the batch that is looked at among those there are, and the keys that would do nothing. Afterwards the debrief comes up."""
+    desk = ui.of(DrillState)
+    screen = "desk" if drill.goes_on else "debrief"
+    if screen != ui.screen:
+        ui = replace(ui, screen=screen, pane=1, zoom=False, scroll=0, filter="", prompt=None)
+        desk = DrillState()
+    known = {batch.number for batch in drill.batches}
+    at_work = any(batch.state == "work" for batch in drill.batches)
+    idle = {
+        "take": not drill.pages or drill.taken_s is not None,
+        "over": not drill.pages or drill.measuring,
+        "hint": not drill.pages or drill.measuring,
+        "diagnose": not drill.answers or drill.measuring,
+        "act": not drill.levers or drill.measuring,
+        "search": not known,
+        "pin-line": not known,
+        "follow": not known,
+        "restart-process": not at_work,
+        "batch-back": len(known) < 2,
+        "post-mortem": drill.debrief is None,
+    }
+    desk = replace(
+        desk, idle=tuple(name for name, is_so in idle.items() if is_so), batch=desk.batch if desk.batch in known else 0
+    )
+    return ui.updated(desk)
+
+
+def without_stale_row(before: UiState, ui: UiState) -> UiState:
+    """Clear the selected row when another pane is focused or the search text is edited."""
+    is_searching = before.prompt is not None and ui.prompt is not None and ui.prompt.verb == "/"
+    if ui.pane != before.pane or (is_searching and ui.prompt is not before.prompt):
+        return ui.changed(DrillState, row=-1, name="")
+    return ui

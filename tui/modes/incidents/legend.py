@@ -1,0 +1,41 @@
+"""The legends of the incident screens."""
+
+from __future__ import annotations
+
+from tui.modes.incidents.panes import timeline
+from tui.modes.incidents.panes.run_status import CHANGED
+from tui.modes.incidents.panes.strips import MARK, SHADES
+from tui.modes.incidents.panes.values import CAUSED_BY_FAULT
+from tui.widgets.legend import Legend, Symbol, node_symbol
+
+PROCESS_LANES = [Symbol(*entry) for entry in timeline.LEGEND]
+LEGENDS: dict[str, Legend] = {
+    "incidents": {
+        "List": [
+            Symbol("▸", "marked", "selected incident"),
+            Symbol("▶", "accent", "running incident"),
+            Symbol("PASS", "good", "the last run had no violations"),
+            Symbol("FAIL", "bad", "the last run had violations"),
+            Symbol("–", "dim", "not run yet"),
+        ],
+    },
+    "run": {
+        "Processes and timeline": [
+            Symbol("▸", "marked", "selected process, run or setting"),
+            node_symbol("follower", "running"),
+            *PROCESS_LANES,
+        ],
+        "Results": [
+            Symbol("✓", "good", "correct, or condition met"),
+            Symbol("✖", "bad", "violation, or value over its limit"),
+            Symbol("✗", "bad", "condition not met"),
+            Symbol(*CAUSED_BY_FAULT, "expected effect of the fault"),
+            Symbol("".join(dict.fromkeys(SHADES)), "text", "low to high values"),
+            Symbol(MARK, "accent", "highlighted position in a row"),
+            Symbol(CHANGED, "warn", "run with changed settings"),
+            Symbol("→", "accent", "value for the next run"),
+            Symbol("·", "dim", "no value"),
+            Symbol("live", "warn", "setting can change during a run"),
+        ],
+    },
+}

@@ -1,0 +1,63 @@
+"""The declaration of the incidents mode."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from tui.modes.incidents import keys
+from tui.shell.controller import Context
+from tui.shell.mode import Footer, Mode, ModeHelp
+from tui.state import UiState
+
+if TYPE_CHECKING:
+    from tui.modes.incidents.controller import IncidentController
+    from tui.modes.incidents.runs import Settings
+
+
+class IncidentsMode(Mode["IncidentController"]):
+    """The incident catalog and the runs of an incident. Runs are stored in `runs_dir` and started with `settings`."""
+
+    name = "incidents"
+    screens = {
+        "incidents": "tui.modes.incidents.screens.catalog:IncidentsScreen",
+        "run": "tui.modes.incidents.screens.run:RunScreen",
+    }
+    overlays = {"records": "tui.modes.incidents.screens.records:RecordsScreen"}
+    curves = frozenset({"course", "broken", "canonical"})
+    panes = {
+        "broken": "tui.modes.incidents.panes.broken",
+        "incidents": "tui.modes.incidents.panes.catalog",
+        "incident_card": "tui.modes.incidents.panes.details",
+        "differences": "tui.modes.incidents.panes.differences",
+        "canonical": "tui.modes.incidents.panes.fixed",
+        "incident_narrator": "tui.modes.incidents.panes.narrator",
+        "incident_pulse": "tui.modes.incidents.panes.pulse",
+        "toggles": "tui.modes.incidents.panes.settings",
+        "course": "tui.modes.incidents.panes.timeline",
+        "incident_title": "tui.modes.incidents.panes.title",
+        "findings": "tui.modes.incidents.panes.verdict",
+    }
+    stylesheet = Path(__file__).with_name("styles.tcss")
+    actions = keys.ACTIONS
+    topics = keys.TOPICS
+
+    def __init__(self, runs_dir: Path = Path(), settings: Settings | None = None) -> None:
+        self._runs_dir = runs_dir
+        self._settings = settings
+
+    def create_controller(self, context: Context) -> IncidentController:
+        from tui.modes.incidents.controller import IncidentController
+
+        return IncidentController(context, self._runs_dir, self._settings)
+
+    def scopes(self, ui: UiState) -> frozenset[str]:
+        return keys.scopes(ui)
+
+    def footer(self, ui: UiState) -> Footer:
+        return keys.footer(ui)
+
+    def help(self, ui: UiState) -> ModeHelp:
+        from tui.modes.incidents.legend import LEGENDS
+
+        return ModeHelp(LEGENDS[ui.screen])

@@ -1,0 +1,44 @@
+"""The status row of the incident screens."""
+
+from __future__ import annotations
+
+from scenarios.records.outcome import variant_name
+from tui.modes.incidents.panes.run_status import proxied_processes
+from tui.modes.incidents.state import IncidentState
+from tui.modes.incidents.view import IncidentView
+from tui.shell.footer import LAST_LABEL
+from tui.state import Row, Span, UiState
+from tui.widgets.drawing.spans import clip, width_of
+
+
+def incident_status_rows(view: IncidentView, ui: UiState, width: int) -> list[Row]:
+    """The same of the incident screens: ` target w1, broken run   setting fencing   last pause w1`."""
+    state = ui.of(IncidentState)
+    spans: list[Span] = [(" ", "")]
+    if ui.screen == "run":
+        run = view.runs.get(state.side)
+        between = (
+            proxied_processes(run.processes[state.process])
+            if run is not None and state.process in run.processes
+            else ""
+        )
+        if state.process:
+            spans += [
+                ("target ", "dim"),
+                (state.process, "text"),
+                (f" (proxy between {between})" if between else "", "dim"),
+                (", ", "dim"),
+            ]
+        spans.append((f"{variant_name(state.side)} run", "dim"))
+        short = ui.last.shortest
+        toggle: list[Span] = [("   setting ", "dim"), (state.toggle or "–", "text")]
+        if not short or width_of([*spans, *toggle]) + len(f"{LAST_LABEL}{short}") <= width:  # else the key t names it
+            spans += toggle
+    else:
+        spans += [("incident ", "dim"), (state.slug or "–", "text")]
+    if not ui.armed:
+        spans += [("   ", ""), ("disarmed (! to arm)", "warn")]
+    if ui.last:
+        room = width - width_of(spans) - len(LAST_LABEL)
+        spans += [(LAST_LABEL, "dim"), (ui.last.fitted(room), "text")]
+    return [clip(tuple(spans), width)]

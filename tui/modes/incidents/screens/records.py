@@ -1,0 +1,33 @@
+"""The overlay with the raw records of a violation."""
+
+from __future__ import annotations
+
+from tui.shell.mode import View
+from tui.shell.overlays import ROWS_MAX, Overlay
+from tui.shell.painter import Painter
+from tui.state import Row, UiState
+from tui.widgets.themes import ThemeStyles
+
+
+class RecordsScreen(Overlay):
+    """Raw records, each under the place where it stands. The row of keys stays in sight below it: they do what they do without it."""
+
+    TITLE_TEXT = "RAW RECORDS"
+    LETS_KEYS_THROUGH = True
+
+    def __init__(self, sheet: ThemeStyles, painter: Painter, records: list[tuple[str, str]]) -> None:
+        super().__init__(sheet, painter)
+        self._records = records
+
+    def text(self, view: View, ui: UiState, width: int) -> list[Row]:
+        lines: list[Row] = []
+        for where, record in self._records:
+            lines.append(((where, "heading"),))
+            room = max(20, width - 2)
+            for line in record.splitlines() or [""]:
+                lines += [((f"  {line[i : i + room]}", ""),) for i in range(0, max(1, len(line)), room)]
+            lines.append(())
+        return lines[:ROWS_MAX]
+
+    def closes(self) -> tuple[str, ...]:
+        return ("enter",)

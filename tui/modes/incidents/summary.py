@@ -1,0 +1,26 @@
+"""One-line descriptions of the incident runs, for the terminal title and the quit dialog."""
+
+from __future__ import annotations
+
+from scenarios.records.outcome import variant_name
+from tui.modes.incidents.panes.run_status import short_run_state
+from tui.modes.incidents.view import SIDES, IncidentView
+
+
+def quit_sentence(view: IncidentView) -> str:
+    """Describe the runs that quitting would stop, or return "" if there are none."""
+    running = view.running
+    if running is None or running.leaves:
+        return ""
+    sides = (*running.going, *running.waiting)
+    which = "Both runs" if len(sides) > 1 else f"The {variant_name(sides[0])} run"
+    left_s = sum(map(running.left_s, running.waiting)) + max(map(running.left_s, running.going), default=0)
+    early = f" ({left_s:.0f} s remaining)" if left_s >= 1 else ""
+    return f"{which} of {running.slug} will stop without a verdict{early}."
+
+
+def verdicts(view: IncidentView) -> str:
+    judged = [
+        short_run_state(view, side)[0] for side in SIDES if side in view.runs and view.runs[side].outcome is not None
+    ]
+    return f"{view.card.n:02} {', '.join(judged)}" if view.card is not None and judged else ""

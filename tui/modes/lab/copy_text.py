@@ -1,0 +1,43 @@
+"""The full text of the selected row, for the clipboard. A pane may truncate the row; the copy never does."""
+
+from __future__ import annotations
+
+from cluster.commands import display_command
+from cluster.telemetry.view import ClusterView
+from tui.modes.lab.panes import inspector
+from tui.modes.lab.panes.faults import fault_list
+from tui.modes.lab.panes.folding import Folded
+from tui.modes.lab.panes.log_lines import chosen, shown
+from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
+from tui.state import UiState
+from tui.widgets.drawing.spans import clock, text_of, window_around
+
+
+def text_of_lab_row(pane: str, view: ClusterView, ui: UiState) -> str:
+    """An event's line, a fault as the command that repeats it, or all that is known of a node. "": there is nothing."""
+    match pane:
+        case "events" | "journal":
+            lines = shown(view, ui)
+            return _line(lines[chosen(lines, ui)], view) if lines else ""
+        case "faultlist":
+            fault = view.faults.get(fault_list.chosen(view, ui))
+            return display_command(fault.fault.text) if fault is not None else ""
+    return text_of(inspector.rows(view, ui, COPY_WIDTH, COPY_LINES_MAX))
+
+
+def text_of_events(view: ClusterView, ui: UiState, height: int) -> str:
+    """As many lines as stand in a pane of that height."""
+    lines = shown(view, ui)
+    return (
+        "\n".join(_line(lines[place], view) for place in window_around(len(lines), chosen(lines, ui), height))
+        if lines
+        else ""
+    )
+
+
+def _line(line: Folded, view: ClusterView) -> str:
+    zero_us = view.lab.at_us if view.lab is not None else 0
+    hundredths = max(0, line.first_us - zero_us) // 10_000 % 10
+    return (
+        f"{clock(line.first_us, zero_us)}{hundredths} {','.join(line.nodes) or '-'} {line.kind} {line.text}{line.tail}"
+    )

@@ -1,0 +1,115 @@
+"""The legends of the lab screens."""
+
+from __future__ import annotations
+
+from tui.modes.lab.panes.faults.fault_list import KINDS
+from tui.modes.lab.panes.gossip import lag
+from tui.modes.lab.panes.gossip.wave import CELLS
+from tui.state import UiState
+from tui.widgets.drawing.node_glyphs import SHAPES
+from tui.widgets.legend import STATES, Legend, Symbol, symbols_from_table
+from tui.widgets.log_cells import COMMIT_MARK
+
+_WAVE = {
+    "origin": "origin of the rumor",
+    "new": "received the rumor this round",
+    "knows": "received it earlier",
+    "not": "has not received it",
+    "cut": "partitioned from the origin",
+    "paused": "paused",
+    "dead": "down",
+}
+_FAULTS = {
+    "cut": "partition or isolation",
+    "pause": "pause",
+    "crash": "crash",
+    "slow": "latency",
+    "loss": "packet loss",
+    "dup": "duplication",
+    "reorder": "reordering",
+    "throttle": "bandwidth limit",
+    "skew": "clock skew or drift",
+    "disk": "disk fault",
+}
+_LAG = {
+    lag.OLD_KEYS: "has outdated keys",
+    lag.OLD_GENERATION: "knows only an earlier generation",
+    lag.NEVER: "never heard from this node",
+    lag.NO_DATA: "no report from this observer",
+    lag.SELF: "the node itself",
+}
+_NODES_HEADING = "Nodes (symbol, state letter)"
+_NODES = [
+    Symbol(f"{glyph} {letter}", state, STATES[state], f"{plain} {letter}")
+    for state, (glyph, plain, letter) in SHAPES.items()
+]
+_CLUSTER = [
+    Symbol("▸ •", "marked", "selected node, marked node", "> +"),
+    Symbol("A B", "side.a", "partition sides, largest first"),
+    Symbol("╳", "bad", "partition"),
+    Symbol("✓", "good", "all checks pass", "ok"),
+    Symbol("φ", "warn", "suspicion: the chance of a false suspicion is 1 in 10^φ"),
+]
+_REPLAY = [
+    Symbol("▶ ‖", "text", "playing, paused", "> ="),
+    Symbol("━●╌", "text", "playback position; digits are terms", "=O-"),
+    Symbol("▒", "warn", "no leader"),
+    Symbol("┼ ✖", "title", "chapter, violation"),
+]
+LEGENDS: dict[str, Legend] = {
+    "live": {
+        _NODES_HEADING: _NODES,
+        "Cluster": _CLUSTER,
+        "Panes": [
+            Symbol("░▒▓█", "warn", "rising suspicion"),
+            Symbol("╲ ╱╱", "line", "the node itself, no data", "\\ //"),
+            Symbol("· ~", "line", "healthy link, degraded link"),
+            Symbol("╎", "line", "boundary between partition sides", "|"),
+            Symbol("━ ╍", "leader", "time with a leader, without one", "="),
+            Symbol("n3+2", "text", "event on n3 and 2 other nodes"),
+            Symbol(
+                "lag",
+                "text",
+                "entries behind the highest commit index. Values are sampled per node, so a follower can appear ahead.",
+            ),
+        ],
+    },
+    "raft": {
+        "Logs": [
+            Symbol("1122", "term.1", "log entries: last digit of the term"),
+            Symbol(COMMIT_MARK[0], "commit", "commit index", COMMIT_MARK[1]),
+            Symbol("!", "bad", "entry that will be overwritten"),
+            Symbol("✓", "good", "follower counts toward the quorum"),
+        ],
+        "Leaders": [
+            Symbol("━ ╍", "leader", "leader active, leader paused", "= -"),
+            Symbol("▒▒", "bad", "no leader"),
+            Symbol("▶", "dim", "now"),
+        ],
+        _NODES_HEADING: _NODES,
+        "Cluster": _CLUSTER,
+    },
+    "gossip": {
+        "Rumor spread": [
+            *symbols_from_table(CELLS, _WAVE),
+            Symbol("█┆", "axis", "nodes reached, nodes expected", "#|"),
+        ],
+        "Lag": [
+            Symbol("·", "text", "up to date"),
+            Symbol("2-99", "text", "lag, in heartbeats"),
+            *(Symbol(lag.SIGNS[k], "warn", v) for k, v in _LAG.items()),
+        ],
+        _NODES_HEADING: _NODES,
+        "Cluster": _CLUSTER,
+    },
+    "faults": {
+        "Faults": [*symbols_from_table(KINDS, _FAULTS), Symbol("#2", "key", "fault number, as in :heal 2")],
+        _NODES_HEADING: _NODES,
+        "Cluster": _CLUSTER,
+    },
+}
+
+
+def legend(ui: UiState) -> Legend:
+    """Return the legend of the current screen."""
+    return {**LEGENDS[ui.screen], "Replay bar": _REPLAY} if ui.mode == "REPLAY" else LEGENDS[ui.screen]

@@ -1,0 +1,70 @@
+"""The declaration of the lab mode."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from tui.modes.lab import keys
+from tui.shell.controller import Context
+from tui.shell.mode import Footer, Mode, ModeHelp
+from tui.state import UiState
+
+if TYPE_CHECKING:
+    from tui.modes.lab.controller import LabController
+
+
+class LabMode(Mode["LabController"]):
+    """A live or replayed cluster, with the keys that inject and heal faults."""
+
+    name = "lab"
+    screens = {
+        "live": "tui.modes.lab.screens.live:LiveScreen",
+        "raft": "tui.modes.lab.screens.raft:RaftScreen",
+        "gossip": "tui.modes.lab.screens.gossip:GossipScreen",
+        "faults": "tui.modes.lab.screens.faults:FaultsScreen",
+    }
+    overlays = {"inspect": "tui.modes.lab.screens.inspector:InspectorScreen"}
+    curves = frozenset({"metrics", "ribbon"})
+    matrices = frozenset({"phi", "lag", "beliefs", "bands"})
+    panes = {
+        "events": "tui.modes.lab.panes.events",
+        "faultlist": "tui.modes.lab.panes.faults.fault_list",
+        "journal": "tui.modes.lab.panes.faults.journal",
+        "bands": "tui.modes.lab.panes.gossip.bands",
+        "beliefs": "tui.modes.lab.panes.gossip.beliefs",
+        "lag": "tui.modes.lab.panes.gossip.lag",
+        "spread": "tui.modes.lab.panes.gossip.spread",
+        "wave": "tui.modes.lab.panes.gossip.wave",
+        "inspector": "tui.modes.lab.panes.inspector",
+        "metrics": "tui.modes.lab.panes.live.metrics",
+        "nodes": "tui.modes.lab.panes.live.nodes",
+        "phi": "tui.modes.lab.panes.live.phi",
+        "topology": "tui.modes.lab.panes.live.topology",
+        "narrator": "tui.modes.lab.panes.narrator",
+        "pulse": "tui.modes.lab.panes.pulse",
+        "lanes": "tui.modes.lab.panes.raft.lanes",
+        "progress": "tui.modes.lab.panes.raft.progress",
+        "ribbon": "tui.modes.lab.panes.raft.ribbon",
+        "title": "tui.modes.lab.panes.title",
+        "why": "tui.modes.lab.panes.why",
+    }
+    stylesheet = Path(__file__).with_name("styles.tcss")
+    actions = keys.ACTIONS
+    topics = keys.TOPICS
+
+    def create_controller(self, context: Context) -> LabController:
+        from tui.modes.lab.controller import LabController
+
+        return LabController(context)
+
+    def scopes(self, ui: UiState) -> frozenset[str]:
+        return keys.SCOPES
+
+    def footer(self, ui: UiState) -> Footer:
+        return keys.footer(ui)
+
+    def help(self, ui: UiState) -> ModeHelp:
+        from tui.modes.lab.legend import legend
+
+        return ModeHelp(legend(ui), lists_commands=not ui.observer)

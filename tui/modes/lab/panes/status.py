@@ -1,0 +1,55 @@
+"""The status row of the lab screens."""
+
+from __future__ import annotations
+
+from cluster.telemetry.view import ClusterView
+from tui.modes.lab.panes.fault_preview import targets
+from tui.modes.lab.panes.recent_events import just_now
+from tui.modes.lab.state import LabState
+from tui.shell.footer import LAST_LABEL
+from tui.state import Row, Span, UiState
+from tui.widgets.drawing.spans import clip, width_of
+
+NAMES_MAX = 8
+
+
+def status_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
+    """One row: ` target: n4 n11 (marked)   last: crash n12   undo: …`; for whoever has never given a command, how to begin."""
+    state = ui.of(LabState)
+    if ui.newcomer and not (view.last_command or ui.observer or state.marked or ui.filter) and ui.armed:
+        return [_first_steps(width)]
+    spans: list[Span] = [(" target ", "dim"), (_first_names(targets(view, ui)), "marked" if state.marked else "text")]
+    spans.append((f" ({len(state.marked)} marked)" if state.marked else "", "dim"))
+    if ui.observer:
+        spans = [(" observer (read-only)", "dim")]
+    elif not ui.armed:
+        spans += [("   ", ""), ("disarmed (! to arm)", "warn")]
+    if ui.filter:
+        spans += [("   filter ", "dim"), (ui.filter, "accent")]
+    if past := just_now(view):
+        spans.append(("   just now ", "dim"))
+        room = width - sum(len(text) for text, _ in spans)
+        return [clip((*spans, (past if len(past) <= room else just_now(view, brief=True), "accent")), width)]
+    if ui.last:
+        spans += [(LAST_LABEL, "dim"), (ui.last.text, "warn" if ui.last.failed else "text")]
+    if state.undo and not ui.observer:
+        spans.append(("   undo ", "dim"))
+        spans.append((state.undo.fitted(width - width_of(spans)), "text"))
+    return [clip(tuple(spans), width)]
+
+
+def _first_steps(width: int) -> Row:
+    begin: Row = (
+        (" New here? ", "accent"),
+        ("p", "key"),
+        (" then ", "text"),
+        ("enter", "key"),
+        (" partitions the network. ", "text"),
+    )
+    more: Row = (("?", "key"), (" shows all keys.", "text"))
+    return (*begin, *more) if sum(len(text) for text, _ in (*begin, *more)) <= width else clip(begin, width)
+
+
+def _first_names(nodes: tuple[str, ...]) -> str:
+    shown = " ".join(nodes[:NAMES_MAX])
+    return f"{shown} +{len(nodes) - NAMES_MAX}" if len(nodes) > NAMES_MAX else shown or "–"

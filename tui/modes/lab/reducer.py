@@ -1,0 +1,102 @@
+"""Pure changes to the UI state of the lab mode."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from cluster.commands import BY_NAME, display_command
+from cluster.core.types import sorted_by_number
+from cluster.telemetry.view import ClusterView, FaultView
+from tui.modes.lab.state import LabState
+from tui.shell.reducer import ModeChange
+from tui.state import StatusText, UiState
+
+ORDERS = ("side", "id", "commit")
+LAYOUTS = ("ring", "grid")
+
+
+class CursorMoved(ModeChange, frozen=True):
+    """Moves the cursor `by` places along `among`, the nodes in display order."""
+
+    by: int
+    among: tuple[str, ...]
+
+    def apply(self, ui: UiState) -> UiState:
+        if not self.among:
+            return ui
+        cursor = ui.of(LabState).cursor
+        place = self.among.index(cursor) + self.by if cursor in self.among else 0
+        return ui.changed(LabState, cursor=self.among[min(max(place, 0), len(self.among) - 1)])
+
+
+class NodeMarked(ModeChange, frozen=True):
+    """Marks or unmarks the selected node."""
+
+    def apply(self, ui: UiState) -> UiState:
+        state = ui.of(LabState)
+        if state.cursor in state.marked:
+            return ui.changed(LabState, marked=tuple(node for node in state.marked if node != state.cursor))
+        return ui.changed(LabState, marked=(*state.marked, state.cursor))
+
+
+class OptionCycled(ModeChange, frozen=True):
+    """Selects the next value of "order" or "layout"."""
+
+    option: str
+
+    def apply(self, ui: UiState) -> UiState:
+        values = {"order": ORDERS, "layout": LAYOUTS}[self.option]
+        current = getattr(ui.of(LabState), self.option)
+        following = values[(values.index(current) + 1) % len(values)] if current in values else values[0]
+        return ui.changed(LabState, **{self.option: following})
+
+
+class LineChosen(ModeChange, frozen=True):
+    """Selects a log line, or follows the newest line again if `line` is None."""
+
+    line: tuple[int, int] | None
+
+    def apply(self, ui: UiState) -> UiState:
+        if self.line is None:
+            return replace(ui, follow=True)
+        return replace(ui, follow=False).changed(LabState, line=self.line)
+
+
+class RumourChosen(ModeChange, frozen=True):
+    """Selects the rumour that is `by` places older, out of `known` rumours."""
+
+    by: int
+    known: int
+
+    def apply(self, ui: UiState) -> UiState:
+        rumour = ui.of(LabState).rumour + self.by
+        return ui.changed(LabState, rumour=min(max(0, rumour), max(0, self.known - 1)))
+
+
+def with_existing_nodes(ui: UiState, view: ClusterView) -> UiState:
+    """Move the cursor off a node that has left the cluster, and drop the marks of such nodes."""
+    nodes = view.nodes
+    state = ui.of(LabState)
+    if nodes and state.cursor not in nodes:
+        ui = ui.changed(LabState, cursor=sorted_by_number(nodes)[0])
+    if any(node not in nodes for node in state.marked):
+        ui = ui.changed(LabState, marked=tuple(node for node in state.marked if node in nodes))
+    return ui
+
+
+def newest_own_fault(view: ClusterView, seat: str) -> FaultView | None:
+    """The fault that `undo` would end: the newest in force that this seat began."""
+    own = [fault for fault in view.faults.values() if not seat or fault.fault.by == seat]
+    return max(own, key=lambda fault: fault.fault.id, default=None)
+
+
+def undo_text(view: ClusterView, seat: str) -> StatusText:
+    """Describe the fault that `u` would undo; the short form omits the effect of undoing it."""
+    newest = newest_own_fault(view, seat)
+    if newest is None:
+        return StatusText()
+    verb = BY_NAME.get(newest.fault.kind)
+    back = verb.undo if verb is not None else ""
+    lost = "; in-memory state is lost" if verb is not None and verb.danger == "residue" else ""
+    text = display_command(newest.fault.text)
+    return StatusText(text + (f" ({back}{lost})" if back else ""), text)

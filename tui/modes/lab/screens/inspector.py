@@ -1,0 +1,26 @@
+"""The overlay with the details of the selected node."""
+
+from __future__ import annotations
+
+from tui.modes.lab.state import LabState
+from tui.shell.mode import View
+from tui.shell.overlays import ROWS_MAX, Overlay
+from tui.state import Row, UiState
+
+
+class InspectorScreen(Overlay):
+    """Everything known of the cursor's node; left and right go to its neighbours. Other keys do there what they do without it."""
+
+    LETS_KEYS_THROUGH = True
+
+    def head(self, ui: UiState) -> Row:
+        return ((f"INSPECTOR  {ui.of(LabState).cursor}", "title"), ("   ← → other nodes", "dim"))
+
+    def text(self, view: View, ui: UiState, width: int) -> list[Row]:
+        return list(self._painter.rows("inspector", view, ui, width, ROWS_MAX))
+
+    def closes(self) -> tuple[str, ...]:
+        return ("enter",)
+
+    def turns(self) -> dict[str, int]:
+        return {"left": -1, "right": 1}

@@ -1,0 +1,33 @@
+"""The UI state of the lab mode."""
+
+from __future__ import annotations
+
+from cluster.core.types import NodeId
+from tui.state import ModeState, StatusText
+
+
+class LabState(ModeState, frozen=True):
+    """The selection and display options on the lab screens.
+
+    Attributes:
+        cursor: The selected node.
+        marked: The nodes that faults target instead of the selected one.
+        order: The sort order of the nodes: "side", "id" or "commit".
+        layout: The topology layout: "ring" or "grid".
+        line: The selected log line while `UiState.follow` is off: its start time in µs, and its index among the lines
+            that start then.
+        rumour: The index of the selected rumour, newest first.
+        fault: The id of the selected fault, or 0 for the newest.
+        recording: Whether the lab is being recorded.
+        undo: A description of what `u` would undo.
+    """
+
+    cursor: NodeId = "n1"
+    marked: tuple[NodeId, ...] = ()
+    order: str = "side"
+    layout: str = "ring"
+    line: tuple[int, int] = (0, 0)
+    rumour: int = 0
+    fault: int = 0
+    recording: bool = False
+    undo: StatusText = StatusText()

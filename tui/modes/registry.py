@@ -1,0 +1,21 @@
+"""The list of built-in modes. Register a new mode here."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from tui.modes.debugger.mode import DebuggerMode
+from tui.modes.demo.mode import DemoMode
+from tui.modes.drill.mode import DrillMode
+from tui.modes.incidents.mode import IncidentsMode
+from tui.modes.lab.mode import LabMode
+from tui.shell.mode import Mode
+from tui.shell.mode_set import ModeSet
+
+
+def load_modes(*extra: Mode[Any]) -> ModeSet:
+    """Return the built-in modes and `extra`. An extra mode replaces the built-in one of the same name.
+
+    The lab is the home mode and comes first. The help lists the keys of later modes before those of earlier ones.
+    """
+    return ModeSet((LabMode(), DebuggerMode(), DrillMode(), DemoMode(), IncidentsMode(), *extra))

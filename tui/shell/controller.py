@@ -1,0 +1,218 @@
+"""`Controller`: the running part of a mode, and `Context`, through which it reaches the rest of the dashboard.
+
+Every method of `Controller` has a default, so a mode overrides only what it needs.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import NamedTuple, TypeVar, cast
+
+from cluster.session.protocol import Session
+from cluster.telemetry.chapters import Position
+from tui.shell import reducer as r
+from tui.shell.action import Action
+from tui.shell.dashboard import Dashboard
+from tui.shell.mode import Mode
+from tui.shell.mode_set import ModeSet
+from tui.shell.prompts import PromptHandler
+from tui.shell.store import Store
+from tui.state import UiState
+
+APP_NAME = "faultline"
+_C = TypeVar("_C", bound="Controller")
+
+
+class Click(NamedTuple):
+    """A mouse click in a pane. `text` is the clicked row, `line` counts the frame, and `times` is 2 for a double click."""
+
+    pane: str
+    text: str
+    column: int
+    line: int
+    times: int
+
+
+class QuitOption(NamedTuple):
+    """A button in the quit dialog that postpones quitting.
+
+    Attributes:
+        name: The button's id.
+        label: The button's text, or `short_label` in a small terminal.
+        hint: Completes "Press k to …".
+        explanation: A sentence in the dialog.
+        begin: Called when the user chooses the option.
+        is_done: Polled after every change. The dashboard quits once it returns true.
+    """
+
+    name: str
+    key: str
+    label: str
+    short_label: str
+    hint: str
+    explanation: str
+    begin: Callable[[], None]
+    is_done: Callable[[], bool]
+
+
+class QuitNotice(NamedTuple):
+    """What quitting would stop. The shell asks for confirmation if any controller returns a `sentence`."""
+
+    sentence: str = ""
+    option: QuitOption | None = None
+
+
+class Controller:
+    """Handles a mode's keys and owns its background work. It changes state only through the store.
+
+    Attributes:
+        prompts: The handlers of the prompts that the mode opens, by `Prompt.verb`.
+    """
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._store = context.store
+        self._dashboard = context.dashboard
+        self.prompts: dict[str, PromptHandler] = {}
+
+    def do(self, action: Action, key: str = "") -> None:
+        """Run one of the mode's own actions. `key` is "" if the action came from a click, the palette or the help."""
+        raise NotImplementedError(action.name)
+
+    # ---- called while the mode is current ---------------------------------------------------------------------------
+
+    def move(self, by: int) -> None:
+        """Move the selection down by `by` rows."""
+
+    def scroll(self, lines: int) -> None:
+        """Scroll up by `lines`, for a page key or the mouse wheel."""
+        self.move(-lines)
+
+    def turn(self, by: int) -> None:
+        """Move the focus forward by `by` panes."""
+        self._store.act(r.PaneChosen(self._dashboard.panes(), by=by))
+
+    def to_newest(self) -> None:
+        """Jump to the newest line."""
+        self._store.act(r.Scrolled(end=True))
+
+    def back(self) -> bool:
+        """Handle escape. Return false to let the shell exit zoom, clear the filter or scroll to the end."""
+        return False
+
+    def dismiss_dialog(self) -> bool:
+        """Close an open dialog because an unbound key was pressed. Return true to have the key looked up again."""
+        return False
+
+    def click(self, click: Click) -> None:
+        """Handle a click. The shell has already focused the pane."""
+
+    def turn_overlay(self, by: int) -> None:
+        """Show the item that is `by` places further in the open overlay."""
+
+    def open_command_line(self, text: str = "") -> None:
+        """Open the command line with `text`, for a command that was selected in the help."""
+
+    def row_text(self) -> str:
+        """Return the selected row in full, for the clipboard."""
+        return ""
+
+    def pane_text(self, lines: int) -> str:
+        """Return the focused pane for the clipboard, or "" to copy it as displayed. `lines` is its height."""
+        return ""
+
+    def title(self) -> str:
+        """Return the terminal title. It should not contain values that change constantly."""
+        return APP_NAME
+
+    def position(self) -> Position | None:
+        """Return the playback position for the replay bar, or None to show no bar."""
+        return None
+
+    # ---- called whichever mode is current ---------------------------------------------------------------------------
+
+    def start(self) -> None:
+        """Start timers. Called once, as soon as both the controller and the screen exist."""
+
+    def reconcile(self, before: UiState, ui: UiState) -> UiState:
+        """Return `ui` with selections that exist. Called after every change; return `ui` itself if it is valid."""
+        return ui
+
+    def before_key(self) -> None:
+        """Prepare for a key press, for example by clearing a notice."""
+
+    def background_title(self) -> str:
+        """Return a terminal title about running work, which takes precedence over `title`, or ""."""
+        return ""
+
+    def quit_notice(self) -> QuitNotice:
+        """Describe what quitting would stop."""
+        return QuitNotice()
+
+    def resync(self) -> None:
+        """Recover from a gap in the session's events after the dashboard was suspended."""
+
+    async def close(self) -> None:
+        """Stop all background work. Called after the screen has closed."""
+
+
+class Context:
+    """The store, dashboard, session and modes of one app, and the controllers, which are created on first use."""
+
+    def __init__(self, store: Store, dashboard: Dashboard, session: Session, modes: ModeSet) -> None:
+        self.store = store
+        self.dashboard = dashboard
+        self.session = session
+        self.modes = modes
+        self._controllers: dict[str, Controller] = {}
+        self._is_started = False
+        store.note(tabs=modes.tabs)
+
+    @property
+    def current(self) -> Controller:
+        """The controller of the current mode."""
+        mode: Mode[Controller] = self.modes.current(self.store.ui)
+        return self.controller_of(mode)
+
+    @property
+    def running(self) -> list[Controller]:
+        """The controllers that have been created, in the order of their modes."""
+        return [self._controllers[mode.name] for mode in self.modes.modes if mode.name in self._controllers]
+
+    def controller(self, kind: type[Mode[_C]]) -> _C:
+        """Return the controller of the registered mode of this class."""
+        registered: Mode[_C] = next(mode for mode in self.modes.modes if mode.name == kind.name)
+        return self.controller_of(registered)
+
+    def controller_of(self, mode: Mode[_C]) -> _C:
+        """Return the controller of a registered mode, creating it if necessary."""
+        if mode.name not in self._controllers:
+            controller = mode.create_controller(self)
+            self._controllers[mode.name] = controller
+            self.store.add_reconciler(controller.reconcile)
+            if self._is_started:
+                controller.start()
+        return cast("_C", self._controllers[mode.name])
+
+    def create_initial_controllers(self) -> None:
+        """Create the controllers of the home mode and of the first screen."""
+        self.controller_of(self.modes.modes[0])
+        self.controller_of(self.modes.current(self.store.ui))
+
+    def start(self) -> None:
+        """Start the existing controllers, and from now on each new one."""
+        self._is_started = True
+        for controller in self.running:
+            controller.start()
+
+    async def close(self) -> None:
+        for controller in self.running:
+            await controller.close()
+
+    def terminal_title(self) -> str:
+        """Return the title of the terminal. An audience sees no details."""
+        ui = self.store.ui
+        if ui.presenting or self.modes.current(ui).for_audience:
+            return APP_NAME
+        current = self.current
+        return next(filter(None, (controller.background_title() for controller in self.running)), "") or current.title()

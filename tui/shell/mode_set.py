@@ -1,0 +1,99 @@
+"""`ModeSet`: the modes of one dashboard, with lookups of keys, screens and panes across all of them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from importlib import import_module
+from pkgutil import resolve_name
+from typing import Any, TypeVar, cast
+
+from tui.shell import keys
+from tui.shell.action import TAB_GROUP, Action
+from tui.shell.mode import Mode
+from tui.state import Row, Tab, UiState
+
+Selector = Callable[[Any, UiState, int, int], list[Row]]
+_T = TypeVar("_T")
+
+
+class ModeSet:
+    """An immutable collection of modes.
+
+    A mode replaces an earlier one of the same name. If two active actions share a key, the one declared later wins,
+    and every mode wins over the shell. Raises `ValueError` if two modes declare the same name for something.
+
+    Attributes:
+        modes: In the order of registration. The first is the home mode, whose controller always runs.
+        topics: Help headings by `Action.group`: those of the last mode first, those of the shell last.
+        actions: All actions, in the order of the help screen.
+    """
+
+    def __init__(self, modes: Iterable[Mode[Any]]) -> None:
+        self.modes = tuple({mode.name: mode for mode in modes}.values())
+        declared = [*keys.ACTIONS, *(action for mode in self.modes for action in mode.actions)]
+        self.by_name = _index("action", ((action.name, action) for action in declared))
+        self.topics = {group: title for mode in reversed(self.modes) for group, title in mode.topics.items()}
+        self.topics |= keys.TOPICS
+        groups = list(self.topics)
+        self.actions = tuple(sorted(declared, key=lambda action: (groups.index(action.group), action.order)))
+        self.curves = frozenset(pane for mode in self.modes for pane in mode.curves)
+        self.matrices = frozenset(pane for mode in self.modes for pane in mode.matrices)
+        self._action_owners = {action.name: mode for mode in self.modes for action in mode.actions}
+        self._screen_owners = _index("screen", ((name, mode) for mode in self.modes for name in mode.screens))
+        self._overlays = _index("overlay", (item for mode in self.modes for item in mode.overlays.items()))
+        self._panes = _index("pane", (item for mode in self.modes for item in mode.panes.items()))
+        self._by_key: dict[str, list[Action]] = {}
+        for action in reversed(declared):
+            for key in action.keys:
+                self._by_key.setdefault(key, []).append(action)
+        for action in reversed(declared):
+            for key in action.spare:
+                self._by_key.setdefault(key, []).append(action)
+        self.tabs = tuple(self._build_tab(action) for action in self.actions if action.group == TAB_GROUP)
+
+    def _build_tab(self, action: Action) -> Tab:
+        """Build the tab of a screen. It also stands for its mode's screens that have no tab of their own."""
+        mode = self._action_owners[action.name]
+        with_tab = {other.name for other in mode.actions if other.group == TAB_GROUP}
+        return Tab(action.shown, action.label.lower(), (action.name, *(s for s in mode.screens if s not in with_tab)))
+
+    def current(self, ui: UiState) -> Mode[Any]:
+        """Return the mode of the current screen."""
+        return self.screen_owner(ui.screen)
+
+    def screen_owner(self, screen: str) -> Mode[Any]:
+        return self._screen_owners[screen]
+
+    def action_owner(self, action: Action) -> Mode[Any] | None:
+        """Return the mode that declares `action`, or None if the shell does."""
+        return self._action_owners.get(action.name)
+
+    def for_key(self, key: str, ui: UiState) -> Action | None:
+        """Return the action that `key` triggers now, if any."""
+        scopes = self.current(ui).scopes(ui)
+        return next((action for action in self._by_key.get(key, ()) if action.offered(ui, scopes)), None)
+
+    def offered(self, ui: UiState) -> list[Action]:
+        """Return every action that some key triggers now."""
+        return [action for action in self.actions if any(self.for_key(key, ui) is action for key in action.keys)]
+
+    def load_screen(self, name: str) -> Any:
+        """Import and return the class of a screen."""
+        return resolve_name(self.screen_owner(name).screens[name])
+
+    def load_overlay(self, name: str) -> Any:
+        """Import and return the class of an overlay."""
+        return resolve_name(self._overlays[name])
+
+    def load_selector(self, pane: str) -> Selector:
+        """Import and return the `rows` function of a pane."""
+        return cast("Selector", import_module(self._panes[pane]).rows)
+
+
+def _index(kind: str, items: Iterable[tuple[str, _T]]) -> dict[str, _T]:
+    index: dict[str, _T] = {}
+    for name, value in items:
+        if name in index:
+            raise ValueError(f"the {kind} {name!r} is declared twice")
+        index[name] = value
+    return index

@@ -1,0 +1,103 @@
+"""Copies text to the terminal's clipboard (OSC 52) or to a clipboard command.
+
+No terminal confirms that it accepted the text, so a copy is also saved to a file.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+import shlex
+from collections.abc import Coroutine, Sequence
+from pathlib import Path
+from typing import Any, Protocol
+
+from cluster.core.errors import EnvironmentFailed
+from cluster.runtime.platform import clipboard_environment
+from cluster.text.escaping import escape_controls
+from tui.widgets.drawing.spans import count
+
+# xterm takes no more in one sequence (OSC 52), and others have taken that over.
+CLIPBOARD_BYTES_MAX = 74_994
+FILE_NAME = "copied.txt"
+COMMAND_WITHIN_S = 3.0
+
+
+class Dashboard(Protocol):
+    """The parts of the app that the clipboard uses."""
+
+    def say(self, text: str, *, bad: bool = False) -> None: ...
+    def begin(self, deed: Coroutine[Any, Any, None], name: str) -> None: ...
+    def copy_to_clipboard(self, text: str) -> None: ...
+
+
+class Clipboard:
+    """`home` is the directory of the saved copy, or None for no file. Without a `command`, OSC 52 is used."""
+
+    def __init__(self, dashboard: Dashboard, home: Path | None, command: str | None = None) -> None:
+        self._dashboard = dashboard
+        self._home = home
+        self._command = command
+
+    def copy(self, text: str) -> None:
+        """Copy the text and report the result. Control characters are escaped, because the text may be pasted into a terminal."""
+        text = escape_controls(text)
+        if not text.strip():
+            self._dashboard.say("nothing to copy", bad=True)
+            return
+        if self._command is not None:
+            self._dashboard.begin(self._send_to_clipboard_command(self._command, text), "copy")
+            return
+        fits = len(base64.b64encode(text.encode(errors="replace"))) <= CLIPBOARD_BYTES_MAX
+        kept = self._save_copy(text)
+        saved = f"; saved to {kept}" if kept else ""
+        if fits:
+            self._dashboard.copy_to_clipboard(text)
+            # OSC 52 has no reply, and some terminals ignore it.
+            self._dashboard.say(f"sent {describe_length(text)} to the terminal's clipboard (unconfirmed){saved}")
+        else:
+            self._dashboard.say(f"too large for the terminal's clipboard: {describe_length(text)}{saved}", bad=not kept)
+
+    async def _send_to_clipboard_command(self, command: str, text: str) -> None:
+        """To the person's own command. Raises `EnvironmentFailed`, with what became of the text all the same."""
+        kept = self._save_copy(text)
+        also = f"; saved to {kept}" if kept else ""
+        try:
+            trouble = await _clipboard_command_error(shlex.split(command), text)
+        except (OSError, ValueError) as error:
+            trouble = str(error)
+        if trouble:
+            raise EnvironmentFailed(f"clipboard = {command!r}: {trouble}" + (f"; saved to {kept}" if kept else ""))
+        self._dashboard.say(f"copied {describe_length(text)}{also}")
+
+    def _save_copy(self, text: str) -> str:
+        """Where the file is, as a person writes it; "" when it could not be written."""
+        if self._home is None:
+            return ""
+        path = self._home / FILE_NAME
+        try:
+            path.write_text(f"{text}\n", encoding="utf-8", errors="replace")
+        except OSError:
+            return ""
+        home = str(Path.home())
+        return f"~{str(path).removeprefix(home)}" if str(path).startswith(f"{home}/") else str(path)
+
+
+async def _clipboard_command_error(words: Sequence[str], text: str) -> str:
+    """Why a command did not take the text; "" when it did."""
+    quiet = asyncio.subprocess.DEVNULL
+    process = await asyncio.create_subprocess_exec(
+        *words, stdin=asyncio.subprocess.PIPE, stdout=quiet, stderr=quiet, env=clipboard_environment()
+    )
+    try:
+        await asyncio.wait_for(process.communicate(text.encode(errors="replace")), COMMAND_WITHIN_S)
+    except TimeoutError:
+        process.kill()
+        await process.wait()
+        return f"timed out after {COMMAND_WITHIN_S:g} s"
+    return f"exited with status {process.returncode}" if process.returncode else ""
+
+
+def describe_length(text: str) -> str:
+    lines = text.count("\n") + 1
+    return count(lines, "line") if lines > 1 else f"“{text}”" if len(text) <= 40 else "1 line"

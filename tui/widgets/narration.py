@@ -1,0 +1,34 @@
+"""Lays out the narration below the panes."""
+
+from __future__ import annotations
+
+import re
+
+from tui.state import Row, UiState
+from tui.widgets.drawing.spans import wrapped
+
+ROWS_MAX = 2
+ROWS_MAX_PRESENTING = 4
+
+
+def wrapped_sentence(text: str, style: str, ui: UiState, width: int, height: int) -> list[Row]:
+    """Wrap `text` into two rows, or four bold rows in presentation mode. Drop the last statements if needed."""
+    lines_max = max(1, min(ROWS_MAX_PRESENTING if ui.presenting else ROWS_MAX, height))
+    return wrapped(
+        _statements_that_fit(text, width, lines_max),
+        width - 1,
+        f"{style}+bold" if ui.presenting else style,
+        " ",
+        lines_max=lines_max,
+    )
+
+
+def _statements_that_fit(text: str, width: int, lines_max: int) -> str:
+    """As many whole statements as there is room for; the first one in any case."""
+    statements = re.split(r"(?<=[.;]) ", text)
+    for kept in range(len(statements), 0, -1):
+        said = " ".join(statements[:kept])
+        said = f"{said[:-1]}." if said.endswith(";") else said
+        if len(wrapped(said, width - 1, "", " ", lines_max=lines_max + 1)) <= lines_max:
+            return said
+    return text

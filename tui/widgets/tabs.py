@@ -1,0 +1,26 @@
+"""The parts of the title bar that all modes share: the tabs, and the badge of work that waits for input."""
+
+from __future__ import annotations
+
+from tui.state import Span, UiState
+
+LABELLED_FROM = 120
+_SPACED_FROM = 160
+
+
+def tab_spans(ui: UiState, width: int = 0) -> list[Span]:
+    """Return the tabs for a title bar of `width` cells. In a narrow one, only the current tab has a label."""
+    labelled = width >= LABELLED_FROM
+    spans: list[Span] = []
+    for digit, label, names in ui.tabs:
+        if ui.screen in names:
+            spans += [("[", "heading"), (digit, "key"), (f" {label}]", "heading")]
+        else:
+            spans += [(digit, "key"), *([(f" {label}", "dim")] if labelled else [])]
+        spans.append(("  " if width >= _SPACED_FROM else " ", ""))
+    return [*spans, ("?", "key"), (" ", "")]
+
+
+def waiting_badge(ui: UiState) -> list[Span]:
+    """Return the badge for background work that waits for the user."""
+    return [(f"{ui.waiting} WAITING", "badge.warn")]
