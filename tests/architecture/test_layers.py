@@ -20,6 +20,7 @@ SKELETON = (
     "cluster/core/__init__.py",
     "cluster/core/types.py",
     "cluster/core/errors.py",
+    "cluster/faults/__init__.py",
     "cluster/faults/plan.py",
     "cluster/telemetry/__init__.py",
     "cluster/node/__init__.py",

@@ -2,51 +2,16 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
-from itertools import count
 from pathlib import Path
 
 import pytest
 
 from scenarios.drill import shift
-from scenarios.drill.plan import Batch
-from scenarios.drill.scoring import Played
-from scenarios.drill.seen import SeenBatch
+from tests.scenarios.drill.fakes import LoadSampledSession
 from tui.cli import run
 from tui.cli.exits import UNKNOWN, USAGE, VIOLATION
 from tui.modes.incidents import time_scale
-
-
-class Nobody:
-    def seen(self, now_ns: int = 0) -> SeenBatch:
-        return SeenBatch()
-
-
-class Untouched(shift.Shift):
-    """Nobody does anything. Each batch lasts until somebody looks for the second time at how busy the machine is."""
-
-    _observer = Nobody()
-
-    async def _run(self, batch: Batch) -> Played:
-        looked, loop, look, looks = asyncio.Event(), asyncio.get_running_loop(), self.pace, count(1)
-
-        def look_here() -> float:
-            if next(looks) == 2:
-                loop.call_soon_threadsafe(looked.set)
-            return look()
-
-        self.pace = look_here
-        await looked.wait()
-        self.pace = look
-        harm = 10 if batch.struck else 0
-        return Played(batch.number, batch.struck, 0.0, 1.0, "FAIL" if harm else "PASS", harm, {}, "")
-
-    async def _violations_if_untouched(self) -> int:
-        return 10
-
-    async def _wait_for_next_batch(self, until_s: float) -> None:
-        """The next one comes at once."""
 
 
 @pytest.mark.parametrize(
@@ -61,7 +26,7 @@ def test_a_drill_with_longer_times_counts_unless_the_machine_has_no_time_even_fo
     monkeypatch.setattr(shift, "PACE_EVERY_S", 0.0)
     monkeypatch.setattr(
         "scenarios.drill.kinds.new_shift",
-        lambda card, plan, script, _runs, scale, _urls, tell: Untouched(card, plan, script, scale, tell),
+        lambda card, plan, script, _runs, scale, _urls, tell: LoadSampledSession(card, plan, script, scale, tell),
     )
     script = tmp_path / "nothing.txt"
     script.write_text("")

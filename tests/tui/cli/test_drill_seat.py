@@ -13,9 +13,8 @@ import pytest
 
 from scenarios.catalog import cards
 from scenarios.drill.choosing import drawn_incident
-from scenarios.drill.incident_shift import IncidentShift
 from scenarios.drill.invitation import Invitation, invitations, invited
-from scenarios.drill.kinds import planned
+from scenarios.drill.kinds import new_shift, planned
 from scenarios.drill.seats import OpenDrill, seats_at
 from tests.scenarios.faultline_runs import ROOT
 from tui.cli import drill_seat, run
@@ -65,9 +64,7 @@ async def test_an_instructor_who_has_named_an_incident_sits_down_at_the_drill_of
         assert card.slug == "2pc-in-doubt"
         for drawn in (seed + 1, seed):  # another drill that begins meanwhile is not meant
             plan = planned(card, drawn, 2)
-            async with seats_at(
-                IncidentShift(card, plan, (), tmp_path, 1.0, {}, lambda text: None), card, plan
-            ) as seats:
+            async with seats_at(new_shift(card, plan, (), tmp_path, 1.0, {}, lambda text: None), card, plan) as seats:
                 if drawn == seed:
                     assert b"2pc-in-doubt" in await instructor.stdout.readline()
                     seats.end("it is over")

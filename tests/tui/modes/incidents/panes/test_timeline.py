@@ -112,7 +112,7 @@ def test_the_cursor_waits_for_the_one_that_a_run_is_about() -> None:
     assert with_existing_run_choices(ui, starting).of(IncidentState).process == ""
     working = view_of("gc-false-positive", run_of("gc-false-positive", started([f"db{i}" for i in range(1, 7)]), 1_000))
     assert with_existing_run_choices(ui, working).of(IncidentState).process == "db3"
-    assert with_existing_run_choices(with_fields(ui, process="w1"), working).process == "w1"
+    assert with_existing_run_choices(with_fields(ui, process="w1"), working).of(IncidentState).process == "w1"
 
 
 @pytest.mark.parametrize(
