@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import os
+import socket
+from collections.abc import Iterator
 from pathlib import Path
 
 import hypothesis
@@ -28,6 +30,12 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         choices=("0", "1", "2", "today"),
         help="also run the exhaustive tests, and the slow tests of a third of the incidents",
     )
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    if not tiers.Selection.from_config(config).exhaustive:
+        hypothesis.settings.register_profile("quick", hypothesis.settings.get_profile("faultline"), max_examples=25)
+        hypothesis.settings.load_profile("quick")
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
@@ -60,3 +68,11 @@ def shared_path(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A directory that all workers share, for files that are built once per session."""
     base = tmp_path_factory.getbasetemp()
     return base.parent if "PYTEST_XDIST_WORKER" in os.environ else base
+
+
+@pytest.fixture
+def refused_port() -> Iterator[int]:
+    """A loopback port that refuses connections: the test has bound it, but does not listen."""
+    with socket.socket() as reserved:
+        reserved.bind(("127.0.0.1", 0))
+        yield reserved.getsockname()[1]
