@@ -1,7 +1,6 @@
-"""`blame` in a process of its own: it plays many runs, and whoever waits for it may end that.
+"""Runs `blame` in a worker process, because it simulates many runs and must be cancelable.
 
-Law 1: the answer is that of the debugger: the run is played there again, from its setup.
-Law 2: it ends with whoever waits for it, however that happened.
+The worker repeats the run from its setup, so the result matches the debugger's. It exits when its parent does.
 """
 
 from __future__ import annotations
@@ -22,21 +21,21 @@ LINE: Final = "blame"
 
 
 class _BlameReply(msgspec.Struct):
-    """`refused`: why there is no answer."""
+    """The worker's result: an answer, or the error message in `refused`."""
 
     answer: Answer | None = None
     refused: str = ""
 
 
 class Blame:
-    """`await answered(setup)`; `end()` while that is waited for."""
+    """Starts and cancels the `blame` worker process."""
 
     def __init__(self) -> None:
         self._process: asyncio.subprocess.Process | None = None
         self._is_searching = self._ended = False
 
     async def answered(self, setup: Setup) -> Answer | None:
-        """None: it was ended. Raises `UsageError` where nothing is to blame."""
+        """Run `blame` and return its answer, or None if canceled. Raise `UsageError` if there is nothing to blame."""
         self._is_searching = True
         self._ended = False
         try:
@@ -56,19 +55,19 @@ class Blame:
         try:
             written, _ = await process.communicate(msgspec.json.encode(setup))
         finally:
-            if process.returncode is None:  # the dashboard is being left
+            if process.returncode is None:  # the dashboard is exiting
                 process.kill()
         if self._ended:
             return None
         if process.returncode:
             raise EnvironmentFailed(f"blame failed: its worker process exited with status {process.returncode}")
-        said = msgspec.json.decode(written, type=_BlameReply)
-        if said.answer is None:
-            raise UsageError(said.refused)
-        return said.answer
+        reply = msgspec.json.decode(written, type=_BlameReply)
+        if reply.answer is None:
+            raise UsageError(reply.refused)
+        return reply.answer
 
     def end(self) -> bool:
-        """Whether there was anything to end."""
+        """Cancel the search. Return whether one was running."""
         if self._is_searching and not self._ended:
             self._ended = True
             if self._process is not None and self._process.returncode is None:
@@ -77,16 +76,16 @@ class Blame:
 
 
 def _run_blame_process() -> None:
-    """The process: a setup comes in, what was said goes out."""
-    from cluster.runtime.platform import die_with_parent  # nobody else needs it here
+    """Run the worker: read a setup from stdin and write the reply to stdout."""
+    from cluster.runtime.platform import die_with_parent  # only the worker needs it
 
     die_with_parent(int(sys.argv[1]))
     debugger = Debugger(msgspec.json.decode(sys.stdin.buffer.read(), type=Setup), lambda name, data: None)
     try:
-        said = _BlameReply(debugger.answer(LINE))
+        reply = _BlameReply(debugger.answer(LINE))
     except UsageError as error:
-        said = _BlameReply(refused=str(error))
-    sys.stdout.buffer.write(msgspec.json.encode(said))
+        reply = _BlameReply(refused=str(error))
+    sys.stdout.buffer.write(msgspec.json.encode(reply))
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""The command line of the debugger: what could stand in it, and what each word does."""
+"""Completion and usage hints for the debugger's command line."""
 
 from __future__ import annotations
 
@@ -34,8 +34,8 @@ USAGES: Final = {
     "break": "break on PATTERN | break off: set a breakpoint, or clear all breakpoints",
     "export": "export shiviz|chrome|mermaid|svg FILE [from 1] [to 9]: export the trace",
 }
-_ONLY_OF_A_LIVING_CLUSTER = frozenset({"break"})
-_NOT_OF_A_LIVING_CLUSTER = frozenset({"back", "delay", "branches", "branch", "compare", "save", "blame"})
+_LIVE_ONLY = frozenset({"break"})
+_UNSUPPORTED_LIVE = frozenset({"back", "delay", "branches", "branch", "compare", "save", "blame"})
 _PATTERNS = (*MESSAGE_KINDS, MESSAGE, *EVENT_NAMES)
 _WORDS_AFTER_VERB = {
     "to": ("end", "violation", *_PATTERNS),
@@ -47,7 +47,7 @@ _WORDS_AFTER_VERB = {
 
 
 def offers(text: str, nodes: tuple[NodeId, ...], *, living: bool = False) -> tuple[str, ...]:
-    """Whole lines that begin with this one; faults are those of the lab."""
+    """Return the completions of `text`, including the lab's fault commands."""
     verb, space, rest = text.partition(" ")
     begun = () if space else tuple(word for word in _verbs(living) if word.startswith(text.lower()))
     name = lines.command_name(text)
@@ -57,26 +57,26 @@ def offers(text: str, nodes: tuple[NodeId, ...], *, living: bool = False) -> tup
 
 
 def patterns(text: str) -> tuple[str, ...]:
-    """What can be searched for and begins with this."""
+    """Return the search patterns that start with `text`."""
     return tuple(word for word in _PATTERNS if word.lower().startswith(text.lower()))
 
 
 def _verbs(living: bool) -> tuple[str, ...]:
-    """Those that this run has an answer to."""
-    left_out = _NOT_OF_A_LIVING_CLUSTER if living else _ONLY_OF_A_LIVING_CLUSTER
+    """Return the commands that a live or a simulated run supports."""
+    left_out = _UNSUPPORTED_LIVE if living else _LIVE_ONLY
     return tuple(word for word in USAGES if word not in left_out)
 
 
 def explained(text: str, *, living: bool = False) -> tuple[PreviewLine, ...]:
-    """What a line would do; of one that is not whole yet, what belongs into it."""
+    """Return the usage hint for a partly typed command, followed by its syntax error if it has one."""
     verb = lines.command_name(text)
     if not verb:
         return hints(f"{', '.join(_verbs(living))}, or a fault such as crash n3 for 1s")
     if verb not in USAGES:
         found = [word for word in _verbs(living) if word.startswith(verb)]
         fault = verb_at(text)
-        told = hints(f"{fault.usage}: {fault.help}") if fault is not None else ()
-        return hints(", ".join(found)) if found else (*told, *_error_in_line(text))
+        usage = hints(f"{fault.usage}: {fault.help}") if fault is not None else ()
+        return hints(", ".join(found)) if found else (*usage, *_error_in_line(text))
     return (*hints(USAGES[verb]), *(_error_in_line(text) if " " in text.strip() else ()))
 
 

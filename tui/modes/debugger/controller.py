@@ -1,7 +1,9 @@
-"""The keys of the debugger: where one stands in a run, why, and what could have happened instead.
+"""Key handling for the debugger: navigation, causes and effects, and branches.
 
-Law 1: whatever changes a run is a line of `faultline debug --do`, and so are its answers; moving about costs no line.
-Law 2: a key that can do nothing says why, below the picture and until the next key: nothing is hidden by it, and nothing piles up.
+Invariants:
+- Every change to a run is submitted as a `faultline debug --do` command. Navigation needs no command.
+- A key that has no effect shows the reason below the diagram until the next key, so notices never pile up or
+  cover the diagram.
 """
 
 from __future__ import annotations
@@ -35,12 +37,12 @@ from tui.state import UiState
 if TYPE_CHECKING:
     from tui.modes.debugger.timeline_tab import TimelineTab
 
-DIAGRAM, MESSAGE, WHY = 1, 2, 3  # panes
-ASKING = "run a debugger command"  # a line that is being answered
+DIAGRAM, MESSAGE, WHY = 1, 2, 3  # pane numbers
+ASKING = "run a debugger command"  # name of the background task
 
 
 class Place(Protocol):
-    """Where a line led."""
+    """The position to select after a command."""
 
     @property
     def step(self) -> int: ...
@@ -51,11 +53,11 @@ class Place(Protocol):
 
 
 class DebuggedRun(Protocol):
-    """What it needs of whoever plays the run (`tui.modes.debugger.run`)."""
+    """The run that the controller drives (see `tui.modes.debugger.run`)."""
 
     view: DebugView
-    changed: Callable[[DebugView], None]  # after every change of it
-    began: int  # the step at which one stands first
+    changed: Callable[[DebugView], None]  # called after every change of `view`
+    began: int  # initially selected step
 
     async def play(self) -> None: ...
     async def ask(self, line: str, step: int) -> Place | None: ...
@@ -64,7 +66,7 @@ class DebuggedRun(Protocol):
 
 
 class DebuggerController(Controller):
-    """`enter()` once, then `do(action)`; `move`, `turn` and `back` for what all panes share."""
+    """Translates keys and commands into changes of the selection and requests to the run."""
 
     def __init__(self, context: Context, run: DebuggedRun | None = None) -> None:
         super().__init__(context)
@@ -86,8 +88,8 @@ class DebuggerController(Controller):
         self._handlers: dict[str, Callable[[], None]] = {
             "time-back": partial(self._go_by_message, -1),
             "time-on": partial(self._go_by_message, 1),
-            "time-begin": lambda: self._choose(row=0, message=0),
-            "time-end": lambda: self._choose(row=len(self._rows) - 1, message=0, step=self._view.future.steps),
+            "time-begin": lambda: self._select(row=0, message=0),
+            "time-end": lambda: self._select(row=len(self._rows) - 1, message=0, step=self._view.future.steps),
             "open-row": self._open,
             "to-cause": self._to_cause,
             "to-effect": self._to_effect,
@@ -100,7 +102,7 @@ class DebuggerController(Controller):
             "drop-message": self._drop,
             "compare-futures": self._compare,
             "leave-future": self._undo,
-            "go-on": self._go_on,
+            "go-on": self._toggle_freeze,
             "debug-command": self._line.open,
             "time": self._open_tab,
         }
@@ -108,7 +110,7 @@ class DebuggerController(Controller):
             self.attach(run)
 
     def enter(self) -> None:
-        """The run is played, and one stands where it was opened: at a broken law, with what led there."""
+        """Start the run and select its initial step. If the run violates an invariant, show the causes."""
         self._dashboard.begin(self._run.play(), "play")
         if self._view.living:
             self._handlers["time-end"]()
@@ -120,7 +122,7 @@ class DebuggerController(Controller):
     def attach(self, run: DebuggedRun) -> None:
         """Show `run`. The timeline tab attaches its run when it is first opened."""
         self._attached = run
-        run.changed = self._watch
+        run.changed = self._on_view_changed
         self._store.publish(run.view)
 
     @property
@@ -171,112 +173,111 @@ class DebuggerController(Controller):
         return text_of_message(self._view, self._store.ui)
 
     def title(self) -> str:
-        return self._lab.title() if self._moment.is_timeline_tab else APP_NAME
+        return self._lab.title() if self._state.is_timeline_tab else APP_NAME
 
     def before_key(self) -> None:
-        """Another key is pressed: what the last one could not do is said no more, and not done later."""
+        """Clear the notice of the previous key and cancel any pending search."""
         self._search.end_wait()
         self.show_notice("")
 
     def show_notice(self, text: str) -> None:
-        if text != self._moment.notice:
-            self._store.act(r.StateChanged(replace(self._moment, notice=text)))
+        if text != self._state.notice:
+            self._store.act(r.StateChanged(replace(self._state, notice=text)))
 
-    def _watch(self, view: DebugView) -> None:
+    def _on_view_changed(self, view: DebugView) -> None:
         self._store.publish(view)
         self._search.go_on()
 
-    # ---- where one stands ---------------------------------------------------------------------------------------
+    # ---- selection ----------------------------------------------------------------------------------------------
 
     @property
     def _view(self) -> DebugView:
         return self._store.get(DebugView)
 
     @property
-    def _moment(self) -> DebuggerState:
+    def _state(self) -> DebuggerState:
         return selection.moment(self._store.ui)
 
     @property
     def _rows(self) -> tuple[DiagramRow, ...]:
         return selection.rows_of(self._view, self._store.ui)
 
-    def _choose(self, **fields: object) -> None:
-        """Another moment."""
+    def _select(self, **fields: object) -> None:
+        """Change the selection, and reset the search position and the notice."""
         self._search.end_wait()
         self._store.act(
             r.StateChanged(
-                replace(self._moment, **{"reason": self._kept_reason, "hit": 0, "step": 0, "notice": "", **fields})
+                replace(self._state, **{"reason": self._kept_reason, "hit": 0, "step": 0, "notice": "", **fields})
             )
         )
 
     @property
     def _kept_reason(self) -> int:
-        """The chosen line of an answer stays chosen, wherever one goes; causes are those of the chosen row."""
-        return self._moment.reason if self._view.asked else 0
+        """The line to select in the WHY pane after a move: unchanged for a command's output, else the first."""
+        return self._state.reason if self._view.asked else 0
 
     def go(self, step: int, message: int = 0, hit: int = 0, hits: int = 0) -> None:
-        """To a step that is played."""
-        there = selection.moment_at_step(self._view.future, self._moment, step, message)
+        """Select a step that has already run."""
+        there = selection.moment_at_step(self._view.future, self._state, step, message)
         self._store.act(r.StateChanged(replace(there, reason=self._kept_reason, hit=hit, hits=hits)))
 
     def move(self, by: int) -> None:
-        """The chosen row; in WHY the chosen cause, or line of an answer. Where nothing stands there, the picture has the arrows again."""
+        """Move the selection in the WHY pane if that is focused and not empty, else in the diagram."""
         view = self._view
         ui = self._store.ui
         if self._dashboard.pane() == "reasons":
             if count := len(related.listed(view, ui)) or len(view.answer):
                 self._store.act(
-                    r.StateChanged(replace(self._moment, reason=min(max(0, self._moment.reason + by), count - 1)))
+                    r.StateChanged(replace(self._state, reason=min(max(0, self._state.reason + by), count - 1)))
                 )
                 return
-            self._choose_pane(DIAGRAM)
-        self._choose(row=min(max(0, selection.place(view, ui) + by), max(0, len(self._rows) - 1)), message=0)
+            self._focus_pane(DIAGRAM)
+        self._select(row=min(max(0, selection.place(view, ui) + by), max(0, len(self._rows) - 1)), message=0)
 
     def point(self, line: int, height: int) -> None:
-        """To the row in a line of the diagram, which is so high."""
+        """Select the row at screen line `line` of a diagram that is `height` lines high."""
         row = row_at(self._view, self._store.ui, height, line)
         if row is not None:
-            self._choose(row=row, message=0)
+            self._select(row=row, message=0)
 
-    def _choose_pane(self, pane: int) -> None:
+    def _focus_pane(self, pane: int) -> None:
         self._store.act(r.PaneChosen(self._dashboard.panes(), to=pane))
 
     def back(self) -> bool:
-        """Escape: a long question, a message in full, an answer, the causes, the other future, an open fold, the search. Whether it meant
-        anything."""
+        """Handle escape: cancel the running command or close the innermost view. Return whether the key was used."""
         if self._run.end():
             self.show_notice("canceled before a result was found")
         elif self._store.ui.zoom:
             self._store.act(r.SwitchTurned("zoom"))
-            self._choose_pane(DIAGRAM)
+            self._focus_pane(DIAGRAM)
         elif self._view.asked:
             self._run.forget()
-            self._choose_pane(DIAGRAM)
+            self._focus_pane(DIAGRAM)
         elif self._store.ui.pane != DIAGRAM:
-            self._choose_pane(DIAGRAM)
+            self._focus_pane(DIAGRAM)
         elif sides(self._view, self._store.ui) is not None:
             self._compare()
-        elif (fold := self._fold_here()) is not None:
-            opened = tuple(step for step in self._moment.opened if step != fold)
+        elif (fold := self._enclosing_fold()) is not None:
+            opened = tuple(step for step in self._state.opened if step != fold)
             self._store.act(
                 r.StateChanged(
-                    selection.moment_at_step(self._view.future, replace(self._moment, opened=opened), fold, -1)
+                    selection.moment_at_step(self._view.future, replace(self._state, opened=opened), fold, -1)
                 )
             )
         elif self._store.ui.filter:
             self._store.act(r.FilterChanged(""))
         else:
-            return self._moment.is_timeline_tab and self._lab.back()
+            return self._state.is_timeline_tab and self._lab.back()
         return True
 
-    def _fold_here(self) -> int | None:
-        """The open fold in which the chosen row is, by its first step."""
+    def _enclosing_fold(self) -> int | None:
+        """Return the first step of the expanded fold that contains the selected row, or None."""
         row = selection.row(self._view, self._store.ui)
-        folds = (fold for fold in self._view.future.rows if fold.kind == FOLD and fold.step in self._moment.opened)
+        folds = (fold for fold in self._view.future.rows if fold.kind == FOLD and fold.step in self._state.opened)
         return next((fold.step for fold in folds if any(one is row for one in fold.inside)), None)
 
     def _go_by_message(self, by: int) -> None:
-        """Within the row first."""
+        """Select the next or previous message, moving to the adjacent row at the end of this one."""
         view = self._view
         ui = self._store.ui
         row = selection.row(view, ui)
@@ -284,12 +285,12 @@ class DebuggerController(Controller):
             return
         at = row.messages.index(selection.message(view, ui)) + by if row.messages else -1
         if 0 <= at < len(row.messages):
-            self._choose(message=row.messages[at])
+            self._select(message=row.messages[at])
             return
         place = selection.place(view, ui) + by
         if 0 <= place < len(self._rows):
             other = self._rows[place].messages
-            self._choose(row=place, message=(other[0] if by > 0 else other[-1]) if other else 0)
+            self._select(row=place, message=(other[0] if by > 0 else other[-1]) if other else 0)
 
     def _open(self) -> None:
         view = self._view
@@ -298,18 +299,18 @@ class DebuggerController(Controller):
         reads = self._dashboard.pane() == "reasons"
         if reads and (view.asked or row is None or row.kind != FOLD):
             if reasons := related.listed(view, ui):
-                reason = reasons[min(self._moment.reason, len(reasons) - 1)]
-                self._choose_pane(DIAGRAM)
+                reason = reasons[min(self._state.reason, len(reasons) - 1)]
+                self._focus_pane(DIAGRAM)
                 self.go(reason.step, reason.message)
         elif row is not None and row.kind == FOLD:
-            self._choose(opened=(*self._moment.opened, row.step), message=0)
+            self._select(opened=(*self._state.opened, row.step), message=0)
         elif not ui.zoom:
-            self._choose_pane(MESSAGE)
+            self._focus_pane(MESSAGE)
             self._store.act(r.SwitchTurned("zoom"))
 
     def _order_by_side(self) -> None:
         if shown_nodes.cuts(self._view.future):
-            self._store.act(r.StateChanged(replace(self._moment, by_side=not self._moment.by_side)))
+            self._store.act(r.StateChanged(replace(self._state, by_side=not self._state.by_side)))
         else:
             self.show_notice("this run has no partition to sort the nodes by")
 
@@ -317,7 +318,7 @@ class DebuggerController(Controller):
         view = self._view
         ui = self._store.ui
         if len(shown_nodes.voters(view.future)) < len(view.future.nodes):
-            self._store.act(r.StateChanged(replace(self._moment, voters=not shown_nodes.only_voters(view, ui))))
+            self._store.act(r.StateChanged(replace(self._state, voters=not shown_nodes.only_voters(view, ui))))
         else:
             self.show_notice("all nodes are voters: there are none to hide")
 
@@ -344,7 +345,7 @@ class DebuggerController(Controller):
         row = selection.row(self._view, self._store.ui)
         places = related.effects(view, ui) - {selection.place(view, ui)}
         if places:
-            self._choose(row=min(places), message=0)
+            self._select(row=min(places), message=0)
         elif row is not None and row.kind == FOLD:
             self.show_notice("this row is collapsed: press enter to expand it, select a message, then press e")
         elif row is not None and row.kind == FAULT:
@@ -353,7 +354,7 @@ class DebuggerController(Controller):
             self.show_notice("no effect found: this event caused no further messages")
 
     def _ask_why(self) -> None:
-        """An answer that stands there is gone to first; asked from there, it makes room for the causes of the chosen row."""
+        """Focus the WHY pane. If it is already focused, replace a command's output with the selected row's causes."""
         future = self._view.future
         row = selection.row(self._view, self._store.ui)
         if self._view.asked and self._dashboard.pane() != "reasons":
@@ -368,19 +369,22 @@ class DebuggerController(Controller):
             if not related.listed(self._view, self._store.ui):
                 self.show_notice(without_causes(self._view, self._store.ui))
                 return
-        self._choose_pane(WHY)
+        self._focus_pane(WHY)
 
-    # ---- lines and futures --------------------------------------------------------------------------------------
+    # ---- commands and branches ----------------------------------------------------------------------------------
 
     def ask(self, line: str, *, read: bool = False) -> None:
-        """A line of words, in the background. A message that is not named is the chosen one. `read`: the answer is gone to."""
+        """Run a command in the background. With `read`, focus its output.
+
+        `drop` and `delay` default to the selected message.
+        """
         verb, _, rest = line.partition(" ")
         number = selection.message(self._view, self._store.ui)
         if command_name(line) in ("drop", "delay") and number and not rest.lstrip().startswith("m"):
             line = f"{verb} m{number} {rest}".strip()
-        self._dashboard.begin(self._ask_and_go_there(line, read=read), ASKING)
+        self._dashboard.begin(self._run_command(line, read=read), ASKING)
 
-    async def _ask_and_go_there(self, line: str, *, read: bool) -> None:
+    async def _run_command(self, line: str, *, read: bool) -> None:
         before = self._view.now
         answer = self._view.answer
         try:
@@ -393,16 +397,16 @@ class DebuggerController(Controller):
         elif place is not None:
             self.go(place.step, place.message)
         if self._view.answer is not answer:
-            self._store.act(r.StateChanged(replace(self._moment, reason=0)))
+            self._store.act(r.StateChanged(replace(self._state, reason=0)))
             if read and self._view.asked:
-                self._choose_pane(WHY)
+                self._focus_pane(WHY)
         if place is not None and not self._view.asked and self._dashboard.pane() == "reasons":
-            self._choose_pane(DIAGRAM)  # the answer is the place where one stands now
+            self._focus_pane(DIAGRAM)  # the command only moved the selection
         if self._view.now != before:
             await self._run.play()
 
-    def _go_on(self) -> None:
-        """Or stand, where it goes on."""
+    def _toggle_freeze(self) -> None:
+        """Resume the live cluster, or freeze it if it is running."""
         if not self._run.end():
             self.ask("continue")
 
@@ -426,8 +430,8 @@ class DebuggerController(Controller):
                 else "no branch to compare with: press d to drop the selected message in a new branch"
             )
             return
-        self._store.act(r.StateChanged(replace(self._moment, compares=not self._moment.compares)))
-        if self._moment.compares:
+        self._store.act(r.StateChanged(replace(self._state, compares=not self._state.compares)))
+        if self._state.compares:
             self.ask(f"compare {other.name}")
         else:
             self._run.forget()

@@ -10,5 +10,5 @@ from tui.widgets.drawing.spans import text_of
 
 
 def text_of_message(view: DebugView, ui: UiState) -> str:
-    """The chosen message in full, and why it was taken."""
+    """Return the details of the selected message, followed by its causes."""
     return "\n".join(text_of(pane.rows(view, ui, COPY_WIDTH, COPY_LINES_MAX)) for pane in (message, reasons))

@@ -206,7 +206,10 @@ ACTIONS = (
         shown=":",
         group="debugger",
         label="Cmd",
-        about="Type a debugger command: to, why, show, drop, delay, crash n3 for 1s, save, export. tab completes, ↑ recalls.",
+        about=(
+            "Type a debugger command: to, why, show, drop, delay, crash n3 for 1s, save, export. "
+            "tab completes, ↑ recalls."
+        ),
         keywords="type a debugger command",
     ),
 )

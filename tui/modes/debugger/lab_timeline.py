@@ -1,6 +1,7 @@
 """The runs behind the dashboard's timeline tab: the message trace of the running lab, or of a recording.
 
-The trace only listens. It never freezes the lab, and it passes lab commands to the dashboard, which applies its usual checks.
+The trace is passive. It never freezes the lab, and it passes lab commands to the dashboard, which applies its usual
+checks.
 """
 
 from __future__ import annotations
@@ -55,7 +56,10 @@ class _TraceReader(Reader[RecordedRun]):
 class LabTimeline(DebugRun):
     """A trace of the running lab, from its first message report.
 
-    `lab()` returns the current cluster view, `is_shown()` whether the timeline is on screen, and `send(text)` submits a lab command.
+    Args:
+        lab: Returns the current cluster view.
+        is_shown: Returns whether the timeline is on screen.
+        send: Submits a lab command.
     """
 
     def __init__(

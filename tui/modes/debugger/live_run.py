@@ -1,7 +1,7 @@
-"""A living cluster on the screen of the debugger: it stands while somebody looks, and goes on when told to.
+"""The debugger's run for a live cluster, which stays frozen until the user resumes it.
 
-Law 1: the words are those of `faultline debug --live --do`, and so are the answers.
-Law 2: the picture is drawn anew while the cluster goes on, more seldom the longer that takes: no key waits for it.
+Commands and their output are those of `faultline debug --live --do`. While the cluster runs, the diagram is rebuilt
+in a thread, less often the longer that takes, so that input stays responsive.
 """
 
 from __future__ import annotations
@@ -23,88 +23,94 @@ from cluster.session.debugging import LiveDebugger
 from tui.modes.debugger.run import NO_ANSWER, Destination, drawn
 from tui.modes.debugger.view import DebugView, Future
 
-_DRAWN_EVERY_S: Final = 0.5  # nobody reads rows that change more often
-_SHARE: Final = 8  # of the time goes into drawing: one part of so many
+_REDRAW_S: Final = 0.5  # faster updates would be unreadable
+_TIME_SHARE: Final = 8  # redrawing takes at most one part in this many of the time
 STANDS = "live cluster: FROZEN"
 GOES_ON = "live cluster: running"
 GONE = "live cluster: stopped"
-_GOES: Final = (lines.To, lines.Go, lines.Move)
+_RESUMING_COMMANDS: Final = (lines.To, lines.Go, lines.Move)
 
 
 class LiveDebugRun:
-    """As `DebugRun`. `play()` for as long as somebody looks."""
+    """The counterpart of `DebugRun` for a live cluster."""
 
     def __init__(self, debugger: LiveDebugger) -> None:
         self._debugger = debugger
         self._busy = asyncio.Lock()
-        self._drawing = Lock()  # somebody may ask while it is drawn anew
-        self._picture = Diagram(debugger.run.story)
+        self._drawing = Lock()  # `ask` and `play` may redraw at the same time
+        self._diagram = Diagram(debugger.run.story)
         self.changed: Callable[[DebugView], None] = lambda view: None
-        self.view = DebugView(source=STANDS, futures=(self._drawn(),), living=True)
+        self.view = DebugView(source=STANDS, futures=(self._build_branch(),), living=True)
         self.began = debugger.step
 
     async def play(self) -> None:
-        """Law 2."""
+        """Keep the diagram and the status up to date until canceled or until the cluster stops."""
         while not self._debugger.lost:
-            wait_s = _DRAWN_EVERY_S
+            wait_s = _REDRAW_S
             if self._debugger.run.played != self.view.future.steps:
                 began_s = time.monotonic()
-                self._tell(futures=(await asyncio.to_thread(self._drawn),))
-                wait_s = max(wait_s, _SHARE * (time.monotonic() - began_s))
-            stood_s = self._debugger.view.stood_us // SECOND
-            source = f"{STANDS} {stood_s} s" if self._debugger.view.frozen else GOES_ON
+                self._update_view(futures=(await asyncio.to_thread(self._build_branch),))
+                wait_s = max(wait_s, _TIME_SHARE * (time.monotonic() - began_s))
+            frozen_s = self._debugger.view.stood_us // SECOND
+            source = f"{STANDS} {frozen_s} s" if self._debugger.view.frozen else GOES_ON
             if source != self.view.source:
-                self._tell(source=source)
+                self._update_view(source=source)
             await asyncio.sleep(wait_s)
-        self._tell(source=GONE, asked="the cluster stopped", answer=(self._debugger.lost,), reasons=())
+        self._update_view(source=GONE, asked="the cluster stopped", answer=(self._debugger.lost,), reasons=())
 
-    def _drawn(self) -> Future:
-        """A story that forgot its beginning is another one."""
+    def _build_branch(self) -> Future:
+        """Build the branch view, with a new diagram if the trace has discarded its oldest steps."""
         with self._drawing:
             run = self._debugger.run
-            if self._picture.story is not run.story:
-                self._picture = Diagram(run.story)
-            return drawn(run, self._debugger.held, self._picture)
+            if self._diagram.story is not run.story:
+                self._diagram = Diagram(run.story)
+            return drawn(run, self._debugger.held, self._diagram)
 
-    def _tell(self, **fields: object) -> None:
+    def _update_view(self, **fields: object) -> None:
         self.view = replace(self.view, **fields)
         self.changed(self.view)
 
     def forget(self) -> None:
-        """The last answer has been read."""
+        """Clear the output of the last command."""
         if self.view.asked:
-            self._tell(**NO_ANSWER)
+            self._update_view(**NO_ANSWER)
 
     def end(self) -> bool:
-        """Whoever waits for something to happen waits no more: everything stands. Whether it went on."""
+        """Freeze the cluster, ending any command that waits for an event. Return whether it was running."""
         return self._debugger.halt()
 
     async def ask(self, line: str, step: int) -> Destination | None:
-        """Of the place where somebody stands in the picture; what changes the cluster does so at its newest step.
+        """Run a command and return the position to select, if any.
+
+        Queries apply to `step`. Commands that change the cluster apply to its latest step.
 
         Raises `UsageError`, and `EnvironmentFailed` for a file that cannot be written, or when the lab is gone.
         """
         asked = lines.read(line)
         debugger = self._debugger
-        self._tell(busy=line, **({"ends": True, **NO_ANSWER} if isinstance(asked, _GOES) else {"ends": False}))
+        self._update_view(
+            busy=line, **({"ends": True, **NO_ANSWER} if isinstance(asked, _RESUMING_COMMANDS) else {"ends": False})
+        )
         try:
             async with self._busy:
-                if not isinstance(asked, (*_GOES, lines.LabCommand, lines.Undo, lines.Drop)):
+                if not isinstance(asked, (*_RESUMING_COMMANDS, lines.LabCommand, lines.Undo, lines.Drop)):
                     debugger.step = min(step, debugger.run.played)
                 answer = await debugger.ask(line)
-                self._tell(futures=(await asyncio.to_thread(self._drawn),))
+                self._update_view(futures=(await asyncio.to_thread(self._build_branch),))
         except OSError as error:
             raise EnvironmentFailed(f"{error.filename}: {error.strerror}") from error
         finally:
-            self._tell(busy="")
+            self._update_view(busy="")
         newest = not debugger.held and answer.step >= debugger.run.played
-        if isinstance(asked, _GOES) and not newest:  # the picture says what it stands at
-            self._tell(**NO_ANSWER)
+        if isinstance(asked, _RESUMING_COMMANDS) and not newest:  # the diagram shows where the cluster stopped
+            self._update_view(**NO_ANSWER)
         else:
             hits = tuple([Reason(hit.step, hit.text, hit.message) for hit in answer.hits])
-            self._tell(asked=line, answer=answer.text, reasons=answer.reasons if isinstance(asked, lines.Why) else hits)
+            self._update_view(
+                asked=line, answer=answer.text, reasons=answer.reasons if isinstance(asked, lines.Why) else hits
+            )
         return (
             Destination(answer.step, next(iter(debugger.held), 0), newest)
-            if isinstance(asked, (*_GOES, lines.LabCommand))
+            if isinstance(asked, (*_RESUMING_COMMANDS, lines.LabCommand))
             else None
         )

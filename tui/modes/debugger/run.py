@@ -1,8 +1,9 @@
-"""A run on the screen of the debugger: a simulated one is played to its end beside whoever looks at it; asked and changed by lines.
+"""The debugger's run for a simulation or a recording.
 
-Law 1: the words are those of `faultline debug --do`, and so are the answers.
-Law 2: an answer stays until there is another, or somebody has read it (`forget`); what is said of one future is not kept in the next.
-Law 3: the run goes on in small pieces, and an answer is worked out in another thread: no key waits for either.
+Invariants:
+- Commands and their output are those of `faultline debug --do`.
+- Output stays until it is replaced or cleared, or until the branch changes.
+- The simulation advances in short slices and commands run in a thread, so neither blocks input.
 """
 
 from __future__ import annotations
@@ -24,13 +25,14 @@ from cluster.sim.debugger import Debugger
 from tui.modes.debugger.blame_process import Blame
 from tui.modes.debugger.view import DebugView, Future
 
-STEPS_AT_ONCE = 400  # some 20 ms
+STEPS_AT_ONCE = 400  # about 20 ms
 NO_ANSWER: Final[dict[str, object]] = {"asked": "", "answer": (), "reasons": ()}
-STEPS_BEFORE_FIRST_DRAWING = 1_600  # steps: an election is among them; from then on whenever twice as much is known
+# Enough to include an election. After that, the diagram is rebuilt whenever the number of steps has doubled.
+STEPS_BEFORE_FIRST_DRAWING = 1_600
 
 
 class Destination(msgspec.Struct, frozen=True):
-    """Where a line led: the step, and the message that it was about; 0: none. `newest`: to the last row, whatever that is."""
+    """The step and message (0 for none) to select after a command. `newest` selects the last row instead."""
 
     step: int
     message: int = 0
@@ -38,7 +40,7 @@ class Destination(msgspec.Struct, frozen=True):
 
 
 class DebugRun:
-    """`play()` whenever there is another future; `ask(line)`. `changed(view)` is called after every change."""
+    """Advances a run and executes commands on it. Calls `changed(view)` after every change."""
 
     def __init__(self, debugger: Reader[Any], source: str, said: str = "") -> None:
         self._debugger = debugger
@@ -53,7 +55,7 @@ class DebugRun:
     # ---- the run ------------------------------------------------------------------------------------------------
 
     async def play(self) -> None:
-        """The present future to its end."""
+        """Run the current branch to its end. Call this again after switching branches."""
         run = self._debugger.run
         shown = STEPS_BEFORE_FIRST_DRAWING
         while not run.over:
@@ -65,7 +67,7 @@ class DebugRun:
             await asyncio.sleep(0)
 
     def _draw_futures(self) -> dict[str, object]:
-        """The futures, as far as they are played, and which one is looked at. Of a long run that takes a while."""
+        """Rebuild the changed branches and return the view fields to update. Slow for a long run."""
         for name, run in self._debugger.futures.items():
             known = self._shown.get(name)
             if known is None or known.steps != run.played or known.over != run.over:
@@ -77,14 +79,14 @@ class DebugRun:
         self.changed(self.view)
 
     def forget(self) -> None:
-        """The last answer has been read."""
+        """Clear the output of the last command."""
         if self.view.asked:
             self._update_view(**NO_ANSWER)
 
-    # ---- lines --------------------------------------------------------------------------------------------------
+    # ---- commands -----------------------------------------------------------------------------------------------
 
     async def ask(self, line: str, step: int) -> Destination | None:
-        """From where somebody stands. Returns where that leads, None: nowhere.
+        """Run a command at `step` and return the position to select, if any.
 
         Raises `UsageError`, and `EnvironmentFailed` for a file that cannot be written.
         """
@@ -106,13 +108,13 @@ class DebugRun:
         return went
 
     def end(self) -> bool:
-        """Whoever asked waits no more. Returns whether that was a question that can be ended."""
+        """Cancel a running `blame`. Return whether there was one."""
         return self._blame.end()
 
     def _destination_and_answer(
         self, line: str, asked: lines.Asked, step: int, found: Answer | None
     ) -> tuple[Destination | None, dict[str, object]]:
-        """Where it leads, and what is to be read of it. `found`: the answer, where that is known already."""
+        """Execute a command and return its destination and view fields. `found` is a precomputed result, if any."""
         debugger = self._debugger
         debugger.step = min(step, debugger.run.played)
         if isinstance(asked, lines.To) and asked.place.pattern is not None:
@@ -120,29 +122,30 @@ class DebugRun:
             if hit is not None:
                 return Destination(hit.step, hit.message), {}
         if isinstance(asked, lines.Drop | lines.DelayMessage) and asked.message:
-            debugger.answer(f"to m{asked.message}")  # right before it is taken
+            debugger.answer(f"to m{asked.message}")  # just before its delivery
         future = debugger.run.name
         answer = debugger.answer(line) if found is None else replace(found, future=future)
         if isinstance(asked, lines.To | lines.Move | lines.Go):
             number = asked.place.number if isinstance(asked, lines.To) and asked.place.kind == "message" else 0
             return Destination(answer.step + bool(number), number), {}
         if answer.future != future:
-            return Destination(
-                answer.step + isinstance(asked, lines.Drop | lines.DelayMessage), getattr(asked, "message", 0)
-            ), NO_ANSWER
+            next_step = answer.step + isinstance(asked, lines.Drop | lines.DelayMessage)
+            return Destination(next_step, getattr(asked, "message", 0)), NO_ANSWER
         text = answer.text[answer.summary_line :]
         hits = tuple([Reason(hit.step, hit.text, hit.message) for hit in answer.hits])
-        said: dict[str, object] = {
+        output: dict[str, object] = {
             "asked": line,
             "answer": text,
             "reasons": answer.reasons if isinstance(asked, lines.Why) else hits,
         }
-        return Destination(answer.step) if answer.step != step else None, said
+        return Destination(answer.step) if answer.step != step else None, output
 
 
 def drawn(run: Run, held: tuple[int, ...] = (), picture: Diagram | None = None) -> Future:
-    """All that is known of it, as a picture. `held`: the numbers of messages that nodes stand before; `picture`: that of the same story as
-    far as it had come."""
+    """Build the view of a branch, as far as it has run.
+
+    `held` lists the messages held at a breakpoint. `picture` is an earlier diagram of the same trace to extend.
+    """
     found = run.violation
     rows = (picture or Diagram(run.story)).rows()
     rows += tuple([DiagramRow(HELD, run.played, run.played, run.at_us(run.played), (number,)) for number in held])

@@ -1,6 +1,7 @@
-"""What `/` and `n` of the debugger lead to: what was searched for, else the next leader or fault.
+"""Search in the debugger (`/`, `n`, `N`). Without a pattern, the keys jump between elections and faults.
 
-Law 1: what the run has yet to come to is gone to when it does, as often as it was asked for; any other key ends the wait.
+A jump to a match that the simulation has not reached yet is queued and made when the match appears. Any other key
+cancels the queued jumps.
 """
 
 from __future__ import annotations
@@ -20,20 +21,20 @@ SEARCH_HINT = "Examples: leader, RequestVote from n4, commit 21 of n1, crash. ta
 
 
 class Moves(Protocol):
-    """What it needs of the keys that move about in the run."""
+    """The parts of the debugger's controller that the search uses."""
 
     def go(self, step: int, message: int = 0, hit: int = 0, hits: int = 0) -> None: ...
     def show_notice(self, text: str) -> None: ...
 
 
 class SearchKeys:
-    """`open()` and `answer` are its line; `to_hit(1)` leads on, `to_hit(-1)` back; `go_on()` whenever more of the run is played."""
+    """Handles the search prompt and jumps between matches."""
 
     def __init__(self, store: Store, moves: Moves) -> None:
         self._store = store
         self._moves = moves
-        self._awaited: tuple[bool, ...] = ()  # a hit each; True: what is found where one stands will do
-        self._ended: tuple[bool, ...] = ()  # those whose wait was ended by the key that is pressed now
+        self._queued: tuple[bool, ...] = ()  # the `inclusive` flag of each queued jump
+        self._canceled: tuple[bool, ...] = ()  # jumps canceled by the current key; `to_hit` queues them again
 
     def open(self) -> None:
         last = self._store.ui.filter
@@ -41,40 +42,40 @@ class SearchKeys:
         self._store.act(r.PromptOpened(Prompt("find:", "/", "", preview)))
 
     def answer(self, prompt: Prompt, key: str, character: str) -> None:
-        """A key in the line of the search."""
+        """Handle a key in the search prompt."""
         if key != "enter":
             self._store.act(r.PromptKeyTyped(key, character, commands.patterns(prompt.value) if key == "tab" else ()))
             return
         self._store.act(r.PromptClosed())
         self._store.act(r.FilterChanged(prompt.value.strip() or self._store.ui.filter))
         if self._store.ui.filter:
-            self.to_hit(1, anew=True)
+            self.to_hit(1, inclusive=True)
 
     def end_wait(self) -> None:
-        """A key is pressed, or one has gone elsewhere."""
-        self._ended = self._awaited
-        self._awaited = ()
+        """Cancel the queued jumps."""
+        self._canceled = self._queued
+        self._queued = ()
 
-    def to_hit(self, by: int, *, anew: bool = False) -> None:
-        """`anew`: what is found where one stands is the first. Pressed again before the run has come there, it leads to the one after."""
+    def to_hit(self, by: int, *, inclusive: bool = False) -> None:
+        """Jump to the next (`by` > 0) or previous match. With `inclusive`, a match at the selected step counts too."""
         if by < 0:
             self._go_to(by)
         else:
-            self._awaited = (*([] if anew else self._ended), anew)
+            self._queued = (*([] if inclusive else self._canceled), inclusive)
             self.go_on()
 
     def go_on(self) -> None:
-        """As far as the run is played by now."""
-        awaited = self._awaited
-        self._awaited = ()
-        for place, anew in enumerate(awaited):
-            if not self._go_to(1, anew=anew):
+        """Make the queued jumps whose matches exist. Call this whenever the run advances."""
+        queued = self._queued
+        self._queued = ()
+        for place, inclusive in enumerate(queued):
+            if not self._go_to(1, inclusive=inclusive):
                 view = self._store.get(DebugView)
-                self._awaited = awaited[place:] if not view.future.over and not view.living else ()
+                self._queued = queued[place:] if not view.future.over and not view.living else ()
                 return
 
-    def _go_to(self, by: int, *, anew: bool = False) -> bool:
-        """Whether there is one. Else it is said."""
+    def _go_to(self, by: int, *, inclusive: bool = False) -> bool:
+        """Jump to the adjacent match and return True, or show a notice and return False."""
         view = self._store.get(DebugView)
         text = self._store.ui.filter
         moment = selection.moment(self._store.ui)
@@ -83,31 +84,32 @@ class SearchKeys:
             found = (
                 [(hit.step, hit.message) for hit in matches.found(view.future, text)]
                 if text
-                else self._turning_points()
+                else self._elections_and_faults()
             )
         except UsageError as error:
             self._store.act(r.FilterChanged(""))
             self._moves.show_notice(str(error))
             return False
         found = list(dict.fromkeys(found))
-        stands = moment.hit  # several may be of one step
-        if stands and not anew:
-            beyond = found[stands:] if by > 0 else found[: stands - 1]
+        hit_number = moment.hit  # a step can have several matches
+        if hit_number and not inclusive:
+            beyond = found[hit_number:] if by > 0 else found[: hit_number - 1]
         else:
-            beyond = [place for place in found if (place[0] >= here + (not anew) if by > 0 else place[0] < here)]
+            beyond = [place for place in found if (place[0] >= here + (not inclusive) if by > 0 else place[0] < here)]
         if beyond:
             place = beyond[0 if by > 0 else -1]
             self._moves.show_notice("")
             self._moves.go(*place, hit=found.index(place) + 1 if text else 0, hits=len(found))
             return True
         what = f"match for '{text}'" if text else "election or fault"
-        comes = by > 0 and not view.future.over
-        yet = " yet: the simulation is still running" if comes and not view.living else " yet" if comes else ""
+        yet = ""
+        if by > 0 and not view.future.over:
+            yet = " yet" if view.living else " yet: the simulation is still running"
         self._moves.show_notice(f"no {what} {'after' if by > 0 else 'before'} this step{yet}")
         return False
 
-    def _turning_points(self) -> list[tuple[int, int]]:
-        """Where somebody leads from, and where something is done to the cluster."""
+    def _elections_and_faults(self) -> list[tuple[int, int]]:
+        """Return the step and message number of every leader election and fault."""
         found = []
         for row in self._store.get(DebugView).future.rows:
             leads = [turn for turn in row.turns if (role := turn.change("role")) is not None and role.after == "leader"]

@@ -9,13 +9,19 @@ TIMELINE_TABS = ("lab", "replay")
 
 
 class DebuggerState(ModeState, frozen=True):
-    """What is chosen on the screen of the debugger.
+    """The selection and display options of the debugger screen.
 
-    `row`: of those shown. `message`: of that row, by its number; 0: the one that mattered most. `opened`: folds that are open, by their
-    first steps. `reason`: the chosen line of why. `hit`, `hits`: which search result this is (from 1; 0: none), and of how many.
-    `compares`: two futures stand beside each other.
-    `step`: where somebody went when no row is of that very step; 0: the row says where one stands. `notice`: why the last key
-    did nothing. `by_side`: columns stand by the sides of a cut. `voters`: only nodes with a vote have one; None: as there is room.
+    Attributes:
+        row: Index among the visible rows.
+        message: Number of the selected message in that row; 0 selects the most significant one.
+        opened: First steps of the expanded folds.
+        reason: Selected line of the WHY pane.
+        hit: Position among the `hits` search results, from 1; 0 if the selection is not a search result.
+        compares: Whether two branches are shown side by side.
+        step: The selected step if it has no row of its own; 0 if the row determines the step.
+        notice: Why the last key had no effect.
+        by_side: Whether columns are sorted by partition side.
+        voters: Whether only voters are shown; None decides by cluster size.
     """
 
     row: int = 0

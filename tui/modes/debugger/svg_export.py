@@ -1,7 +1,7 @@
-"""The picture of a run, as the debugger draws it, as an SVG: for a page, a slide or a report.
+"""Exports the debugger's sequence diagram as SVG.
 
-Law 1: every span has its place and its length, so that columns stand in whatever font somebody has.
-Law 2: it says how large it is: a browser would shrink a long one until all of it fits into the window.
+Every span has an explicit position and length, so that columns align in any font. The document has an explicit size,
+because a browser would otherwise shrink a long diagram to fit the window.
 """
 
 from __future__ import annotations
@@ -23,11 +23,14 @@ from tui.widgets.themes import THEMES, ThemeStyles
 
 WIDTH: Final = 120  # cells
 ROWS_MAX: Final = 2_000
-_CELL, _LINE, _EDGE = 8.4, 18.0, 12.0  # units; the letters are 14 high
+# In SVG units; the font size is 14.
+_CELL_WIDTH = 8.4
+_LINE_HEIGHT = 18.0
+_MARGIN = 12.0
 
 
 def export_svg(story: Story, first: int, last: int) -> Export:
-    """Export steps `first` to `last` as an SVG image. Rows beyond `ROWS_MAX` are omitted, and the last line gives their number."""
+    """Export steps `first` to `last` as SVG. Rows beyond `ROWS_MAX` are omitted and counted in the last line."""
     found = rows_between(diagram(story), first, last)
     nodes = tuple(sorted_by_number({turn.node for turn in story.turns}))
     lines = whole(Future(name="a", story=story, nodes=nodes, rows=tuple(found[:ROWS_MAX]), steps=last), WIDTH)
@@ -38,14 +41,14 @@ def export_svg(story: Story, first: int, last: int) -> Export:
 
 
 def _document(lines: list[Row], sheet: ThemeStyles) -> str:
-    width = WIDTH * _CELL + 2 * _EDGE
-    height = len(lines) * _LINE + 2 * _EDGE
-    rows = [_row(line, _EDGE + (place + 0.75) * _LINE, sheet) for place, line in enumerate(lines)]
+    width = WIDTH * _CELL_WIDTH + 2 * _MARGIN
+    height = len(lines) * _LINE_HEIGHT + 2 * _MARGIN
+    rows = [_row(line, _MARGIN + (place + 0.75) * _LINE_HEIGHT, sheet) for place, line in enumerate(lines)]
     size = f'width="{width:.0f}" height="{height:.0f}" viewBox="0 0 {width:.0f} {height:.0f}"'
     return "\n".join(
         (
             f'<svg xmlns="http://www.w3.org/2000/svg" {size} font-family="monospace" font-size="14">',
-            f'<rect width="100%" height="100%" fill="{_hex(sheet.base, ground=True)}"/>',
+            f'<rect width="100%" height="100%" fill="{_hex(sheet.base, background=True)}"/>',
             *rows,
             "</svg>\n",
         )
@@ -53,11 +56,11 @@ def _document(lines: list[Row], sheet: ThemeStyles) -> str:
 
 
 def _row(line: Row, y: float, sheet: ThemeStyles) -> str:
-    """One group, also when it is blank."""
+    """Render a line as one SVG group, even if it is blank."""
     texts = []
-    x = _EDGE
+    x = _MARGIN
     for text, name in line:
-        length = cell_len(text) * _CELL
+        length = cell_len(text) * _CELL_WIDTH
         if text.strip():
             colour = _hex(sheet.style(name))
             place = f'x="{x:.1f}" y="{y:.1f}" textLength="{length:.1f}"'
@@ -66,7 +69,7 @@ def _row(line: Row, y: float, sheet: ThemeStyles) -> str:
     return f"<g>{''.join(texts)}</g>"
 
 
-def _hex(style: Style, *, ground: bool = False) -> str:
-    colour = style.bgcolor if ground else style.color
-    assert colour is not None, "every style of a sheet has both"
+def _hex(style: Style, *, background: bool = False) -> str:
+    colour = style.bgcolor if background else style.color
+    assert colour is not None, "every theme style has a foreground and a background"
     return colour.get_truecolor().hex

@@ -1,6 +1,7 @@
-"""Key 4: open the message timeline of the running lab or of a replay, or say in one line why there is none.
+"""The timeline tab (key 4), which shows the messages of the running lab or of a replay.
 
-Message tracing starts with the first use and stays on while other tabs are shown, so that faults injected there appear in the timeline.
+Message tracing starts with the first use and stays on while other tabs are shown, so that faults injected there
+appear in the timeline.
 """
 
 from __future__ import annotations
@@ -154,7 +155,7 @@ class TimelineTab:
         return trace
 
     def _moment_after(self, new: DebugView) -> DebuggerState:
-        """Return the selection for a redrawn timeline: the newest row if that was selected, else the same step as before."""
+        """Return the selection after a redraw: the newest row if that was selected, else the same step as before."""
         old = self._store.get(DebugView)
         ui = self._store.ui
         moment = selection.moment(ui)

@@ -1,6 +1,6 @@
-"""What the screen of the debugger knows: the futures of one run, as diagrams, and the answer to the last line.
+"""The data that the debugger screen renders: the branches of a run and the output of the last command.
 
-Law 1: a value is replaced when more is known, never changed, but for the stories: they only grow.
+Views are immutable, except for the traces that they refer to, which are append-only.
 """
 
 from __future__ import annotations
@@ -17,17 +17,23 @@ from tui.state import ModeView
 
 
 class Future(msgspec.Struct, frozen=True, eq=False, kw_only=True):
-    """`name`: "a" is the run as it came; the others began behind step `began` of `parent`, with `deed`. `steps`: so many are played.
+    """One branch of a run, as far as it has been simulated or recorded.
 
-    `at_us`: when a step happened. `violation`: the law that is broken at its last step, with what shows it; "": none is, as far as it is
-    played.
+    Attributes:
+        name: "a" for the original run.
+        steps: Number of steps run so far.
+        at_us: Returns the time of a step.
+        over: Whether the branch has run to its end.
+        began: The step of `parent` after which this branch diverges.
+        deed: The command that created this branch.
+        violation: The invariant violation at the last step, with its evidence; "" if there is none so far.
     """
 
     name: str
     story: Story
     nodes: tuple[NodeId, ...] = ()
     rows: tuple[DiagramRow, ...] = ()
-    messages: int = 0  # in all of them
+    messages: int = 0  # total over all rows
     steps: int = 0
     length_us: Micros = 0
     at_us: Callable[[int], Micros] = lambda step: 0
@@ -39,9 +45,15 @@ class Future(msgspec.Struct, frozen=True, eq=False, kw_only=True):
 
 
 class DebugView(ModeView, frozen=True, eq=False, kw_only=True):
-    """`now`: the future that is looked at. `source`: what was opened. `asked`, `answer`: the last line of words, and what it came to.
+    """The branches of a run and the state of the command line.
 
-    `reasons`: the answer, where it names steps that one can go to. `busy`: the line that is being answered.
+    Attributes:
+        source: Description of the run, for the title bar.
+        now: Name of the current branch.
+        asked: The last command.
+        answer: Its output.
+        reasons: The same output as steps to jump to, if it lists any.
+        busy: The command that is running.
     """
 
     source: str = ""
@@ -51,8 +63,8 @@ class DebugView(ModeView, frozen=True, eq=False, kw_only=True):
     answer: tuple[str, ...] = ()
     reasons: tuple[Reason, ...] = ()
     busy: str = ""
-    ends: bool = False  # esc ends what is being answered
-    living: bool = False  # a cluster that is there: it has one future
+    ends: bool = False  # whether esc cancels the running command
+    living: bool = False  # a live cluster, which has only one branch
 
     @property
     def future(self) -> Future:
@@ -63,7 +75,7 @@ class DebugView(ModeView, frozen=True, eq=False, kw_only=True):
 
     @property
     def other(self) -> Future | None:
-        """With which the present one can be compared: the one that it came from, else the newest."""
+        """The branch to compare with: the parent, else the newest other branch."""
         now = self.future
         return self.named(now.parent) or next((future for future in reversed(self.futures) if future is not now), None)
 

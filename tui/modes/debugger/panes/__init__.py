@@ -1,1 +1,1 @@
-"""The panes of the screen of the debugger: a run as a diagram in which time runs down, one message of it, and why."""
+"""The panes of the debugger screen, and the layout and selection logic that they share."""

@@ -1,4 +1,4 @@
-"""Two futures beside each other: rows that tell of the same stand at the same height, and nothing is left out."""
+"""Aligns the rows of two branches for a side-by-side comparison."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ Line = tuple[DiagramRow | None, DiagramRow | None]
 
 
 def sides(view: DebugView, ui: UiState) -> tuple[Future, Future] | None:
-    """The older future is on the left. None: only one is looked at."""
+    """Return the compared branches, older first, or None if no comparison is shown."""
     other = view.other if selection.moment(ui).compares else None
     if other is None:
         return None
@@ -23,7 +23,7 @@ def sides(view: DebugView, ui: UiState) -> tuple[Future, Future] | None:
 
 @lru_cache(maxsize=4)
 def lines(left: Future, right: Future, opened: selection.Opened) -> tuple[Line, ...]:
-    """Both from top to bottom, by time."""
+    """Merge the rows of both branches by time, pairing those that show the same event. No row is omitted."""
     ours = list(selection.shown(left, opened))
     theirs = list(selection.shown(right, opened))
     found: list[Line] = []
@@ -33,8 +33,8 @@ def lines(left: Future, right: Future, opened: selection.Opened) -> tuple[Line, 
         other = theirs[j] if j < len(theirs) else None
         if one is not None and other is not None and _is_same_event(one, other):
             found.append((one, other))
-            i = i + 1
-            j = j + 1
+            i += 1
+            j += 1
         elif other is None or (one is not None and one.at_us <= other.at_us):
             found.append((one, None))
             i += 1
@@ -45,7 +45,7 @@ def lines(left: Future, right: Future, opened: selection.Opened) -> tuple[Line, 
 
 
 def _is_same_event(one: DiagramRow, other: DiagramRow) -> bool:
-    """Whether both tell of the same, a little sooner or later: the same question, answers to the same node."""
+    """Return whether two rows show the same request, or responses to the same node, at about the same time."""
     return abs(one.at_us - other.at_us) <= TOGETHER_US and _identity_of_row(one) == _identity_of_row(other)
 
 

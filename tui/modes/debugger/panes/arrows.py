@@ -1,7 +1,4 @@
-"""One line of the diagram as cells: lifelines, and arrows between them.
-
-Law 1: the last to write wins, and a lifeline that an arrow only passes is crossed by it.
-"""
+"""A cell buffer for drawing the lifelines and arrows of one diagram line."""
 
 from __future__ import annotations
 
@@ -13,7 +10,7 @@ from tui.state import Row
 
 
 class Line:
-    """`put` text at a cell; `row()` when it is whole."""
+    """A line of styled cells. Later writes overwrite earlier ones."""
 
     def __init__(self, width: int) -> None:
         self._width = width
@@ -37,8 +34,11 @@ class Line:
         crossed: Sequence[int],
         stroke: str,
     ) -> None:
-        """From lifeline to lifeline. The name stands beside the sender, in the first gap. `passed`: lifelines in between; those of them
-        that have no part in the row are `crossed`."""
+        """Draw an arrow between two lifelines, with the longest of `names` that fits next to the sender.
+
+        `passed` holds the x positions of the lifelines in between. `crossed` holds those that are not involved in the
+        row, which are drawn as crossings.
+        """
         step = 1 if end > start else -1
         for left, right in pairwise(sorted((start, end, *passed))):
             self.put(left + 1, stroke * (right - left - 1), style)
@@ -46,7 +46,7 @@ class Line:
             self.put(x, "┼", "line")
         self.put(end - step, "▶" if step > 0 else "◀", style)
         gap = min([abs(x - start) for x in (*passed, end)]) - 1
-        room = gap - (not passed)  # the head is in this gap
+        room = gap - (not passed)  # leave room for the arrowhead
         *long, short = names
         name = (
             fitting((f" {one} " for one in long), room - 1)
@@ -58,7 +58,7 @@ class Line:
             self.put(first if step > 0 else first - len(name) + 1, name, style)
 
     def row(self, first: int = 0) -> Row:
-        """From cell `first` on."""
+        """Return the cells from `first` on as spans."""
         styles = self._styles
         starts = [first, *[x for x in range(first + 1, self._width) if styles[x] != styles[x - 1]], self._width]
         return tuple([("".join(self._text[x:end]), styles[x]) for x, end in pairwise(starts) if x < end])

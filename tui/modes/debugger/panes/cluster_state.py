@@ -1,6 +1,6 @@
-"""Row 2: who leads at the chosen row, how much is committed, and whether every law holds.
+"""The summary line: the leader, the commit index and the invariant status at the selected step.
 
-Law 1: an entry is an index and a term: one log may hold entry 21 of term 1 while that of term 2 is committed.
+The commit index is shown with its term, because logs can hold entries of different terms at the same index.
 """
 
 from __future__ import annotations
@@ -17,13 +17,12 @@ from tui.widgets.drawing.spans import fit, width_of
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
-    """One row."""
     future = view.future
     step = selection.step(view, ui)
     traced = [node for node in future.nodes if future.story.gap_at(node, step) is None]
     now = {node: lifelines.node_at_step(future.story, node, step) for node in future.nodes}
     leads = sorted(
-        (one.term, node, _leads_nobody(one, now))
+        (one.term, node, _is_stale_leader(one, now))
         for node, one in now.items()
         if node in traced and one.state in ("leader", "stale")
     )[::-1]
@@ -37,7 +36,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
         parts = parts or [
             ("no leader" if len(traced) == len(now) else "leader unknown: the trace has a gap here", "warn")
         ]
-        parts += _broken_law(future, step)
+        parts += _violation_spans(future, step)
         if traced:
             parts.append((committed, "text"))
         if _fits(parts, width):
@@ -49,16 +48,16 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     return fit([[(" ", ""), *spans[1:]]], width, height, ascii=ui.ascii)
 
 
-def _broken_law(future: Future, step: int) -> list[Span]:
-    """The newest up to here, else where the first will be."""
-    judged = laws_judged(future.story)
-    if known := [law for at, law in judged if at <= step]:
+def _violation_spans(future: Future, step: int) -> list[Span]:
+    """Describe the latest violation up to `step`, else the step of the first one."""
+    violations = laws_judged(future.story)
+    if known := [check for at, check in violations if at <= step]:
         return [(f"✖ {violation_text(known[-1].light, known[-1].evidence)}", "bad")]
-    return [(f"invariant violated at step {judged[0][0]:,}", "warn")] if judged else []
+    return [(f"invariant violated at step {violations[0][0]:,}", "warn")] if violations else []
 
 
-def _leads_nobody(leader: lifelines.NodeAtStep, now: Mapping[NodeId, lifelines.NodeAtStep]) -> bool:
-    """Another one leads a later term, or a majority has gone on to one: nothing that it proposes can be committed any more."""
+def _is_stale_leader(leader: lifelines.NodeAtStep, now: Mapping[NodeId, lifelines.NodeAtStep]) -> bool:
+    """Return whether a leader can no longer commit, because another leader or a majority has a later term."""
     return leader.state == "stale" or 2 * sum(node.term > leader.term for node in now.values()) > len(now)
 
 

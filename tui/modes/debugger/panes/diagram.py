@@ -1,6 +1,7 @@
-"""TIME: who said what to whom. Time runs down, a node is a column; an arrow ends at the row in which its message was taken.
+"""The TIMELINE pane: a sequence diagram with one column per node, in which time runs downward.
 
-Law 1: the chosen row is marked `▸`, what led to it `↑` and what came of it `↓`: signs, so that nothing is lost without colour.
+A message is drawn in the row of its delivery. The selected row (`▸`), its causes (`↑`) and its effects (`↓`) are
+marked with glyphs, so that the diagram is readable without colour.
 """
 
 from __future__ import annotations
@@ -23,14 +24,14 @@ from tui.widgets.drawing.spans import fit, window_around
 _TIME_CELLS = 7
 _MARK_CELL = 8
 _GUTTER = 10
-NAMED_EVERY = 40  # rows
-_ROWS_BEFORE = 3  # the chosen one, where two futures are compared: what matters there comes behind it
+NAMED_EVERY = 40  # rows between repeated headings in an export
+_ROWS_BEFORE = 3  # rows above the selection in a comparison, where the differences follow it
 _MARKS = {"here": ("▸", "marked"), "cause": ("↑", "accent"), "effect": ("↓", "good")}
-_PRE_VOTE = "starts a pre-vote"  # where there is no room for the term
+_PRE_VOTE = "starts a pre-vote"  # short label, without the term
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Names above, then the chosen row among its neighbours. Where two futures are compared, the older one."""
+    """Render the heading and the rows around the selection. In a comparison, render the older branch."""
     both = aligned.sides(view, ui)
     if both is not None:
         return side(view, ui, both, 0, width, height)
@@ -57,7 +58,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def whole(future: Future, width: int) -> list[Row]:
-    """All rows of a run with nothing chosen, and the names of the nodes again and again: to be read on paper."""
+    """Render all rows for export, without a selection and with the heading repeated at intervals."""
     shown = shown_nodes.shown_at_first(future)
     placed = lifelines.columns(shown, _GUTTER, width, frozenset(), len(future.nodes) - len(shown))
     lines: list[Row] = []
@@ -69,13 +70,13 @@ def whole(future: Future, width: int) -> list[Row]:
 
 
 def row_at(view: DebugView, ui: UiState, height: int, line: int) -> int | None:
-    """Which row stands in a line of the pane, below the names. None: none does, or two futures are compared."""
+    """Return the index of the row at a line of the pane. Return None if there is none, or in a comparison."""
     shown = window_around(len(selection.rows_of(view, ui)), selection.place(view, ui), height - 1)
     return shown[line - 1] if 0 < line <= len(shown) and aligned.sides(view, ui) is None else None
 
 
 def side(view: DebugView, ui: UiState, both: tuple[Future, Future], which: int, width: int, height: int) -> list[Row]:
-    """One of two futures, as high as the other."""
+    """Render branch `which` of a comparison, aligned with the other branch."""
     future = both[which]
     row = selection.row(view, ui)
     if row is None:
@@ -85,7 +86,7 @@ def side(view: DebugView, ui: UiState, both: tuple[Future, Future], which: int, 
     at = next((place for place, pair in enumerate(pairs) if pair[own] is row), 0)
     placed = shown_nodes.columns(view, ui, future, _GUTTER, width, _nodes_involved(view.future, row))
     lines = [_heading(future, placed, selection.step(view, ui), width, ascii=ui.ascii)]
-    lines_of_both = height // 2 * 2 - 1  # the other side may be a line higher: both begin with the same row
+    lines_of_both = height // 2 * 2 - 1  # the panes may differ by one line, but must start at the same row
     first = max(0, min(at - min(_ROWS_BEFORE, lines_of_both // 2), len(pairs) - lines_of_both))
     shown = range(first, min(first + height - 1, len(pairs)))
     step = next((row.last for pair in reversed(pairs[: shown.start]) if (row := pair[which]) is not None), 0)
@@ -101,7 +102,7 @@ def side(view: DebugView, ui: UiState, both: tuple[Future, Future], which: int, 
 
 
 def _row_without_event(future: Future, placed: Columns, step: int, width: int) -> Row:
-    """Something happened in the other future, and nothing in this one."""
+    """Draw only the lifelines, opposite an event that occurs only in the other branch."""
     line = Line(width)
     for node, x in placed.at.items():
         line.put(x, *lifelines.node_at_step(future.story, node, step).line)
@@ -125,15 +126,15 @@ def _nodes_involved(future: Future, row: DiagramRow) -> frozenset[NodeId]:
 
 
 def _draw_row(future: Future, row: DiagramRow, placed: Columns, width: int, mark: str, message: int) -> Row:
-    """`mark`: of _MARKS, or "". `message`: the chosen one."""
+    """Draw a row. `mark` is a key of `_MARKS` or "", and `message` is the number of the selected message."""
     time = (f"{row.at_us / SECOND:.4f}"[:_TIME_CELLS].ljust(_MARK_CELL), "dim")
     whole = (time, _MARKS.get(mark, (" ", "")), *_draw_events(future.story, row, placed, width, message))
     return tuple([(text, f"{style or 'text'}+cursor") for text, style in whole]) if mark == "here" else whole
 
 
-@lru_cache(maxsize=512)  # a key moves a mark or two, and what happened stays as it is, also while the cluster goes on
+@lru_cache(maxsize=512)  # a key changes only the marks; past events never change, even in a live cluster
 def _draw_events(story: Story, row: DiagramRow, placed: Columns, width: int, message: int) -> Row:
-    """A row without its time and its mark."""
+    """Draw a row without its timestamp and mark."""
     line = Line(width)
     for x in placed.seams(row.step):
         line.put(x, "╎", "cut")
@@ -186,7 +187,7 @@ def _draw_note(line: Line, turn: Turn, placed: Columns, width: int) -> None:
 
 
 def sign_of(turn: Turn) -> tuple[str, str]:
-    """What a turn made of its node, as a sign; ("", ""): nothing that others would notice."""
+    """Return the glyph and style for a step's role, leader or log change, or ("", "") if there is none."""
     role = turn.change("role")
     leader = turn.change("leader")
     if role is not None and role.after == "leader":
@@ -203,7 +204,7 @@ def sign_of(turn: Turn) -> tuple[str, str]:
 
 
 def _draw_messages(line: Line, story: Story, row: DiagramRow, placed: Columns, message: int, width: int) -> None:
-    """The farthest first, so that the nearer ones are written over it."""
+    """Draw a row's arrows, longest first, so that shorter ones stay visible on top."""
     sent_messages = [
         message_record.sent for number in row.messages if (message_record := story.message(number)) is not None
     ]
@@ -212,15 +213,12 @@ def _draw_messages(line: Line, story: Story, row: DiagramRow, placed: Columns, m
     late = late_votes(row)
     ends = {sent.sender if row.kind == GATHER else sent.receiver for sent in there}
     for sent in there:
-        style = (
-            "marked"
-            if sent.number == message
-            else "faint"
-            if sent.number in late
-            else "bad"
-            if row.kind == LOSS
-            else "text"
-        )
+        if sent.number == message:
+            style = "marked"
+        elif sent.number in late:
+            style = "faint"
+        else:
+            style = "bad" if row.kind == LOSS else "text"
         names = labels.names(sent, late=sent.number in late)
         _draw_message(
             line, sent, names, placed, style, end={LOSS: ("✗", "bad"), HELD: ("‖", "warn")}.get(row.kind), ends=ends
@@ -245,7 +243,7 @@ def _draw_message(
     end: Span | None,
     ends: set[NodeId],
 ) -> None:
-    """`end`: the sign where it got to, when nobody took it."""
+    """Draw one arrow. `end` replaces the arrowhead of a lost or held message."""
     start = placed.at[sent.sender]
     stop = placed.at[sent.receiver]
     low, high = sorted((start, stop))
@@ -259,13 +257,13 @@ def _draw_message(
 
 
 def late_votes(row: DiagramRow) -> frozenset[int]:
-    """Votes that came when the election was decided already."""
+    """Return the numbers of the votes that arrived after the election was decided."""
     decided = next((at for at, turn in enumerate(row.turns) if turn.change("role") is not None), len(row.turns))
     return frozenset(row.messages[decided + 1 :]) if row.kind == GATHER else frozenset()
 
 
 def _draw_outcomes(line: Line, row: DiagramRow, placed: Columns, there: Sequence[SentMessage], width: int) -> None:
-    """What became of the outermost nodes, where nothing is drawn beyond them."""
+    """Label the state changes of the leftmost and rightmost nodes, where no arrow is in the way."""
     at = [placed.at[node] for sent in there for node in (sent.sender, sent.receiver)]
     last = max(placed.at.values())
     for turn in row.turns:

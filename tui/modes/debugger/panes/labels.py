@@ -1,6 +1,6 @@
-"""What stands on arrows, folds and faults of the diagram: the names of the Raft paper, shorter where there is little room.
+"""Labels for the arrows, folds and faults in the diagram, using the terms of the Raft paper.
 
-Law 1: of several texts the longest that fits stands there; the message's own pane has all of it.
+Most functions return alternatives, longest first, and the diagram shows the first one that fits.
 """
 
 from __future__ import annotations
@@ -53,12 +53,12 @@ _PROCESSES = {
 
 
 def fitting(texts: Iterable[str], room: int) -> str:
-    """The first that fits; "" when none does."""
+    """Return the first text that fits in `room` cells, or ""."""
     return next((text for text in texts if len(text) <= room), "")
 
 
 def names(sent: SentMessage, *, late: bool = False) -> tuple[str, ...]:
-    """What a message is called on its arrow, the longest first. `late`: a vote that decides nothing any more."""
+    """Return labels for a message's arrow, longest first. `late` marks a vote that arrived after the decision."""
     kind = sent.kind
     short = _SHORT.get(sent.kind, sent.kind)
     match sent.message:
@@ -83,7 +83,7 @@ def names(sent: SentMessage, *, late: bool = False) -> tuple[str, ...]:
 
 @lru_cache(maxsize=256)
 def folded(row: DiagramRow) -> tuple[str, ...]:
-    """What a fold hides: `68 heartbeats, 76 AppendEntries, 144 responses, 45 gossip in 840 ms`."""
+    """Return summaries of a fold, longest first: `68 heartbeats, 76 AppendEntries, 144 responses in 840 ms`."""
     kinds, lost = counted(row)
     whole = _amounts(kinds)
     span_us = row.inside[-1].at_us - (row.inside[0].at_us if kinds.keys() == {GOSSIP} else row.at_us)
@@ -97,18 +97,20 @@ def folded(row: DiagramRow) -> tuple[str, ...]:
 
 
 def _amounts(kinds: Counter[str]) -> list[str]:
-    told = ((HEARTBEAT, "heartbeat"), (APPEND, APPEND), (GOSSIP, GOSSIP.lower()))
+    named_kinds = ((HEARTBEAT, "heartbeat"), (APPEND, APPEND), (GOSSIP, GOSSIP.lower()))
     found = [
-        f"{kinds[kind]:,} {name}{'s' * (name == 'heartbeat' and kinds[kind] > 1)}" for kind, name in told if kinds[kind]
+        f"{kinds[kind]:,} {name}{'s' * (name == 'heartbeat' and kinds[kind] > 1)}"
+        for kind, name in named_kinds
+        if kinds[kind]
     ]
-    others = kinds.total() - sum(kinds[kind] for kind, _ in told)
+    others = kinds.total() - sum(kinds[kind] for kind, _ in named_kinds)
     answers = sum(number for kind, number in kinds.items() if kind.endswith("Response"))
     found += [f"{answers:,} response{'s' * (answers > 1)}"] if answers else []
     return found + ([f"{others - answers} others"] if others > answers else [])
 
 
 def faults_and_changes(happenings: Sequence[Happening]) -> str:
-    """What was done to the cluster in one step: `#1 crash n3 for 1s: n3 is down`."""
+    """Describe the faults, violations and process changes of one step: `#1 crash n3 for 1s: n3 is down`."""
     faults = []
     processes: dict[str, list[NodeId]] = {}
     for happening in happenings:
@@ -139,7 +141,7 @@ def outcome(turn: Turn) -> tuple[str, ...]:
 
 
 def own_change(turn: Turn) -> tuple[str, ...]:
-    """What a node does by itself, with its own reason where there is room."""
+    """Return labels for a state change that no message triggered, with and without its reason."""
     change = changes_in_words(turn) or "resumes"
     role = turn.change("role")
     steps_down = role is not None and role.before == "leader"  # that text already has the reason

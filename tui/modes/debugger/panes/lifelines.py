@@ -1,6 +1,6 @@
-"""The columns of the diagram: which nodes stand where, and what each is at a step.
+"""Column positions and lifelines for the nodes in the sequence diagram.
 
-Law 1: state is shape and never colour alone: a lifeline is thick where its node leads, and broken where it stands for election.
+State is never shown by colour alone: a leader's lifeline is thick and a candidate's is dashed.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from tui.widgets.drawing.node_glyphs import shape
 from tui.widgets.log_cells import term_style
 
 LINES = {"leader": "┃", "stale": "┃", "candidate": "╎", "paused": "‖", "dead": " ", "starting": " "}
-GAP_LEAST = 7  # between two nodes
+GAP_LEAST = 7  # cells between two lifelines
 _LEFT = 2
 _RIGHT = 15
 _RIGHT_NARROW = 5
@@ -26,7 +26,7 @@ _NARROW = 90
 
 
 class NodeAtStep(msgspec.Struct, frozen=True):
-    """`state`: of SHAPES."""
+    """A node's display state (a key of `SHAPES`) and term at one step."""
 
     state: str
     term: int
@@ -37,19 +37,25 @@ class NodeAtStep(msgspec.Struct, frozen=True):
 
 
 class Sides(msgspec.Struct, frozen=True):
-    """Of one cut, which is in force from step `began` and before step `ended`."""
+    """The sides of a partition that is active from step `began` up to, but not including, step `ended`."""
 
     began: int
     ended: int
     sides: tuple[tuple[NodeId, ...], ...]
 
     def of(self, node: NodeId) -> int:
-        """Which side; behind all of them for a node that is on none."""
+        """Return the index of the node's side. A node on no side sorts last."""
         return next((place for place, side in enumerate(self.sides) if node in side), len(self.sides))
 
 
 class Columns(msgspec.Struct, frozen=True, eq=False):
-    """Where nodes stand, from left to right. `hidden`: so many are not shown. `cut`: by whose sides they stand."""
+    """The column layout of the diagram.
+
+    Attributes:
+        at: The x position of each node, from left to right.
+        hidden: Number of nodes without a column.
+        cut: The partition by whose sides the columns are sorted.
+    """
 
     at: dict[NodeId, int]
     gap: int
@@ -57,7 +63,7 @@ class Columns(msgspec.Struct, frozen=True, eq=False):
     cut: Sides | None = None
 
     def seams(self, step: int) -> list[int]:
-        """Where the sides meet, while nothing gets from one to another."""
+        """Return the x positions of the boundaries between sides, if the partition is active at `step`."""
         cut = self.cut
         if cut is None or not cut.began <= step < cut.ended:
             return []
@@ -72,9 +78,9 @@ def columns(
     left_out: int = 0,
     cut: Sides | None = None,
 ) -> Columns:
-    """Between cell `first` and `width`. Who has a part in the chosen row (`wanted`) comes first where there is no room for all.
+    """Lay out the columns between cell `first` and `width`.
 
-    `left_out`: so many more there are.
+    If not all nodes fit, those in `wanted` have priority. `left_out` counts nodes that the caller has already hidden.
     """
     left = first + _LEFT
     right = _RIGHT if width >= _NARROW else _RIGHT_NARROW
@@ -102,7 +108,7 @@ def _columns(
 
 
 def node_at_step(story: Story, node: NodeId, step: int) -> NodeAtStep:
-    """What a node is behind a step."""
+    """Return a node's state and term after `step`."""
     term = int(story.value(node, "term", step) or 0)
     process = story.process(node, step)
     if process != "up":
@@ -114,12 +120,12 @@ def node_at_step(story: Story, node: NodeId, step: int) -> NodeAtStep:
 
 
 def _term_led(story: Story, node: NodeId, step: int) -> int:
-    """The term that a node leads; 0: none."""
+    """Return the term in which a node is leader, or 0."""
     return int(story.value(node, "term", step) or 0) if story.value(node, "role", step) == "leader" else 0
 
 
 def heading(story: Story, placed: Columns, step: int, width: int, *, ascii: bool) -> list[tuple[int, Span]]:
-    """Return the name, role glyph and term of each node, centered on its lifeline. In a gap of the trace, role and term are `?`."""
+    """Return each node's name, role glyph and term, centered on its lifeline. A gap in the trace shows as `?`."""
     found = []
     in_full = placed.gap >= 16 and width - max(placed.at.values(), default=0) > _RIGHT_NARROW * 2
     longest = max(map(len, placed.at), default=0)
@@ -130,12 +136,11 @@ def heading(story: Story, placed: Columns, step: int, width: int, *, ascii: bool
             (shape(now.state, ascii), now.state) if traced or now.state in ("dead", "paused") else ("?", "dim")
         )
         term = now.term if traced else "?"
-        text = (
-            f"{node} {sign} term {term}"
-            if in_full
-            else f"{node}{sign}{term}"
-            if placed.gap < longest + 6
-            else f"{node} {sign} t{term}"
-        )
+        if in_full:
+            text = f"{node} {sign} term {term}"
+        elif placed.gap < longest + 6:
+            text = f"{node}{sign}{term}"
+        else:
+            text = f"{node} {sign} t{term}"
         found.append((max(0, x - len(node) - 1), (text, style)))
     return found

@@ -1,4 +1,4 @@
-"""What a search finds in a run, as far as it is played: the patterns are those of `find`."""
+"""Search results for a branch. Patterns have the syntax of the `find` command."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from tui.modes.debugger.view import Future
 
 @lru_cache(maxsize=8)
 def found(future: Future, text: str) -> tuple[Hit, ...]:
-    """The first one first. Raises `UsageError` for what cannot be searched for."""
+    """Return the matches so far, oldest first. Raise `UsageError` for an invalid pattern."""
     return tuple(hits(future.story, lines.pattern(text), 0))
 
 
 def times(future: Future, text: str) -> frozenset[Micros]:
-    """When; nothing for what cannot be searched for."""
+    """Return the times of the matches, or an empty set for an invalid pattern."""
     try:
         return frozenset([_time_of_hit(future, hit) for hit in found(future, text)])
     except UsageError:

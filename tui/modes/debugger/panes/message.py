@@ -1,4 +1,7 @@
-"""MESSAGE: the chosen one with its way, and what it made of its receiver; of a node's own deed, that; of a fold, how many of each kind."""
+"""The MESSAGE pane: the selected message, its delivery, and the state changes at its receiver.
+
+For a node's own event, it shows the state changes. For a fold, it shows message counts by kind.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +38,7 @@ _FIELDS = {
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
-    """What matters most first: the pane may be low."""
+    """Render the pane, with the most important lines first because the rest may not fit."""
     return fit([*_message_rows(view, ui, width)], width, height, ascii=ui.ascii)
 
 
@@ -58,7 +61,7 @@ def _message_rows(view: DebugView, ui: UiState, width: int) -> Iterator[Row]:
     message_record = story.message(number)
     turn = selection.turn(row, number)
     if message_record is not None:
-        yield from _sent_and_taken(story, message_record, width)
+        yield from _delivery_rows(story, message_record, width)
     elif turn is not None:
         yield ((taken(turn, None), "title"),)
     if turn is not None:
@@ -66,7 +69,7 @@ def _message_rows(view: DebugView, ui: UiState, width: int) -> Iterator[Row]:
         yield from _unchanged_fields(story, turn)
 
 
-def _sent_and_taken(story: Story, message_record: Message, width: int) -> Iterator[Row]:
+def _delivery_rows(story: Story, message_record: Message, width: int) -> Iterator[Row]:
     sent = message_record.sent
     maker = story.sender_of(sent.number)
     yield ((f"{sent.kind} ", "title"), (f"m{sent.number}  ", "dim"), (f"{sent.sender} → {sent.receiver}", "accent"))
@@ -76,8 +79,8 @@ def _sent_and_taken(story: Story, message_record: Message, width: int) -> Iterat
     yield from wrapped(f"{seconds(sent.at_us)}  step {sent.step}{promised}", width, "text", "sent".ljust(_LEAD))
     if message_record.taken is not None:
         after = (message_record.taken.at_us - sent.at_us) / MS
-        said = f"{seconds(message_record.taken.at_us)}  step {message_record.taken.step}  {after:.2f} ms later"
-        yield from wrapped(said, width, "text", "received".ljust(_LEAD))
+        text = f"{seconds(message_record.taken.at_us)}  step {message_record.taken.step}  {after:.2f} ms later"
+        yield from wrapped(text, width, "text", "received".ljust(_LEAD))
     elif message_record.lost is not None:
         yield from wrapped(
             f"{seconds(message_record.lost.at_us)}  {reason_of_loss(message_record.lost)}",
@@ -90,18 +93,18 @@ def _sent_and_taken(story: Story, message_record: Message, width: int) -> Iterat
 
 
 def _changes_of_receiver(turn: Turn, width: int) -> Iterator[Row]:
-    """The receiver before and after."""
+    """Yield the receiver's state changes and the messages that it sent in response."""
     changes = [changed for changed in turn.changed if not changed.field.endswith("_us")]
     if not changes:
         yield (("", ""), (f"{turn.node}: no state change", "dim"))
     for changed in changes:
         yield _change(turn, changed)
-    for said in sentences_of_sent(turn):
-        yield from wrapped(said, width, "text", lines_max=2)
+    for text in sentences_of_sent(turn):
+        yield from wrapped(text, width, "text", lines_max=2)
 
 
 def _unchanged_fields(story: Story, turn: Turn) -> Iterator[Row]:
-    """What the turn left as it was, for whoever has opened the message in full."""
+    """Yield the fields that the step did not change. They usually fit only in the zoomed pane."""
     yield ()
     for field in FIELDS:
         if turn.change(field) is None and not field.endswith("_us"):

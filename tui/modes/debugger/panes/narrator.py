@@ -1,6 +1,6 @@
-"""What happens in the chosen row, in words for somebody who is still learning the protocol.
+"""Explains the selected row in plain sentences, for users who are learning Raft.
 
-Law 1: what is said of this run was recorded; what is said of the protocol is always so.
+Statements about the run come from its trace. Statements about the protocol must hold for every run.
 """
 
 from __future__ import annotations
@@ -39,16 +39,15 @@ _FOR_NEWCOMERS: Final = " Each row is one event; press ↓ for the next. Symbols
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Folded to the width; what has no room ends in an ellipsis."""
+    """Render the notice, the running command or the explanation, wrapped and truncated to fit."""
     row = selection.row(view, ui)
     notice = selection.moment(ui).notice
-    text = (
-        f"{view.busy} …{'  esc to cancel' * view.ends}"
-        if view.busy
-        else told(view.future.story, row)
-        if row is not None
-        else "Starting the run."
-    )
+    if view.busy:
+        text = f"{view.busy} …{'  esc to cancel' * view.ends}"
+    elif row is not None:
+        text = told(view.future.story, row)
+    else:
+        text = "Starting the run."
     return fit(
         wrapped(notice or text, width - 2, "warn" if notice else "text", lead=" ", lines_max=max(1, height)),
         width,
@@ -58,7 +57,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def told(story: Story, row: DiagramRow) -> str:
-    """One or two sentences."""
+    """Explain a row in one or two sentences."""
     if row.kind == FAULT:
         return f"{labels.faults_and_changes(row.happenings)}.{'' if row.step else _FOR_NEWCOMERS}"
     if row.kind == FOLD:
@@ -74,9 +73,10 @@ def told(story: Story, row: DiagramRow) -> str:
         lost = next(one for one in story.losses if one.number == first.number)
         receivers = {one.receiver for one in sent}
         to = _joined_names(receivers)
+        summary = f"{first.kind} from {first.sender} to {to} is lost"
         if lost.why == "down":
-            return f"{first.kind} from {first.sender} to {to} is lost: {to} {'were' if len(receivers) > 1 else 'was'} down."
-        return f"{first.kind} from {first.sender} to {to} is lost: {reason_of_loss(lost)}.{_votes_still_needed(story, row, first)}"
+            return f"{summary}: {to} {'were' if len(receivers) > 1 else 'was'} down."
+        return f"{summary}: {reason_of_loss(lost)}.{_votes_still_needed(story, row, first)}"
     if first.kind in (PRE_VOTE_RESPONSE, VOTE_RESPONSE):
         return _explain_vote_answers(story, row, sent)
     return _EXPLANATIONS.get(first.kind, _explain_other_message)(row, sent)
@@ -84,13 +84,13 @@ def told(story: Story, row: DiagramRow) -> str:
 
 @lru_cache(maxsize=64)
 def _votes_still_needed(story: Story, row: DiagramRow, sent: SentMessage) -> str:
-    """What a lost vote leaves its candidate with."""
+    """Describe the candidate's vote count without a lost vote. Return "" for any other message."""
     if not isinstance(sent.message, Vote) or not sent.message.granted:
         return ""
     configuration = current_configuration(story, sent.receiver, row.last)
     if configuration is not None and configuration.membership.joint:  # a joint configuration needs two majorities
         return ""
-    votes = _votes_taken(story, sent, row.last)
+    votes = _votes_received(story, sent, row.last)
     asked = {
         one.receiver for turn in story.turns_of(sent.receiver, row.last) for one in turn.sent if _asks_for(one, sent)
     }
@@ -102,8 +102,8 @@ def _votes_still_needed(story: Story, row: DiagramRow, sent: SentMessage) -> str
     return f" {sent.receiver} {'would have' if sent.kind == PRE_VOTE_RESPONSE else 'has'} {counted}."
 
 
-def _votes_taken(story: Story, answer: SentMessage, until: int) -> set[NodeId]:
-    """Who has said yes by then, as far as the candidate of this `answer` knows."""
+def _votes_received(story: Story, answer: SentMessage, until: int) -> set[NodeId]:
+    """Return the voters whose granted votes the receiver of `answer` has received up to step `until`."""
     taken = [story.message(turn.trigger) for turn in story.turns_of(answer.receiver, until) if turn.took == answer.kind]
     return {one.sent.sender for one in taken if one is not None and one.sent.term == answer.term and _grants(one.sent)}
 
@@ -125,45 +125,51 @@ def _explain_note(row: DiagramRow) -> str:
     role = turn.change("role")
     if turn.took == WAKE:
         return f"{taken(turn, None)}. The node must account for the pause before trusting its timers."
-    said = f"{turn.node}: {labels.own_change(turn)[0]}."
+    text = f"{turn.node}: {labels.own_change(turn)[0]}."
     if role is not None and role.after == "precandidate":
         began = f"{turn.node}'s election timer expires ({labels.role_change_reason(turn)})."
         return f"{began} A pre-vote comes first, so that a node that cannot win does not disrupt the cluster."
     if role is not None and role.before == "leader":
         return f"{turn.node} {changes_in_words(turn)}. A leader cannot commit without a majority."
-    return said
+    return text
 
 
 def _explain_vote_request(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
-    asker = sent[0].sender
+    candidate = sent[0].sender
     term = sent[0].term
     asked = _joined_names(one.receiver for one in sent)
     if sent[0].kind == PRE_VOTE:
-        return f"{asker} asks {asked} whether it could win term {term}. A pre-vote is not binding and does not start a new term."
+        return (
+            f"{candidate} asks {asked} whether it could win term {term}. "
+            "A pre-vote is not binding and does not start a new term."
+        )
     votes = "their votes" if len(sent) > 1 else "its vote"
-    return f"{asker} asks {asked} for {votes} in term {term}. A node votes once per term, and only if the candidate's log is up to date."
+    return (
+        f"{candidate} asks {asked} for {votes} in term {term}. "
+        "A node votes once per term, and only if the candidate's log is up to date."
+    )
 
 
 @lru_cache(maxsize=64)
 def _voted_before(story: Story, row: DiagramRow, decisive: int, answer: SentMessage) -> str:
-    """Those whose votes for the same candidate stand in other rows, up to the `decisive` step; "": nobody's."""
+    """List the nodes that voted for the same candidate in other rows, up to step `decisive`, or return ""."""
     here = {one.sent.sender for number in row.messages if (one := story.message(number)) is not None}
-    others = _votes_taken(story, answer, decisive) - here
+    others = _votes_received(story, answer, decisive) - here
     return _joined_names(others) if others else ""
 
 
 def _explain_vote_answers(story: Story, row: DiagramRow, sent: Sequence[SentMessage]) -> str:
-    """Who answers what, and what that decides."""
+    """Describe a row of vote responses and whether they decide the election."""
     if not _grants(sent[0]):
-        return _explain_refusals(story, sent)
+        return _explain_rejections(story, sent)
     late = late_votes(row)
     candidate = sent[0].receiver
     term = sent[0].term
     ahead = sent[0].kind == PRE_VOTE_RESPONSE
     in_time = [one for one in sent if one.number not in late]
     voters = _joined_names(one.sender for one in in_time)
-    some = len({one.sender for one in in_time}) > 1
-    verb = f"would vote for {candidate}" if ahead else f"{'vote' if some else 'votes'} for {candidate}"
+    several = len({one.sender for one in in_time}) > 1
+    verb = f"would vote for {candidate}" if ahead else f"{'vote' if several else 'votes'} for {candidate}"
     decisive = next((turn for turn in row.turns if turn.change("role") is not None), None)
     if decisive is None:
         return f"{voters} {verb}."
@@ -180,64 +186,75 @@ def _explain_vote_answers(story: Story, row: DiagramRow, sent: Sequence[SentMess
     return f"{voters} {verb}: {counted}, that is a majority, so {after}.{rest}"
 
 
-def _explain_refusals(story: Story, sent: Sequence[SentMessage]) -> str:
-    """Each voter speaks for itself; whoever was asked twice says it once."""
+def _explain_rejections(story: Story, sent: Sequence[SentMessage]) -> str:
+    """Describe rejected vote requests, grouped by reason. Each voter is listed once, with its first reason."""
     reason_of = {one.sender: labels.vote_reason(story, one) for one in reversed(sent)}
-    who_says: dict[str, list[NodeId]] = {}
+    voters_by_reason: dict[str, list[NodeId]] = {}
     for voter in sorted_by_number({*reason_of}):
-        who_says.setdefault(reason_of[voter], []).append(voter)
+        voters_by_reason.setdefault(reason_of[voter], []).append(voter)
     would = "would" if sent[0].kind == PRE_VOTE_RESPONSE else "do" if len(reason_of) > 1 else "does"
-    said = [f"“{reason}”{f' ({listed(voters)})' * (len(who_says) > 1)}" for reason, voters in who_says.items()]
-    return f"{_joined_names(reason_of)} {would} not vote for {sent[0].receiver}: {', '.join(said)}."
+    text = [
+        f"“{reason}”{f' ({listed(voters)})' * (len(voters_by_reason) > 1)}"
+        for reason, voters in voters_by_reason.items()
+    ]
+    return f"{_joined_names(reason_of)} {would} not vote for {sent[0].receiver}: {', '.join(text)}."
 
 
 def _explain_append(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
     leader = sent[0].sender
-    told = _joined_names(one.receiver for one in sent)
+    receivers = _joined_names(one.receiver for one in sent)
     cut = next((turn for turn in row.turns if turn.cut is not None), None)
     if cut is not None and cut.cut is not None:
         what = f"{cut.node} has {entry_range(*cut.cut)} from another term, in conflict with {leader}'s log"
-        return f"{what}. {cut.node} truncates {'it' if cut.cut[0] == cut.cut[1] else 'them'} and appends {leader}'s entries."
+        pronoun = "it" if cut.cut[0] == cut.cut[1] else "them"
+        return f"{what}. {cut.node} truncates {pronoun} and appends {leader}'s entries."
     follows = [
         turn.node for turn in row.turns if (change := turn.change("leader")) is not None and change.after == leader
     ]
     if follows:
         who = "they" if len(follows) == len(sent) > 1 else _joined_names(follows)
         followers = f"{who} follow{'s' * (len(follows) == 1)} it"
-        return f"{leader} sends {sent[0].kind} to {told} as leader of term {sent[0].term}: {followers}."
+        return f"{leader} sends {sent[0].kind} to {receivers} as leader of term {sent[0].term}: {followers}."
     if sent[0].kind == HEARTBEAT:
-        return f"{leader} sends a heartbeat to {told}. Heartbeats reset election timers."
+        return f"{leader} sends a heartbeat to {receivers}. Heartbeats reset election timers."
     held = entries_carried(sent[0])
     what = entry_range(*held) if held is not None else "no entries"
-    if changes := [f"{turn.node} {said}" for turn in row.turns if (said := group_change_in_words(turn))]:
-        return f"{leader} sends {what} to {told}: {'; '.join(changes)}."
+    if changes := [f"{turn.node} {text}" for turn in row.turns if (text := group_change_in_words(turn))]:
+        return f"{leader} sends {what} to {receivers}: {'; '.join(changes)}."
     return (
-        f"{leader} sends {what} to {told}. An entry from the leader's term is committed once a majority has it on disk."
+        f"{leader} sends {what} to {receivers}. "
+        "An entry from the leader's term is committed once a majority has it on disk."
     )
 
 
 def _explain_other_message(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
     senders = _joined_names(one.sender for one in sent)
     receivers = _joined_names(one.receiver for one in sent)
-    some = len({one.sender for one in sent}) > 1
+    several = len({one.sender for one in sent}) > 1
     match sent[0].message:
         case Appended(accepted=False):
-            lacks = "their logs lack" if some else "its log lacks"
-            said = f"{senders} reject{'s' * (not some)} the append: {lacks} the preceding entry. {receivers} will send earlier entries"
+            lacks = "their logs lack" if several else "its log lacks"
+            text = (
+                f"{senders} reject{'s' * (not several)} the append: {lacks} the preceding entry. "
+                f"{receivers} will send earlier entries"
+            )
         case Appended(match_index=index) if sent[0].kind == APPEND_RESPONSE:
-            said = f"{senders} {'acknowledge' if some else 'acknowledges'} entries up to {index} to {receivers}"
+            text = f"{senders} {'acknowledge' if several else 'acknowledges'} entries up to {index} to {receivers}"
         case Appended():
-            said = f"{senders} respond{'s' * (not some)} to {receivers}'s heartbeat. A leader needs a majority of responses to keep leading"
+            text = (
+                f"{senders} respond{'s' * (not several)} to {receivers}'s heartbeat. "
+                "A leader needs a majority of responses to keep leading"
+            )
         case TimeoutNow():
-            said = f"{senders} transfers leadership to {receivers}, which need not wait for its election timeout"
+            text = f"{senders} transfers leadership to {receivers}, which need not wait for its election timeout"
         case Install():
-            said = f"{senders} sends a snapshot to {receivers}: the missing entries were compacted from {senders}'s log"
+            text = f"{senders} sends a snapshot to {receivers}: the missing entries were compacted from {senders}'s log"
         case _ if sent[0].kind == GOSSIP:
-            said = f"{senders} gossips its view of the nodes to {receivers}. Elections do not depend on gossip"
+            text = f"{senders} gossips its view of the nodes to {receivers}. Elections do not depend on gossip"
         case _:
-            said = f"{senders} to {receivers}: {labels.names(sent[0])[0]}"
+            text = f"{senders} to {receivers}: {labels.names(sent[0])[0]}"
     changes = [f"{turn.node} {change}" for turn in row.turns if (change := changes_in_words(turn))]
-    return ". ".join([said, *(["; ".join(changes)] if changes else [])]) + "."
+    return ". ".join([text, *(["; ".join(changes)] if changes else [])]) + "."
 
 
 _EXPLANATIONS: dict[str, Callable[[DiagramRow, Sequence[SentMessage]], str]] = {

@@ -1,4 +1,4 @@
-"""The newer of two futures that are compared."""
+"""The second diagram pane, which shows the newer of two compared branches."""
 
 from __future__ import annotations
 
@@ -8,6 +8,5 @@ from tui.state import Row, UiState
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Beside the older one (`diagram`)."""
     both = aligned.sides(view, ui)
     return diagram.side(view, ui, both, 1, width, height) if both is not None else []

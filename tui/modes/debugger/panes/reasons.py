@@ -1,7 +1,4 @@
-"""WHY: from the chosen row back to what began it, a cause a line; or the answer to the last line of words.
-
-Law 1: what has no room is counted in the last line, with the key that leads there.
-"""
+"""The WHY pane: the causal chain of the selected row, or the output of the last command."""
 
 from __future__ import annotations
 
@@ -11,33 +8,37 @@ from tui.modes.debugger.view import DebugView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, fit, window_around, wrapped
 
-PANE = 3  # of the screen
+PANE = 3  # pane number
 _STEP = 8
-_LINES_MAX, _ANSWER_LINES_MAX, _CHOSEN_LINES_MAX = 2, 4, 12  # for one cause
-_COUNTED_LEAST = 4  # rows: in fewer, what is chosen could be the last
+# Line limits for one entry.
+_LINES_MAX = 2
+_ANSWER_LINES_MAX = 4
+_CHOSEN_LINES_MAX = 12
+_OVERFLOW_COUNT_HEIGHT_MIN = 4  # in a shorter pane, the overflow count could cover the selected line
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
-    """The newest cause first. The chosen line is told in full."""
-    told = _causes(view, ui) if view.reasons or not view.asked else _answer(view)
-    if not told:
+    """Render the causes, newest first, giving the selected entry the most room."""
+    entries = _causes(view, ui) if view.reasons or not view.asked else _answer(view)
+    if not entries:
         return fit(wrapped(without_causes(view, ui), width, "dim"), width, height, ascii=ui.ascii)
-    at = min(selection.moment(ui).reason, len(told) - 1)
+    at = min(selection.moment(ui).reason, len(entries) - 1)
     lines: list[Row] = [((view.asked, "accent"),)] if view.asked else []
     focus = 0
-    for place, (lead, text) in enumerate(told):
+    for place, (lead, text) in enumerate(entries):
         marked = place == at and ui.pane == PANE
-        most = _CHOSEN_LINES_MAX if marked else _ANSWER_LINES_MAX if view.asked else _LINES_MAX
+        unmarked_max = _ANSWER_LINES_MAX if view.asked else _LINES_MAX
+        most = _CHOSEN_LINES_MAX if marked else unmarked_max
         first = len(lines)
         lines += wrapped(text, width, "title" if marked else "text", f"{'▸' if marked else ' '}{lead}", lines_max=most)
         if place == at > 0:
-            focus = min(len(lines) - 1, first + height // 2 - 1)  # all of it, or else its beginning
+            focus = min(len(lines) - 1, first + height // 2 - 1)  # show the whole entry, or at least its start
     shown = window_around(len(lines), focus, height)
     return fit(_rows_from(lines, shown.start, height, ui), width, height, ascii=ui.ascii)
 
 
 def without_causes(view: DebugView, ui: UiState) -> str:
-    """Why nothing stands here, and which row has an answer."""
+    """Explain why the selected row has no causes, and what to press next."""
     row = selection.row(view, ui)
     if row is not None and row.kind == FOLD:
         return "Collapsed messages. Press enter to expand the row, then w to explain one message."
@@ -53,20 +54,20 @@ def without_causes(view: DebugView, ui: UiState) -> str:
 
 
 def _causes(view: DebugView, ui: UiState) -> list[tuple[str, str]]:
-    """Each with its step before it."""
+    """Return the step label and the text of each cause."""
     return [(f"{reason.step:>{_STEP - 2}} ", reason.text) for reason in related.listed(view, ui)]
 
 
 def _answer(view: DebugView) -> list[tuple[str, str]]:
-    """Its lines, with what they are indented by."""
+    """Return the indentation and the text of each output line."""
     return [(" " * (len(text) - len(text.lstrip())), text.strip()) for text in view.answer]
 
 
 def _rows_from(lines: list[Row], first: int, height: int, ui: UiState) -> list[Row]:
-    """As many as fit (law 1)."""
+    """Return the lines that fit, starting at `first`. On overflow, the last line counts the rest."""
     shown = lines[first : first + height]
     more = len(lines) - first - height
-    if more > 0 and height >= _COUNTED_LEAST:
+    if more > 0 and height >= _OVERFLOW_COUNT_HEIGHT_MIN:
         shown[-1] = (
             (f"{'':{_STEP}}… {count(more + 1, 'more line')}: ", "dim"),
             ("↓" if ui.pane == PANE else "w ↓", "key"),

@@ -1,4 +1,4 @@
-"""What led to the chosen row, and what came of it: by recorded causes alone."""
+"""Finds the causes and effects of the selected row, using only the causal links recorded in the trace."""
 
 from __future__ import annotations
 
@@ -17,18 +17,18 @@ from tui.modes.debugger.panes import selection
 from tui.modes.debugger.view import DebugView, Future
 from tui.state import UiState
 
-_ROWS_MAX = 40  # behind a fold, among which something may have come of it
-_TURNS_MAX = 400  # of one node, within which its disk has finished a write
+_ROWS_MAX = 40  # rows after a fold or a fault to search for effects
+_STEPS_MAX = 400  # steps of one node to search for the completion of a disk write
 
 
 def reasons(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
-    """Why the chosen message, or what a node did, came about: itself first, then what led there."""
+    """Return the causal chain of the selected message or event, starting with the event itself."""
     row = selection.row(view, ui)
     return () if row is None else _causes_of_row(view.future, row, selection.message(view, ui))
 
 
 def listed(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
-    """What the pane WHY names: steps of the last answer, else what led to the chosen row."""
+    """Return the entries of the WHY pane: the steps in the last command's output, else the selected row's causes."""
     return view.reasons or (reasons(view, ui) if not view.asked else ())
 
 
@@ -40,7 +40,7 @@ def _causes_of_message(story: Story, message: int, step: int, node: str) -> tupl
 
 def _causes_of_row(future: Future, row: DiagramRow, message: int) -> tuple[Reason, ...]:
     if row.kind in (FAULT, FOLD):
-        return ()  # what is done to the cluster has no cause in it
+        return ()  # a fault has no cause inside the cluster
     turn = selection.turn(row, message)
     if row.kind == LOSS or turn is None:
         return _causes_of_message(future.story, message, 0, "")
@@ -48,18 +48,18 @@ def _causes_of_row(future: Future, row: DiagramRow, message: int) -> tuple[Reaso
 
 
 def effect_beyond_fold(view: DebugView, ui: UiState) -> Reason | None:
-    """What of a fold led to something behind it: the newest cause there of the next row that has one."""
+    """Find the first later row that was caused by the selected fold, and return its latest cause in the fold."""
     fold = selection.row(view, ui)
     here = selection.place(view, ui)
-    assert fold is not None, "it is asked of a fold"
+    assert fold is not None, "a fold is selected"
     held = {number for one in fold.inside for number in one.messages}
     for row in selection.rows_of(view, ui)[here + 1 : here + 1 + _ROWS_MAX]:
         taken = selection.turn(row, 0)
-        known = _causes_of_row(
-            view.future,
-            row,
-            row.messages[0] if taken is None and row.messages else 0 if taken is None else taken.trigger,
-        )
+        if taken is not None:
+            message = taken.trigger
+        else:
+            message = row.messages[0] if row.messages else 0
+        known = _causes_of_row(view.future, row, message)
         found = [one for one in known[1:] if one.message in held]
         if found:
             return max(found, key=lambda one: one.step)
@@ -67,7 +67,7 @@ def effect_beyond_fold(view: DebugView, ui: UiState) -> Reason | None:
 
 
 def cause(view: DebugView, ui: UiState) -> Reason | None:
-    """One step back: of a vote the request for it, although the chain in words tells other votes before that."""
+    """Return the direct cause of the selection. For a vote this is its request, even if WHY lists other votes first."""
     row = selection.row(view, ui)
     turn = None if row is None or row.kind in (FAULT, FOLD, LOSS) else selection.turn(row, selection.message(view, ui))
     if turn is not None:
@@ -79,19 +79,19 @@ def cause(view: DebugView, ui: UiState) -> Reason | None:
 
 
 def causes(view: DebugView, ui: UiState) -> frozenset[int]:
-    """The rows in which the causes stand."""
+    """Return the indexes of the rows that contain the causes of the selection."""
     future = view.future
     opened = selection.moment(ui).opened
-    told = reasons(view, ui)
-    places = [selection.place_of_message(future, opened, _request_for_vote(future.story, one.message)) for one in told]
-    for one in told[1:]:
+    chain = reasons(view, ui)
+    places = [selection.place_of_message(future, opened, _request_for_vote(future.story, one.message)) for one in chain]
+    for one in chain[1:]:
         place = selection.place_of_message(future, opened, one.message)
         places.append(selection.place_of_step(future, opened, one.step) if place is None else place)
     return frozenset([place for place in places if place is not None]) - {selection.place(view, ui)}
 
 
 def _request_for_vote(story: Story, message: int) -> int:
-    """The message that a vote answers, which a chain in words leaves out; 0: `message` is no vote."""
+    """Return the number of a vote's request, which the causal chain omits, or 0 if `message` is not a vote."""
     turn = story.taken(message) if message else None
     if turn is None or turn.took not in (VOTE_RESPONSE, PRE_VOTE_RESPONSE):
         return 0
@@ -100,8 +100,11 @@ def _request_for_vote(story: Story, message: int) -> int:
 
 
 def effects(view: DebugView, ui: UiState) -> frozenset[int]:
-    """The rows in which somebody took, or should have taken, what was sent because of it; of a fault, those in which a node did something
-    by itself because of it: it asked for votes, or gave up."""
+    """Return the indexes of the rows that contain the direct effects of the selection.
+
+    These are the deliveries and losses of the messages sent in response. For a fault, they are the elections and
+    step-downs that it caused.
+    """
     row = selection.row(view, ui)
     if row is not None and row.kind == FAULT:
         return _effects_of_fault(view.future, selection.moment(ui).opened, selection.place(view, ui))
@@ -130,10 +133,10 @@ def _effects_of_fault(future: Future, opened: selection.Opened, place: int) -> f
 
 
 def sent_because(story: Story, turn: Turn) -> Iterator[int]:
-    """The numbers of the messages that a turn sent at once, or as soon as its disk had what they promise."""
+    """Yield the numbers of the messages that a step sent, immediately or once its disk write completed."""
     yield from [sent.number for sent in turn.sent]
     if turn.writes:
-        later = islice((one for one in story.since(turn.step) if one.node == turn.node), _TURNS_MAX)
+        later = islice((one for one in story.since(turn.step) if one.node == turn.node), _STEPS_MAX)
         for one in later:
             if isinstance(one.input, Persisted) and one.input.token >= turn.writes[-1]:
                 yield from [sent.number for sent in one.sent]

@@ -1,6 +1,6 @@
-"""Which rows of a diagram are shown, which of them is chosen, and which message in it.
+"""Resolves the debugger's UI state to the visible rows and the selected row, message and step.
 
-Law 1: what somebody goes to is never hidden: its fold opens.
+A fold is a row that collapses routine messages; it is identified by its first step. Jumping into a fold expands it.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ Opened = tuple[int, ...]
 
 
 class Places(msgspec.Struct, frozen=True, eq=False):
-    """In which of the rows shown a message was taken or lost, and which turns a step had; and the rows that are folds."""
+    """Indexes of the visible rows by message number and by step, and the collapsed folds by row index."""
 
     of_message: dict[int, int]
     of_step: dict[int, int]
@@ -34,7 +34,7 @@ class Places(msgspec.Struct, frozen=True, eq=False):
 
 @lru_cache(maxsize=8)
 def shown(future: Future, opened: Opened) -> tuple[DiagramRow, ...]:
-    """The rows, with those of open folds in the place of these. A fold is known by its first step."""
+    """Return the visible rows, with each expanded fold replaced by its contents."""
     return tuple(
         [one for row in future.rows for one in (row.inside if row.kind == FOLD and row.step in opened else (row,))]
     )
@@ -42,7 +42,7 @@ def shown(future: Future, opened: Opened) -> tuple[DiagramRow, ...]:
 
 @lru_cache(maxsize=8)
 def places(future: Future, opened: Opened) -> Places:
-    """What folds hide is not looked through: a living cluster adds to the last one all the time."""
+    """Index the visible rows. Skip the contents of folds, because a live cluster keeps extending the last one."""
     found = Places({}, {}, {})
     for place, row in enumerate(shown(future, opened)):
         if row.kind == FOLD:
@@ -57,7 +57,7 @@ def places(future: Future, opened: Opened) -> Places:
 
 
 def place_of_message(future: Future, opened: Opened, message: int) -> int | None:
-    """Of the row in which it was taken or lost. None: it is under way, or there is none of that number."""
+    """Return the index of the row in which a message was delivered or lost, or None if it is in flight or unknown."""
     known = places(future, opened)
     record = future.story.message(message)
     if record is None or message in known.of_message:
@@ -67,7 +67,7 @@ def place_of_message(future: Future, opened: Opened, message: int) -> int | None
 
 
 def place_of_step(future: Future, opened: Opened, step: int) -> int | None:
-    """Of the row that shows what happened in it. None: none does."""
+    """Return the index of the row that shows a step, or None."""
     known = places(future, opened)
     if step in known.of_step:
         return known.of_step[step]
@@ -75,10 +75,13 @@ def place_of_step(future: Future, opened: Opened, step: int) -> int | None:
 
 
 def _place_of_fold(known: Places, step: int, shows: Callable[[DiagramRow], bool]) -> int | None:
-    """Of the one that hides a row which `shows` what happened in a step. Rows have begun shortly before what they show."""
+    """Return the index of the fold that contains a row for which `shows` is true, or None.
+
+    A row starts shortly before the steps that it shows, so only the rows just before `step` are tested.
+    """
     for place, fold in known.folds.items():
         begun = fold.inside[: bisect_right(fold.inside, step, key=attrgetter("step"))]
-        near = takewhile(lambda row: begun[-1].at_us - row.at_us <= TOGETHER_US, reversed(begun))  # noqa: B023 - used up at once
+        near = takewhile(lambda row: begun[-1].at_us - row.at_us <= TOGETHER_US, reversed(begun))  # noqa: B023 - consumed below
         if any(map(shows, near)):
             return place
     return None
@@ -93,18 +96,18 @@ def rows_of(view: DebugView, ui: UiState) -> tuple[DiagramRow, ...]:
 
 
 def place(view: DebugView, ui: UiState) -> int:
-    """Of the chosen row; there is always one."""
+    """Return the index of the selected row, clamped to the visible rows."""
     return min(max(0, moment(ui).row), max(0, len(rows_of(view, ui)) - 1))
 
 
 def row(view: DebugView, ui: UiState) -> DiagramRow | None:
-    """None: nothing is played yet."""
+    """Return the selected row, or None if the run has no rows yet."""
     rows = rows_of(view, ui)
     return rows[place(view, ui)] if rows else None
 
 
 def turn(found: DiagramRow, message: int) -> Turn | None:
-    """The one that took the chosen message; where none is chosen, the one that mattered most: a role, a log that was cut, a leader."""
+    """Return the step that received `message`, else the most significant step of the row."""
     if message in found.messages and found.turns:
         return found.turns[found.messages.index(message)]
     return max(found.turns, key=_importance_of_turn, default=None)
@@ -115,7 +118,7 @@ def _importance_of_turn(one: Turn) -> int:
 
 
 def message(view: DebugView, ui: UiState) -> int:
-    """The number of the chosen one; 0: the row has none, or hides them."""
+    """Return the number of the selected message, or 0 if the row has no visible messages."""
     found = row(view, ui)
     if found is None or not found.messages:
         return 0
@@ -126,7 +129,7 @@ def message(view: DebugView, ui: UiState) -> int:
 
 
 def step(view: DebugView, ui: UiState) -> int:
-    """Where the debugger stands: all up to here has happened."""
+    """Return the number of the selected step. The screen shows the state after that step."""
     found = row(view, ui)
     if found is None or moment(ui).step:
         return moment(ui).step
@@ -135,12 +138,12 @@ def step(view: DebugView, ui: UiState) -> int:
 
 
 def at_us(view: DebugView, ui: UiState) -> Micros:
-    """When that was."""
+    """Return the time of the selected step."""
     return view.future.at_us(min(step(view, ui), view.future.steps))
 
 
 def moment_at_step(future: Future, now: DebuggerState, to_step: int, to_message: int = 0) -> DebuggerState:
-    """The moment at which somebody stands who goes there (law 1)."""
+    """Return the UI state that selects a step or message, expanding its fold if necessary."""
     opened = now.opened
     exact = to_step
     if not to_message:
@@ -160,7 +163,7 @@ def moment_at_step(future: Future, now: DebuggerState, to_step: int, to_message:
 
 
 def _last_shown(future: Future, step: int) -> int:
-    """The last one up to there of which something is shown: in others a client, a timer or a disk was at work."""
+    """Return the last step up to `step` that has a row. Client, timer and disk steps may have none."""
     last = 0
     for row in future.rows:
         for one in row.inside or (row,):

@@ -1,7 +1,9 @@
-"""Which nodes have a column in the diagram, and in which order: by number, or by the sides of a cut.
+"""Selects the nodes that get a column in the diagram, and sorts them by number or by partition side.
 
-Law 1: whoever has a part in the chosen row is shown.
-Law 2: the order is that of the newest cut up to the chosen row, or else of the first one: columns do not change places within a cut.
+Invariants:
+- Nodes involved in the selected row are shown.
+- Sorting by side uses the latest partition up to the selected row, else the first one, so columns never move during
+  a partition.
 """
 
 from __future__ import annotations
@@ -20,18 +22,18 @@ from tui.modes.debugger.panes.lifelines import Columns, Sides
 from tui.modes.debugger.view import DebugView, Future
 from tui.state import UiState
 
-ALL_UP_TO: Final = 9  # nodes: of more, only those that vote are shown, unless somebody wants all
+ALL_UP_TO: Final = 9  # with more nodes than this, only voters are shown by default
 _NEVER: Final = 1 << 62
 
 
 def only_voters(view: DebugView, ui: UiState) -> bool:
-    """Whether nodes without a vote are left out."""
+    """Return whether non-voters are hidden."""
     wanted = selection.moment(ui).voters
     return len(view.future.nodes) > ALL_UP_TO if wanted is None else wanted
 
 
 def shown_at_first(future: Future) -> tuple[NodeId, ...]:
-    """As long as nobody wants others."""
+    """Return the nodes that are shown by default."""
     voting = voters(future) if len(future.nodes) > ALL_UP_TO else frozenset()
     return tuple([node for node in future.nodes if node in voting]) or future.nodes
 
@@ -39,7 +41,7 @@ def shown_at_first(future: Future) -> tuple[NodeId, ...]:
 def columns(
     view: DebugView, ui: UiState, future: Future, first: int, width: int, involved: frozenset[NodeId]
 ) -> Columns:
-    """Between cell `first` and `width`, for those that are shown. `involved`: in the chosen row."""
+    """Lay out the visible nodes between cell `first` and `width`. `involved` holds the nodes of the selected row."""
     shown = future.nodes
     cut = sides(view, ui, future)
     if only_voters(view, ui) and (voting := voters(future)):
@@ -50,7 +52,7 @@ def columns(
 
 
 def sides(view: DebugView, ui: UiState, future: Future) -> Sides | None:
-    """By which columns are ordered (law 2). None: by number."""
+    """Return the partition by which columns are sorted, or None if they are sorted by number."""
     found = cuts(future) if selection.moment(ui).by_side else ()
     step = selection.step(view, ui)
     return next((cut for cut in reversed(found) if cut.began <= step), found[0] if found else None)
@@ -58,7 +60,7 @@ def sides(view: DebugView, ui: UiState, future: Future) -> Sides | None:
 
 @lru_cache(maxsize=4)
 def voters(future: Future) -> frozenset[NodeId]:
-    """Who ever had a vote, as far as leaders have told it."""
+    """Return every node that was a voter in any reported membership."""
     groups = [
         report.membership
         for turn in future.story.turns
@@ -70,7 +72,7 @@ def voters(future: Future) -> frozenset[NodeId]:
 
 @lru_cache(maxsize=4)
 def cuts(future: Future) -> tuple[Sides, ...]:
-    """Those that have sides, the first one first."""
+    """Return the partitions that have distinct sides, oldest first."""
     happenings = future.story.happenings
     ends = {one.event.id: one.step for one in happenings if isinstance(one.event, FaultEnded)}
     return tuple(
@@ -83,7 +85,7 @@ def cuts(future: Future) -> tuple[Sides, ...]:
 
 
 def _sides(text: str, members: tuple[NodeId, ...]) -> tuple[tuple[NodeId, ...], ...]:
-    """Of a fault, as it was recorded; none when it parts nobody."""
+    """Parse a recorded fault command and return its partition sides, or () if it is not a partition."""
     try:
         fault = parse(text)
     except UsageError:

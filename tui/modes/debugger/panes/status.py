@@ -1,4 +1,4 @@
-"""The row above the keys: the chosen message, what was searched for, and the futures there are."""
+"""The status line: the selected message, the search and the branches."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from tui.widgets.drawing.spans import fit, width_of
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
-    """One row. Where it has no room for all, a search that found nothing here is left out."""
+    """Render the line. If it is too long, omit the search unless a match is selected."""
     row = selection.row(view, ui)
     number = selection.message(view, ui)
     message_record = view.future.story.message(number)

@@ -1,6 +1,6 @@
-"""The line of time: the whole run across, with who led when, what was done to it, and where one stands.
+"""The time bar: an overview of the whole run, with leader terms, faults and the selected step.
 
-Law 1: during a search the line shows what is found in place of what was done.
+During a search, it marks the matches instead of the faults.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from tui.widgets.log_cells import term_style
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
-    """` ▒1━━━┼▒2━●━━ 1.1880 of 16.2 s`: digits are terms, `▒` nobody leads, `┼` a fault begins, or something is found, `●` here."""
+    """Render ` ▒1━━━┼▒2━●━━ 1.188 of 16.2 s`: digits are terms, `▒` no leader, `┼` a fault, `●` the selection."""
     future = view.future
     at_us = selection.at_us(view, ui)
     times = f" {at_us / 1e6:.3f} of {future.length_us / 1e6:.1f} s "
@@ -33,7 +33,7 @@ def _cell(at_us: int, length_us: int, cells: int) -> int:
 
 @lru_cache(maxsize=8)
 def _line_of_leaders(future: Future, cells: int, search: str) -> tuple[Span, ...]:
-    """A time without a leader is never rounded away."""
+    """Draw the bar without the selection. Leaderless periods are drawn last, so that short ones stay visible."""
     story = future.story
     steps = {turn.step: turn.at_us for turn in story.changes("role")}
     steps |= {one.step: one.event.at_us for one in story.happenings if isinstance(one.event, ProcessChanged)}
@@ -55,14 +55,6 @@ def _line_of_leaders(future: Future, cells: int, search: str) -> tuple[Span, ...
 
 
 def _highest_term_led(future: Future, step: int) -> int:
-    """The highest term that somebody leads; 0: nobody does."""
-    return max(
-        [
-            0,
-            *(
-                one.term
-                for node in future.nodes
-                if (one := lifelines.node_at_step(future.story, node, step)).state == "leader"
-            ),
-        ]
-    )
+    """Return the highest term that has a leader at `step`, or 0."""
+    nodes = (lifelines.node_at_step(future.story, node, step) for node in future.nodes)
+    return max((node.term for node in nodes if node.state == "leader"), default=0)

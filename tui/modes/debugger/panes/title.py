@@ -1,4 +1,4 @@
-"""Row 1: what is debugged, and where it stands."""
+"""The title bar: the run, the selected step and the current branch."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _NAME_FROM = 140
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
-    """One row; what does not fit is left out from the right."""
+    """Render the title bar, omitting the parts that do not fit."""
     state = ui.of(DebuggerState)
     future = view.future
     at = seconds(selection.at_us(view, ui)) if future.rows else ""
