@@ -1,7 +1,8 @@
-"""The keys of a drill: those of the desk, of a question that is open there, and of the debrief.
+"""Key handling for the on-call console, its dialogs and the debrief.
 
-Law 1: what is done goes to the drill as a line of `drill --lines`: one grammar for keys, `:` and scripts.
-Law 2: nothing is claimed that was only asked: what came of it is on the screen when the drill has it.
+Invariants:
+- Every action is submitted as a `drill --lines` command, so keys, `:` and scripts share one grammar.
+- The screen shows the effect of an action only after the drill has reported it.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ SEARCH_HINT = "Filter the log by text, such as an order ID. enter applies, esc c
 ACCOUNT_HINT = "State the root cause and your evidence. enter resolves, esc goes back."
 WORDS_HINT = "Summarize the incident in one sentence. enter saves, esc cancels."
 ALL_LINES = 1_000_000_000  # more than any pane has
-# Panes of text, in which no row is chosen.
+# Text panes, which scroll instead of having a selected row.
 SCROLLED = {
     "page": alerts.rows,
     "happened": timeline.rows,
@@ -43,10 +44,10 @@ SCROLLED = {
 
 
 class Drill(Protocol):
-    """What it needs of whoever plays the drill (`tui.modes.drill.run`)."""
+    """The drill that the controller drives (see `tui.modes.drill.run`)."""
 
     view: DrillView
-    changed: Callable[[DrillView], None]  # after every change of it
+    changed: Callable[[DrillView], None]  # called after every change of `view`
 
     async def play(self) -> None: ...
     async def read(self, batch: int) -> None: ...
@@ -57,15 +58,15 @@ class Drill(Protocol):
 
 
 class DrillController(Controller):
-    """`enter()` once, then `do(action, key)`; `move`, `turn` and `back` for what all panes share."""
+    """Translates keys and commands into changes of the selection and actions in the drill."""
 
     def __init__(self, context: Context, drill: Drill) -> None:
         super().__init__(context)
         store = context.store
         dashboard = context.dashboard
         self._drill = drill
-        drill.changed = self._take_view
-        self._reading = 0  # the older batch whose lines were asked for
+        drill.changed = self._on_view_changed
+        self._reading = 0  # number of the older batch whose log was last requested
         self._line = CommandLine(
             store,
             dashboard,
@@ -77,15 +78,15 @@ class DrillController(Controller):
         )
         self.prompts = {
             "drill:": self._line.answer,
-            "words:": self._write_words,
-            "account:": self._tell_first,
+            "words:": self._on_summary_key,
+            "account:": self._on_resolve_summary_key,
         }
         self._handlers: dict[str, Callable[[], None]] = {
-            "take": self._take,
-            "diagnose": partial(self._ask, "diagnose"),
-            "act": partial(self._ask, "act"),
-            "hint": partial(self._ask, "hint"),
-            "over": partial(self._ask, "over"),
+            "take": self._acknowledge,
+            "diagnose": partial(self._open_dialog, "diagnose"),
+            "act": partial(self._open_dialog, "act"),
+            "hint": partial(self._open_dialog, "hint"),
+            "over": partial(self._open_dialog, "over"),
             "search": self._search,
             "pin-line": self._pin,
             "restart-process": self._restart,
@@ -94,20 +95,20 @@ class DrillController(Controller):
             "batch-back": partial(self._show_other_batch, -1),
             "batch-on": partial(self._show_other_batch, 1),
             "drill-command": self._line.open,
-            "answer": self._answer,
-            "set-and-stay": lambda: self._answer(stay=True) if self._desk.asks == "act" else None,
-            "value-back": partial(self._turn_value, -1),
-            "value-on": partial(self._turn_value, 1),
+            "answer": self._submit_dialog,
+            "set-and-stay": lambda: self._submit_dialog(stay=True) if self._state.asks == "act" else None,
+            "value-back": partial(self._cycle_value, -1),
+            "value-on": partial(self._cycle_value, 1),
             "words": lambda: store.act(
                 r.PromptOpened(Prompt("words:", "Summary:", self._view.words, hints(WORDS_HINT)))
             ),
-            "close-question": self._close,
+            "close-question": self._close_dialog,
             "post-mortem": self._write_post_mortem,
             "drill-again": self.enter,
         }
 
     @property
-    def _desk(self) -> DrillState:
+    def _state(self) -> DrillState:
         return self._store.ui.of(DrillState)
 
     @property
@@ -127,31 +128,31 @@ class DrillController(Controller):
     def quit_notice(self) -> QuitNotice:
         return QuitNotice("The drill will end and will not be scored." if self._view.goes_on else "")
 
-    def _take_view(self, view: DrillView) -> None:
-        """Whoever is paged may look elsewhere."""
+    def _on_view_changed(self, view: DrillView) -> None:
+        """Publish a new view, ring the bell for an unacknowledged page, and load the selected batch's log if needed."""
         if len(view.pages) > len(self._view.pages) and view.taken_s is None:
             self._dashboard.bell()
         self._store.publish(view)
-        held = view.shown_batch(self._desk.batch) if self._desk.batch else None
+        held = view.shown_batch(self._state.batch) if self._state.batch else None
         if held is not None and held.state != "work" and not held.seen.lines and self._reading != held.number:
             self._reading = held.number
             self._dashboard.begin(self._drill.read(held.number), "read")
 
     def enter(self) -> None:
-        """A drill begins."""
+        """Start a drill."""
         self._dashboard.begin(self._drill.play(), "drill")
 
     def do(self, action: Action, key: str = "") -> None:
         if action.name != "letter":
             self._handlers[action.name]()
-        elif self._desk.asks == "diagnose" and key:
-            self._choose(LETTERS.index(key[-1].upper()))
+        elif self._state.asks == "diagnose" and key:
+            self._select_option(LETTERS.index(key[-1].upper()))
 
-    def _change_desk(self, **fields: object) -> None:
-        self._store.act(r.StateChanged(replace(self._desk, **fields)))
+    def _update_state(self, **fields: object) -> None:
+        self._store.act(r.StateChanged(replace(self._state, **fields)))
 
     def _execute_line(self, line: str) -> bool:
-        """Whether it was understood."""
+        """Submit a command and show its result. Return whether it was accepted."""
         try:
             effect = self._drill.give(line)
         except UsageError as error:
@@ -166,30 +167,30 @@ class DrillController(Controller):
             self._dashboard.say(f"{' '.join(filter(None, (command_name(verb), argument)))}: {effect}")
         return True
 
-    def _take(self) -> None:
+    def _acknowledge(self) -> None:
         self._execute_line("take")
 
     # ---- panes ------------------------------------------------------------------------------------------------------
 
     def move(self, by: int) -> None:
-        """The chosen row, or line of a question; afterwards the text."""
+        """Move the selection in the open dialog or the focused pane, or scroll a text pane."""
         store = self._store
-        desk = self._desk
-        if desk.asks:
-            self._choose(desk.chosen + by)
+        state = self._state
+        if state.asks:
+            self._select_option(state.chosen + by)
         elif self._dashboard.pane() in SCROLLED:
             self._scroll(by)
         elif self._dashboard.pane() == "log":
             count = len(log.lines(self._view, store.ui))
             place = max(0, log.place(self._view, store.ui) + by)
             self._stay_at_batch()
-            self._change_desk(row=-1 if place >= count - 1 else place)
+            self._update_state(row=-1 if place >= count - 1 else place)
         elif names := self._names():
             at = changes.place(self._view, store.ui) if self._dashboard.pane() == "changes" else chosen(store.ui, names)
-            self._change_desk(name=names[min(max(0, at + by), len(names) - 1)])
+            self._update_state(name=names[min(max(0, at + by), len(names) - 1)])
 
     def _scroll(self, by: int) -> None:
-        """Not beyond the end: the way back would begin with keys that do nothing."""
+        """Scroll the focused pane, stopping at the end so that scrolling back takes effect at once."""
         view = self._view
         ui = self._store.ui
         name = self._dashboard.pane()
@@ -198,14 +199,14 @@ class DrillController(Controller):
             self._store.act(r.Scrolled(min(by, max(0, len(lines) - room.lines_free) - ui.scroll)))
 
     def to_newest(self) -> None:
-        """The last row; in the log of the newest batch also those that are still to come."""
+        """Select the last row. In the log of the newest batch, also resume following new lines."""
         self.move(ALL_LINES)
         newest = self._view.batches[-1:]
-        if self._dashboard.pane() == "log" and newest and self._desk.batch == newest[0].number:
-            self._change_desk(batch=0)
+        if self._dashboard.pane() == "log" and newest and self._state.batch == newest[0].number:
+            self._update_state(batch=0)
 
     def _names(self) -> list[str]:
-        """What can be chosen in the chosen pane."""
+        """Return the names of the selectable rows in the focused pane."""
         view = self._view
         ui = self._store.ui
         match self._dashboard.pane():
@@ -218,43 +219,43 @@ class DrillController(Controller):
         return []
 
     def _stay_at_batch(self) -> None:
-        """The next batch does not take away what somebody looks at: escape goes to the newest."""
-        batch = self._view.shown_batch(self._desk.batch)
+        """Keep showing the current batch when the next one starts, until the user presses escape."""
+        batch = self._view.shown_batch(self._state.batch)
         if batch is not None:
-            self._change_desk(batch=batch.number)
+            self._update_state(batch=batch.number)
 
     def back(self) -> bool:
-        """Escape: the log has all lines again, then the newest batch. Returns whether it meant anything."""
+        """Handle escape: clear the log filter, else return to the newest batch. Return whether the key was used."""
         if self._store.ui.zoom:
             return False
         if log_is_narrowed(self._store.ui) and self._dashboard.pane() != "processes":
             self._store.act(r.FilterChanged(""))
-            self._change_desk(process="", row=-1)
+            self._update_state(process="", row=-1)
             return True
-        if self._desk.batch:
-            self._change_desk(batch=0, row=-1)
+        if self._state.batch:
+            self._update_state(batch=0, row=-1)
             return True
         return False
 
     def _show_other_batch(self, by: int) -> None:
-        """Another batch."""
+        """Show the previous or next batch, and load its log."""
         numbers = [*dict.fromkeys(batch.number for batch in self._view.batches)]
-        now = self._view.shown_batch(self._desk.batch)
+        now = self._view.shown_batch(self._state.batch)
         if now is None:
             return
         place = min(max(0, numbers.index(now.number) + by), len(numbers) - 1)
         newest = place == len(numbers) - 1
-        self._change_desk(batch=0 if newest and by > 0 else numbers[place], row=-1)
+        self._update_state(batch=0 if newest and by > 0 else numbers[place], row=-1)
         if not newest:
             self._dashboard.begin(self._drill.read(numbers[place]), "read")
 
     def _show_log(self, text: str = "", process: str = "") -> None:
         self._store.act(r.PaneChosen(self._dashboard.panes(), to=LOG_PANE))
         self._store.act(r.FilterChanged(text))
-        self._change_desk(process=process, row=-1)
+        self._update_state(process=process, row=-1)
 
     def _follow(self) -> None:
-        """What belongs to the chosen row, in the log."""
+        """Filter the log by the selected metric or process, or by an ID in the selected log line."""
         view = self._view
         ui = self._store.ui
         names = self._names()
@@ -278,7 +279,7 @@ class DrillController(Controller):
         self._store.act(r.PromptOpened(Prompt("/", "/", self._store.ui.filter, hints(SEARCH_HINT))))
 
     def _pin(self) -> None:
-        """The file of the line that is chosen in the log: a look at it comes first."""
+        """Pin the file of the selected log line. If the log is not focused, only focus it."""
         line = log.line(self._view, self._store.ui)
         if self._store.ui.pane != LOG_PANE:
             self._store.act(r.PaneChosen(self._dashboard.panes(), to=LOG_PANE))
@@ -289,16 +290,16 @@ class DrillController(Controller):
             self._dashboard.say(f"pinned {line.file} as evidence")
 
     def _restart(self) -> None:
-        """The chosen process: a look at the list comes first."""
+        """Restart the selected process. If the process list is not focused, only focus it."""
         if self._store.ui.pane != PROCESSES_PANE:
             self._store.act(r.PaneChosen(self._dashboard.panes(), to=PROCESSES_PANE))
             self._dashboard.say("select a process with ↑ ↓, then press r to restart it")
         elif names := self._names():
             self._execute_line(f"restart {names[chosen(self._store.ui, names)]}")
 
-    # ---- questions --------------------------------------------------------------------------------------------------
+    # ---- dialogs ----------------------------------------------------------------------------------------------------
 
-    def _ask(self, what: str) -> None:
+    def _open_dialog(self, what: str) -> None:
         view = self._view
         pane = self._store.ui.pane
         if what in ("hint", "over") and not view.pages:
@@ -306,59 +307,59 @@ class DrillController(Controller):
             return
         chosen = (view.diagnosed or 0) if what == "diagnose" else 0
         self._store.act(r.PaneChosen(1, to=1))
-        self._change_desk(asks=what, pane=pane)
-        self._choose(chosen)
+        self._update_state(asks=what, pane=pane)
+        self._select_option(chosen)
 
-    def _choose(self, place: int) -> None:
-        """A line of the open question; of a setting its present value stands ready."""
+    def _select_option(self, place: int) -> None:
+        """Select a line of the open dialog. For a setting, preselect its current value."""
         view = self._view
-        asks = self._desk.asks
-        count = len(view.answers) if asks == "diagnose" else len(view.levers) if asks == "act" else 1
+        asks = self._state.asks
+        count = {"diagnose": len(view.answers), "act": len(view.levers)}.get(asks, 1)
         place = min(max(0, place), max(0, count - 1))
-        self._change_desk(chosen=place, value=view.levers[place].now if asks == "act" and view.levers else "")
+        self._update_state(chosen=place, value=view.levers[place].now if asks == "act" and view.levers else "")
 
-    def _turn_value(self, by: int) -> None:
+    def _cycle_value(self, by: int) -> None:
         levers = self._view.levers
-        if self._desk.asks == "act" and levers:
-            values = levers[self._desk.chosen].values
-            place = values.index(self._desk.value) if self._desk.value in values else 0
-            self._change_desk(value=values[(place + by) % len(values)])
+        if self._state.asks == "act" and levers:
+            values = levers[self._state.chosen].values
+            place = values.index(self._state.value) if self._state.value in values else 0
+            self._update_state(value=values[(place + by) % len(values)])
 
-    def _answer(self, *, stay: bool = False) -> None:
-        """What is chosen is done, and the desk is there again, unless somebody wants to `stay` at the question."""
+    def _submit_dialog(self, *, stay: bool = False) -> None:
+        """Submit the dialog's selection, and close the dialog unless `stay` is set."""
         view = self._view
-        desk = self._desk
-        match desk.asks:
+        state = self._state
+        match state.asks:
             case "diagnose" if view.answers:
-                line = f"diagnose {LETTERS[desk.chosen]}"
+                line = f"diagnose {LETTERS[state.chosen]}"
             case "act" if view.levers:
-                lever = view.levers[desk.chosen]
-                if desk.value == lever.now:
-                    self._dashboard.say(f"{lever.name} is already {lever.now}; select another value with ← →")
+                setting = view.levers[state.chosen]
+                if state.value == setting.now:
+                    self._dashboard.say(f"{setting.name} is already {setting.now}; select another value with ← →")
                     return
-                line = f"set {lever.name} {desk.value}"
+                line = f"set {setting.name} {state.value}"
             case "over" if not view.words:
                 self._store.act(r.PromptOpened(Prompt("account:", "Summary:", "", hints(ACCOUNT_HINT))))
                 return
             case _:
-                line = desk.asks
+                line = state.asks
         if self._execute_line(line) and not stay:
-            self._close()
+            self._close_dialog()
 
     def dismiss_dialog(self) -> bool:
-        """For a key that means nothing in the open question: it is one of the desk, and arms nothing there. Whether one was open."""
-        is_open = bool(self._desk.asks)
+        """Close the dialog, so that an unbound key can act on the console. Return whether a dialog was open."""
+        is_open = bool(self._state.asks)
         if is_open:
-            self._close()
+            self._close_dialog()
         return is_open
 
-    def _close(self) -> None:
-        pane = self._desk.pane
-        self._change_desk(asks="")
+    def _close_dialog(self) -> None:
+        pane = self._state.pane
+        self._update_state(asks="")
         self._store.act(r.PaneChosen(1, to=pane))
 
-    def _write_words(self, prompt: Prompt, key: str, character: str) -> None:
-        """A key in one's own sentence."""
+    def _on_summary_key(self, prompt: Prompt, key: str, character: str) -> None:
+        """Handle a key in the summary prompt."""
         if key != "enter":
             self._store.act(r.PromptKeyTyped(key, character))
             return
@@ -366,16 +367,16 @@ class DrillController(Controller):
         if prompt.value.strip():
             self._execute_line(f"note {prompt.value.strip()}")
 
-    def _tell_first(self, prompt: Prompt, key: str, character: str) -> None:
-        """Before anybody is told what it was; whoever says nothing is told all the same."""
-        self._write_words(prompt, key, character)
+    def _on_resolve_summary_key(self, prompt: Prompt, key: str, character: str) -> None:
+        """Handle a key in the summary prompt that precedes resolving. An empty summary also resolves."""
+        self._on_summary_key(prompt, key, character)
         if key == "enter" and self._execute_line("over"):
-            self._close()
+            self._close_dialog()
 
-    # ---- lines ------------------------------------------------------------------------------------------------------
+    # ---- commands ---------------------------------------------------------------------------------------------------
 
     def _execute_typed_line(self, line: str) -> None:
-        """What only looks is looked at in a pane; anything else is done."""
+        """Run a typed command. Queries open the matching pane or dialog; other commands go to the drill."""
         verb, rest = split_command(line)
         match verb:
             case "ps":
@@ -386,11 +387,11 @@ class DrillController(Controller):
                 process, _, text = rest.partition(" ")
                 self._show_log(text.strip(), process)
             case "settings":
-                self._ask("act")
+                self._open_dialog("act")
             case "changes":
                 self._store.act(r.PaneChosen(self._dashboard.panes(), to=CHANGES_PANE))
             case "answers":
-                self._ask("diagnose")
+                self._open_dialog("diagnose")
             case _:
                 self._execute_line(line)
 

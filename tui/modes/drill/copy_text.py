@@ -10,7 +10,7 @@ from tui.widgets.drawing.spans import text_of
 
 
 def text_of_drill_row(view: DrillView, ui: UiState) -> str:
-    """The chosen line of the log; afterwards what the drill was about."""
+    """Return the selected log line, or the root cause in the debrief."""
     if view.debrief is not None:
         return text_of(root_cause.rows(view, ui, COPY_WIDTH, COPY_LINES_MAX))
     line = log.line(view, ui)

@@ -1,4 +1,4 @@
-"""What the debrief of a drill shows, from its log, its score and the records of its batches."""
+"""Builds the debrief view from a drill's log, score and batch records."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from scenarios.drill.lab.troubles import LAB
 from scenarios.drill.scoring import HINT_COSTS, PART_NAMES, WORTH, Log, Played, violations
 from tui.modes.drill.view import Debrief, DebriefedBatch, Mitigation, ScorePart, SettingEffect
 
-# A letter for each deed, as the time line of the batches shows them.
+# The letter for each action in the debrief timeline.
 LETTERS_BY_DEED = {
     "take": "a",
     "pin": "e",
@@ -24,7 +24,7 @@ LETTERS_BY_DEED = {
 
 
 def debrief_view(drill: Saved, card: Card, measured: Effects | None) -> Debrief:
-    """`measured`: what each mitigation alone came to here."""
+    """Build the debrief. `measured` holds the measured effect of each mitigation on its own, if known."""
     log = drill.log
     score = drill.score
     helps = {toggle.name: " ".join(toggle.help.split()) for toggle in card.toggle}
@@ -102,7 +102,7 @@ def _time_taken_and_par(took_s: float | None, par_s: float) -> str:
 
 
 def _batches(log: Log) -> tuple[DebriefedBatch, ...]:
-    """With the letters of what was done from the beginning of each to that of the next."""
+    """Summarize each batch, with the letters of the actions taken between its start and the start of the next."""
     found = []
     for place, played in enumerate(log.batches):
         next_s = log.batches[place + 1].began_s if place + 1 < len(log.batches) else float("inf")

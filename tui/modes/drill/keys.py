@@ -12,12 +12,12 @@ TOPICS = {"drill": "Drill"}
 
 _FOOTER_GROUPS = (
     {"take": 0, "diagnose": 0, "act": 0, "over": 0},
-    {"search": 2, "pin-line": 2, "restart-process": 6, "follow": 5, "batch-back": 4, "hint": 3, "drill-command": 3},
+    {"search": 1, "pin-line": 2, "restart-process": 6, "follow": 5, "batch-back": 4, "hint": 1, "drill-command": 3},
     {"answer": 0, "letter": 3, "value-back": 1, "set-and-stay": 1, "words": 1, "close-question": 0},
     {"post-mortem": 0, "drill-again": 0},
     GENERAL_KEYS,
 )
-# What enter does in each question at the desk of a drill.
+# The footer label of enter in each dialog.
 ENTER_LABELS = {"diagnose": "Submit", "act": "Apply", "hint": "Show hint", "over": "Resolve"}
 # The scopes that only some dialogs have. In the others, these keys close the dialog and act on the console.
 _DIALOG_SCOPES = {"diagnose": {"rows", "diagnosis"}, "act": {"rows", "mitigation"}}
@@ -110,7 +110,10 @@ ACTIONS = (
         shown="enter",
         group="drill",
         label="Follow",
-        about="Show the log lines of the selected metric or process, or follow a log line's order ID or key across processes.",
+        about=(
+            "Show the log lines of the selected metric or process, "
+            "or follow a log line's order ID or key across processes."
+        ),
         keywords="follow a request across processes",
     ),
     Action(
@@ -148,7 +151,10 @@ ACTIONS = (
         shown=":",
         group="drill",
         label="Cmd",
-        about="Type a drill command: ack, status, ps, log, find, pin, diagnose, mitigate, resolve. tab completes, ↑ recalls.",
+        about=(
+            "Type a drill command: ack, status, ps, log, find, pin, diagnose, mitigate, resolve. "
+            "tab completes, ↑ recalls."
+        ),
         keywords="type a drill command",
     ),
     Action(

@@ -10,14 +10,14 @@ from tui.state import UiState
 
 
 def with_existing_batch(ui: UiState, drill: DrillView) -> UiState:
-    """With the batch that is looked at among those there are, and the keys that would do nothing. Afterwards the debrief comes up."""
-    desk = ui.of(DrillState)
+    """Update the screen, the selected batch and the unavailable actions to match the drill."""
+    state = ui.of(DrillState)
     screen = "desk" if drill.goes_on else "debrief"
     if screen != ui.screen:
         ui = replace(ui, screen=screen, pane=1, zoom=False, scroll=0, filter="", prompt=None)
-        desk = DrillState()
+        state = DrillState()
     known = {batch.number for batch in drill.batches}
-    at_work = any(batch.state == "work" for batch in drill.batches)
+    batch_running = any(batch.state == "work" for batch in drill.batches)
     idle = {
         "take": not drill.pages or drill.taken_s is not None,
         "over": not drill.pages or drill.measuring,
@@ -27,14 +27,16 @@ def with_existing_batch(ui: UiState, drill: DrillView) -> UiState:
         "search": not known,
         "pin-line": not known,
         "follow": not known,
-        "restart-process": not at_work,
+        "restart-process": not batch_running,
         "batch-back": len(known) < 2,
         "post-mortem": drill.debrief is None,
     }
-    desk = replace(
-        desk, idle=tuple(name for name, is_so in idle.items() if is_so), batch=desk.batch if desk.batch in known else 0
+    state = replace(
+        state,
+        idle=tuple(name for name, is_idle in idle.items() if is_idle),
+        batch=state.batch if state.batch in known else 0,
     )
-    return ui.updated(desk)
+    return ui.updated(state)
 
 
 def without_stale_row(before: UiState, ui: UiState) -> UiState:

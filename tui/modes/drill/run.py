@@ -1,7 +1,7 @@
-"""One drill after another at a desk: played, followed, acted in, and told afterwards.
+"""Runs drills for the dashboard and publishes their state as `DrillView`s.
 
-Law 1: it is the drill of `faultline drill --lines` (`scenarios.drill`); here is only what its desk shows of it.
-Law 2: what is looked at is read from the batches' own records, and never from the plan.
+The drill logic is in `scenarios.drill`, shared with `faultline drill --lines`. Logs and metrics come from the
+batches' own records, never from the plan.
 """
 
 from __future__ import annotations
@@ -34,12 +34,18 @@ from tui.modes.drill.debrief import debrief_view
 from tui.modes.drill.view import NO_DRILL, Batch, Debrief, DrillView, Hint, Page, ServiceSetting
 from tui.modes.incidents.time_scale import scale_needed_here
 
-REPORT_PERIOD_S = 0.5  # so often the desk is told how a batch goes on
+REPORT_PERIOD_S = 0.5  # interval between view updates
 
 
 class DrillOptions(msgspec.Struct, frozen=True):
-    """What drill it is to be. `kept`: where drills are kept, `effects`: what was measured of
-    mitigations; None: nowhere. `blind`: nobody has said which incident it is. `taken_up`: where it goes on."""
+    """The parameters of a drill.
+
+    Attributes:
+        kept: Where drills are saved; None disables saving.
+        effects: Where the measured effects of mitigations are stored, if anywhere.
+        blind: Whether the trainee does not know which incident it is.
+        taken_up: The unfinished drill to resume.
+    """
 
     card: Card
     level: int
@@ -55,21 +61,21 @@ class DrillOptions(msgspec.Struct, frozen=True):
 
 
 class DrillRun:
-    """`play()` until it is over; `changed(view)` is called after every change, once somebody listens."""
+    """Runs one drill at a time and executes the trainee's commands. Calls `changed(view)` after every change."""
 
-    def __init__(self, asked: DrillOptions) -> None:
-        self._options = asked
-        self._task: asyncio.Task[None] | None = None  # that plays
+    def __init__(self, options: DrillOptions) -> None:
+        self._options = options
+        self._task: asyncio.Task[None] | None = None  # the task that runs `play`
         self._plan = self._new_plan()
         self._shift = self._new_shift()
         self._began_s = time.monotonic()
         self._older_batch: Batch | None = None
         self._failure = ""
-        self._file: Path | None = None  # in which it is kept as long as it goes on
+        self._file: Path | None = None  # checkpoint of the unfinished drill
         self._ended = asyncio.Event()
         self.changed: Callable[[DrillView], None] = lambda view: None
         self.view = NO_DRILL
-        self.last: Saved | None = None  # the last drill that came to its end
+        self.last: Saved | None = None  # the last completed drill
 
     def _new_plan(self) -> Plan:
         if self._options.taken_up is not None:
@@ -77,15 +83,18 @@ class DrillRun:
         return planned(self._options.card, self._options.seed, self._options.level, self._options.batches)
 
     def _new_shift(self) -> Shift:
-        asked = self._options
-        shift = new_shift(asked.card, self._plan, (), asked.runs, asked.scale, asked.backends, lambda text: None)
-        shift.by_hand, shift.pace = True, partial(scale_needed_here, asked.card.scenario.core_share)
+        options = self._options
+        shift = new_shift(
+            options.card, self._plan, (), options.runs, options.scale, options.backends, lambda text: None
+        )
+        shift.by_hand = True
+        shift.pace = partial(scale_needed_here, options.card.scenario.core_share)
         return shift
 
-    # ---- life -------------------------------------------------------------------------------------------------------
+    # ---- lifecycle --------------------------------------------------------------------------------------------------
 
     async def play(self) -> None:
-        """A drill, from its first batch to its debrief. The next one is of the same incident, with another seed."""
+        """Run a drill through to its debrief. Each further call repeats the incident with a new seed."""
         if self._task is not None:
             seed = drawn_seed(None)
             self._options = replace(
@@ -99,22 +108,22 @@ class DrillRun:
         self._shift = self._new_shift()
         self._began_s = time.monotonic()
         self.view = NO_DRILL
-        asked = self._options
+        options = self._options
         try:
-            if asked.taken_up is not None:
-                await asyncio.to_thread(self._shift.go_on, asked.taken_up)
-                self._began_s -= asked.taken_up.log.lasted_s
+            if options.taken_up is not None:
+                await asyncio.to_thread(self._shift.go_on, options.taken_up)
+                self._began_s -= options.taken_up.log.lasted_s
             with kept_meanwhile(
-                asked.kept, self._shift, asked.card, blind=asked.blind, before=asked.taken_up
+                options.kept, self._shift, options.card, blind=options.blind, before=options.taken_up
             ) as self._file:
-                async with seats_at(self._shift, asked.card, self._plan) as seats:
+                async with seats_at(self._shift, options.card, self._plan) as seats:
                     log = await self._play_shift()
                     seats.end(f"drill finished; root cause: {self._plan.right}")
         except* FaultlineError as errors:
             self._failure = str(_first_error(errors))
             self._file = None
         else:
-            self.last = await asyncio.to_thread(score_and_save, log, asked.card, asked.kept, blind=asked.blind)
+            self.last = await asyncio.to_thread(score_and_save, log, options.card, options.kept, blind=options.blind)
             self.view = replace(self._current_view(), debrief=await asyncio.to_thread(self._build_debrief, self.last))
         finally:
             if self.view.debrief is None:
@@ -129,13 +138,13 @@ class DrillRun:
         return replace(debrief_view(drill, self._options.card, measured), warnings=tuple(warnings))
 
     async def _play_shift(self) -> Log:
-        """The shift, with a look at it every now and then."""
+        """Run the drill session while updating the view periodically."""
         async with asyncio.TaskGroup() as tasks:
-            looking = tasks.create_task(self._report_progress())
+            reporter = tasks.create_task(self._report_progress())
             try:
                 return await self._shift.play()
             finally:
-                looking.cancel()
+                reporter.cancel()
 
     async def _report_progress(self) -> None:
         while True:
@@ -143,7 +152,7 @@ class DrillRun:
             await asyncio.sleep(REPORT_PERIOD_S)
 
     async def close(self, *, rests: bool = False) -> None:
-        """End what runs, and wait until nothing of it is left. `rests`: but its file, with which somebody can go on."""
+        """Cancel the drill and wait for it to stop. With `rests`, keep its checkpoint so that it can be resumed."""
         if self._task is not None and not self._ended.is_set():
             if not self._task.cancelling():  # the dashboard may have done so
                 self._task.cancel()
@@ -151,10 +160,10 @@ class DrillRun:
         if self._file is not None and not rests:
             self._file.unlink(missing_ok=True)
 
-    # ---- what is done -----------------------------------------------------------------------------------------------
+    # ---- commands ---------------------------------------------------------------------------------------------------
 
     def give(self, line: str) -> str:
-        """A deed, in the words of the line mode; returns what came of it, if that can be said. Raises `UsageError`."""
+        """Execute a `drill --lines` action and return its effect, if known. Raise `UsageError` if it is rejected."""
         if self._ended.is_set():
             raise UsageError("the drill has ended")
         result = self._shift.do(read_deed(line, self._options.card, self._plan.choices))
@@ -169,7 +178,7 @@ class DrillRun:
         return explained(text, self._options.card, self._plan)
 
     async def read(self, batch: int) -> None:
-        """The lines of an older batch, from its files."""
+        """Load the log of an older batch from its files."""
         played = next((one for one in reversed(self._shift.batches) if one.number == batch), None)
         if played is not None:
             seen = await asyncio.to_thread(self._shift.earlier, played)
@@ -177,14 +186,17 @@ class DrillRun:
             self._update_view()
 
     def write_post_mortem(self) -> str:
-        """Into the present folder; returns its name. Raises `OSError`, also where it was written before: somebody may have gone on."""
-        assert self.last is not None, "a debrief is of a drill that is over"
+        """Write the post-mortem to the current directory and return the file name.
+
+        Raises `OSError` on failure, including when the file exists, because the user may have edited it.
+        """
+        assert self.last is not None, "the debrief is shown only after a completed drill"
         name = f"postmortem-{self._options.card.slug}-{time.strftime('%Y%m%d-%H%M', time.localtime(self.last.at_s))}.md"
         with Path(name).open("x", encoding="utf-8") as file:
             file.write(postmortem(self.last, self._options.card))
         return name
 
-    # ---- what is seen -----------------------------------------------------------------------------------------------
+    # ---- view -------------------------------------------------------------------------------------------------------
 
     def _update_view(self) -> None:
         if self.view.debrief is None:
@@ -234,7 +246,7 @@ class DrillRun:
         return next((place for place, choice in enumerate(self._plan.choices) if choice.id == given), None)
 
     def _hints(self) -> tuple[Hint, ...]:
-        """An instructor's, and those that were asked for."""
+        """Return the instructor's hints and the requested ones, oldest first."""
         found = [
             (remark.at_s, Hint(remark.text, "instructor")) for remark in self._shift.remarks if remark.kind == "hint"
         ]
@@ -251,7 +263,7 @@ class DrillRun:
         return tuple(found)
 
     def _batch_at(self, at_s: float) -> int:
-        """Which batch was at work."""
+        """Return the number of the batch that was running at `at_s`."""
         over = next((batch.number for batch in self._shift.batches if batch.began_s <= at_s <= batch.ended_s), 0)
         return over or (self._shift.now.number if self._shift.now is not None else 0)
 

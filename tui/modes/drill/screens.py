@@ -1,4 +1,4 @@
-"""A drill: the desk of whoever is on call, and its debrief."""
+"""The on-call console screen and the debrief screen."""
 
 from __future__ import annotations
 
@@ -31,16 +31,16 @@ QUESTION = "desk_question"
 
 
 class DeskScreen(ModeScreen):
-    """A question takes the place of figures and processes; on a small terminal, of all panes."""
+    """The on-call console. A dialog replaces the metrics and processes, or all panes on a small terminal."""
 
     PANES = tuple(Pane(name, TITLES[name]) for name in PANES)
     VIEW = DrillView
     TITLE = "desk_title"
     PULSE = "batches"
     NARRATOR = "desk_sentence"
-    _asks = ""
-    _older_batch = 0  # that log and processes show, with the key that leads back
-    _way_back = ""
+    _dialog = ""
+    _older_batch = 0  # number of the batch shown, if it is not the newest
+    _escape_hint = ""
 
     def body(self) -> ComposeResult:
         with Horizontal(id="above"):
@@ -53,43 +53,45 @@ class DeskScreen(ModeScreen):
         yield self.framed("log")
 
     def shown_panes(self) -> tuple[Pane, ...]:
-        """An open question comes first: it is the chosen one."""
-        if not self._asks:
+        """Return the visible panes. An open dialog comes first, so that it has the focus."""
+        if not self._dialog:
             return self.PANES
-        asked = Pane(QUESTION, QUESTION_TITLES[self._asks])
+        asked = Pane(QUESTION, QUESTION_TITLES[self._dialog])
         return (asked,) if self.single else (asked, *self.PANES)
 
     def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
         asks = ui.of(DrillState).asks
-        if asks != self._asks:
-            self._asks = asks
+        if asks != self._dialog:
+            self._dialog = asks
             self._layout_key = ()
         self.set_class(bool(asks), "-asks")
         assert isinstance(view, DrillView)
         self._older_batch = older_batch(view, ui)
         leads_back = self._older_batch and not asks and (is_chosen(ui, "processes") or not log_is_narrowed(ui))
-        self._way_back = f"batch {view.batches[-1].number}" if leads_back else ""
+        self._escape_hint = f"batch {view.batches[-1].number}" if leads_back else ""
         return super().repaint(view, ui, position)
 
     def beside(self, pane: str, view: View, room: int) -> Row:
-        """Which batch it is about, if that is an older one: nothing else would say why nothing happens there."""
+        """Label the log and process panes when they show an older batch, to explain why they do not update."""
         if pane not in ("log", "processes") or not self._older_batch:
             return ()
-        back: Row = (("   esc ", "key"), (self._way_back, "dim")) if self._way_back else ()
+        back: Row = (("   esc ", "key"), (self._escape_hint, "dim")) if self._escape_hint else ()
         which: Row = ((f"  batch {self._older_batch}", "warn"),)
         return (*which, *back) if width_of((*which, *back)) <= room else which
 
     def companions(self, chosen: str, nodes: int) -> tuple[str, ...]:
-        """Where there is one pane at a time the page stays in sight, and has the log below it."""
-        return () if self._asks else ("log",) if chosen == "page" else ("page",)
+        """On a small terminal, keep the alerts visible beside the focused pane, or pair them with the log."""
+        if self._dialog:
+            return ()
+        return ("log",) if chosen == "page" else ("page",)
 
     def crowd(self, view: View) -> int:
-        """Hints above the page: the alert below them stays in sight."""
+        """Return the number of extra lines that the ALERTS pane needs to show hints above the alert."""
         assert isinstance(view, DrillView)
         return min(len(view.hints), HINT_LINES_MAX)
 
     def fit_panes(self, nodes: int, *, stacked: bool) -> None:
-        """`nodes`: as `crowd` has it."""
+        """Set the pane heights. `nodes` is the number of extra lines for hints."""
         small = PAGE_LINES_SMALL + nodes
         above = self.query_one("#above").styles
         page = self.query_one("#page").styles
@@ -102,7 +104,7 @@ class DeskScreen(ModeScreen):
             page.height = small if stacked else "1fr"
 
     def _frame_footer(self, ui: UiState, panes: int) -> Row:
-        if self._asks:
+        if self._dialog:
             return (("esc ", "key"), ("back", "dim")) if self.single else ()
         return super()._frame_footer(ui, panes)
 

@@ -6,12 +6,18 @@ from tui.state import ModeState
 
 
 class DrillState(ModeState, frozen=True):
-    """What is chosen at the desk of a drill.
+    """The selection and the open dialog of the on-call console.
 
-    `asks`: the question that is open: "diagnose" | "act" | "hint" | "over"; "": none. `chosen`: its line, `value`: what that setting is to
-    become. `row`: the chosen line of the log; -1: the newest. `name`: the chosen figure or process. `batch`: which one is looked at,
-    by its number; 0: the newest. `process`: whose log alone is shown. `pane`: which pane was chosen before the question came up.
-    `idle`: actions whose keys would do nothing as things stand.
+    Attributes:
+        asks: The open dialog: "diagnose", "act", "hint" or "over"; "" for none.
+        chosen: Selected line of the dialog.
+        value: Selected value for the setting on that line.
+        row: Selected log line; -1 for the newest.
+        name: Selected metric, process or change.
+        batch: Number of the batch shown; 0 for the newest.
+        process: The process by which the log is filtered.
+        pane: The pane that was focused before the dialog opened.
+        idle: Actions that currently have no effect.
     """
 
     asks: str = ""

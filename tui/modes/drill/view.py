@@ -1,7 +1,6 @@
-"""What the desk of a drill knows: its batches, pages, levers and deeds, and afterwards the debrief.
+"""The immutable data that the on-call console and the debrief render, built by `tui.modes.drill.run`.
 
-Law 1: frozen; `tui.modes.drill.run` makes the next one from what the batches told.
-Law 2: before the debrief nothing in it tells which incident it is: no name, no title, no fault.
+Before the debrief, a view must not reveal the incident's name, title or faults.
 """
 
 from __future__ import annotations
@@ -12,19 +11,22 @@ from scenarios.drill.impact import Impact
 from scenarios.drill.seen import Change, SeenBatch
 from tui.state import ModeView
 
-# The panes of the desk, in the order of tab.
+# The panes of the console, in tab order.
 PANES = ("page", "figures", "log", "changes", "processes")
 LOG_PANE = 1 + PANES.index("log")
 CHANGES_PANE = 1 + PANES.index("changes")
 PROCESSES_PANE = 1 + PANES.index("processes")
-# Those of the debrief.
 DEBRIEF_PANES = ("happened", "points", "lesson", "mitigations")
 
 
 class Batch(msgspec.Struct, frozen=True):
-    """`state`: "work" | "clean" | "harmed" | "strained". `served`: what was done for people, of what should be (0…1).
+    """One batch of work.
 
-    `began_s`: since the drill began. `seen`: its lines, if it is the last one.
+    Attributes:
+        state: "work" (running), "clean", "harmed" or "strained" (not scored because the host was overloaded).
+        began_s: Start time, relative to the start of the drill.
+        seen: Observed metrics and processes. Only the latest batch keeps its log lines.
+        served: Fraction of the expected requests that were served.
     """
 
     number: int
@@ -36,7 +38,7 @@ class Batch(msgspec.Struct, frozen=True):
 
 
 class Page(msgspec.Struct, frozen=True):
-    """An alert. `at_s`: since the drill began."""
+    """An alert. `at_s` is relative to the start of the drill."""
 
     at_s: float
     name: str
@@ -45,14 +47,14 @@ class Page(msgspec.Struct, frozen=True):
 
 
 class Hint(msgspec.Struct, frozen=True):
-    """`by`: "instructor", or "" for one that was asked for."""
+    """A hint. `by` is "instructor", or "" if the trainee requested it."""
 
     text: str
     by: str = ""
 
 
 class ServiceSetting(msgspec.Struct, frozen=True):
-    """A setting. `hot`: it can be changed while a batch is at work."""
+    """A service setting with its current value. A `hot` setting also applies to the running batch."""
 
     name: str
     help: str
@@ -62,7 +64,7 @@ class ServiceSetting(msgspec.Struct, frozen=True):
 
 
 class DebriefedBatch(msgspec.Struct, frozen=True):
-    """A batch, as it is told afterwards. `faults`: what befell it. `deeds`: letters of what was done while it was the newest."""
+    """A batch in the debrief timeline, with its injected faults and the letters of the trainee's actions."""
 
     number: int
     state: str
@@ -73,7 +75,7 @@ class DebriefedBatch(msgspec.Struct, frozen=True):
 
 
 class ScorePart(msgspec.Struct, frozen=True):
-    """Of the score. `why`: what it was given for."""
+    """One component of the score: `points` out of `worth`, and the reason."""
 
     name: str
     points: float
@@ -82,7 +84,12 @@ class ScorePart(msgspec.Struct, frozen=True):
 
 
 class Mitigation(msgspec.Struct, frozen=True):
-    """A setting that was changed. `came_to`: "7 → 0 violations"; `helped`: None where it came to the same, or nobody knows."""
+    """A setting that the trainee changed.
+
+    Attributes:
+        came_to: The result, such as "7 → 0 violations".
+        helped: None if the change made no difference or its effect is unknown.
+    """
 
     setting: str
     help: str
@@ -91,7 +98,7 @@ class Mitigation(msgspec.Struct, frozen=True):
 
 
 class SettingEffect(msgspec.Struct, frozen=True):
-    """A setting alone, as it was measured here. `why`: what violations do not tell of that."""
+    """The measured effect of one setting on its own. `why` explains what the violation count does not show."""
 
     setting: str
     impact: Impact
@@ -101,7 +108,16 @@ class SettingEffect(msgspec.Struct, frozen=True):
 
 
 class Debrief(msgspec.Struct, frozen=True):
-    """`total`: of 100; `unscored`: why there is no score. `why_not`: what speaks against the answer that was given."""
+    """The result of a completed drill.
+
+    Attributes:
+        total: Score out of 100.
+        unscored: Why the drill was not scored; "" if it was.
+        right: The actual root cause.
+        why_not: The evidence against the submitted diagnosis.
+        told_by: The key signal that identifies the root cause.
+        to_repair: Outstanding customer remediation.
+    """
 
     slug: str
     title: str
@@ -124,19 +140,26 @@ class Debrief(msgspec.Struct, frozen=True):
     actions: tuple[str, ...]
     alone: tuple[SettingEffect, ...] = ()
     untouched: int = 0  # violations with none of these settings
-    cure: tuple[str, ...] = ()  # the least that cures it; empty where that was not measured
-    here: bool = False  # it was measured on this machine
-    measurable: bool = True  # in the plain cluster what helps depends on what is wrong
-    words: str = ""  # one's own
-    hints_cost: int = 0  # of those that were asked for, in points
+    cure: tuple[str, ...] = ()  # the minimal fix; empty if it was not measured
+    here: bool = False  # whether the effects were measured on this host
+    measurable: bool = True  # false for the lab drill, where the right mitigation depends on the fault
+    words: str = ""  # the trainee's summary
+    hints_cost: int = 0  # points deducted for hints
     warnings: tuple[str, ...] = ()  # why a file of measured effects could not be used
 
 
 class DrillView(ModeView, frozen=True):
-    """`next_s`: until the next batch, when none is at work. `earlier`: an older batch that is looked at, with its lines.
+    """The state of a drill.
 
-    `declared`: somebody said that it is over, and nothing spoke against it: it ends once `recovered` is true as well.
-    `measuring`: whoever was on call is done, and one more run shows what an untouched batch does. `lost`: why the drill ended early.
+    Attributes:
+        next_s: Time until the next batch, while none is running.
+        earlier: The older batch whose log has been loaded.
+        held: Whether the instructor is holding the next batch.
+        taken_s: When the page was acknowledged.
+        declared: Whether the trainee has resolved the incident. The drill ends once `recovered` is also true.
+        compares: Whether an unmitigated comparison batch will follow.
+        measuring: Whether that comparison batch is running.
+        lost: Why the drill ended early.
     """
 
     task: str = ""
@@ -148,9 +171,9 @@ class DrillView(ModeView, frozen=True):
     batches: tuple[Batch, ...] = ()
     earlier: Batch | None = None
     pages: tuple[Page, ...] = ()
-    hints: tuple[Hint, ...] = ()  # in the order of their times
+    hints: tuple[Hint, ...] = ()  # oldest first
     hint_costs: int = 0
-    held: bool = False  # who lets the next batch wait
+    held: bool = False
     taken_s: float | None = None
     levers: tuple[ServiceSetting, ...] = ()
     answers: tuple[str, ...] = ()
@@ -159,8 +182,8 @@ class DrillView(ModeView, frozen=True):
     pinned: tuple[str, ...] = ()
     changes: tuple[Change, ...] = ()
     recovered: bool = False
-    declared: bool = False  # it was said to be over
-    compares: bool = False  # one more batch is to follow then, which nobody touches
+    declared: bool = False
+    compares: bool = False
     measuring: bool = False
     lost: str = ""
     debrief: Debrief | None = None
@@ -172,16 +195,16 @@ class DrillView(ModeView, frozen=True):
 
     @property
     def goes_on(self) -> bool:
-        """Whether something would be lost by leaving."""
+        """Whether the drill is still in progress."""
         return self.debrief is None and not self.lost
 
     @property
     def over(self) -> tuple[Batch, ...]:
-        """The batches that are judged."""
+        """The completed batches."""
         return tuple(batch for batch in self.batches if batch.state != "work")
 
     def shown_batch(self, number: int) -> Batch | None:
-        """A batch by its number; 0: the newest that has begun to write."""
+        """Return a batch by number. For 0, return the newest batch that has log lines, else the newest batch."""
         if number and self.earlier is not None and self.earlier.number == number:
             return self.earlier
         if number:

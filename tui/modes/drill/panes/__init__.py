@@ -1,1 +1,1 @@
-"""The desk of a drill and its debrief: panes, title, time line of the batches, and the sentence that says what to do next."""
+"""The panes and bars of the on-call console and the debrief."""

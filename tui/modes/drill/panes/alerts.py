@@ -1,4 +1,4 @@
-"""ALERTS: the newest alert in full, and those before it; until there is one, what is expected of the service."""
+"""The ALERTS pane: the alerts and hints, or the service objective until the first alert fires."""
 
 from __future__ import annotations
 
@@ -11,25 +11,28 @@ from tui.widgets.drawing.spans import fit, wrapped
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
-    """The newest first; above all the last hint, and those before it at the end."""
+    """Render the latest hint, then the alerts (newest first), then the older hints."""
     hints = [_hint(one, width) for one in reversed(view.hints)]
     hint = [*chain(*hints[:1])]
     if not view.pages:
-        told = wrapped(
+        description = wrapped(
             f"{view.task}." if view.task else "Starting the drill.",
             width - 2,
             "text",
             " Service objective: " if view.task else " ",
         )
         return fit(
-            scrolled(ui, "page", [*hint, *told, ((" No alerts.", "dim"),)], height), width, height, ascii=ui.ascii
+            scrolled(ui, "page", [*hint, *description, ((" No alerts.", "dim"),)], height),
+            width,
+            height,
+            ascii=ui.ascii,
         )
     newest, *older = reversed(view.pages)
-    told = wrapped(newest.says, width - 4, "text", "   ")
+    description = wrapped(newest.says, width - 4, "text", "   ")
     lines = [
         *hint,
         _newest_page(view, newest),
-        *told,
+        *description,
         *chain(*(_older_page(page, width) for page in older)),
         *chain(*hints[1:]),
     ]
@@ -37,13 +40,18 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _newest_page(view: DrillView, newest: Page) -> Row:
-    """Whether it is still so, and whether somebody has taken it: one takes the first page, and with it what comes after."""
+    """Render the newest alert's heading and status. Acknowledging the first page also covers the later ones."""
     ago = f"   {minutes(view.now_s - newest.at_s)} ago, batch {newest.batch}"
     if view.taken_s is None:
         return (" ▲ ", "bad"), (newest.name, "bad"), (ago, "dim"), ("   press a to ack", "key")
-    judged = next((batch for batch in reversed(view.over) if batch.state != "strained"), None)
-    if judged is not None and judged.state == "clean" and judged.number > newest.batch:
-        return (" ✓ ", "good"), (newest.name, "text"), (ago, "dim"), (f"   cleared in batch {judged.number}", "good")
+    last_scored = next((batch for batch in reversed(view.over) if batch.state != "strained"), None)
+    if last_scored is not None and last_scored.state == "clean" and last_scored.number > newest.batch:
+        return (
+            (" ✓ ", "good"),
+            (newest.name, "text"),
+            (ago, "dim"),
+            (f"   cleared in batch {last_scored.number}", "good"),
+        )
     which = "acked" if len(view.pages) == 1 else "first page acked"
     return (
         (" ▲ ", "bad"),

@@ -1,4 +1,4 @@
-"""Row 2 of the desk: the batches one after another, with what each came to, and when the next one is due."""
+"""The batch bar: the result of each batch and the time until the next one."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from tui.widgets.drawing.spans import fit, width_of
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
-    """The newest that fit."""
+    """Render as many recent batches as fit."""
     if not view.batches:
         return fit(
             [((f" The service runs a batch of work every {view.beat_s:g} s, with new processes each time.", "dim"),)],
@@ -27,12 +27,10 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         after = "comparison batch running "
     elif view.held:
         after = "held by the instructor "
+    elif newest.number == view.batches_max or (view.declared and view.recovered):
+        after = "last batch "
     else:
-        after = (
-            "last batch "
-            if newest.number == view.batches_max or (view.declared and view.recovered)
-            else f"next batch in {view.next_s:.0f} s "
-        )
+        after = f"next batch in {view.next_s:.0f} s "
     shown_batch = view.shown_batch(ui.of(DrillState).batch)
     shown: list[Span] = []
     for batch in reversed(view.batches):

@@ -1,4 +1,4 @@
-"""CHANGES: what was changed in the service, by whom and when; the newest last."""
+"""The CHANGES pane: the service's change log, oldest first."""
 
 from __future__ import annotations
 
@@ -12,24 +12,23 @@ from tui.widgets.drawing.spans import fit, wrapped
 
 
 def names(view: DrillView) -> list[str]:
-    """By which each of them is chosen."""
+    """Return the key that identifies each change in the selection."""
     return [f"{one.at_s} {one.text}" for one in view.changes]
 
 
 def place(view: DrillView, ui: UiState) -> int:
-    """Of the chosen one; the newest, unless another was chosen."""
+    """Return the index of the selected change, by default the newest."""
     state = ui.of(DrillState)
     known = names(view)
     return known.index(state.name) if state.name in known else len(known) - 1
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
-    """The chosen one among its neighbours."""
     if not view.changes:
         return fit([((" No changes. Press m to change a setting.", "dim"),)], width, height, ascii=ui.ascii)
     at = place(view, ui)
-    lit = is_chosen(ui, "changes")
-    each = [_lines(change, width, marked=lit and i == at) for i, change in enumerate(view.changes)]
+    focused = is_chosen(ui, "changes")
+    each = [_lines(change, width, marked=focused and i == at) for i, change in enumerate(view.changes)]
     return fit(blocks_around(each, at, height, key_to_more(ui, "changes")), width, height, ascii=ui.ascii)
 
 

@@ -1,7 +1,4 @@
-"""What to do next at the desk, in one sentence: always one, whatever has happened.
-
-Law 1: it knows what somebody on call knows, and never the incident.
-"""
+"""Suggests the trainee's next step, using only information that is visible on the console."""
 
 from __future__ import annotations
 
@@ -11,10 +8,10 @@ from tui.modes.drill.view import DrillView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, wrapped
 
-# After so many batches since the page, and no idea, a hint is offered.
+# Offer a hint if there is no diagnosis this many batches after the page.
 STUCK_BATCHES = 3
 NOT_COUNTED = "The last batch (marked ?) is not scored because this host was overloaded. It will be run again."
-_QUESTIONS = {
+_DIALOG_ADVICE = {
     "act": "Changes apply to the running service. Check the next batch for their effect.",
     "hint": "Hints cost points only in a drill. In a real incident, ask for help early.",
     "over": "Confirm recovery first: stakeholders rely on the all-clear.",
@@ -22,22 +19,21 @@ _QUESTIONS = {
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
-    """At most two rows."""
     text, style = sentence(view, ui.of(DrillState))
     return fit(wrapped(text, width - 2, style, " ", lines_max=max(1, min(2, height))), width, height, ascii=ui.ascii)
 
 
-def sentence(view: DrillView, desk: DrillState) -> tuple[str, str]:
-    """The sentence and its style."""
+def sentence(view: DrillView, state: DrillState) -> tuple[str, str]:
+    """Return the suggestion and its style."""
     if view.measuring:
         return (
             "Drill finished. Running one batch without your mitigations for comparison, then the debrief opens.",
             "text",
         )
-    if desk.asks == "diagnose" and view.answers:
-        return _sentence_of_answers(view, desk), "text"
-    if desk.asks:
-        return _QUESTIONS[desk.asks], "text"
+    if state.asks == "diagnose" and view.answers:
+        return _diagnosis_advice(view, state), "text"
+    if state.asks:
+        return _DIALOG_ADVICE[state.asks], "text"
     if not view.pages:
         return _sentence_before_page(view)
     if view.taken_s is None:
@@ -45,12 +41,16 @@ def sentence(view: DrillView, desk: DrillState) -> tuple[str, str]:
     return _sentence_after_page(view)
 
 
-def _sentence_of_answers(view: DrillView, desk: DrillState) -> str:
-    """A letter only chooses, so that a slip costs nothing: what is still to be pressed is said at once."""
-    place = min(desk.chosen, len(view.answers) - 1)
+def _diagnosis_advice(view: DrillView, state: DrillState) -> str:
+    """Explain that a letter only selects a diagnosis and enter submits it, so that a typo does no harm."""
+    place = min(state.chosen, len(view.answers) - 1)
+    letter = LETTERS[place]
     if place == view.diagnosed:
-        return f"{LETTERS[place]} is your current diagnosis. Press another letter to change it; the last submission counts."
-    return f"{LETTERS[place]} is selected. Press enter to submit it. The last submission counts, and the debrief shows whether it was correct."
+        return f"{letter} is your current diagnosis. Press another letter to change it; the last submission counts."
+    return (
+        f"{letter} is selected. Press enter to submit it. "
+        "The last submission counts, and the debrief shows whether it was correct."
+    )
 
 
 def _sentence_before_page(view: DrillView) -> tuple[str, str]:
@@ -65,31 +65,32 @@ def _sentence_before_page(view: DrillView) -> tuple[str, str]:
 
 
 def _sentence_after_page(view: DrillView) -> tuple[str, str]:
-    """By what was done, and by what the batches came to since."""
+    """Choose a suggestion from the trainee's actions and the results of the batches since the page."""
     if view.recovered and view.declared:
         more = " A comparison batch then runs without your mitigations." if view.compares else ""
         return f"The incident is resolved if this batch is also clean.{more}", "good"
     if view.recovered:
-        told = "D to resolve" if view.diagnosis else "d to diagnose, then D to resolve"
-        return f"Two consecutive batches are clean. Press {told}.", "good"
+        keys = "D to resolve" if view.diagnosis else "d to diagnose, then D to resolve"
+        return f"Two consecutive batches are clean. Press {keys}.", "good"
     if view.over and view.over[-1].state == "strained":
         return NOT_COUNTED, "text"
-    mine = [change for change in view.changes if change.author == "trainee"]
+    trainee_changes = [change for change in view.changes if change.author == "trainee"]
     last = next((batch for batch in reversed(view.over) if batch.number >= view.pages[0].batch), None)
     if last is not None and last.state == "clean" and view.declared:
         return "Resolution pending: one batch is clean, and the next must be clean too.", "good"
-    if last is not None and last.state == "clean" and mine:
+    if last is not None and last.state == "clean" and trainee_changes:
         return "One batch is clean. Wait for a second one to confirm recovery.", "good"
     if last is not None and last.state == "harmed" and not last.violations:
         return (
             f"No violations, but only {last.served:.0%} of requests were served. The service must also stay available.",
             "warn",
         )
-    if mine and (last is None or mine[-1].in_force_s > last.began_s):
+    if trainee_changes and (last is None or trainee_changes[-1].in_force_s > last.began_s):
         return "Mitigation submitted. Wait for the next batch to see its effect.", "text"
-    if mine:
+    if trainee_changes:
         return (
-            "The incident continues: your change was not enough. Press m to try another mitigation; earlier changes stay in effect.",
+            "The incident continues: your change was not enough. "
+            "Press m to try another mitigation; earlier changes stay in effect.",
             "warn",
         )
     if not view.diagnosis and not view.hints and view.now_s - view.pages[0].at_s > STUCK_BATCHES * view.beat_s:
@@ -99,7 +100,8 @@ def _sentence_after_page(view: DrillView) -> tuple[str, str]:
         )
     if not view.diagnosis and not view.pinned:
         return (
-            "Compare this batch with the baseline. In METRICS, anomalies are marked ↑ or ↓; press enter on a metric to see its log lines.",
+            "Compare this batch with the baseline. "
+            "In METRICS, anomalies are marked ↑ or ↓; press enter on a metric to see its log lines.",
             "text",
         )
     if not view.diagnosis:

@@ -1,4 +1,4 @@
-"""How it went, in one sentence, and what can be done now."""
+"""Summarizes the outcome of the drill and lists the keys for the next steps."""
 
 from __future__ import annotations
 
@@ -11,7 +11,6 @@ NEXT_DRILL_HINT = "Press A to start again or q to quit."
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
-    """At most two rows."""
     text, style = (
         _sentence(view.debrief) if view.debrief is not None else (f"The drill ended early: {view.lost}.", "warn")
     )

@@ -1,6 +1,6 @@
-"""The question that is open at the desk: what it may be, what to change, or whether it is over.
+"""The console's dialogs: diagnose, mitigate, hint and resolve.
 
-Law 1: nothing here says whether an answer is right, or what will come of a change.
+A dialog never reveals whether a diagnosis is correct or whether a mitigation will work.
 """
 
 from __future__ import annotations
@@ -21,29 +21,31 @@ QUESTION_TITLES = {"diagnose": "ROOT CAUSE", "act": "MITIGATIONS", "hint": "HINT
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
-    """The choices, and what belongs to them."""
-    desk = ui.of(DrillState)
-    match desk.asks:
+    state = ui.of(DrillState)
+    match state.asks:
         case "diagnose":
-            below = _own_words_and_pins(view, width)
-            answers = [_answer(view, i, width, marked=i == desk.chosen) for i in range(len(view.answers))]
-            shown = [*blocks_around(answers, desk.chosen, height - len(below)), *below]
+            below = _summary_and_evidence_rows(view, width)
+            answers = [_diagnosis_rows(view, i, width, marked=i == state.chosen) for i in range(len(view.answers))]
+            shown = [*blocks_around(answers, state.chosen, height - len(below)), *below]
         case "act":
             shown = blocks_around(
-                [_setting_rows(lever, desk, width, marked=i == desk.chosen) for i, lever in enumerate(view.levers)],
-                desk.chosen,
+                [
+                    _setting_rows(setting, state, width, marked=i == state.chosen)
+                    for i, setting in enumerate(view.levers)
+                ],
+                state.chosen,
                 height,
             )
         case "hint":
             shown = [(), *wrapped(HINT.format(view.hint_costs), width - 2, "text", " ")]
         case "over":
-            shown = _is_it_over_rows(view, width)
+            shown = _resolve_rows(view, width)
         case _:
             shown = []
     return fit(shown, width, height, ascii=ui.ascii)
 
 
-def _answer(view: DrillView, place: int, width: int, *, marked: bool) -> list[Row]:
+def _diagnosis_rows(view: DrillView, place: int, width: int, *, marked: bool) -> list[Row]:
     answer = view.answers[place]
     kept = place == view.diagnosed
     lead = f"{'▸' if marked else ' '}{LETTERS[place]} {'●' if kept else ' '} "
@@ -52,8 +54,8 @@ def _answer(view: DrillView, place: int, width: int, *, marked: bool) -> list[Ro
     )
 
 
-def _own_words_and_pins(view: DrillView, width: int) -> list[Row]:
-    """One's own sentence, and what was pinned: neither is a choice."""
+def _summary_and_evidence_rows(view: DrillView, width: int) -> list[Row]:
+    """Render the trainee's summary and pinned evidence, which are not selectable."""
     words = wrapped(
         view.words or "none (press w to write one for the post-mortem)",
         width - 2,
@@ -65,30 +67,37 @@ def _own_words_and_pins(view: DrillView, width: int) -> list[Row]:
     return [(), *words, ((" Evidence  ", "dim"), (pinned, "text" if view.pinned else "dim"))]
 
 
-def _setting_rows(lever: ServiceSetting, desk: DrillState, width: int, *, marked: bool) -> list[Row]:
-    """Its values with the present one marked; below, what it does."""
+def _setting_rows(setting: ServiceSetting, state: DrillState, width: int, *, marked: bool) -> list[Row]:
+    """Render a setting's values, with the current one marked, followed by its description."""
     over = "+cursor" if marked else ""
-    spans: list[Span] = [("▸" if marked else " ", "cursor" if marked else ""), (lever.name, f"title{over}"), ("  ", "")]
-    wanted = desk.value if marked else ""
-    for value in lever.values:
-        now = value == lever.now
+    spans: list[Span] = [
+        ("▸" if marked else " ", "cursor" if marked else ""),
+        (setting.name, f"title{over}"),
+        ("  ", ""),
+    ]
+    wanted = state.value if marked else ""
+    for value in setting.values:
+        now = value == setting.now
         text = f"[{value}]" if value == wanted else f" {value} "
         spans += [(text, "key" if value == wanted else "text" if now else "dim"), ("● " if now else " ", "accent")]
-    spans.append(("  applies immediately" if lever.hot else "  applies next batch", "warn" if lever.hot else "dim"))
-    return [tuple(spans), *wrapped(" ".join(lever.help.split()), width - 2, "dim", "   ", lines_max=3)]
+    spans.append(("  applies immediately" if setting.hot else "  applies next batch", "warn" if setting.hot else "dim"))
+    return [tuple(spans), *wrapped(" ".join(setting.help.split()), width - 2, "dim", "   ", lines_max=3)]
 
 
-def _is_it_over_rows(view: DrillView, width: int) -> list[Row]:
-    """What there is to go by."""
+def _resolve_rows(view: DrillView, width: int) -> list[Row]:
+    """Render the resolve dialog, with the recent batch results and the diagnosis."""
     last = view.over[-5:]
     batches: list[Span] = [(" Recent batches  ", "dim")]
     for batch in last:
         batches += [(f"{batch.number} ", "dim"), sign_of(batch), ("   ", "")]
-    told = "Press enter to resolve. The drill ends after two consecutive clean batches. A premature attempt is rejected and recorded."
+    explanation = (
+        "Press enter to resolve. The drill ends after two consecutive clean batches. "
+        "A premature attempt is rejected and recorded."
+    )
     diagnosis = wrapped(
         view.diagnosis or "none (press esc, then d)",
         width - 2,
         "text" if view.diagnosis else "warn",
         " Diagnosis       ",
     )
-    return [(), tuple(batches), *diagnosis, (), *wrapped(told, width - 2, "text", " ")]
+    return [(), tuple(batches), *diagnosis, (), *wrapped(explanation, width - 2, "text", " ")]

@@ -1,4 +1,4 @@
-"""LOG: what the processes have written in one batch, by time; of one process, or with a text in it, where that is asked for."""
+"""The LOG pane: the merged log of one batch, optionally filtered by process or text."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ from tui.widgets.drawing.spans import fit, width_of, window_around, wrapped
 NAME_CELLS = 11
 TEXT_CELL = 23  # where the text of a line begins
 CHOSEN_LINES_MAX = 5
-THREAD_SHARE_MAX = 0.3  # of the lines of a batch
+THREAD_SHARE_MAX = 0.3  # a value in a larger share of a batch's lines is not an ID
 _VALUE = re.compile(r"=([^\s=]*\d[^\s=]*)")
 
 
 def lines(view: DrillView, ui: UiState) -> tuple[SeenLine, ...]:
-    """Those that are asked for."""
+    """Return the log lines that match the filters."""
     seen = _batch_lines(view, ui)
     return seen.matching(ui.filter, ui.of(DrillState).process)
 
@@ -31,23 +31,23 @@ def _batch_lines(view: DrillView, ui: UiState) -> SeenBatch:
 
 
 def place(view: DrillView, ui: UiState) -> int:
-    """Of the chosen line; the newest, unless another was chosen; -1: there is none."""
+    """Return the index of the selected line (by default the newest), or -1 if there are no lines."""
     state = ui.of(DrillState)
     count = len(lines(view, ui))
     return min(state.row, count - 1) if state.row >= 0 else count - 1
 
 
 def line(view: DrillView, ui: UiState) -> SeenLine | None:
-    """The chosen one."""
+    """Return the selected line, or None."""
     found = lines(view, ui)
     return found[place(view, ui)] if found else None
 
 
 def thread(view: DrillView, ui: UiState) -> str:
-    """What of the chosen line occurs with other processes as well: an order, a key, a request; "": nothing does.
+    """Return an ID from the selected line that other processes also logged, such as an order or a key, or "".
 
-    A name comes before a number, and of several what most lines have; but not what nearly all have: that is whom one talks to. So is
-    another process: it is followed only where the line has no other name. Nor what the log shows already: it would lead nowhere.
+    Prefer names to numbers, then other values to process names, then the most frequent value. Skip the current filter,
+    and values so common that they identify a peer rather than a request.
     """
     picked = line(view, ui)
     if picked is None:
@@ -57,11 +57,11 @@ def thread(view: DrillView, ui: UiState) -> str:
     names: list[tuple[bool, bool, int, str]] = []
     for value in dict.fromkeys(part for found in _VALUE.findall(picked.text) for part in (found, *found.split("/"))):
         others = seen.matching(value)
-        told_by = {one.process for one in others}
+        logged_by = {one.process for one in others}
         if (
             len(value) > 1
             and value != ui.filter
-            and len(told_by) > 1
+            and len(logged_by) > 1
             and len(others) <= len(seen.lines) * THREAD_SHARE_MAX
         ):
             names.append((bool(re.search("[a-z]", value, re.IGNORECASE)), value not in processes, len(others), value))
@@ -69,7 +69,7 @@ def thread(view: DrillView, ui: UiState) -> str:
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
-    """The chosen line among its neighbours, and all of it, however narrow the pane is."""
+    """Render the lines around the selection. The selected line is wrapped; the others are truncated."""
     found = lines(view, ui)
     seen = _batch_lines(view, ui)
     if not found:
@@ -86,12 +86,14 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _chosen_rows(seen: SeenBatch, one: SeenLine, width: int) -> list[Row]:
-    """Folded under itself where it is too long."""
+    """Render the selected line, wrapped with a hanging indent."""
     row = _row(seen, one, marked=True)
     if width_of(row) <= width:
         return [row]
     first, *more = wrapped(one.text, width, "text+cursor", " " * TEXT_CELL, "", CHOSEN_LINES_MAX)
-    lead, (verb, style), text = row[:-2], row[-2], first[-1][0]
+    lead = row[:-2]
+    verb, style = row[-2]
+    text = first[-1][0]
     return [(*lead, (text[: len(verb)], style), (text[len(verb) :], "text+cursor")), *more]
 
 
@@ -110,7 +112,7 @@ def _row(seen: SeenBatch, one: SeenLine, *, marked: bool) -> Row:
 
 
 def _clock(at_s: float) -> str:
-    """`1:05.32`: as pages and changes have their times, to the hundredth."""
+    """Format a time as `1:05.32`: the format of alerts and changes, plus hundredths."""
     hundredths = max(0, int(at_s * 100))
     return f"{minutes(hundredths // 100)}.{hundredths % 100:02}"
 

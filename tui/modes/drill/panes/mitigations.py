@@ -1,6 +1,6 @@
-"""MITIGATIONS, afterwards: the violations before each change was in force, and after; and each mitigation alone, where it was measured.
+"""The debrief's MITIGATIONS pane: the effect of the trainee's changes, and the measured effect of each setting.
 
-Law 1: whatever is said of a setting comes with its figures: harm, and how many were served where that makes the difference.
+Every rating comes with its metrics: the violation count, and the share of requests served where that matters.
 """
 
 from __future__ import annotations
@@ -22,19 +22,18 @@ MEASURE_HINT = "Run `faultline matrix {} --save` to measure each mitigation for 
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
-    """One's own first."""
-    told = view.debrief
-    if told is None:
+    debrief = view.debrief
+    if debrief is None:
         return fit([((" No debrief available.", "dim"),)], width, height, ascii=ui.ascii)
-    lines: list[Row] = [] if told.mitigations else [((" You applied no mitigations.", "dim"),)]
-    for one in told.mitigations:
+    lines: list[Row] = [] if debrief.mitigations else [((" You applied no mitigations.", "dim"),)]
+    for one in debrief.mitigations:
         lines += [*_own_change(one, width), *wrapped(one.help, width - 2, "dim", "   ", lines_max=6)]
-    lines += [(), *_measured_alone(told, width)]
+    lines += [(), *_measured_alone(debrief, width)]
     return fit(scrolled(ui, "mitigations", lines, height), width, height, ascii=ui.ascii)
 
 
 def _own_change(one: Mitigation, width: int) -> list[Row]:
-    """What came of it stands below several settings that leave no room for it."""
+    """Render a change and its result on one line, or wrapped if they do not fit."""
     style = {True: "good", False: "bad", None: "dim"}[one.helped]
     name = (f" {one.setting}", "title")
     came = (f"   {one.came_to}", style)
@@ -43,19 +42,19 @@ def _own_change(one: Mitigation, width: int) -> list[Row]:
     return [*wrapped(one.setting, width - 2, "title", " "), *wrapped(one.came_to, width - 2, style, "   ")]
 
 
-def _measured_alone(told: Debrief, width: int) -> list[Row]:
-    if not told.measurable:
+def _measured_alone(debrief: Debrief, width: int) -> list[Row]:
+    if not debrief.measurable:
         return []
-    warnings = [row for text in told.warnings for row in wrapped(text, width - 2, "warn", " ")]
-    if not told.alone:
-        return [*warnings, *wrapped(MEASURE_HINT.format(told.slug), width - 2, "dim", " ")]
-    names = 3 + max(len(one.setting) for one in told.alone)
-    where = "measured on this host" if told.here else "reference measurement"
+    warnings = [row for text in debrief.warnings for row in wrapped(text, width - 2, "warn", " ")]
+    if not debrief.alone:
+        return [*warnings, *wrapped(MEASURE_HINT.format(debrief.slug), width - 2, "dim", " ")]
+    names = 3 + max(len(one.setting) for one in debrief.alone)
+    where = "measured on this host" if debrief.here else "reference measurement"
     lines: list[Row] = [
         *warnings,
-        ((" EACH SETTING", "heading"), (f"  unmitigated: {count(told.untouched, 'violation')}", "dim")),
+        ((" EACH SETTING", "heading"), (f"  unmitigated: {count(debrief.untouched, 'violation')}", "dim")),
     ]
-    for one in told.alone:
+    for one in debrief.alone:
         spans: list[Span] = [("●" if one.yours else " ", "accent"), (one.setting, "text")]
         pad(spans, names)
         does: Row = (*spans, (f"{one.violations:>5}  ", "text"), (one.impact.text, IMPACT_STYLES[one.impact]))
@@ -63,4 +62,4 @@ def _measured_alone(told: Debrief, width: int) -> list[Row]:
         lines += (
             [(*does, *why)] if width_of([*does, *why]) <= width else [does, *wrapped(one.why, width - 2, "dim", "   ")]
         )
-    return [*lines, *wrapped(f"Minimal fix ({where}): {listed(told.cure) or 'none found'}", width - 2, "good", " ")]
+    return [*lines, *wrapped(f"Minimal fix ({where}): {listed(debrief.cure) or 'none found'}", width - 2, "good", " ")]

@@ -1,4 +1,4 @@
-"""ROOT CAUSE, afterwards: the cause, what told it, the lesson, and what is left to do."""
+"""The debrief's ROOT CAUSE pane: the cause, its key signal, the lesson and the action items."""
 
 from __future__ import annotations
 
@@ -9,28 +9,27 @@ from tui.widgets.drawing.spans import fit, wrapped
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
-    """From where it was scrolled to."""
-    told = view.debrief
-    if told is None:
+    debrief = view.debrief
+    if debrief is None:
         return fit([((" No debrief available.", "dim"),)], width, height, ascii=ui.ascii)
-    parts = [("Your summary  ", told.words, "accent")] if told.words else []
+    parts = [("Your summary  ", debrief.words, "accent")] if debrief.words else []
     parts += [
-        ("Root cause    ", told.right, "good"),
+        ("Root cause    ", debrief.right, "good"),
         (
             "Diagnosis     ",
-            "correct" if told.is_diagnosis_right else told.diagnosis or "none submitted",
-            "good" if told.is_diagnosis_right else "warn",
+            "correct" if debrief.is_diagnosis_right else debrief.diagnosis or "none submitted",
+            "good" if debrief.is_diagnosis_right else "warn",
         ),
     ]
-    parts += [("Ruled out     ", told.why_not, "text")] if told.why_not and not told.is_diagnosis_right else []
+    parts += [("Ruled out     ", debrief.why_not, "text")] if debrief.why_not and not debrief.is_diagnosis_right else []
     parts += [
-        ("Key signal    ", told.told_by, "text"),
-        ("Evidence      ", told.evidence, "text"),
-        ("Lesson        ", told.lesson, "title"),
+        ("Key signal    ", debrief.told_by, "text"),
+        ("Evidence      ", debrief.evidence, "text"),
+        ("Lesson        ", debrief.lesson, "title"),
     ]
-    parts += [("Remediation   ", told.to_repair, "warn")] if told.to_repair else []
+    parts += [("Remediation   ", debrief.to_repair, "warn")] if debrief.to_repair else []
     parts += [
-        ("Action items  " if not i else "              ", action, "text") for i, action in enumerate(told.actions)
+        ("Action items  " if not i else "              ", action, "text") for i, action in enumerate(debrief.actions)
     ]
     lines = [row for lead, text, style in parts for row in wrapped(text, width - 2, style, f" {lead}", lines_max=12)]
     return fit(scrolled(ui, "lesson", lines, height), width, height, ascii=ui.ascii)

@@ -1,4 +1,4 @@
-"""SCORE, afterwards: what each part brought, of what it is worth, and why."""
+"""The debrief's SCORE pane: the total, and the points and reason for each component."""
 
 from __future__ import annotations
 
@@ -8,18 +8,19 @@ from tui.state import Row, UiState
 from tui.widgets.drawing.spans import bar, fit, width_of, wrapped
 
 BAR_CELLS = 8
-WITH_BARS_FROM = 70  # cells of the pane
+WITH_BARS_FROM = 70  # minimum pane width
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
-    """The sum, and a row a part."""
-    told = view.debrief
-    if told is None:
+    debrief = view.debrief
+    if debrief is None:
         return fit([((" No debrief available.", "dim"),)], width, height, ascii=ui.ascii)
-    head = (f" {told.total} of 100", "title") if not told.unscored else (f" not scored: {told.unscored}", "warn")
+    head = (
+        (f" {debrief.total} of 100", "title") if not debrief.unscored else (f" not scored: {debrief.unscored}", "warn")
+    )
     lines: list[Row] = [(head,)]
-    lines += [((f" {'hints':<10}", "text"), (f"{-told.hints_cost:>4}", "warn"))] if told.hints_cost else []
-    for part in told.parts:
+    lines += [((f" {'hints':<10}", "text"), (f"{-debrief.hints_cost:>4}", "warn"))] if debrief.hints_cost else []
+    for part in debrief.parts:
         style = "good" if part.points == part.worth else "text" if part.points else "bad"
         lead: Row = ((f" {part.name:<10}", "text"), (f"{part.points:>4g} of {part.worth:<4}", style))
         if width >= WITH_BARS_FROM:

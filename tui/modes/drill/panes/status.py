@@ -1,4 +1,4 @@
-"""The row above the keys: what the log shows, of which batch, and what enter and e do with the chosen line."""
+"""The status line: the batch and filter of the log, the keys that apply, and the result of the last action."""
 
 from __future__ import annotations
 
@@ -11,7 +11,6 @@ from tui.widgets.drawing.spans import fit, width_of
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
-    """One row."""
     state = ui.of(DrillState)
     if view.debrief is not None:
         return fit([((f" {ui.last.text}" if ui.last else "", "dim"),)], width, height, ascii=ui.ascii)
@@ -35,7 +34,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     picked = log.line(view, ui)
     if picked is not None and ui.pane == LOG_PANE:
         keys.append(("e", f"pin {picked.file}"))
-    for key, does in keys:  # half a name would be another one
+    for key, does in keys:  # omit a hint that does not fit: a truncated file name would mislead
         more: list[Span] = [(f"   {key} ", "key"), (does, "dim")]
         spans += more if width_of([*spans, *more]) <= width else []
     if ui.last:

@@ -1,4 +1,4 @@
-"""TIMELINE, afterwards: a column a batch with its verdict, what befell it and what was done; below, all of it by time."""
+"""The debrief's TIMELINE pane: each batch's result, faults and actions, followed by a list of all events."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ LETTERS = {
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
-    """What happened by time from where it was scrolled to."""
-    told = view.debrief
-    if told is None:
+    """Render the batch table and, below it, the scrollable event list."""
+    debrief = view.debrief
+    if debrief is None:
         return fit([((" No debrief available.", "dim"),)], width, height, ascii=ui.ascii)
-    above = _batch_columns(told, width)
+    above = _batch_columns(debrief, width)
     events = [
         row
-        for at_s, text in told.events
+        for at_s, text in debrief.events
         for row in wrapped(text, width - 2, "text", f" {minutes(at_s):>5}  ", lines_max=4)
     ]
     return fit(
@@ -38,13 +38,13 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     )
 
 
-def _batch_columns(told: Debrief, width: int) -> list[Row]:
-    """Where there is no room for all batches, from the last one before the trouble on."""
-    cells = max(COLUMN_CELLS, *(len(batch.deeds) + 1 for batch in told.batches))
+def _batch_columns(debrief: Debrief, width: int) -> list[Row]:
+    """Render one column per batch. If not all fit, start just before the first batch with customer impact."""
+    cells = max(COLUMN_CELLS, *(len(batch.deeds) + 1 for batch in debrief.batches))
     room = max(1, (width - NAME_CELLS - 1) // cells)
-    struck = next((place for place, batch in enumerate(told.batches) if batch.state == "harmed"), 0)
-    first = max(0, min(struck - 1, len(told.batches) - room))
-    shown = told.batches[first : first + room]
+    first_affected = next((place for place, batch in enumerate(debrief.batches) if batch.state == "harmed"), 0)
+    first = max(0, min(first_affected - 1, len(debrief.batches) - room))
+    shown = debrief.batches[first : first + room]
     faults = dict.fromkeys(fault for batch in shown for fault in batch.faults)
     lines = {
         ("batch", "axis"): [(str(batch.number), "axis") for batch in shown],
@@ -52,12 +52,12 @@ def _batch_columns(told: Debrief, width: int) -> list[Row]:
         **{(fault, "warn"): [("▒▒" if fault in batch.faults else "", "warn") for batch in shown] for fault in faults},
         ("your actions", "accent"): [(batch.deeds, "accent") for batch in shown],
     }
-    return [*(_line(name, texts, cells) for name, texts in lines.items()), *_legend(told, width)]
+    return [*(_line(name, texts, cells) for name, texts in lines.items()), *_legend(debrief, width)]
 
 
-def _legend(told: Debrief, width: int) -> list[Row]:
-    """What the letters mean, as many to a line as fit."""
-    used = "".join(batch.deeds for batch in told.batches)
+def _legend(debrief: Debrief, width: int) -> list[Row]:
+    """Render the legend of the action letters in use, wrapped to `width`."""
+    used = "".join(batch.deeds for batch in debrief.batches)
     lines = [""]
     for part in (f" {letter} {meant} " for letter, meant in LETTERS.items() if letter in used):
         if lines[-1] and len(lines[-1] + part) > width:

@@ -1,4 +1,4 @@
-"""Row 1 of the desk: that it is a drill, which batch it is at, and whether somebody was paged. Never which incident."""
+"""The title bar: the page status, batch and level. It names the incident only in the debrief."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from tui.widgets.drawing.spans import fit, width_of
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
-    """One row; what does not fit is left out from the right."""
+    """Render the title bar, dropping parts from the right if they do not fit."""
     spans: list[Span] = [(" ╱╱ ", "accent"), ("faultline", "title")]
     right: Span = (f"{minutes(view.now_s)} ", "dim")
     for part in _parts(view):
@@ -23,12 +23,12 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
 def _parts(view: DrillView) -> list[list[Span]]:
     if view.debrief is not None:
         score = f"{view.debrief.total} of 100" if not view.debrief.unscored else "not scored"
-        told = view.debrief
+        debrief = view.debrief
         return [
             [("DEBRIEF", "badge")],
-            [(told.slug, "title")],
+            [(debrief.slug, "title")],
             [(score, "title")],
-            [(f"seed {told.seed}", "dim")],
+            [(f"seed {debrief.seed}", "dim")],
             [(f"level {view.level}", "dim")],
         ]
     parts: list[list[Span]] = [[("DRILL", "badge")]]
