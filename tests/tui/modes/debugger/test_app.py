@@ -1,4 +1,4 @@
-"""The debugger on a screen: what is clicked is chosen, and another size or an answer leaves nothing behind."""
+"""The debugger screen in the app: mouse input, command output and pane layout."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from tui.modes.debugger.screen import TimeScreen
 from tui.modes.debugger.view import DebugView
 
 
-async def test_a_click_chooses_a_row_and_a_second_one_opens_it() -> None:
+async def test_click_selects_row_and_double_click_opens_it() -> None:
     run = opened()
     await run.play()
     app = FaultlineApp(
@@ -40,7 +40,7 @@ async def test_a_click_chooses_a_row_and_a_second_one_opens_it() -> None:
 
 
 @pytest.mark.parametrize("size", [(80, 24), (120, 36)])
-async def test_the_whole_answer_can_be_seen_where_it_was_asked_for(size: tuple[int, int]) -> None:
+async def test_command_output_is_fully_visible(size: tuple[int, int]) -> None:
     run = opened()
     await run.play()
     app = FaultlineApp(
@@ -61,7 +61,7 @@ async def test_the_whole_answer_can_be_seen_where_it_was_asked_for(size: tuple[i
         assert "fault #1 began: partition" in text_of(app, "reasons")
 
 
-async def test_a_question_that_takes_long_is_ended_with_one_key() -> None:
+async def test_escape_cancels_slow_command() -> None:
     run = opened(Setup(seed=0, mistakes=("apply_before_commit",), steps=2_000))
     await run.play()
     app = FaultlineApp(
@@ -80,7 +80,7 @@ async def test_a_question_that_takes_long_is_ended_with_one_key() -> None:
         assert not app.store.get(DebugView).asked
 
 
-async def test_comparing_takes_the_other_pane_along_and_away() -> None:
+async def test_comparison_shows_and_hides_second_diagram() -> None:
     run = opened()
     await run.play()
     await run.ask("drop m260", 0)
@@ -103,7 +103,7 @@ async def test_comparing_takes_the_other_pane_along_and_away() -> None:
         assert not app.complaints
 
 
-async def test_the_pane_of_causes_offers_to_go_there_only_where_it_has_any() -> None:
+async def test_why_pane_offers_jump_only_when_it_lists_causes() -> None:
     run = opened(Setup(seed=4, steps=2_000, calm=True))
     await run.play()
     app = FaultlineApp(

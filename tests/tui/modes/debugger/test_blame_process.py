@@ -1,4 +1,4 @@
-"""The process that looks for the step that mattered never outlives the dashboard that waits for it."""
+"""The `blame` worker process never outlives the dashboard."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ from tui.modes.debugger import blame_process
 
 
 @pytest.mark.processes
-def test_it_does_nothing_for_a_dashboard_that_is_gone() -> None:
-    """Another process than the one that started it is its parent then."""
+def test_worker_exits_if_dashboard_is_gone() -> None:
+    """The worker detects this because its parent is not the process that it was given."""
     setup = msgspec.json.encode(Setup(seed=4, steps=100))
     orphan = subprocess.run(
         [sys.executable, "-P", "-m", blame_process.__name__, "1"], input=setup, capture_output=True, check=False

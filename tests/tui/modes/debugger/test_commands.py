@@ -1,4 +1,4 @@
-"""The command line of the debugger offers what the run that is looked at has an answer to."""
+"""Completion and usage hints of the debugger's command line."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from tui.modes.debugger.commands import explained, offers
 
 
 @pytest.mark.parametrize(("living", "offered", "left_out"), [(True, "break", "blame"), (False, "blame", "break")])
-def test_only_what_can_be_done_with_this_run_is_offered(living: bool, offered: str, left_out: str) -> None:
+def test_completion_offers_only_supported_commands(living: bool, offered: str, left_out: str) -> None:
     words = explained("", living=living)[0].text.split(", ")
     assert offered in words
     assert left_out not in words

@@ -1,4 +1,4 @@
-"""The debugger's screen over a living cluster: what it says while that goes on."""
+"""The debugger's view of a live cluster."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from tests.cluster.telemetry.happened import opened
 from tui.modes.debugger.live_run import LiveDebugRun
 
 
-class Standing:
-    """A cluster that answers at once, and never goes anywhere."""
+class FrozenDebugger:
+    """A live debugger that responds immediately and never advances."""
 
     def __init__(self) -> None:
         self.run, self.step, self.held, self.lost = RecordedRun(opened(), over=False), 0, (), ""
@@ -23,8 +23,8 @@ class Standing:
         return Answer(step=0, at_us=0, future="a", text=(f"{line}: done",))
 
 
-def test_the_last_answer_is_gone_while_the_cluster_goes_on() -> None:
-    run = LiveDebugRun(Standing())  # type: ignore[arg-type]
+def test_resuming_clears_command_output() -> None:
+    run = LiveDebugRun(FrozenDebugger())  # type: ignore[arg-type]
     seen: list[tuple[str, Sequence[str]]] = []
     run.changed = lambda view: seen.append((view.busy, view.answer))
     asyncio.run(run.ask("show", 0))

@@ -1,4 +1,4 @@
-"""The panes of the debugger fit every size, and an election reads as a story."""
+"""The debugger panes: layout at every size, diagram contents and explanations."""
 
 from __future__ import annotations
 
@@ -31,7 +31,8 @@ from tui.modes.debugger.view import DebugView
 from tui.widgets.themes import THEMES, ThemeStyles
 
 PANES = ("diagram", "message", "reasons", "time_title", "time_state", "time_sentence", "time_line", "time_status")
-SIZES = ((200, 50), (118, 18), (78, 14), (60, 18), (40, 6), (7, 2), (1, 1), (80, 0))
+SIZES = ((118, 18), (40, 6), (1, 1), (80, 0))
+MORE_SIZES = ((200, 50), (78, 14), (60, 18), (7, 2))
 
 
 @cache
@@ -47,15 +48,18 @@ def views() -> dict[str, DebugView]:
     }
 
 
+@pytest.mark.parametrize(
+    "sizes", [SIZES, pytest.param(MORE_SIZES, marks=pytest.mark.exhaustive)], ids=["basic", "more"]
+)
 @pytest.mark.parametrize("name", PANES)
-def test_rows_fit_their_pane_and_can_be_keys(name: str) -> None:
+def test_rows_fit_pane_and_are_hashable(name: str, sizes: tuple[tuple[int, int], ...]) -> None:
     sheets = [ThemeStyles(theme) for theme in THEMES]
     for seen, view in views().items():
         for row in (0, 4, 6, 10, 10_000):
             opened = (view.future.rows[-1].step,) if view.future.rows and row == 10 else ()
             for ascii in (False, True):
                 ui = ui_state(DebuggerState(row=row, opened=opened, reason=3), screen="time", ascii=ascii, pane=3)
-                for width, height in SIZES:
+                for width, height in sizes:
                     rows = MODES.load_selector(name)(view, ui, width, height)
                     where = (name, seen, row, width, height)
                     assert len(rows) <= height, where
@@ -67,24 +71,27 @@ def test_rows_fit_their_pane_and_can_be_keys(name: str) -> None:
                         assert all(sheet.known(style) for _, style in line for sheet in sheets), (*where, line)
 
 
-def test_an_election_is_told_in_sentences() -> None:
+def test_narrator_explains_election() -> None:
     future = views()["cut"].future
     assert told(future.story, future.rows[0]).endswith("★ leader, ● follower, ▲ candidate.")
     sentences = [told(future.story, row) for row in future.rows[2:8]]
     assert sentences == [
-        "n1's election timer expires (first election). A pre-vote comes first, so that a node that cannot win does not disrupt "
-        "the cluster.",
-        "n1 asks n2, n3, n4 and n5 whether it could win term 1. A pre-vote is not binding and does not start a new term.",
-        "n4 and n5 would vote for n1: with n1's own vote, that is a majority, so n1 starts term 1 and votes for itself. "
+        "n1's election timer expires (first election). "
+        "A pre-vote comes first, so that a node that cannot win does not disrupt the cluster.",
+        "n1 asks n2, n3, n4 and n5 whether it could win term 1. "
+        "A pre-vote is not binding and does not start a new term.",
+        "n4 and n5 would vote for n1: with n1's own vote, that is a majority, "
+        "so n1 starts term 1 and votes for itself. "
         "The later responses from n2 and n3 are not needed.",
-        "n1 asks n2, n3, n4 and n5 for their votes in term 1. A node votes once per term, and only if the candidate's log is up to date.",
+        "n1 asks n2, n3, n4 and n5 for their votes in term 1. "
+        "A node votes once per term, and only if the candidate's log is up to date.",
         "n2 and n3 vote for n1: with n1's own vote, that is a majority, so n1 leads term 1. "
         "The later responses from n4 and n5 are not needed.",
         "n1 sends AppendEntries to n2, n3, n4 and n5 as leader of term 1: they follow it.",
     ]
 
 
-def test_votes_that_came_before_are_counted_with_the_one_that_decides() -> None:
+def test_narrator_counts_earlier_votes_with_decisive_vote() -> None:
     future = played(Setup(seed=4, steps=1_000)).view.future
     decides = next(
         row
@@ -113,8 +120,8 @@ QUORUM_LOST = describe_role_change(RoleReason(RoleEvent.QUORUM_LOST, duration_ms
         (Setup(seed=19, steps=2_000), f"n1 would not vote for n3: “{_lease('n2', 4)}”."),
     ],
 )
-def test_whoever_refuses_a_vote_speaks_for_itself(setup: Setup, said: str) -> None:
-    """In the second run n1 has been asked three times."""
+def test_narrator_gives_each_voters_rejection_reason(setup: Setup, said: str) -> None:
+    """In the second run, n1 receives three requests."""
     future = played(setup).view.future
     assert any(told(future.story, row).startswith(said) for row in future.rows)
 
@@ -130,19 +137,19 @@ def test_whoever_refuses_a_vote_speaks_for_itself(setup: Setup, said: str) -> No
         (Setup(seed=8, steps=2_000), "PreVoteResponse from n1 to n4 is lost: n4 was down."),
     ],
 )
-def test_what_befalls_one_node_is_told_of_one(setup: Setup, said: str) -> None:
+def test_narrator_uses_singular_for_one_node(setup: Setup, said: str) -> None:
     future = played(setup).view.future
     assert said in [told(future.story, row) for row in future.rows]
 
 
-def test_three_nodes_on_a_small_terminal_have_whole_names_and_deeds() -> None:
+def test_three_node_diagram_has_full_labels_on_small_terminal() -> None:
     view = played(Setup(seed=7, nodes=3, calm=True, steps=1_000)).view
     shown = lines(MODES.load_selector("diagram")(view, ui_state(screen="time"), 78, 14))
     assert shown[0].split() == ["n1", "●", "t0", "n2", "●", "t0", "n3", "●", "t0"]
     assert any("▲ starts a pre-vote" in line for line in shown)
 
 
-def test_a_lost_vote_that_was_not_needed_is_told_as_such() -> None:
+def test_narrator_reports_lost_vote_as_not_needed() -> None:
     run = played()
     elects = next(row for row in run.view.future.rows if row.took == "VoteResponse")
     asyncio.run(run.ask(f"drop m{elects.messages[-1]}", 0))
@@ -151,8 +158,8 @@ def test_a_lost_vote_that_was_not_needed_is_told_as_such() -> None:
     assert told(future.story, lost).endswith("is lost: dropped by the user. n1 has enough votes without this one.")
 
 
-def test_who_gives_up_in_one_row_asks_for_no_votes_in_the_next() -> None:
-    """n1 hears the second refusal after n3 has got its last vote, and that is drawn below."""
+def test_lifeline_does_not_revert_to_candidate_after_election_is_abandoned() -> None:
+    """n1 receives the second rejection after n3 receives its last vote, but the vote is drawn below it."""
     view = played(Setup(seed=4, steps=1_000)).view
     ui = ui_state(selection.moment_at_step(view.future, DebuggerState(), 546), screen="time")
     shown = lines(MODES.load_selector("diagram")(view, ui, 78, 14))
@@ -161,8 +168,8 @@ def test_who_gives_up_in_one_row_asks_for_no_votes_in_the_next() -> None:
 
 
 @pytest.mark.parametrize("nodes", [5, 7])
-def test_a_lost_vote_is_told_with_what_it_leaves(nodes: int) -> None:
-    """Of seven nodes five have a vote."""
+def test_narrator_reports_vote_count_after_lost_vote(nodes: int) -> None:
+    """In the seven-node cluster, five nodes are voters."""
     run = played(Setup(seed=4, nodes=nodes, calm=True, faults=(), steps=1_000))
     place = asyncio.run(run.ask("to leader", 0))
     assert place is not None
@@ -173,7 +180,7 @@ def test_a_lost_vote_is_told_with_what_it_leaves(nodes: int) -> None:
     assert told(future.story, row).endswith("n1 has 2 votes, including its own, and needs 3.")
 
 
-def test_a_search_makes_room_for_what_made_this_future() -> None:
+def test_status_line_prefers_branch_command_to_search() -> None:
     run = played()
     asyncio.run(run.ask("drop m906", 876))
     ui = ui_state(
@@ -187,7 +194,7 @@ def test_a_search_makes_room_for_what_made_this_future() -> None:
     assert narrow.endswith("b: drop m906")
 
 
-def test_what_has_no_room_in_an_answer_is_counted() -> None:
+def test_overflowing_output_lines_are_counted() -> None:
     view = replace(views()["cut"], asked="show", answer=tuple(f"line {number}" for number in range(9)))
     ui = ui_state(screen="time", pane=3)
     shown = lines(MODES.load_selector("reasons")(view, ui, 40, 6))
@@ -197,7 +204,7 @@ def test_what_has_no_room_in_an_answer_is_counted() -> None:
     )
 
 
-def test_a_committed_entry_is_named_with_its_term() -> None:
+def test_commit_index_is_shown_with_its_term() -> None:
     view = views()["cut"]
     said = []
     for step in (860, 876, 900, 1010):
@@ -211,14 +218,14 @@ def test_a_committed_entry_is_named_with_its_term() -> None:
     ]
 
 
-def test_what_led_here_and_what_came_of_it_is_marked() -> None:
-    """Below the timer that fired: PreVote, its answers, RequestVote, the votes, and the first AppendEntries."""
+def test_causes_and_effects_are_marked() -> None:
+    """The rows after the timeout are PreVote, its responses, RequestVote, the votes and the first AppendEntries."""
     ui = ui_state(DebuggerState(row=6), screen="time")
     rows = lines(MODES.load_selector("diagram")(views()["cut"], ui, 118, 20))
     assert "".join(line[8] for line in rows[3:9]) == "↑↑↑↑▸↓"
 
 
-def test_nodes_stand_by_the_sides_of_a_cut_with_a_seam_while_it_lasts() -> None:
+def test_columns_sort_by_partition_side_with_boundary_while_active() -> None:
     view = played(Setup(seed=4, calm=True, faults=(), steps=3_000, schedule=("at 1 cut n1,n4 | rest for 420ms",))).view
     assert _names(view, DebuggerState()) == ["n1", "n2", "n3", "n4", "n5"]
     assert _names(view, DebuggerState(by_side=True)) == ["n1", "n4", "n2", "n3", "n5"]
@@ -231,7 +238,7 @@ def test_nodes_stand_by_the_sides_of_a_cut_with_a_seam_while_it_lasts() -> None:
     assert fault < min(seen) <= max(seen) < over
 
 
-def test_of_many_nodes_those_with_a_vote_are_shown_until_all_are_wanted() -> None:
+def test_large_cluster_shows_only_voters_by_default() -> None:
     for nodes, shown_first in ((7, 7), (12, 5)):
         view = played(Setup(seed=4, nodes=nodes, calm=True, faults=(), steps=1_000)).view
         assert len(_names(view, DebuggerState())) == shown_first
@@ -240,14 +247,14 @@ def test_of_many_nodes_those_with_a_vote_are_shown_until_all_are_wanted() -> Non
 
 
 def _names(view: DebugView, moment: DebuggerState) -> list[str]:
-    """Above the diagram, from left to right."""
+    """Return the node names in the diagram heading, from left to right."""
     heading = lines(MODES.load_selector("diagram")(view, ui_state(moment, screen="time"), 118, 20))[0]
     return re.findall(r"n[0-9]+(?=[^0-9])", heading)
 
 
 @pytest.mark.parametrize("height", [4, 6, 12, 26])
 @pytest.mark.parametrize("place", [1, 6, 9])
-def test_two_futures_begin_with_the_same_row_also_where_one_has_a_line_more(height: int, place: int) -> None:
+def test_compared_branches_start_at_same_row_despite_unequal_heights(height: int, place: int) -> None:
     run = played(Setup(seed=4, calm=True, faults=(), steps=1_500))
     won = asyncio.run(run.ask("to leader", 0))
     assert won is not None
@@ -293,7 +300,7 @@ def test_message_pane_quotes_the_structured_vote_reason() -> None:
     assert any(line.startswith("rejected") and line.endswith(f"“{_lease('n2', 4)}”") for line in shown)
 
 
-def test_who_loses_its_vote_and_who_gets_one_is_told() -> None:
+def test_narrator_reports_membership_changes() -> None:
     future = views()["wild"].future
     said = [told(future.story, row) for row in future.rows]
     assert "n1 sends entry 20 to n4: n4 leaves the cluster." in said
@@ -302,14 +309,14 @@ def test_who_loses_its_vote_and_who_gets_one_is_told() -> None:
 
 
 @pytest.mark.parametrize(("previous_state", "said"), [("", "starts"), ("down", "starts"), ("paused", "resumes")])
-def test_a_process_that_starts_again_is_told_from_one_that_goes_on(previous_state: str, said: str) -> None:
+def test_restart_is_distinguished_from_resume(previous_state: str, said: str) -> None:
     assert (
         faults_and_changes([Happening(9, ProcessChanged(9_000, "n4", "up", 7, 2, "any text"), previous_state)])
         == f"n4 {said}"
     )
 
 
-def test_what_a_fold_hides_is_found_in_it() -> None:
+def test_messages_and_steps_inside_fold_map_to_its_row() -> None:
     future = views()["wild"].future
     hidden = 0
     for place, row in enumerate(future.rows):

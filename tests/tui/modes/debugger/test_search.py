@@ -1,4 +1,4 @@
-"""`/` and `n` of the debugger: to what was searched for, or to the next leader or fault, also before the run has come there."""
+"""Search in the debugger (`/`, `n`), including jumps that wait for the simulation."""
 
 from __future__ import annotations
 
@@ -9,116 +9,116 @@ from typing import Any
 import pytest
 
 from cluster.causes.diagram import FAULT
-from tests.tui.modes.debugger.test_controller import Sitting, leader_of
+from tests.tui.modes.debugger.test_controller import Driver, leader_of
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.panes.narrator import told
 from tui.modes.debugger.view import DebugView
 
 
 @pytest.fixture
-def sitting() -> Sitting:
-    return Sitting()
+def driver() -> Driver:
+    return Driver()
 
 
-class Early(Sitting):
-    """Whoever presses keys before anything is played."""
+class DeferredDriver(Driver):
+    """A driver that defers the simulation, so that keys can be pressed before it has run."""
 
-    def begin(self, deed: Coroutine[Any, Any, None], name: str) -> None:
-        self.deed = deed
-
-
-def test_what_the_run_has_yet_to_come_to_is_gone_to_when_it_does() -> None:
-    sitting = Early()
-    sitting.press("n")
-    assert sitting.said == ["no election or fault after this step yet: the simulation is still running"]
-    asyncio.run(sitting.deed)  # type: ignore[arg-type]
-    assert leader_of(sitting) == "n1"
-    assert not selection.moment(sitting.store.ui).notice
+    def begin(self, task: Coroutine[Any, Any, None], name: str) -> None:
+        self.task = task
 
 
-def test_a_key_pressed_several_times_before_the_run_was_played_counts_as_often(sitting: Sitting) -> None:
-    sitting.press("n", "n", "n")
-    early = Early()
+def test_queued_jump_happens_when_match_appears() -> None:
+    driver = DeferredDriver()
+    driver.press("n")
+    assert driver.notices == ["no election or fault after this step yet: the simulation is still running"]
+    asyncio.run(driver.task)  # type: ignore[arg-type]
+    assert leader_of(driver) == "n1"
+    assert not selection.moment(driver.store.ui).notice
+
+
+def test_repeated_key_queues_one_jump_per_press(driver: Driver) -> None:
+    driver.press("n", "n", "n")
+    early = DeferredDriver()
     early.press("n", "n", "n")
-    asyncio.run(early.deed)  # type: ignore[arg-type]
-    assert early.step == sitting.step
-    searching, early = Sitting(), Early()
+    asyncio.run(early.task)  # type: ignore[arg-type]
+    assert early.step == driver.step
+    searching, early = Driver(), DeferredDriver()
     for one in (searching, early):
         one.press("slash")
         one.type("role leader")
         one.press("n")
-    asyncio.run(early.deed)  # type: ignore[arg-type]
+    asyncio.run(early.task)  # type: ignore[arg-type]
     assert early.step == searching.step
-    other = Early()
+    other = DeferredDriver()
     other.press("n", "n", "home", "n")
-    asyncio.run(other.deed)  # type: ignore[arg-type]
+    asyncio.run(other.task)  # type: ignore[arg-type]
     assert leader_of(other) == "n1", "another key between them ends the wait"
 
 
-def test_another_key_ends_the_wait_for_what_is_to_come() -> None:
-    sitting = Early()
-    sitting.press("n", "home")
-    asyncio.run(sitting.deed)  # type: ignore[arg-type]
-    assert sitting.step == 0
+def test_other_key_cancels_queued_jump() -> None:
+    driver = DeferredDriver()
+    driver.press("n", "home")
+    asyncio.run(driver.task)  # type: ignore[arg-type]
+    assert driver.step == 0
 
 
-def test_a_wait_in_vain_ends_with_the_run() -> None:
-    sitting = Early()
-    sitting.press("slash")
-    sitting.type("term 99")
-    asyncio.run(sitting.deed)  # type: ignore[arg-type]
-    assert selection.moment(sitting.store.ui).notice == "no match for 'term 99' after this step"
+def test_queued_jump_without_match_ends_with_run() -> None:
+    driver = DeferredDriver()
+    driver.press("slash")
+    driver.type("term 99")
+    asyncio.run(driver.task)  # type: ignore[arg-type]
+    assert selection.moment(driver.store.ui).notice == "no match for 'term 99' after this step"
 
 
-def test_a_search_finds_what_is_folded(sitting: Sitting) -> None:
-    sitting.press("slash")
-    sitting.type("AppendResponse from n3")
-    assert selection.moment(sitting.store.ui).found.startswith("1 of ")
-    first = sitting.step
-    sitting.press("n")
-    assert sitting.step > first
-    sitting.press("N")
-    assert sitting.step == first
-    sitting.press("slash")
-    sitting.type("x")
-    assert "there is no" in sitting.said[-1] or "is not" in sitting.said[-1]
+def test_search_finds_messages_inside_folds(driver: Driver) -> None:
+    driver.press("slash")
+    driver.type("AppendResponse from n3")
+    assert selection.moment(driver.store.ui).found.startswith("1 of ")
+    first = driver.step
+    driver.press("n")
+    assert driver.step > first
+    driver.press("N")
+    assert driver.step == first
+    driver.press("slash")
+    driver.type("x")
+    assert "there is no" in driver.notices[-1] or "is not" in driver.notices[-1]
 
 
 @pytest.mark.parametrize("text", ["PreVote lost", "vote", "commit 21", "fault"])
-def test_a_search_goes_through_all_that_it_counts(sitting: Sitting, text: str) -> None:
-    sitting.press("slash")
-    sitting.type(text)
-    found = [selection.moment(sitting.store.ui).found]
-    while not sitting.said:
-        sitting.press("n")
-        found.append(selection.moment(sitting.store.ui).found)
+def test_search_visits_every_counted_match(driver: Driver, text: str) -> None:
+    driver.press("slash")
+    driver.type(text)
+    found = [selection.moment(driver.store.ui).found]
+    while not driver.notices:
+        driver.press("n")
+        found.append(selection.moment(driver.store.ui).found)
     count = len(found) - 1
     assert found[:-1] == [f"{number} of {count}" for number in range(1, count + 1)]
-    sitting.press(*["N"] * (count - 1))
-    assert selection.moment(sitting.store.ui).found == f"1 of {count}"
+    driver.press(*["N"] * (count - 1))
+    assert selection.moment(driver.store.ui).found == f"1 of {count}"
 
 
-def test_a_search_begins_with_an_empty_line_and_enter_alone_repeats_the_last(sitting: Sitting) -> None:
-    sitting.press("slash")
-    sitting.type("vote")
-    sitting.press("slash")
-    sitting.type("fault")
-    assert sitting.store.ui.filter == "fault"
-    sitting.press("home", "slash", "enter")
-    assert (sitting.store.ui.filter, sitting.row.kind) == ("fault", FAULT)
+def test_search_prompt_starts_empty_and_enter_repeats_last_search(driver: Driver) -> None:
+    driver.press("slash")
+    driver.type("vote")
+    driver.press("slash")
+    driver.type("fault")
+    assert driver.store.ui.filter == "fault"
+    driver.press("home", "slash", "enter")
+    assert (driver.store.ui.filter, driver.row.kind) == ("fault", FAULT)
 
 
-def test_a_node_can_be_searched_for_and_an_error_names_the_column_of_what_was_typed(sitting: Sitting) -> None:
-    sitting.press("slash")
-    sitting.type("n4 candidate")
-    assert "n4 starts term 2" in told(sitting.store.get(DebugView).future.story, sitting.row)
-    sitting.press("slash")
-    sitting.type("n4 king")
-    assert sitting.said[-1].startswith("column 4: unexpected argument 'king'")
+def test_search_accepts_node_and_reports_error_column(driver: Driver) -> None:
+    driver.press("slash")
+    driver.type("n4 candidate")
+    assert "n4 starts term 2" in told(driver.store.get(DebugView).future.story, driver.row)
+    driver.press("slash")
+    driver.type("n4 king")
+    assert driver.notices[-1].startswith("column 4: unexpected argument 'king'")
 
 
-def test_processes_that_start_are_no_turning_point(sitting: Sitting) -> None:
-    sitting.press("n")
-    assert "leads term 1" in told(sitting.store.get(DebugView).future.story, sitting.row)
-    sitting.press("N")
-    assert sitting.said == ["no election or fault before this step"]
+def test_next_key_skips_process_starts(driver: Driver) -> None:
+    driver.press("n")
+    assert "leads term 1" in told(driver.store.get(DebugView).future.story, driver.row)
+    driver.press("N")
+    assert driver.notices == ["no election or fault before this step"]

@@ -33,7 +33,7 @@ NOW_US = healthy().heard_us
 
 
 class TracedSession(FakeSession):
-    """A session whose nodes report their state when the test says so."""
+    """A session whose nodes report their state on demand."""
 
     hear: Callable[[Turns | Caught], None] | None = None
 
@@ -160,7 +160,7 @@ async def test_observer_sees_the_timeline_if_tracing_is_on() -> None:
         assert session.asked == []
 
 
-async def test_observer_is_told_when_tracing_is_off() -> None:
+async def test_observer_sees_notice_when_tracing_is_off() -> None:
     async with dashboard(session=TracedSession(observer=True)) as (app, _, pilot):
         await pilot.press("4")
         await until(pilot, lambda: toasts(app))
@@ -176,7 +176,7 @@ async def test_frozen_lab_stays_frozen() -> None:
         assert (app.store.ui.screen, session.asked) == ("live", ["messages on"])
 
 
-async def test_replay_without_messages_says_how_to_record_them() -> None:
+async def test_replay_without_messages_explains_how_to_record_them() -> None:
     playback = Playback(Recording(str(Path(__file__).parents[2] / "golden" / "drill.flt")))
     async with dashboard(ui_state(mode="REPLAY"), session=playback) as (app, _, pilot):  # type: ignore[arg-type]
         await pilot.press("4")

@@ -1,4 +1,4 @@
-"""A drill at its desk, for real: from the first batch over the page and the cure to the debrief, by keys alone."""
+"""End-to-end drills with real processes, driven by keys from the first batch to the debrief."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ CARD = load("stale-lock-holder").card
 SEED = next(seed for seed in range(100) if planned(CARD, cards(), seed, 2).batches[2].struck)
 
 
-async def test_a_drill_is_cured_by_keys(tmp_path: Path) -> None:
+async def test_drill_is_resolved_by_keys(tmp_path: Path) -> None:
     drill = DrillRun(DrillOptions(CARD, 2, 0, SEED, 0.5, {}, tmp_path / "runs", tmp_path / "drills", None, blind=True))
 
     def begin(app: FaultlineApp) -> None:
@@ -70,7 +70,7 @@ async def test_a_drill_is_cured_by_keys(tmp_path: Path) -> None:
     await drill.close()
 
 
-async def test_leaving_in_the_middle_leaves_nothing_behind(tmp_path: Path) -> None:
+async def test_quitting_mid_drill_cleans_up(tmp_path: Path) -> None:
     drill = DrillRun(DrillOptions(CARD, 2, 0, SEED, 0.5, {}, tmp_path / "runs", tmp_path / "drills", None, blind=True))
     seen = asyncio.Event()
     drill.changed = lambda view: seen.set() if view.batches and view.batches[-1].seen.processes else None
@@ -91,7 +91,7 @@ def _lives(pid: int) -> bool:
     return True
 
 
-async def test_a_process_is_killed_and_started_again(tmp_path: Path) -> None:
+async def test_restart_key_restarts_process(tmp_path: Path) -> None:
     drill = DrillRun(DrillOptions(CARD, 2, 0, SEED, 1.0, {}, tmp_path / "runs", None, None, blind=True))
     changed = asyncio.Event()
     drill.changed = lambda view: changed.set()

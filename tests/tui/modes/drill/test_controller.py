@@ -1,4 +1,4 @@
-"""The keys of a drill: each does what its word says, questions can be left, and the drill gets the words of the line mode."""
+"""Drill keys: actions, dialogs and navigation, and the commands that they submit."""
 
 from __future__ import annotations
 
@@ -27,13 +27,13 @@ from tui.shell.store import Store
 from tui.state import UiState
 
 
-class Sitting:
-    """The keyboard at the desk of a drill that stands at a moment."""
+class Driver:
+    """Sends keys to a drill controller with a fixed view, and acts as its dashboard."""
 
     def __init__(self, view: DrillView) -> None:
         self.drill = StandingDrill(view)
         self.store = Store(EMPTY, ui_state(screen="desk", lab=False))
-        self.said: list[str] = []
+        self.notices: list[str] = []
         self.opened: list[str] = []
         self.keyboard = Keyboard(build_context(self.store, self, DrillMode(self.drill)))
         self.drill.changed(view)
@@ -51,13 +51,13 @@ class Sitting:
     def desk(self) -> DrillState:
         return self.ui.of(DrillState)
 
-    # ---- the dashboard
+    # ---- Dashboard protocol
 
     def say(self, text: str, *, bad: bool = False) -> None:
-        self.said.append(text)
+        self.notices.append(text)
 
-    def begin(self, deed: Coroutine[Any, Any, None], name: str) -> None:
-        asyncio.run(deed)  # type: ignore[arg-type]
+    def begin(self, task: Coroutine[Any, Any, None], name: str) -> None:
+        asyncio.run(task)  # type: ignore[arg-type]
 
     def open(self, what: str) -> None:
         self.opened.append(what)
@@ -82,113 +82,118 @@ class Sitting:
         return [SimpleNamespace(cells=70, lines_free=4)]
 
 
-def keys_of(sitting: Sitting, width: int = 200) -> str:
-    return "".join(text for text, _ in key_rows(MODES, sitting.ui, width)[0])
+def keys_of(driver: Driver, width: int = 200) -> str:
+    return "".join(text for text, _ in key_rows(MODES, driver.ui, width)[0])
 
 
-def test_a_page_is_taken_with_one_key() -> None:
-    sitting = Sitting(PAGING)
-    sitting.press("a")
-    assert sitting.drill.given == ["take"]
+def test_ack_key_acknowledges_page() -> None:
+    driver = Driver(PAGING)
+    driver.press("a")
+    assert driver.drill.given == ["take"]
 
 
-def test_whoever_is_paged_hears_it_until_the_page_is_taken() -> None:
-    sitting = Sitting(QUIET)
-    assert sitting.opened == []
-    sitting.drill.changed(PAGING)
-    sitting.drill.changed(replace(PAGING, now_s=47.0))
-    assert sitting.opened == ["bell"]
-    sitting.drill.changed(replace(TAKEN, pages=(*TAKEN.pages, *TAKEN.pages)))
-    assert sitting.opened == ["bell"]
+@pytest.mark.parametrize("view", [PAGING, TAKEN], ids=["paged", "acknowledged"])
+def test_footer_offers_hint_at_80_columns(view: DrillView) -> None:
+    assert "h Hint" in keys_of(Driver(view), 80)
 
 
-def test_what_means_nothing_is_told_and_not_shown() -> None:
-    sitting = Sitting(QUIET)
-    assert "a Ack" not in keys_of(sitting)
-    assert "D Resolve" not in keys_of(sitting)
-    sitting.press("a", "D")
-    assert sitting.drill.given == []
-    assert sitting.said == ["take: you have not been paged yet", "you have not been paged yet"]
-    assert "a Ack" in keys_of(Sitting(PAGING))
+def test_new_pages_ring_bell_until_acknowledged() -> None:
+    driver = Driver(QUIET)
+    assert driver.opened == []
+    driver.drill.changed(PAGING)
+    driver.drill.changed(replace(PAGING, now_s=47.0))
+    assert driver.opened == ["bell"]
+    driver.drill.changed(replace(TAKEN, pages=(*TAKEN.pages, *TAKEN.pages)))
+    assert driver.opened == ["bell"]
 
 
-def test_a_diagnosis_is_chosen_by_its_letter_and_kept_by_enter() -> None:
-    sitting = Sitting(TAKEN)
-    sitting.press("d", "c")
-    assert (sitting.desk.asks, sitting.desk.chosen) == ("diagnose", 2)
-    sitting.press("down", "enter")
-    assert sitting.drill.given == ["diagnose D"]
-    assert sitting.said == ["diagnosis submitted; you can change it at any time"]
-    assert (sitting.ui.screen, sitting.desk.asks, sitting.ui.pane) == ("desk", "", 1)
+def test_inapplicable_keys_show_notice_and_are_hidden() -> None:
+    driver = Driver(QUIET)
+    assert "a Ack" not in keys_of(driver)
+    assert "D Resolve" not in keys_of(driver)
+    driver.press("a", "D")
+    assert driver.drill.given == []
+    assert driver.notices == ["take: you have not been paged yet", "you have not been paged yet"]
+    assert "a Ack" in keys_of(Driver(PAGING))
 
 
-def test_the_kept_answer_is_the_first_one_chosen() -> None:
-    sitting = Sitting(ACTED)
-    sitting.press("d")
-    assert PLAN.answers[sitting.desk.chosen] == PLAN.right
+def test_letter_selects_diagnosis_and_enter_submits_it() -> None:
+    driver = Driver(TAKEN)
+    driver.press("d", "c")
+    assert (driver.desk.asks, driver.desk.chosen) == ("diagnose", 2)
+    driver.press("down", "enter")
+    assert driver.drill.given == ["diagnose D"]
+    assert driver.notices == ["diagnosis submitted; you can change it at any time"]
+    assert (driver.ui.screen, driver.desk.asks, driver.ui.pane) == ("desk", "", 1)
 
 
-def test_escape_leaves_a_question_as_it_was_and_the_pane_before_is_there_again() -> None:
-    sitting = Sitting(TAKEN)
-    sitting.press("tab", "tab", "m", "down", "right", "escape")
-    assert sitting.drill.given == []
-    assert (sitting.desk.asks, sitting.ui.pane) == ("", LOG_PANE)
+def test_dialog_preselects_submitted_diagnosis() -> None:
+    driver = Driver(ACTED)
+    driver.press("d")
+    assert PLAN.answers[driver.desk.chosen] == PLAN.right
 
 
-def test_a_setting_gets_another_value() -> None:
-    sitting = Sitting(TAKEN)
+def test_escape_closes_dialog_and_restores_focus() -> None:
+    driver = Driver(TAKEN)
+    driver.press("tab", "tab", "m", "down", "right", "escape")
+    assert driver.drill.given == []
+    assert (driver.desk.asks, driver.ui.pane) == ("", LOG_PANE)
+
+
+def test_dialog_changes_setting() -> None:
+    driver = Driver(TAKEN)
     place = next(i for i, lever in enumerate(TAKEN.levers) if lever.name == "fencing")
-    sitting.press("m", *["down"] * place)
-    sitting.press("enter")
-    assert "already" in sitting.said[-1]
-    sitting.press("right", "enter")
-    assert sitting.drill.given == ["set fencing on"]
+    driver.press("m", *["down"] * place)
+    driver.press("enter")
+    assert "already" in driver.notices[-1]
+    driver.press("right", "enter")
+    assert driver.drill.given == ["set fencing on"]
 
 
-def test_several_settings_are_changed_one_after_another() -> None:
-    sitting = Sitting(TAKEN)
+def test_dialog_changes_several_settings_in_a_row() -> None:
+    driver = Driver(TAKEN)
     places = {lever.name: i for i, lever in enumerate(TAKEN.levers)}
-    sitting.press("m", *["down"] * places["fencing"], "right", "space")
-    assert sitting.desk.asks == "act"
-    sitting.press(*["up"] * len(places), *["down"] * places["watchdog"], "right", "enter")
-    assert (sitting.drill.given, sitting.desk.asks) == (["set fencing on", "set watchdog on"], "")
-    sitting.press("d", "space")
-    assert len(sitting.drill.given) == 2, "an answer is given by enter alone"
+    driver.press("m", *["down"] * places["fencing"], "right", "space")
+    assert driver.desk.asks == "act"
+    driver.press(*["up"] * len(places), *["down"] * places["watchdog"], "right", "enter")
+    assert (driver.drill.given, driver.desk.asks) == (["set fencing on", "set watchdog on"], "")
+    driver.press("d", "space")
+    assert len(driver.drill.given) == 2, "an answer is given by enter alone"
 
 
-def test_over_asks_first() -> None:
-    sitting = Sitting(RECOVERED)
-    sitting.press("D")
-    assert sitting.drill.given == []
-    sitting.press("enter")
-    assert sitting.drill.given == ["over"]
-    assert sitting.said == ["resolve: pending: the running batch must also be clean"]
+def test_resolve_asks_for_confirmation() -> None:
+    driver = Driver(RECOVERED)
+    driver.press("D")
+    assert driver.drill.given == []
+    driver.press("enter")
+    assert driver.drill.given == ["over"]
+    assert driver.notices == ["resolve: pending: the running batch must also be clean"]
 
 
-def test_who_has_written_nothing_yet_tells_first_what_it_was() -> None:
-    sitting = Sitting(replace(RECOVERED, words=""))
-    sitting.press("D", "enter")
-    assert sitting.drill.given == []
-    assert "root cause" in sitting.ui.prompt.preview[0].text  # type: ignore[union-attr]
-    sitting.press("escape", "enter", *"asleep", "enter")
-    assert sitting.drill.given == ["note asleep", "over"]
-    silent = Sitting(replace(RECOVERED, words=""))
+def test_resolve_prompts_for_missing_summary() -> None:
+    driver = Driver(replace(RECOVERED, words=""))
+    driver.press("D", "enter")
+    assert driver.drill.given == []
+    assert "root cause" in driver.ui.prompt.preview[0].text  # type: ignore[union-attr]
+    driver.press("escape", "enter", *"asleep", "enter")
+    assert driver.drill.given == ["note asleep", "over"]
+    silent = Driver(replace(RECOVERED, words=""))
     silent.press("D", "enter", "enter")
     assert (silent.drill.given, silent.desk.asks) == (["over"], "")
 
 
-def test_a_hint_asks_first_and_stands_above_the_page() -> None:
-    sitting = Sitting(QUIET)
-    assert "h Hint" not in keys_of(sitting)
-    sitting = Sitting(TAKEN)
-    sitting.press("h", "escape", "h")
-    assert sitting.drill.given == []
-    sitting.press("enter")
-    assert sitting.drill.given == ["hint"]
+def test_hint_asks_for_confirmation_and_appears_above_alert() -> None:
+    driver = Driver(QUIET)
+    assert "h Hint" not in keys_of(driver)
+    driver = Driver(TAKEN)
+    driver.press("h", "escape", "h")
+    assert driver.drill.given == []
+    driver.press("enter")
+    assert driver.drill.given == ["hint"]
 
 
-def test_a_key_that_means_nothing_in_a_question_is_the_desks_and_buys_nothing() -> None:
-    sitting = Sitting(TAKEN)
+def test_unbound_key_closes_dialog_without_requesting_hint() -> None:
+    driver = Driver(TAKEN)
     for key, opens in (
         ("d", "diagnose"),
         ("m", "act"),
@@ -198,148 +203,148 @@ def test_a_key_that_means_nothing_in_a_question_is_the_desks_and_buys_nothing() 
         ("x", ""),
         ("D", "over"),
     ):
-        sitting.press("h", key)
-        assert sitting.desk.asks == opens, key
-        sitting.press("escape", "escape", "escape")
-    sitting.press("h", "slash")
-    assert (sitting.desk.asks, sitting.ui.prompt is not None) == ("", True)
-    sitting.press("escape", "m", "right", "d")
-    assert sitting.desk.asks == "diagnose"
-    sitting.press("h", "enter")
-    assert sitting.drill.given == ["diagnose H"], "there it is a letter"
+        driver.press("h", key)
+        assert driver.desk.asks == opens, key
+        driver.press("escape", "escape", "escape")
+    driver.press("h", "slash")
+    assert (driver.desk.asks, driver.ui.prompt is not None) == ("", True)
+    driver.press("escape", "m", "right", "d")
+    assert driver.desk.asks == "diagnose"
+    driver.press("h", "enter")
+    assert driver.drill.given == ["diagnose H"], "there it is a letter"
 
 
-def test_what_a_hint_costs_is_said_before_and_after() -> None:
-    sitting = Sitting(TAKEN)
-    sitting.press("h")
-    assert "enter Show hint" in keys_of(sitting)
-    sitting.press("enter")
-    assert sitting.said == ["hint shown in the ALERTS pane (−4 points)"]
+def test_hint_cost_is_shown_before_and_after() -> None:
+    driver = Driver(TAKEN)
+    driver.press("h")
+    assert "enter Show hint" in keys_of(driver)
+    driver.press("enter")
+    assert driver.notices == ["hint shown in the ALERTS pane (−4 points)"]
 
 
-def test_own_words_are_written_into_the_question() -> None:
-    sitting = Sitting(TAKEN)
-    sitting.press("d", "w", *"w1", "space", *"slept", "enter")
-    assert sitting.drill.given in (["note w1slept"], ["note w1 slept"])
-    assert sitting.desk.asks == "diagnose"
+def test_summary_is_entered_from_diagnosis_dialog() -> None:
+    driver = Driver(TAKEN)
+    driver.press("d", "w", *"w1", "space", *"slept", "enter")
+    assert driver.drill.given in (["note w1slept"], ["note w1 slept"])
+    assert driver.desk.asks == "diagnose"
 
 
-def test_the_log_is_searched_while_it_is_written_and_enter_follows_an_order() -> None:
-    sitting = Sitting(TAKEN)
-    sitting.press("slash", *"order-1003")
-    found = log.lines(sitting.store.get(DrillView), sitting.ui)
+def test_log_filters_while_typing_and_enter_follows_order() -> None:
+    driver = Driver(TAKEN)
+    driver.press("slash", *"order-1003")
+    found = log.lines(driver.store.get(DrillView), driver.ui)
     assert found
     assert all("order-1003" in line.text for line in found)
-    sitting.press("enter", "escape")
-    assert (sitting.ui.filter, sitting.ui.pane) == ("", LOG_PANE)
+    driver.press("enter", "escape")
+    assert (driver.ui.filter, driver.ui.pane) == ("", LOG_PANE)
     place = next(
-        i for i, line in enumerate(log.lines(sitting.store.get(DrillView), sitting.ui)) if "order-1005" in line.text
+        i for i, line in enumerate(log.lines(driver.store.get(DrillView), driver.ui)) if "order-1005" in line.text
     )
-    sitting.store.act(r.StateChanged(replace(sitting.desk, row=place)))
-    sitting.press("enter")
-    assert sitting.ui.filter == "order-1005"
+    driver.store.act(r.StateChanged(replace(driver.desk, row=place)))
+    driver.press("enter")
+    assert driver.ui.filter == "order-1005"
 
 
-def test_the_file_of_the_chosen_line_is_pinned() -> None:
-    sitting = Sitting(TAKEN)
-    sitting.press("e")
-    assert (sitting.drill.given, sitting.ui.pane) == ([], LOG_PANE)
-    sitting.press("up", "up", "e")
-    line = log.line(sitting.store.get(DrillView), sitting.ui)
+def test_pin_key_pins_file_of_selected_line() -> None:
+    driver = Driver(TAKEN)
+    driver.press("e")
+    assert (driver.drill.given, driver.ui.pane) == ([], LOG_PANE)
+    driver.press("up", "up", "e")
+    line = log.line(driver.store.get(DrillView), driver.ui)
     assert line is not None
-    assert sitting.drill.given == [f"pin {line.file}"]
+    assert driver.drill.given == [f"pin {line.file}"]
 
 
-def test_where_there_is_no_line_none_is_followed() -> None:
-    sitting = Sitting(TAKEN)
-    sitting.press("slash", *"nowhere", "enter", "enter")
-    assert sitting.said == ["no log line selected"]
+def test_follow_needs_selected_line() -> None:
+    driver = Driver(TAKEN)
+    driver.press("slash", *"nowhere", "enter", "enter")
+    assert driver.notices == ["no log line selected"]
 
 
-def test_home_and_end_lead_to_the_first_and_the_last_line() -> None:
-    sitting = Sitting(TAKEN)
-    sitting.press("tab", "tab", "home")
-    assert log.place(sitting.store.get(DrillView), sitting.ui) == 0
-    sitting.press("down", "end")
-    assert (sitting.desk.row, sitting.desk.batch) == (-1, 0), "it follows what is still written"
-    assert Sitting(STARTING).press("tab", "tab", "home", "end").pane == LOG_PANE, "before anything is written, too"
+def test_home_and_end_select_first_and_last_line() -> None:
+    driver = Driver(TAKEN)
+    driver.press("tab", "tab", "home")
+    assert log.place(driver.store.get(DrillView), driver.ui) == 0
+    driver.press("down", "end")
+    assert (driver.desk.row, driver.desk.batch) == (-1, 0), "it follows what is still written"
+    assert Driver(STARTING).press("tab", "tab", "home", "end").pane == LOG_PANE, "before anything is written, too"
 
 
-def test_a_process_leads_to_its_log() -> None:
-    sitting = Sitting(TAKEN)
-    sitting.store.note(pane=PROCESSES_PANE)
-    sitting.press("down", "enter")
-    assert sitting.desk.process
-    assert {line.process for line in log.lines(sitting.store.get(DrillView), sitting.ui)} <= {sitting.desk.process}
+def test_enter_on_process_filters_log() -> None:
+    driver = Driver(TAKEN)
+    driver.store.note(pane=PROCESSES_PANE)
+    driver.press("down", "enter")
+    assert driver.desk.process
+    assert {line.process for line in log.lines(driver.store.get(DrillView), driver.ui)} <= {driver.desk.process}
 
 
-def test_a_process_is_restarted_once_it_was_chosen() -> None:
-    sitting = Sitting(ACTED)
-    sitting.press("r")
-    assert (sitting.drill.given, sitting.ui.pane) == ([], PROCESSES_PANE)
-    sitting.press("down", "r")
-    assert sitting.drill.given == [f"restart {ACTED.batches[-1].seen.processes[1].name}"]
+def test_restart_needs_selected_process() -> None:
+    driver = Driver(ACTED)
+    driver.press("r")
+    assert (driver.drill.given, driver.ui.pane) == ([], PROCESSES_PANE)
+    driver.press("down", "r")
+    assert driver.drill.given == [f"restart {ACTED.batches[-1].seen.processes[1].name}"]
 
 
-def test_an_earlier_batch_is_looked_at_and_left_again() -> None:
-    sitting = Sitting(TAKEN)
-    sitting.press("left", "left", "left")
-    assert sitting.desk.batch == 1
-    assert sitting.drill.given == ["read 2", "read 1", "read 1"]
-    sitting.press("escape")
-    assert sitting.desk.batch == 0
+def test_earlier_batch_can_be_opened_and_left() -> None:
+    driver = Driver(TAKEN)
+    driver.press("left", "left", "left")
+    assert driver.desk.batch == 1
+    assert driver.drill.given == ["read 2", "read 1", "read 1"]
+    driver.press("escape")
+    assert driver.desk.batch == 0
 
 
-def test_an_older_batch_is_named_and_escape_leads_back_from_its_processes() -> None:
-    sitting = Sitting(TAKEN)
-    sitting.press("tab", "tab", "up", "enter")
-    assert (sitting.desk.batch, sitting.ui.filter) == (3, "order-1003")
-    sitting.drill.changed(ACTED)
-    assert older_batch(sitting.store.get(DrillView), sitting.ui) == 3
-    assert "esc all lines" in whole(status.rows(sitting.store.get(DrillView), sitting.ui, 120, 1))
-    sitting.press("tab", "tab")
-    assert "esc batch 5" in whole(status.rows(sitting.store.get(DrillView), sitting.ui, 120, 1))
-    sitting.press("escape")
-    assert (older_batch(sitting.store.get(DrillView), sitting.ui), sitting.ui.filter) == (0, "order-1003")
+def test_older_batch_is_labeled_and_escape_leaves_it_from_process_pane() -> None:
+    driver = Driver(TAKEN)
+    driver.press("tab", "tab", "up", "enter")
+    assert (driver.desk.batch, driver.ui.filter) == (3, "order-1003")
+    driver.drill.changed(ACTED)
+    assert older_batch(driver.store.get(DrillView), driver.ui) == 3
+    assert "esc all lines" in whole(status.rows(driver.store.get(DrillView), driver.ui, 120, 1))
+    driver.press("tab", "tab")
+    assert "esc batch 5" in whole(status.rows(driver.store.get(DrillView), driver.ui, 120, 1))
+    driver.press("escape")
+    assert (older_batch(driver.store.get(DrillView), driver.ui), driver.ui.filter) == (0, "order-1003")
 
 
-def test_a_text_is_scrolled_to_its_end_and_the_way_back_begins_at_once() -> None:
+def test_scrolling_stops_at_end_of_text() -> None:
     often = tuple(replace(TAKEN.pages[0], at_s=44.0 + k) for k in range(9))
-    for sitting in (Sitting(replace(TAKEN, pages=often)), Sitting(debriefed())):
-        sitting.press("end")
-        last = sitting.ui.scroll
+    for driver in (Driver(replace(TAKEN, pages=often)), Driver(debriefed())):
+        driver.press("end")
+        last = driver.ui.scroll
         assert last > 0
-        assert sitting.press("down", "pagedown").scroll == last
-        assert sitting.press("up").scroll == last - 1
+        assert driver.press("down", "pagedown").scroll == last
+        assert driver.press("up").scroll == last - 1
 
 
-def test_what_came_of_a_deed_is_said_where_no_pane_shows_it() -> None:
-    sitting = Sitting(TAKEN)
-    sitting.drill.give = lambda line: "applies from the next batch"  # type: ignore[method-assign]
+def test_action_result_is_shown_as_notice() -> None:
+    driver = Driver(TAKEN)
+    driver.drill.give = lambda line: "applies from the next batch"  # type: ignore[method-assign]
     place = next(i for i, lever in enumerate(TAKEN.levers) if lever.name == "watchdog")
-    sitting.press("m", *["down"] * place, "right", "enter")
-    assert sitting.said == ["mitigate watchdog on: applies from the next batch"]
+    driver.press("m", *["down"] * place, "right", "enter")
+    assert driver.notices == ["mitigate watchdog on: applies from the next batch"]
 
 
-def test_keys_of_the_desk_are_not_promised_while_a_question_is_open() -> None:
-    sitting = Sitting(TAKEN)
-    sitting.press("tab", "tab", "up", "enter")
-    assert "esc" in whole(status.rows(sitting.store.get(DrillView), sitting.ui, 80, 1))
-    sitting.press("m")
-    assert "esc" not in whole(status.rows(sitting.store.get(DrillView), sitting.ui, 80, 1))
+def test_status_line_hides_console_keys_while_dialog_is_open() -> None:
+    driver = Driver(TAKEN)
+    driver.press("tab", "tab", "up", "enter")
+    assert "esc" in whole(status.rows(driver.store.get(DrillView), driver.ui, 80, 1))
+    driver.press("m")
+    assert "esc" not in whole(status.rows(driver.store.get(DrillView), driver.ui, 80, 1))
 
 
-def test_older_changes_and_pages_are_gone_to() -> None:
-    sitting = Sitting(
+def test_older_changes_and_alerts_are_reachable() -> None:
+    driver = Driver(
         replace(ACTED, pages=ACTED.pages * 4, changes=tuple(Change(float(k), "you", f"ttl_ms={k}") for k in range(3)))
     )
-    sitting.press("down")
-    assert sitting.ui.scroll == 1
-    sitting.store.note(pane=CHANGES_PANE, scroll=0)
-    sitting.press("up")
-    assert sitting.desk.name == "1.0 ttl_ms=1"
-    sitting.press("down", "down")
-    assert sitting.desk.name == "2.0 ttl_ms=2"
+    driver.press("down")
+    assert driver.ui.scroll == 1
+    driver.store.note(pane=CHANGES_PANE, scroll=0)
+    driver.press("up")
+    assert driver.desk.name == "1.0 ttl_ms=1"
+    driver.press("down", "down")
+    assert driver.desk.name == "2.0 ttl_ms=2"
 
 
 @pytest.mark.parametrize(
@@ -353,65 +358,65 @@ def test_older_changes_and_pages_are_gone_to() -> None:
     ],
 )
 def test_command_line_accepts_standard_commands(line: str, given: list[str], dialog: str) -> None:
-    sitting = Sitting(TAKEN)
-    sitting.press("colon", *line, "enter")
-    assert (sitting.drill.given, sitting.desk.asks) == (given, dialog)
+    driver = Driver(TAKEN)
+    driver.press("colon", *line, "enter")
+    assert (driver.drill.given, driver.desk.asks) == (given, dialog)
 
 
-def test_the_words_of_the_line_mode_are_understood() -> None:
-    sitting = Sitting(TAKEN)
+def test_command_line_accepts_line_mode_commands() -> None:
+    driver = Driver(TAKEN)
     for line in ("log w1 charge", "ps", "set fencing on"):
-        sitting.press("colon")
+        driver.press("colon")
         for sign in line:
-            sitting.keyboard.press("space" if sign == " " else sign, sign)
-        sitting.press("enter")
-    assert (sitting.desk.process, sitting.ui.filter, sitting.ui.pane) == ("w1", "charge", PROCESSES_PANE)
-    assert sitting.drill.given == ["set fencing on"]
+            driver.keyboard.press("space" if sign == " " else sign, sign)
+        driver.press("enter")
+    assert (driver.desk.process, driver.ui.filter, driver.ui.pane) == ("w1", "charge", PROCESSES_PANE)
+    assert driver.drill.given == ["set fencing on"]
 
 
-def test_afterwards_there_is_the_debrief_and_another_drill() -> None:
-    sitting = Sitting(TAKEN)
-    sitting.press("d")
-    sitting.drill.changed(debriefed())
-    assert (sitting.ui.screen, sitting.desk.asks) == ("debrief", "")
-    sitting.press("W", "A")
-    assert sitting.drill.given == ["post-mortem", "play"]
-    assert sitting.said == ["wrote postmortem.md"]
+def test_debrief_opens_after_drill_and_offers_another() -> None:
+    driver = Driver(TAKEN)
+    driver.press("d")
+    driver.drill.changed(debriefed())
+    assert (driver.ui.screen, driver.desk.asks) == ("debrief", "")
+    driver.press("W", "A")
+    assert driver.drill.given == ["post-mortem", "play"]
+    assert driver.notices == ["wrote postmortem.md"]
 
 
-def test_a_drill_that_could_not_go_on_can_be_begun_again() -> None:
-    sitting = Sitting(LOST)
-    sitting.press("A")
-    assert sitting.drill.given == ["play"]
+def test_failed_drill_can_be_restarted() -> None:
+    driver = Driver(LOST)
+    driver.press("A")
+    assert driver.drill.given == ["play"]
 
 
-def test_no_key_of_a_drill_means_two_things_or_leads_to_the_incidents() -> None:
-    for ui in (Sitting(TAKEN).ui, Sitting(TAKEN).press("d"), Sitting(debriefed()).ui):
+def test_drill_keys_are_unambiguous_and_cannot_open_incident_list() -> None:
+    for ui in (Driver(TAKEN).ui, Driver(TAKEN).press("d"), Driver(debriefed()).ui):
         assert MODES.current(ui).name == "drill"
         keys = [key for action in keys_in_scope(ui) for key in action.keys]
         assert sorted(keys) == sorted(set(keys))
         assert not {"incidents", "live", "faults", "raft", "gossip"} & {action.name for action in MODES.offered(ui)}
 
 
-def test_the_next_batch_takes_nothing_away_that_somebody_looks_at() -> None:
-    """Its lines are read again from its files; escape goes to the newest."""
-    sitting = Sitting(TAKEN)
-    sitting.press("tab", "tab", "up")
-    assert sitting.desk.batch == 3
+def test_selected_batch_stays_when_next_batch_starts() -> None:
+    """The log is reloaded from the batch's files. Escape returns to the newest batch."""
+    driver = Driver(TAKEN)
+    driver.press("tab", "tab", "up")
+    assert driver.desk.batch == 3
     older = tuple(replace(batch, seen=replace(batch.seen, lines=())) for batch in TAKEN.batches)
-    sitting.drill.changed(replace(TAKEN, batches=(*older, ACTED.batches[-1])))
-    sitting.drill.changed(replace(TAKEN, batches=(*older, ACTED.batches[-1])))
-    assert sitting.drill.given == ["read 3"]
-    assert sitting.desk.batch == 3
-    sitting.press("escape")
-    assert sitting.desk.batch == 0
+    driver.drill.changed(replace(TAKEN, batches=(*older, ACTED.batches[-1])))
+    driver.drill.changed(replace(TAKEN, batches=(*older, ACTED.batches[-1])))
+    assert driver.drill.given == ["read 3"]
+    assert driver.desk.batch == 3
+    driver.press("escape")
+    assert driver.desk.batch == 0
 
 
-def test_the_cursor_stays_on_its_figure_when_others_pass_it() -> None:
-    sitting = Sitting(QUIET)
-    sitting.press("tab", "down", "down")
-    name = sitting.desk.name
-    sitting.drill.changed(TAKEN)
-    assert sitting.desk.name == name
-    sitting.press("enter")
-    assert sitting.ui.filter == name
+def test_selection_follows_metric_when_order_changes() -> None:
+    driver = Driver(QUIET)
+    driver.press("tab", "down", "down")
+    name = driver.desk.name
+    driver.drill.changed(TAKEN)
+    assert driver.desk.name == name
+    driver.press("enter")
+    assert driver.ui.filter == name

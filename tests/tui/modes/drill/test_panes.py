@@ -1,4 +1,4 @@
-"""The panes of a drill over real records: they fit, they are never empty, and before the debrief none of them tells the incident."""
+"""The drill panes, rendered from real records: layout, contents, and not revealing the incident."""
 
 from __future__ import annotations
 
@@ -22,7 +22,8 @@ from tui.widgets.themes import THEMES, ThemeStyles
 
 BARS = ("desk_title", "batches", "desk_sentence", "desk_status", "debrief_sentence")
 AFTERWARDS = tuple(pane.name for pane in DebriefScreen.PANES)
-SIZES = ((200, 50), (118, 12), (78, 16), (40, 3), (7, 2), (1, 1))
+SIZES = ((118, 12), (40, 3), (1, 1))
+MORE_SIZES = ((200, 50), (78, 16), (7, 2))
 AT_DESK = ui_state(screen="desk", pane=LOG_PANE)
 UIS = {
     "plain": AT_DESK,
@@ -38,12 +39,15 @@ UIS = {
 }
 
 
+@pytest.mark.parametrize(
+    "sizes", [SIZES, pytest.param(MORE_SIZES, marks=pytest.mark.exhaustive)], ids=["basic", "more"]
+)
 @pytest.mark.parametrize("name", [*PANES, "desk_question", *BARS, *AFTERWARDS])
-def test_rows_fit_and_have_styles(name: str) -> None:
+def test_rows_fit_and_have_styles(name: str, sizes: tuple[tuple[int, int], ...]) -> None:
     sheets = [ThemeStyles(theme) for theme in THEMES]
     for moment, view in MOMENTS.items():
         for kind, ui in UIS.items():
-            for width, height in SIZES:
+            for width, height in sizes:
                 rows = MODES.load_selector(name)(view, ui, width, height)
                 where = (name, moment, kind, width, height)
                 assert len(rows) <= height, where
@@ -62,8 +66,8 @@ def test_no_pane_is_ever_empty(name: str) -> None:
             assert whole(MODES.load_selector(name)(view, ui, 100, 12)).strip(), (moment, kind)
 
 
-def test_before_the_debrief_nothing_tells_which_incident_it_is() -> None:
-    """What the answers say, one may read; which of them it is, nowhere."""
+def test_panes_do_not_reveal_incident_before_debrief() -> None:
+    """The candidate diagnoses are visible, but nothing marks the correct one."""
     told = "\n".join(
         whole(MODES.load_selector(name)(view, ui, 118, 60))
         for name in (*PANES, "desk_question", *BARS)
@@ -76,7 +80,7 @@ def test_before_the_debrief_nothing_tells_which_incident_it_is() -> None:
     assert CARD.slug in whole(MODES.load_selector("desk_title")(debriefed(), AT_DESK, 118, 1))
 
 
-def test_the_last_hint_stands_above_the_page_and_says_whose_it_is() -> None:
+def test_latest_hint_appears_above_alert_with_author() -> None:
     told = whole(
         MODES.load_selector("page")(
             replace(TAKEN, hints=(Hint("who slept?"), Hint("look at w1", "instructor"))), AT_DESK, 78, 9
@@ -85,7 +89,7 @@ def test_the_last_hint_stands_above_the_page_and_says_whose_it_is() -> None:
     assert told.index("Instructor: look at w1") < told.index(TAKEN.pages[0].name) < told.index("Hint: who slept?")
 
 
-def test_a_page_is_resolved_by_a_clean_batch_and_comes_back_with_another_page() -> None:
+def test_alert_clears_after_clean_batch_and_fires_again() -> None:
     assert "▲ DuplicateCharges" in whole(MODES.load_selector("page")(ACTED, AT_DESK, 78, 5))
     assert "✓ DuplicateCharges 1:20 ago, batch 3 cleared in batch 6" in whole(
         MODES.load_selector("page")(RECOVERED, AT_DESK, 78, 5)
@@ -96,7 +100,7 @@ def test_a_page_is_resolved_by_a_clean_batch_and_comes_back_with_another_page() 
     )
 
 
-def test_settings_beyond_the_edge_are_counted() -> None:
+def test_overflowing_settings_are_counted() -> None:
     def told(chosen: int, height: int) -> str:
         return whole(
             MODES.load_selector("desk_question")(
@@ -111,7 +115,7 @@ def test_settings_beyond_the_edge_are_counted() -> None:
     assert TAKEN.levers[last].name in told(last, 9)
 
 
-def test_the_parts_of_the_score_add_up_with_hints() -> None:
+def test_score_components_add_up_with_hints() -> None:
     told = debriefed().debrief
     assert told is not None
     hinted = whole(
@@ -121,8 +125,8 @@ def test_the_parts_of_the_score_add_up_with_hints() -> None:
     assert "hints" not in whole(MODES.load_selector("points")(debriefed(), AT_DESK, 46, 20))
 
 
-def test_a_batch_that_could_not_be_judged_is_no_calm_one() -> None:
-    """It may have had too few of anything, and would hide what a struck one has too few of."""
+def test_unscored_batch_is_excluded_from_baseline() -> None:
+    """Its counts may be too low, which would hide a drop in an affected batch."""
     struck = next(place for place, batch in enumerate(TAKEN.batches) if batch.state == "harmed")
     empty = replace(TAKEN.batches[0], state="strained", seen=replace(TAKEN.batches[0].seen, counts={}))
     view = replace(TAKEN, batches=(*TAKEN.batches[:struck], empty, *TAKEN.batches[struck:]))
@@ -131,14 +135,14 @@ def test_a_batch_that_could_not_be_judged_is_no_calm_one() -> None:
     }
 
 
-def test_what_only_a_struck_batch_has_comes_first_among_the_figures() -> None:
+def test_metrics_unique_to_affected_batch_sort_first() -> None:
     first = metrics.figures(TAKEN)[0]
     assert first.off > 0
     assert first.counts[2] > max(first.counts[:2])
     assert all(figure.off == 0 for figure in metrics.figures(QUIET))
 
 
-def test_what_came_of_several_settings_is_told_in_a_narrow_pane_too() -> None:
+def test_result_of_several_settings_fits_narrow_pane() -> None:
     told = debriefed().debrief
     assert told is not None
     both = replace(
@@ -148,7 +152,7 @@ def test_what_came_of_several_settings_is_told_in_a_narrow_pane_too() -> None:
         assert "7 → 0 violations" in whole(mitigations.rows(replace(RECOVERED, debrief=both), ui_state(), width, 12))
 
 
-def test_what_is_said_of_a_setting_has_its_reason_in_the_same_row() -> None:
+def test_setting_effect_and_reason_share_a_row() -> None:
     told = debriefed().debrief
     assert told is not None
     alone = (SettingEffect("protocol=saga", Impact.MITIGATES, 0, yours=False, why="71% served, 41% unmitigated"),)
@@ -159,13 +163,13 @@ def test_what_is_said_of_a_setting_has_its_reason_in_the_same_row() -> None:
     assert "71% served, 41% unmitigated" in whole(mitigations.rows(view, ui_state(), 46, 12))
 
 
-def test_equally_unremarkable_figures_stand_in_the_order_of_their_numbers() -> None:
+def test_metrics_without_deviation_sort_naturally() -> None:
     counts = {f"s{number} row": 1 for number in (10, 2, 1)}
     view = replace(QUIET, batches=(replace(QUIET.batches[0], seen=SeenBatch(counts=counts)),))
     assert [figure.name for figure in metrics.figures(view)] == ["s1 row", "s2 row", "s10 row"]
 
 
-def test_what_cannot_be_measured_is_not_offered() -> None:
+def test_measure_hint_is_omitted_if_effects_are_not_measurable() -> None:
     told = debriefed().debrief
     assert told is not None
     for measurable in (True, False):
@@ -173,13 +177,13 @@ def test_what_cannot_be_measured_is_not_offered() -> None:
         assert ("matrix" in whole(mitigations.rows(view, ui_state(), 90, 12))) is measurable
 
 
-def test_earlier_pages_can_be_read_whole() -> None:
+def test_earlier_alerts_are_not_truncated() -> None:
     long = "of 22 requests in 3 s 10 were answered, and nobody has told the clients yet"
     view = replace(TAKEN, pages=(replace(TAKEN.pages[0], says=long), TAKEN.pages[0]))
     assert long in " ".join(whole(MODES.load_selector("page")(view, AT_DESK, 60, 12)).split())
 
 
-def test_who_has_given_no_answer_is_not_told_that_it_was_wrong() -> None:
+def test_missing_diagnosis_is_not_reported_as_incorrect() -> None:
     told = debriefed().debrief
     assert told is not None
     for answer, says in (
@@ -193,7 +197,7 @@ def test_who_has_given_no_answer_is_not_told_that_it_was_wrong() -> None:
         )
 
 
-def test_every_letter_of_the_time_line_is_explained() -> None:
+def test_timeline_legend_explains_every_letter() -> None:
     view = debriefed()
     assert view.debrief is not None
     all_done = replace(view.debrief, batches=(replace(view.debrief.batches[0], deeds="".join(timeline.LETTERS)),))
@@ -202,7 +206,7 @@ def test_every_letter_of_the_time_line_is_explained() -> None:
         assert all(f"{letter} {meant}" in text for letter, meant in timeline.LETTERS.items())
 
 
-def test_when_a_change_comes_into_force_is_told_in_a_narrow_pane_too() -> None:
+def test_narrow_dialog_shows_when_setting_applies() -> None:
     view = replace(ACTED, changes=(Change(71.0, "trainee", "coord_log=replicated (from the next batch on)"),))
     text = " ".join(whole(changes.rows(view, AT_DESK, 46, 5)).split())
     assert text == "1:11 you coord_log=replicated (from the next batch on)"
@@ -213,7 +217,7 @@ OFTEN_PAGED = replace(TAKEN, pages=tuple(replace(TAKEN.pages[0], at_s=44.0 + k, 
 
 
 @pytest.mark.parametrize("pane", ["page", "figures", "changes", "processes"])
-def test_what_has_no_room_in_a_pane_is_counted_and_can_be_reached(pane: str) -> None:
+def test_overflowing_rows_are_counted_and_reachable(pane: str) -> None:
     view = replace(OFTEN_PAGED, changes=MANY)
     ui = with_fields(AT_DESK, DrillState(), pane=1 + PANES.index(pane))
     elsewhere = replace(ui, pane=LOG_PANE)
@@ -234,14 +238,14 @@ def test_what_has_no_room_in_a_pane_is_counted_and_can_be_reached(pane: str) -> 
     )
 
 
-def test_a_batch_that_does_not_count_says_so_and_shows_no_violations() -> None:
+def test_unscored_batch_is_labeled_and_shows_no_violations() -> None:
     strained = replace(QUIET, batches=(replace(QUIET.batches[0], state="strained", violations=3), *batches("▸")))
     assert "1 ? 1 ▸" in whole(MODES.load_selector("batches")(strained, AT_DESK, 78, 1))
     for view in (strained, replace(strained, pages=PAGING.pages, taken_s=50.0)):
         assert console_narrator.sentence(view, DrillState())[0] == console_narrator.NOT_COUNTED
 
 
-def test_all_of_the_chosen_line_can_be_read_in_a_narrow_pane() -> None:
+def test_selected_log_line_wraps_in_narrow_pane() -> None:
     found = log.lines(TAKEN, AT_DESK)
     place = max(range(len(found)), key=lambda i: len(found[i].text))
     for height in (4, 11):
@@ -250,15 +254,15 @@ def test_all_of_the_chosen_line_can_be_read_in_a_narrow_pane() -> None:
         assert " ".join(found[place].text.split()) in whole(rows)
 
 
-def test_an_order_is_followed_through_all_processes() -> None:
+def test_follow_tracks_order_across_processes() -> None:
     place = next(i for i, line in enumerate(log.lines(TAKEN, AT_DESK)) if "order-1003" in line.text)
     ui = with_fields(AT_DESK, DrillState(row=place))
     assert log.thread(TAKEN, ui) == "order-1003"
     assert {line.process for line in log.lines(TAKEN, replace(ui, filter="order-1003"))} >= {"w1", "payd"}
 
 
-def test_whoever_follows_on_is_led_to_the_next_name_of_the_line() -> None:
-    """From an account that is blocked to the transfer that holds it."""
+def test_following_again_picks_next_id_in_line() -> None:
+    """Follow a blocked account to the transfer that holds its lock."""
     blocked = [SeenLine(k, "ledger/bankb", f"blocked account=B9 holder=t31 txn=m{k}") for k in range(4)]
     asked = [
         SeenLine(9, "history/payer", "asks id=t31 target=B9"),
@@ -275,7 +279,7 @@ def test_whoever_follows_on_is_led_to_the_next_name_of_the_line() -> None:
 ONE_CLEAN = replace(ACTED, batches=batches("✓✓✖✖✓▸"))
 
 
-def test_a_key_is_followed_and_not_the_process_that_it_was_for() -> None:
+def test_follow_prefers_key_to_process_name() -> None:
     hints = [
         SeenLine(k, f"trace/db{1 + k % 2}", f"hint dropped key=shared-{k // 2} target=db5 why=window") for k in range(8)
     ]
@@ -304,11 +308,11 @@ SENTENCES = [
 
 
 @pytest.mark.parametrize(("view", "says"), SENTENCES, ids=[says for _, says in SENTENCES])
-def test_the_sentence_says_what_to_do_next(view: DrillView, says: str) -> None:
+def test_narrator_suggests_next_step(view: DrillView, says: str) -> None:
     assert says in console_narrator.sentence(view, DrillState())[0]
 
 
-def test_a_chosen_answer_says_that_enter_gives_it() -> None:
+def test_narrator_says_enter_submits_selected_diagnosis() -> None:
     given = ACTED.answers.index(ACTED.diagnosis)
     other = (given + 1) % len(ACTED.answers)
     assert (
