@@ -1,9 +1,10 @@
-"""A moving picture: a real terminal, a real lab, keys pressed at their times; recorded, and drawn as a GIF.
+"""Records a scripted session of a real lab in a pseudo-terminal, and renders it as an animated GIF.
 
-Law 1: the recording is what the program wrote into its terminal, byte for byte; drawing adds and leaves out nothing.
-Law 2: a frame is taken between two bursts of writing, never within one: half-drawn screens are not what a person sees.
-Law 3: keys are counted from the first leader on the screen, however long the start takes.
-Law 4: the program is ended by its own key; when it does not end, its own process is killed, and no picture comes of it.
+Invariants:
+- The recording is the program's exact terminal output. Rendering neither adds nor omits visible content.
+- Frames are sampled between bursts of output, so that none shows a partly drawn screen.
+- Key times are relative to the first leader on screen, however long startup takes.
+- The program is stopped with its quit key. If it does not exit, it is killed and no GIF is written.
 """
 
 from __future__ import annotations
@@ -26,23 +27,47 @@ from cluster.core.errors import EnvironmentFailed
 from tui.tools.screenshots.svg import needed
 
 FPS = 10
-LEADER = "★".encode()  # the cluster stands when this is first written
+LEADER = "★".encode()  # the first occurrence in the output marks the cluster as ready
 READY_S = 20.0
-SETTLE_FRAMES = 3  # the first frame shows a screen that is drawn whole: it is all that a still preview shows
-HOLD_S = 2.0  # the last frame stays so long before the film begins again
-BURST_S = 0.010  # writes closer together are one change of the screen
+SETTLE_FRAMES = 3  # skipped, so that the first frame, which serves as the still preview, is fully drawn
+HOLD_S = 2.0  # extra time for the last frame before the animation loops
+BURST_S = 0.010  # writes closer together than this form one screen update
 LEAVE_S = 10.0
-FONT_SIZE, CELL = 13.289, (8, 15)  # DejaVu Sans Mono: 0.602 em wide is 8 dots, 1.164 em high a little more than 15
+# At this size, a DejaVu Sans Mono cell (0.602 × 1.164 em) is 8 pixels wide and slightly more than 15 high.
+FONT_SIZE = 13.289
+CELL = (8, 15)
 MARGIN = 8
 COLOURS = 128
-# What a terminal is asked, and modes that the emulator does not know: nothing of it can be seen.
+_FOREGROUND = "#d5dde6"
+_BACKGROUND = "#0b1017"
+# pyte reports the 16 ANSI colours by name, and all others as hex digits. The values are xterm's defaults.
+_ANSI_COLOURS = {
+    "black": "#000000",
+    "red": "#cd0000",
+    "green": "#00cd00",
+    "brown": "#cdcd00",
+    "blue": "#0000ee",
+    "magenta": "#cd00cd",
+    "cyan": "#00cdcd",
+    "white": "#e5e5e5",
+    "brightblack": "#7f7f7f",
+    "brightred": "#ff0000",
+    "brightgreen": "#00ff00",
+    "brightbrown": "#ffff00",
+    "brightblue": "#5c5cff",
+    "brightmagenta": "#ff00ff",
+    "bfightmagenta": "#ff00ff",  # pyte misspells this background colour
+    "brightcyan": "#00ffff",
+    "brightwhite": "#ffffff",
+}
+# Terminal queries and modes that pyte does not support. None of them has a visible effect.
 _INVISIBLE = re.compile(
     rb"\x1b\[[<>=][0-9;]*[a-zA-Z]|\x1b\[\?[0-9;]*\$p|\x1b[P_][^\x1b]*\x1b\\|\x1b\]1[0-9];[^\x07\x1b]*(?:\x07|\x1b\\)"
 )
 
 
 class TypedKeys(NamedTuple):
-    """`keys` are typed from `at_s` after the first leader on, one every `every_s`."""
+    """Keys to type, one every `every_s` seconds, starting `at_s` seconds after the first leader appears."""
 
     at_s: float
     keys: str
@@ -50,7 +75,12 @@ class TypedKeys(NamedTuple):
 
 
 class TerminalRecording(NamedTuple):
-    """What was written: (seconds since the start, bytes); `leader_s`: when the first leader stood on the screen."""
+    """A program's terminal output.
+
+    Attributes:
+        chunks: (seconds since the start, bytes) for each read.
+        leader_s: When the first leader appeared on screen.
+    """
 
     size: tuple[int, int]
     chunks: list[tuple[float, bytes]]
@@ -60,7 +90,7 @@ class TerminalRecording(NamedTuple):
 def record(
     arguments: Sequence[str], size: tuple[int, int], acts: Sequence[TypedKeys], seconds: float
 ) -> TerminalRecording:
-    """Run `faultline ARGUMENTS` in a terminal of `size` cells until `seconds` after the first leader, and leave it with `q`."""
+    """Run `faultline ARGUMENTS` in a terminal, type `acts`, and quit `seconds` after the first leader appears."""
     presses = sorted((act.at_s + place * act.every_s, key) for act in acts for place, key in enumerate(act.keys))
     program, terminal = _start_in_terminal(arguments, size)
     began = time.monotonic()
@@ -69,67 +99,67 @@ def record(
         while not (chunks and LEADER in chunks[-1][1]):
             chunks += _read(terminal, began, until_s=READY_S)
             if time.monotonic() - began > READY_S:
-                raise EnvironmentFailed(f"after {READY_S:.0f} s there is no leader on the screen")
+                raise EnvironmentFailed(f"no leader appeared on screen within {READY_S:.0f} s")
         leader_s = chunks[-1][0]
         while (now_s := time.monotonic() - began - leader_s) < seconds:
             while presses and presses[0][0] <= now_s:
                 os.write(terminal, presses.pop(0)[1].encode())
             chunks += _read(terminal, began, until_s=leader_s + min([seconds, *(at for at, _ in presses[:1])]))
-        os.write(terminal, b"qq")  # the second answers the question
+        os.write(terminal, b"qq")  # the second q confirms
         _wait_for_exit(program, terminal)
     finally:
         os.close(terminal)
-        program.kill()  # nothing happens to one that has left
+        program.kill()  # no effect if it has exited
         program.wait()
     return TerminalRecording(size, chunks, leader_s)
 
 
 def _start_in_terminal(arguments: Sequence[str], size: tuple[int, int]) -> tuple[subprocess.Popen[bytes], int]:
-    """The program in a terminal of its own, and the near end of that terminal."""
+    """Start faultline in a new pseudo-terminal. Return the process and the master file descriptor."""
     home = str(Path(__file__).parents[3])
-    surroundings = {**os.environ, "TERM": "xterm-256color", "COLORTERM": "truecolor", "PYTHONPATH": home}
-    surroundings.pop("NO_COLOR", None)
-    terminal, far = pty.openpty()
+    environment = {**os.environ, "TERM": "xterm-256color", "COLORTERM": "truecolor", "PYTHONPATH": home}
+    environment.pop("NO_COLOR", None)
+    terminal, child_fd = pty.openpty()
     width, height = size
-    fcntl.ioctl(far, termios.TIOCSWINSZ, struct.pack("HHHH", height, width, 0, 0))
+    fcntl.ioctl(child_fd, termios.TIOCSWINSZ, struct.pack("HHHH", height, width, 0, 0))
     program = subprocess.Popen(
         [sys.executable, "-P", "-m", "tui", *arguments],
-        stdin=far,
-        stdout=far,
-        stderr=far,
-        env=surroundings,
+        stdin=child_fd,
+        stdout=child_fd,
+        stderr=child_fd,
+        env=environment,
         start_new_session=True,
     )
-    os.close(far)
+    os.close(child_fd)
     return program, terminal
 
 
 def _read(terminal: int, began: float, until_s: float) -> list[tuple[float, bytes]]:
-    """What is written next; nothing when `until_s` comes first."""
+    """Read the next chunk of output. Return an empty list if none arrives before `until_s`."""
     wait_s = max(0.0, until_s - (time.monotonic() - began))
     if not select.select([terminal], [], [], wait_s)[0]:
         return []
     try:
         return [(time.monotonic() - began, os.read(terminal, 65_536))]
     except OSError as error:
-        raise EnvironmentFailed("the program ended while it was being filmed") from error
+        raise EnvironmentFailed("faultline exited during the recording") from error
 
 
 def _wait_for_exit(program: subprocess.Popen[bytes], terminal: int) -> None:
-    """Wait for the end, reading on: a full terminal would block it."""
+    """Wait for the program to exit. Keep reading its output, because a full terminal buffer would block it."""
     deadline = time.monotonic() + LEAVE_S
     while program.poll() is None:
         if time.monotonic() > deadline:
-            raise EnvironmentFailed("the program did not leave when it was told to")
+            raise EnvironmentFailed(f"faultline did not quit within {LEAVE_S:.0f} s after the recording")
         if select.select([terminal], [], [], 0.1)[0]:
             try:
                 os.read(terminal, 65_536)
-            except OSError:  # the other end is closed: it is about to exit
+            except OSError:  # the program has closed the terminal and is about to exit
                 program.wait(LEAVE_S)
 
 
 def bursts(chunks: Sequence[tuple[float, bytes]]) -> list[tuple[float, bytes]]:
-    """Writes that belong together, at the time of their end."""
+    """Merge consecutive writes into bursts, each with the time of its last write."""
     joined: list[tuple[float, bytes]] = []
     for at_s, data in chunks:
         if joined and at_s - joined[-1][0] < BURST_S:
@@ -140,11 +170,11 @@ def bursts(chunks: Sequence[tuple[float, bytes]]) -> list[tuple[float, bytes]]:
 
 
 def frames(tape: TerminalRecording) -> Iterator[tuple[Any, int]]:
-    """(image, milliseconds that it stands); equal neighbours are one frame."""
+    """Yield (image, duration in ms) for each frame. Identical consecutive frames are merged."""
     pyte = needed("pyte")
     screen = pyte.Screen(*tape.size)
     stream = pyte.ByteStream(screen)
-    artist = _CellPainter(*tape.size)
+    painter = _CellPainter(*tape.size)
     waiting = bursts(tape.chunks)
     end_s = tape.chunks[-1][0] if tape.chunks else 0.0
     shown = None
@@ -152,35 +182,35 @@ def frames(tape: TerminalRecording) -> Iterator[tuple[Any, int]]:
     for number in range(int(tape.leader_s * FPS) + SETTLE_FRAMES, int(end_s * FPS) + 1):
         while waiting and waiting[0][0] <= number / FPS:
             stream.feed(_INVISIBLE.sub(b"", waiting.pop(0)[1]))
-        if artist.draw(screen) and shown is not None:
+        if painter.draw(screen) and shown is not None:
             yield shown, held_ms
             held_ms = 0
-        shown = artist.image.copy()
+        shown = painter.image.copy()
         held_ms = held_ms + 1_000 // FPS
     if shown is not None:
         yield shown, held_ms + round(1_000 * HOLD_S)
 
 
 def write_gif(tape: TerminalRecording, path: Path) -> None:
-    """The film from the first leader on, in one palette for all frames."""
-    film = list(frames(tape))
-    if not film:
-        raise EnvironmentFailed("nothing was drawn: there is no film")
-    palette = _palette([image for image, _ in film])
-    drawn = [image.quantize(palette=palette, dither=0) for image, _ in film]
+    """Write the recording, from the first leader onwards, as a GIF with one palette for all frames."""
+    rendered = list(frames(tape))
+    if not rendered:
+        raise EnvironmentFailed("cannot write the GIF: the recording has no frames")
+    palette = _build_palette([image for image, _ in rendered])
+    drawn = [image.quantize(palette=palette, dither=0) for image, _ in rendered]
     drawn[0].save(
         path,
         save_all=True,
         append_images=drawn[1:],
-        duration=[held for _, held in film],
+        duration=[held for _, held in rendered],
         loop=0,
         optimize=True,
         disposal=1,
     )
 
 
-def _palette(images: list[Any]) -> Any:
-    """The commonest colours of a few frames throughout the film."""
+def _build_palette(images: list[Any]) -> Any:
+    """Build a palette from a sample of evenly spaced frames."""
     image_module = needed("PIL.Image")
     chosen = images[:: max(1, len(images) // 6)]
     width, height = chosen[0].size
@@ -191,7 +221,7 @@ def _palette(images: list[Any]) -> Any:
 
 
 class _CellPainter:
-    """Draws a terminal's cells; only those that changed."""
+    """Draws terminal cells into `image`, repainting only those that changed."""
 
     def __init__(self, width: int, height: int) -> None:
         self._draw_module = needed("PIL.ImageDraw")
@@ -203,21 +233,21 @@ class _CellPainter:
                 for bold in (False, True)
             }
         except OSError as error:
-            raise EnvironmentFailed("pictures need the font DejaVu Sans Mono (package fonts-dejavu-core)") from error
+            raise EnvironmentFailed("font DejaVu Sans Mono not found: install fonts-dejavu-core") from error
         self._cells: dict[tuple[int, int], tuple[str, str, str, bool]] = {}
         self._tiles: dict[tuple[str, str, str, bool], Any] = {}
         self._size = (width, height)
         self.image = self._image_module.new(
-            "RGB", (width * CELL[0] + 2 * MARGIN, height * CELL[1] + 2 * MARGIN), "#0b1017"
+            "RGB", (width * CELL[0] + 2 * MARGIN, height * CELL[1] + 2 * MARGIN), _BACKGROUND
         )
 
     def draw(self, screen: Any) -> bool:
-        """Bring the image up to the screen; whether anything changed."""
+        """Update the image from a pyte screen. Return whether anything changed."""
         changed = False
         for y in sorted(screen.dirty):
             line = screen.buffer[y]
             for x in range(self._size[0]):
-                cell = _look_of_cell(line[x])
+                cell = _cell_style(line[x])
                 if self._cells.get((x, y)) != cell:
                     self._cells[x, y] = cell
                     self.image.paste(self._tile(cell), (MARGIN + x * CELL[0], MARGIN + y * CELL[1]))
@@ -234,10 +264,17 @@ class _CellPainter:
         return tile
 
 
-def _look_of_cell(char: Any) -> tuple[str, str, str, bool]:
-    """(letter, writing, ground, bold) of a cell."""
-    fore = "#d5dde6" if char.fg == "default" else f"#{char.fg}"
-    back = "#0b1017" if char.bg == "default" else f"#{char.bg}"
+def _cell_style(char: Any) -> tuple[str, str, str, bool]:
+    """Return (character, foreground, background, bold) for a pyte cell."""
+    fore = _to_hex(char.fg, _FOREGROUND)
+    back = _to_hex(char.bg, _BACKGROUND)
     if char.reverse:
         fore, back = back, fore
     return char.data or " ", fore, back, char.bold
+
+
+def _to_hex(colour: str, default: str) -> str:
+    """Convert a pyte colour to `#rrggbb`."""
+    if colour == "default":
+        return default
+    return _ANSI_COLOURS.get(colour, f"#{colour}")
