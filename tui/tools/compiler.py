@@ -1,9 +1,10 @@
-"""Makes machine code of the hot path's typed sources, with mypyc, and proves that it does what they do.
+"""Compiles the hot-path modules with mypyc, and verifies the result against the Python sources.
 
-Law 1: the sources are not touched. The compiler works on a copy; in a checkout with tools in an environment of their own, from locked
-requirements.
-Law 2: what was compiled is used only after it has played seeds of the simulator to the same traces as the sources.
-Law 3: it is in place whole or not at all; whoever stops the work half-way leaves what was there before.
+Invariants:
+- The sources are not modified: the compiler works on a copy. In a checkout, the build tools are installed from
+  locked requirements into a separate environment.
+- A build is installed only if it gives the same simulator results as the sources for a set of seeds.
+- A partial build is never used. An interrupted compilation leaves the previous build in place.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ Tell = Callable[[str], None]
 
 PROOF_SEEDS = 8
 _COMPILE_S_MAX = 1_200
-_PROOF_S_MAX = 300
+_VERIFY_S_MAX = 300
 # On SIGTERM, or when the parent exits, kill the whole process group, which includes the C compilers.
 _EXIT_WITH_PARENT = """\
 import os, signal, threading, time
@@ -41,19 +42,20 @@ def watch_parent(parent):
     os.killpg(0, signal.SIGKILL)
 threading.Thread(target=watch_parent, args=(os.getppid(),), daemon=True).start()
 """
-# Given to the tools' Python; the working directory is the copy.
+# Runs in the build tools' interpreter, with the copy of the sources as its working directory.
 _COMPILE = """\
 import json, os, sys
-os.nice(10)  # a lab beside it goes first
+os.nice(10)  # give priority to any running lab
 from mypyc.build import mypycify
 from setuptools import setup
 files, python = json.loads(sys.argv[1])
 options = ["--config-file=", "--cache-dir=/dev/null", "--ignore-missing-imports", f"--python-executable={python}"]
 extensions = mypycify([*options, *files], opt_level="2")
-setup(name="native", packages=[], ext_modules=extensions, script_args=["-q", "build_ext", "--inplace", f"-j{os.cpu_count() or 1}"])
+arguments = ["-q", "build_ext", "--inplace", f"-j{os.cpu_count() or 1}"]
+setup(name="native", packages=[], ext_modules=extensions, script_args=arguments)
 """
-# Plays seeds, the first of them twice (code that runs for the first time is slow), and says what came of them.
-_PROOF = """\
+# Runs the verification seeds after a warm-up run, and prints their outcomes and CPU time.
+_VERIFY = """\
 import json, sys, time
 from cluster.runtime import extras, native
 from cluster.sim.run import run
@@ -61,12 +63,13 @@ from cluster.sim.setup import Setup
 run(Setup(seed=0, steps=2_000))
 began = time.process_time()
 played = [run(Setup(seed=seed, steps=6_000)) for seed in range(int(sys.argv[1]))]
-print(json.dumps({"state": native.STATE, "cpu_s": time.process_time() - began, "played": [repr(outcome) for outcome in played]}))
+cpu_s = time.process_time() - began
+print(json.dumps({"state": native.STATE, "cpu_s": cpu_s, "played": [repr(outcome) for outcome in played]}))
 """
 
 
 class Compiled(msgspec.Struct, frozen=True):
-    """`speedup`: CPU time of the sources, for the same seeds, over that of the compiled modules."""
+    """The result of a build. `speedup` is the sources' CPU time divided by that of the compiled modules."""
 
     modules: int
     seeds: int
@@ -75,29 +78,29 @@ class Compiled(msgspec.Struct, frozen=True):
 
 
 def compile_modules(tell: Tell) -> Compiled:
-    """Compile, prove, put in place. Raises `EnvironmentFailed`."""
+    """Compile, verify and install the modules. Raise `EnvironmentFailed` on failure."""
     _expect_compiler()
     target = native.place()
-    with _build_folder(target) as shop:
+    with _build_folder(target) as build_dir:
         tell("preparing the compiler ...")
         tools = _compiler_python(target.with_name("tools"))
         tell(f"compiling {len(native.MODULES)} modules, about a minute ...")
-        _compile(tools, shop)
-        made = shop / "made"
-        _collect_compiled_files(shop / "copy", made)
+        _compile(tools, build_dir)
+        output = build_dir / "output"
+        _collect_compiled_files(build_dir / "copy", output)
         tell(f"running {PROOF_SEEDS} seeds with and without the compiled modules ...")
-        speedup = _compare_with_sources(made)
+        speedup = _compare_with_sources(output)
         remove(target)
-        made.rename(target)
+        output.rename(target)
     return Compiled(len(native.MODULES), PROOF_SEEDS, speedup, str(target))
 
 
 def remove(target: Path) -> bool:
-    """Take compiled modules away; whether there were any."""
+    """Remove the compiled modules. Return whether there were any."""
     _remove_abandoned_folders(target)
     if not target.exists():
         return False
-    (target / native.MANIFEST).unlink(missing_ok=True)  # first: from now on they are not used
+    (target / native.MANIFEST).unlink(missing_ok=True)  # first, so that a partly removed build is never loaded
     shutil.rmtree(target)
     return True
 
@@ -121,16 +124,16 @@ def _expect_compiler() -> None:
 
 @contextmanager
 def _build_folder(target: Path) -> Iterator[Path]:
-    """An empty folder beside `target`, gone afterwards."""
-    shop = target.with_name(f"{target.name}.{os.getpid()}")
+    """Create a temporary build folder next to `target`."""
+    build_dir = target.with_name(f"{target.name}.{os.getpid()}")
     try:
         _remove_abandoned_folders(target)
-        shop.mkdir(parents=True)
-        yield shop
+        build_dir.mkdir(parents=True)
+        yield build_dir
     except OSError as error:
         raise EnvironmentFailed(f"cannot write {error.filename or target.parent}: {error.strerror}") from error
     finally:
-        shutil.rmtree(shop, ignore_errors=True)
+        shutil.rmtree(build_dir, ignore_errors=True)
 
 
 def _remove_abandoned_folders(target: Path) -> None:
@@ -141,7 +144,7 @@ def _remove_abandoned_folders(target: Path) -> None:
 
 
 def _compiler_python(venv: Path) -> Path:
-    """The Python of an environment that holds the compiler: one of its own beside a checkout, this one where the extra is installed."""
+    """Return the interpreter that has the build tools: `venv`'s in a checkout, otherwise the current one."""
     if not _in_checkout():
         return Path(sys.executable)
     bootstrap = [sys.executable, "-I", str(native.ROOT / "requirements" / "bootstrap.py"), "native", str(venv)]
@@ -164,37 +167,36 @@ def _are_tools_current(venv: Path) -> bool:
     )
 
 
-def _compile(tools: Path, shop: Path) -> None:
-    copy = shop / "copy"
+def _compile(tools: Path, build_dir: Path) -> None:
+    copy = build_dir / "copy"
     shutil.copytree(native.ROOT / "cluster", copy / "cluster", ignore=shutil.ignore_patterns("__pycache__", "*.so"))
     files = [str(native.source_of(module)) for module in native.MODULES]
     command = [str(tools), "-I", "-c", _EXIT_WITH_PARENT + _COMPILE, json.dumps([files, sys.executable])]
-    done = _run(
-        command, copy, _COMPILE_S_MAX, {**os.environ, "TMPDIR": str(shop)}
-    )  # what a killed compiler leaves goes with the rest
+    # With TMPDIR in the build folder, the temporary files of a killed compiler are removed with it.
+    done = _run(command, copy, _COMPILE_S_MAX, {**os.environ, "TMPDIR": str(build_dir)})
     if done.returncode != 0:
         log = native.place().with_name("compile.log")
         log.write_text(done.stdout + done.stderr, encoding="utf-8")
         raise EnvironmentFailed(f"compilation failed: {_last_line(done.stderr or done.stdout)} (details: {log})")
 
 
-def _collect_compiled_files(copy: Path, made: Path) -> None:
-    """The compiled files in one flat folder, and the manifest."""
-    made.mkdir()
+def _collect_compiled_files(copy: Path, output: Path) -> None:
+    """Copy the extension modules into one flat folder, and write the manifest."""
+    output.mkdir()
     files: dict[str, str] = {}
     for path in sorted(copy.rglob("*.so")):
         if "build" in path.relative_to(copy).parts:
             continue
         module = ".".join((*path.relative_to(copy).parts[:-1], path.name.partition(".")[0]))
         files[module] = f"{module}.so"
-        shutil.copyfile(path, made / files[module])
-    (made / native.MANIFEST).write_text(native.manifest_of(files, copy), encoding="utf-8")
+        shutil.copyfile(path, output / files[module])
+    (output / native.MANIFEST).write_text(native.manifest_of(files, copy), encoding="utf-8")
 
 
-def _compare_with_sources(made: Path) -> float:
-    """Law 2."""
-    compiled = _run_proof_seeds(str(made))
-    sources = _run_proof_seeds("0")
+def _compare_with_sources(output: Path) -> float:
+    """Check that the compiled modules and the sources give the same results, and return the speedup."""
+    compiled = _run_verification(str(output))
+    sources = _run_verification("0")
     if (compiled["state"], sources["state"]) != (native.USED, native.OFF):
         raise EnvironmentFailed(
             f"the compiled modules did not load (state: {compiled['state']}); the Python sources remain in use"
@@ -206,9 +208,9 @@ def _compare_with_sources(made: Path) -> float:
     return round(float(sources["cpu_s"]) / max(1e-9, float(compiled["cpu_s"])), 2)
 
 
-def _run_proof_seeds(switch: str) -> dict[str, Any]:
+def _run_verification(switch: str) -> dict[str, Any]:
     environ = {**os.environ, native.SWITCH: switch, "PYTHONPATH": str(native.ROOT)}
-    done = _run([sys.executable, "-P", "-c", _PROOF, str(PROOF_SEEDS)], native.ROOT, _PROOF_S_MAX, environ)
+    done = _run([sys.executable, "-P", "-c", _VERIFY, str(PROOF_SEEDS)], native.ROOT, _VERIFY_S_MAX, environ)
     if done.returncode != 0:
         raise EnvironmentFailed(f"the simulator failed with {native.SWITCH}={switch}: {_last_line(done.stderr)}")
     found: dict[str, Any] = json.loads(done.stdout)
@@ -216,7 +218,7 @@ def _run_proof_seeds(switch: str) -> dict[str, Any]:
 
 
 def _run(command: list[str], folder: Path, seconds: float, environ: dict[str, str]) -> subprocess.CompletedProcess[str]:
-    """To its end, or with all that it started when there is no time or no wish to wait."""
+    """Run a command to completion. On a timeout or an interrupt, kill its whole process group."""
     pipe = subprocess.PIPE
     with subprocess.Popen(
         command,

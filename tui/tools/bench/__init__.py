@@ -1,6 +1,9 @@
-"""Measurements made here and now: what `faultline bench KIND` runs.
+"""The benchmarks of `faultline bench`.
 
-Law 1: a kind is one file in `kinds`: its docstring, its `PARAMETERS`, and `measure(tell, **parameters) -> Report`. Nothing lists it.
-Law 2: a bench measures the product from outside, as its user gets it; it has no door that a user has not.
-Law 3: nothing is left out of a figure: what did not happen in time counts with its deadline, and is counted.
+Each benchmark is a module in `suites` and needs no registration. It provides a docstring (its help text),
+`PARAMETERS`, and `measure(tell, **parameters) -> Report`.
+
+Invariants:
+- Benchmarks measure the unmodified product, which has no benchmark-only hooks.
+- No sample is discarded. A sample that times out is recorded as its timeout, and counted.
 """

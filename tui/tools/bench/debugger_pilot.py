@@ -1,6 +1,6 @@
-"""The debugger over a real cluster in a terminal: what its picture of the messages costs, and how soon a key moves on it.
+"""Measures the CPU use and input latency of the debugger's timeline on a live cluster.
 
-Three things that people do there: they let the cluster go on and look, they read message by message, and they hold an arrow key down.
+There are three phases: watching the running cluster, stepping through messages, and holding down an arrow key.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from tui.tools.bench.terminal import Sight, Terminal
 SETTLE_S = 1.0
 THINK_S = 0.2
 FEW_ROWS = 4
-# What a keyboard repeats in a second, held down.
+# A typical keyboard repeat rate.
 REPEATS_PER_S = 30
 DOWN = "\x1b[B"
 UP = "\x1b[A"
@@ -31,7 +31,7 @@ _MESSAGE = re.compile(r"message (m\d+)")
 def measure_time_screen(
     nodes: int, size: tuple[int, int], for_s: float, presses: int
 ) -> tuple[dict[str, dict[str, float]], Latencies]:
-    """Percent of a core by what is done, and milliseconds from key to sight."""
+    """Return the CPU use per phase in percent of a core, and the key latencies in ms."""
     command = [
         sys.executable,
         "-P",
@@ -46,64 +46,69 @@ def measure_time_screen(
     ]
     terminal = Terminal(command, environment(), *size)
     try:
-        if terminal.until(_stands, START_WITHIN_S) is None:
-            raise EnvironmentFailed(
-                f"the debugger did not start within {START_WITHIN_S:.0f} s: {' '.join(terminal.look().row(0).split())[:300]}"
-            )
-        family, cpu, keys = DashboardProcesses(terminal.pid), {}, Latencies()
+        if terminal.until(_is_frozen, START_WITHIN_S) is None:
+            title = " ".join(terminal.look().row(0).split())
+            raise EnvironmentFailed(f"the debugger did not start within {START_WITHIN_S:.0f} s: {title[:300]}")
+        processes = DashboardProcesses(terminal.pid)
+        cpu: dict[str, dict[str, float]] = {}
+        keys: Latencies = {}
         terminal.type(" ")
         terminal.rest(SETTLE_S)
-        before = family.usage()
+        before = processes.usage()
         terminal.rest(for_s)
-        cpu["4 time"] = percent(before, family.usage())
-        if terminal.until(_stands, START_WITHIN_S) is None:
+        cpu["4 time"] = percent(before, processes.usage())
+        if terminal.until(_is_frozen, START_WITHIN_S) is None:
             raise EnvironmentFailed("the cluster did not freeze again after the measurement")
-        terminal.rest(SETTLE_S)  # the cursor goes to where it stands
-        for key in (HOME, *FEW_ROWS * (DOWN,)):  # to the first election: at either end some keys lead nowhere
+        terminal.rest(SETTLE_S)  # let the cursor move to the point where the cluster froze
+        # Go to the first election, because some keys have no effect at either end of the timeline.
+        for key in (HOME, *FEW_ROWS * (DOWN,)):
             terminal.type(key)
             terminal.rest(THINK_S)
         for number in range(presses):
             back = number % 2 == 1
             for name, key in (("time: row", UP if back else DOWN), ("time: message", "," if back else ".")):
-                keys.setdefault(name, []).append(press(terminal, key, _moved_from(_place(terminal.look()))))
+                keys.setdefault(name, []).append(press(terminal, key, _moved_from(_selection(terminal.look()))))
                 terminal.rest(THINK_S)
-        arrow = _towards_all_traffic(terminal)
-        before = family.usage()
+        arrow = _seek_steady_traffic(terminal)
+        before = processes.usage()
         for _ in range(round(for_s * REPEATS_PER_S)):
             terminal.type(arrow)
             terminal.rest(1 / REPEATS_PER_S)
-        cpu[KEY_HELD] = percent(before, family.usage())
+        cpu[KEY_HELD] = percent(before, processes.usage())
         return cpu, keys
     finally:
         terminal.type("qq")
         terminal.close()
 
 
-def _towards_all_traffic(terminal: Terminal) -> str:
-    """The arrow that leads through what went on all the time, thousands of rows. It is folded, unless the cluster stood in the middle."""
+def _seek_steady_traffic(terminal: Terminal) -> str:
+    """Go to the end of the run, and return the arrow key that scrolls through thousands of rows of steady traffic.
+
+    These rows are collapsed, and are expanded here, unless the cluster froze in the middle of the traffic.
+    """
     terminal.type(END)
-    terminal.rest(THINK_S)  # a fold may have been chosen before
-    if terminal.until(_on_fold, 2 * THINK_S) is None:
+    terminal.rest(THINK_S)  # the screen may still show an earlier collapsed row as selected
+    if terminal.until(_on_collapsed_row, 2 * THINK_S) is None:
         return UP
     terminal.type(ENTER)
-    if terminal.until(lambda screen: not _on_fold(screen), EFFECT_WITHIN_S) is None:
+    if terminal.until(lambda screen: not _on_collapsed_row(screen), EFFECT_WITHIN_S) is None:
         raise EnvironmentFailed("the collapsed rows at the end of the run did not expand")
     return DOWN
 
 
-def _on_fold(screen: Screen) -> bool:
+def _on_collapsed_row(screen: Screen) -> bool:
     return any("enter expands these" in row for row in screen.rows)
 
 
-def _stands(screen: Screen) -> bool:
+def _is_frozen(screen: Screen) -> bool:
     return "live cluster: FROZEN" in screen.row(0)
 
 
 def _moved_from(here: tuple[str, str]) -> Sight:
-    return lambda screen: _place(screen) != here
+    return lambda screen: _selection(screen) != here
 
 
-def _place(screen: Screen) -> tuple[str, str]:
-    """The row of the cursor, and the message that is chosen: several can share a row."""
+def _selection(screen: Screen) -> tuple[str, str]:
+    """Return the cursor's row and the selected message. Several messages can share a row."""
     chosen = _MESSAGE.search("\n".join(screen.rows))
     return next((f"{y} {row}" for y, row in enumerate(screen.rows) if "▸" in row), ""), chosen[1] if chosen else ""

@@ -1,4 +1,4 @@
-"""Histories to judge, drawn from stores that behave: so many clients, keys and operations, from one seed."""
+"""Generates reproducible histories from a correct store, as input for the linearizability checker."""
 
 from __future__ import annotations
 
@@ -13,7 +13,14 @@ GROWING = ("get", "get", "put", "append", "append", "append")
 
 
 class Load(msgspec.Struct, frozen=True):
-    """`clients` work on each of `keys`; an operation stays open while the others of its key have their turns."""
+    """The shape of a generated history.
+
+    Attributes:
+        what: The label in the report.
+        clients: Concurrent clients per key.
+        fs: The operation types to sample from. Repeats increase the weight.
+        unknown: The probability that a write ends with an unknown outcome.
+    """
 
     what: str
     operations: int
@@ -24,54 +31,63 @@ class Load(msgspec.Struct, frozen=True):
 
 
 class _Key:
-    """One key and its clients: operations take effect at one moment between invocation and return."""
+    """One key and its clients. Each operation takes effect atomically between its invocation and its response."""
 
-    def __init__(self, load: Load, key: int, dice: random.Random) -> None:
+    def __init__(self, load: Load, key: int, rng: random.Random) -> None:
         self._load = load
         self._name = f"k{key}"
-        self._dice = dice
+        self._rng = rng
         self._free = [f"{key}.{client}" for client in range(load.clients)]
-        self._busy: list[list[Any]] = []  # process, f, value, outcome and result or None
+        self._pending: list[list[Any]] = []  # [process, f, value, (outcome, result) or None while not applied]
         self._state: str | None = None
         self._written = self._lost = 0
         self.left = load.operations // load.keys
 
     @property
     def busy(self) -> bool:
-        return bool(self._busy) or self.left > 0
+        return bool(self._pending) or self.left > 0
 
-    def turn(self) -> dict[str, Any]:
-        """The next record."""
+    def next_record(self) -> dict[str, Any]:
+        """Return the next invocation or response record."""
         while True:
-            if self._free and self.left and (not self._busy or self._dice.random() < 0.5):
+            if self._free and self.left and (not self._pending or self._rng.random() < 0.5):
                 return self._begin()
-            operation = self._dice.choice(self._busy)
+            operation = self._rng.choice(self._pending)
             if operation[3] is not None:
                 return self._end(operation, *operation[3])
-            if operation[1] not in ("read", "get") and self._dice.random() < self._load.unknown:
+            if operation[1] not in ("read", "get") and self._rng.random() < self._load.unknown:
                 return self._end(operation, "info", operation[2])
-            operation[3] = self._effect(operation[1], operation[2])
+            operation[3] = self._apply(operation[1], operation[2])
 
     def _begin(self) -> dict[str, Any]:
-        process = self._free.pop(self._dice.randrange(len(self._free)))
-        f = self._dice.choice(self._load.fs)
+        process = self._free.pop(self._rng.randrange(len(self._free)))
+        f = self._rng.choice(self._load.fs)
         self._written += 1
         self.left -= 1
         new = f"<{self._written}>"
-        value: Any = None if f in ("read", "get") else [self._state, new] if f == "cas" else new
-        self._busy.append([process, f, value, None])
+        value: Any = new
+        if f in ("read", "get"):
+            value = None
+        elif f == "cas":
+            value = [self._state, new]
+        self._pending.append([process, f, value, None])
         return {"type": "invoke", "process": process, "f": f, "key": self._name, "value": value}
 
-    def _effect(self, f: str, value: Any) -> tuple[str, Any]:
+    def _apply(self, f: str, value: Any) -> tuple[str, Any]:
         if f in ("read", "get"):
             return "ok", self._state
         if f == "cas" and self._state != value[0]:
             return "fail", value
-        self._state = (self._state or "") + value if f == "append" else value[1] if f == "cas" else value
+        if f == "append":
+            self._state = (self._state or "") + value
+        elif f == "cas":
+            self._state = value[1]
+        else:
+            self._state = value
         return "ok", value
 
     def _end(self, operation: list[Any], kind: str, value: Any) -> dict[str, Any]:
-        self._busy.remove(operation)
+        self._pending.remove(operation)
         process, f = operation[:2]
         record = {"type": kind, "process": process, "f": f, "key": self._name, "value": value}
         if kind == "info":
@@ -82,39 +98,39 @@ class _Key:
 
 
 def drawn(load: Load, seed: int) -> str:
-    """A history as JSON lines."""
+    """Generate a history as JSON lines."""
     return "".join(msgspec.json.encode(record).decode() + "\n" for record in _records(load, random.Random(seed)))
 
 
-def _records(load: Load, dice: random.Random) -> Iterator[dict[str, Any]]:
-    keys = [_Key(load, key, dice) for key in range(load.keys)]
+def _records(load: Load, rng: random.Random) -> Iterator[dict[str, Any]]:
+    keys = [_Key(load, key, rng) for key in range(load.keys)]
     while keys:
-        key = dice.choice(keys)
-        yield key.turn()
+        key = rng.choice(keys)
+        yield key.next_record()
         if not key.busy:
             keys.remove(key)
 
 
 def concurrent_history(operations: int, seed: int) -> str:
-    """`operations` of one register, all open together: reads, writes and swaps in equal shares, unique values."""
-    dice = random.Random(seed)
+    """Generate a register history in which all operations overlap: reads, writes and CAS, with unique values."""
+    rng = random.Random(seed)
     state: str | None = None
     begun: list[dict[str, Any]] = []
     ended: list[dict[str, Any]] = []
     for process in range(operations):
-        f = dice.choice(("read", "write", "cas"))
+        f = rng.choice(("read", "write", "cas"))
         new = f"u{process}"
         value: Any = {"read": None, "write": new, "cas": [state, new]}[f]
         begun.append({"type": "invoke", "process": process, "f": f, "value": value})
         state = state if f == "read" else new
         ended.append({"type": "ok", "process": process, "f": f, "value": state if f == "read" else value})
-    dice.shuffle(begun)
-    dice.shuffle(ended)
+    rng.shuffle(begun)
+    rng.shuffle(ended)
     return "".join(msgspec.json.encode(record).decode() + "\n" for record in (*begun, *ended))
 
 
 def with_late_false_read(history: str) -> str:
-    """One read near the end of a history of a register returns what the first write wrote, long after that was written over."""
+    """Corrupt a register history, so that a read near the end returns the long-overwritten first write."""
     lines = history.splitlines(keepends=True)
     old = next(record["value"] for line in lines if (record := msgspec.json.decode(line))["f"] == "write")
     for number in range(len(lines) * 99 // 100, len(lines)):

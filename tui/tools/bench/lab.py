@@ -1,6 +1,6 @@
-"""A lab without a screen: orders go in, and what the events come to is waited for.
+"""A headless lab client for benchmarks, which submits commands and waits for conditions on the cluster view.
 
-Law 1: times are the supervisor's, from the events themselves: how late we hear of something changes no figure.
+Measurements use the timestamps in the events, so delivery delays do not affect them.
 """
 
 from __future__ import annotations
@@ -19,42 +19,42 @@ MessageReceiver = Callable[[Event], None]
 
 
 class BenchLab:
-    """`await BenchLab.open(spec, tasks)`; `view` is what is known; `close` ends it. One task hears and wakes whoever waits."""
+    """A live lab. A background task folds its events into `view` and wakes the callers of `until`."""
 
     def __init__(self, session: LiveSession, tasks: asyncio.TaskGroup) -> None:
         self._session = session
         self.view: ClusterView = session.initial
-        self._bell = asyncio.Event()
-        self._hears: MessageReceiver = lambda event: None
-        self._hearing = tasks.create_task(self._hear())
+        self._view_changed = asyncio.Event()
+        self._listener: MessageReceiver = lambda event: None
+        self._receiver = tasks.create_task(self._receive_events())
 
     @classmethod
     async def open(cls, spec: LabSpec, tasks: asyncio.TaskGroup) -> BenchLab:
         return cls(await LiveSession.open(spec, "bench"), tasks)
 
-    async def _hear(self) -> None:
+    async def _receive_events(self) -> None:
         async for batch in self._session.events():
             for event in batch:
-                self._hears(event)
+                self._listener(event)
             self.view = fold_all(self.view, batch)
-            self._bell.set()
+            self._view_changed.set()
 
-    def listen(self, hears: MessageReceiver) -> None:
-        """Every event from now on, before it is folded."""
-        self._hears = hears
+    def listen(self, on_event: MessageReceiver) -> None:
+        """Pass each later event to a callback, before it is folded into `view`."""
+        self._listener = on_event
 
     async def order(self, text: str) -> None:
         await self._session.submit(text)
 
     async def until(self, holds: Callable[[ClusterView], bool], what: str, within_s: float) -> None:
-        """Raises `EnvironmentFailed`, saying what did not come."""
+        """Wait until `holds(view)`. Raise `EnvironmentFailed`, naming `what`, on a timeout or if the lab stops."""
         try:
             async with asyncio.timeout(within_s):
                 while not holds(self.view):
-                    if self._hearing.done():
+                    if self._receiver.done():
                         raise EnvironmentFailed(f"the lab stopped while waiting for {what}")
-                    self._bell.clear()
-                    await self._bell.wait()
+                    self._view_changed.clear()
+                    await self._view_changed.wait()
         except TimeoutError:
             raise EnvironmentFailed(f"timed out after {within_s:g} s waiting for {what}") from None
 

@@ -1,4 +1,4 @@
-"""Where a figure was made: without it, it means nothing."""
+"""Describes the machine on which a benchmark runs."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ LIBRARIES = ("textual", "rich", "msgspec", "psutil", "uvloop")
 
 
 def machine() -> dict[str, Any]:
-    """Processor, system, Python, the libraries that matter, and how busy everything was when the bench began."""
+    """Return the CPU, operating system, Python and library versions, and the current load average."""
     return {
         "cpu": cpu_model(),
         "cores": os.cpu_count(),
@@ -27,7 +27,7 @@ def machine() -> dict[str, Any]:
 
 
 def machine_line(found: dict[str, Any]) -> str:
-    """The same in one line."""
+    """Format a machine description as one line."""
     libraries = ", ".join(f"{name} {version}" for name, version in found["libraries"].items())
     python = f"{found['python']} ({'compiled' if found['compiled'] else 'interpreted'} hot path)"
     return (

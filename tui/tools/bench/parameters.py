@@ -1,4 +1,4 @@
-"""Kinds of values on a bench's command line."""
+"""Click parameter types for benchmark options."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import click
 
 
 class Size(click.ParamType[tuple[int, int]]):
-    """`200x50`: (columns, lines)."""
+    """A terminal size such as `200x50`, parsed as (columns, lines)."""
 
     name = "size"
 
@@ -22,7 +22,7 @@ class Size(click.ParamType[tuple[int, int]]):
 
 
 class Numbers(click.ParamType[tuple[int, ...]]):
-    """`1,16,64`: whole numbers above zero, in the order given."""
+    """A list of positive integers such as `1,16,64`."""
 
     name = "numbers"
 

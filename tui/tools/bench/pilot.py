@@ -1,6 +1,6 @@
-"""A real dashboard over a real lab in a terminal, and somebody who presses keys and watches for what comes of them.
+"""Drives a real dashboard in a pseudo-terminal, and times its startup and its response to keys.
 
-Law 1: an effect is what stands on the screen: nothing else is asked, of nobody.
+Effects are detected only from the screen contents, as a user would see them.
 """
 
 from __future__ import annotations
@@ -19,17 +19,17 @@ from tui.tools.bench.terminal import Sight, Terminal
 
 START_WITHIN_S = 30.0
 EFFECT_WITHIN_S = 3.0
-# Between the keys of one line: a fast typist.
+# The delay between the keys of a typed line, as for a fast typist.
 TYPE_S = 0.06
 
-Latencies = dict[str, list[float | None]]  # by what was pressed, in milliseconds; None: not seen in time
+Latencies = dict[str, list[float | None]]  # milliseconds by action; None for a timeout
 
 _BRACKETS = re.compile(r"\[([^\] ]*)\]")
 _CURSOR = re.compile(r"▸.\s+(n\d+)\b")
 
 
 class Start(msgspec.Struct, frozen=True):
-    """Milliseconds from the moment before the command was started until the whole picture, a leader and all nodes stood on the screen."""
+    """Milliseconds from launch until the screen shows the first frame, a leader, and all nodes running."""
 
     painted_ms: float
     leader_ms: float
@@ -37,7 +37,7 @@ class Start(msgspec.Struct, frozen=True):
 
 
 class Pilot:
-    """`nodes` nodes, `voters` of them voting, on a screen of `columns` × `lines`."""
+    """Launches `faultline live` in a terminal of `columns` × `lines`, and operates it."""
 
     def __init__(self, nodes: int, voters: int, columns: int, lines: int) -> None:
         self._nodes = nodes
@@ -45,8 +45,8 @@ class Pilot:
         self.terminal = Terminal(command, environment(), columns, lines)
 
     def start(self) -> Start:
-        """Wait until it is there. Raises `EnvironmentFailed` with its last words when it does not come."""
-        sights: dict[str, Sight] = {
+        """Wait for the dashboard to be ready. On a timeout, raise `EnvironmentFailed` with the screen's text."""
+        conditions: dict[str, Sight] = {
             "its first frame": lambda screen: any("NODES" in row for row in screen.rows),
             "a leader": lambda screen: "★" in pulse(screen),
             "all nodes": self._ready,
@@ -55,18 +55,20 @@ class Pilot:
 
         def all_seen(screen: Screen) -> bool:
             now_s = time.monotonic()
-            seen_s.update({what: now_s for what, sight in sights.items() if what not in seen_s and sight(screen)})
-            return len(seen_s) == len(sights)
+            seen_s.update({what: now_s for what, sight in conditions.items() if what not in seen_s and sight(screen)})
+            return len(seen_s) == len(conditions)
 
         if self.terminal.until(all_seen, START_WITHIN_S) is None:
-            missing = next(what for what in sights if what not in seen_s)
-            said = " ".join(" ".join(self.terminal.look().rows).split())
+            missing = next(what for what in conditions if what not in seen_s)
+            screen_text = " ".join(" ".join(self.terminal.look().rows).split())
             self.terminal.close()
-            raise EnvironmentFailed(f"the dashboard did not show {missing} within {START_WITHIN_S:.0f} s: {said[:300]}")
-        return Start(*(1_000 * (seen_s[what] - self.terminal.began_s) for what in sights))
+            raise EnvironmentFailed(
+                f"the dashboard did not show {missing} within {START_WITHIN_S:.0f} s: {screen_text[:300]}"
+            )
+        return Start(*(1_000 * (seen_s[what] - self.terminal.began_s) for what in conditions))
 
     def _ready(self, screen: Screen) -> bool:
-        """Every node runs, and one of them leads."""
+        """Return whether the screen shows all nodes running and a leader."""
         strip = pulse(screen)
         return len(strip) == self._nodes and "★" in strip and not set(strip) & set("◌✖‖")
 
@@ -74,15 +76,16 @@ class Pilot:
         return press(self.terminal, keys, sight)
 
     def leave(self) -> None:
-        """Quit as a person does: the second key answers the question."""
+        """Quit with the keyboard. The second `q` confirms."""
         self.terminal.type("qq")
         self.terminal.close()
 
 
 def press(terminal: Terminal, keys: str, sight: Sight) -> float | None:
-    """Milliseconds from the last of `keys` to what should come of it; None when it did not come in time. An escape sequence is one key.
+    """Type `keys`, and return the ms from the last key until `sight` holds, or None on a timeout.
 
-    Raises `EnvironmentFailed` when it is there before and does not go: what an earlier key left behind.
+    An escape sequence counts as one key. Raises `EnvironmentFailed` if `sight` already holds before the last key
+    and does not clear.
     """
     *first, last = [keys] if keys.startswith("\x1b") else list(keys)
     for key in first:
@@ -98,18 +101,18 @@ def press(terminal: Terminal, keys: str, sight: Sight) -> float | None:
 
 
 def pulse(screen: Screen) -> str:
-    """The shapes of all nodes: what stands in the brackets of row 2."""
+    """Return the node glyphs of the status strip, which are in brackets in the second row."""
     return "".join(_BRACKETS.findall(screen.row(1)))
 
 
 def cursor(screen: Screen) -> str:
-    """The node under the cursor of the node table; "" when it cannot be seen."""
+    """Return the selected node in the node table, or "" if none is visible."""
     found = next(filter(None, (_CURSOR.search(row) for row in screen.rows)), None)
     return found.group(1) if found else ""
 
 
 def environment() -> dict[str, str]:
-    """This one, with a terminal that can do everything; the product is found where this module was."""
+    """Return the environment for a dashboard process: a true-colour UTF-8 terminal, and this copy of faultline."""
     root = str(Path(__file__).resolve().parents[3])
     path = os.pathsep.join(filter(None, (root, os.environ.get("PYTHONPATH", ""))))
     kept = {name: value for name, value in os.environ.items() if name not in ("NO_COLOR", "COLUMNS", "LINES")}

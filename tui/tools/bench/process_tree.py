@@ -1,7 +1,7 @@
-"""The processes of one dashboard, by what they are for, and the CPU time that each of them has used.
+"""Measures the CPU time of a dashboard's processes, by role.
 
-Law 1: CPU time is the kernel's count, user and system, of all threads; it is the same however busy the machine is with others.
-Law 2: how busy it was with others stands beside every figure: moments, unlike CPU time, depend on it.
+CPU time is the kernel's count of user and system time for all threads. The CPU use of unrelated processes is reported
+too, because it affects latencies.
 """
 
 from __future__ import annotations
@@ -17,7 +17,8 @@ ROLES = ("front", "supervisor", "zygote", "cluster")
 class Usage(msgspec.Struct, frozen=True):
     """CPU seconds used so far, by role.
 
-    "cluster": nodes and workload clients together. "bench": the measurer itself. "others": the machine's count less all of these.
+    "front" is the UI process, "cluster" is the nodes and workload clients, "bench" is this process, and "others" is
+    the rest of the machine.
     """
 
     at_s: float
@@ -25,7 +26,7 @@ class Usage(msgspec.Struct, frozen=True):
 
 
 class DashboardProcesses:
-    """Found once, from the front downwards: a supervisor has one child, its zygote, whose children are nodes and clients."""
+    """A snapshot of the process tree: the UI process, its supervisor, the zygote, and the zygote's children."""
 
     def __init__(self, front_pid: int) -> None:
         front = psutil.Process(front_pid)
@@ -41,7 +42,7 @@ class DashboardProcesses:
         }
 
     def usage(self) -> Usage:
-        """So far; whoever has ended since is left out."""
+        """Return the CPU time used so far. Processes that have exited count as zero."""
         at_s = time.monotonic()
         busy_s = _machine_s()
         cpu_s = {role: sum(_cpu_s(process) for process in members) for role, members in self._members.items()}
@@ -49,13 +50,16 @@ class DashboardProcesses:
 
 
 def percent(before: Usage, after: Usage) -> dict[str, float]:
-    """Of one core, by role, between two readings. Never below zero: the kernel counts in ticks, and "others" is a difference."""
+    """Return each role's CPU use between two readings, in percent of a core.
+
+    Results are clamped at zero, because the kernel counts in ticks and "others" is a difference.
+    """
     span_s = after.at_s - before.at_s
     return {role: max(0.0, round(100 * (after.cpu_s[role] - before.cpu_s[role]) / span_s, 1)) for role in after.cpu_s}
 
 
 def _machine_s() -> float:
-    """All cores' busy seconds since boot."""
+    """Return the busy seconds of all cores since boot."""
     times = psutil.cpu_times()
     return float(sum(times) - times.idle - getattr(times, "iowait", 0.0) - getattr(times, "guest", 0.0))
 

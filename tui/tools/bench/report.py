@@ -1,4 +1,4 @@
-"""What a bench hands back: one document for machines, lines for people, and what was aimed at beside what was reached."""
+"""Benchmark results: reports, performance targets, quantile summaries and text tables."""
 
 from __future__ import annotations
 
@@ -7,12 +7,12 @@ from typing import Any
 
 import msgspec
 
-# Told while it runs, so that nobody thinks that it hangs: one line, for standard error.
+# Prints a progress line to standard error while a benchmark runs.
 Tell = Callable[[str], None]
 
 
 class Target(msgspec.Struct, frozen=True):
-    """One promise: `measured` ≤ `limit` keeps it, or ≥ when it is one of `at_least`."""
+    """A performance target. It is met if `measured` ≤ `limit`, or with `at_least`, if `measured` ≥ `limit`."""
 
     what: str
     limit: float
@@ -34,7 +34,7 @@ class Target(msgspec.Struct, frozen=True):
 
 
 class Report(msgspec.Struct, frozen=True):
-    """`document` is what `--json` prints, targets included by whoever prints it; `lines` are for people."""
+    """A benchmark's result. `document` is the `--json` output, and `lines` the text; the CLI adds `targets` to both."""
 
     document: dict[str, Any]
     lines: tuple[str, ...]
@@ -42,7 +42,7 @@ class Report(msgspec.Struct, frozen=True):
 
 
 class Summary(msgspec.Struct, frozen=True):
-    """Of one sort of measurement. `late`: how many did not come before their deadline, with which they are counted."""
+    """Quantiles of one metric. `late` counts the samples that timed out and were recorded as the timeout."""
 
     count: int
     p50: float
@@ -53,7 +53,7 @@ class Summary(msgspec.Struct, frozen=True):
 
 
 def summarise(values: Sequence[float], late: int = 0) -> Summary:
-    """Nearest-rank quantiles: every figure is a value that was measured. Needs at least one."""
+    """Compute the nearest-rank quantiles of a non-empty sample. Each quantile is a measured value."""
     ordered = sorted(values)
     assert ordered, "nothing was measured"
     p50, p90, p99, most = (round(_rank(ordered, share), 1) for share in (0.5, 0.9, 0.99, 1.0))
@@ -65,7 +65,7 @@ def _rank(ordered: Sequence[float], share: float) -> float:
 
 
 def table(heading: Sequence[str], rows: Sequence[Sequence[str]]) -> list[str]:
-    """Columns as wide as they need to be; the first to the left, all others to the right."""
+    """Format a table with the first column aligned left and the others aligned right."""
     widths = [max(len(row[column]) for row in (heading, *rows)) for column in range(len(heading))]
     return ["  " + "  ".join(_padded(row, widths)) for row in (heading, *rows)]
 

@@ -1,14 +1,13 @@
-"""What stands on a terminal, from the bytes that were written to it: just enough to see whether something is there.
+"""A minimal terminal emulator, sufficient to detect text on the screen.
 
-Law 1: pure: text in, a grid of characters out; colours are read over.
-Law 2: what is not understood changes nothing. Every sign of ours is one cell wide, so a character is a cell.
+It ignores colours and unsupported sequences. Each character occupies one cell, which is true of all dashboard glyphs.
 """
 
 from __future__ import annotations
 
 import re
 
-# One escape sequence (CSI with parameters, OSC or DCS with its text, or a short one), or a run of what can be printed.
+# An escape sequence (CSI, OSC, DCS or a short one), a run of printable text, or a control character.
 _TOKEN = re.compile(
     r"\x1b\[(?P<parameters>[0-?]*)[ -/]*(?P<final>[@-~])"
     r"|\x1b[\]PX^_].*?(?:\x07|\x1b\\)"
@@ -17,12 +16,12 @@ _TOKEN = re.compile(
     r"|(?P<control>[\x00-\x1a\x1c-\x1f\x7f])",
     re.DOTALL,
 )
-# A sequence that has not ended after so many characters never will.
+# An incomplete escape sequence is discarded once it has this many characters.
 UNFINISHED_MAX = 4_096
 
 
 class Screen:
-    """`feed(text)`; then `rows` is what a person would see."""
+    """A character grid. `feed` applies terminal output, and `rows` is the visible text."""
 
     def __init__(self, columns: int, lines: int) -> None:
         self.columns = columns
@@ -39,7 +38,7 @@ class Screen:
         return "".join(self._cells[y])
 
     def feed(self, text: str) -> None:
-        """Take what was written next; a sequence cut in the middle waits for its rest."""
+        """Apply the next piece of output. An incomplete escape sequence is buffered until the rest arrives."""
         text = self._unfinished + text
         end = 0
         for token in _TOKEN.finditer(text):

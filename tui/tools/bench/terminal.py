@@ -1,7 +1,8 @@
-"""A program in a pseudo-terminal: it is typed to, and every byte it writes is stamped when it arrives.
+"""Runs a program in a pseudo-terminal, sends it keys, and times its output.
 
-Law 1: the terminal is always read: a full one would make the program wait for its measurer.
-Law 2: a moment is read before the bytes are looked at: what looking costs is not in the figure.
+Invariants:
+- Output is read during every wait, because a full terminal buffer would block the program.
+- Arrival times are taken before the output is parsed, so they exclude the parsing time.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ Sight = Callable[[Screen], bool]
 
 
 class Terminal:
-    """Starts `command` at once. `began_s` is the moment before that, on the monotonic clock like all others here."""
+    """A running program and its screen. All times are monotonic; `began_s` is taken just before the launch."""
 
     def __init__(self, command: Sequence[str], environment: Mapping[str, str], columns: int, lines: int) -> None:
         self._screen = Screen(columns, lines)
@@ -53,17 +54,20 @@ class Terminal:
 
     @property
     def over(self) -> bool:
-        """Whether the program has ended."""
+        """Whether the program has exited."""
         return self._process.poll() is not None
 
     def type(self, keys: str) -> float:
-        """Press keys; returns the moment before they went."""
+        """Send keys, and return the time just before they were written."""
         at_s = time.monotonic()
         os.write(self._fd, keys.encode())
         return at_s
 
     def until(self, sight: Sight, within_s: float) -> float | None:
-        """When the bytes arrived that made `sight` true; None when that did not happen in time. Now, if it is true already."""
+        """Wait until `sight` holds, and return the arrival time of the output that caused it.
+
+        Returns the current time if it already holds, and None on a timeout or if the program exits.
+        """
         deadline_s = time.monotonic() + within_s
         at_s = time.monotonic()
         while not sight(self.look()):
@@ -73,13 +77,13 @@ class Terminal:
         return at_s
 
     def rest(self, for_s: float) -> None:
-        """Only read; what came is looked at when somebody wants to see it."""
+        """Read output for `for_s` seconds. Parsing is deferred until the screen is needed."""
         deadline_s = time.monotonic() + for_s
         while self._read(deadline_s):
             pass
 
     def look(self) -> Screen:
-        """The screen with everything that was read on it."""
+        """Apply all output read so far, and return the screen."""
         unread = self._unread
         self._unread = []
         for data in unread:
@@ -87,7 +91,7 @@ class Terminal:
         return self._screen
 
     def _read(self, deadline_s: float) -> bool:
-        """One read, as soon as there is something; False when there was nothing before the deadline, or the program is gone."""
+        """Read one chunk. Return False if the deadline passes first or the program has exited."""
         ready, _, _ = select.select([self._fd], [], [], max(0.0, deadline_s - time.monotonic()))
         if not ready:
             return False
@@ -100,11 +104,11 @@ class Terminal:
         return bool(data)
 
     def close(self) -> None:
-        """Wait for the end that was asked for, or bring it about; give the terminal back."""
+        """Wait for the program to exit, kill it after a timeout, and close the terminal."""
         deadline_s = time.monotonic() + _END_WITHIN_S
         while not self.over and time.monotonic() < deadline_s:
             self.rest(0.05)
         if not self.over:
-            os.killpg(self._process.pid, signal.SIGKILL)  # the lab below it ends with it
+            os.killpg(self._process.pid, signal.SIGKILL)  # its lab exits with it
         self._process.wait()
         os.close(self._fd)

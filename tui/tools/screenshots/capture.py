@@ -1,7 +1,6 @@
-"""The real dashboard without a terminal, standing before one view: what it shows as an SVG, and as text.
+"""Renders the dashboard for a fixed cluster view, without a terminal, as SVG and as text.
 
-Law 1: the app is the product's own; only the session is still.
-Law 2: the picture is that of the seat at the lab: its keys are those of an operator, its clock that of the view.
+The app is the real one, and only the session is idle. The screenshot shows an operator's keys and the view's time.
 """
 
 from __future__ import annotations
@@ -25,11 +24,11 @@ from tui.state import UiState
 from tui.terminal.snapshot import has_pending_work, render_frame, render_text
 from tui.tools.screenshots.svg import svg_of
 
-_IDLE_TURNS = 2  # one may stand between a message and what it leads to
+_IDLE_TURNS = 2  # a single idle turn can occur between a message and its effect
 
 
 class Picture(NamedTuple):
-    """`text`: the rows of the screen without styles."""
+    """A screenshot as SVG and as unstyled text."""
 
     svg: str
     text: str
@@ -47,14 +46,17 @@ async def picture_of_dashboard(
     debugged: DebuggedRun | None = None,
     title: str = "faultline",
 ) -> Picture:
-    """The dashboard at `size` cells, standing before `view`, after `keys` were pressed. `session`: a paused recording, instead of none.
+    """Capture the dashboard showing `view` at `size` cells, after pressing `keys`.
 
-    `incidents`: what the incident screens know. `drill`: the one at whose desk it stands. `debugged`: the run in the debugger, played to
-    its end.
+    Args:
+        session: A paused replay to use instead of an idle session.
+        incidents: The data for the incident screens.
+        drill: The drill to show in the on-call console.
+        debugged: A completed run to show in the debugger.
     """
-    door = session or IdleSession("this is a picture")
+    session = session or IdleSession("this is a picture")
     app = FaultlineApp(
-        door, view, ui or UiState(), staging=DashboardOptions(modes=(DrillMode(drill), DebuggerMode(debugged)))
+        session, view, ui or UiState(), staging=DashboardOptions(modes=(DrillMode(drill), DebuggerMode(debugged)))
     )
     if incidents is not None:
         app.context.controller(IncidentsMode).runs.know(incidents)
@@ -66,16 +68,16 @@ async def picture_of_dashboard(
             await pilot.press(key)
             await wait_until_painted(app, pilot)
         picture = Picture(_svg(app, title), render_text(app))
-        await door.close()
+        await session.close()
     if app.complaints:
         raise AssertionError(app.complaints[0])
     return picture
 
 
 async def wait_until_painted(app: FaultlineApp, pilot: Pilot[None]) -> None:
-    """Messages are handled, no frame is due, and what the last one has resized is laid out and painted.
+    """Wait until all messages are handled, no frame is due, and any resized widget is laid out and painted.
 
-    A pause alone ends when the process got little of the processor, also when that was only the machine's doing.
+    `pilot.pause()` alone returns when the process uses little CPU time, which also happens on a busy machine.
     """
     idle = 0
     while idle < _IDLE_TURNS:

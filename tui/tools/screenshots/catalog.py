@@ -1,7 +1,6 @@
-"""What is photographed: the runs of a real cluster, and the pictures that come of each.
+"""The list of screenshots, and the cluster runs from which they are taken.
 
-Law 1: a run is a script in the operators' own grammar; nodes are named by role, for nobody knows beforehand who will lead.
-Law 2: a picture names its run, its screen, its size, and the moment that it is about.
+Run scripts use the normal command grammar. They select voters by role, because the leader differs between runs.
 """
 
 from __future__ import annotations
@@ -19,7 +18,7 @@ LARGE = (200, 50)
 
 
 class Run(NamedTuple):
-    """A lab that is recorded for `seconds`."""
+    """A lab that runs `script` and is recorded for `seconds`."""
 
     name: str
     nodes: int
@@ -29,7 +28,14 @@ class Run(NamedTuple):
 
 
 class Shot(NamedTuple):
-    """`keys`: what the person has pressed by then; `later_us`: how long after the moment it is taken."""
+    """A screenshot from a recorded run.
+
+    Attributes:
+        run: The name of the `Run`.
+        wanted: The condition to wait for.
+        later_us: The delay between the condition first holding and the capture.
+        keys: The keys to press before the capture.
+    """
 
     name: str
     run: str
@@ -87,7 +93,7 @@ SHOTS = (
 
 
 class IncidentShot(NamedTuple):
-    """Both sides of an incident, run for real under one seed, photographed when they are judged."""
+    """Both variants of an incident, run with the same seed and captured once they have verdicts."""
 
     name: str
     slug: str
@@ -114,7 +120,7 @@ DRILL_SHOT = DrillShot("drill", "stale-lock-holder", MEDIUM, 7, 2)
 
 
 class DebugShot(NamedTuple):
-    """A calm simulated run with faults, in the debugger."""
+    """A simulated run with only the scheduled faults, shown in the debugger."""
 
     name: str
     seed: int
@@ -127,7 +133,7 @@ DEBUG_SHOT = DebugShot("debug", 4, ("at 1 cut leader,followers.1 | rest for 420m
 
 
 class Film(NamedTuple):
-    """A lab that is started as `faultline ARGUMENTS` in a terminal and filmed for `seconds` from its first leader on."""
+    """An animation of `faultline ARGUMENTS`, recorded for `seconds` after the first leader appears."""
 
     name: str
     arguments: tuple[str, ...]

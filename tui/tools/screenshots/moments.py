@@ -1,7 +1,7 @@
-"""When in a recording a picture is taken: the first moment at which the view shows what the picture is about.
+"""Conditions that select the moment in a recording at which a screenshot is taken.
 
-Law 1: a moment is found in what happened, never set by hand: elections take another time in every run.
-Law 2: a run that never shows it makes no picture; nothing is staged.
+Fixed times would not work, because election timing differs between runs. If a run never meets the condition, no
+screenshot is taken.
 """
 
 from __future__ import annotations
@@ -19,7 +19,10 @@ Wanted = Callable[[ClusterView], bool]
 
 
 def view_when(events: Iterable[Event], wanted: Wanted, later_us: Micros = 0) -> ClusterView | None:
-    """The view `later_us` after `wanted` first held, or the last one if the recording ends before; None: it never held."""
+    """Return the view `later_us` after `wanted` first holds, or None if it never holds.
+
+    If the recording ends during the delay, return its last view.
+    """
     view = EMPTY
     until_us = -1
     for event in events:
@@ -32,18 +35,18 @@ def view_when(events: Iterable[Event], wanted: Wanted, later_us: Micros = 0) -> 
 
 
 def healthy(view: ClusterView) -> bool:
-    """Everybody runs, somebody leads, and the charts have something to show."""
+    """Check that all nodes are up, there is a leader, and the charts have enough samples."""
     states = set(states_of(view).values())
     return "leader" in states and states <= {"leader", "follower", "observer"} and len(view.series) >= 16
 
 
 def stale_leader(view: ClusterView) -> bool:
-    """A cut, a new leader, an old one that still believes, and a process that stands still."""
+    """Check for a new leader, a stale leader and a paused node."""
     return {"leader", "stale", "paused"} <= set(states_of(view).values())
 
 
 def doomed_entries(view: ClusterView) -> bool:
-    """A cut with a leader beyond it that has committed something of its own."""
+    """Check for a partition in which a new leader has committed an entry of its own term."""
     leader = max(
         (n.state for n in view.nodes.values() if n.state and n.state.role == "leader"),
         key=lambda s: s.term,
@@ -53,29 +56,29 @@ def doomed_entries(view: ClusterView) -> bool:
         len(view.sides) > 1
         and leader is not None
         and leader.term > 1
-        and leader.log[-1].term == leader.term == _committed(leader)
+        and leader.log[-1].term == leader.term == _committed_term(leader)
     )
 
 
-def _committed(state: object) -> int:
-    """The term of the newest committed entry."""
+def _committed_term(state: object) -> int:
+    """Return the term of the newest committed entry."""
     return next((run.term for run in reversed(state.log) if run.first_index <= state.commit), 0)  # type: ignore[attr-defined]
 
 
 def rumour_at_the_cut(view: ClusterView) -> bool:
-    """A rumour that everybody on one side of a cut knows, and nobody beyond."""
+    """Check that the latest rumour has reached every running node on one side of a partition, and no others."""
     if len(view.sides) < 2 or not view.rumours:
         return False
-    knows = {news.node for news in view.rumours[-1].learned}
+    informed = {receipt.node for receipt in view.rumours[-1].learned}
     up = {name for name, node in view.nodes.items() if node.process == "up"}
-    return any(knows == set(side) & up for side in view.sides)
+    return any(informed == set(side) & up for side in view.sides)
 
 
 def split_view(view: ClusterView) -> bool:
-    """A cut whose sides have each agreed on who lives: as many truths as sides."""
+    """Check for a partition with as many distinct membership views as sides."""
     return len(view.sides) > 1 and live_set_count(view) == len(view.sides)
 
 
 def many_faults(view: ClusterView) -> bool:
-    """Four faults at once, and two of the past."""
+    """Check for at least four active faults and two past faults."""
     return len(view.faults) >= 4 and len(view.past_faults) >= 2

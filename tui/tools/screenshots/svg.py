@@ -1,8 +1,9 @@
-"""From what the compositor shows to an SVG that any viewer draws alike, and to a PNG.
+"""Exports a rendered screen as SVG and PNG.
 
-Law 1: one font, DejaVu Sans Mono: it has every sign that the panes draw, at one width; web fonts are never fetched.
-Law 2: cells have that font's own proportions, so that frames and bars close without gaps, stretched nowhere.
-Law 3: packages of the development set are imported here only when a picture is made, and their absence is one line.
+Invariants:
+- The only font is DejaVu Sans Mono, which has all of the dashboard's glyphs at one width. No web font is fetched.
+- Cells have the font's proportions, so that borders and bars join without gaps or stretching.
+- Development packages are imported on first use, and a missing one gives a one-line error.
 """
 
 from __future__ import annotations
@@ -23,8 +24,8 @@ from cluster.text.escaping import escape_line
 
 FONT = "DejaVu Sans Mono"
 PNG_WIDTH = 2_000
-CELL_LEAST = 12  # dots; below it the signs run together
-# Rich lays lines out 1.22 × 20 units apart. Of DejaVu Sans Mono a line is 1.164 em high and a cell 0.602 em wide.
+CELL_LEAST = 12  # minimum cell width in pixels; narrower glyphs run together
+# Rich spaces lines 1.22 × 20 units apart. A DejaVu Sans Mono cell is 1.164 em high and 0.602 em wide.
 _LINE = 20 * 1.22
 _EM = _LINE / 1.164
 _CELL_ASPECT = 0.602 * _EM / 20
@@ -32,7 +33,8 @@ _CELL_ASPECT = 0.602 * _EM / 20
 _FORMAT = f"""\
 <svg class="rich-terminal" viewBox="0 0 {{width}} {{height}}" xmlns="http://www.w3.org/2000/svg">
     <style>
-    .{{unique_id}}-matrix {{{{ font-family: '{FONT}', monospace; font-size: {_EM:.3f}px; line-height: {{line_height}}px; }}}}
+    .{{unique_id}}-matrix {{{{ font-family: '{FONT}', monospace; \
+font-size: {_EM:.3f}px; line-height: {{line_height}}px; }}}}
     .{{unique_id}}-title {{{{ font-family: '{FONT}', monospace; font-size: 15px; }}}}
     {{styles}}
     </style>
@@ -54,18 +56,18 @@ _FORMAT = f"""\
 
 
 def needed(name: str) -> ModuleType:
-    """A package that only pictures need; raises `EnvironmentFailed` when it is missing."""
+    """Import a development package. Raise `EnvironmentFailed` if it is unavailable."""
     try:
         return importlib.import_module(name)
     except (ImportError, OSError) as error:
-        cure = "./faultline test installs them" + " in a checkout, where pictures are made" * (
-            extras.way() != extras.CHECKOUT
-        )
-        raise EnvironmentFailed(f"pictures need the development packages ({name}: {error}): {cure}") from error
+        remedy = "./faultline test installs them"
+        if extras.way() != extras.CHECKOUT:
+            remedy += " in a checkout"
+        raise EnvironmentFailed(f"screenshots need the development packages ({name}: {error}): {remedy}") from error
 
 
 def svg_of(screen: RenderableType, size: tuple[int, int], title: str, ground: str, writing: str) -> str:
-    """The screen as an SVG in a window of the ground's colour; `ground` and `writing` are `#rrggbb`."""
+    """Render a screen as an SVG window. `ground` and `writing` are the background and text colours, as `#rrggbb`."""
     width, height = size
     console = Console(
         width=width,
@@ -84,14 +86,14 @@ def svg_of(screen: RenderableType, size: tuple[int, int], title: str, ground: st
     svg = console.export_svg(
         title=escape_line(title), theme=theme, code_format=_FORMAT, font_aspect_ratio=_CELL_ASPECT, unique_id="fl"
     )
-    # The window has the ground already; cells that repeat it only leave hairlines between one another.
+    # The window already has this background. Cells that repeat it would leave hairlines between them.
     return re.sub(rf'<rect fill="{ground}" x=[^>]*/>', "", svg)
 
 
 def write(svg: str, columns: int, path: Path) -> None:
-    """`path`.svg and `path`.png, of a screen so many cells wide."""
+    """Write `path`.svg and `path`.png for a screen that is `columns` cells wide."""
     cairosvg = needed("cairosvg")
     path.with_suffix(".svg").write_text(svg, encoding="utf-8")
-    # Cairo rounds every advance to whole dots: a cell must be a whole number of them, or long runs end too early.
+    # Cairo rounds each glyph advance to whole pixels. With a fractional cell width, long text runs would end early.
     scale = max(CELL_LEAST, PNG_WIDTH // (columns + 2)) / (20 * _CELL_ASPECT)
     cairosvg.svg2png(bytestring=svg.encode(), write_to=str(path.with_suffix(".png")), scale=scale)

@@ -1,4 +1,4 @@
-"""The server's side of as much HTTP/2 as a load needs: a small window, every third call without an answer, and a list of breaches."""
+"""A minimal HTTP/2 server that records protocol violations. Every third call gets no response message."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ def frame(kind: int, flags: int, stream: int, payload: bytes = b"") -> bytes:
 
 
 class Counter(asyncio.Protocol):
-    """Gives the window back only when half of it is used; whoever sends beyond it commits a breach."""
+    """Counts calls. The window is replenished only when half of it is used, and exceeding it is a violation."""
 
     def __init__(self) -> None:
-        self.breaches: list[str] = []
+        self.violations: list[str] = []
         self.paths: set[bytes] = set()
         self.first_message = b""
         self.calls = 0
@@ -28,7 +28,7 @@ class Counter(asyncio.Protocol):
         self._last_stream = 0
         self._buffer = b""
         self._greeted = False
-        self._news = asyncio.Event()
+        self._call_received = asyncio.Event()
         self._transport: asyncio.Transport
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -37,15 +37,15 @@ class Counter(asyncio.Protocol):
 
     async def until(self, calls: int) -> None:
         while self.calls < calls:
-            self._news.clear()
-            await self._news.wait()
+            self._call_received.clear()
+            await self._call_received.wait()
 
     def data_received(self, data: bytes) -> None:
         self._buffer += data
         if not self._greeted and len(self._buffer) >= len(PREFACE):
             self._greeted = True
             if not self._buffer.startswith(PREFACE):
-                self.breaches.append("no preface")
+                self.violations.append("no preface")
             self._buffer = self._buffer[len(PREFACE) :]
         while self._greeted and len(self._buffer) >= 9:
             length = int.from_bytes(self._buffer[:3], "big")
@@ -60,7 +60,7 @@ class Counter(asyncio.Protocol):
             self._transport.write(frame(SETTINGS, 1, 0))
         elif kind == HEADERS:
             if stream <= self._last_stream or stream % 2 == 0:
-                self.breaches.append(f"stream {stream} after {self._last_stream}")
+                self.violations.append(f"stream {stream} after {self._last_stream}")
             self._last_stream = stream
             self.paths.add(body[4 : 4 + body[3]])
         elif kind == DATA:
@@ -70,9 +70,9 @@ class Counter(asyncio.Protocol):
         self._window -= len(body)
         self._owed += len(body)
         if self._window < 0:
-            self.breaches.append("more data than the window allows")
+            self.violations.append("more data than the window allows")
         if not flags & 1:
-            self.breaches.append("a unary call ends with its message")
+            self.violations.append("a unary call ends with its message")
         self.first_message = self.first_message or body
         self.calls += 1
         answer = b"" if self.calls % 3 == 0 else frame(DATA, 0, stream, b"\x00\x00\x00\x00\x00")
@@ -81,4 +81,4 @@ class Counter(asyncio.Protocol):
             self._transport.write(frame(WINDOW_UPDATE, 0, 0, struct.pack(">I", self._owed)))
             self._window += self._owed
             self._owed = 0
-        self._news.set()
+        self._call_received.set()

@@ -1,4 +1,4 @@
-"""The checker's bench: its histories are what they claim to be, and its report says so."""
+"""The checker benchmark and its generated histories."""
 
 from __future__ import annotations
 
@@ -18,19 +18,19 @@ SMALL = (
 
 
 @pytest.mark.parametrize("load", SMALL)
-def test_histories_have_the_size_asked_for_and_are_the_same_again(load: Load) -> None:
+def test_history_has_requested_size_and_is_reproducible(load: Load) -> None:
     operations = operations_of_entries(read(drawn(load, 1)))
     assert (operations.count, len(operations.by_key)) == (load.operations, load.keys)
     assert drawn(load, 1) == drawn(load, 1) != drawn(load, 2)
     assert any(o.outcome == "info" for own in operations.by_key.values() for o in own)
 
 
-def test_all_at_once_overlap() -> None:
+def test_concurrent_history_operations_all_overlap() -> None:
     (own,) = operations_of_entries(read(concurrent_history(20, 1))).by_key.values()
     assert max(o.begun for o in own) < min(o.ended for o in own)
 
 
-def test_the_report_has_both_verdicts(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_report_has_original_and_corrupted_verdicts(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(check, "LOADS", SMALL)
     monkeypatch.setattr(check, "AT_ONCE", 20)
     report = check.measure(lambda line: None, rounds=2)
@@ -40,7 +40,7 @@ def test_the_report_has_both_verdicts(monkeypatch: pytest.MonkeyPatch) -> None:
     assert "linearizable, not-linearizable" in "\n".join(report.lines)
 
 
-def test_a_long_history_is_checked_as_a_user_would(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_long_history_is_checked_through_the_cli(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(check, "LOADS", SMALL[:1])
     monkeypatch.setattr(check, "AT_ONCE", 20)
     report = check.measure(lambda line: None, rounds=1, long=500)

@@ -23,20 +23,20 @@ def loaded(per_s: int, cpu_s: float) -> LoadResult:
 @pytest.mark.parametrize(
     ("inflight", "expected"), [(1, [1]), (8, [1] * 8), (16, [2] * 8), (11, [2, 2, 2, 1, 1, 1, 1, 1])]
 )
-def test_all_that_is_in_flight_is_shared_out(inflight: int, expected: list[int]) -> None:
+def test_slots_are_divided_among_connections(inflight: int, expected: list[int]) -> None:
     assert shares(inflight) == expected
     assert sum(shares(inflight)) == inflight
     assert len(shares(inflight)) <= CONNECTIONS_MAX
 
 
-def test_requests_are_the_same_for_everybody() -> None:
+def test_requests_are_reproducible() -> None:
     first, second = (requests(2, lambda slot, key, value: f"{slot} {key} {len(value)}".encode()) for _ in range(2))
     assert first == second
     assert first[1][0].startswith(b"1 key-")
     assert first[0][0].endswith(b" 100")
 
 
-def test_ratios_are_taken_within_a_round_and_against_the_best_setting() -> None:
+def test_ratios_use_best_setting_of_each_round() -> None:
     figures: raft.Figures = {
         (raft.OURS, 64): [loaded(300, 0.3), loaded(1_000, 0.5)],
         ("pysyncobj", 64): [loaded(100, 0.2), loaded(100, 0.2)],
@@ -47,28 +47,27 @@ def test_ratios_are_taken_within_a_round_and_against_the_best_setting() -> None:
     assert cpu == pytest.approx((0.5 + 0.25) / 2)
 
 
-def test_targets_say_when_they_are_missed() -> None:
+def test_throughput_and_cpu_targets_are_independent() -> None:
     missed, kept = raft._targets({("etcd", 64): (2.9, 0.30)})
     assert (missed.met, kept.met) == (False, True)
 
 
-def test_an_unknown_peer_is_a_usage_error() -> None:
+def test_unknown_baseline_is_a_usage_error() -> None:
     with pytest.raises(UsageError, match="unknown system 'zookeeper'"):
         raft.measure(print, nodes=3, against="zookeeper", inflight=(1,), for_us=1, rounds=1)
 
 
-async def test_without_etcd_it_is_said_in_one_line(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_missing_etcd_is_an_environment_error(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(etcd.shutil, "which", lambda name: None)
     with pytest.raises(EnvironmentFailed, match="etcd not found"):
         await etcd.Etcd().start(3)
 
 
-def test_a_put_is_encoded_as_protobuf_says() -> None:
+def test_put_request_is_valid_protobuf() -> None:
     assert put_request(b"k", b"v" * 200) == b"\x0a\x01k\x12\xc8\x01" + b"v" * 200
 
 
-async def test_the_grpc_load_speaks_http2_and_keeps_to_the_window() -> None:
-    """Against a server of our own that grants little window, answers some calls without a message, and counts what it gets."""
+async def test_grpc_load_respects_http2_flow_control() -> None:
     loop = asyncio.get_running_loop()
     server = http2_server.Counter()
     listening = await loop.create_server(lambda: server, "127.0.0.1", 0)
@@ -82,7 +81,7 @@ async def test_the_grpc_load_speaks_http2_and_keeps_to_the_window() -> None:
     slots.running = False
     load.close()
     listening.close()
-    assert server.breaches == []
+    assert server.violations == []
     assert server.paths == {etcd.PUT}
     assert slots.done > 0
     assert slots.failed > 0
@@ -90,17 +89,17 @@ async def test_the_grpc_load_speaks_http2_and_keeps_to_the_window() -> None:
 
 
 @pytest.mark.processes
-async def test_our_own_nodes_take_the_load_and_leave_nothing() -> None:
-    rival = Faultline()
-    await rival.start(3)
-    house = rival._servers
-    assert house is not None
+async def test_faultline_cluster_serves_load_and_cleans_up() -> None:
+    system = Faultline()
+    await system.start(3)
+    servers = system._servers
+    assert servers is not None
     try:
-        found = await rival.load(4, 0.2)
+        found = await system.load(4, 0.2)
     finally:
-        await rival.stop()
+        await system.stop()
     assert found.done > 0
     assert found.failed == 0
     assert len(found.latencies_us) == found.done
-    assert not house.path.exists()
-    assert all(process.returncode is not None for process in house.processes)
+    assert not servers.path.exists()
+    assert all(process.returncode is not None for process in servers.processes)

@@ -7,18 +7,18 @@ from hypothesis import strategies as st
 from tui.tools.bench.report import Target, summarise, table
 
 
-def test_quantiles_are_values_that_were_measured() -> None:
+def test_quantiles_are_measured_values() -> None:
     found = summarise([float(value) for value in range(1, 101)])
     assert (found.count, found.p50, found.p90, found.p99, found.max) == (100, 50.0, 90.0, 99.0, 100.0)
 
 
-def test_one_value_is_every_quantile() -> None:
+def test_single_sample_is_every_quantile() -> None:
     found = summarise([7.0], late=1)
     assert (found.p50, found.p99, found.max, found.late) == (7.0, 7.0, 7.0, 1)
 
 
 @given(st.lists(st.integers(0, 10_000), min_size=1))
-def test_quantiles_rise_and_are_among_the_values(values: list[int]) -> None:
+def test_quantiles_are_ordered_samples(values: list[int]) -> None:
     found = summarise([float(value) for value in values])
     quantiles = [found.p50, found.p90, found.p99, found.max]
     assert quantiles == sorted(quantiles)
@@ -34,6 +34,6 @@ def test_a_target_is_met_up_to_its_limit(measured: float, met: bool) -> None:
     assert ("✓" if met else "✗") in target.line()
 
 
-def test_columns_stand_under_their_headings() -> None:
+def test_table_aligns_columns() -> None:
     lines = table(("", "n", "p50"), [("cursor", "5", "12.5"), ("x", "100", "3.0")])
     assert lines == ["            n   p50", "  cursor    5  12.5", "  x       100   3.0"]

@@ -12,11 +12,11 @@ def shown(*texts: str, columns: int = 12, lines: int = 3) -> list[str]:
     return [row.rstrip() for row in screen.rows]
 
 
-def test_text_stands_where_the_cursor_was_put() -> None:
+def test_text_is_written_at_cursor() -> None:
     assert shown("\x1b[2;4Hhere\x1b[1;1Hthere") == ["there", "   here", ""]
 
 
-def test_colours_and_modes_are_read_over() -> None:
+def test_colours_and_modes_are_ignored() -> None:
     assert shown("\x1b[?25l\x1b[1;38;2;1;2;3mbold\x1b[0m\x1b[?2026h") == ["bold", "", ""]
 
 
@@ -29,7 +29,7 @@ def test_new_text_replaces_old_cell_by_cell() -> None:
 
 
 @pytest.mark.parametrize("cut", range(1, 9))
-def test_a_sequence_cut_anywhere_waits_for_its_rest(cut: int) -> None:
+def test_split_escape_sequence_is_buffered(cut: int) -> None:
     whole = "\x1b[2;10Hz"
     assert shown(whole[:cut], whole[cut:]) == ["", "         z", ""]
 
@@ -39,11 +39,11 @@ def test_erasing_the_line_and_the_screen() -> None:
     assert shown("\x1b[1;1Habcdef\x1b[2J") == ["", "", ""]
 
 
-def test_nothing_is_written_beyond_the_edges() -> None:
+def test_text_is_clipped_to_screen() -> None:
     assert shown("\x1b[1;11Hlonger\x1b[9;1Hbelow") == ["          lo", "", ""]
 
 
-def test_a_sequence_that_never_ends_is_given_up() -> None:
+def test_unterminated_escape_sequence_is_discarded() -> None:
     screen = Screen(4, 1)
     screen.feed("\x1b]0;" + "x" * UNFINISHED_MAX)
     screen.feed("\x1b[1;1Hok")

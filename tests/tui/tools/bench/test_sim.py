@@ -1,4 +1,4 @@
-"""The simulator's bench: it counts what it says, and refuses to count runs that are no good."""
+"""The simulator benchmark: message counts, the report, and rejection of failed runs."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tui.tools.bench.suites import sim
 SMALL = {what: msgspec.structs.replace(setup, steps=2_000) for what, setup in sim.LOADS.items()}
 
 
-def test_the_report_has_every_load_and_target(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_report_has_every_workload_and_target(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sim, "LOADS", SMALL)
     monkeypatch.setattr(sim, "MILLION", 1_000)
     report = sim.measure(lambda line: None, seeds=2, rounds=2, millions=3)
@@ -25,7 +25,7 @@ def test_the_report_has_every_load_and_target(monkeypatch: pytest.MonkeyPatch) -
     assert len(report.targets) == 3
 
 
-def test_heartbeats_gossip_and_what_never_arrived_are_no_messages() -> None:
+def test_message_count_excludes_heartbeats_and_lost_messages() -> None:
     alone = run(Setup(seed=1, steps=3_000, faults=(), calm=True, clients=1, think_us=3_000_000))
     assert alone.messages < alone.heartbeats // 4
     assert 0 < alone.client_messages < alone.messages
@@ -33,7 +33,7 @@ def test_heartbeats_gossip_and_what_never_arrived_are_no_messages() -> None:
     assert cut.heartbeats < 100
 
 
-def test_a_run_with_a_violation_is_not_counted(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_run_with_violation_fails_benchmark(monkeypatch: pytest.MonkeyPatch) -> None:
     broken = Setup(seed=0, steps=3_000, mistakes=("apply_before_commit",))
     monkeypatch.setattr(sim, "LOADS", {"as drawn": broken, "busy": broken})
     with pytest.raises(FaultlineError, match="did not pass its checks"):

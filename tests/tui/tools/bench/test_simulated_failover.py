@@ -9,21 +9,21 @@ from tui.tools.bench import simulated_failover as sf
 
 
 @pytest.mark.parametrize("loss", ["crash", "pause"])
-def test_a_lost_leader_is_replaced_after_about_one_timeout(loss: str) -> None:
+def test_failover_takes_about_one_election_timeout(loss: str) -> None:
     took = [sf.failover_us(loss, (150, 300), seed, 5) for seed in range(8)]
     assert all(90 * MS < each < 1_000 * MS for each in took), (
-        "not before the followers' patience is out, less a heartbeat"
+        "the lower bound is the election timeout minus a heartbeat interval"
     )
-    assert took == [sf.failover_us(loss, (150, 300), seed, 5) for seed in range(8)], "a seed is a seed"
+    assert took == [sf.failover_us(loss, (150, 300), seed, 5) for seed in range(8)], "not deterministic"
 
 
-def test_without_width_candidates_collide_and_with_it_they_do_not() -> None:
+def test_randomized_timeout_fails_over_faster_than_fixed_timeout() -> None:
     narrow, wide = (
         median(sf.failover_us("crash", width, seed, 5) for seed in range(12)) for width in ((150, 150), (150, 300))
     )
     assert narrow > wide
 
 
-def test_a_small_group_is_looked_at_before_it_has_its_next_leader() -> None:
+def test_fast_election_in_small_cluster_is_not_missed() -> None:
     took = [sf.failover_us("pause", (150, 300), seed, 3) for seed in (9, 11, 18)]
     assert all(90 * MS < each < 1_000 * MS for each in took)

@@ -1,4 +1,4 @@
-"""Every bench can be asked for, and the dashboard's says what it found; figures themselves are judged by nobody here."""
+"""The command line of every benchmark, and the report of the dashboard benchmark."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from tui.tools.bench.suites import dashboard
 
 
 @pytest.mark.parametrize("kind", kinds())
-def test_a_kind_has_a_text_parameters_and_a_measure(kind: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_suite_has_help_parameters_and_measure(kind: str, capsys: pytest.CaptureFixture[str]) -> None:
     module = importlib.import_module(f"tui.tools.bench.suites.{kind}")
     assert all(isinstance(parameter, click.Option) for parameter in module.PARAMETERS)
     assert callable(module.measure)
@@ -26,7 +26,7 @@ def test_a_kind_has_a_text_parameters_and_a_measure(kind: str, capsys: pytest.Ca
     assert "--json" in capsys.readouterr().out
 
 
-def test_an_unknown_kind_is_usage(capsys: pytest.CaptureFixture[str]) -> None:
+def test_unknown_suite_is_a_usage_error(capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["bench", "dashbord"]) == 2
     assert "did you mean" in capsys.readouterr().err
 
@@ -34,7 +34,7 @@ def test_an_unknown_kind_is_usage(capsys: pytest.CaptureFixture[str]) -> None:
 @pytest.mark.parametrize(
     "wrong", [["--size", "big"], ["--for", "soon"], ["--nodes", "3", "--voters", "5"], ["--presses", "-1"]]
 )
-def test_wrong_options_are_usage(wrong: list[str], capsys: pytest.CaptureFixture[str]) -> None:
+def test_invalid_option_is_a_usage_error(wrong: list[str], capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["bench", "dashboard", *wrong]) == 2
     assert len(capsys.readouterr().err.splitlines()) == 1
 
@@ -55,12 +55,12 @@ def report() -> Report:
     return dashboard._report(50, 5, (200, 50), [Start(900.0, 1_200.0, 1_300.0)], cpu, keys)
 
 
-def test_a_key_that_was_not_answered_counts_with_its_deadline() -> None:
+def test_timed_out_key_is_recorded_as_its_timeout() -> None:
     found = report().document["key_ms"]["screen: cursor"]
     assert (found["late"], found["max"]) == (1, 3_000.0)
 
 
-def test_missed_targets_are_said() -> None:
+def test_report_marks_missed_targets() -> None:
     met = {target.what: target.met for target in report().targets}
     assert met["dashboard process on screen 1 live"] is False
     assert met["all nodes up and a leader on screen, median"] is True
@@ -68,7 +68,7 @@ def test_missed_targets_are_said() -> None:
     assert met["key to visible effect, all cluster keys, median"] is True
 
 
-def test_an_arrow_that_is_held_down_may_cost_more_than_a_screen_that_is_looked_at() -> None:
+def test_held_key_has_higher_cpu_target_than_idle_screen() -> None:
     cpu = {name: {"front": 12.0} for name in ("4 time", KEY_HELD)}
     found = dashboard._report(5, 5, (200, 50), [Start(900.0, 1_200.0, 1_300.0)], cpu, {"time: row": [10.0, 200.0]})
     met = {target.what: target.met for target in found.targets}
@@ -77,13 +77,13 @@ def test_an_arrow_that_is_held_down_may_cost_more_than_a_screen_that_is_looked_a
     assert met["key to visible effect, all time keys, p99"] is False
 
 
-def test_the_document_is_json_and_the_lines_are_aligned() -> None:
+def test_report_has_json_and_text_forms() -> None:
     found = report()
     assert json.loads(json.dumps(found.document)) == found.document
     assert any(line.startswith("  1 live") for line in found.lines)
 
 
-def test_shapes_and_cursor_are_read_off_the_screen() -> None:
+def test_node_glyphs_and_cursor_are_read_from_screen() -> None:
     screen = Screen(60, 4)
     screen.feed("\x1b[2;1H A 3/5 QUORUM [★●●] ╳╳ B 2/5 NO QUORUM [◌‖] · ✓ 8/8 safe\x1b[4;3H▸•  n12 ●F")
     assert pulse(screen) == "★●●◌‖"

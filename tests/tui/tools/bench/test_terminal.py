@@ -11,7 +11,7 @@ from tui.tools.bench.terminal import Terminal
 
 pytestmark = pytest.mark.terminal
 
-# Says how large its terminal is, then answers each key: the first three only in colour, `q` by ending.
+# Prints the terminal size, then echoes each key until `q`.
 ECHO = """
 import os, sys, tty
 tty.setraw(0)
@@ -26,7 +26,7 @@ def echo(columns: int = 40, lines: int = 5) -> Terminal:
     return Terminal([sys.executable, "-c", ECHO], os.environ, columns, lines)
 
 
-def test_a_program_sees_the_size_and_its_keys_are_seen() -> None:
+def test_program_receives_terminal_size_and_keys() -> None:
     terminal = echo()
     try:
         assert terminal.until(lambda screen: screen.row(0).startswith("40x5"), 20.0) is not None
@@ -40,26 +40,28 @@ def test_a_program_sees_the_size_and_its_keys_are_seen() -> None:
     assert terminal.over
 
 
-def test_what_does_not_come_is_none() -> None:
+def test_until_times_out_and_close_kills_program(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("tui.tools.bench.terminal._END_WITHIN_S", 0.1)
     terminal = echo()
     try:
         assert terminal.until(lambda screen: "never" in screen.row(0), 0.2) is None
     finally:
         terminal.close()
+    assert terminal.over
 
 
-def test_a_program_that_ends_is_not_waited_for() -> None:
+def test_until_returns_when_program_exits() -> None:
     terminal = Terminal([sys.executable, "-c", "print('gone')"], os.environ, 20, 3)
     try:
         began_s = time.monotonic()
         assert terminal.until(lambda screen: "never" in screen.row(0), 60.0) is None
-        assert time.monotonic() - began_s < 50.0, "it waited for the deadline although nothing could come"
+        assert time.monotonic() - began_s < 50.0, "waited for the deadline after the program had exited"
         assert "gone" in terminal.look().row(0)
     finally:
         terminal.close()
 
 
-def test_what_arrives_while_resting_is_on_the_screen_afterwards() -> None:
+def test_output_read_during_rest_reaches_screen() -> None:
     terminal = echo()
     try:
         terminal.until(lambda screen: "40x5" in screen.row(0), 20.0)
@@ -68,19 +70,22 @@ def test_what_arrives_while_resting_is_on_the_screen_afterwards() -> None:
             terminal.rest(0.01)
         assert terminal.look().row(1).startswith("got a")
     finally:
+        terminal.type("q")
         terminal.close()
 
 
-def test_cpu_of_the_front_and_of_the_measurer_is_counted() -> None:
+def test_cpu_use_is_reported_by_role() -> None:
     terminal = echo()
     try:
-        family = DashboardProcesses(terminal.pid)
-        before = family.usage()
+        terminal.until(lambda screen: "40x5" in screen.row(0), 20.0)
+        processes = DashboardProcesses(terminal.pid)
+        before = processes.usage()
         spent_until_s = time.process_time() + 0.05
         while time.process_time() < spent_until_s:
             pass
-        found = percent(before, family.usage())
+        found = percent(before, processes.usage())
     finally:
+        terminal.type("q")
         terminal.close()
     assert set(found) == {"front", "supervisor", "zygote", "cluster", "bench", "others"}
     assert found["bench"] > 0

@@ -1,4 +1,4 @@
-"""The real dashboard before one view."""
+"""Capturing the dashboard for a fixed view."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from tests.tui.builders import ui_state
 from tui.tools.screenshots.capture import picture_of_dashboard
 
 
-async def test_what_is_pictured_is_the_screen_at_that_size_after_those_keys() -> None:
+async def test_capture_applies_size_and_keys() -> None:
     picture = await picture_of_dashboard(sample.mock_up(), (120, 36), ("2",))
     lines = picture.text.splitlines()
     assert len(lines) == 36
@@ -16,6 +16,6 @@ async def test_what_is_pictured_is_the_screen_at_that_size_after_those_keys() ->
     assert "QUORUM" in picture.svg
 
 
-async def test_the_same_view_makes_the_same_picture() -> None:
+async def test_capture_is_deterministic() -> None:
     first, second = [await picture_of_dashboard(sample.mock_up(), (80, 24), ui=ui_state(cursor="n4")) for _ in range(2)]
     assert first == second

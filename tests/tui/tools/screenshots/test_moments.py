@@ -1,4 +1,4 @@
-"""A picture's moment is the first at which the view shows what it is about."""
+"""The conditions that select when a screenshot is taken."""
 
 from __future__ import annotations
 
@@ -15,32 +15,32 @@ NOW = sample.ZERO
 BEATS = [e.Heartbeat(NOW + second * SECOND, 1) for second in range(10)]
 
 
-def test_the_first_moment_counts_and_later_is_counted_from_it() -> None:
+def test_delay_starts_when_condition_first_holds() -> None:
     view = view_when(BEATS, lambda view: view.now_us >= NOW + 3 * SECOND, 2 * SECOND)
     assert view is not None
     assert view.now_us == NOW + 5 * SECOND
 
 
-def test_a_recording_that_ends_too_early_shows_its_end_and_one_that_never_shows_it_nothing() -> None:
+def test_short_recording_gives_last_view_and_unmet_condition_gives_none() -> None:
     view = view_when(BEATS, lambda view: view.now_us >= NOW + 8 * SECOND, 60 * SECOND)
     assert view is not None
     assert view.now_us == NOW + 9 * SECOND
     assert view_when(BEATS, lambda view: False) is None
 
 
-def test_a_stale_leader_needs_a_newer_one_and_a_frozen_node() -> None:
+def test_stale_leader_needs_newer_leader_and_paused_node() -> None:
     assert moments.stale_leader(sample.mock_up())
     assert not moments.stale_leader(sample.healthy())
 
 
-def test_healthy_wants_everybody_and_charts() -> None:
+def test_healthy_needs_all_nodes_up_and_chart_data() -> None:
     view = fold_all(sample.healthy(), [e.Heartbeat(NOW + half * SECOND // 2, 1) for half in range(400)])
     assert moments.healthy(view)
     assert not moments.healthy(sample.healthy())
     assert not moments.healthy(fold(view, e.ProcessChanged(view.now_us, "n1", "down", 1, 1, "SIGKILL")))
 
 
-def test_a_split_view_has_as_many_truths_as_sides() -> None:
+def test_split_view_needs_one_membership_view_per_side() -> None:
     assert moments.split_view(sample.mock_up())
     assert not moments.split_view(sample.healthy())
 
@@ -50,7 +50,7 @@ def test_doomed_entries_wait_for_the_new_leaders_own_commit() -> None:
     assert not moments.doomed_entries(sample.healthy())
 
 
-def test_every_script_is_grammar_and_every_picture_has_a_run() -> None:
+def test_every_script_parses_and_every_screenshot_has_a_run() -> None:
     for run in RUNS:
         assert parse_script(run.script, run.name)
     assert {shot.run for shot in SHOTS} == {run.name for run in RUNS}

@@ -1,1 +1,1 @@
-"""Replicated stores that one load can be put on alike: our own, and those that it is measured beside."""
+"""Adapters that run the same write load against faultline and the baseline systems."""

@@ -1,4 +1,4 @@
-"""etcd, as its packagers ship it, with its defaults."""
+"""The etcd baseline: the installed binary with its default settings."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ PUT: Final = b"/etcdserverpb.KV/Put"
 
 
 class Etcd:
-    """The `etcd` on the path (Debian: `etcd-server`)."""
+    """A cluster of the `etcd` on PATH (Debian package `etcd-server`)."""
 
     name = "etcd"
 
@@ -31,22 +31,22 @@ class Etcd:
         program = shutil.which("etcd")
         if program is None:
             raise EnvironmentFailed("etcd not found on PATH (Debian, Ubuntu: apt-get install etcd-server)")
-        self._servers = house = ServerProcesses(self.name, 2 * nodes)
-        clients = house.ports[:nodes]
-        peers = house.ports[nodes:]
+        self._servers = servers = ServerProcesses(self.name, 2 * nodes)
+        clients = servers.ports[:nodes]
+        peers = servers.ports[nodes:]
         names = [f"n{number}" for number in range(1, nodes + 1)]
         urls = [f"http://127.0.0.1:{port}" for port in peers]
         cluster = ",".join(f"{name}={url}" for name, url in zip(names, urls, strict=True))
         for name, port, url in zip(names, clients, urls, strict=True):
             client = f"http://127.0.0.1:{port}"
-            house.spawn(
+            servers.spawn(
                 name,
                 [
                     program,
                     "--name",
                     name,
                     "--data-dir",
-                    str(house.path / name),
+                    str(servers.path / name),
                     "--initial-cluster",
                     cluster,
                     "--log-level",
@@ -69,17 +69,17 @@ class Etcd:
             async with asyncio.timeout(LEADER_WITHIN_S):
                 while True:
                     for port in ports:
-                        if await asyncio.to_thread(_leads, port):
+                        if await asyncio.to_thread(_is_leader, port):
                             return port
                     await asyncio.sleep(LOOK_EVERY_S)
         except TimeoutError:
-            assert self._servers is not None, "it was started"
+            assert self._servers is not None, "start() must be called first"
             raise EnvironmentFailed(
                 f"etcd elected no leader within {LEADER_WITHIN_S:g} s: {self._servers.last_words('n1')}"
             ) from None
 
     async def load(self, inflight: int, for_s: float) -> LoadResult:
-        assert self._servers is not None, "it was started"
+        assert self._servers is not None, "start() must be called first"
         slots = Slots()
         loop = asyncio.get_running_loop()
         loads = [GrpcLoad(PUT, share, slots) for share in shares(inflight)]
@@ -96,11 +96,10 @@ class Etcd:
             self._servers.close()
 
 
-def _leads(port: int) -> bool:
-    """Return whether the member's own metrics say that it is the leader."""
-    direct = urllib.request.build_opener(
-        urllib.request.ProxyHandler({})
-    )  # urlopen would send this request to http_proxy
+def _is_leader(port: int) -> bool:
+    """Return whether the member's metrics report it as the leader."""
+    # urlopen would send this request to http_proxy.
+    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     try:
         with direct.open(f"http://127.0.0.1:{port}/metrics", timeout=2) as answer:
             return b"\netcd_server_is_leader 1\n" in answer.read()

@@ -1,4 +1,4 @@
-"""Our own nodes: the processes of a lab, without its supervisor; their telemetry is read, and dropped."""
+"""faultline's adapter for the throughput benchmark: real nodes without a supervisor, with telemetry discarded."""
 
 from __future__ import annotations
 
@@ -24,13 +24,13 @@ from tui.tools.bench.baselines.measure import measure_load
 from tui.tools.bench.baselines.sandbox import ServerProcesses
 
 LEADER_WITHIN_S: Final = 15.0
-# etcd's own pace: a heartbeat every 100 ms, elections after a second.
+# The same timing as etcd: a 100 ms heartbeat and a one-second election timeout.
 PROFILE: Final = "lan"
 STATE_INTERVAL_US: Final = 100 * MS
 
 
 class Faultline:
-    """Nodes by exec, as a supervisor's zygote would fork them."""
+    """A cluster of faultline nodes, started directly instead of through a zygote."""
 
     name = "faultline"
 
@@ -43,11 +43,11 @@ class Faultline:
 
     async def start(self, nodes: int) -> None:
         loop = asyncio.get_running_loop()
-        self._servers = house = ServerProcesses(self.name, nodes)
-        self._leader_found = led = loop.create_future()
-        control = str(house.path / "control.sock")
-        self._server = await loop.create_unix_server(lambda: _Listener(led), control)
-        self._members = {f"n{number}": port for number, port in enumerate(house.ports, 1)}
+        self._servers = servers = ServerProcesses(self.name, nodes)
+        self._leader_found = leader_found = loop.create_future()
+        control = str(servers.path / "control.sock")
+        self._server = await loop.create_unix_server(lambda: _Listener(leader_found), control)
+        self._members = {f"n{number}": port for number, port in enumerate(servers.ports, 1)}
         for number, node in enumerate(self._members, 1):
             spec = NodeSpec(
                 node=node,
@@ -56,25 +56,25 @@ class Faultline:
                 voters=tuple(self._members),
                 policy=PROFILES[PROFILE],
                 secret=self._secret,
-                data_dir=str(house.path / node),
+                data_dir=str(servers.path / node),
                 control_path=control,
                 seed=number,
                 state_interval_us=STATE_INTERVAL_US,
-                niceness=0,  # as the peers' servers
+                niceness=0,  # the same priority as the baseline systems
             )
-            path = house.path / f"{node}.spec"
+            path = servers.path / f"{node}.spec"
             path.write_bytes(msgspec.msgpack.encode(spec))
-            house.spawn(node, [sys.executable, "-P", "-m", "cluster.node", str(path)])
+            servers.spawn(node, [sys.executable, "-P", "-m", "cluster.node", str(path)])
         try:
-            await asyncio.wait_for(asyncio.shield(led), LEADER_WITHIN_S)
+            await asyncio.wait_for(asyncio.shield(leader_found), LEADER_WITHIN_S)
         except TimeoutError:
             raise EnvironmentFailed(
-                f"faultline elected no leader within {LEADER_WITHIN_S:g} s: {house.last_words('n1')}"
+                f"faultline elected no leader within {LEADER_WITHIN_S:g} s: {servers.last_words('n1')}"
             ) from None
 
     async def load(self, inflight: int, for_s: float) -> LoadResult:
-        assert self._servers is not None, "it was started"
-        assert self._leader_found is not None, "it was started"
+        assert self._servers is not None, "start() must be called first"
+        assert self._leader_found is not None, "start() must be called first"
         port = self._members[self._leader_found.result()]
         slots = Slots()
         loads = [_Load(self._secret, share, slots) for share in shares(inflight)]
@@ -97,10 +97,10 @@ class Faultline:
 
 
 class _Listener(asyncio.Protocol):
-    """A node's line to its supervisor: only who leads is of interest."""
+    """Receives a node's control connection in place of the supervisor, and reports the first leader."""
 
-    def __init__(self, led: asyncio.Future[NodeId]) -> None:
-        self._leader_found = led
+    def __init__(self, leader_found: asyncio.Future[NodeId]) -> None:
+        self._leader_found = leader_found
         self._splitter = FrameSplitter()
 
     def data_received(self, data: bytes) -> None:
@@ -115,7 +115,7 @@ class _Listener(asyncio.Protocol):
 
 
 class _Load(asyncio.Protocol):
-    """One connection with `slots` puts in flight. A slot is its request's id: all frames are made before the clock runs."""
+    """One connection with `slots` puts in flight. A request's ID is its slot, so frames can be encoded in advance."""
 
     def __init__(self, secret: bytes, slots: int, count: Slots) -> None:
         self._secret = secret
@@ -144,19 +144,19 @@ class _Load(asyncio.Protocol):
     def data_received(self, data: bytes) -> None:
         bodies = self._splitter.feed(data)
         if self.accepted.done():
-            self._answered(bodies)
+            self._handle_replies(bodies)
         else:
             for body in bodies:
-                self._shake(wire.HANDSHAKE.decode_body(body))
+                self._handshake(wire.HANDSHAKE.decode_body(body))
 
-    def _shake(self, message: wire.Handshake) -> None:
+    def _handshake(self, message: wire.Handshake) -> None:
         if isinstance(message, wire.Challenge):
             proof = wire.prove(self._secret, message.nonce, "client", "bench", 0)
             self._transport.write(wire.HANDSHAKE.encode(proof))
         else:
             self.accepted.set_result(None)
 
-    def _answered(self, bodies: list[bytes]) -> None:
+    def _handle_replies(self, bodies: list[bytes]) -> None:
         now_ns = time.perf_counter_ns()
         out = []
         count = self._count

@@ -1,10 +1,10 @@
-"""A closed loop of unary gRPC calls over one HTTP/2 connection, as light as a load must be.
+"""A minimal closed-loop load generator for unary gRPC calls over one HTTP/2 connection.
 
-A general client spends more on a call than etcd does. This one knows one method: header block, data frame and message are encoded
-beforehand, and of the answers only what ends a call is read (RFC 9113 §4–6, gRPC over HTTP/2). Header fields are literals without
-indexing (RFC 7541 §6.2.2), so that no table has to be kept on either side.
+A general-purpose client uses more CPU per call than etcd does. This one supports a single method, encodes the header
+block and the messages in advance, and parses responses only far enough to detect the end of a call (RFC 9113 §4–6).
+Header fields are static table entries or literals without indexing (RFC 7541 §6.2.2), so no dynamic table is needed.
 
-Law 1: the peer's flow-control window of the connection is respected: a call that does not fit waits.
+Invariant: a call waits until it fits in the server's connection-level flow-control window.
 """
 
 from __future__ import annotations
@@ -29,14 +29,14 @@ _WINDOW_UPDATE = 8
 _END_STREAM = 1
 _ACK = 1
 _END_HEADERS = 4
-_INITIAL_WINDOW_SIZE: Final = 4  # the setting's number
+_INITIAL_WINDOW_SIZE: Final = 4  # the identifier of the setting
 _WINDOW_DEFAULT: Final = 65_535
 _WINDOW_MAX: Final = 2**31 - 1
 _FRAME_HEADER_BYTES: Final = 9
 
 
 class GrpcLoad(asyncio.Protocol):
-    """`slots` calls in flight. A call that ends without a message counts as failed."""
+    """One connection with `slots` calls in flight. A call that ends without a response message counts as failed."""
 
     def __init__(self, path: bytes, slots: int, count: Slots) -> None:
         self._headers = _header_block(path)
@@ -46,7 +46,7 @@ class GrpcLoad(asyncio.Protocol):
         )
         self._turn = [0] * slots
         self._calls: dict[int, _Call] = {}
-        self._waiting: deque[int] = deque()  # slots, for want of window
+        self._waiting: deque[int] = deque()  # slots blocked by flow control
         self._stream = -1
         self._window = _WINDOW_DEFAULT
         self._buffer = b""
@@ -60,7 +60,7 @@ class GrpcLoad(asyncio.Protocol):
         self._transport.write(_PREFACE + settings + widen)
 
     def begin(self) -> None:
-        self._transport.write(b"".join(self._next(slot) for slot in range(len(self._messages))))
+        self._transport.write(b"".join(self._start_call(slot) for slot in range(len(self._messages))))
 
     def close(self) -> None:
         self._transport.abort()
@@ -76,36 +76,36 @@ class GrpcLoad(asyncio.Protocol):
             if after > end:
                 break
             stream = int.from_bytes(buffer[at + 5 : at + 9], "big") & _WINDOW_MAX
-            self._frame_came(buffer[at + 3], buffer[at + 4], stream, buffer[at + _FRAME_HEADER_BYTES : after], out)
+            self._handle_frame(buffer[at + 3], buffer[at + 4], stream, buffer[at + _FRAME_HEADER_BYTES : after], out)
             at = after
         self._buffer = buffer[at:]
         if out:
             self._transport.write(b"".join(out))
 
-    def _frame_came(self, kind: int, flags: int, stream: int, payload: bytes, out: list[bytes]) -> None:
+    def _handle_frame(self, kind: int, flags: int, stream: int, payload: bytes, out: list[bytes]) -> None:
         if kind in (_DATA, _HEADERS, _RST_STREAM):
             call = self._calls.get(stream)
             if call is not None:
                 call.answered = call.answered or kind == _DATA
                 if kind == _RST_STREAM or flags & _END_STREAM:
-                    self._ended(stream, call, out)
+                    self._finish_call(stream, call, out)
         elif kind == _WINDOW_UPDATE and stream == 0:
             self._window += int.from_bytes(payload, "big")
-            while self._waiting and (frames := self._next(self._waiting.popleft())):
+            while self._waiting and (frames := self._start_call(self._waiting.popleft())):
                 out.append(frames)
         elif kind in (_SETTINGS, _PING) and not flags & _ACK:
             out.append(_frame(kind, _ACK, 0, payload if kind == _PING else b""))
         elif kind == _GOAWAY:
             self._transport.abort()
 
-    def _ended(self, stream: int, call: _Call, out: list[bytes]) -> None:
+    def _finish_call(self, stream: int, call: _Call, out: list[bytes]) -> None:
         del self._calls[stream]
         self._count.answered(call.answered, time.perf_counter_ns() - call.sent_ns)
         if self._count.running:
-            out.append(self._next(call.slot))
+            out.append(self._start_call(call.slot))
 
-    def _next(self, slot: int) -> bytes:
-        """The frames of this slot's next call; nothing when the window is too small for it now."""
+    def _start_call(self, slot: int) -> bytes:
+        """Return the frames of the slot's next call. If the window is too small, queue the slot and return b""."""
         messages = self._messages[slot]
         message = messages[self._turn[slot]]
         if len(message) > self._window:
@@ -132,7 +132,11 @@ def _frame(kind: int, flags: int, stream: int, payload: bytes) -> bytes:
 
 
 def _header_block(path: bytes) -> bytes:
-    """RFC 7541, appendix A: 3 is `:method: POST`, 6 `:scheme: http`; 4, 1 and 31 name `:path`, `:authority`, `content-type`."""
+    """Encode the request headers with HPACK.
+
+    In the static table (RFC 7541, appendix A), 3 is `:method: POST` and 6 is `:scheme: http`. 4, 1 and 31 are the
+    names `:path`, `:authority` and `content-type`.
+    """
     fields = bytes([0x80 | 3, 0x80 | 6, 4]) + _literal(path) + bytes([1]) + _literal(b"localhost")
     fields += bytes([0x0F, 31 - 15]) + _literal(b"application/grpc")
     return fields + bytes([0]) + _literal(b"te") + _literal(b"trailers")
@@ -148,7 +152,7 @@ def _grpc_message(message: bytes) -> bytes:
 
 
 def put_request(key: bytes, value: bytes) -> bytes:
-    """etcd's `PutRequest`: field 1 is the key, 2 the value, both bytes (protobuf wire type 2)."""
+    """Encode etcd's `PutRequest`. Field 1 is the key and field 2 the value, both of protobuf wire type 2."""
     return b"".join(bytes([number << 3 | 2]) + _varint(len(field)) + field for number, field in ((1, key), (2, value)))
 
 

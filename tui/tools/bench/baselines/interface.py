@@ -1,9 +1,10 @@
-"""What the throughput bench asks of every store.
+"""The interface and the workload that all systems in the throughput benchmark share.
 
-Law 1: all of them get the same: so many nodes on loopback, values of `VALUE_BYTES`, keys drawn from `KEYS`, puts only, a fixed number
-in flight over at most `CONNECTIONS_MAX` connections, each answered before the next of its slot is sent (a closed loop).
-Law 2: CPU time is the servers' own, counted by the kernel; the load's stands apart, so that nobody takes the load's limit for the
-store's.
+Invariants:
+- Every system gets the same number of nodes on loopback and the same closed loop: a fixed number of puts in flight
+  ("slots") over at most `CONNECTIONS_MAX` connections, with `VALUE_BYTES` values and `KEYS` possible keys.
+- The CPU time of the servers and of the load generator is reported separately, so that a saturated load generator is
+  not mistaken for the system's limit.
 """
 
 from __future__ import annotations
@@ -18,13 +19,13 @@ import psutil
 VALUE_BYTES: Final = 100
 KEYS: Final = 20_000
 CONNECTIONS_MAX: Final = 8
-# Of each slot: enough different keys that no cache flatters, few enough to be encoded beforehand.
+# Enough distinct keys that caching does not inflate the result, and few enough to encode in advance.
 REQUESTS_PER_SLOT: Final = 64
 WARM_S: Final = 1.0
 
 
 class LoadResult(msgspec.Struct, frozen=True):
-    """One measurement. `server_cpu_s` of all nodes together; `load_cpu_s` is -1 when the load runs inside a node."""
+    """One measurement. `server_cpu_s` covers all nodes. `load_cpu_s` is -1 if the load runs inside a node."""
 
     done: int
     failed: int
@@ -35,12 +36,12 @@ class LoadResult(msgspec.Struct, frozen=True):
 
 
 class Rival(Protocol):
-    """A cluster of one kind."""
+    """A cluster of one of the systems being compared."""
 
     name: str
 
     async def start(self, nodes: int) -> None:
-        """Until it has a leader that takes puts. Raises `EnvironmentFailed` when it cannot be had on this machine."""
+        """Start the cluster and wait for a leader. Raise `EnvironmentFailed` if it cannot run on this machine."""
         ...
 
     async def load(self, inflight: int, for_s: float) -> LoadResult:
@@ -48,12 +49,12 @@ class Rival(Protocol):
         ...
 
     async def stop(self) -> None:
-        """No process and no file of it is left."""
+        """Stop all processes and remove their files."""
         ...
 
 
 class Slots:
-    """Who counts: a closed loop's completions, while `counting`. Times are nanoseconds of one monotonic clock."""
+    """Counts completed requests and their latencies while `counting` is set. Clearing `running` stops the load."""
 
     def __init__(self) -> None:
         self.running = True
@@ -73,22 +74,22 @@ class Slots:
 
 
 def shares(inflight: int) -> list[int]:
-    """How many slots each connection has."""
+    """Divide the requests in flight among the connections, and return the number of slots for each."""
     connections = min(CONNECTIONS_MAX, inflight)
     return [inflight // connections + (number < inflight % connections) for number in range(connections)]
 
 
 def requests(slots: int, encode: Callable[[int, str, str], bytes]) -> list[list[bytes]]:
-    """Encoded puts by slot: `encode(slot, key, value)`. Repeatable, and nothing is encoded while the clock runs."""
-    dice = random.Random(slots)
+    """Pre-encode a reproducible list of puts for each slot with `encode(slot, key, value)`."""
+    rng = random.Random(slots)
     value = "v" * VALUE_BYTES
     return [
-        [encode(slot, f"key-{dice.randrange(KEYS):012}", value) for _ in range(REQUESTS_PER_SLOT)]
+        [encode(slot, f"key-{rng.randrange(KEYS):012}", value) for _ in range(REQUESTS_PER_SLOT)]
         for slot in range(slots)
     ]
 
 
 def cpu_s(pids: Sequence[int]) -> float:
-    """User and system seconds of these processes so far."""
+    """Return the total user and system CPU seconds of the processes."""
     times = [psutil.Process(pid).cpu_times() for pid in pids]
     return float(sum(each.user + each.system for each in times))

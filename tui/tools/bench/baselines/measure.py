@@ -1,4 +1,4 @@
-"""The clock of a closed loop that runs in this process."""
+"""Times a closed-loop load that runs in this process."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from tui.tools.bench.baselines.interface import WARM_S, LoadResult, Slots, cpu_s
 
 
 async def measure_load(slots: Slots, pids: Sequence[int], for_s: float) -> LoadResult:
-    """The loop is running: let it get warm, then count for `for_s` seconds, then let it run dry."""
+    """Let a running load warm up, measure it for `for_s` seconds, and then stop it from sending."""
     await asyncio.sleep(WARM_S)
     servers_before = cpu_s(pids)
     load_before = time.process_time()

@@ -1,6 +1,7 @@
-"""PySyncObj: a Raft library for Python. It has no network client, so the load runs inside the leader, which only helps it.
+"""The PySyncObj baseline, a Raft library for Python.
 
-Two settings: its defaults, and ticks of a millisecond, which are better at few in flight. It keeps its log in memory and never syncs.
+PySyncObj has no network client, so the load runs inside the leader, which works in its favour. Its log is in memory,
+with no fsync. It is measured with its defaults, and with 1 ms ticks, which are faster at low concurrency.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ NODE: Final = Path(__file__).with_name("pysyncobj_node.py")
 
 
 class PySyncObj:
-    """One setting of it."""
+    """A PySyncObj cluster with one of the `SETTINGS`."""
 
     def __init__(self, name: str) -> None:
         self.name = name
@@ -40,33 +41,33 @@ class PySyncObj:
             raise EnvironmentFailed(
                 f"this benchmark needs pysyncobj from the 'bench' extra: {extras.remedy('bench', 'pysyncobj')}"
             )
-        self._servers = house = ServerProcesses(self.name, nodes)
-        addresses = [f"127.0.0.1:{port}" for port in house.ports]
+        self._servers = servers = ServerProcesses(self.name, nodes)
+        addresses = [f"127.0.0.1:{port}" for port in servers.ports]
         for place, address in enumerate(addresses):
             others = [other for other in addresses if other != address]
             spec = {"address": address, "others": others, "settings": SETTINGS[self.name]}
-            house.spawn(f"n{place + 1}", [sys.executable, "-P", str(NODE), json.dumps(spec)], talks=True)
-        self._leader = await self._wait_for_leader(house)
+            servers.spawn(f"n{place + 1}", [sys.executable, "-P", str(NODE), json.dumps(spec)], talks=True)
+        self._leader = await self._wait_for_leader(servers)
 
-    async def _wait_for_leader(self, house: ServerProcesses) -> subprocess.Popen[str]:
+    async def _wait_for_leader(self, servers: ServerProcesses) -> subprocess.Popen[str]:
         try:
             async with asyncio.timeout(LEADER_WITHIN_S):
                 while True:
-                    for process in house.processes:
-                        if (await _ask(process, {"do": "status"}))["leads"]:
+                    for process in servers.processes:
+                        if (await _request(process, {"do": "status"}))["leads"]:
                             return process
                     await asyncio.sleep(LOOK_EVERY_S)
         except TimeoutError:
             raise EnvironmentFailed(
-                f"pysyncobj elected no leader within {LEADER_WITHIN_S:g} s: {house.last_words('n1')}"
+                f"pysyncobj elected no leader within {LEADER_WITHIN_S:g} s: {servers.last_words('n1')}"
             ) from None
 
     async def load(self, inflight: int, for_s: float) -> LoadResult:
-        assert self._servers is not None, "it was started"
-        assert self._leader is not None, "it was started"
-        await _ask(self._leader, {"do": "load", "inflight": inflight, "for_s": for_s})  # warm now
+        assert self._servers is not None, "start() must be called first"
+        assert self._leader is not None, "start() must be called first"
+        await _request(self._leader, {"do": "load", "inflight": inflight, "for_s": for_s})  # returns after the warm-up
         before = cpu_s(self._servers.pids)
-        await _read(self._leader)  # the measured time is over
+        await _read(self._leader)  # returns when the measurement ends
         used_s = cpu_s(self._servers.pids) - before
         found = await _read(self._leader)
         return LoadResult(found["done"], found["failed"], found["took_s"], found["latencies_us"], used_s, -1.0)
@@ -76,8 +77,8 @@ class PySyncObj:
             self._servers.close()
 
 
-async def _ask(process: subprocess.Popen[str], order: dict[str, Any]) -> dict[str, Any]:
-    assert process.stdin is not None, "it talks"
+async def _request(process: subprocess.Popen[str], order: dict[str, Any]) -> dict[str, Any]:
+    assert process.stdin is not None, "the node was started with pipes"
     try:
         process.stdin.write(json.dumps(order) + "\n")
         process.stdin.flush()
@@ -87,7 +88,7 @@ async def _ask(process: subprocess.Popen[str], order: dict[str, Any]) -> dict[st
 
 
 async def _read(process: subprocess.Popen[str]) -> dict[str, Any]:
-    assert process.stdout is not None, "it talks"
+    assert process.stdout is not None, "the node was started with pipes"
     line = await asyncio.to_thread(process.stdout.readline)
     if not line:
         raise EnvironmentFailed("a pysyncobj node exited")

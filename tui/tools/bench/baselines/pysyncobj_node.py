@@ -1,6 +1,7 @@
-"""One node of PySyncObj, run as a script: orders come as JSON lines on standard input, answers go out the same way.
+"""A script that runs one PySyncObj node, controlled by JSON lines on standard input and output.
 
-`{"do": "status"}` → `{"leads": bool}`. `{"do": "load", "inflight": n, "for_s": s}` → `{"warm": true}`, `{"over": true}`, the figures.
+- `{"do": "status"}` returns `{"leads": bool}`.
+- `{"do": "load", "inflight": n, "for_s": s}` returns three lines: `{"warm": true}`, `{"over": true}` and the results.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ VALUE = "v" * 100
 
 
 class Store(SyncObj):  # type: ignore[misc]
-    """A dictionary, replicated."""
+    """A replicated dictionary."""
 
     def __init__(self, spec: dict[str, Any]) -> None:
         super().__init__(spec["address"], spec["others"], SyncObjConf(**spec["settings"]))
@@ -33,7 +34,7 @@ class Store(SyncObj):  # type: ignore[misc]
 
 
 class Loop:
-    """`inflight` puts, each answered before the next of its slot."""
+    """A closed-loop load: each completed put starts the next one."""
 
     def __init__(self, store: Store) -> None:
         self.store = store

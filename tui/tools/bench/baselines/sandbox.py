@@ -1,7 +1,8 @@
-"""A rival's directory, ports and processes; all gone when it is left.
+"""Manages the temporary directory, ports and server processes of a benchmarked system.
 
-Law 1: the processes end with this one, also when it is killed (`tether`).
-Law 2: a directory that a killed bench left is removed by the next one: the kernel dropped the lock on it.
+Invariants:
+- The servers exit with this process, even if it is killed (see `tether`).
+- The next benchmark removes any directory left by a killed one, whose lock the kernel has released.
 """
 
 from __future__ import annotations
@@ -18,13 +19,16 @@ from cluster.processes import ports, rundir
 
 
 class ServerProcesses:
-    """`close()` kills what was started and removes the directory. Its disk is the one of `TMPDIR`: look that it is a real one."""
+    """The servers of one cluster. `close()` kills them and removes their directory.
+
+    The directory is under `TMPDIR`, which must be on a real disk for fsync times to be meaningful.
+    """
 
     def __init__(self, name: str, port_count: int) -> None:
         base = rundir.base_dir(f"{tempfile.gettempdir()}/faultline-{os.getuid()}-bench")
         rundir.sweep(base)
-        self._place = rundir.make(base)
-        self.path = self._place.path / name
+        self._run_dir = rundir.make(base)
+        self.path = self._run_dir.path / name
         self.path.mkdir()
         self._ports = ports.allocate(port_count)
         self.ports = self._ports.ports
@@ -39,7 +43,7 @@ class ServerProcesses:
     ) -> subprocess.Popen[str]:
         """Start one server, with its standard error in a file of its own.
 
-        `talks`: connect its standard input and output to pipes. `isolated`: withhold the user's environment variables.
+        With `talks`, its standard input and output are pipes. With `isolated`, it does not get the user's environment.
         """
         environment = _environment(server_environment() if isolated else os.environ)
         pipe = subprocess.PIPE if talks else subprocess.DEVNULL
@@ -52,7 +56,7 @@ class ServerProcesses:
         return process
 
     def last_words(self, name: str) -> str:
-        """The last line of a server's standard error."""
+        """Return the last line of a server's standard error."""
         lines = (self.path / f"{name}.err").read_text(encoding="utf-8", errors="replace").strip().splitlines()
         return lines[-1] if lines else "no error message"
 
@@ -65,10 +69,10 @@ class ServerProcesses:
                 if pipe is not None:
                     pipe.close()
         self._ports.close()
-        self._place.close()
+        self._run_dir.close()
 
 
 def _environment(base: Mapping[str, str]) -> dict[str, str]:
-    """Return `base` with a PYTHONPATH that finds this code first, and then this process's modules in the same order."""
+    """Return `base` with a PYTHONPATH of this copy of faultline, followed by this process's `sys.path`."""
     here = str(Path(__file__).parents[4])
     return {**base, "PYTHONPATH": os.pathsep.join([here, *filter(None, sys.path)])}

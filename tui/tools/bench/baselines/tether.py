@@ -1,6 +1,6 @@
-"""Runs a command that ends when whoever started it does, however that happened: `python -m tui.tools.bench.baselines.tether PARENT_PID COMMAND…`
+"""Runs a command that is killed when its parent exits: `python -m tui.tools.bench.baselines.tether PID COMMAND...`.
 
-The command takes this process's place, so its PID, its pipes and its exit are the caller's own business.
+The command replaces this process, so the parent sees the command's own PID, pipes and exit status.
 """
 
 from __future__ import annotations

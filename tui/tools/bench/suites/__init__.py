@@ -1,1 +1,1 @@
-"""One file per thing that can be measured; `faultline bench --help` lists this folder."""
+"""One module per benchmark. A module's docstring is its text in `faultline bench --help`."""

@@ -1,7 +1,8 @@
 """Linearizability checker time and memory.
 
-Each history is generated from a correct store and checked. Then one read in the middle is corrupted to return a value that was never
-written, and the history is checked again. Times are median CPU times over the rounds; parsing is timed separately.
+Each history is generated from a correct store and checked. Then one read in the middle is corrupted to return a value
+that was never written, and the history is checked again. Times are median CPU times over the rounds; parsing is timed
+separately.
 """
 
 from __future__ import annotations
@@ -57,7 +58,7 @@ LOADS = (
 
 
 class JudgeTimes(msgspec.Struct, frozen=True):
-    """Of one history: milliseconds of CPU, steps, and the verdicts as it was and with a read falsified."""
+    """The CPU times, search steps and verdicts for one history, before and after corrupting a read."""
 
     read_ms: float
     judge_ms: float
@@ -68,14 +69,16 @@ class JudgeTimes(msgspec.Struct, frozen=True):
 
 
 def measure(tell: Tell, *, rounds: int, long: int = 0) -> Report:
-    """Judge `rounds` histories of each sort, and one of `long` operations."""
-    sorts = {f"register, {AT_ONCE} operations at once": [concurrent_history(AT_ONCE, seed) for seed in range(rounds)]}
+    """Check `rounds` histories of each type and, if `long` is set, one history of that many operations."""
+    histories_by_type = {
+        f"register, {AT_ONCE} operations at once": [concurrent_history(AT_ONCE, seed) for seed in range(rounds)]
+    }
     rows: dict[str, dict[str, float | int | list[str]]] = {}
     for load in LOADS:
-        sorts[load.what] = [drawn(load, seed) for seed in range(rounds)]
-    for what, texts in sorts.items():
+        histories_by_type[load.what] = [drawn(load, seed) for seed in range(rounds)]
+    for what, texts in histories_by_type.items():
         tell(what)
-        rows[what] = _row([_judge_twice(text) for text in texts], _memory_mb(texts[0]))
+        rows[what] = _row([_check_twice(text) for text in texts], _memory_mb(texts[0]))
     lines = table(
         ["history", "parse ms", "check ms", "max ms", "corrupted ms", "steps", "MB"],
         [_cells(what, row) for what, row in rows.items()],
@@ -88,7 +91,7 @@ def measure(tell: Tell, *, rounds: int, long: int = 0) -> Report:
     )
     document: dict[str, Any] = {"rounds": rounds, "histories": rows}
     if long:
-        document["long"] = found = _long(tell, long)
+        document["long"] = found = _measure_long_history(tell, long)
         lines += [f"{long} operations on one key, {LONG_CLIENTS} clients, with `faultline check`:"]
         lines += [
             f"  {one['verdict']}: {one['verdict_s']} s to the verdict, {one['whole_s']} s total, {one['memory_mb']} MB"
@@ -97,8 +100,8 @@ def measure(tell: Tell, *, rounds: int, long: int = 0) -> Report:
     return Report(document, tuple(lines), (target,))
 
 
-def _long(tell: Tell, operations: int) -> list[dict[str, Any]]:
-    """Judged as it is drawn, and with a lie."""
+def _measure_long_history(tell: Tell, operations: int) -> list[dict[str, Any]]:
+    """Time `faultline check` on a long history, and on the same history with a corrupted read."""
     tell(f"generating {operations} operations on one key")
     history = drawn(Load("long", operations, LONG_CLIENTS, 1, REGISTER, unknown=0.001), seed=1)
     found = []
@@ -107,12 +110,12 @@ def _long(tell: Tell, operations: int) -> list[dict[str, Any]]:
             path = Path(folder, "history.jsonl")
             path.write_text(history if what == "original" else with_late_false_read(history), encoding="utf-8")
             tell(f"{operations} operations on one key, {what}")
-            found.append(_check_in_process(path))
+            found.append(_check_in_subprocess(path))
     return found
 
 
-def _check_in_process(path: Path) -> dict[str, Any]:
-    """By a process of its own, so that its memory is its own; the times are those of a clock on the wall."""
+def _check_in_subprocess(path: Path) -> dict[str, Any]:
+    """Run `faultline check` in a subprocess, to measure its own peak memory. Times are wall-clock times."""
     answer = path.with_suffix(".answer")
     command = [sys.executable, "-P", "-m", "tui", "check", "--json", str(path)]
     to_file = (os.POSIX_SPAWN_OPEN, 1, str(answer), os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
@@ -122,23 +125,23 @@ def _check_in_process(path: Path) -> dict[str, Any]:
     )
     _, _, used = os.wait4(pid, 0)
     whole_s = round(time.perf_counter() - began, 3)
-    said = msgspec.json.decode(answer.read_bytes())
+    result = msgspec.json.decode(answer.read_bytes())
     memory_mb = round(max_rss_bytes(used.ru_maxrss) / 1e6)
     return {
-        "verdict": said["verdict"],
-        "verdict_s": round(said["ms"] / 1e3, 3),
+        "verdict": result["verdict"],
+        "verdict_s": round(result["ms"] / 1e3, 3),
         "whole_s": whole_s,
         "memory_mb": memory_mb,
     }
 
 
-def _judge_twice(text: str) -> JudgeTimes:
+def _check_twice(text: str) -> JudgeTimes:
     began = time.process_time()
     entries = read(text)
     was_read = time.process_time()
     judgement = judge(operations_of_entries(entries))
     ended = time.process_time()
-    falsified = judge(operations_of_entries(_with_false_read(entries)))
+    falsified = judge(operations_of_entries(_with_corrupted_read(entries)))
     last = time.process_time()
     times = [
         round((after - before) * 1_000, 1) for before, after in ((began, was_read), (was_read, ended), (ended, last))
@@ -146,14 +149,14 @@ def _judge_twice(text: str) -> JudgeTimes:
     return JudgeTimes(times[0], times[1], judgement.steps, judgement.verdict, times[2], falsified.verdict)
 
 
-def _with_false_read(entries: list[HistoryEntry]) -> list[HistoryEntry]:
+def _with_corrupted_read(entries: list[HistoryEntry]) -> list[HistoryEntry]:
     reads = [n for n, entry in enumerate(entries) if entry.kind == "ok" and entry.f in ("read", "get")]
     middle = reads[len(reads) // 2]
     return [*entries[:middle], msgspec.structs.replace(entries[middle], value="<never>"), *entries[middle + 1 :]]
 
 
 def _memory_mb(text: str) -> float:
-    """The most that judging holds at a time, the history itself included."""
+    """Return the peak memory needed to parse and check a history."""
     tracemalloc.start()
     try:
         judge(operations_of_entries(read(text)))

@@ -1,8 +1,9 @@
 """Dashboard startup time, CPU use and input latency.
 
-Runs a real lab in a pseudo-terminal and measures the time to the first frame, the first leader and the last node; the CPU use of every
-process on each screen; and the latency from a key press to its visible effect. "screen" keys only change the view. "cluster" keys
-inject a fault, whose effect returns as telemetry. "time" keys move through the message timeline of `debug --live` (five nodes or fewer).
+Runs a real lab in a pseudo-terminal and measures the time to the first frame, the first leader and the last node; the
+CPU use of every process on each screen; and the latency from a key press to its visible effect. "screen" keys only
+change the view. "cluster" keys inject a fault, whose effect returns as telemetry. "time" keys move through the message
+timeline of `debug --live` (five nodes or fewer).
 """
 
 from __future__ import annotations
@@ -49,13 +50,13 @@ PARAMETERS: list[click.Parameter] = [
 ]
 
 SCREENS = {"1": "live", "2": "raft", "3": "gossip", "6": "faults"}
-# A heading far down on each: when it stands there, so does most of the screen.
+# A heading near the bottom of each screen. Once it is visible, most of the screen has been drawn.
 HEADINGS = {"1": "METRICS", "2": "REPLICATION", "3": "LIVENESS", "6": "JOURNAL"}
 _COLUMN_LABELS = {"front": "UI", "kB_per_s": "output kB/s"}
 SETTLE_S = 2.0
-# Between two presses, so that they fall anywhere between two frames.
+# The range of the random delay between presses, so that they are not synchronized with frames.
 THINK_S = (0.15, 0.45)
-# Targets: for five nodes or fewer, and for more.
+# Performance targets. FEW applies up to FEW_NODES nodes, and MANY above that.
 LEADER_MS = 1_500.0
 READY_MS = 3_000.0
 FRONT_PERCENT_FEW = 10.0
@@ -69,23 +70,23 @@ FEW_NODES = 5
 def measure(
     tell: Tell, *, nodes: int, voters: int, size: tuple[int, int], for_us: Micros, starts: int, presses: int
 ) -> Report:
-    """Start it `starts` times; the last one stays for everything else."""
+    """Time `starts` startups, then measure CPU use and input latency on the last dashboard."""
     if voters > nodes:
         raise UsageError(f"--voters {voters} exceeds --nodes {nodes}")
-    begun: list[Start] = []
+    startups: list[Start] = []
     for number in range(1, starts):
         pilot, start = _start_dashboard(tell, number, nodes, voters, size)
-        begun.append(start)
+        startups.append(start)
         pilot.leave()
     pilot, start = _start_dashboard(tell, starts, nodes, voters, size)
-    begun.append(start)
+    startups.append(start)
     try:
-        family = DashboardProcesses(pilot.terminal.pid)
-        cpu = _cpu(tell, pilot, family, for_us / SECOND)
-        before = family.usage()
-        keys = _keys(tell, pilot, nodes, presses)
+        processes = DashboardProcesses(pilot.terminal.pid)
+        cpu = _measure_cpu(tell, pilot, processes, for_us / SECOND)
+        before = processes.usage()
+        keys = _measure_keys(tell, pilot, nodes, presses)
         if keys:
-            cpu["keys"] = percent(before, family.usage())
+            cpu["keys"] = percent(before, processes.usage())
     finally:
         pilot.leave()
     if nodes <= FEW_NODES:
@@ -93,7 +94,7 @@ def measure(
         of_time, keys_there = measure_time_screen(nodes, size, for_us / SECOND, presses)
         cpu = {**cpu, **of_time}
         keys = {**keys, **keys_there}
-    return _report(nodes, voters, size, begun, cpu, keys)
+    return _report(nodes, voters, size, startups, cpu, keys)
 
 
 def _start_dashboard(tell: Tell, number: int, nodes: int, voters: int, size: tuple[int, int]) -> tuple[Pilot, Start]:
@@ -105,18 +106,18 @@ def _start_dashboard(tell: Tell, number: int, nodes: int, voters: int, size: tup
 # ---- CPU ----------------------------------------------------------------------------------------------------------
 
 
-def _cpu(tell: Tell, pilot: Pilot, family: DashboardProcesses, for_s: float) -> dict[str, dict[str, float]]:
-    """Percent of a core by screen and role; and how much was written to the terminal."""
+def _measure_cpu(tell: Tell, pilot: Pilot, processes: DashboardProcesses, for_s: float) -> dict[str, dict[str, float]]:
+    """Measure each screen's CPU use by role, in percent of a core, and its terminal output rate."""
     found: dict[str, dict[str, float]] = {}
     for digit, name in (*list(SCREENS.items())[1:], ("1", "live")):
         tell(f"CPU on screen {digit} for {for_s:g} s")
         if pilot.press(digit, _on_screen(digit)) is None:
             raise EnvironmentFailed(f"screen {digit} did not appear within {EFFECT_WITHIN_S:g} s")
         pilot.terminal.rest(SETTLE_S)
-        before = family.usage()
+        before = processes.usage()
         bytes_before = pilot.terminal.received_bytes
         pilot.terminal.rest(for_s)
-        after = family.usage()
+        after = processes.usage()
         written = (pilot.terminal.received_bytes - bytes_before) / 1_000 / (after.at_s - before.at_s)
         found[f"{digit} {name}"] = {**percent(before, after), "kB_per_s": round(written, 1)}
     return {name: found[name] for name in sorted(found)}
@@ -130,22 +131,22 @@ def _on_screen(digit: str) -> Sight:
 # ---- keys ---------------------------------------------------------------------------------------------------------
 
 
-def _keys(tell: Tell, pilot: Pilot, nodes: int, presses: int) -> Latencies:
-    """The live screen is up."""
+def _measure_keys(tell: Tell, pilot: Pilot, nodes: int, presses: int) -> Latencies:
+    """Measure the latency of each key `presses` times. The live screen must be showing."""
     found: Latencies = {}
-    dice = random.Random(presses)
+    rng = random.Random(presses)
     for number in range(presses):
         if number % 10 == 0:
             tell(f"input latency: round {number + 1} of {presses}")
         for name, keys, sight in _key_presses(cursor(pilot.terminal.look()), nodes, number):
             found.setdefault(name, []).append(pilot.press(keys, sight))
-            pilot.terminal.rest(dice.uniform(*THINK_S))
+            pilot.terminal.rest(rng.uniform(*THINK_S))
     return found
 
 
 def _key_presses(here: str, nodes: int, number: int) -> Iterator[tuple[str, str, Sight]]:
-    """(what, keys, what should be seen), from the node under the cursor. Every fault is taken back by the press that follows it."""
-    down = number // max(1, nodes - 1) % 2 == 0  # along the table and back
+    """Yield (label, keys, expected effect) for one round on node `here`. The next press undoes each fault."""
+    down = number // max(1, nodes - 1) % 2 == 0  # move down the table, then back up
     if nodes > 1:
         yield "screen: cursor", "j" if down else "J", lambda now: cursor(now) not in ("", here)
     yield "screen: raft", "2", _on_screen("2")
@@ -161,22 +162,22 @@ def _key_presses(here: str, nodes: int, number: int) -> Iterator[tuple[str, str,
 
 
 def _last_rows(screen: Screen) -> str:
-    """The last rows, where prompts stand."""
+    """Return the bottom rows, where prompts appear."""
     return " ".join(screen.rows[-5:])
 
 
-# ---- what is said of it ---------------------------------------------------------------------------------------------
+# ---- report -------------------------------------------------------------------------------------------------------
 
 
 def _report(
     nodes: int,
     voters: int,
     size: tuple[int, int],
-    begun: list[Start],
+    startups: list[Start],
     cpu: dict[str, dict[str, float]],
     keys: Latencies,
 ) -> Report:
-    start = {name: summarise([getattr(each, name) for each in begun]) for name in Start.__struct_fields__}
+    start = {name: summarise([getattr(each, name) for each in startups]) for name in Start.__struct_fields__}
     latencies = {name: _summary(values) for name, values in keys.items()}
     for group in ("screen", "cluster", "time"):
         together = [value for name, values in keys.items() if name.startswith(group) for value in values]

@@ -1,8 +1,9 @@
 """Leader failover time distribution.
 
-Follows figure 16 of the Raft paper. On real processes, the leader is killed (SIGKILL) or paused (SIGSTOP) at a random point in its
-heartbeat interval. Failover time runs from the supervisor's record of the fault until the next leader announces itself. Each trial starts
-with all nodes up and all followers caught up. The simulator repeats the trials with several election timeout ranges.
+Follows figure 16 of the Raft paper. On real processes, the leader is killed (SIGKILL) or paused (SIGSTOP) at a random
+point in its heartbeat interval. Failover time runs from the supervisor's record of the fault until the next leader
+announces itself. Each trial starts with all nodes up and all followers caught up. The simulator repeats the trials
+with several election timeout ranges.
 """
 
 from __future__ import annotations
@@ -50,22 +51,22 @@ PARAMETERS: list[click.Parameter] = [
 
 LOSSES: Final = {"crash": "crash leader", "pause": "pause leader 60s"}
 WITHIN_S: Final = 30.0
-# As many entries may a follower lack when a trial begins: none, but for what is under way.
+# A follower counts as caught up if it lacks at most this many entries, which allows for those in flight.
 BEHIND_MAX: Final = 4
-# The promise: a median of so many of the smallest election timeout, after a crash.
+# The target for the median failover time after a crash, as a multiple of the minimum election timeout.
 TIMES_MAX: Final = 1.25
 POINTS: Final = (0.0, 0.1, 0.25, 0.5, 0.75, 0.9, 0.99, 1.0)
 CHART_CELLS: Final = 40
 
 
 def measure(tell: Tell, *, nodes: int, trials: int, profile: str, seed: int, where: str) -> Report:
-    """All crashes, then all pauses, in one lab; then each width in virtual time."""
+    """Run the crash trials and then the pause trials in one lab, then simulate each election timeout range."""
     parts: list[Report] = []
     if where != "simulated":
         with asyncio.Runner(loop_factory=loop_factory()) as runner:
-            parts.append(_report(nodes, profile, runner.run(_trials(tell, nodes, trials, profile, seed))))
+            parts.append(_report(nodes, profile, runner.run(_run_live_trials(tell, nodes, trials, profile, seed))))
     if where != "live":
-        parts.append(_simulated_report(_simulated(tell, nodes, trials, seed)))
+        parts.append(_simulated_report(_run_simulated_trials(tell, nodes, trials, seed)))
     document = {name: value for part in parts for name, value in part.document.items()}
     return Report(
         document,
@@ -74,8 +75,8 @@ def measure(tell: Tell, *, nodes: int, trials: int, profile: str, seed: int, whe
     )
 
 
-def _simulated(tell: Tell, nodes: int, trials: int, seed: int) -> dict[str, list[Micros]]:
-    """Microseconds by `150-300 crash`."""
+def _run_simulated_trials(tell: Tell, nodes: int, trials: int, seed: int) -> dict[str, list[Micros]]:
+    """Return the simulated failover times, by labels such as `150-300 crash`."""
     found: dict[str, list[Micros]] = {}
     for width in WIDTHS_MS:
         tell(f"simulated: election timeouts of {width[0]} to {width[1]} ms")
@@ -87,8 +88,8 @@ def _simulated(tell: Tell, nodes: int, trials: int, seed: int) -> dict[str, list
     return found
 
 
-async def _trials(tell: Tell, nodes: int, trials: int, profile: str, seed: int) -> dict[str, list[Micros]]:
-    dice = random.Random(seed)
+async def _run_live_trials(tell: Tell, nodes: int, trials: int, profile: str, seed: int) -> dict[str, list[Micros]]:
+    rng = random.Random(seed)
     heartbeat_us = PROFILES[profile].raft.heartbeat_us
     spec = LabSpec(nodes=nodes, voters=nodes, profile=profile, seed=seed, workload_rate=20.0)
     found: dict[str, list[Micros]] = {loss: [] for loss in LOSSES}
@@ -100,8 +101,8 @@ async def _trials(tell: Tell, nodes: int, trials: int, profile: str, seed: int) 
                     if number % 10 == 1:
                         tell(f"{loss} {number} of {trials}")
                     await lab.until(_is_settled, "a stable cluster", WITHIN_S)
-                    await asyncio.sleep(heartbeat_us * (1 + dice.random()) / SECOND)
-                    found[loss].append(await _lose_leader(lab, order))
+                    await asyncio.sleep(heartbeat_us * (1 + rng.random()) / SECOND)
+                    found[loss].append(await _time_failover(lab, order))
                     await lab.order("heal")
         finally:
             await lab.close()
@@ -109,22 +110,24 @@ async def _trials(tell: Tell, nodes: int, trials: int, profile: str, seed: int) 
 
 
 def _is_settled(view: ClusterView) -> bool:
-    """Everybody runs, one leads, and all hold what it holds."""
+    """Return whether no fault is active, all nodes are up, and all followers have caught up with a leader."""
     leader = leader_of(view)
     states = [node.state for node in view.nodes.values()]
     if leader is None or view.faults or any(node.process != "up" for node in view.nodes.values()):
         return False
-    leads = view.nodes[leader].state
-    return leads is not None and all(
-        state is not None and state.term == leads.term and leads.last_index - state.last_index <= BEHIND_MAX
+    leader_state = view.nodes[leader].state
+    return leader_state is not None and all(
+        state is not None
+        and state.term == leader_state.term
+        and leader_state.last_index - state.last_index <= BEHIND_MAX
         for state in states
     )
 
 
-async def _lose_leader(lab: BenchLab, order: str) -> Micros:
-    """Lose the leader; how long until the next announces itself."""
+async def _time_failover(lab: BenchLab, order: str) -> Micros:
+    """Inject the fault, and return the time until the next leader announces itself."""
     stopwatch = _Stopwatch(max((reign.term for reign in lab.view.reigns), default=0))
-    lab.listen(stopwatch.hears)
+    lab.listen(stopwatch.on_event)
     await lab.order(order)
     await lab.until(lambda view: stopwatch.took_us is not None, "the next leader", WITHIN_S)
     assert stopwatch.took_us is not None, "the wait above ensures it"
@@ -132,14 +135,14 @@ async def _lose_leader(lab: BenchLab, order: str) -> Micros:
 
 
 class _Stopwatch:
-    """From the fault to the first leader of a higher term."""
+    """Measures the time from a fault to the first leader of a higher term."""
 
     def __init__(self, term: int) -> None:
         self._term = term
         self._lost_us: Micros | None = None
         self.took_us: Micros | None = None
 
-    def hears(self, event: Event) -> None:
+    def on_event(self, event: Event) -> None:
         if isinstance(event, FaultBegan):
             self._lost_us = event.at_us
         elif isinstance(event, RoleTaken) and event.role == "leader" and event.term > self._term:
@@ -148,7 +151,7 @@ class _Stopwatch:
             self._term = max(self._term, event.term)
 
 
-# ---- what is said of it ---------------------------------------------------------------------------------------------
+# ---- report -------------------------------------------------------------------------------------------------------
 
 
 def _report(nodes: int, profile: str, found: dict[str, list[Micros]]) -> Report:
@@ -209,12 +212,12 @@ def _lines(trials: dict[str, list[float]], summaries: dict[str, Summary], smalle
 
 
 def at(ordered: Sequence[float], share: float) -> float:
-    """The value that this share of the trials does not exceed; the least for 0."""
+    """Return the nearest-rank quantile of sorted values. A `share` of 0 gives the minimum."""
     return ordered[max(0, -(-round(share * 1_000) * len(ordered) // 1_000) - 1)]
 
 
 def _chart(ordered: Sequence[float]) -> Iterator[str]:
-    """A distribution function, lying on its side."""
+    """Draw the cumulative distribution as horizontal bars."""
     first = ordered[0]
     last = ordered[-1]
     for step in range(9):

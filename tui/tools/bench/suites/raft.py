@@ -1,8 +1,8 @@
 """Raft commit throughput, compared with other systems.
 
-Sends 100-byte puts to the leader in a closed loop, with fsync enabled where supported. Each round restarts every store and measures each
-concurrency level. Results are medians over the rounds; ratios are computed within a round. Server CPU and load generator CPU are reported
-separately, except for PySyncObj, whose load generator runs inside the leader.
+Sends 100-byte puts to the leader in a closed loop, with fsync enabled where supported. Each round restarts every store
+and measures each concurrency level. Results are medians over the rounds; ratios are computed within a round. Server
+CPU and load generator CPU are reported separately, except for PySyncObj, whose load generator runs inside the leader.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ PARAMETERS: list[click.Parameter] = [
     click.Option(["--rounds"], type=click.IntRange(1, 100), default=3, show_default=True, help="Number of rounds."),
 ]
 
-# At least so many times a peer's commits, at most such a part of its CPU per operation: (peer, in flight, times, part).
+# Targets: (baseline, puts in flight, minimum throughput ratio, maximum ratio of CPU per operation or 0 for none).
 AIMS = (
     ("etcd", 1, 1.5, 1 / 3),
     ("etcd", 64, 3.0, 1 / 3),
@@ -58,51 +58,51 @@ Figures = dict[tuple[str, int], list[LoadResult]]
 
 
 def measure(tell: Tell, *, nodes: int, against: str, inflight: tuple[int, ...], for_us: Micros, rounds: int) -> Report:
-    """All rounds."""
+    """Measure faultline and the systems in `against` at each concurrency level."""
     peers = tuple(filter(None, against.split(",")))
     unknown = [peer for peer in peers if peer not in PEERS]
     if unknown:
         raise UsageError(f"--against: unknown system {unknown[0]!r} (choose from {', '.join(PEERS)})")
     with asyncio.Runner(loop_factory=loop_factory()) as runner:
-        figures = runner.run(_rounds(tell, nodes, peers, inflight, for_us / SECOND, rounds))
+        figures = runner.run(_run_rounds(tell, nodes, peers, inflight, for_us / SECOND, rounds))
     return _report(nodes, peers, inflight, figures)
 
 
-async def _rounds(
+async def _run_rounds(
     tell: Tell, nodes: int, peers: tuple[str, ...], inflight: tuple[int, ...], for_s: float, rounds: int
 ) -> Figures:
     figures: Figures = {}
     for number in range(1, rounds + 1):
-        for rival in _rivals(peers):
-            tell(f"round {number} of {rounds}: {rival.name}, {nodes} nodes")
+        for system in _create_systems(peers):
+            tell(f"round {number} of {rounds}: {system.name}, {nodes} nodes")
             try:
-                await rival.start(nodes)
-                for many in inflight:
-                    figures.setdefault((rival.name, many), []).append(await rival.load(many, for_s))
+                await system.start(nodes)
+                for concurrency in inflight:
+                    figures.setdefault((system.name, concurrency), []).append(await system.load(concurrency, for_s))
             finally:
-                await rival.stop()
+                await system.stop()
     return figures
 
 
-def _rivals(peers: tuple[str, ...]) -> list[Rival]:
-    rivals: list[Rival] = [Faultline()]
+def _create_systems(peers: tuple[str, ...]) -> list[Rival]:
+    systems: list[Rival] = [Faultline()]
     if "etcd" in peers:
-        rivals.append(Etcd())
+        systems.append(Etcd())
     if "pysyncobj" in peers:
-        rivals += [PySyncObj(name) for name in SETTINGS]
-    return rivals
+        systems += [PySyncObj(name) for name in SETTINGS]
+    return systems
 
 
-# ---- what is said of it ---------------------------------------------------------------------------------------------
+# ---- report -------------------------------------------------------------------------------------------------------
 
 
 def _row(found: list[LoadResult]) -> dict[str, float]:
-    """Medians over the rounds of one store at one number in flight."""
-    rows = [_figures(each) for each in found]
+    """Return the medians over the rounds, for one store at one concurrency level."""
+    rows = [_metrics(each) for each in found]
     return {name: round(statistics.median(row[name] for row in rows), 3) for name in rows[0]}
 
 
-def _figures(found: LoadResult) -> dict[str, float]:
+def _metrics(found: LoadResult) -> dict[str, float]:
     ordered = sorted(found.latencies_us) or [0]
     return {
         "per_s": found.done / found.took_s,
@@ -114,14 +114,16 @@ def _figures(found: LoadResult) -> dict[str, float]:
     }
 
 
-def _ratios(figures: Figures, peer: str, many: int) -> tuple[float, float]:
-    """(commits, CPU per operation) of ours over the best of a peer's settings, round by round."""
+def _ratios(figures: Figures, peer: str, concurrency: int) -> tuple[float, float]:
+    """Return faultline's median (throughput, CPU per operation) ratios to the baseline's best setting per round."""
     per_s = []
     cpu = []
-    for number, ours in enumerate(figures[OURS, many]):
-        best = max((figures[name, many][number] for name in PEERS[peer]), key=lambda each: each.done / each.took_s)
-        mine = _figures(ours)
-        theirs = _figures(best)
+    for number, ours in enumerate(figures[OURS, concurrency]):
+        best = max(
+            (figures[name, concurrency][number] for name in PEERS[peer]), key=lambda each: each.done / each.took_s
+        )
+        mine = _metrics(ours)
+        theirs = _metrics(best)
         per_s.append(mine["per_s"] / max(1e-9, theirs["per_s"]))
         cpu.append(mine["cpu_s_per_1000"] / max(1e-9, theirs["cpu_s_per_1000"]))
     return statistics.median(per_s), statistics.median(cpu)
@@ -129,15 +131,16 @@ def _ratios(figures: Figures, peer: str, many: int) -> tuple[float, float]:
 
 def _report(nodes: int, peers: tuple[str, ...], inflight: tuple[int, ...], figures: Figures) -> Report:
     rows = {
-        f"{name} {many}": {"store": name, "inflight": many, **_row(found)} for (name, many), found in figures.items()
+        f"{name} {concurrency}": {"store": name, "inflight": concurrency, **_row(found)}
+        for (name, concurrency), found in figures.items()
     }
-    ratios = {(peer, many): _ratios(figures, peer, many) for peer in peers for many in inflight}
+    ratios = {(peer, concurrency): _ratios(figures, peer, concurrency) for peer in peers for concurrency in inflight}
     document: dict[str, Any] = {
         "nodes": nodes,
         "figures": list(rows.values()),
         "ratios": [
-            {"peer": peer, "inflight": many, "per_s": round(per_s, 2), "cpu_per_op": round(cpu, 3)}
-            for (peer, many), (per_s, cpu) in ratios.items()
+            {"peer": peer, "inflight": concurrency, "per_s": round(per_s, 2), "cpu_per_op": round(cpu, 3)}
+            for (peer, concurrency), (per_s, cpu) in ratios.items()
         ],
     }
     return Report(document, tuple(_lines(rows, ratios)), tuple(_targets(ratios)))
@@ -164,14 +167,19 @@ def _lines(rows: dict[str, dict[str, Any]], ratios: dict[tuple[str, int], tuple[
         yield "faultline relative to each baseline's best configuration, median ratio"
         yield from table(
             ("baseline", "in flight", "commits", "CPU per op"),
-            [(peer, str(many), f"{per_s:.2f}×", f"{cpu:.2f}×") for (peer, many), (per_s, cpu) in ratios.items()],
+            [
+                (peer, str(concurrency), f"{per_s:.2f}×", f"{cpu:.2f}×")
+                for (peer, concurrency), (per_s, cpu) in ratios.items()
+            ],
         )
 
 
 def _targets(ratios: dict[tuple[str, int], tuple[float, float]]) -> Iterator[Target]:
-    for peer, many, times, part in AIMS:
-        if (peer, many) in ratios:
-            per_s, cpu = ratios[peer, many]
-            yield Target(f"commits vs. {peer}, {many} in flight", times, round(per_s, 2), "×", at_least=True)
+    for peer, concurrency, times, part in AIMS:
+        if (peer, concurrency) in ratios:
+            per_s, cpu = ratios[peer, concurrency]
+            yield Target(f"commits vs. {peer}, {concurrency} in flight", times, round(per_s, 2), "×", at_least=True)
             if part:
-                yield Target(f"CPU per operation vs. {peer}, {many} in flight", round(part, 2), round(cpu, 2), "×")
+                yield Target(
+                    f"CPU per operation vs. {peer}, {concurrency} in flight", round(part, 2), round(cpu, 2), "×"
+                )

@@ -1,9 +1,9 @@
 """Simulator throughput and memory use.
 
-Simulates five nodes with all fault types and all checks enabled, under two workloads: default (sampled per seed as in `faultline sim`: 1 to
-6 clients, 2 to 400 ms think time) and busy (32 clients, 10 ms think time). Heartbeats (empty appends and their responses) and gossip are
-counted separately; messages lost to a partition or a crashed node are not counted. Times are median CPU times over the rounds. Each
-workload must produce the same trace in every round.
+Simulates five nodes with all fault types and all checks enabled, under two workloads: default (sampled per seed as in
+`faultline sim`: 1 to 6 clients, 2 to 400 ms think time) and busy (32 clients, 10 ms think time). Heartbeats (empty
+appends and their responses) and gossip are counted separately; messages lost to a partition or a crashed node are not
+counted. Times are median CPU times over the rounds. Each workload must produce the same trace in every round.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ _LOAD_LABELS = {"as drawn": "default"}  # the JSON report keeps the keys of `LOA
 
 
 class LoadRun(msgspec.Struct, frozen=True):
-    """One load, once."""
+    """One round of one workload."""
 
     cpu_s: float
     outcomes: tuple[Outcome, ...]
@@ -59,13 +59,13 @@ class LoadRun(msgspec.Struct, frozen=True):
 
 
 def measure(tell: Tell, *, seeds: int, rounds: int, millions: int) -> Report:
-    """Play every load `rounds` times, in turn; then one long run if it is wanted."""
-    played: dict[str, list[LoadRun]] = {what: [] for what in LOADS}
+    """Run the workloads alternately for `rounds` rounds, then the memory test if `millions` is set."""
+    runs: dict[str, list[LoadRun]] = {what: [] for what in LOADS}
     for number in range(1, rounds + 1):
         tell(f"round {number} of {rounds}")
         for what, setup in LOADS.items():
-            played[what].append(_play(setup, seeds))
-    rows = {what: _row(what, found) for what, found in played.items()}
+            runs[what].append(_run_workload(setup, seeds))
+    rows = {what: _row(what, found) for what, found in runs.items()}
     heading = ["workload", "messages/s", "client share", "heartbeats/s", "gossip/s", "µs/step", "simulated s/s"]
     lines = table(heading, [_cells(*row) for row in rows.items()])
     targets = [
@@ -87,17 +87,17 @@ def measure(tell: Tell, *, seeds: int, rounds: int, millions: int) -> Report:
     )
 
 
-def _play(setup: Setup, seeds: int) -> LoadRun:
+def _run_workload(setup: Setup, seeds: int) -> LoadRun:
     began = time.process_time()
     outcomes = [run(msgspec.structs.replace(setup, seed=seed)) for seed in range(seeds)]
     cpu_s = time.process_time() - began
     for outcome in outcomes:
-        _expect_good(outcome)
+        _require_passed(outcome)
     return LoadRun(cpu_s, tuple(outcomes))
 
 
-def _expect_good(outcome: Outcome) -> None:
-    """A run that was cut short, or in part not judged, would flatter the figures."""
+def _require_passed(outcome: Outcome) -> None:
+    """Reject a run that stopped early or was not fully checked, because it would inflate the results."""
     if outcome.violation is not None or outcome.unjudged:
         raise EnvironmentFailed(
             f"seed {outcome.setup.seed} did not pass its checks: {outcome.violation or outcome.unjudged}"
@@ -107,11 +107,11 @@ def _expect_good(outcome: Outcome) -> None:
 def _row(what: str, found: list[LoadRun]) -> dict[str, float]:
     if any(other.outcomes != found[0].outcomes for other in found):
         raise EnvironmentFailed(f"workload {what!r} gave different results in different rounds")
-    one = LoadRun(statistics.median(played.cpu_s for played in found), found[0].outcomes)
+    one = LoadRun(statistics.median(each.cpu_s for each in found), found[0].outcomes)
     return {
         "messages_per_s": round(one.per_s("messages")),
-        "messages_per_s_min": round(min(played.per_s("messages") for played in found)),
-        "messages_per_s_max": round(max(played.per_s("messages") for played in found)),
+        "messages_per_s_min": round(min(each.per_s("messages") for each in found)),
+        "messages_per_s_max": round(max(each.per_s("messages") for each in found)),
         "of_clients": round(one.count("client_messages") / one.count("messages"), 3),
         "heartbeats_per_s": round(one.per_s("heartbeats")),
         "gossip_per_s": round(one.per_s("gossip")),
@@ -132,7 +132,7 @@ def _cells(what: str, row: dict[str, float]) -> list[str]:
 
 
 def _memory_mb(tell: Tell, millions: int) -> list[float]:
-    """What this process holds after each million steps of one run, as drawn."""
+    """Run the default workload once, and return this process's RSS in MB after each million steps."""
     if not millions:
         return []
     world = World(Setup(seed=0, steps=millions * MILLION))

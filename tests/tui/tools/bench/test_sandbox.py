@@ -1,4 +1,4 @@
-"""A bench that is killed takes its servers with it, and the next one removes its directory."""
+"""Server processes and their directory are cleaned up, even if the benchmark is killed."""
 
 from __future__ import annotations
 
@@ -18,16 +18,17 @@ from tui.tools.bench.baselines.sandbox import ServerProcesses
 _BENCH = """
 import time
 from tui.tools.bench.baselines.sandbox import ServerProcesses
-house = ServerProcesses("one", 1)
-server = house.spawn("s", ["sleep", "600"])
-print(server.pid, house.path, flush=True)
+servers = ServerProcesses("one", 1)
+server = servers.spawn("s", ["sleep", "600"])
+print(server.pid, servers.path, flush=True)
 time.sleep(600)
 """
 
 
 @pytest.fixture(autouse=True)
 def _own_base(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    tmp_path_factory.getbasetemp()  # it is made when it is first asked for, and must not be in what is gone after this test
+    # Create pytest's base directory now, so that it is not inside the temporary TMPDIR.
+    tmp_path_factory.getbasetemp()
     with tempfile.TemporaryDirectory(prefix="fl-") as short:  # `tmp_path` is too long for a Unix socket
         monkeypatch.setenv("TMPDIR", short)
         monkeypatch.setattr("tempfile.tempdir", None)
@@ -35,7 +36,7 @@ def _own_base(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.Monk
 
 
 @pytest.mark.processes
-def test_a_killed_bench_leaves_no_server_and_the_next_one_no_directory() -> None:
+def test_killed_benchmark_leaves_no_server_and_next_run_removes_its_directory() -> None:
     environment = {**os.environ, "PYTHONPATH": os.getcwd()}
     bench = subprocess.Popen([sys.executable, "-P", "-c", _BENCH], stdout=subprocess.PIPE, text=True, env=environment)
     assert bench.stdout is not None
@@ -52,21 +53,21 @@ def test_a_killed_bench_leaves_no_server_and_the_next_one_no_directory() -> None
 
 
 @pytest.mark.processes
-def test_what_was_started_ends_with_the_household() -> None:
-    house = ServerProcesses("one", 1)
-    server = house.spawn("s", ["sleep", "600"])
-    house.close()
+def test_close_kills_servers_and_removes_directory() -> None:
+    servers = ServerProcesses("one", 1)
+    server = servers.spawn("s", ["sleep", "600"])
+    servers.close()
     assert server.returncode is not None
-    assert not house.path.exists()
+    assert not servers.path.exists()
 
 
 @pytest.mark.processes
-def test_a_server_finds_the_packages_that_the_bench_finds(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Also those of folders that were added behind all others, as the caller's are."""
+def test_server_inherits_import_path(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Folders at the end of `sys.path` are found, and do not shadow the standard library."""
     (tmp_path / "only_there.py").write_text("print('found')")
     (tmp_path / "random.py").write_text("raise ValueError")
     monkeypatch.setattr("sys.path", [*sys.path, str(tmp_path)])
-    house = ServerProcesses("one", 1)
-    server = house.spawn("s", [sys.executable, "-P", "-c", "import random, only_there"], talks=True)
-    assert server.communicate(timeout=20)[0] == "found\n", house.last_words("s")
-    house.close()
+    servers = ServerProcesses("one", 1)
+    server = servers.spawn("s", [sys.executable, "-P", "-c", "import random, only_there"], talks=True)
+    assert server.communicate(timeout=20)[0] == "found\n", servers.last_words("s")
+    servers.close()
