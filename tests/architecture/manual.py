@@ -36,6 +36,7 @@ from tui.modes.debugger.panes import diagram
 from tui.modes.debugger.run import DebugRun
 from tui.modes.debugger.state import DebuggerState
 from tui.modes.registry import load_modes
+from tui.shell.action import Action
 from tui.state import UiState
 from tui.widgets.drawing.node_glyphs import SHAPES
 from tui.widgets.legend import STATES
@@ -59,10 +60,27 @@ def _keys() -> Iterator[str]:
     """List the keys under the topics of the `?` help, with the lab's topics first."""
     for group in dict.fromkeys((*_LAB_GROUPS, *MODES.topics)):
         yield f"\n### {MODES.topics[group]}\n"
-        yield from _table(
-            ("Key", "Action"), ((f"`{action.shown}`", action.help) for action in MODES.actions if action.group == group)
-        )
+        rows = ((f"`{action.shown}`", action.help) for action in listed_actions(group))
+        yield from _table(("Key", "Action"), rows)
     yield ""
+
+
+def listed_actions(group: str) -> list[Action]:
+    """Return the actions of a help topic, without those that the preceding row already describes.
+
+    In a pair of actions such as `n N` and `N`, the first shows and describes both keys.
+    """
+    listed: list[Action] = []
+    for action in MODES.actions:
+        if action.group == group and not (listed and second_key(listed[-1]) == action.shown):
+            listed.append(action)
+    return listed
+
+
+def second_key(action: Action) -> str | None:
+    """Return the second key of an action that shows two, such as `N` for `n N` and `⇧→` for `⇧← →`."""
+    pair = re.fullmatch(r"(⇧?)(?:←|\S )(\S)", action.shown)
+    return pair[1] + pair[2] if pair else None
 
 
 def _code(words: Iterable[str], separator: str = ", ") -> str:

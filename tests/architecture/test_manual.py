@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import re
+from itertools import pairwise
 from pathlib import Path
 
 import pytest
 
 from scenarios.catalog import cards
-from tests.architecture.manual import DOCS, TABLES, filled
+from tests.architecture.manual import DOCS, TABLES, filled, listed_actions, second_key
 from tui.cli import Commands
 from tui.modes.registry import load_modes
 
@@ -71,6 +72,17 @@ def test_catalog_lists_every_incident_once_with_no_empty_cell() -> None:
     assert all(cell.strip() for row in rows for cell in row)
 
 
-def test_key_reference_lists_every_key() -> None:
-    text = (DOCS / "keys.md").read_text(encoding="utf-8").replace("\\|", "|")
-    assert [action.name for action in load_modes().actions if f"| `{action.shown}` | {action.help} |" not in text] == []
+def test_key_table_lists_every_key() -> None:
+    text = "\n".join(TABLES["keys"]()).replace("\\|", "|")
+    for action in load_modes().actions:
+        has_own_row = f"| `{action.shown}` | {action.help} |" in text
+        is_in_pair = action.shown in map(second_key, listed_actions(action.group))
+        assert has_own_row or is_in_pair, action.name
+
+
+def test_key_table_has_one_row_per_pair_of_keys() -> None:
+    rows = (line.split(" | ")[0].strip("|` ") for line in TABLES["keys"]())
+    adjacent = set(pairwise(rows))
+    pairs = {"←→": "→", "← →": "→", "⇧← →": "⇧→", "n N": "N", ", .": ".", "[ ]": "]"}
+    assert pairs.keys() <= {first for first, _ in adjacent}
+    assert not adjacent & pairs.items()
