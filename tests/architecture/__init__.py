@@ -1,1 +1,1 @@
-"""House style as tests: each check is a function from source to findings, and each is shown to fail on a planted case."""
+"""Tests that enforce the project's structural rules. Each check is also run on a planted violation."""

@@ -1,6 +1,6 @@
-"""What no import contract can see: banned builtins, iteration in the order of hashes, loose tasks, sleeping tests.
+"""Checks for constructs that import contracts cannot detect, such as I/O builtins, set iteration and unowned tasks.
 
-Each check is `(Source) -> list[Finding]`, reads syntax only, and errs on the side of silence: what it reports is wrong.
+Each check maps a `Source` to a list of findings. It reads syntax only, and prefers a miss to a false positive.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from pathlib import PurePosixPath
 
 from tests.architecture.source import CHECKOUT, Finding, Source
 
-# Code that is `(input, now, rng) -> work`: the same inputs give the same bytes on every machine.
+# Deterministic code without I/O. The time and the rng are arguments, so equal inputs give equal results everywhere.
 PURE = (
     "cluster/core/",
     "cluster/faults/plan.py",
@@ -36,69 +36,70 @@ PURE = (
         for part in ("panes/", "state.py", "reducer.py", "legend.py", "copy_text.py")
     ),
 )
-# The simulator's trace must be the same for the same seed, too; it may read and write files.
+# The simulator must also be deterministic for a given seed, but it may read and write files.
 REPEATABLE = (*PURE, "cluster/sim/")
 
-# Where a task may live outside a TaskGroup, and why.
+# Files that may create a task outside a TaskGroup, with the reason.
 LOOSE_TASKS: dict[str, str] = {}
-# Where a test may look again after a moment, always under a deadline, and why nothing can be awaited instead.
+# Test files that may poll (always with a deadline), with the reason why there is no event to await.
 POLLS = {
-    "tests/cluster/node/lab.py": "what another connection's callbacks bring about is announced to nobody",
-    "tests/e2e/terminal.py": "a terminal is looked at: it announces nothing",
-    "tests/e2e/fronts.py": "another process makes its run directory without telling this one",
+    "tests/cluster/node/lab.py": "callbacks of another connection change the state without a notification",
+    "tests/e2e/terminal.py": "a terminal does not signal that its contents changed",
+    "tests/e2e/fronts.py": "another process creates its run directory without a notification",
 }
 
-_WORLDLY = {
-    "open": "files belong to the runtimes",
+# Banned builtin -> advice
+_IMPURE_BUILTINS = {
+    "open": "do file I/O in the runtime",
     "print": "return the text or emit telemetry",
-    "input": "inputs are arguments",
-    "eval": "never",
-    "exec": "never",
-    "compile": "never",
-    "breakpoint": "left over",
-    "__import__": "import at the head of the file",
+    "input": "take the input as an argument",
+    "eval": "do not generate code",
+    "exec": "do not generate code",
+    "compile": "do not generate code",
+    "breakpoint": "remove it",
+    "__import__": "import at the top of the file",
 }
-_HASH_ORDERED = {
+_UNSTABLE_BUILTINS = {
     "hash": "differs between processes; use crc32 or a field",
-    "id": "differs between runs; use the thing's own number",
+    "id": "differs between runs; use an identifier field",
 }
-_CLOCKS_AND_DICE = {"time", "random", "datetime", "secrets", "uuid"}
-_UNSAFE = {"pickle", "cPickle", "marshal", "shelve", "dill", "cloudpickle"}
+_NONDETERMINISTIC_MODULES = {"time", "random", "datetime", "secrets", "uuid"}
+_UNSAFE_MODULES = {"pickle", "cPickle", "marshal", "shelve", "dill", "cloudpickle"}
 _VAGUE = {"utils", "util", "helpers", "helper", "common", "manager", "managers", "misc", "stuff"}
-# Functions whose result does not depend on the order in which they are fed.
+# Functions whose result does not depend on the order of their input.
 _ORDERLESS = {"sorted", "set", "frozenset", "len", "sum", "min", "max", "any", "all", "Counter"}
 _ORDERING = {"list", "tuple", "iter", "enumerate", "dict", "deque", "zip", "map", "filter"}
 _SET_METHODS = {"union", "intersection", "difference", "symmetric_difference"}
 
 
 def builtins(source: Source) -> list[Finding]:
-    """Builtins that reach into the world, called or passed on, in pure code."""
-    return _names(source, _WORLDLY)
+    """Find builtins that do I/O or run code, whether they are called or passed as values."""
+    return _find_builtins(source, _IMPURE_BUILTINS)
 
 
 def hash_values(source: Source) -> list[Finding]:
-    """`hash` and `id`, whose values differ from run to run."""
-    return _names(source, _HASH_ORDERED)
+    """Find uses of `hash` and `id`, whose values differ between runs."""
+    return _find_builtins(source, _UNSTABLE_BUILTINS)
 
 
-def _names(source: Source, banned: dict[str, str]) -> list[Finding]:
-    nodes = source.nodes
-    called = [node.func for node in nodes if isinstance(node, ast.Call) and isinstance(node.func, ast.Name)]
-    ours = {node.id for node in nodes if isinstance(node, ast.Name) and not isinstance(node.ctx, ast.Load)}
-    ours |= {node.arg for node in nodes if isinstance(node, ast.arg)}
-    passed = [
-        node for node in nodes if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Load) and node.id not in ours
-    ]
-    found = {(node.lineno, node.id) for node in (*called, *passed) if node.id in banned}
+def _find_builtins(source: Source, banned: dict[str, str]) -> list[Finding]:
+    """Find calls of the banned names, and other uses unless the file binds the name itself."""
+    names = [node for node in source.nodes if isinstance(node, ast.Name) and node.id in banned]
+    if not names:
+        return []
+    called = {node.func for node in source.nodes if isinstance(node, ast.Call)}
+    shadowed = {node.id for node in names if not isinstance(node.ctx, ast.Load)}
+    shadowed |= {node.arg for node in source.nodes if isinstance(node, ast.arg)}
+    found = {(node.lineno, node.id) for node in names if node in called or node.id not in shadowed}
     return [Finding(source.path, line, f"{name} in pure code: {banned[name]}") for line, name in sorted(found)]
 
 
 def clocks_and_dice(source: Source) -> list[Finding]:
-    """Imports of what the caller must pass in instead, also inside functions."""
+    """Find imports of clocks and random number generators, including imports inside functions."""
     return [
         Finding(source.path, line, f"import of {name} in pure code: take now and rng as arguments")
         for line, name in _imports(source)
-        if name in _CLOCKS_AND_DICE
+        if name in _NONDETERMINISTIC_MODULES
     ]
 
 
@@ -110,13 +111,13 @@ def _imports(source: Source) -> Iterator[tuple[int, str]]:
             yield node.lineno, node.module.split(".")[0]
 
 
-# -------------------------------------------------------------------------------------------------- iteration over sets
+# ---- iteration over sets ----
 
 
 def set_order(source: Source) -> list[Finding]:
-    """Loops whose order is that of a set, which differs between processes wherever strings are hashed."""
+    """Find iteration over a set. String hashes are randomized, so the order differs between processes."""
     known = _set_names(source.nodes)
-    safe = _fed_to_orderless(source.nodes)
+    safe = _order_independent(source.nodes)
     return [
         Finding(source.path, node.lineno, f"iterates over a set ({ast.unparse(node)}): wrap it in sorted(...)")
         for node in _iterated(source.nodes, safe)
@@ -125,7 +126,7 @@ def set_order(source: Source) -> list[Finding]:
 
 
 def _iterated(nodes: Iterable[ast.AST], safe: set[ast.AST]) -> Iterator[ast.expr]:
-    """The expressions whose order of iteration is seen by someone."""
+    """Yield the expressions whose iteration order can affect the result."""
     for node in nodes:
         if isinstance(node, ast.For | ast.AsyncFor):
             yield node.iter
@@ -146,18 +147,19 @@ def _keeps_order(function: ast.expr) -> bool:
     return False
 
 
-def _fed_to_orderless(nodes: Iterable[ast.AST]) -> set[ast.AST]:
-    """Expressions consumed at once by something that does not care for order."""
+def _order_independent(nodes: Iterable[ast.AST]) -> set[ast.AST]:
+    """Return the expressions whose direct consumer ignores their order."""
     safe: set[ast.AST] = set()
     for node in nodes:
         if isinstance(node, ast.Call) and isinstance(node.func, ast.Name) and node.func.id in _ORDERLESS:
             safe.update(node.args)
         elif isinstance(node, ast.Set):
             safe.update(node.elts)
-        elif isinstance(node, ast.If | ast.IfExp) and (
-            single := re.search(r"\blen\((.+?)\) == 1\b", ast.unparse(node.test))
-        ):
-            # A set of one has one order.
+        elif isinstance(node, ast.If | ast.IfExp):
+            # A set with one element has only one order.
+            single = re.search(r"\blen\((.+?)\) == 1\b", ast.unparse(node.test))
+            if single is None:
+                continue
             safe.update(
                 inner
                 for inner in ast.walk(node)
@@ -167,7 +169,7 @@ def _fed_to_orderless(nodes: Iterable[ast.AST]) -> set[ast.AST]:
 
 
 def _set_names(nodes: Iterable[ast.AST]) -> set[str]:
-    """Names and attributes that this file declares or first assigns as sets, and never as anything else."""
+    """Return the names and attributes that are only ever annotated or assigned as sets."""
     sets: set[str] = set()
     others: set[str] = set()
     for node in nodes:
@@ -213,18 +215,20 @@ def _is_set(node: ast.expr, known: set[str]) -> bool:
     return False
 
 
-# --------------------------------------------------------------------------------------------------------- everywhere
+# ---- checks that are not limited to pure code ----
 
 
 def swallowed(source: Source) -> list[Finding]:
-    """Handlers that hide errors: a bare `except:`, or a broad one that only passes."""
+    """Find handlers that hide errors: a bare `except:`, or a broad handler that does nothing."""
+    if not source.mentions("except:", "Exception"):
+        return []
     findings = []
     for node in source.nodes:
         if not isinstance(node, ast.ExceptHandler):
             continue
         if node.type is None:
             findings.append(Finding(source.path, node.lineno, "bare except: name what you handle"))
-        elif _is_broad(node.type) and all(_says_nothing(statement) for statement in node.body):
+        elif _is_broad(node.type) and all(_is_noop(statement) for statement in node.body):
             findings.append(
                 Finding(source.path, node.lineno, "swallows every error: name what you handle, or report it")
             )
@@ -236,44 +240,48 @@ def _is_broad(kind: ast.expr) -> bool:
     return any(isinstance(one, ast.Name) and one.id in {"Exception", "BaseException"} for one in kinds)
 
 
-def _says_nothing(statement: ast.stmt) -> bool:
+def _is_noop(statement: ast.stmt) -> bool:
     return isinstance(statement, ast.Pass | ast.Continue) or (
         isinstance(statement, ast.Expr) and isinstance(statement.value, ast.Constant)
     )
 
 
 def unsafe(source: Source) -> list[Finding]:
-    """Modules and builtins that turn bytes into code."""
+    """Find modules and builtins that can execute their input."""
+    if not source.mentions(*_UNSAFE_MODULES, "eval(", "exec("):
+        return []
     findings = [
-        Finding(source.path, line, f"{name} runs what it reads: use msgspec")
+        Finding(source.path, line, f"{name} can execute its input: use msgspec")
         for line, name in _imports(source)
-        if name in _UNSAFE
+        if name in _UNSAFE_MODULES
     ]
     return findings + [
-        Finding(source.path, node.lineno, f"{ast.unparse(node.func)} runs what it reads: write a parser")
+        Finding(source.path, node.lineno, f"{ast.unparse(node.func)} executes its input: write a parser")
         for node in source.nodes
         if isinstance(node, ast.Call) and isinstance(node.func, ast.Name) and node.func.id in {"eval", "exec"}
     ]
 
 
 def half_caught(source: Source) -> list[Finding]:
-    """Handlers of what msgspec raises that forget what it lets pass: bytes that are no text raise Python's own error."""
+    """Find handlers of msgspec's `DecodeError`, which does not cover invalid UTF-8."""
+    if not source.mentions("DecodeError"):
+        return []
     return [
-        Finding(source.path, node.lineno, "bytes that are no text raise UnicodeDecodeError: catch errors.UNDECODABLE")
+        Finding(source.path, node.lineno, "invalid UTF-8 raises UnicodeDecodeError: catch errors.UNDECODABLE")
         for node in source.nodes
         if isinstance(node, ast.ExceptHandler) and node.type is not None and "DecodeError" in _caught(node.type)
     ]
 
 
 def _caught(kind: ast.expr) -> set[str]:
-    """Last parts of the names of what a handler catches."""
+    """Return the unqualified names of the exceptions that a handler catches."""
     kinds = kind.elts if isinstance(kind, ast.Tuple) else [kind]
     return {ast.unparse(one).rpartition(".")[2] for one in kinds}
 
 
 def loose_tasks(source: Source) -> list[Finding]:
-    """Tasks that no scope owns: `asyncio.create_task`, `loop.create_task`, `ensure_future`."""
-    if source.path in LOOSE_TASKS:
+    """Find tasks that no TaskGroup owns: `asyncio.create_task`, `loop.create_task` and `ensure_future`."""
+    if source.path in LOOSE_TASKS or not source.mentions("create_task", "ensure_future"):
         return []
     advice = "let a TaskGroup own the task, or list the file in LOOSE_TASKS with the reason"
     return [
@@ -293,8 +301,8 @@ def _starts_loose_task(function: ast.expr) -> bool:
 
 
 def sleeps(source: Source) -> list[Finding]:
-    """Waiting by the clock in a test. `asyncio.sleep(0)`, which only yields, is fine."""
-    if source.path in POLLS:
+    """Find real-time sleeps. `asyncio.sleep(0)` only yields, and is allowed."""
+    if source.path in POLLS or not source.mentions("sleep(", "pilot.pause("):
         return []
     return [
         Finding(
@@ -318,18 +326,18 @@ def _is_sleep(call: ast.Call) -> bool:
 
 
 def vague_names(path: str) -> list[Finding]:
-    """File and folder names that say nothing of what is inside."""
+    """Find file and folder names that do not describe their contents."""
     parts = (part.removesuffix(".py") for part in PurePosixPath(path).parts)
     return [
-        Finding(path, 1, f"'{part}' names no idea: call it what it holds") for part in parts if part.lower() in _VAGUE
+        Finding(path, 1, f"'{part}' is vague: name it after its contents") for part in parts if part.lower() in _VAGUE
     ]
 
 
 def unopened(source: Source) -> list[Finding]:
-    """Files that do not open with what they are for."""
+    """Find non-empty modules without a docstring."""
     if not source.tree.body or ast.get_docstring(source.tree):
         return []
-    return [Finding(source.path, 1, "opens without a docstring: say what the file is for, and its laws")]
+    return [Finding(source.path, 1, "no module docstring: say what the module provides, and list any invariants")]
 
 
 Check = Callable[[Source], list[Finding]]

@@ -1,7 +1,7 @@
-"""Runs the import contracts of pyproject.toml over a tree of packages.
+"""Runs the import-linter contracts of pyproject.toml on a source tree.
 
-Law: a contract may name modules of ours that are not written yet; they are left out, and an empty contract with them.
-Layers say so themselves, in parentheses; the forbidding contracts have no way to, so it is done here.
+The tree may be partial, like the skeleton in the tests. A layers contract marks optional layers with parentheses.
+Other module lists have no such syntax, so missing modules are removed here, as is any contract that this leaves empty.
 """
 
 from __future__ import annotations
@@ -14,18 +14,17 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-_NAMING = ("source_modules", "forbidden_modules", "containers")
+_MODULE_LIST_KEYS = ("source_modules", "forbidden_modules", "containers")
 
 
 def broken(tree: Path, config: str, scratch: Path) -> str:
-    """What the contracts of `config` (a pyproject.toml's text) find wrong in the packages at `tree`; empty if nothing."""
+    """Check `tree` against `config`, the text of a pyproject.toml. Return the linter's output on failure, else ""."""
     linter = tomllib.loads(config)["tool"]["importlinter"]
     linter["root_packages"] = [name for name in linter["root_packages"] if (tree / name).is_dir()]
-    linter["contracts"] = [
-        kept for contract in linter["contracts"] if (kept := _existing(contract, linter["root_packages"], tree))
-    ]
+    contracts = (_prune(contract, linter["root_packages"], tree) for contract in linter["contracts"])
+    linter["contracts"] = [contract for contract in contracts if contract]
     path = scratch / "contracts.toml"
-    path.write_text("\n".join(_toml(linter)))
+    path.write_text("\n".join(_format_toml(linter)))
     lint = [sys.executable, "-c", "from importlinter.cli import lint_imports_command; lint_imports_command()"]
     done = subprocess.run(
         [*lint, "--config", path, "--no-cache"], cwd=tree, capture_output=True, text=True, check=False, env={"PATH": ""}
@@ -33,10 +32,10 @@ def broken(tree: Path, config: str, scratch: Path) -> str:
     return "" if done.returncode == 0 else done.stdout + done.stderr
 
 
-def _existing(contract: Mapping[str, Any], roots: list[str], tree: Path) -> dict[str, Any] | None:
-    """The contract without modules of ours that do not exist; None if that leaves it empty."""
+def _prune(contract: Mapping[str, Any], roots: list[str], tree: Path) -> dict[str, Any] | None:
+    """Remove missing first-party modules from a contract. Return None if that empties one of its lists."""
     kept = dict(contract)
-    for key in _NAMING:
+    for key in _MODULE_LIST_KEYS:
         if key in kept:
             kept[key] = [name for name in kept[key] if _exists(name, roots, tree)]
             if not kept[key]:
@@ -45,13 +44,13 @@ def _existing(contract: Mapping[str, Any], roots: list[str], tree: Path) -> dict
 
 
 def _exists(module: str, roots: list[str], tree: Path) -> bool:
-    ours = module.split(".")[0] in roots
-    place = module.replace(".", "/")
-    return not ours or any(any(tree.glob(pattern)) for pattern in (f"{place}.py", f"{place}/__init__.py"))
+    is_first_party = module.split(".")[0] in roots
+    stem = module.replace(".", "/")
+    return not is_first_party or any(any(tree.glob(pattern)) for pattern in (f"{stem}.py", f"{stem}/__init__.py"))
 
 
-def _toml(linter: dict[str, Any]) -> Iterator[str]:
-    """As TOML, whose strings, booleans and lists of strings are also JSON's."""
+def _format_toml(linter: dict[str, Any]) -> Iterator[str]:
+    """Yield the settings as TOML lines. JSON strings, booleans and lists of strings are also valid TOML."""
     yield "[tool.importlinter]"
     yield from (f"{key} = {json.dumps(value)}" for key, value in linter.items() if key != "contracts")
     for contract in linter["contracts"]:

@@ -1,4 +1,4 @@
-"""Every module with its first sentence: `python -m tests.architecture.modules [WORD…]`; with words, those that speak of all of them."""
+"""Lists every module with its summary: `python -m tests.architecture.modules [KEYWORD...]`."""
 
 from __future__ import annotations
 
@@ -6,24 +6,22 @@ import re
 import sys
 from collections.abc import Iterable, Iterator
 
-from tests.architecture.source import CHECKOUT, PRODUCT, paths
+from tests.architecture.source import PRODUCT, sources
 
-_OPENING = re.compile(r'"""(.*?)(?:\n\n|""")', re.DOTALL)  # every file has one; a syntax tree of all would take seconds
+# The first paragraph of the module docstring. Parsing every file instead would take seconds.
+_SUMMARY = re.compile(r'"""(.*?)(?:\n\n|""")', re.DOTALL)
 
 
 def lines(modules: Iterable[tuple[str, str]], words: Iterable[str] = ()) -> Iterator[str]:
-    """Of modules by path and text. Letter case does not matter."""
+    """Yield `path: summary` for each (path, text) pair, if that line contains all `words`, ignoring case."""
     wanted = [word.lower() for word in words]
     for path, text in modules:
-        opening = _OPENING.match(text)
-        line = f"{path}: {' '.join(opening[1].split()) if opening else ''}"
+        summary = _SUMMARY.match(text)
+        line = f"{path}: {' '.join(summary[1].split()) if summary else ''}"
         if all(word in line.lower() for word in wanted):
             yield line
 
 
 if __name__ == "__main__":
-    product = (path for path in paths() if path.startswith(PRODUCT) and path.endswith(".py"))
-    sys.stdout.writelines(
-        f"{line}\n"
-        for line in lines(((path, (CHECKOUT / path).read_text(encoding="utf-8")) for path in product), sys.argv[1:])
-    )
+    product = ((source.path, source.text) for source in sources(*PRODUCT))
+    sys.stdout.writelines(f"{line}\n" for line in lines(product, sys.argv[1:]))

@@ -11,7 +11,7 @@ from tests.architecture.source import Finding, Source
 from tests.macos.linux_only import LINUX_ONLY, LINUX_ONLY_PATH, PSUTIL_PROCESS_METHODS
 
 PLATFORM_MODULE = "cluster/runtime/platform.py"
-# These only tell the user whether the system is supported.
+# These files only report whether the system is supported.
 MAY_NAME_THE_SYSTEM = ("tui/cli/__init__.py", "tui/cli/doctor.py")
 
 _RELEVANT_NODES = (ast.Attribute, ast.ImportFrom, ast.Call, ast.Constant, ast.BinOp, ast.JoinedStr)
@@ -30,7 +30,7 @@ _LINUX_ONLY_ADDRESS = re.compile(r"\x00[a-z]{2}|127\.0\.0\.([2-9]|1\d)")
 
 
 def platform_dependencies(source: Source) -> list[Finding]:
-    """Return the platform-dependent expressions of a file, including those in Python code that it holds as a string."""
+    """Find platform-dependent expressions, including those in Python code that is embedded as a string."""
     return [
         Finding(source.path, getattr(node, "lineno", 0), f"{what} depends on the platform: use {PLATFORM_MODULE}")
         for node in source.nodes
@@ -41,11 +41,7 @@ def platform_dependencies(source: Source) -> list[Finding]:
 
 def _dependencies(node: ast.AST, path: str) -> Iterator[str]:
     for module, name in _references(node):
-        if (
-            any(module in table and table[module].fullmatch(name) for table in (LINUX_ONLY, _PLATFORM_CHECKS))
-            or name in (*PSUTIL_PROCESS_METHODS, "prctl")
-            or (name in _SYSTEM_FLAGS and path not in MAY_NAME_THE_SYSTEM)
-        ):
+        if _is_platform_specific(module, name) or (name in _SYSTEM_FLAGS and path not in MAY_NAME_THE_SYSTEM):
             yield f"{module}.{name}"
     match node:
         case ast.Constant(value=str(text)) if LINUX_ONLY_PATH.match(text) or _LINUX_ONLY_ADDRESS.match(text):
@@ -59,6 +55,14 @@ def _dependencies(node: ast.AST, path: str) -> Iterator[str]:
             with suppress(SyntaxError):  # ordinary text
                 for inner in ast.walk(ast.parse(text)):
                     yield from _dependencies(inner, path)
+
+
+def _is_platform_specific(module: str, name: str) -> bool:
+    if name == "prctl" or name in PSUTIL_PROCESS_METHODS:
+        return True
+    if module not in LINUX_ONLY and module not in _PLATFORM_CHECKS:
+        return False
+    return any(module in table and table[module].fullmatch(name) for table in (LINUX_ONLY, _PLATFORM_CHECKS))
 
 
 def _references(node: ast.AST) -> list[tuple[str, str]]:

@@ -1,8 +1,9 @@
-"""Find logic that depends on the wording of text for people.
+"""Finds logic that depends on the wording of user-facing text.
 
-A finding is a string test (comparison, `in`, `match`, a dictionary lookup, a search method or a regular expression) whose operand is a
-prose literal, or such a test on the message of a caught exception. A literal is prose if it has a word next to a space. A named constant,
-local or imported, counts where it is searched for in a text. Equality with one is allowed, because both sides change together.
+A finding is a string test (comparison, `in`, `match`, a dictionary lookup, a search method or a regular expression)
+whose operand is a prose literal, or such a test on the message of a caught exception. A literal is prose if it has a
+word next to a space. A named constant, local or imported, counts where it is searched for in a text. Equality with a
+constant is allowed, because both sides change together.
 
 The check reads syntax only. It cannot see a test for a single word, or one that splits at punctuation.
 """
@@ -12,7 +13,6 @@ from __future__ import annotations
 import ast
 import re
 from collections.abc import Iterator, Mapping
-from functools import cache
 
 from tests.architecture.source import Finding, Source
 
@@ -35,15 +35,21 @@ _SEARCH_METHODS = {
 _REGEX_FUNCTIONS = {"compile", "match", "fullmatch", "search", "findall", "finditer", "sub", "subn", "split"}
 _PROSE = re.compile(r"[A-Za-z]{2} | [A-Za-z]{2}")
 _REGEX_SYNTAX = re.compile(r"\\[A-Za-z]|\(\?P<\w+>|\[(?:\\.|[^\]\\])*\]")
-_FIELD = "\0"  # stands for the value in an f-string
+_FIELD = "\0"  # placeholder for a value in an f-string
+# The node types that `_operands` handles.
+_TEST_NODES = (ast.Compare, ast.MatchValue, ast.Call, ast.Subscript)
 
 
 def prose_tests(source: Source, modules: Mapping[str, Source]) -> list[tuple[Finding, str]]:
-    """Return each finding with the literal, or the exception's expression, that it depends on. `modules`: sources by path."""
+    """Return each finding with the literal or exception expression that it depends on.
+
+    `modules` maps paths to sources, and is used to resolve imported constants.
+    """
     constants = _imported_constants(source, modules) | _constants(source.tree)
     found = {
         (operand.lineno, text)
         for node in source.nodes
+        if isinstance(node, _TEST_NODES)
         for operand, partial, regex in _operands(node)
         for text in _literals(operand, constants if partial else {})
         if _PROSE.search(_REGEX_SYNTAX.sub(_FIELD, text) if regex else text)
@@ -57,14 +63,13 @@ def prose_tests(source: Source, modules: Mapping[str, Source]) -> list[tuple[Fin
 
 
 def _operands(node: ast.AST) -> Iterator[tuple[ast.expr, bool, bool]]:
-    """Yield the operands of a string test, whether each is matched against a part of a text, and whether it is a pattern."""
+    """Yield (operand, is a substring match, is a regular expression) for each operand of a string test."""
     match node:
         case ast.Compare(left=left, ops=ops, comparators=rights):
-            yield (
-                left,
-                isinstance(ops[0], ast.In | ast.NotIn) and not isinstance(rights[0], ast.Tuple | ast.Set | ast.List),
-                False,
+            is_substring_test = isinstance(ops[0], ast.In | ast.NotIn) and not isinstance(
+                rights[0], ast.Tuple | ast.Set | ast.List
             )
+            yield left, is_substring_test, False
             yield from ((right, False, False) for right in rights)
         case ast.MatchValue(value=value):
             yield value, False, False
@@ -97,7 +102,6 @@ def _literals(node: ast.expr, constants: dict[str, ast.expr]) -> Iterator[str]:
             yield from _literals(constants[name], {key: value for key, value in constants.items() if key != name})
 
 
-@cache
 def _constants(module: ast.Module) -> dict[str, ast.expr]:
     found = {}
     for statement in module.body:

@@ -1,25 +1,28 @@
-"""The files that the checks read: what git knows or would add, so that build products and caches are never judged.
+"""The checkout's files as input for the checks. Files that git ignores, such as build output, are left out.
 
-Law: a check never reads a file for itself; it gets a `Source`, which a test can also make from a string.
+A check receives a `Source` and never reads files itself, so a test can also run it on a string.
 """
 
 from __future__ import annotations
 
 import ast
+import gc
 import os
 import subprocess
 from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import cache, cached_property
 from pathlib import Path
 
 CHECKOUT = Path(__file__).resolve().parents[2]
 PRODUCT = ("cluster/", "scenarios/", "tui/")
+_LEAVES = {ast.Name, ast.Constant, ast.alias}
 
 
 @dataclass(frozen=True)
 class Finding:
-    """One place that breaks a rule, and what to do instead."""
+    """A rule violation at one line. The message says how to fix it."""
 
     path: str
     line: int
@@ -31,25 +34,62 @@ class Finding:
 
 @dataclass(frozen=True)
 class Source:
-    """One Python file: its path from the checkout (posix), its text and its syntax tree."""
+    """A Python file, which is parsed and walked at most once, on first use.
+
+    Attributes:
+        path: The POSIX path, relative to the checkout.
+    """
 
     path: str
     text: str
-    tree: ast.Module
 
     @classmethod
     def of(cls, path: str, text: str) -> Source:
-        return cls(path, text, ast.parse(text, filename=path))
+        return cls(path, text)
+
+    def mentions(self, *words: str) -> bool:
+        """Return whether the text contains any of `words`. Checks use this to skip a file without parsing it."""
+        return any(word in self.text for word in words)
+
+    @cached_property
+    def tree(self) -> ast.Module:
+        with gc_paused():
+            return ast.parse(self.text, filename=self.path)
 
     @cached_property
     def nodes(self) -> tuple[ast.AST, ...]:
-        """All of the tree, walked once for all checks."""
-        return tuple(ast.walk(self.tree))
+        """All nodes in breadth-first order, except for the `Load` and `Store` markers.
+
+        This is faster than `ast.walk`.
+        """
+        nodes: list[ast.AST] = [self.tree]
+        for node in nodes:
+            if type(node) in _LEAVES:
+                continue
+            for field in node._fields:
+                value = getattr(node, field)
+                if isinstance(value, list):
+                    nodes += [item for item in value if isinstance(item, ast.AST)]
+                elif field != "ctx" and isinstance(value, ast.AST):
+                    nodes.append(value)
+        return tuple(nodes)
+
+
+@contextmanager
+def gc_paused() -> Iterator[None]:
+    """Disable garbage collection, which would repeatedly scan the new nodes and find nothing to free."""
+    was_enabled = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if was_enabled:
+            gc.enable()
 
 
 @cache
 def paths() -> tuple[str, ...]:
-    """Every file of the checkout that is, or could be, committed."""
+    """Return the paths of all files that are tracked, or untracked and not ignored."""
     if not (CHECKOUT / ".git").exists():  # an unpacked archive
         return tuple(sorted(_walk()))
     listed = subprocess.run(
@@ -69,15 +109,20 @@ def _walk() -> Iterator[str]:
 
 
 @cache
-def _sources() -> tuple[Source, ...]:
-    return tuple(Source.of(path, (CHECKOUT / path).read_text()) for path in paths() if path.endswith(".py"))
+def _load(path: str) -> Source:
+    return Source(path, (CHECKOUT / path).read_text(encoding="utf-8"))
 
 
 def sources(*under: str) -> list[Source]:
-    """The Python files whose paths begin with any of `under`; all of them without arguments."""
-    return [source for source in _sources() if not under or source.path.startswith(under)]
+    """Return the Python files whose paths start with any of `under`, or all of them if none is given."""
+    return [_load(path) for path in paths() if path.endswith(".py") and path.startswith(under or "")]
+
+
+def release_sources() -> None:
+    """Drop the cached syntax trees, which would slow down every later garbage collection."""
+    _load.cache_clear()
 
 
 def report(findings: list[Finding]) -> str:
-    """What a failing test shows: one finding a line."""
+    """Format findings as an assertion message, one per line."""
     return "\n" + "\n".join(str(finding) for finding in findings)

@@ -1,4 +1,4 @@
-"""The bans hold over the whole tree, and every one of them bites."""
+"""The checkout uses no banned construct, and each check detects a planted violation."""
 
 from __future__ import annotations
 
@@ -7,13 +7,13 @@ import textwrap
 import pytest
 
 from tests.architecture import bans
-from tests.architecture.source import PRODUCT, Source, paths, report, sources
+from tests.architecture.source import PRODUCT, Source, gc_paused, paths, report, sources
 
 EVERYWHERE = (*PRODUCT, "requirements/", "tests/")
 
 RULES = [
     pytest.param(bans.builtins, bans.PURE, id="builtins"),
-    pytest.param(bans.clocks_and_dice, bans.PURE, id="clocks-and-dice"),
+    pytest.param(bans.clocks_and_dice, bans.PURE, id="clocks-and-rng"),
     pytest.param(bans.hash_values, bans.REPEATABLE, id="hash-values"),
     pytest.param(bans.set_order, bans.REPEATABLE, id="set-order"),
     pytest.param(bans.swallowed, EVERYWHERE, id="swallowed-errors"),
@@ -21,17 +21,18 @@ RULES = [
     pytest.param(bans.half_caught, PRODUCT, id="undecodable-bytes"),
     pytest.param(bans.loose_tasks, PRODUCT, id="loose-tasks"),
     pytest.param(bans.sleeps, ("tests/",), id="sleeping-tests"),
-    pytest.param(bans.unopened, PRODUCT, id="module-heads"),
+    pytest.param(bans.unopened, PRODUCT, id="module-docstrings"),
 ]
 
 
 @pytest.mark.parametrize(("check", "where"), RULES)
-def test_the_tree_keeps_the_rule(check: bans.Check, where: tuple[str, ...]) -> None:
-    findings = [finding for source in sources(*where) for finding in check(source)]
+def test_checkout_has_no_violation(check: bans.Check, where: tuple[str, ...]) -> None:
+    with gc_paused():
+        findings = [finding for source in sources(*where) for finding in check(source)]
     assert not findings, report(findings)
 
 
-def test_file_names_say_what_is_inside() -> None:
+def test_no_file_has_a_vague_name() -> None:
     findings = [finding for path in paths() if path.endswith(".py") for finding in bans.vague_names(path)]
     assert not findings, report(findings)
 
@@ -94,21 +95,21 @@ ALLOWED = [
 
 
 @pytest.mark.parametrize(("check", "text"), PLANTED)
-def test_a_planted_breach_is_found(check: bans.Check, text: str) -> None:
+def test_planted_violation_is_found(check: bans.Check, text: str) -> None:
     assert len(check(Source.of("planted.py", textwrap.dedent(text)))) == 1
 
 
 @pytest.mark.parametrize(("check", "text"), ALLOWED)
-def test_what_is_allowed_is_not_reported(check: bans.Check, text: str) -> None:
+def test_allowed_code_is_not_reported(check: bans.Check, text: str) -> None:
     assert check(Source.of("planted.py", textwrap.dedent(text))) == []
 
 
 @pytest.mark.parametrize(
     "path", ["cluster/utils.py", "tui/helpers/table.py", "cluster/manager.py", "scenarios/common.py"]
 )
-def test_a_vague_name_is_found(path: str) -> None:
+def test_vague_name_is_found(path: str) -> None:
     assert bans.vague_names(path)
 
 
-def test_a_good_name_is_not_reported() -> None:
+def test_specific_name_is_not_reported() -> None:
     assert bans.vague_names("cluster/core/raft/quorum.py") == []

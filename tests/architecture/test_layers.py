@@ -1,4 +1,4 @@
-"""Imports go one way, and pure code imports nothing of the world."""
+"""The checkout satisfies its import contracts, and the contracts detect planted imports."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tests.architecture import layers
 from tests.architecture.source import CHECKOUT, Source, sources
 
 CONTRACTS = (CHECKOUT / "pyproject.toml").read_text()
-# The smallest tree in which every layer that is not optional exists.
+# The smallest tree that contains every required layer.
 SKELETON = (
     "cluster/__init__.py",
     "cluster/core/__init__.py",
@@ -40,7 +40,7 @@ SKELETON = (
 )
 
 
-def test_the_tree_keeps_its_contracts(tmp_path: Path) -> None:
+def test_checkout_satisfies_import_contracts(tmp_path: Path) -> None:
     found = layers.broken(CHECKOUT, CONTRACTS, tmp_path)
     assert not found, found
 
@@ -53,46 +53,66 @@ def skeleton(tree: Path) -> Path:
     return tree
 
 
-@pytest.mark.parametrize(
-    ("path", "text", "contract"),
-    [
-        ("cluster/core/types.py", "import cluster.node", "one direction"),
-        ("cluster/node/__init__.py", "import cluster.supervisor", "one direction"),
-        ("cluster/core/types.py", "from cluster.core import errors", "core layers"),
-        ("cluster/core/stray.py", "", "core layers"),
-        ("cluster/core/errors.py", "import asyncio", "pure code"),
-        ("cluster/telemetry/__init__.py", "def now():\n    import time", "pure code"),
-        ("cluster/sim/__init__.py", "import datetime", "virtual time"),
-        ("cluster/text/plaintext.py", "import cluster.telemetry", "one direction"),
-        ("tui/modes/lab/screens/live.py", "import cluster.core.types", "views never reach"),
-        ("tui/widgets/__init__.py", "import tui.shell", "tui layers"),
-        ("tui/stray.py", "", "tui layers"),
-        ("tui/shell/store.py", "def f():\n    import tui.modes.lab", "tui layers"),
-        ("tui/shell/stray.py", "", "shell layers"),
-        ("tui/app.py", "import tui.modes.lab", "only through the registry"),
-        ("tui/modes/incidents/__init__.py", "import tui.modes.lab", "modes are independent"),
-        ("tui/modes/lab/controller.py", "import tui.modes.drill", "modes are independent"),
-        ("tui/modes/stray/__init__.py", "", "modes are independent"),
-        ("tui/modes/lab/state.py", "import tui.modes.lab.panes", "parts of a mode"),
-        ("tui/modes/lab/panes/__init__.py", "import time", "pure code"),
-        ("tui/modes/lab/panes/__init__.py", "import tui.shell.store", "what paints"),
-        ("cluster/node/__init__.py", "import rich.text", "no terminal"),
-        ("cluster/supervisor/__init__.py", "def f():\n    import redis.asyncio", "start light"),
-        ("cluster/processes/zygote.py", "import threading", "the zygote"),
-        ("scenarios/clocks/lease/oracle.py", "import cluster.core.types", "an oracle"),
-    ],
-)
-def test_a_planted_import_breaks_its_contract(tmp_path: Path, path: str, text: str, contract: str) -> None:
+# (file, code to add, part of the name of the contract that this breaks)
+PLANTED = [
+    ("cluster/core/types.py", "import cluster.node", "one direction"),
+    ("cluster/node/__init__.py", "import cluster.supervisor", "one direction"),
+    ("cluster/core/types.py", "from cluster.core import errors", "core layers"),
+    ("cluster/core/stray.py", "", "core layers"),
+    ("cluster/core/errors.py", "import asyncio", "pure code"),
+    ("cluster/telemetry/__init__.py", "def now():\n    import time", "pure code"),
+    ("cluster/sim/__init__.py", "import datetime", "virtual time"),
+    ("cluster/text/plaintext.py", "import cluster.telemetry", "one direction"),
+    ("tui/modes/lab/screens/live.py", "import cluster.core.types", "views never reach"),
+    ("tui/widgets/__init__.py", "import tui.shell", "tui layers"),
+    ("tui/stray.py", "", "tui layers"),
+    ("tui/shell/store.py", "def f():\n    import tui.modes.lab", "tui layers"),
+    ("tui/shell/stray.py", "", "shell layers"),
+    ("tui/app.py", "import tui.modes.lab", "only through the registry"),
+    ("tui/modes/incidents/__init__.py", "import tui.modes.lab", "modes are independent"),
+    ("tui/modes/lab/controller.py", "import tui.modes.drill", "modes are independent"),
+    ("tui/modes/stray/__init__.py", "", "modes are independent"),
+    ("tui/modes/lab/state.py", "import tui.modes.lab.panes", "parts of a mode"),
+    ("tui/modes/lab/panes/__init__.py", "import time", "pure code"),
+    ("tui/modes/lab/panes/__init__.py", "import tui.shell.store", "what paints"),
+    ("cluster/node/__init__.py", "import rich.text", "no terminal"),
+    ("cluster/supervisor/__init__.py", "def f():\n    import redis.asyncio", "start light"),
+    ("cluster/processes/zygote.py", "import threading", "the zygote"),
+    ("scenarios/clocks/lease/oracle.py", "import cluster.core.types", "an oracle"),
+]
+
+
+def plant(tree: Path, path: str, text: str) -> None:
+    """Append `text` to a module, creating the module and its packages if necessary."""
+    (tree / path).parent.mkdir(parents=True, exist_ok=True)
+    for package in Path(path).parents[:-1]:
+        (tree / package / "__init__.py").touch()
+    with (tree / path).open("a") as module:
+        module.write(f"{text}\n")
+
+
+def broken_contracts(tree: Path) -> str:
+    return "\n".join(line for line in layers.broken(tree, CONTRACTS, tree.parent).splitlines() if "BROKEN" in line)
+
+
+def test_planted_imports_break_their_contracts(tmp_path: Path) -> None:
+    """Plant all violations at once, because each run of the linter needs a new process."""
     tree = skeleton(tmp_path / "tree")
-    for folder in (tree / path).relative_to(tree).parents:
-        (tree / folder).mkdir(parents=True, exist_ok=True)
-        if folder != Path():
-            (tree / folder / "__init__.py").touch()
-    (tree / path).write_text(text)
-    assert any(contract in line and "BROKEN" in line for line in layers.broken(tree, CONTRACTS, tmp_path).splitlines())
+    for path, text, _ in PLANTED:
+        plant(tree, path, text)
+    broken = broken_contracts(tree)
+    assert [contract for _, _, contract in PLANTED if contract not in broken] == []
 
 
-def test_the_skeleton_itself_breaks_nothing(tmp_path: Path) -> None:
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(("path", "text", "contract"), PLANTED)
+def test_planted_import_alone_breaks_its_contract(tmp_path: Path, path: str, text: str, contract: str) -> None:
+    tree = skeleton(tmp_path / "tree")
+    plant(tree, path, text)
+    assert contract in broken_contracts(tree)
+
+
+def test_skeleton_satisfies_import_contracts(tmp_path: Path) -> None:
     assert layers.broken(skeleton(tmp_path / "tree"), CONTRACTS, tmp_path) == ""
 
 

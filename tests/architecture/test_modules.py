@@ -1,23 +1,16 @@
-"""A newcomer finds the module for a thing by asking for the thing."""
+"""Keyword search over module summaries."""
 
 from __future__ import annotations
 
 from tests.architecture.modules import lines
 
 
-def test_modules_are_found_by_the_words_that_they_open_with() -> None:
+def test_search_matches_all_keywords_in_path_and_summary() -> None:
     modules = [
-        (
-            "cluster/faults/leases.py",
-            '"""Every fault in force, as leases: who asked,\nwhat it does.\n\nLaw 1: nobody."""',
-        ),
-        ("tui/shell/frame_clock.py", '"""When the screen is painted."""'),
+        ("cluster/faults/leases.py", '"""Active faults,\nheld as leases.\n\nInvariants: none."""'),
+        ("tui/shell/frame_clock.py", '"""Frame scheduling."""'),
     ]
-    assert list(lines(modules)) == [
-        "cluster/faults/leases.py: Every fault in force, as leases: who asked, what it does.",
-        "tui/shell/frame_clock.py: When the screen is painted.",
-    ]
-    assert list(lines(modules, ["FAULT", "lease"])) == [
-        "cluster/faults/leases.py: Every fault in force, as leases: who asked, what it does."
-    ]
-    assert list(lines(modules, ["nobody"])) == []
+    leases = "cluster/faults/leases.py: Active faults, held as leases."
+    assert list(lines(modules)) == [leases, "tui/shell/frame_clock.py: Frame scheduling."]
+    assert list(lines(modules, ["FAULT", "lease"])) == [leases]
+    assert list(lines(modules, ["invariants"])) == []

@@ -1,4 +1,4 @@
-"""No product code depends on the wording of text for people."""
+"""No product code depends on the wording of user-facing text."""
 
 from __future__ import annotations
 
@@ -96,9 +96,9 @@ def test_allowlist_has_no_unused_entry() -> None:
         ('text.replace(" is ", " are ")', " is "),
         (r're.compile(r"\d+ entries behind")', r"\d+ entries behind"),
         ('match why:\n    case "lost contact": pass', "lost contact"),
-        ('{"cures it": "good"}.get(does)', "cures it"),
+        ('{"fixes it": "good"}.get(does)', "fixes it"),
         ('sections["WHAT HAPPENS HERE"]', "WHAT HAPPENS HERE"),
-        ('STRUCK = "This is where"\nwhere.startswith(STRUCK)', "This is where"),
+        ('PREFIX = "This is where"\nwhere.startswith(PREFIX)', "This is where"),
         ("from tui.labels import HEADING\nHEADING in text", "next leader"),
         ('try: run()\nexcept OSError as error: "refused" in str(error).lower()', "str(error)"),
     ],

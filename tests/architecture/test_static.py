@@ -1,4 +1,4 @@
-"""ruff and strict mypy find nothing, and each would find what is planted."""
+"""The checkout passes ruff and strict mypy, and both tools detect planted errors."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tests.architecture.source import CHECKOUT, paths
 
 
 def run(*command: str | Path, text: str = "") -> subprocess.CompletedProcess[str]:
-    # Without the import path of the start script: to mypy, what is found there is somebody else's package.
+    # Drop the launcher's PYTHONPATH: mypy treats packages found there as third-party.
     environ = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
     return subprocess.run(
         [sys.executable, "-m", *command],
@@ -43,14 +43,14 @@ def test_ruff_finds_nothing() -> None:
         ("tui/planted.py", "x = 1\n", "D100"),
     ],
 )
-def test_ruff_finds_what_is_planted(path: str, text: str, rule: str) -> None:
+def test_ruff_finds_planted_error(path: str, text: str, rule: str) -> None:
     done = run("ruff", "check", "--output-format", "concise", "--stdin-filename", path, "-", text=text)
     assert done.returncode == 1
     assert rule in done.stdout
 
 
 def mypy(*args: str | Path) -> subprocess.CompletedProcess[str]:
-    """mypy with a cache that only tests use, one at a time: two at once over one cache crash."""
+    """Run mypy with a test-only cache, under a lock, because concurrent runs on one cache crash."""
     cache = CHECKOUT / ".mypy_cache" / "tests"
     cache.mkdir(parents=True, exist_ok=True)
     with (cache / "lock").open("w") as lock:
@@ -65,7 +65,7 @@ def test_mypy_finds_nothing() -> None:
 
 
 @pytest.mark.timeout(300)
-def test_mypy_finds_what_is_planted(tmp_path: Path) -> None:
+def test_mypy_finds_planted_errors(tmp_path: Path) -> None:
     planted = tmp_path / "planted.py"
     planted.write_text("def f(x):\n    return x\n\ny: int = 'one'\n")
     done = mypy(planted)

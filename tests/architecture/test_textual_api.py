@@ -20,7 +20,7 @@ def test_private_api_is_confined_to_the_terminal_package() -> None:
         "import textual._xterm_parser",
         "from textual import _context",
         "def text(app):\n    return app.screen._compositor.render_strips()",
-        "from textual.screen import Screen\nclass Mine(Screen):\n    def lay_out(self):\n        self._refresh_layout()",
+        "from textual.screen import Screen\nclass Mine(Screen):\n    def show(self):\n        self._refresh_layout()",
         "from textual.screen import Screen\nclass Mine(Screen):\n    def _compositor_refresh(self): ...",
     ],
 )

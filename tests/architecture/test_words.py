@@ -1,4 +1,4 @@
-"""The product's text speaks of the product only."""
+"""No file refers to a development machine, private notes or a package registry."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ from tests.architecture.words import words
 
 
 def text_of(path: str) -> str:
-    """A file's text, empty for pictures and the like."""
+    """Return a file's text, or "" for a binary file."""
     body = (CHECKOUT / path).read_bytes()
     return "" if b"\0" in body[:8192] else body.decode(errors="replace")
 
 
-def test_no_file_speaks_of_its_making() -> None:
+def test_no_file_has_a_banned_reference() -> None:
     findings = [finding for path in paths() for finding in words(path, text_of(path))]
     assert not findings, report(findings)
 
@@ -32,14 +32,14 @@ def test_no_file_speaks_of_its_making() -> None:
         "index = https://py" + "pi.org/simple",
     ],
 )
-def test_a_planted_word_is_found(line: str) -> None:
+def test_planted_reference_is_found(line: str) -> None:
     assert len(words("planted.md", f"fine\n{line}\n")) == 1
 
 
 @pytest.mark.parametrize("line", ["the net/wo" + "rk/load", "a ro" + "ot/branch", "shared state", "work/s"])
-def test_an_ordinary_word_is_not_reported(line: str) -> None:
+def test_ordinary_text_is_not_reported(line: str) -> None:
     assert words("planted.md", line) == []
 
 
-def test_a_lock_may_name_its_registry() -> None:
+def test_lock_file_may_name_its_registry() -> None:
     assert words("uv.lock", "https://py" + "pi.org/simple") == []

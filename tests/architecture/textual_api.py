@@ -1,4 +1,4 @@
-"""Finds uses of Textual's private API, which can change in any release and is therefore confined to `tui/terminal/`."""
+"""Finds uses of Textual's private API, which can change in any release and is confined to `tui/terminal/`."""
 
 from __future__ import annotations
 

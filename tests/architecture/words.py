@@ -1,6 +1,6 @@
-"""What the product's text never says: where it was made, and which registry a package comes from.
+"""Finds references to development machines, private notes and package registries.
 
-The patterns are put together from pieces so that this file does not contain what it looks for.
+The patterns are assembled from pieces, so that this file does not match them.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ import re
 
 from tests.architecture.source import Finding
 
-# Locks and exports name the registry by their nature.
+# Lock files and exported requirements have to name the registry.
 MAY_NAME_REGISTRIES = re.compile(r"uv\.lock|requirements/[\w-]+\.txt")
 
 
@@ -18,7 +18,7 @@ def _joined(*pieces: str) -> str:
 
 
 def _folder(*pieces: str) -> str:
-    """A folder at the root of a machine, as opposed to a part of some longer path."""
+    """Return a pattern for a top-level directory, which does not match inside a longer path."""
     return r"(?<![\w.~$}-])" + _joined("/", *pieces, "/")
 
 
@@ -50,14 +50,22 @@ _REGISTRY = re.compile(
         )
     )
 )
+# Every match of either pattern contains one of these in lower case. Files with none skip the slow search.
+_FRAGMENTS = ("rk/", "ot/", "/opt/", "/sha", "red/", ".md", "seed-", "ers.toml", ".org")
 
 
 def words(path: str, text: str) -> list[Finding]:
-    """Lines of a file that speak of its making."""
+    """Find the banned references in a file."""
+    lowered = text.lower()
+    fragments = [fragment for fragment in _FRAGMENTS if fragment in lowered]
+    if not fragments:
+        return []
     findings = []
     for number, line in enumerate(text.splitlines(), 1):
-        if said := _ORIGIN.search(line):
-            findings.append(Finding(path, number, f"'{said.group()}': the text speaks of the product only"))
-        if (said := _REGISTRY.search(line)) and not MAY_NAME_REGISTRIES.fullmatch(path):
-            findings.append(Finding(path, number, f"'{said.group()}': registries are named in locks only"))
+        if not any(fragment in line.lower() for fragment in fragments):
+            continue
+        if match := _ORIGIN.search(line):
+            findings.append(Finding(path, number, f"'{match.group()}' is not part of the project: remove it"))
+        if (match := _REGISTRY.search(line)) and not MAY_NAME_REGISTRIES.fullmatch(path):
+            findings.append(Finding(path, number, f"'{match.group()}': only lock files may name a registry"))
     return findings

@@ -1,0 +1,15 @@
+"""Frees the parsed sources after the last architecture test."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+
+from tests.architecture.source import release_sources
+
+
+@pytest.fixture(scope="package", autouse=True)
+def _release_sources() -> Iterator[None]:
+    yield
+    release_sources()
